@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // calendar is a store whose clock a test sets, in October 2026. The clock runs on from there.
@@ -94,7 +94,7 @@ func TestCatchUpChoosesItsTickAgainAfterAWait(t *testing.T) {
 	c := newCalendar(t).at("10 02:00:00")
 	dying := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "ann", Slots: 1, TTL: 24*time.Hour + time.Second,
 		RunID: "2026-10-10T02:00:00Z", Schedule: eachNight, Zone: "UTC"}
-	must(c.store.Open().Acquire(t.Context(), full.Plain(dying)))
+	must(c.store.Open().Acquire(t.Context(), core.Plain(dying)))
 
 	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0, "is starting again, because attempt 1 on ann was interrupted")
 }
@@ -207,7 +207,7 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 	c := newCalendar(t)
 	_, openOld := withClock(c.now)
 	_, openNew := withClock(c.now)
-	c.open = func(cfg *config.Config) (full.Backend, error) {
+	c.open = func(cfg *config.Config) (core.Backend, error) {
 		if strings.Contains(cfg.Backends[0].Shown(), "old") {
 			return named{must(openOld(cfg)), "old"}, nil
 		}
@@ -224,7 +224,7 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 
 // named tells two stores in memory apart.
 type named struct {
-	full.Backend
+	core.Backend
 	name string
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
-	"github.com/lockrun/lockrun/internal/full"
 )
 
 func TestDoctor(t *testing.T) {
@@ -21,7 +21,7 @@ func TestDoctor(t *testing.T) {
 		{Backend: "test:x", Check: "mode", OK: true, Cause: "0600"},
 		{Backend: "test:x", Check: "space", OK: true, Cause: "90% full", Remedy: "make room"},
 	}}
-	open := func(*config.Config) (full.Backend, error) { return e, nil }
+	open := func(*config.Config) (core.Backend, error) { return e, nil }
 	got := invoke(t, open, nil, "doctor")
 	got.wantRows(t, 0, "RESULT WHERE CHECK FINDING", "ok memory: open the store is reachable", "ok test:x mode 0600", "advice test:x space 90% full; make room", "ok memory: clock the store's clock is ",
 		"ok memory: round trip ", "ok host clock ", " host ntp ", " host supervision ")
@@ -109,7 +109,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 47s", "set the pod's grace period to at least 57 seconds"}, nil},
 		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set the pod's grace period to at least 72 seconds"}, nil},
 	} {
-		open := func(*config.Config) (full.Backend, error) {
+		open := func(*config.Config) (core.Backend, error) {
 			return faulty{Backend: c.store.Open(), faults: c.faults}, nil
 		}
 		got := invoke(t, open, []string{c.env}, append([]string{"doctor", "--key", "k"}, strings.Fields(c.argv)...)...)
@@ -129,7 +129,7 @@ func TestDoctorComparesClocks(t *testing.T) {
 
 // scoped is a store that says who shares it.
 type scoped struct {
-	full.Backend
+	core.Backend
 	err error
 }
 
@@ -144,7 +144,7 @@ func TestDoctorNamesTheScope(t *testing.T) {
 		nil:              "ok memory: scope schema ops on db-1",
 		os.ErrPermission: "advice memory: scope not checked: permission denied",
 	} {
-		open := func(*config.Config) (full.Backend, error) { return scoped{Backend: store.Open(), err: err}, nil }
+		open := func(*config.Config) (core.Backend, error) { return scoped{Backend: store.Open(), err: err}, nil }
 		invoke(t, open, nil, "doctor", "-b", "postgres://db/ops").wantRows(t, 0, want)
 	}
 }

@@ -35,8 +35,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	_ "github.com/lockrun/lockrun/internal/proc/mainstack" // for a quicker start
@@ -124,7 +124,7 @@ func delegate(c *call.Call, open drivers.Opener, do func(*verbs.Call) error) int
 	err := do(&verbs.Call{
 		Cfg: c.Cfg, In: c.In, Out: c.Out, Err: c.Err, Env: c.Env, UI: c.UI, Manual: manual(),
 		Stores: func() *storeset.Set { return open.Stores(c.Cfg) },
-		Open:   func(st config.Store) (full.Backend, error) { return open.One(c.Cfg, st) },
+		Open:   func(st config.Store) (core.Backend, error) { return open.One(c.Cfg, st) },
 	})
 
 	if code, explained := explainedCode(err); explained {

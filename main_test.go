@@ -16,8 +16,8 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/lease"
@@ -86,24 +86,24 @@ func tempFile(t *testing.T, text string) string {
 type sharedMemory struct{ *memory.Store }
 
 // Open connects one host.
-func (s *sharedMemory) Open() full.Backend { return full.Of(lease.New(s.Store, backends.Options{})) }
+func (s *sharedMemory) Open() core.Backend { return core.Of(lease.New(s.Store, backends.Options{})) }
 
 // inMemory opens one store in memory as often as it is asked.
 func inMemory() (*sharedMemory, opener) { return withClock(time.Now) }
 
 func withClock(now func() time.Time) (*sharedMemory, opener) {
 	s := &sharedMemory{memory.New(now)}
-	return s, func(*config.Config) (full.Backend, error) { return s.Open(), nil }
+	return s, func(*config.Config) (core.Backend, error) { return s.Open(), nil }
 }
 
 // unreachable opens nothing.
-func unreachable(*config.Config) (full.Backend, error) {
+func unreachable(*config.Config) (core.Backend, error) {
 	return nil, &backends.Error{Op: "open", Backend: "test:x", Err: errors.New("nobody there"), Remedy: "start it"}
 }
 
 // untouched fails the test when a store is opened.
 func untouched(t testing.TB) opener {
-	return func(*config.Config) (full.Backend, error) {
+	return func(*config.Config) (core.Backend, error) {
 		t.Error("a store was opened")
 		return nil, errors.New("not to be opened")
 	}
@@ -112,7 +112,7 @@ func untouched(t testing.TB) opener {
 // taken takes a lease for somebody else.
 func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
-	return must(s.Open().Acquire(t.Context(), full.Plain(r)))
+	return must(s.Open().Acquire(t.Context(), core.Plain(r)))
 }
 
 // ran adds finished runs to a key. Another host releases them, so that only the store's clock dates their end.

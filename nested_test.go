@@ -11,13 +11,13 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // insideJob takes a lease as a run would, and returns the environment of its job. outer is that of the run itself.
 func insideJob(t *testing.T, s *sharedMemory, outer []string, key, holder string) (env []string, _ backends.Lease) {
 	dump := tempFile(t, "")
-	open := func(*config.Config) (full.Backend, error) { return s.Open(), nil }
+	open := func(*config.Config) (core.Backend, error) { return s.Open(), nil }
 	invoke(t, open, outer, "--key", key, "--holder", holder, "--", "/bin/sh", "-c", `env >"$0"`, dump).want(t, 0)
 
 	for line := range strings.Lines(string(must(os.ReadFile(dump)))) {
@@ -73,7 +73,7 @@ func TestANestedRunPassesTheWaitersThatThePauseHoldsUp(t *testing.T) {
 	waiting, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go func() {
-		_ = s.Open().Wait(waiting, full.Plain(backends.Request{Key: "step", Owner: backends.NewOwner(), Slots: 1}))
+		_ = s.Open().Wait(waiting, core.Plain(backends.Request{Key: "step", Owner: backends.NewOwner(), Slots: 1}))
 	}()
 
 	announced := func(st backends.State) bool { return st.Key == "step" && len(st.Queue) > 0 }

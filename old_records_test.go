@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // A key's document has only its last 5 to 14 records. These tests check the facts that must outlive them.
@@ -25,7 +25,7 @@ func (c *calendar) acquire(runID string, attempts int) backends.Lease {
 	if strings.HasSuffix(runID, "Z") {
 		r.Schedule, r.Zone = atTwo, "UTC"
 	}
-	return must(c.store.Open().Acquire(c.t.Context(), full.Plain(r)))
+	return must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
 }
 
 func (c *calendar) finish(runID string, attempts int, outcome backends.Outcome) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -72,7 +72,7 @@ func TestPauseTakesItsOptionsFromVariables(t *testing.T) {
 
 // examined is a backend that can be initialised and has findings.
 type examined struct {
-	full.Backend
+	core.Backend
 	checks []backends.Check
 	inits  int
 	err    error
@@ -87,7 +87,7 @@ func (e *examined) InitPlan() string { return "create table t" }
 func TestInit(t *testing.T) {
 	store, plain := inMemory()
 	e := &examined{Backend: store.Open()}
-	open := func(*config.Config) (full.Backend, error) { return e, nil }
+	open := func(*config.Config) (core.Backend, error) { return e, nil }
 	if got := invoke(t, open, nil, "init", "--print"); got.code != 0 || got.out != "create table t\n" || e.inits != 0 {
 		t.Errorf("%+v, %d", got, e.inits)
 	}

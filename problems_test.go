@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // crash leaves a lease that has run out.
 func (c *calendar) crash(pauseAfter int) backends.Lease {
 	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "dead", Slots: 1, TTL: time.Minute, PauseAfter: pauseAfter}
-	l := must(c.store.Open().Acquire(c.t.Context(), full.Plain(r)))
+	l := must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
 	c.offset.Add(int64(time.Hour))
 	return l
 }
@@ -66,7 +66,7 @@ func TestALateSuccessEndsThePauseThatItsCrashCaused(t *testing.T) {
 	cutOff := c.crash(1)
 	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is now paused")
 
-	must(full.LeaseOf(cutOff).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 59*time.Minute))
+	must(core.LeaseOf(cutOff).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 59*time.Minute))
 	c.lockrun("history k --json --outcome resumed").says(t, 0, "had succeeded")
 	c.lockrun("--key k -- /bin/true").want(t, 0)
 }

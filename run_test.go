@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // faults says what happens before an operation, by its name. If that returns an error, the operation is not carried out.
@@ -36,20 +36,20 @@ func (f faults) before(ctx context.Context, op string, do func() error) error {
 // faulty is a real store, and its lease, with faults that a server cannot be made to show on cue. It opens and grants
 // however late that is, so a short --backend-timeout only affects the faults.
 type faulty struct {
-	full.Backend
-	full.Lease
+	core.Backend
+	core.Lease
 	faults
 }
 
-func (f faulty) open(*config.Config) (full.Backend, error) {
+func (f faulty) open(*config.Config) (core.Backend, error) {
 	return f, f.before(context.Background(), "open", func() error { return nil })
 }
 
-func (f faulty) Acquire(ctx context.Context, r full.Request) (_ backends.Lease, err error) {
+func (f faulty) Acquire(ctx context.Context, r core.Request) (_ backends.Lease, err error) {
 	err = f.before(ctx, "acquire", func() error {
 		granted, err := f.Backend.Acquire(context.WithoutCancel(ctx), r)
 		if err == nil {
-			f.Lease = full.LeaseOf(granted)
+			f.Lease = core.LeaseOf(granted)
 		}
 		return err
 	})
@@ -75,7 +75,7 @@ func (f faulty) Renew(ctx context.Context, ttl time.Duration) error {
 	return f.before(ctx, "renew", func() error { return f.Lease.Renew(ctx, ttl) })
 }
 
-func (f faulty) Report(ctx context.Context, e backends.End, ago time.Duration) (receipt full.Receipt, err error) {
+func (f faulty) Report(ctx context.Context, e backends.End, ago time.Duration) (receipt core.Receipt, err error) {
 	err = f.before(ctx, "release", func() error { receipt, err = f.Lease.Report(ctx, e, ago); return err })
 	return receipt, err
 }
@@ -106,7 +106,7 @@ func dawdles(context.Context) error   { time.Sleep(100 * time.Millisecond); retu
 // The command "await TEXT" runs until lockrun has printed that text.
 func TestRunOnAFaultyStore(t *testing.T) {
 	const bug, nobody = "internal error, please report it: oops", `\(broken by an operator, expired, or removed\)`
-	var store full.Backend
+	var store core.Backend
 	unlocks := func(ctx context.Context) error { _, err := store.Break(ctx, "k", 0, "broken by ann"); return err }
 	forbidden := func(context.Context) error { t.Error("the store was used when it must not be"); return nil }
 	denied, lost := &backends.Error{Err: errors.New("denied"), Permanent: true}, backends.ErrLost

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
@@ -24,7 +24,7 @@ func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
 
 	hang := func(runID string) int64 {
 		r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-1", RunID: runID, Slots: 1, TTL: time.Hour}
-		return must(store.Open().Acquire(t.Context(), full.Plain(r))).Grant().Token
+		return must(store.Open().Acquire(t.Context(), core.Plain(r))).Grant().Token
 	}
 
 	// alert starts a run that is skipped, and returns the record that its hooks received, if any.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -52,7 +52,7 @@ func TestUnresolvedRunIsListedUntilItIsMarked(t *testing.T) {
 		c.lockrun("metrics").says(t, 0, `lockrun_job_healthy{key="k"} 1`)
 
 		again := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, RunID: id, Attempts: 1}
-		if err := c.store.Open().Probe(t.Context(), full.Plain(again)); !strings.Contains(fmt.Sprint(err), "half done") {
+		if err := c.store.Open().Probe(t.Context(), core.Plain(again)); !strings.Contains(fmt.Sprint(err), "half done") {
 			t.Errorf("the refusal is: %v", err)
 		}
 
@@ -88,13 +88,13 @@ func TestUnresolvedDependsOnHowTheLastAttemptEnded(t *testing.T) {
 			prompt := newCalendar(t)
 			l := prompt.acquire("may", test.attempts)
 			prompt.wantUnresolved(0)
-			must(full.LeaseOf(l).Report(t.Context(), test.end, 0))
+			must(core.LeaseOf(l).Report(t.Context(), test.end, 0))
 			prompt.wantUnresolved(test.want)
 
 			late := newCalendar(t)
 			l = late.interrupt("may", test.attempts)
 			late.manyRuns("may", backends.Succeeded)
-			must(full.LeaseOf(l).Report(t.Context(), test.end, time.Minute))
+			must(core.LeaseOf(l).Report(t.Context(), test.end, time.Minute))
 			late.wantUnresolved(test.want)
 		})
 	}
@@ -112,7 +112,7 @@ func TestUnresolvedRunNeedsASuccessfulRetry(t *testing.T) {
 	l := c.acquire("may", 4)
 	c.lockrun("check").omits(t, "--attempts").says(t, 0, "running again on web-1")
 
-	must(full.LeaseOf(l).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 0))
+	must(core.LeaseOf(l).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 0))
 	c.wantUnresolved(0)
 }
 
@@ -163,7 +163,7 @@ func TestUnresolvedRunsAddNoRequestToAHealthyRun(t *testing.T) {
 		c.manyRuns("may", backends.Succeeded)
 
 		store := &requestCounter{Store: c.store.Store}
-		c.open = func(*config.Config) (full.Backend, error) { return full.Of(lease.New(store, backends.Options{})), nil }
+		c.open = func(*config.Config) (core.Backend, error) { return core.Of(lease.New(store, backends.Options{})), nil }
 		c.lockrun("--key k --run-id june --hook recovered=true "+options+" -- true").want(t, 0)
 		return store.requests.Load()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -251,7 +251,7 @@ func TestOfRunsThatAreRefusedTogetherOneWarns(t *testing.T) {
 		seconds.Add(1)
 		second = invoke(t, open, nil, line...)
 	})}
-	first := invoke(t, func(*config.Config) (full.Backend, error) { return full.Of(lease.New(slow, backends.Options{})), nil }, nil, line...)
+	first := invoke(t, func(*config.Config) (core.Backend, error) { return core.Of(lease.New(slow, backends.Options{})), nil }, nil, line...)
 
 	if said := first.err + second.err; strings.Count(said, "too long") != 1 || second.code != codeSkipped {
 		t.Errorf("they said:\n%s", said)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -17,7 +17,7 @@ import (
 // acquireCall holds the state of one call to Acquire.
 type acquireCall struct {
 	b      *backend
-	r      full.Request
+	r      core.Request
 	waiter *waiter // nil if the run is not queued
 	memory *waiterMemory
 	turn   bool // true if Wait has just found no waiter ahead of this run
@@ -32,7 +32,7 @@ type acquireCall struct {
 	wroteCrashes bool // true if an earlier write in this call already handled crashes
 }
 
-func (b *backend) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+func (b *backend) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	if err := backends.CheckKey(r.Key); err != nil {
 		return nil, err
 	}
@@ -270,8 +270,8 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	}
 }
 
-// Probe implements full.Backend. It may be called concurrently with Wait for the same run.
-func (b *backend) Probe(ctx context.Context, request full.Request) error {
+// Probe implements core.Backend. It may be called concurrently with Wait for the same run.
+func (b *backend) Probe(ctx context.Context, request core.Request) error {
 	r := request.Request
 	if err := backends.CheckKey(r.Key); err != nil {
 		return err

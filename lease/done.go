@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// MarkDone implements full.Backend.
+// MarkDone implements core.Backend.
 func (b *backend) MarkDone(ctx context.Context, mark backends.Record) error {
 	if err := cmp.Or(backends.CheckKey(mark.Key), backends.CheckRunID(mark.RunID)); err != nil {
 		return err

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -28,7 +28,7 @@ type reportCall struct {
 	recorded // the result of the latest try at updating the key's document
 }
 
-// Report implements full.Lease. It records the job's result and releases the lease. The parameter ago is the time that
+// Report implements core.Lease. It records the job's result and releases the lease. The parameter ago is the time that
 // has passed since the job ended.
 //
 // Normally the job has just ended and the lease is still live, so a single write based on the cached document is
@@ -38,7 +38,7 @@ type reportCall struct {
 //     appear to have been blocked by a running job. Correcting their status requires the store-wide pause rules.
 //   - The lease has already ended. Report then needs the stored state of the run id, and any record of how the lease
 //     ended.
-func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
+func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
 	r, err := l.release(ctx, end, func(ctx context.Context, via route) (recorded, error) {
@@ -72,7 +72,7 @@ func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	}
 
 	c.d, c.at, c.ended = d, at, at.Now.Add(-ago)
-	c.receipt, c.broken = full.Receipt{}, nil
+	c.receipt, c.broken = core.Receipt{}, nil
 
 	return state.Report{Lease: c.slot, End: c.end, Ago: ago}
 }
@@ -127,7 +127,7 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 		c.ended = known.EndedAt
 		return storage.ErrUnchanged
 	case known != nil && known.Outcome == backends.Unlocked:
-		c.broken = &full.BrokenError{By: known.Reason}
+		c.broken = &core.BrokenError{By: known.Reason}
 		d.CompleteUnlocked(report, c.b.store.Settings, at, storage.OutputName)
 	default:
 		c.receipt.Gone = true
@@ -143,7 +143,7 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 // determine whether this key stays blocked for --lock-delay.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
-		c.broken = &full.BrokenError{By: "broken by an operator"}
+		c.broken = &core.BrokenError{By: "broken by an operator"}
 	}
 	if c.d.FindSlot(func(s *state.Slot) bool { return s.Token == c.slot.Token && !s.Released }) == nil {
 		return storage.ErrUnchanged

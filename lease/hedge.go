@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
@@ -51,8 +51,8 @@ type recorded struct {
 	d       *state.Document
 	at      state.Moment
 	ended   time.Time // when the job ended, by the store's clock
-	receipt full.Receipt
-	broken  *full.BrokenError
+	receipt core.Receipt
+	broken  *core.BrokenError
 }
 
 // releaseAttempt records a run's result in the key's document. It must be safe to call concurrently.

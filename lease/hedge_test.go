@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -72,11 +72,11 @@ func TestHedgedRelease(t *testing.T) {
 			b := host(old)
 			b.SetReopen(func() (backends.Store, error) { opens.Add(1); return fresh, nil })
 
-			var all []full.Lease
+			var all []core.Lease
 			for i := range leases {
 				r := Request([]string{"", "id"}[i%2])
 				r.Key = fmt.Sprint("k", i)
-				all = append(all, full.LeaseOf(Acquired(t, b, r)))
+				all = append(all, core.LeaseOf(Acquired(t, b, r)))
 			}
 			synctest.Wait()
 			old.delays = c.old
@@ -120,7 +120,7 @@ func TestASupersededReleaseAttemptDoesNotWrite(t *testing.T) {
 		b.SetReopen(func() (backends.Store, error) { return &delayedStore{Store: data}, nil })
 
 		r := Request("id")
-		l := full.LeaseOf(Acquired(t, b, r))
+		l := core.LeaseOf(Acquired(t, b, r))
 		synctest.Wait()
 		old.request = 2 * hedgeDelay
 

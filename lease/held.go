@@ -27,19 +27,19 @@ type held struct {
 
 func (l *held) Grant() backends.Grant { return l.grant }
 
-// Request implements full.Lease.
+// Request implements core.Lease.
 func (l *held) Request() backends.Request {
 	s := &l.slot
 	return backends.Request{Key: l.key, Owner: s.Owner, Host: s.Host, PID: s.PID, RunID: s.RunID, Zone: s.Zone, With: s.With, Job: s.Job}
 }
 
-// Interrupted implements full.Lease.
+// Interrupted implements core.Lease.
 func (l *held) Interrupted() *backends.Record { return l.interrupted }
 
-// FirstRepeat implements full.Lease.
+// FirstRepeat implements core.Lease.
 func (l *held) FirstRepeat() *backends.Record { return l.repeats }
 
-// Syncers implements full.Lease.
+// Syncers implements core.Lease.
 func (l *held) Syncers() []backends.Syncer {
 	countsAttempt := l.slot.Job == "" // an additional key does not
 	if s := l.b.store.Can.Syncer; s != nil && countsAttempt {

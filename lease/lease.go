@@ -22,7 +22,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/cleanup"
 	"github.com/lockrun/lockrun/lease/internal/history"
 	"github.com/lockrun/lockrun/lease/internal/legacy"
@@ -30,7 +30,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// backend implements full.Backend on top of a backends.Store.
+// backend implements core.Backend on top of a backends.Store.
 type backend struct {
 	store   *storage.Client
 	legacy  *legacy.Gate
@@ -45,8 +45,8 @@ type backend struct {
 }
 
 var (
-	_ full.Backend = (*backend)(nil)
-	_ full.Lease   = (*held)(nil)
+	_ core.Backend = (*backend)(nil)
+	_ core.Lease   = (*held)(nil)
 )
 
 // New returns the backend of a store. It does not use the network. Closing the backend closes the store.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -34,7 +34,7 @@ func TestPauseAfterLeavesTimeForALateReport(t *testing.T) {
 	}
 
 	success := backends.End{Outcome: backends.Succeeded, ExitCode: new(0), Tries: 1}
-	if _, err := full.LeaseOf(job).Report(t.Context(), success, 270*time.Second); err != nil {
+	if _, err := core.LeaseOf(job).Report(t.Context(), success, 270*time.Second); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := ask("web-2", "tomorrow", backends.Caution{}); err != nil {

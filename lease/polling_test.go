@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -41,7 +41,7 @@ func (s *versioned) Versions(ctx context.Context, names ...string) (versions []s
 func TestAPollFetchesOnlyTheKeysThatHaveChanged(t *testing.T) {
 	var ahead time.Duration
 	s := &versioned{Store: memory.New(func() time.Time { return time.Now().Add(ahead) })}
-	host, reader := lease.New(s.Store, backends.Options{}), full.Of(lease.New(s, backends.Options{}))
+	host, reader := lease.New(s.Store, backends.Options{}), core.Of(lease.New(s, backends.Options{}))
 
 	request := func(n int) backends.Request {
 		r := Request("")

@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
-// public wraps backend for external callers, whose backends.Request it converts to a full.Request. lockrun's own code
-// needs the extra fields of full.Request, so it removes the wrapper with full.Of.
+// public wraps backend for external callers, whose backends.Request it converts to a core.Request. lockrun's own code
+// needs the extra fields of core.Request, so it removes the wrapper with core.Of.
 type public struct{ *backend }
 
 // publicIniter is the backend of a store that requires one-time initialisation. It adds an Init method to `public`.
@@ -17,7 +17,7 @@ type publicIniter struct {
 	backends.Initer
 }
 
-// Public wraps b in the public backends.Backend interface. It is called by full.Public.
+// Public wraps b in the public backends.Backend interface. It is called by core.Public.
 func (b *backend) Public() backends.Backend {
 	if b.store.Can.Initer != nil {
 		return publicIniter{public{b}, &initer{b}}
@@ -25,8 +25,8 @@ func (b *backend) Public() backends.Backend {
 	return public{b}
 }
 
-// Full returns the underlying backend with its internal interface. It is called by full.Of.
-func (p public) Full() full.Backend {
+// Full returns the underlying backend with its internal interface. It is called by core.Of.
+func (p public) Full() core.Backend {
 	if p.store.Can.Initer != nil {
 		return &initer{p.backend}
 	}
@@ -34,14 +34,14 @@ func (p public) Full() full.Backend {
 }
 
 func (p public) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	return p.backend.Acquire(ctx, full.Request{Request: r, ShowsPlace: true})
+	return p.backend.Acquire(ctx, core.Request{Request: r, ShowsPlace: true})
 }
 
 func (p public) Wait(ctx context.Context, r backends.Request) error {
-	return p.backend.Wait(ctx, full.Plain(r))
+	return p.backend.Wait(ctx, core.Plain(r))
 }
 
 // Probe implements backends.Prober.
 func (p public) Probe(ctx context.Context, r backends.Request) error {
-	return p.backend.Probe(ctx, full.Request{Request: r, ShowsPlace: true})
+	return p.backend.Probe(ctx, core.Request{Request: r, ShowsPlace: true})
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -23,7 +23,7 @@ func (billed) Billed() bool { return true }
 // await takes a lease as a run with --wait does. It returns nil if ctx ends first.
 func await(ctx context.Context, b public, r backends.Request) backends.Lease {
 	for ctx.Err() == nil {
-		l, err := b.Full().Acquire(ctx, full.Plain(r))
+		l, err := b.Full().Acquire(ctx, core.Plain(r))
 		if err == nil {
 			return l
 		}

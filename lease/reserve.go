@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/jitter"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -20,7 +20,7 @@ import (
 // A store outage can delay a job's result, so after an outage a standby must allow time for the result to arrive before
 // taking over. A standby in reserve may not notice an outage between two polls, so it needs the same delay. Only the
 // caller can apply the delay, because only the caller knows how long the store has been reachable. A run is therefore
-// put in reserve only if the caller opts in by setting full.Request.OnReserve.
+// put in reserve only if the caller opts in by setting core.Request.OnReserve.
 
 const (
 	readyStandbys = 2
@@ -54,7 +54,7 @@ func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
 	return &wakeup{inReserve: true, longest: s.delay/2 + jitter.N(s.delay/2)}
 }
 
-func mayBeReserve(r full.Request) bool {
+func mayBeReserve(r core.Request) bool {
 	return r.Standby && r.RunID != "" && !r.Rerun && !r.Replace && r.OnReserve != nil
 }
 
@@ -63,7 +63,7 @@ func mayBeReserve(r full.Request) bool {
 //
 // It first checks the standbys that the previous poll found, whose queue entries the caller must load into v.Extra. It
 // searches the queue only if too few of them are still waiting.
-func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Request, v storage.View) (_ bool, err error) {
+func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r core.Request, v storage.View) (_ bool, err error) {
 	if !mayBeReserve(r) {
 		return false, nil
 	}
@@ -85,7 +85,7 @@ func (q *queue) keepInReserve(ctx context.Context, d *state.Document, r full.Req
 //
 // Standbys that start simultaneously all find the queue empty, so too many of them join. Each one therefore checks
 // again a few times shortly after joining, when the others have become visible.
-func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r full.Request, w *waiter, at state.Moment) (bool, error) {
+func (q *queue) moveToReserve(ctx context.Context, d *state.Document, r core.Request, w *waiter, at state.Moment) (bool, error) {
 	isNew := at.Now.Sub(w.entry.Since) < w.pace.life
 	beatIsOver := at.Now.Sub(w.counted) > w.pace.beat/2
 	if !mayBeReserve(r) || !isNew || !beatIsOver {
@@ -128,7 +128,7 @@ func (q *queue) findReady(ctx context.Context, d *state.Document, r backends.Req
 	return ready[:min(len(ready), readyStandbys)], nil
 }
 
-// CloseIdleConnections implements full.Backend.
+// CloseIdleConnections implements core.Backend.
 //
 // It does nothing while this process may hold a lease, because a renewal would then need a new connection, which a
 // server at its connection limit would reject. There is no race with Acquire, which adds the run to b.owners before

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/lease/internal/history"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"

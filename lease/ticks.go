@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TickTime implements full.TickKeeper. It returns the time from which to compute the current tick. Normally it returns
+// TickTime implements core.TickKeeper. It returns the time from which to compute the current tick. Normally it returns
 // `shown`, the time on the store's clock, so that all hosts agree on the tick.
 //
 // For SQLite, which serves only one host, it returns the system time, because cron uses that. The two can differ: while
@@ -21,12 +21,12 @@ func (b *backend) TickTime(shown time.Time) time.Time {
 	return shown
 }
 
-// EndedTicks implements full.TickKeeper.
+// EndedTicks implements core.TickKeeper.
 func (b *backend) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
 	return b.reports.EndedTicks(ctx, key, within)
 }
 
-// CloseTicks implements full.TickKeeper.
+// CloseTicks implements core.TickKeeper.
 func (b *backend) CloseTicks(ctx context.Context, key string, ticks []time.Time) error {
 	return b.store.Explain("record completed ticks", b.store.Change(ctx, key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.CloseTicks(ticks) {

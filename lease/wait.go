@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -44,7 +44,7 @@ var errStalled = errors.New("the store was briefly unavailable")
 //   - The lease may now be available to r.
 //   - The lease will never be granted to r, so there is no point in waiting.
 //   - The run is a standby that has just joined the queue, having only polled the key until now; see reserve.go.
-func (b *backend) Wait(ctx context.Context, r full.Request) error {
+func (b *backend) Wait(ctx context.Context, r core.Request) error {
 	wasInReserve := false
 
 	for {
@@ -80,12 +80,12 @@ func (b *backend) waitFailed(owner string, err error) error {
 	err = b.store.Explain("wait", err)
 
 	if w := b.queue.waiterOf(owner); w != nil && w.entry.Until.IsZero() {
-		return &full.NoPlaceError{Err: err}
+		return &core.NoPlaceError{Err: err}
 	}
 	return err
 }
 
-// Enqueue implements full.Backend.
+// Enqueue implements core.Backend.
 func (b *backend) Enqueue(ctx context.Context, r backends.Request) (ticket int64, _ error) {
 	err := b.store.Change(ctx, r.Key, "", func(d *state.Document, at state.Moment) (err error) {
 		w := b.queue.waiterOf(r.Owner)
@@ -108,7 +108,7 @@ func (b *backend) Enqueue(ctx context.Context, r backends.Request) (ticket int64
 
 // check reads the key, maintains the run's queue entry, and returns what to wait for next. It returns nil if the wait
 // is over.
-func (q *queue) check(ctx context.Context, request full.Request) (*wakeup, error) {
+func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error) {
 	r := request.Request
 
 	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Request)

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// FirstToWarn implements full.Backend. It reports whether owner is the first run to warn about subject, so that only
+// FirstToWarn implements core.Backend. It reports whether owner is the first run to warn about subject, so that only
 // one run prints the warning.
 //
 // Each run tries to record its name in the key's document with a conditional write, and only one succeeds. The history

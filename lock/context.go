@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // scope describes one call of Client.Run, and is stored in the context passed to the user's
@@ -88,7 +88,7 @@ func RunIDOf(ctx context.Context) string {
 
 // runningIn walks from s through its enclosing scopes, and returns the scopes that use store and
 // whose function has not yet returned.
-func (s *scope) runningIn(store full.Backend) (running []*scope) {
+func (s *scope) runningIn(store core.Backend) (running []*scope) {
 	for ; s != nil; s = s.outer {
 		if s.store == store.Name() && !s.ended.Load() {
 			running = append(running, s)
@@ -98,7 +98,7 @@ func (s *scope) runningIn(store full.Backend) (running []*scope) {
 }
 
 // Runs implements run.Enclosure. It lists the keys that enclosing runs hold in store.
-func (s *scope) Runs(_ context.Context, store full.Backend) (runs *backends.EnclosingRun) {
+func (s *scope) Runs(_ context.Context, store core.Backend) (runs *backends.EnclosingRun) {
 	for _, outer := range s.runningIn(store) {
 		for _, key := range outer.held {
 			runs = &backends.EnclosingRun{Key: key.Name, Holder: outer.holder, Next: runs}
@@ -109,7 +109,7 @@ func (s *scope) Runs(_ context.Context, store full.Backend) (runs *backends.Encl
 
 // Blocks implements run.Enclosure. It reports whether enclosing runs hold every slot of the wanted
 // key, in which case waiting for the key would deadlock.
-func (s *scope) Blocks(_ context.Context, store full.Backend, wanted holder.Key) bool {
+func (s *scope) Blocks(_ context.Context, store core.Backend, wanted holder.Key) bool {
 	taken, limit := 0, wanted.Slots
 	for _, outer := range s.runningIn(store) {
 		if held := outer.find(wanted.Name); held.token != 0 {

@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -80,7 +80,7 @@ const connections = 10
 // 10 connections to each server, and lease renewals take priority over other requests. If a release
 // request gets no response, the client temporarily opens one extra connection to retry it.
 type Client struct {
-	store  full.Backend
+	store  core.Backend
 	stores *storeset.Set // a set whose only member is store
 
 	host string // host name, for display only
@@ -102,7 +102,7 @@ func Open(driver backends.OpenFunc, url string) (*Client, error) {
 		return nil, err
 	}
 
-	c := &Client{store: full.Of(reopen.Enable(lease.New(store, options), again)), pid: os.Getpid()}
+	c := &Client{store: core.Of(reopen.Enable(lease.New(store, options), again)), pid: os.Getpid()}
 	c.stores = storeset.New(storeset.Opened(storeset.Backend, c.store))
 	c.host, _ = os.Hostname()
 

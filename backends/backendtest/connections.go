@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/notice"
 	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
@@ -33,7 +33,7 @@ func testDeadConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	defer b.Close()
 	defer p.HangUp()
 
-	l := full.LeaseOf(granted(t, b, Request("dropped")))
+	l := core.LeaseOf(granted(t, b, Request("dropped")))
 	_ = backends.Each(connections, func(int) error { _, _, err := s.Load(t.Context(), "k/dropped"); return err })
 	p.DropExisting()
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -19,13 +19,13 @@ func testOperatorsMark(t *testing.T, open Opener) {
 	granted(t, b, payment)
 
 	mark := backends.Record{Key: "k", RunID: "may", Outcome: backends.Succeeded, Holder: "anna", Owner: backends.NewOwner()}
-	if err := full.Of(b).MarkDone(t.Context(), mark); !errors.As(err, new(*backends.HeldError)) {
+	if err := core.Of(b).MarkDone(t.Context(), mark); !errors.As(err, new(*backends.HeldError)) {
 		t.Fatalf("while the run holds the key: %v", err)
 	}
 
 	s.after = 2 * payment.TTL
 	for range 2 { // as after a lost answer
-		if err := full.Of(b).MarkDone(t.Context(), mark); err != nil {
+		if err := core.Of(b).MarkDone(t.Context(), mark); err != nil {
 			t.Fatal(err)
 		}
 	}

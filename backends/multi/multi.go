@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // New returns a backend that grants a lease if all of these do. It reports, pauses and resumes on the first one. Each
@@ -22,7 +22,7 @@ func New(all []backends.Backend, _ time.Duration) backends.Backend {
 		return all[0]
 	}
 
-	stores := make([]full.Backend, len(all))
+	stores := make([]core.Backend, len(all))
 	for i, b := range all {
 		stores[i] = foreign{Backend: b}
 	}
@@ -33,20 +33,20 @@ func New(all []backends.Backend, _ time.Duration) backends.Backend {
 
 // combined hides the abilities that would reach only the first backend.
 type combined struct {
-	full.Basics
-	stores full.Backend
+	core.Basics
+	stores core.Backend
 }
 
 func (c combined) Acquire(ctx context.Context, r backends.Request) (backends.Lease, error) {
-	return c.stores.Acquire(ctx, full.Plain(r))
+	return c.stores.Acquire(ctx, core.Plain(r))
 }
 
 func (c combined) Wait(ctx context.Context, r backends.Request) error {
-	return c.stores.Wait(ctx, full.Plain(r))
+	return c.stores.Wait(ctx, core.Plain(r))
 }
 
 func (c combined) Probe(ctx context.Context, r backends.Request) error {
-	return c.stores.Probe(ctx, full.Plain(r))
+	return c.stores.Probe(ctx, core.Plain(r))
 }
 
 func (c combined) LastSeen(r backends.Request) *backends.HeldError { return c.stores.LastSeen(r) }
@@ -55,14 +55,14 @@ func (c combined) LastSeen(r backends.Request) *backends.HeldError { return c.st
 // [combined] hides the others.
 type foreign struct {
 	backends.Backend
-	full.Abilities
+	core.Abilities
 }
 
-func (f foreign) Wait(ctx context.Context, r full.Request) error {
+func (f foreign) Wait(ctx context.Context, r core.Request) error {
 	return f.Backend.Wait(ctx, r.Request)
 }
 
-func (f foreign) Probe(ctx context.Context, r full.Request) error {
+func (f foreign) Probe(ctx context.Context, r core.Request) error {
 	if prober, ok := f.Backend.(backends.Prober); ok {
 		return prober.Probe(ctx, r.Request)
 	}
@@ -76,7 +76,7 @@ func (f foreign) LastSeen(r backends.Request) *backends.HeldError {
 	return nil
 }
 
-func (f foreign) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+func (f foreign) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	l, err := f.Backend.Acquire(ctx, r.Request)
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (f foreign) Attach(ctx context.Context, key string, token int64) (backends.
 	}
 
 	attached := foreignLease{Lease: l}
-	if own, ok := l.(full.Lease); ok {
+	if own, ok := l.(core.Lease); ok {
 		attached.request = own.Request()
 	}
 	return attached, nil
@@ -102,7 +102,7 @@ type foreignLease struct {
 	request backends.Request
 }
 
-var _ full.Lease = foreignLease{}
+var _ core.Lease = foreignLease{}
 
 func (l foreignLease) Request() backends.Request { return l.request }
 
@@ -123,6 +123,6 @@ func (l foreignLease) StopRequested(ctx context.Context) bool {
 }
 
 // Report can only release the lease, and so fails once that has run out.
-func (l foreignLease) Report(ctx context.Context, end backends.End, _ time.Duration) (full.Receipt, error) {
-	return full.Receipt{}, l.Release(ctx, end)
+func (l foreignLease) Report(ctx context.Context, end backends.End, _ time.Duration) (core.Receipt, error) {
+	return core.Receipt{}, l.Release(ctx, end)
 }

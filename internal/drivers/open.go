@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/internal/secret"
 	"github.com/lockrun/lockrun/internal/urlparams"
@@ -21,13 +21,13 @@ import (
 )
 
 // Opener opens the first store that a configuration names. It does not use the network. Tests bring their own.
-type Opener func(cfg *config.Config) (full.Backend, error)
+type Opener func(cfg *config.Config) (core.Backend, error)
 
 // Stores returns the stores that a configuration names. None of them is open yet.
 func (open Opener) Stores(cfg *config.Config) *storeset.Set {
 	set := &storeset.Set{Timeout: cfg.BackendTimeout}
 	add := func(st config.Store, roles storeset.Role) {
-		m := storeset.Lazy(roles, func() (full.Backend, error) { return open.One(cfg, st) })
+		m := storeset.Lazy(roles, func() (core.Backend, error) { return open.One(cfg, st) })
 		m.Shown, m.Embedded = backends.Redact(st.URL), st.URL == ""
 		if m.Embedded {
 			m.Shown = "sqlite"
@@ -59,7 +59,7 @@ func (open Opener) Stores(cfg *config.Config) *storeset.Set {
 }
 
 // One opens a store with the settings of a configuration.
-func (open Opener) One(cfg *config.Config, st config.Store) (full.Backend, error) {
+func (open Opener) One(cfg *config.Config, st config.Store) (core.Backend, error) {
 	alone := *cfg
 	alone.Backends, alone.Record, alone.Fallback = []config.Store{st}, nil, nil
 
@@ -67,7 +67,7 @@ func (open Opener) One(cfg *config.Config, st config.Store) (full.Backend, error
 }
 
 // Open is the Opener of the command. If its URL is wrong, the error says where the URL was written.
-func Open(cfg *config.Config) (_ full.Backend, err error) {
+func Open(cfg *config.Config) (_ core.Backend, err error) {
 	st := cfg.Backends[0]
 	defer func() {
 		if st.From != "" && errors.As(err, new(*backends.UsageError)) {
@@ -101,7 +101,7 @@ func Open(cfg *config.Config) (_ full.Backend, err error) {
 	if !cfg.KeepLayout { // a large old file takes longer than the timeout of the first request
 		lease.Upgrade(context.Background(), b)
 	}
-	return full.Of(b), nil
+	return core.Of(b), nil
 }
 
 // urlOf returns the store's URL, by default that of the embedded store.

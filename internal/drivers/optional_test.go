@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -19,12 +19,12 @@ func TestAnUnresolvableOptionalStoreDelaysARunOnlyBriefly(t *testing.T) {
 
 	for _, role := range []string{"record", "fallback"} {
 		unresolvable := backendtest.Driver[backends.Store](redis.Open).Open(t, "redis://"+role+".test")
-		optional := full.Of(lease.New(unresolvable, backends.Options{}))
-		store := full.Of(lease.New(memory.New(nil), backends.Options{}))
+		optional := core.Of(lease.New(unresolvable, backends.Options{}))
+		store := core.Of(lease.New(memory.New(nil), backends.Options{}))
 
 		o := holder.Options{Timeout: 3 * time.Second}
 		if role == "record" {
-			o.Others = []full.Backend{optional}
+			o.Others = []core.Backend{optional}
 		} else {
 			store = holder.Combine(store, holder.Advisory(optional, "", func(error) {}))
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -77,7 +77,7 @@ func (c *Call) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 }
 
 // autoTTL derives the TTL from the key's history. If the store is down, the request for the lease will report it.
-func (c *Call) autoTTL(ctx context.Context, store full.Backend) time.Duration {
+func (c *Call) autoTTL(ctx context.Context, store core.Backend) time.Duration {
 	q := backends.Query{Key: c.Cfg.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: config.AutoTTLRuns}
 	runs, err := holder.Call(ctx, c.Cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) { return store.History(ctx, q) })
 

@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -40,8 +40,8 @@ func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 			}
 
 			stores := map[string]*memory.Store{redis: memory.New(nil), other: memory.New(nil), sqlite: memory.New(nil)}
-			connect := func(url string) full.Backend { return full.Of(lease.New(stores[url], backends.Options{})) }
-			open := drivers.Opener(func(cfg *config.Config) (full.Backend, error) { return connect(cfg.Backends[0].URL), nil })
+			connect := func(url string) core.Backend { return core.Of(lease.New(stores[url], backends.Options{})) }
+			open := drivers.Opener(func(cfg *config.Config) (core.Backend, error) { return connect(cfg.Backends[0].URL), nil })
 
 			spec := run.Spec{Key: "k", Slots: 1, TTL: time.Hour, LockDelay: c.delay}
 			r := run.New(spec, open.Stores(cfg), boottime.Now, &run.ContextShutdown{Context: t.Context()})

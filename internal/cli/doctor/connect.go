@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // connect sends the first request to a store, with the DNS allowance of a run, and reports slow name resolution.
-func (e *Exam) connect(b full.Backend, role string) error {
+func (e *Exam) connect(b core.Backend, role string) error {
 	measured := dial.WithAllowance(context.Background())
 	ctx := measured
 	if e.Cfg.ExplicitBackendTimeout {

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -130,7 +130,7 @@ func (e *Exam) checkOpen(store, role string, err error) {
 
 // measure times a few requests, and returns how far the store's clock is ahead, with the margin of error. It only reads, so that
 // doctor works without write access.
-func (e *Exam) measure(b full.Backend) (offset, margin time.Duration, err error) {
+func (e *Exam) measure(b core.Backend) (offset, margin time.Duration, err error) {
 	for i := range 5 {
 		sent := time.Now()
 		now, err := ask(e, b.Now)

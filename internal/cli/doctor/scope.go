@@ -5,11 +5,11 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // checkScope says who shares the store's locks. Two hosts exclude each other only if they have the same scope.
-func (e *Exam) checkScope(b full.Backend, role string, store *storeset.Member) {
+func (e *Exam) checkScope(b core.Backend, role string, store *storeset.Member) {
 	check := role + "scope"
 	if store.Embedded {
 		e.pass(b.Name(), check, "this host and user only", "")

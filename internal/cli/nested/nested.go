@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // runsVariable lists the runs around a job, however deep. With it, a lockrun inside the job knows when it would wait for
@@ -84,7 +84,7 @@ func (e *enclosure) names(s backends.State) bool {
 
 // Runs asks the store, because the variables alone prove nothing. A daemon that a job has started keeps them for ever, and
 // would pass each later pause. If the store does not answer, the run counts as one of its own.
-func (e *enclosure) Runs(ctx context.Context, store full.Backend) (found *backends.EnclosingRun) {
+func (e *enclosure) Runs(ctx context.Context, store core.Backend) (found *backends.EnclosingRun) {
 	if len(e.keys) == 0 {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (e *enclosure) Runs(ctx context.Context, store full.Backend) (found *backen
 }
 
 // Blocks asks the store only if a run around this one has the same key.
-func (e *enclosure) Blocks(ctx context.Context, store full.Backend, key holder.Key) bool {
+func (e *enclosure) Blocks(ctx context.Context, store core.Backend, key holder.Key) bool {
 	if !e.has(key) {
 		return false
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/narrate"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/report/show"
@@ -108,7 +108,7 @@ func printToken(c *call.Call, token int64) error {
 
 // Renew restarts the TTL of a lease.
 func Renew(c *call.Call) int {
-	return withLease(c, func(r *run.Run, store full.Backend) error {
+	return withLease(c, func(r *run.Run, store core.Backend) error {
 		ttl, err := r.RenewScript(store, c.Cfg.Token, c.Cfg.TTL)
 		if err != nil {
 			return err
@@ -126,7 +126,7 @@ func Release(c *call.Call) int {
 		end.Outcome = backends.Failed
 	}
 
-	return withLease(c, func(r *run.Run, store full.Backend) error {
+	return withLease(c, func(r *run.Run, store core.Backend) error {
 		held, err := r.ReleaseScript(store, c.Cfg.Token, end)
 		if err != nil {
 			return err
@@ -138,7 +138,7 @@ func Release(c *call.Call) int {
 }
 
 // withLease opens the store for do, and explains a refusal of the lease that --key and --token name.
-func withLease(c *call.Call, do func(*run.Run, full.Backend) error) int {
+func withLease(c *call.Call, do func(*run.Run, core.Backend) error) int {
 	r := newRun(c, &run.ContextShutdown{Context: context.Background()})
 	defer r.Close()
 

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -27,7 +27,7 @@ type Call struct {
 
 	// Neither uses the network.
 	Stores func() *storeset.Set                     // those of Cfg, not open yet
-	Open   func(config.Store) (full.Backend, error) // any other
+	Open   func(config.Store) (core.Backend, error) // any other
 }
 
 // Verdict is the error of a command that has already said why it did not succeed. --exit-code does not change its code.

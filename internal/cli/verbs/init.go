@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 var initRow = &config.Verb{
@@ -26,7 +26,7 @@ func initStores(_ context.Context, c *Call, set *storeset.Set) error {
 	var plans strings.Builder
 
 	visit := set.Visit(storeset.Any)
-	visit.Each(storeset.Any, func(m *storeset.Member, b full.Backend) error {
+	visit.Each(storeset.Any, func(m *storeset.Member, b core.Backend) error {
 		switch {
 		case m.Embedded && m.Roles == storeset.Fallback: // each host and user has its own, which a run creates
 			return nil
@@ -43,14 +43,14 @@ func initStores(_ context.Context, c *Call, set *storeset.Set) error {
 	return c.print(plans.String())
 }
 
-func initPlan(b full.Backend) string {
+func initPlan(b core.Backend) string {
 	if in, ok := b.(backends.Initer); ok {
 		return strings.TrimSuffix(in.InitPlan(), "\n") + "\n"
 	}
 	return b.Name() + " needs no initialisation\n"
 }
 
-func initStore(c *Call, b full.Backend) error {
+func initStore(c *Call, b core.Backend) error {
 	in, ok := b.(backends.Initer)
 	if !ok {
 		c.UI.Notice("%s needs no initialisation", b.Name())
@@ -69,7 +69,7 @@ func initStore(c *Call, b full.Backend) error {
 const createTime = 2 * time.Minute
 
 // create gives a store that answers the time it needs. One that does not gets only the backend timeout.
-func create(c *Call, b full.Backend, in backends.Initer) error {
+func create(c *Call, b core.Backend, in backends.Initer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, c.Cfg.BackendTimeout))
 	defer cancel()
 

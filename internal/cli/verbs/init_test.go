@@ -8,13 +8,13 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // slowTable takes a minute to be created, and answers a read after some time.
 type slowTable struct {
-	full.Backend
+	core.Backend
 	backends.Initer
 	answer time.Duration
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/layout0"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -86,15 +86,15 @@ func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
 // take returns the step's Verdict, if it has one. The visit hears of any other error.
 func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (verdict error) {
 	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
-	useAsSource := func(b full.Backend) error {
-		o.From = full.Public(b)
+	useAsSource := func(b core.Backend) error {
+		o.From = core.Public(b)
 		return nil
 	}
 	if step.from != step.into && !visit.Ask(step.from, useAsSource) {
 		return nil
 	}
 
-	visit.Ask(step.into, func(into full.Backend) error {
+	visit.Ask(step.into, func(into core.Backend) error {
 		err := migrate(ctx, c, storeset.Whole(into), o)
 		if errors.As(err, new(Verdict)) {
 			verdict = err
@@ -106,7 +106,7 @@ func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Vis
 }
 
 // migrate carries out one step, and says what came of it.
-func migrate(ctx context.Context, c *Call, into full.Backend, o lease.MigrateOptions) error {
+func migrate(ctx context.Context, c *Call, into core.Backend, o lease.MigrateOptions) error {
 	subject := into.Name()
 	if o.From != nil {
 		subject += ", from " + o.From.Name()
@@ -120,7 +120,7 @@ func migrate(ctx context.Context, c *Call, into full.Backend, o lease.MigrateOpt
 		}
 	}
 
-	n, err := lease.Migrate(ctx, full.Public(into), o)
+	n, err := lease.Migrate(ctx, core.Public(into), o)
 	for _, tick := range n.Ahead {
 		c.UI.Warn("the future tick %s of %q will be skipped, because it was run early and succeeded at %s; "+
 			"to let it run on schedule, run %s",

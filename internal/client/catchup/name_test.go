@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -21,7 +21,7 @@ func TestMain(m *testing.M) {
 
 func TestARunThatTurnsToAnOlderTickKeepsTheTimeThatItHasWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := full.Of(lease.New(memory.New(time.Now), backends.Options{}))
+		store := core.Of(lease.New(memory.New(time.Now), backends.Options{}))
 		request := func(ttl time.Duration) backends.Request {
 			return backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: ttl, Slots: 1, Schedule: "CRON_TZ=UTC @hourly", Zone: "UTC"}
 		}
@@ -29,7 +29,7 @@ func TestARunThatTurnsToAnOlderTickKeepsTheTimeThatItHasWaited(t *testing.T) {
 		// The host of this tick dies, and its lease lasts half an hour into the next.
 		crashed := request(90 * time.Minute)
 		crashed.RunID = time.Now().UTC().Format(time.RFC3339)
-		if _, err := store.Acquire(t.Context(), full.Plain(crashed)); err != nil {
+		if _, err := store.Acquire(t.Context(), core.Plain(crashed)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour)

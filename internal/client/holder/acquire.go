@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
@@ -35,7 +35,7 @@ type Answer struct {
 //
 // An error means either that the store refused the lease, or that the request failed. A failed or cancelled request may
 // still have created a lease, so Acquire tries to release that lease before it returns the error.
-func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Options) (Answer, error) {
+func Acquire(ctx context.Context, store core.Backend, req backends.Request, o Options) (Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return Answer{}, err
 	}
@@ -58,7 +58,7 @@ func Acquire(ctx context.Context, store full.Backend, req backends.Request, o Op
 // while the embedded waiter decides when to wait, retry or give up.
 type acquirer struct {
 	*waiter
-	store full.Backend
+	store core.Backend
 	req   backends.Request
 	lease *Lease // nil until the lease is granted
 
@@ -124,7 +124,7 @@ func (a *acquirer) try(ctx context.Context) error {
 		return &backends.Error{Op: "take the lease", Backend: a.store.Name(), Err: slow, Remedy: "use a longer TTL"}
 	}
 
-	a.lease = newLease(a.store, a.req, full.LeaseOf(lease), sentAt, a.Options)
+	a.lease = newLease(a.store, a.req, core.LeaseOf(lease), sentAt, a.Options)
 	return nil
 }
 
@@ -235,11 +235,11 @@ func (a *acquirer) withdraw() error {
 }
 
 // Probe returns the refusal that req would currently receive, or nil. It does not modify the store.
-func Probe(ctx context.Context, store full.Backend, req backends.Request, o Options) error {
+func Probe(ctx context.Context, store core.Backend, req backends.Request, o Options) error {
 	return probe(ctx, store, o.request(req), o.timeout())
 }
 
-func probe(ctx context.Context, store full.Backend, req full.Request, limit time.Duration) error {
+func probe(ctx context.Context, store core.Backend, req core.Request, limit time.Duration) error {
 	_, err := Call(ctx, limit, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, store.Probe(ctx, req)
 	})
@@ -247,7 +247,7 @@ func probe(ctx context.Context, store full.Backend, req full.Request, limit time
 }
 
 // abandon releases any lease and queue entry that req may have created, even if no response was received.
-func abandon(store full.Backend, req backends.Request, limit time.Duration) error {
+func abandon(store core.Backend, req backends.Request, limit time.Duration) error {
 	_, err := Retry(context.Background(), limit, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, store.Abandon(ctx, req)
 	})

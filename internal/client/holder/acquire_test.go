@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -21,18 +21,18 @@ type sharedStore struct{ *memory.Store }
 func newStore() *sharedStore { return &sharedStore{memory.New(nil)} }
 
 // Open connects one host.
-func (s *sharedStore) Open() full.Backend { return full.Of(lease.New(s.Store, backends.Options{})) }
+func (s *sharedStore) Open() core.Backend { return core.Of(lease.New(s.Store, backends.Options{})) }
 
 // noisy adds faults to a real backend: before can fail the n-th request, and after can lose its answer. Its Wait always fails.
 type noisy struct {
-	full.Backend
+	core.Backend
 	before    func(ctx context.Context, n int) error
 	after     func(n int) error
 	n         int
 	abandoned int
 }
 
-func (f *noisy) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+func (f *noisy) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	f.n++
 	if f.before != nil {
 		if err := f.before(ctx, f.n); err != nil {
@@ -48,7 +48,7 @@ func (f *noisy) Acquire(ctx context.Context, r full.Request) (backends.Lease, er
 	return l, err
 }
 
-func (*noisy) Wait(context.Context, full.Request) error { return errSilence }
+func (*noisy) Wait(context.Context, core.Request) error { return errSilence }
 
 func (f *noisy) Abandon(ctx context.Context, r backends.Request) error {
 	f.abandoned++
@@ -66,7 +66,7 @@ var errSilence = errors.New("no answer")
 // attempt has the arguments of Acquire.
 type attempt struct {
 	Options
-	Backend full.Backend
+	Backend core.Backend
 	Request backends.Request
 }
 
@@ -74,21 +74,21 @@ func (a *attempt) Acquire(ctx context.Context) (Answer, error) {
 	return Acquire(ctx, a.Backend, a.Request, a.Options)
 }
 
-func askFor(b full.Backend, ttl, wait time.Duration) *attempt {
+func askFor(b core.Backend, ttl, wait time.Duration) *attempt {
 	return &attempt{Backend: b, Options: Options{Wait: wait, Clock: virtualClock()},
 		Request: backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: ttl, Slots: 1}}
 }
 
-func hold(t *testing.T, b full.Backend, ttl time.Duration) backends.Lease {
+func hold(t *testing.T, b core.Backend, ttl time.Duration) backends.Lease {
 	t.Helper()
-	l, err := b.Acquire(t.Context(), full.Plain(askFor(b, ttl, 0).Request))
+	l, err := b.Acquire(t.Context(), core.Plain(askFor(b, ttl, 0).Request))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return l
 }
 
-func wantFree(t *testing.T, b full.Backend) {
+func wantFree(t *testing.T, b core.Backend) {
 	t.Helper()
 	s, err := b.Status(t.Context(), "k")
 	if err != nil || s[0].State != backends.Free {
@@ -190,7 +190,7 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 }
 
 // withOutage is a store whose answers are lost from the second acquire on, until it is back.
-func withOutage(b full.Backend, back time.Duration) *noisy {
+func withOutage(b core.Backend, back time.Duration) *noisy {
 	now := virtualClock()
 	return &noisy{Backend: b, before: func(ctx context.Context, n int) error {
 		switch {
@@ -341,7 +341,7 @@ func TestReplacerWithoutAWaitGivesUpInAnOutage(t *testing.T) {
 	})
 }
 
-func mustAcquire(t *testing.T, store full.Backend, ttl time.Duration, runID string) *Lease {
+func mustAcquire(t *testing.T, store core.Backend, ttl time.Duration, runID string) *Lease {
 	t.Helper()
 
 	a := askFor(store, ttl, 0)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // MaxKeys is the maximum number of additional keys per run.
@@ -71,7 +71,7 @@ func AdditionalOwner(owner, key string) string {
 
 // additionalKey wraps a store, and translates requests for the run's own key into requests for one additional key.
 type additionalKey struct {
-	full.Backend
+	core.Backend
 	key Key
 }
 
@@ -91,8 +91,8 @@ func (f additionalKey) request(r backends.Request) backends.Request {
 	}
 }
 
-// fullRequest is like the request method, but converts a full.Request.
-func (f additionalKey) fullRequest(r full.Request) full.Request {
+// fullRequest is like the request method, but converts a core.Request.
+func (f additionalKey) fullRequest(r core.Request) core.Request {
 	r.Request = f.request(r.Request)
 	r.OnCrash = nil // a crash found on the additional key belongs to another job
 	return r
@@ -103,22 +103,22 @@ func (f additionalKey) fullRequest(r full.Request) full.Request {
 // might otherwise never be done.
 //
 // The store already applies this rule to the job's own key. refusalFor extends the rule to additional keys.
-func refusalFor(r full.Request, err error) error {
+func refusalFor(r core.Request, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && r.RunID != "" {
 		held.Transient = held.Transient || cause.Of(held).Kind == cause.Waiter
 	}
 	return err
 }
 
-func (f additionalKey) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+func (f additionalKey) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	lease, err := f.Backend.Acquire(ctx, f.fullRequest(r))
 	if err != nil {
 		return nil, refusalFor(r, err)
 	}
-	return additionalLease{full.LeaseOf(lease)}, nil
+	return additionalLease{core.LeaseOf(lease)}, nil
 }
 
-func (f additionalKey) Probe(ctx context.Context, r full.Request) error {
+func (f additionalKey) Probe(ctx context.Context, r core.Request) error {
 	return refusalFor(r, f.Backend.Probe(ctx, f.fullRequest(r)))
 }
 
@@ -126,7 +126,7 @@ func (f additionalKey) Enqueue(ctx context.Context, r backends.Request) (int64, 
 	return f.Backend.Enqueue(ctx, f.request(r))
 }
 
-func (f additionalKey) Wait(ctx context.Context, r full.Request) error {
+func (f additionalKey) Wait(ctx context.Context, r core.Request) error {
 	return f.Backend.Wait(ctx, f.fullRequest(r))
 }
 
@@ -139,7 +139,7 @@ func (f additionalKey) LastSeen(r backends.Request) *backends.HeldError {
 }
 
 // additionalLease is a run's lease on a key given with --with.
-type additionalLease struct{ full.Lease }
+type additionalLease struct{ core.Lease }
 
 // Renew renews the lease. If the lease is lost, the error names the key.
 func (l additionalLease) Renew(ctx context.Context, ttl time.Duration) error {
@@ -183,11 +183,11 @@ func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 // Report returns an empty Receipt, because the store sets Receipt.Gone both if the lease was lost and if this call
 // repeats a successful release. To detect a lost lease, the caller (leases.Report) renews the lease before releasing
 // it.
-func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
+func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	end.Output, end.At = "", nil
 
 	_, err := l.Lease.Report(ctx, end, ago)
-	return full.Receipt{}, nameLoss(l.Request().Key, err)
+	return core.Receipt{}, nameLoss(l.Request().Key, err)
 }
 
 // Additional returns the grants of the additional keys, in the order of Options.With.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 )
 
 // Advisory makes a store optional: the store can still refuse a run, for example because the key is held, but if it is
@@ -21,12 +21,12 @@ import (
 // store, to avoid overlapping with a host that cannot reach the main store and locks only the fallback.
 //
 // note is prepended to the reason in each run record. onFailure is called the first time that the store fails.
-func Advisory(store full.Backend, note string, onFailure func(error)) full.Backend {
+func Advisory(store core.Backend, note string, onFailure func(error)) core.Backend {
 	return &advisory{Backend: store, note: note, onFailure: onFailure}
 }
 
 type advisory struct {
-	full.Backend
+	core.Backend
 	note      string
 	onFailure func(error)
 	reported  sync.Once
@@ -39,12 +39,12 @@ type advisory struct {
 // About half of the time is for the request itself. The rest is for renewing the run's other leases afterwards.
 const advisoryTime = 2500 * time.Millisecond
 
-func isAdvisory(store full.Backend) bool {
+func isAdvisory(store core.Backend) bool {
 	_, ok := store.(*advisory)
 	return ok
 }
 
-func hasAdvisoryPart(l full.Lease) bool {
+func hasAdvisoryPart(l core.Lease) bool {
 	switch l := l.(type) {
 	case advisoryLease, noLease:
 		return true
@@ -82,7 +82,7 @@ func (a *advisory) try(ctx context.Context, request func(context.Context) error)
 	}
 }
 
-func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	var granted backends.Lease
 	var refusal error
 
@@ -106,12 +106,12 @@ func (a *advisory) Acquire(ctx context.Context, r full.Request) (backends.Lease,
 	case granted == nil:
 		return noLease{store: a, req: r.Request}, nil
 	}
-	return advisoryLease{Lease: full.LeaseOf(granted), store: a}, nil
+	return advisoryLease{Lease: core.LeaseOf(granted), store: a}, nil
 }
 
 // Probe and LastSeen always return nil, as if the key were free. If the key is held in this store, the run finds out
 // only when it calls Acquire.
-func (a *advisory) Probe(context.Context, full.Request) error     { return nil }
+func (a *advisory) Probe(context.Context, core.Request) error     { return nil }
 func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
 
 func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
@@ -121,7 +121,7 @@ func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
 
 // advisoryLease is a lease from an optional store. Its methods suppress errors, so losing this lease never stops the job.
 type advisoryLease struct {
-	full.Lease
+	core.Lease
 	store *advisory
 }
 
@@ -135,12 +135,12 @@ func (l advisoryLease) Release(ctx context.Context, end backends.End) error {
 	return nil
 }
 
-func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
+func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt core.Receipt, _ error) {
 	l.store.try(ctx, func(ctx context.Context) (err error) {
 		receipt, err = l.Lease.Report(ctx, l.store.noted(end), ago)
 		return err
 	})
-	return full.Receipt{Repeated: receipt.Repeated}, nil
+	return core.Receipt{Repeated: receipt.Repeated}, nil
 }
 
 // noted returns end with a.note prepended to its Reason. The note explains to readers of the history why the run used this
@@ -156,7 +156,7 @@ type noLease struct {
 	req   backends.Request
 }
 
-var _ full.Lease = noLease{}
+var _ core.Lease = noLease{}
 
 func (l noLease) Grant() backends.Grant                    { return backends.Grant{Slot: l.req.FirstSlot} }
 func (l noLease) Request() backends.Request                { return l.req }
@@ -172,6 +172,6 @@ func (l noLease) Release(ctx context.Context, _ backends.End) error {
 	return l.store.Abandon(ctx, l.req)
 }
 
-func (l noLease) Report(ctx context.Context, end backends.End, _ time.Duration) (full.Receipt, error) {
-	return full.Receipt{}, l.Release(ctx, end)
+func (l noLease) Report(ctx context.Context, end backends.End, _ time.Duration) (core.Receipt, error) {
+	return core.Receipt{}, l.Release(ctx, end)
 }

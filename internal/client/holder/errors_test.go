@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // These tests are about errors that look permanent, and may be over in a moment.
@@ -80,7 +80,7 @@ func TestNoKindOfErrorEndsAReport(t *testing.T) {
 
 // deniesAttach is a store that denies a script's lease until a time.
 type deniesAttach struct {
-	full.Backend
+	core.Backend
 	until time.Time
 }
 
@@ -102,7 +102,7 @@ func TestOnlyOnATerminalAnErrorEndsAScriptsRequestAtOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			denying := func() full.Backend { return deniesAttach{store, time.Now().Add(3 * time.Second)} }
+			denying := func() core.Backend { return deniesAttach{store, time.Now().Add(3 * time.Second)} }
 			if _, err := RenewDetached(t.Context(), denying(), "k", answer.Lease.Token, 0, o); err != want {
 				t.Errorf("on a terminal: %t; the renewal ends with %v", onTerminal, err)
 			}
@@ -134,11 +134,11 @@ func TestALostLeaseHasTheLatestCause(t *testing.T) {
 
 // countsProbes is a store that counts how often it is looked at. Each look takes a millisecond.
 type countsProbes struct {
-	full.Backend
+	core.Backend
 	probes *atomic.Int32
 }
 
-func (c countsProbes) Probe(ctx context.Context, r full.Request) error {
+func (c countsProbes) Probe(ctx context.Context, r core.Request) error {
 	c.probes.Add(1)
 	time.Sleep(time.Millisecond)
 	return c.Backend.Probe(ctx, r)
@@ -147,7 +147,7 @@ func (c countsProbes) Probe(ctx context.Context, r full.Request) error {
 func TestARunThatIsPausedInBothStoresRestsAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		main, other := newStore().Open(), countsProbes{newStore().Open(), new(atomic.Int32)}
-		for _, store := range []full.Backend{main, other} {
+		for _, store := range []core.Backend{main, other} {
 			if err := store.Pause(t.Context(), "k", backends.Pause{By: "ann"}); err != nil {
 				t.Fatal(err)
 			}
@@ -155,7 +155,7 @@ func TestARunThatIsPausedInBothStoresRestsAfterAnOutage(t *testing.T) {
 
 		a := askFor(main, time.Minute, time.Minute)
 		a.Options = a.AwaitingStore("", 0, func(error) {})
-		a.Others = []full.Backend{other}
+		a.Others = []core.Backend{other}
 		a.contact.tried(syscall.ECONNREFUSED, 0)
 
 		if _, err := a.Acquire(t.Context()); !errors.As(err, new(*backends.HeldError)) || other.probes.Load() > 120 {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
-func standbyFor(store full.Backend, runID string, wait time.Duration) *attempt {
+func standbyFor(store core.Backend, runID string, wait time.Duration) *attempt {
 	a := askFor(store, time.Minute, wait)
 	a.Standby = time.Hour
 	a.Request.RunID = runID

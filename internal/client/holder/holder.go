@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -57,7 +57,7 @@ type Options struct {
 	// OnOutage is called once if the store goes down during a wait. It may be nil.
 	OnOutage func(error)
 
-	// These optional callbacks are passed on in full.Request, which documents them.
+	// These optional callbacks are passed on in core.Request, which documents them.
 	OnFront, OnFree func()
 	OnCrash         func(backends.Record)
 
@@ -71,7 +71,7 @@ type Options struct {
 
 	// Others lists the job's stores except the first. Before every lease request, [Veto] checks them for a pause or an
 	// earlier success of the run id.
-	Others []full.Backend
+	Others []core.Backend
 
 	// Clock is the time source for deadlines. The default is the boot clock.
 	Clock func() time.Duration
@@ -98,8 +98,8 @@ func (o Options) Now() time.Duration {
 }
 
 // request returns r extended with the callbacks from o.
-func (o Options) request(r backends.Request) full.Request {
-	return full.Request{Request: r, ShowsPlace: o.OnWait != nil, OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
+func (o Options) request(r backends.Request) core.Request {
+	return core.Request{Request: r, ShowsPlace: o.OnWait != nil, OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
 }
 
 // ErrNoAnswer means that a call to a store did not return.
@@ -185,7 +185,7 @@ func growStack() {
 }
 
 // Close closes a store, waiting at most a second. It does not release any lease.
-func Close(store full.Backend) {
+func Close(store core.Backend) {
 	_, _ = Call(context.Background(), time.Second, func(context.Context) (struct{}, error) {
 		return struct{}{}, store.Close()
 	})

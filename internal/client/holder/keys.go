@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/waiting"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // This file lets a run lock additional keys, such as a key for a shared database, together with the job's own key. The tick,
@@ -35,12 +35,12 @@ type keys struct {
 }
 
 // withKeys returns a backend whose leases also cover the additional keys, if there are any.
-func withKeys(store full.Backend, additional []Key) full.Backend {
+func withKeys(store core.Backend, additional []Key) core.Backend {
 	if len(additional) == 0 {
 		return store
 	}
 
-	k := &keys{several: several{Backend: store, parts: []full.Backend{store}, concurrent: true}}
+	k := &keys{several: several{Backend: store, parts: []core.Backend{store}, concurrent: true}}
 	for _, key := range additional {
 		own := store
 		if combined, ok := store.(*stores); ok { // each key needs its own copy, because a combined backend tracks which store refused
@@ -52,7 +52,7 @@ func withKeys(store full.Backend, additional []Key) full.Backend {
 }
 
 // Acquire requests all keys concurrently. After a store failure, the caller must retry or call Abandon.
-func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
+func (k *keys) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	r.Ticket = k.ticket.Load()
 
 	part := r
@@ -66,11 +66,11 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 		}
 	}
 
-	granted := make([]full.Lease, len(k.parts))
+	granted := make([]core.Lease, len(k.parts))
 	errs := concurrently(len(k.parts), func(i int) error {
 		lease, err := k.parts[i].Acquire(ctx, part)
 		if err == nil {
-			granted[i] = full.LeaseOf(lease)
+			granted[i] = core.LeaseOf(lease)
 		}
 		return err
 	})
@@ -89,7 +89,7 @@ func (k *keys) Acquire(ctx context.Context, r full.Request) (backends.Lease, err
 //
 // A probe neither keeps the run in a queue nor records a refusal when the run gives up. If key i is busy, probeFirst
 // therefore follows the probe with a real lease request for that key.
-func (k *keys) probeFirst(ctx context.Context, r full.Request) (int, []error) {
+func (k *keys) probeFirst(ctx context.Context, r core.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
 	i, err := obstacle(r.Request, answers)
@@ -169,33 +169,33 @@ func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers
 }
 
 // Wait waits in the queue of the key that blocked the last request.
-func (k *keys) Wait(ctx context.Context, r full.Request) error {
+func (k *keys) Wait(ctx context.Context, r core.Request) error {
 	r.Ticket = k.ticket.Load()
 	return k.waitingAt().Wait(ctx, r)
 }
 
 // Probe checks whether all of the run's keys are free, without acquiring them. If the check fails for more than one
 // key, [obstacle] chooses which error to return.
-func (k *keys) Probe(ctx context.Context, r full.Request) error {
+func (k *keys) Probe(ctx context.Context, r core.Request) error {
 	r.Ticket = k.ticket.Load()
 
 	_, err := obstacle(r.Request, k.probe(ctx, r))
 	return err
 }
 
-func (k *keys) probe(ctx context.Context, r full.Request) []error {
+func (k *keys) probe(ctx context.Context, r core.Request) []error {
 	return concurrently(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
 }
 
 // Attach looks up an existing lease by key and fencing token, so that this process can renew or release a lease that a shell
 // script acquired with an earlier lockrun command. The returned lease also covers any additional keys acquired with it.
-func Attach(ctx context.Context, store full.Backend, key string, token int64) (full.Lease, error) {
+func Attach(ctx context.Context, store core.Backend, key string, token int64) (core.Lease, error) {
 	attached, err := store.Attach(ctx, key, token)
 	if err != nil {
 		return nil, err
 	}
 
-	own := full.LeaseOf(attached)
+	own := core.LeaseOf(attached)
 	r := own.Request()
 	switch {
 	case r.Job != "":

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -50,9 +50,9 @@ type Lease struct {
 	// expired by then. Set this field before calling Release.
 	OnLateReport func(err error, expired bool)
 
-	store    full.Backend
+	store    core.Backend
 	req      backends.Request
-	granted  full.Lease
+	granted  core.Lease
 	options  Options
 	listener Listener
 	failures atomic.Int64 // the number of failed renewals
@@ -65,7 +65,7 @@ type Lease struct {
 	cause  error         // why the state is Unconfirmed or Lost
 }
 
-func newLease(store full.Backend, req backends.Request, granted full.Lease, sentAt time.Duration, o Options) *Lease {
+func newLease(store core.Backend, req backends.Request, granted core.Lease, sentAt time.Duration, o Options) *Lease {
 	return &Lease{
 		Grant:   granted.Grant(),
 		Timing:  NewTiming(granted.Grant(), o),

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // scripted is a lease whose renewals answer as a test wants, in virtual time; real stores cannot be made to answer at a
 // chosen nanosecond.
 type scripted struct {
-	full.Lease
+	core.Lease
 	renew func(ctx context.Context, n int) error // n counts from 1
 	n     int
 	ttl   time.Duration

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -30,7 +30,7 @@ type leases struct {
 
 // heldIn is one of a run's leases, together with the name of the store that granted it.
 type heldIn struct {
-	full.Lease
+	core.Lease
 	store string // the store's name; "" if the leases are for several keys (--with) rather than several stores
 }
 
@@ -89,7 +89,7 @@ func (l *leases) Files() (files []*os.File) {
 	return files
 }
 
-// Syncers implements full.Lease.
+// Syncers implements core.Lease.
 func (l *leases) Syncers() (all []backends.Syncer) {
 	for _, h := range l.all {
 		all = append(all, h.Syncers()...)
@@ -164,9 +164,9 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 // for lost leases first, because a success cannot be undone once it is recorded.
 //
 // l.all[0] is normally released last, so that the next run to acquire it finds the other leases free.
-func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt full.Receipt, _ error) {
+func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt core.Receipt, _ error) {
 	began := boottime.Now()
-	receipts, answers := make([]full.Receipt, len(l.all)), make([]error, len(l.all))
+	receipts, answers := make([]core.Receipt, len(l.all)), make([]error, len(l.all))
 
 	gone := l.findGone(ctx, end)
 	steps := l.reportSteps(gone)

@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
 func TestOppositeOrdersDropNoRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newStore(), newStore()
-		slow := func(s *sharedStore) full.Backend {
+		slow := func(s *sharedStore) core.Backend {
 			return &noisy{Backend: s.Open(), before: func(context.Context, int) error {
 				time.Sleep(10 * time.Millisecond)
 				return nil
@@ -28,7 +28,7 @@ func TestOppositeOrdersDropNoRun(t *testing.T) {
 
 		var started atomic.Int32
 		var hosts sync.WaitGroup
-		for _, stores := range []full.Backend{Combine(slow(a), slow(b)), Combine(slow(b), slow(a))} {
+		for _, stores := range []core.Backend{Combine(slow(a), slow(b)), Combine(slow(b), slow(a))} {
 			hosts.Go(func() {
 				if _, err := askFor(stores, time.Minute, 0).Acquire(t.Context()); err == nil {
 					started.Add(1)

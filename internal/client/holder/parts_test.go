@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -25,7 +25,7 @@ func TestUnlockFreesTheRunsLeaseInEveryStore(t *testing.T) {
 
 // showing is a store that shows these slots.
 type showing struct {
-	full.Backend
+	core.Backend
 	slots []backends.State
 }
 
@@ -49,7 +49,7 @@ func TestALeaseWithoutAnOwnerIsKnownByHostAndPID(t *testing.T) {
 
 // drifting is a lease from a backend that chooses its own drift, as one of another author may.
 type drifting struct {
-	full.Lease
+	core.Lease
 	drift time.Duration
 }
 
@@ -69,14 +69,14 @@ func TestTheWorstClockOfAllStoresSetsTheDeadline(t *testing.T) {
 // A standby in reserve does this, so that a large fleet does not use up a database's connections.
 func TestHangingUpReachesEveryStore(t *testing.T) {
 	var links []*dialled
-	var stores []full.Backend
+	var stores []core.Backend
 	for range 2 {
 		l, _ := newServer().connect()
 		d := &dialled{link: l}
 		d.connected.Store(true)
 
 		links = append(links, d)
-		stores = append(stores, full.Of(lease.New(d, backends.Options{})))
+		stores = append(stores, core.Of(lease.New(d, backends.Options{})))
 	}
 
 	Combine(stores...).CloseIdleConnections()

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // downUntil is a lease whose store fails for a while.
 type downUntil struct {
-	full.Lease
+	core.Lease
 	back time.Time
 	err  error
 }
@@ -25,9 +25,9 @@ func (d downUntil) Release(ctx context.Context, end backends.End) error {
 	return d.Lease.Release(ctx, end)
 }
 
-func (d downUntil) Report(ctx context.Context, end backends.End, ago time.Duration) (full.Receipt, error) {
+func (d downUntil) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	if time.Now().Before(d.back) {
-		return full.Receipt{}, d.err
+		return core.Receipt{}, d.err
 	}
 	return d.Lease.Report(ctx, end, ago)
 }

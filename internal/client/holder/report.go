@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/backoff"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -43,7 +43,7 @@ type report struct {
 // delivery is the outcome of one try to send a job's result to the store.
 type delivery struct {
 	at time.Time // the end of the run by the store's clock
-	full.Receipt
+	core.Receipt
 	err error
 }
 

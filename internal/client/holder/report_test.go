@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // runTonight takes the lease with the README's options.
-func runTonight(t *testing.T, store full.Backend) *Lease {
+func runTonight(t *testing.T, store core.Backend) *Lease {
 	t.Helper()
 
 	answer, err := standbyFor(store, "tonight", 0).Acquire(t.Context())
@@ -35,8 +35,8 @@ func TestAStandbyDoesNotRepeatAJobThatEndedInAnOutage(t *testing.T) {
 
 func endInOutage(t *testing.T, outcome backends.Outcome, outage time.Duration, stores int) {
 	servers := []*server{newServer(), newServer()}[:stores]
-	open := func() full.Backend {
-		var all []full.Backend
+	open := func() core.Backend {
+		var all []core.Backend
 		for _, s := range servers {
 			all = append(all, s.open())
 		}

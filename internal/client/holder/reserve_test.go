@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -55,7 +55,7 @@ func startStandbys(ctx context.Context, s *server, n int, apart time.Duration) *
 		all.links = append(all.links, d)
 
 		all.Go(func() {
-			a := standbyFor(full.Of(lease.New(d, backends.Options{})), "tonight", 0)
+			a := standbyFor(core.Of(lease.New(d, backends.Options{})), "tonight", 0)
 			a.OnWait = func(*backends.HeldError) {} // so it also asks for its place each minute
 
 			_, err := a.Acquire(ctx)
@@ -77,14 +77,14 @@ func (s *standbys) connections() (n int) {
 }
 
 // holdTonight takes a lease that only its caller renews.
-func holdTonight(t *testing.T, s *server, ttl time.Duration) full.Lease {
+func holdTonight(t *testing.T, s *server, ttl time.Duration) core.Lease {
 	t.Helper()
 
-	l, err := s.open().Acquire(t.Context(), full.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), RunID: "tonight", TTL: ttl, Slots: 1}))
+	l, err := s.open().Acquire(t.Context(), core.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), RunID: "tonight", TTL: ttl, Slots: 1}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return full.LeaseOf(l)
+	return core.LeaseOf(l)
 }
 
 func TestOnlyTwoStandbysKeepAConnection(t *testing.T) {

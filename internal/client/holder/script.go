@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/backoff"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // This file renews and releases detached leases, which another process has acquired on behalf of a script.
@@ -19,7 +19,7 @@ import (
 const longestAttach = 20 * time.Second
 
 // RenewDetached renews a lease that another process acquired, and returns its TTL. A ttl of 0 keeps the current TTL.
-func RenewDetached(ctx context.Context, store full.Backend, key string, token int64, ttl time.Duration, o Options) (time.Duration, error) {
+func RenewDetached(ctx context.Context, store core.Backend, key string, token int64, ttl time.Duration, o Options) (time.Duration, error) {
 	return firstContact(ctx, o, o.timeout(), func(ctx context.Context) (time.Duration, error) {
 		granted, err := Attach(ctx, store, key, token)
 		if err != nil {
@@ -32,13 +32,13 @@ func RenewDetached(ctx context.Context, store full.Backend, key string, token in
 }
 
 // ReleaseDetached releases a lease that another process acquired, and returns how long the lease was held.
-func ReleaseDetached(ctx context.Context, store full.Backend, key string, token int64, end backends.End, o Options) (time.Duration, error) {
+func ReleaseDetached(ctx context.Context, store core.Backend, key string, token int64, end backends.End, o Options) (time.Duration, error) {
 	limit := o.timeout()
 	if end.Outcome == backends.Succeeded {
 		limit = cmp.Or(o.Timeout, longestAttach)
 	}
 
-	granted, err := firstContact(ctx, o, limit, func(ctx context.Context) (full.Lease, error) {
+	granted, err := firstContact(ctx, o, limit, func(ctx context.Context) (core.Lease, error) {
 		return Attach(ctx, store, key, token)
 	})
 	if err != nil {

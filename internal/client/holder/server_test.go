@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -41,12 +41,12 @@ type link struct {
 	cut    atomic.Bool
 }
 
-func (s *server) connect() (*link, full.Backend) {
+func (s *server) connect() (*link, core.Backend) {
 	l := &link{Store: s.data.Load(), server: s}
-	return l, full.Of(lease.New(l, backends.Options{}))
+	return l, core.Of(lease.New(l, backends.Options{}))
 }
 
-func (s *server) open() full.Backend {
+func (s *server) open() core.Backend {
 	_, b := s.connect()
 	return b
 }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -25,8 +25,8 @@ import (
 //
 // The fencing token, status and history come from parts[0]. Only one run may use a value of this type at a time.
 type several struct {
-	full.Backend // parts[0]
-	parts        []full.Backend
+	core.Backend // parts[0]
+	parts        []core.Backend
 	concurrent   bool         // the parts may be requested concurrently, in any order
 	refuser      atomic.Int32 // the index of the part that was refused most recently
 }
@@ -84,7 +84,7 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 //
 // The leases in granted[:provisional] were acquired with a short TTL, so confirm renews them to the full TTL. If one
 // has already expired, confirm returns an error, and the caller must retry the acquisition.
-func (s *several) confirm(ctx context.Context, r backends.Request, granted []full.Lease, provisional int) (backends.Lease, error) {
+func (s *several) confirm(ctx context.Context, r backends.Request, granted []core.Lease, provisional int) (backends.Lease, error) {
 	held := &leases{concurrent: s.concurrent}
 	for i, lease := range granted {
 		part := heldIn{Lease: lease}
@@ -144,7 +144,7 @@ func endsRun(r backends.Request, refusal error) bool {
 }
 
 // waitingAt returns the element of s.parts that most recently refused the run a lease.
-func (s *several) waitingAt() full.Backend { return s.parts[s.refuser.Load()] }
+func (s *several) waitingAt() core.Backend { return s.parts[s.refuser.Load()] }
 
 // Enqueue joins the queue of the store or key that refused the run.
 func (s *several) Enqueue(ctx context.Context, r backends.Request) (int64, error) {

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // storesOf are n fresh stores, and what a run that names them in this order asks.
-func storesOf(n int) (stores []*sharedStore, open func() full.Backend) {
+func storesOf(n int) (stores []*sharedStore, open func() core.Backend) {
 	for range n {
 		stores = append(stores, newStore())
 	}
-	return stores, func() full.Backend {
-		var opened []full.Backend
+	return stores, func() core.Backend {
+		var opened []core.Backend
 		for _, store := range stores {
 			opened = append(opened, store.Open())
 		}
@@ -39,7 +39,7 @@ func TestSeveralGrantAllOrNothing(t *testing.T) {
 		rival := hold(t, stores[2].Open(), time.Minute)
 		r := askFor(nil, time.Minute, 0).Request
 		r.Last, r.RunID = true, "r1"
-		_, err := open().Acquire(t.Context(), full.Plain(r))
+		_, err := open().Acquire(t.Context(), core.Plain(r))
 		var held *backends.HeldError
 		if !errors.As(err, &held) || held.Token != rival.Grant().Token || !strings.Contains(held.Reason, "on memory:") {
 			t.Fatalf("it was answered %v; want the refusal of the third store", err)
@@ -77,7 +77,7 @@ func TestSeveralAreLostWithOne(t *testing.T) {
 }
 
 // stuck is a lease whose store does not answer.
-type stuck struct{ full.Lease }
+type stuck struct{ core.Lease }
 
 func (stuck) Renew(ctx context.Context, _ time.Duration) error  { <-ctx.Done(); return ctx.Err() }
 func (stuck) Release(ctx context.Context, _ backends.End) error { <-ctx.Done(); return ctx.Err() }
@@ -101,11 +101,11 @@ func TestASilentStoreLeavesTimeForTheOthers(t *testing.T) {
 
 var success = backends.End{Outcome: backends.Succeeded}
 
-func isDone(t *testing.T, store full.Backend, runID string) bool {
+func isDone(t *testing.T, store core.Backend, runID string) bool {
 	req := askFor(nil, time.Minute, 0).Request
 	req.RunID = runID
 
-	_, err := store.Acquire(t.Context(), full.Plain(req))
+	_, err := store.Acquire(t.Context(), core.Plain(req))
 	return errors.As(err, new(*backends.DoneError))
 }
 
@@ -157,7 +157,7 @@ func TestHostsGetDifferentSlotsBehindStoresOfTheirOwn(t *testing.T) {
 
 func TestAdvisoryStoreRefusesButNeverFails(t *testing.T) {
 	var failures []error
-	beside := func(advisory full.Backend) full.Backend {
+	beside := func(advisory core.Backend) core.Backend {
 		return Combine(newStore().Open(), Advisory(advisory, "beside", func(err error) { failures = append(failures, err) }))
 	}
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/jitter"
 )
 
@@ -20,7 +20,7 @@ type stores struct{ several }
 
 // Combine returns a backend that acquires each lease in all of the given stores. Concurrent runs must not share the returned
 // backend.
-func Combine(all ...full.Backend) full.Backend {
+func Combine(all ...core.Backend) core.Backend {
 	if len(all) == 1 {
 		return all[0]
 	}
@@ -31,8 +31,8 @@ func Combine(all ...full.Backend) full.Backend {
 //
 // The requests are sequential because each depends on the previous response: with --slots, the run must request the same
 // slot number that the previous store granted.
-func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, error) {
-	var granted []full.Lease
+func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
+	var granted []core.Lease
 	last := len(s.parts) - 1
 
 	var extra time.Duration
@@ -72,7 +72,7 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 		}
 
 		r.FirstSlot = slot
-		granted = append(granted, full.LeaseOf(lease))
+		granted = append(granted, core.LeaseOf(lease))
 	}
 
 	return s.confirm(ctx, r.Request, granted, last)
@@ -82,7 +82,7 @@ func (s *stores) Acquire(ctx context.Context, r full.Request) (backends.Lease, e
 //
 // The other 10% is kept for the stores that follow. Without it, a slow store could respond at the last moment, and the
 // request to the next store would time out. --on-unavailable would then drop that healthy store instead of the slow one.
-func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (backends.Lease, error) {
+func acquireInTime(ctx context.Context, store core.Backend, r core.Request) (backends.Lease, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
 		ctx, cancel = dial.WithTimeout(ctx, time.Until(deadline)-time.Until(deadline)/10)
@@ -94,7 +94,7 @@ func acquireInTime(ctx context.Context, store full.Backend, r full.Request) (bac
 // acquireFrom starts over after two stores have granted different slot numbers, because a run must hold the same slot in
 // every store. It releases the leases in the `asked` stores, and requests them again with `slot` as the lowest acceptable
 // slot number.
-func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, asked []full.Backend) (backends.Lease, error) {
+func (s *stores) acquireFrom(ctx context.Context, r core.Request, slot int, asked []core.Backend) (backends.Lease, error) {
 	if err := Combine(asked...).Abandon(ctx, r.Request); err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *stores) acquireFrom(ctx context.Context, r full.Request, slot int, aske
 //
 // If the key has several slots, the run needs the same slot in every store, but each store may have a different one
 // free. The wait then returns immediately and the run is refused again, so the sleep prevents a busy loop.
-func (s *stores) Wait(ctx context.Context, r full.Request) error {
+func (s *stores) Wait(ctx context.Context, r core.Request) error {
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
 		backends.Sleep(ctx, jitter.N(500*time.Millisecond))
@@ -120,7 +120,7 @@ func (s *stores) Wait(ctx context.Context, r full.Request) error {
 }
 
 // Probe probes the store that the run is waiting for.
-func (s *stores) Probe(ctx context.Context, r full.Request) error {
+func (s *stores) Probe(ctx context.Context, r core.Request) error {
 	return probe(ctx, s.waitingAt(), r, backends.DefaultTimeout)
 }
 
@@ -142,7 +142,7 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 
 // attachEach looks up a run's lease in each store, and combines the leases that still exist into one. The run is identified
 // by the key, owner and process in `like`.
-func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Lease, error) {
+func (s *stores) attachEach(ctx context.Context, like backends.State) (core.Lease, error) {
 	held := &leases{}
 	for _, store := range s.parts {
 		lease, err := attachLike(ctx, store, like)
@@ -158,7 +158,7 @@ func (s *stores) attachEach(ctx context.Context, like backends.State) (full.Leas
 }
 
 // attachLike finds the lease in store whose key, owner and process match the given state.
-func attachLike(ctx context.Context, store full.Backend, like backends.State) (full.Lease, error) {
+func attachLike(ctx context.Context, store core.Backend, like backends.State) (core.Lease, error) {
 	if combined, ok := store.(*stores); ok {
 		return combined.attachEach(ctx, like)
 	}
@@ -172,7 +172,7 @@ func attachLike(ctx context.Context, store full.Backend, like backends.State) (f
 	if err != nil {
 		return nil, err
 	}
-	return full.LeaseOf(lease), nil
+	return core.LeaseOf(lease), nil
 }
 
 // Break forcibly ends a lease in the first store, and then ends the same run's leases in the other stores.
@@ -196,7 +196,7 @@ func (s *stores) Break(ctx context.Context, key string, token int64, by string) 
 
 // tokenIn returns the fencing token of the lease in store whose key, owner and process match the given state. It returns
 // ErrLost if there is no such lease.
-func tokenIn(ctx context.Context, store full.Backend, like backends.State) (int64, error) {
+func tokenIn(ctx context.Context, store core.Backend, like backends.State) (int64, error) {
 	states, err := store.Status(ctx, like.Key)
 	if err != nil {
 		return 0, err

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -28,7 +28,7 @@ func (t Tick) BetweenTicks() bool {
 
 // FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the run started. FindTick uses
 // the store's clock, so that all hosts agree.
-func FindTick(ctx context.Context, store full.Backend, expr string, ago time.Duration, o Options) (Tick, error) {
+func FindTick(ctx context.Context, store core.Backend, expr string, ago time.Duration, o Options) (Tick, error) {
 	tick, _, err := FindTickWith(ctx, store.Now, store.TickTime, expr, ago, o)
 	return tick, err
 }

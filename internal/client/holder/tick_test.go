@@ -6,12 +6,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // stalling is a backend whose first request for the time, or the answer to it, is held up.
 type stalling struct {
-	full.Backend
+	core.Backend
 	request, answer time.Duration
 }
 

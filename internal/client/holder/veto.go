@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 )
 
 // Veto checks whether any of the stores forbids the run, without acquiring a lease. It returns a refusal if an operator has
 // paused the key or the host, or if the run id has already succeeded.
 //
 // The stores are queried concurrently. A store that does not respond within half of the timeout is ignored.
-func Veto(ctx context.Context, stores []full.Backend, req backends.Request, o Options) error {
+func Veto(ctx context.Context, stores []core.Backend, req backends.Request, o Options) error {
 	// dial.WithTimeout extends the timeout by the time spent on DNS lookups. Cap that extension, because the run can
 	// continue without a response. The cap still lets the resolver fail over to a second name server.
 	ctx, cancel := dial.WithTimeout(dial.LimitAllowance(ctx, o.timeout()/2), o.timeout()/2)
@@ -61,7 +61,7 @@ func pauseProbe(req backends.Request) backends.Request {
 }
 
 // on appends "on STORE" to refusal.Reason, to show which store refused the run.
-func on(store full.Backend, refusal *backends.HeldError) *backends.HeldError {
+func on(store core.Backend, refusal *backends.HeldError) *backends.HeldError {
 	refusal.Reason = strings.TrimPrefix(refusal.Reason+"; on "+store.Name(), "; ")
 	return refusal
 }

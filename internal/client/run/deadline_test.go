@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // slowToClose is a store whose client library hangs in Close.
@@ -23,7 +23,7 @@ func (slowToClose) Close() error {
 func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 	const timeout = 3 * time.Second
 
-	readHistory := func(ctx context.Context, store full.Backend) time.Duration {
+	readHistory := func(ctx context.Context, store core.Backend) time.Duration {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 
@@ -91,7 +91,7 @@ func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
 }
 
 // slowClock is a store that needs more than half of the timeout to tell the time.
-type slowClock struct{ full.Backend }
+type slowClock struct{ core.Backend }
 
 func (s slowClock) Now(ctx context.Context) (time.Time, error) {
 	if !backends.Sleep(ctx, 2600*time.Millisecond) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Ending describes how a run ended.
@@ -137,7 +137,7 @@ func (r *Run) whyLost() string {
 
 // unlocked returns the ending of a run whose lease an operator has broken with `lockrun unlock`. The job's result is
 // discarded, even if it succeeded.
-func (r *Run) unlocked(e Ending, broken *full.BrokenError) Ending {
+func (r *Run) unlocked(e Ending, broken *core.BrokenError) Ending {
 	what := "the lease was gone when " + r.Spec.Noun + " ended (" + broken.By + "); another run may have overlapped"
 	if e.Job.Cause == LeaseLost {
 		what = fmt.Sprintf("%s was stopped, because the lease was lost: %v (%s)", r.Spec.Noun, e.ReleaseErr, broken.By)

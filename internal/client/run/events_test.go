@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // audience has a hook for each event, and hears when the key pauses itself.
@@ -65,7 +65,7 @@ func TestOnlyTheRunThatFailedSaysThatTheKeyHasPausedItself(t *testing.T) {
 }
 
 // slowSurvey is a store that takes a second to show a key's health.
-type slowSurvey struct{ full.Backend }
+type slowSurvey struct{ core.Backend }
 
 func (s slowSurvey) Survey(ctx context.Context, which backends.Selection) iter.Seq2[*backends.Entry, error] {
 	time.Sleep(time.Second)

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // These tests are about runs that go on although a backend is down.
@@ -20,7 +20,7 @@ func storeUp(roles storeset.Role) *storeset.Member {
 }
 
 func backendDown() *storeset.Member {
-	return storeset.Lazy(storeset.Backend, func() (full.Backend, error) { return nil, errors.New("connection refused") })
+	return storeset.Lazy(storeset.Backend, func() (core.Backend, error) { return nil, errors.New("connection refused") })
 }
 
 func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
@@ -58,7 +58,7 @@ func TestAJobWithARecoveryHookRunsWithoutALease(t *testing.T) {
 
 // copyCounter is a store that counts the records which it is given apart from a request or a release.
 type copyCounter struct {
-	full.Backend
+	core.Backend
 	copies int
 }
 

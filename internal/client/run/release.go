@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // release records the job's result in the stores and releases the lease. It returns e, updated if the lease turns out to have
@@ -30,7 +30,7 @@ func (r *Run) release(e Ending) Ending {
 		return err
 	})
 
-	broken, isBroken := errors.AsType[*full.BrokenError](e.ReleaseErr)
+	broken, isBroken := errors.AsType[*core.BrokenError](e.ReleaseErr)
 	endedByItself := e.Outcome == backends.Succeeded || e.Outcome == backends.Failed
 
 	switch {

@@ -20,8 +20,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 // Run is a single execution of a job under a lease. Create it with [New], and do not reuse it.
@@ -39,7 +39,7 @@ type Run struct {
 	// The run fills in the following fields while it acquires the lease. Listeners and the job may read them.
 	Request backends.Request
 	Tick    holder.Tick   // zero if the job has no schedule
-	Store   full.Backend  // the stores in use, combined into one backend; nil if none could be opened
+	Store   core.Backend  // the stores in use, combined into one backend; nil if none could be opened
 	Lease   *holder.Lease // nil if the run has no lease
 	Outage  error         // the store failure that made the job run without one of its backends
 	Asked   time.Duration // the time until the lease was granted or refused, including any wait

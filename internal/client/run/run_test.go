@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -34,7 +34,7 @@ func (j job) Work(started func(), ended func(Result)) {
 
 func ending(result Result) job { return func() Result { return result } }
 
-func connect(store backends.Store) full.Backend { return full.Of(lease.New(store, backends.Options{})) }
+func connect(store backends.Store) core.Backend { return core.Of(lease.New(store, backends.Options{})) }
 
 // newRun returns a run of the key k, with a clock that also works on simulated time.
 func newRun(t *testing.T, store backends.Store, spec Spec) *Run {

@@ -8,20 +8,20 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // When a script manages its own lease, the run spans several lockrun processes. The first process calls Ask. Later processes
 // know only the key and the token, and use the methods in this file to renew or release the lease.
 
 // RenewScript renews the script's lease identified by token, and returns its TTL. A ttl of 0 keeps the current TTL.
-func (r *Run) RenewScript(store full.Backend, token int64, ttl time.Duration) (time.Duration, error) {
+func (r *Run) RenewScript(store core.Backend, token int64, ttl time.Duration) (time.Duration, error) {
 	return holder.RenewDetached(context.Background(), store, r.Spec.Key, token, ttl, r.Spec.options())
 }
 
 // ReleaseScript releases a lease that a script acquired through an earlier lockrun process, and returns how long it was
 // held. token identifies the lease. store must combine all of the job's backends.
-func (r *Run) ReleaseScript(store full.Backend, token int64, end backends.End) (time.Duration, error) {
+func (r *Run) ReleaseScript(store core.Backend, token int64, end backends.End) (time.Duration, error) {
 	r.Store = store
 
 	held, err := holder.ReleaseDetached(context.Background(), store, r.Spec.Key, token, end, r.Spec.options())

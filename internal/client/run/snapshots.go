@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 // LiveOutput makes a run save snapshots of its job's latest output to the store while the job is running.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Spec configures a run. Fields without a comment correspond to the command-line option of the same name.
@@ -54,7 +54,7 @@ type Spec struct {
 
 	// AutoTTL, if not nil, chooses the TTL once the store is open. Heartbeat and Grace are derived from that TTL
 	// unless they are set.
-	AutoTTL func(ctx context.Context, store full.Backend) time.Duration
+	AutoTTL func(ctx context.Context, store core.Backend) time.Duration
 
 	// Enclosure describes the outer runs. It is set if this run may be nested inside another run's job.
 	Enclosure Enclosure
@@ -75,11 +75,11 @@ const (
 type Enclosure interface {
 	// Runs returns the enclosing runs that still hold their leases, or nil. If a pause applies to one of them, the
 	// store exempts the nested run from that pause, because a job that is already running must be allowed to finish.
-	Runs(ctx context.Context, store full.Backend) *backends.EnclosingRun
+	Runs(ctx context.Context, store core.Backend) *backends.EnclosingRun
 
 	// Blocks reports whether the runs in which this run is nested hold every slot of key. If so, waiting for key would
 	// deadlock.
-	Blocks(ctx context.Context, store full.Backend, key holder.Key) bool
+	Blocks(ctx context.Context, store core.Backend, key holder.Key) bool
 }
 
 // Keys returns all keys that the run locks: its own key first, then those given with --with.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // errHang stands for a request that gets no answer at all.
@@ -137,7 +137,7 @@ func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
 // take gives a lease of the key k to another host.
 func take(t *testing.T, store backends.Store, r backends.Request) {
 	r.Key, r.Owner, r.Holder, r.Slots = "k", backends.NewOwner(), "other", max(r.Slots, 1)
-	if _, err := connect(store).Acquire(t.Context(), full.Plain(r)); err != nil {
+	if _, err := connect(store).Acquire(t.Context(), core.Plain(r)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -46,7 +46,7 @@ type Acquisition struct {
 	// Take sets the following fields.
 
 	Tick   holder.Tick   // zero if the job has no schedule
-	Store  full.Backend  // the stores used for the last request, combined; nil if none could be opened
+	Store  core.Backend  // the stores used for the last request, combined; nil if none could be opened
 	Lease  *holder.Lease // nil if the run has no lease
 	Outage error         // the store failure that made the run continue without one of its backends
 
@@ -207,7 +207,7 @@ func (c *Acquisition) storeDown(err error) {
 // the fallback's lease. As long as all regular stores are available, the fallback is optional, and its failures do not stop
 // the run.
 func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
-	var stores []full.Backend
+	var stores []core.Backend
 
 	for _, m := range c.asked {
 		store, err := openWithin(ctx, m)
@@ -229,11 +229,11 @@ func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 }
 
 // openWithin opens m, but returns early if ctx ends. Opening can be slow if the embedded store has to be migrated.
-func openWithin(ctx context.Context, m *Member) (full.Backend, error) {
+func openWithin(ctx context.Context, m *Member) (core.Backend, error) {
 	if store := m.opened(); store != nil {
 		return store, nil
 	}
-	return holder.Call(ctx, holder.Forever, func(context.Context) (full.Backend, error) { return m.Open() })
+	return holder.Call(ctx, holder.Forever, func(context.Context) (core.Backend, error) { return m.Open() })
 }
 
 func (c *Acquisition) fallbackDown(err error) {
@@ -245,7 +245,7 @@ func (c *Acquisition) fallbackDown(err error) {
 // others returns the job's stores except the first one that receives the lease request and any that are known to be
 // unavailable. The --record store is included. The run checks these stores before it starts the job, because one of
 // them may show that the key is paused or that the run id has already succeeded.
-func (c *Acquisition) others(ctx context.Context) (all []full.Backend) {
+func (c *Acquisition) others(ctx context.Context) (all []core.Backend) {
 	for _, m := range c.Set.Members {
 		i := slices.Index(c.asked, m)
 		leftOutAsDown := i < 0 && m.Roles != Record
@@ -307,14 +307,14 @@ func (c *Acquisition) closeUnused() {
 	}
 }
 
-// Combined opens all stores that have the Backend role, and wraps them in a single full.Backend. Use it to renew or release
+// Combined opens all stores that have the Backend role, and wraps them in a single core.Backend. Use it to renew or release
 // a lease that another process acquired.
-func (s *Set) Combined() (full.Backend, error) {
+func (s *Set) Combined() (core.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
 	}
 
-	var stores []full.Backend
+	var stores []core.Backend
 	for _, m := range s.With(Backend) {
 		store, err := m.Open()
 		if err != nil {

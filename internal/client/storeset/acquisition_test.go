@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	leases "github.com/lockrun/lockrun/lease"
 )
 
@@ -19,7 +19,7 @@ func TestARunThatWaitsForTheStoreIsNamedAnew(t *testing.T) {
 	answers := []error{errors.New("connection refused"), refusal}
 
 	c := &Acquisition{
-		Set:         New(Opened(Backend, full.Of(leases.New(memory.New(nil), backends.Options{})))),
+		Set:         New(Opened(Backend, core.Of(leases.New(memory.New(nil), backends.Options{})))),
 		Request:     backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1, Schedule: "0 0 29 2 *"},
 		Options:     holder.Options{Wait: time.Hour},
 		OnStoreDown: func(error) {},

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/reason"
 )
 
@@ -69,7 +69,7 @@ func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 
 // entriesOf returns the entry for key from each available store.
 func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entry) {
-	v.Each(Any, func(_ *Member, b full.Backend) error {
+	v.Each(Any, func(_ *Member, b core.Backend) error {
 		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
 		all = append(all, entries...)
 		return err
@@ -101,7 +101,7 @@ func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (alrea
 
 	for _, m := range v.set.Members {
 		var answer error
-		v.Ask(m, func(b full.Backend) error {
+		v.Ask(m, func(b core.Backend) error {
 			answer = v.set.retry(ctx, func(ctx context.Context) error { return b.MarkDone(ctx, mark) })
 			if backends.Positive(answer) {
 				return nil

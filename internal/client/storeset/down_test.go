@@ -9,14 +9,14 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 var errRefused = errors.New("connection refused")
 
 // unreachable returns a member that cannot be opened.
 func unreachable(roles storeset.Role) *storeset.Member {
-	return storeset.Lazy(roles, func() (full.Backend, error) { return nil, errRefused })
+	return storeset.Lazy(roles, func() (core.Backend, error) { return nil, errRefused })
 }
 
 func plainRequest() backends.Request {
@@ -59,7 +59,7 @@ func TestAStoreThatCannotBeOpened(t *testing.T) {
 }
 
 // withoutClaims is a store in which the name of a key cannot be looked up.
-type withoutClaims struct{ full.Backend }
+type withoutClaims struct{ core.Backend }
 
 func (withoutClaims) Claims(context.Context, ...string) ([]backends.Claim, error) {
 	return nil, errRefused
@@ -69,14 +69,14 @@ func (withoutClaims) Claims(context.Context, ...string) ([]backends.Claim, error
 func TestNobodyWaitsInAFallbackWithoutKnowingTheKeysName(t *testing.T) {
 	part := partOf(t, withoutClaims{inMemory()}, "prod")
 
-	if err := part.Wait(t.Context(), full.Plain(plainRequest())); !errors.Is(err, errRefused) {
+	if err := part.Wait(t.Context(), core.Plain(plainRequest())); !errors.Is(err, errRefused) {
 		t.Errorf("got %v", err)
 	}
 }
 
 func TestABulkPauseSparesALocalJobWhileTheMainStoreIsDown(t *testing.T) {
 	shared := inMemory()
-	local, err := shared.Acquire(t.Context(), full.Plain(plainRequest()))
+	local, err := shared.Acquire(t.Context(), core.Plain(plainRequest()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func TestSharingTicksSaysNothingOfARecordStoreThatIsDown(t *testing.T) {
 		hourly(t, 1, main)
 
 		asked := false
-		record := storeset.Lazy(storeset.Record, func() (full.Backend, error) {
+		record := storeset.Lazy(storeset.Record, func() (core.Backend, error) {
 			asked = true
 			return nil, errRefused
 		})

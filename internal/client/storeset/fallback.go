@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // fallback wraps a fallback store, which jobs use when their main store is unavailable. Jobs with different main stores can
@@ -16,7 +16,7 @@ import (
 //
 // The store is deliberately not embedded, because a promoted method would pass on a key without translating it.
 type fallback struct {
-	store full.Backend
+	store core.Backend
 	keys  keyMap
 	main  *Member
 	asked sync.Map // caches the mapped name by owner and key, so that it cannot change during a run
@@ -24,7 +24,7 @@ type fallback struct {
 
 // fallbackOf wraps the fallback store b, which unrelated jobs may share. The wrapper shows only the keys of jobs whose main
 // store is `main`.
-func fallbackOf(main *Member, b full.Backend) full.Backend {
+func fallbackOf(main *Member, b core.Backend) core.Backend {
 	f := &fallback{store: b, keys: newKeyMap(b, cmp.Or(main.Place, main.Name())), main: main}
 	if initer, ok := b.(backends.Initer); ok {
 		return fallbackIniter{f, initer}
@@ -39,14 +39,14 @@ type fallbackIniter struct {
 
 // Whole returns a view of a fallback store that includes all of its keys. A fallback store is normally wrapped so that
 // it shows only the keys of one main store. If b has no such wrapper, Whole returns b.
-func Whole(b full.Backend) full.Backend {
-	if part, ok := b.(interface{ whole() full.Backend }); ok {
+func Whole(b core.Backend) core.Backend {
+	if part, ok := b.(interface{ whole() core.Backend }); ok {
 		return part.whole()
 	}
 	return b
 }
 
-func (f *fallback) whole() full.Backend { return f.store }
+func (f *fallback) whole() core.Backend { return f.store }
 
 func (f *fallback) Name() string                                { return f.store.Name() }
 func (f *fallback) Close() error                                { return f.store.Close() }
@@ -118,7 +118,7 @@ func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Re
 	return r, nil
 }
 
-func (f *fallback) Acquire(ctx context.Context, r full.Request) (_ backends.Lease, err error) {
+func (f *fallback) Acquire(ctx context.Context, r core.Request) (_ backends.Lease, err error) {
 	key := r.Key
 	if r.Request, err = f.claimed(ctx, r.Request); err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (f *fallback) Acquire(ctx context.Context, r full.Request) (_ backends.Leas
 	return l, refusedAs(key, err)
 }
 
-func (f *fallback) Wait(ctx context.Context, r full.Request) (err error) {
+func (f *fallback) Wait(ctx context.Context, r core.Request) (err error) {
 	key := r.Key
 	if r.Request, err = f.claimed(ctx, r.Request); err != nil {
 		return err
@@ -169,7 +169,7 @@ func (f *fallback) LastSeen(r backends.Request) *backends.HeldError {
 	return seen
 }
 
-func (f *fallback) Probe(ctx context.Context, r full.Request) error {
+func (f *fallback) Probe(ctx context.Context, r core.Request) error {
 	key := r.Key
 	if mapped, found := f.repeated(r.Request); found {
 		r.Request = mapped

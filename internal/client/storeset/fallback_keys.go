@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Jobs with different main stores can share one fallback store, and do so by default. Two unrelated jobs might both use the
@@ -23,11 +23,11 @@ import (
 
 // keyMap maps the keys of one main store to their names in a fallback store.
 type keyMap struct {
-	store full.Backend
+	store core.Backend
 	main  string // identifies the main store by a hash, so that the fallback does not reveal its URL
 }
 
-func newKeyMap(store full.Backend, place string) keyMap {
+func newKeyMap(store core.Backend, place string) keyMap {
 	return keyMap{store: store, main: digest(place)}
 }
 

@@ -12,14 +12,14 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
-func inMemory() full.Backend { return full.Of(lease.New(memory.New(time.Now), backends.Options{})) }
+func inMemory() core.Backend { return core.Of(lease.New(memory.New(time.Now), backends.Options{})) }
 
 // partOf returns a shared fallback as the main store at place sees it.
-func partOf(t *testing.T, shared full.Backend, place string) full.Backend {
+func partOf(t *testing.T, shared core.Backend, place string) core.Backend {
 	t.Helper()
 
 	main := storeset.Opened(storeset.Backend, inMemory())
@@ -32,8 +32,8 @@ func partOf(t *testing.T, shared full.Backend, place string) full.Backend {
 	return b
 }
 
-func succeed(t *testing.T, b full.Backend, key, runID string) error {
-	l, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: key, Owner: backends.NewOwner(), RunID: runID, TTL: time.Minute, Slots: 1}))
+func succeed(t *testing.T, b core.Backend, key, runID string) error {
+	l, err := b.Acquire(t.Context(), core.Plain(backends.Request{Key: key, Owner: backends.NewOwner(), RunID: runID, TTL: time.Minute, Slots: 1}))
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func succeed(t *testing.T, b full.Backend, key, runID string) error {
 // The compiler makes sure that a fallback has all methods of the interface. So the interface must lack none.
 func TestTheInterfaceHasEveryMethodOfABackend(t *testing.T) {
 	for method := range reflect.TypeOf(inMemory()).Methods() {
-		if _, has := reflect.TypeFor[full.Backend]().MethodByName(method.Name); !has && method.Name != "Public" { // no wrapper has an exported form
+		if _, has := reflect.TypeFor[core.Backend]().MethodByName(method.Name); !has && method.Name != "Public" { // no wrapper has an exported form
 			t.Errorf("full.Backend lacks %s", method.Name)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // ForgetRequest specifies what [Set.Forget] removes.
@@ -66,7 +66,7 @@ func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 // checkUnused returns an error if any store is unavailable, or shows that the key or run id is in use.
 func (s *Set) checkUnused(ctx context.Context, r ForgetRequest) (refusal error) {
 	v := s.Visit(Any)
-	v.Each(Any, func(_ *Member, b full.Backend) error {
+	v.Each(Any, func(_ *Member, b core.Backend) error {
 		states, err := backends.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, r.Key) })
 		if user := r.userIn(states); user != nil && refusal == nil {
 			refusal = &InUse{Store: b.Name(), By: user}

@@ -11,17 +11,17 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
 // hourly runs the next n ticks of an hourly job, each in all of the stores.
-func hourly(t *testing.T, n int, stores ...full.Backend) {
+func hourly(t *testing.T, n int, stores ...core.Backend) {
 	for range n {
 		time.Sleep(time.Hour)
 
 		for _, b := range stores {
-			l, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1,
+			l, err := b.Acquire(t.Context(), core.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1,
 				RunID: time.Now().UTC().Format(time.RFC3339), Schedule: "@hourly", Zone: "UTC"}))
 			if err == nil {
 				err = l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
@@ -47,8 +47,8 @@ func wantGaps(t *testing.T, what string, records []backends.Record, want ...stri
 
 func TestGapsOutliveRecordsAndLeaveOutWhatRanInTheFallback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		forgetful := func() full.Backend {
-			return full.Of(lease.New(memory.New(time.Now), backends.Options{Keep: backends.Keep{Runs: 2, Age: time.Hour}}))
+		forgetful := func() core.Backend {
+			return core.Of(lease.New(memory.New(time.Now), backends.Options{Keep: backends.Keep{Runs: 2, Age: time.Hour}}))
 		}
 		main := forgetful()
 		set := storeset.New(storeset.Opened(storeset.Backend, main), storeset.Opened(storeset.Fallback, forgetful()))

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // runLeases lists the leases of one run, in the order of the stores.
@@ -20,7 +20,7 @@ type lease struct {
 // holders returns the runs that hold key in any store. If token is not 0, it returns only the run that has this
 // token in some store.
 func (v *Visit) holders(ctx context.Context, key string, token int64) (all []runLeases) {
-	v.Each(Leases, func(m *Member, b full.Backend) error {
+	v.Each(Leases, func(m *Member, b core.Backend) error {
 		var states []backends.State
 		err := v.set.retry(ctx, func(ctx context.Context) (err error) {
 			states, err = b.Status(ctx, key)

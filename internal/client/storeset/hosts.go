@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
 // withRosters selects all keys, with the data that shows which hosts have requested each key: the key's roster of
@@ -26,7 +26,7 @@ func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (s
 		return rules.SetPauseRule(ctx, backends.HostScope(holder), p)
 	})
 
-	v.change(ctx, v.find(ctx, Leases, Keys{}, isKnown), func(ctx context.Context, m *Member, b full.Backend, key string) error {
+	v.change(ctx, v.find(ctx, Leases, Keys{}, isKnown), func(ctx context.Context, m *Member, b core.Backend, key string) error {
 		if !m.Is(Leases) {
 			return nil
 		}
@@ -105,7 +105,7 @@ func (s *Set) RetireHost(ctx context.Context, holder string) (done Retired, _ er
 		return Retired{}, v.Err()
 	}
 
-	v.change(ctx, done.Keys, func(ctx context.Context, _ *Member, b full.Backend, key string) error {
+	v.change(ctx, done.Keys, func(ctx context.Context, _ *Member, b core.Backend, key string) error {
 		return b.Retire(ctx, key, holder)
 	})
 	done.Drained = v.endDrain(ctx, holder)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
 // merger combines the key listings of a job's secondary stores with the listing of its main store. It relies on all stores

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Keys selects the keys in Names or, if Names is empty, all keys that begin with Prefix.
@@ -35,7 +35,7 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 
 	if len(keys.Names) > 0 {
 		known := v.find(ctx, Any, keys, isKnown)
-		v.change(ctx, keys.Names, func(ctx context.Context, _ *Member, b full.Backend, key string) error {
+		v.change(ctx, keys.Names, func(ctx context.Context, _ *Member, b core.Backend, key string) error {
 			return b.Pause(ctx, key, p)
 		})
 		return Paused{Keys: keys.Names, Known: len(known) > 0}, v.Err()
@@ -47,7 +47,7 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error { return rules.SetPauseRule(ctx, p.Scope, p) })
 
 	known := v.find(ctx, Any, keys, isKnown)
-	v.change(ctx, known, func(ctx context.Context, m *Member, b full.Backend, key string) error {
+	v.change(ctx, known, func(ctx context.Context, m *Member, b core.Backend, key string) error {
 		if !m.keepsRules() {
 			return b.Pause(ctx, key, p)
 		}
@@ -75,7 +75,7 @@ func (v *Visit) eachPauser(ctx context.Context, do func(context.Context, backend
 }
 
 func (v *Visit) eachPauserOf(ctx context.Context, chosen func(*Member) bool, do func(context.Context, backends.RulePauser) error) {
-	v.Each(Any, func(m *Member, b full.Backend) error {
+	v.Each(Any, func(m *Member, b core.Backend) error {
 		if !chosen(m) {
 			return nil
 		}
@@ -99,7 +99,7 @@ func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 
 	var done Resumed
 	if len(keys.Names) > 0 {
-		done.Keys = v.change(ctx, keys.Names, func(ctx context.Context, _ *Member, b full.Backend, key string) error {
+		done.Keys = v.change(ctx, keys.Names, func(ctx context.Context, _ *Member, b core.Backend, key string) error {
 			return b.Resume(ctx, key)
 		})
 		done.Ended = len(done.Keys) > 0
@@ -129,7 +129,7 @@ func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, en
 	})
 
 	known := v.find(ctx, Any, keys, isKnown)
-	resumed = v.change(ctx, known, func(ctx context.Context, _ *Member, b full.Backend, key string) error {
+	resumed = v.change(ctx, known, func(ctx context.Context, _ *Member, b core.Backend, key string) error {
 		return b.ResumeScope(ctx, key, keys.scope())
 	})
 
@@ -171,7 +171,7 @@ func (k Keys) meet(scope backends.PauseScope) bool {
 // store with the Record role. RecordAct fails if either is unavailable.
 func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	v := s.Visit(Any)
-	v.Each(Any, func(m *Member, b full.Backend) error {
+	v.Each(Any, func(m *Member, b core.Backend) error {
 		if m != s.Main() && !m.Is(Record) {
 			return nil
 		}
@@ -227,7 +227,7 @@ func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, 
 	sel.Skipped = v.set.Skipped
 
 	matches := map[string]bool{} // also has an entry for each key that was seen but did not match
-	v.Each(roles, func(m *Member, b full.Backend) error {
+	v.Each(roles, func(m *Member, b core.Backend) error {
 		for e, err := range b.Survey(ctx, sel) {
 			if err != nil {
 				return err
@@ -248,11 +248,11 @@ func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, 
 
 // change applies the callback to each key in each store, and returns the changed keys, sorted. The callback must return
 // ErrNotHeld if there was nothing to change.
-func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, full.Backend, string) error) []string {
+func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, core.Backend, string) error) []string {
 	const concurrency = 8
 
 	changed := map[string]bool{}
-	v.Each(Any, func(m *Member, b full.Backend) error {
+	v.Each(Any, func(m *Member, b core.Backend) error {
 		for some := range slices.Chunk(keys, concurrency) {
 			errs := make([]error, len(some))
 			var all sync.WaitGroup

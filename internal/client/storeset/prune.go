@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // PruneRequest specifies what to prune. The callbacks may be nil.
@@ -21,7 +21,7 @@ func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
 	v := s.Visit(Backend | Record)
 
 	if len(s.Members) > 1 {
-		v.Each(Any, func(_ *Member, b full.Backend) error {
+		v.Each(Any, func(_ *Member, b core.Backend) error {
 			_, err := backends.Within(ctx, s.Timeout, b.Now)
 			return err
 		})
@@ -30,11 +30,11 @@ func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
 		return v.Err()
 	}
 
-	v.Each(Any, func(_ *Member, b full.Backend) error { return r.pruneIn(ctx, b) })
+	v.Each(Any, func(_ *Member, b core.Backend) error { return r.pruneIn(ctx, b) })
 	return v.Err()
 }
 
-func (r PruneRequest) pruneIn(ctx context.Context, b full.Backend) error {
+func (r PruneRequest) pruneIn(ctx context.Context, b core.Backend) error {
 	if r.Begin != nil {
 		r.Begin(b.Name())
 	}

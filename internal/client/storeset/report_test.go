@@ -9,14 +9,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func TestAKeyIsKnownAndHeldOnceWhicheverStoresHaveIt(t *testing.T) {
 	first, second := inMemory(), inMemory()
-	for key, stores := range map[string][]full.Backend{"first": {first}, "second": {second}, "both": {first, second}} {
+	for key, stores := range map[string][]core.Backend{"first": {first}, "second": {second}, "both": {first, second}} {
 		for _, b := range stores {
-			if _, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: key, Owner: "of " + key, TTL: time.Minute, Slots: 1})); err != nil {
+			if _, err := b.Acquire(t.Context(), core.Plain(backends.Request{Key: key, Owner: "of " + key, TTL: time.Minute, Slots: 1})); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -36,7 +36,7 @@ func TestAKeyIsKnownAndHeldOnceWhicheverStoresHaveIt(t *testing.T) {
 }
 
 // clockless is a store that cannot tell the time.
-type clockless struct{ full.Backend }
+type clockless struct{ core.Backend }
 
 func (clockless) Now(context.Context) (time.Time, error) {
 	return time.Time{}, backends.Permanent("it is down", "")
@@ -67,7 +67,7 @@ func TestARefusalOfTheFallbackNamesTheJobsKey(t *testing.T) {
 			t.Errorf("%s: %v", place, done)
 		}
 
-		if _, err := b.Acquire(t.Context(), full.Plain(backends.Request{Key: "job", Owner: place, TTL: time.Minute, Slots: 1})); err != nil {
+		if _, err := b.Acquire(t.Context(), core.Plain(backends.Request{Key: "job", Owner: place, TTL: time.Minute, Slots: 1})); err != nil {
 			t.Fatal(err)
 		}
 		if held, ok := errors.AsType[*backends.HeldError](succeed(t, b, "job", "")); !ok || held.Key != "job" {

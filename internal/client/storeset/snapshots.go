@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 // Snapshots of a running job's output are saved only in the main store, because each snapshot is identified by a fencing

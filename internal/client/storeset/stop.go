@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // StopRequest says which jobs to stop.
@@ -86,7 +86,7 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (asked bool) {
 	for _, l := range h {
 		tries := 0
-		request := func(b full.Backend) error {
+		request := func(b core.Backend) error {
 			return v.set.retry(ctx, func(ctx context.Context) error {
 				_, err := b.RequestStop(ctx, l.Key, l.Token, reason)
 				tries++

@@ -17,7 +17,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -44,18 +44,18 @@ type Member struct {
 
 	KeepsOldVersions bool // the store retains old versions, so overwriting a document does not free its space
 
-	open    func() (full.Backend, error)
+	open    func() (core.Backend, error)
 	mu      sync.Mutex
-	backend full.Backend
+	backend core.Backend
 }
 
 // Lazy returns a member that is opened when it is first needed.
-func Lazy(roles Role, open func() (full.Backend, error)) *Member {
+func Lazy(roles Role, open func() (core.Backend, error)) *Member {
 	return &Member{Roles: roles, open: open}
 }
 
 // Opened returns a member for a store that is open already.
-func Opened(roles Role, b full.Backend) *Member {
+func Opened(roles Role, b core.Backend) *Member {
 	return &Member{Roles: roles, backend: b}
 }
 
@@ -64,7 +64,7 @@ func (m *Member) Is(roles Role) bool { return m.Roles&roles != 0 }
 
 // Open returns the store's client, creating it on first use. If that fails, the next call tries again. The client stays
 // open until [Set.Close].
-func (m *Member) Open() (full.Backend, error) {
+func (m *Member) Open() (core.Backend, error) {
 	if b := m.opened(); b != nil {
 		return b, nil
 	}
@@ -105,7 +105,7 @@ func (m *Member) standInFor(main *Member) {
 	}
 
 	whole := m.open
-	m.open = func() (full.Backend, error) {
+	m.open = func() (core.Backend, error) {
 		b, err := whole()
 		if err != nil {
 			return nil, err
@@ -114,7 +114,7 @@ func (m *Member) standInFor(main *Member) {
 	}
 }
 
-func (m *Member) opened() full.Backend {
+func (m *Member) opened() core.Backend {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // ShareTicks synchronises finished ticks between a job's stores. If one store shows that a tick has finished, the tick
@@ -24,7 +24,7 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	quiet.LeftOut = nil // do not warn about an unavailable store, because the next run tries again
 
 	v := quiet.Visit(Backend)
-	v.Each(Backend, func(m *Member, b full.Backend) error {
+	v.Each(Backend, func(m *Member, b core.Backend) error {
 		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
 		if err != nil {
 			return err
@@ -50,7 +50,7 @@ func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Ent
 		return nil
 	}
 
-	v.Each(Any, func(m *Member, b full.Backend) error {
+	v.Each(Any, func(m *Member, b core.Backend) error {
 		if m == own {
 			return nil
 		}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Unlock forcibly releases a run's leases in every available store. token is the run's fencing token, or 0 to unlock all
@@ -36,7 +36,7 @@ func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string
 // holder of the first store's lease finds the others free.
 func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (ended runLeases) {
 	for _, l := range slices.Backward(h) {
-		v.Ask(l.member, func(b full.Backend) error {
+		v.Ask(l.member, func(b core.Backend) error {
 			return v.set.request(ctx, func(ctx context.Context) error {
 				states, err := b.Break(ctx, l.Key, l.Token, reason)
 				if err == nil {
@@ -75,7 +75,7 @@ func (v *Visit) recordUnlock(ctx context.Context, ended runLeases, reason string
 		Owner: l.Owner, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: l.Slot,
 		Outcome: backends.Unlocked, Reason: reason, StartedAt: *l.AcquiredAt, Backend: l.member.Name(),
 	}
-	v.Each(Record, func(_ *Member, b full.Backend) error {
+	v.Each(Record, func(_ *Member, b core.Backend) error {
 		return v.set.request(ctx, func(ctx context.Context) error { return b.Record(ctx, rec) })
 	})
 }

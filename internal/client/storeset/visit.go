@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/full"
 )
 
 // Visit tracks which stores have failed during one operation.
@@ -44,15 +44,15 @@ func (s *Set) Visit(needs Role) *Visit { return &Visit{set: s, needs: needs} }
 
 // Each calls the callback for each store that has one of the roles and has not failed yet. If the callback returns an error,
 // the store is marked as unavailable.
-func (v *Visit) Each(roles Role, do func(*Member, full.Backend) error) {
+func (v *Visit) Each(roles Role, do func(*Member, core.Backend) error) {
 	for _, m := range v.set.With(roles) {
-		v.Ask(m, func(b full.Backend) error { return do(m, b) })
+		v.Ask(m, func(b core.Backend) error { return do(m, b) })
 	}
 }
 
 // Ask opens the store m and passes it to the callback, unless m has already failed during this operation. It reports whether
 // the callback ran and succeeded. Any error marks m as unavailable.
-func (v *Visit) Ask(m *Member, do func(full.Backend) error) bool {
+func (v *Visit) Ask(m *Member, do func(core.Backend) error) bool {
 	if slices.Contains(v.down, m) {
 		return false
 	}

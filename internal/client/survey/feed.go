@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
 // Data can reach the store some time after a run has ended. These constants are the longest delays that a Feed allows for,
@@ -117,7 +117,7 @@ func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*b
 	}
 
 	var began time.Time
-	for e, err := range from.Survey(full.Polling(ctx), sel) {
+	for e, err := range from.Survey(core.Polling(ctx), sel) {
 		if err != nil {
 			return err
 		}

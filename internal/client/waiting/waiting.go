@@ -66,7 +66,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
 )
 
@@ -343,7 +343,7 @@ func (m *moment) afterQueue() Step {
 
 	// If this run failed to join the queue, other runs may have failed too. Treat that as a store outage, so that the
 	// run waits briefly before acquiring the key and the others can rejoin in their original order.
-	if _, noEntry := errors.AsType[*full.NoPlaceError](m.answer.Err); noEntry {
+	if _, noEntry := errors.AsType[*core.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
 	}

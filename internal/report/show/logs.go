@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/health"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 // LogQuery selects the run whose output lockrun logs prints. With neither Token nor Latest, it selects the newest failed run that

@@ -13,20 +13,20 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/lease"
 )
 
 // loggedJob runs the key "k" on the memory store, with a TTL of an hour.
 type loggedJob struct {
-	full.Backend
+	core.Backend
 	t *testing.T
 }
 
 func withLoggedJob(t *testing.T, test func(loggedJob)) {
 	synctest.Test(t, func(t *testing.T) {
-		test(loggedJob{Backend: full.Of(lease.New(memory.New(nil), backends.Options{})), t: t})
+		test(loggedJob{Backend: core.Of(lease.New(memory.New(nil), backends.Options{})), t: t})
 	})
 }
 
@@ -41,7 +41,7 @@ func (j loggedJob) must(err error) {
 func (j loggedJob) start(liveOutput string) backends.Lease {
 	time.Sleep(time.Second)
 	request := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: 2}
-	l, err := j.Acquire(j.t.Context(), full.Request{Request: request})
+	l, err := j.Acquire(j.t.Context(), core.Request{Request: request})
 	j.must(err)
 
 	if liveOutput != "" {
@@ -124,7 +124,7 @@ func TestLatestIsTheRunThatStartedLast(t *testing.T) {
 	})
 }
 
-type unlistableSnapshots struct{ full.Backend }
+type unlistableSnapshots struct{ core.Backend }
 
 func (unlistableSnapshots) SnapshotTokens(context.Context, string) ([]int64, error) {
 	return nil, errors.New("permission denied")
@@ -186,7 +186,7 @@ func TestCheckLeadsToTheOutputOfAnUnresolvedRun(t *testing.T) {
 		"silent timeout": {end: &backends.End{Outcome: backends.TimedOut}},
 	} {
 		withLoggedJob(t, func(j loggedJob) {
-			l, err := j.Acquire(j.t.Context(), full.Plain(backends.Request{Key: "k", RunID: "may", Attempts: 1,
+			l, err := j.Acquire(j.t.Context(), core.Plain(backends.Request{Key: "k", RunID: "may", Attempts: 1,
 				Owner: backends.NewOwner(), Holder: "web-1", TTL: time.Hour, Slots: 2}))
 			j.must(err)
 

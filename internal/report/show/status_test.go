@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 func TestStatusAt80Columns(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"net/url"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 // BlockedTicks describes the ticks in w that no host ran because the key was busy. It returns "" if

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 var success = backends.End{Outcome: backends.Succeeded}

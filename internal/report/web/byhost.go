@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
 // HostRow is a row of the overview by host.

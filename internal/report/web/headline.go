@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
 // tally counts the jobs of a view. A key that has never run is only counted while it is paused.

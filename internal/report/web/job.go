@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/reason"
 	"github.com/lockrun/lockrun/internal/report/show"
-	"github.com/lockrun/lockrun/internal/roster"
 	"github.com/lockrun/lockrun/internal/unresolved"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/report/metrics"
-	"github.com/lockrun/lockrun/internal/roster"
 	"github.com/lockrun/lockrun/internal/unresolved"
 )
 

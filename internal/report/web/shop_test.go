@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/internal/schedule"
-	"github.com/lockrun/lockrun/internal/snapshot"
 )
 
 // shop is a store with a week of a shop's jobs, believable enough to judge the page by. It is a Source.

@@ -12,20 +12,20 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/lease"
 )
 
 // snapshotStore counts snapshot reads, and can make them hang.
 type snapshotStore struct {
-	full.Backend
+	core.Backend
 	reads atomic.Int32
 	hangs atomic.Bool
 }
 
 func newSnapshotStore() *snapshotStore {
-	return &snapshotStore{Backend: full.Of(lease.New(memory.New(nil), backends.Options{}))}
+	return &snapshotStore{Backend: core.Of(lease.New(memory.New(nil), backends.Options{}))}
 }
 
 func (s *snapshotStore) Snapshot(ctx context.Context, key string, token int64) (*snapshot.Snapshot, error) {
@@ -40,7 +40,7 @@ func (s *snapshotStore) Snapshot(ctx context.Context, key string, token int64) (
 // start acquires the key "k" for an hour, and returns the lease and a function that stores its snapshot.
 func (s *snapshotStore) start(t *testing.T) (backends.Lease, func(output string)) {
 	request := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: 1}
-	l, err := s.Acquire(t.Context(), full.Request{Request: request})
+	l, err := s.Acquire(t.Context(), core.Request{Request: request})
 	if err != nil {
 		t.Fatal(err)
 	}

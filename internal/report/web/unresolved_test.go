@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 func TestUnresolvedRunStaysOnThePage(t *testing.T) {
@@ -59,7 +59,7 @@ func (p payments) start(output string) backends.Lease {
 	tick := time.Now().Truncate(time.Minute).Add(time.Minute)
 	time.Sleep(time.Until(tick) + time.Second)
 
-	l, err := p.Acquire(p.t.Context(), full.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-1", Slots: 1,
+	l, err := p.Acquire(p.t.Context(), core.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-1", Slots: 1,
 		TTL: time.Hour, Schedule: "* * * * *", Zone: "UTC", RunID: tick.UTC().Format(time.RFC3339), Attempts: 1}))
 	p.must(err)
 
@@ -74,7 +74,7 @@ func (p payments) start(output string) backends.Lease {
 // report estimates the store's time from the boot clock, which synctest does not simulate.
 func (p payments) end(l backends.Lease, after time.Duration, end backends.End) {
 	time.Sleep(after + time.Second)
-	_, err := full.LeaseOf(l).Report(p.t.Context(), end, time.Second)
+	_, err := core.LeaseOf(l).Report(p.t.Context(), end, time.Second)
 	p.must(err)
 }
 

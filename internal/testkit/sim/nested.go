@@ -6,7 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // A job may start a nested run. A pause or a drain that also covers that job does not refuse the nested run, and any other does.
@@ -27,11 +27,11 @@ func (r *run) startStep() {
 // enclosure stands for what lockrun finds when it looks up the run around a nested one. That never has the nested run's key.
 type enclosure struct{ outer *run }
 
-func (e enclosure) Runs(context.Context, full.Backend) *backends.EnclosingRun {
+func (e enclosure) Runs(context.Context, core.Backend) *backends.EnclosingRun {
 	return &backends.EnclosingRun{Key: e.outer.Key, Holder: e.outer.name}
 }
 
-func (enclosure) Blocks(context.Context, full.Backend, holder.Key) bool { return false }
+func (enclosure) Blocks(context.Context, core.Backend, holder.Key) bool { return false }
 
 // spares reports whether a pause must let a run start, because it covers the job around that run.
 func (c *command) spares(r *run) bool { return r.outer != nil && c.covers(r.outer.Key) }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/reopen"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -13,7 +13,7 @@ import (
 // client is an open store. It may outlive the process that has opened it.
 type client struct {
 	*connection
-	backend full.Backend
+	backend core.Backend
 	opened  time.Duration
 }
 
@@ -29,7 +29,7 @@ func (p *process) openClients() []client {
 		if !s.Witnesses && !p.old { // the embedded store has no connections
 			reopen.Enable(backend, c.reopen)
 		}
-		p.clients = append(p.clients, client{connection: c, backend: full.Of(backend), opened: now()})
+		p.clients = append(p.clients, client{connection: c, backend: core.Of(backend), opened: now()})
 	}
 	return p.clients
 }

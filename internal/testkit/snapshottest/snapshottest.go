@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/besteffort"
-	"github.com/lockrun/lockrun/internal/full"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -21,17 +21,17 @@ const timeout = time.Minute
 // run holds a lease.
 type run struct {
 	t       *testing.T
-	backend full.Backend
+	backend core.Backend
 	lease   backends.Lease
 	key     string
 }
 
 func start(t *testing.T, store backends.Store, key string) *run {
 	t.Helper()
-	r := &run{t: t, backend: full.Of(lease.New(store, backends.Options{Timeout: timeout})), key: key}
+	r := &run{t: t, backend: core.Of(lease.New(store, backends.Options{Timeout: timeout})), key: key}
 
 	var err error
-	r.lease, err = r.backend.Acquire(t.Context(), full.Plain(backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Hour, Slots: 1}))
+	r.lease, err = r.backend.Acquire(t.Context(), core.Plain(backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Hour, Slots: 1}))
 	r.must(err)
 	return r
 }

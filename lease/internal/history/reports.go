@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/full"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -55,7 +55,7 @@ func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.R
 func (h *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
 	return sequence(func(emit func(*backends.Entry) error) error {
 		r := h.begin(s, h.store.Timeouts.Request)
-		if full.IsPolling(ctx) {
+		if core.IsPolling(ctx) {
 			r.copies = &h.polled
 		}
 		return h.store.Explain("read the status", r.survey(ctx, emit))

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/roster"
+	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )

@@ -34,7 +34,7 @@ func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error
 	return s.Started(ranges, r.Within), nil
 }
 
-// EndedTicks implements full.TickKeeper.EndedTicks.
+// EndedTicks implements core.TickKeeper.EndedTicks.
 func (h *Reports) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
 	r := h.begin(backends.Selection{Keys: []string{key}}, h.store.Timeouts.Request)
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 // Health checks see only the last few records of a key. If a job fails and several old ticks are then backfilled, the

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/health"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 // A lock prevents overlapping runs, but not duplicate ones: if a job is short and one host's cron is late, that host

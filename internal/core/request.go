@@ -1,4 +1,4 @@
-package full
+package core
 
 import "github.com/lockrun/lockrun/backends"
 

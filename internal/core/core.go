@@ -1,16 +1,16 @@
-// Package full names all that a backend of package lease can do.
+// Package core names all that a backend of package lease can do.
 //
 // The exported interfaces of package backends must never gain a method, so they describe a backend in many small parts. But
 // every backend comes from lease.New, and has them all. lockrun converts it once, where it opens a store. From there on the
 // compiler sees to it that no wrapper forgets a method. A new ability is a method here, and needs no exported interface.
-package full
+package core
 
 import (
 	"context"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/snapshot"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 // Backend is a backends.Backend with all abilities but [backends.Initer], which only some stores need. It differs in the

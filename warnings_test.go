@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -195,8 +195,8 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 func TestASkipForALeaseThatIsOnlyRememberedWarns(t *testing.T) {
 	store, _ := inMemory()
 
-	for kind, says := range map[cause.Kind][]string{cause.Remembered: {"nothing ran: the store lost data while ann held"}, cause.Job: nil} {
-		held := cause.With(&backends.HeldError{Key: "k", Holder: "ann"}, cause.Cause{Kind: kind})
+	for kind, says := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held"}, refusal.Job: nil} {
+		held := refusal.With(&backends.HeldError{Key: "k", Holder: "ann"}, refusal.Cause{Kind: kind})
 		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(held)}}
 
 		invoke(t, refusing.open, nil, "--key", "k", "--", "true").want(t, codeSkipped, says...)

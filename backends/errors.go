@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // ErrLost means that the lease is definitely no longer ours: expired, broken, removed, or somebody else's by now.
@@ -85,7 +85,7 @@ type HeldError struct {
 }
 
 // hiddenCause tells lockrun's own code why a run was refused. It adds no exported name.
-type hiddenCause = cause.Hidden
+type hiddenCause = refusal.Hidden
 
 // Error names the holder, since when, and until when.
 func (e *HeldError) Error() string {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // Record is one run, finished or refused, or one of the [Notes]. Fields that do not apply are null in JSON.

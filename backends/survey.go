@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // Surveyor reads a store of any size, a few keys at a time. It does not write.

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
@@ -14,13 +14,13 @@ import (
 func addHolderHealth(d *state.Document, no *backends.HeldError, at state.Moment) {
 	no.Slow = holderIsSlow(d, no, at)
 
-	why := cause.Of(no)
+	why := refusal.Of(no)
 	why.Silence = d.SilenceOf(no.Token, at)
-	cause.With(no, why)
+	refusal.With(no, why)
 }
 
 func holderIsSlow(d *state.Document, no *backends.HeldError, at state.Moment) bool {
-	byOwnJob := cause.Of(no) == cause.Cause{Kind: cause.Job}
+	byOwnJob := refusal.Of(no) == refusal.Cause{Kind: refusal.Job}
 	if !byOwnJob || at.Now.Sub(no.Since) <= health.NeverSlow {
 		return false
 	}

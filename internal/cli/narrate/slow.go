@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -17,7 +17,7 @@ func (n *Narrator) holderWarning(err error) string {
 
 	switch {
 	case !isHeld:
-	case cause.Of(held).Silence > 0:
+	case refusal.Of(held).Silence > 0:
 		return n.silentHolderWarning(held)
 	case held.Slow:
 		return n.slowHolderWarning(held)
@@ -31,7 +31,7 @@ func (n *Narrator) silentHolderWarning(held *backends.HeldError) string {
 		return ""
 	}
 
-	return fmt.Sprintf("nothing ran: %q is held, but %s", held.Key, show.MayBeDead(held.Holder, cause.Of(held).Silence, held.Until)) +
+	return fmt.Sprintf("nothing ran: %q is held, but %s", held.Key, show.MayBeDead(held.Holder, refusal.Of(held).Silence, held.Until)) +
 		n.advise().ThenUnlock(show.IfDead, show.LeaseOf(held))
 }
 

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/report/show"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -29,14 +29,14 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	switch {
 	case isHeld && errors.As(err, new(*run.NestedError)):
 		return fmt.Sprintf("nothing ran: %q is held by the enclosing job; use a different key for the nested lockrun", held.Key)
-	case isHeld && cause.Of(held).Kind == cause.Remembered:
+	case isHeld && refusal.Of(held).Kind == refusal.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; "+
 			"use a --wait longer than that job's TTL", held.Holder, held.Key)
 	case n.run.Behind(): // another host was quicker
 		return ""
 	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
 		return ""
-	case isHeld && (cause.Of(held).Kind == cause.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
+	case isHeld && (refusal.Of(held).Kind == refusal.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
 		return n.notAgainWarning(e, held)
 	case isHeld && req.Replace && held.Unstoppable:
 		return "nothing ran: " + n.advise().Unstoppable(show.LeaseOf(held))
@@ -59,7 +59,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 // droppedByHold reports whether a tick is lost only because the run before it started late, and its minimum hold still lasts.
 // A hold that is longer than the interval is meant to drop ticks, and with --catch-up the tick stays owed.
 func (n *Narrator) droppedByHold(held *backends.HeldError) bool {
-	byHold := cause.Of(held) == cause.Cause{Kind: cause.MinimumHold} && !held.SameRun
+	byHold := refusal.Of(held) == refusal.Cause{Kind: refusal.MinimumHold} && !held.SameRun
 	meantForEachTick := n.run.Request.HoldAtLeast > 0 && n.run.Request.HoldAtLeast <= n.run.Tick.Next.Sub(n.run.Tick.At)
 
 	return byHold && meantForEachTick && n.run.Series == nil

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // MaxKeys is the maximum number of additional keys per run.
@@ -105,7 +105,7 @@ func (f additionalKey) fullRequest(r core.Request) core.Request {
 // The store already applies this rule to the job's own key. refusalFor extends the rule to additional keys.
 func refusalFor(r core.Request, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && r.RunID != "" {
-		held.Transient = held.Transient || cause.Of(held).Kind == cause.Waiter
+		held.Transient = held.Transient || refusal.Of(held).Kind == refusal.Waiter
 	}
 	return err
 }

@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // This file lets a run lock additional keys, such as a key for a shared database, together with the job's own key. The tick,
@@ -143,7 +143,7 @@ func markLeaving(r backends.Request, answers []error) {
 
 	for _, err := range answers[1:] {
 		held, _ := errors.AsType[*backends.HeldError](err)
-		if waiting.KindOf(err) == waiting.Taken && cause.Of(held).For == r.Key {
+		if waiting.KindOf(err) == waiting.Taken && refusal.Of(held).For == r.Key {
 			held.Transient = true
 		}
 	}

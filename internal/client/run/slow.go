@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is slow or has missed a
@@ -24,7 +24,7 @@ func (r *Run) notifySlowHolder(e Ending) {
 	}
 
 	var subject, why string
-	switch silence := cause.Of(held).Silence; {
+	switch silence := refusal.Of(held).Silence; {
 	case silence > 0:
 		subject, why = "silent-hook", fmt.Sprintf("may be dead: no heartbeat for %s", silence.Round(time.Second))
 	case held.Slow:

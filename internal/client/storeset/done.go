@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // DoneRequest identifies the run that an operator marks as succeeded.
@@ -86,7 +86,7 @@ func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 
 			if s.State == backends.Held && s.RunID == id && !slices.ContainsFunc(e.Recent, succeeded) {
 				held := &backends.HeldError{Key: s.Key, Holder: s.Holder, Token: s.Token, Since: *s.AcquiredAt, Until: *s.ExpiresAt, Reason: s.Reason}
-				cause.SetLockDelay(held, cause.LockDelay(&s))
+				refusal.SetLockDelay(held, refusal.LockDelay(&s))
 				return held
 			}
 		}

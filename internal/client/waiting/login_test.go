@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 var errPassword = &backends.Error{Backend: "store", Err: backends.ErrLogin, Permanent: true}
@@ -15,7 +15,7 @@ var errPassword = &backends.Error{Backend: "store", Err: backends.ErrLogin, Perm
 // takeOver plays a run against a store in which the previous attempt has no recorded result. Where
 // the timeline says that the key is free, the store refuses a request that has Caution.Unreported.
 func takeOver(run Run, store timeline) (now time.Duration, result error) {
-	unreported := cause.With(&backends.HeldError{Key: "k", Transient: true}, cause.Cause{Kind: cause.Doubt})
+	unreported := refusal.With(&backends.HeldError{Key: "k", Transient: true}, refusal.Cause{Kind: refusal.Doubt})
 	seen, answer := Acquiring(run, 0, 0), Answer{}
 
 	for now < h {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // This file defines the inputs and outputs of Next. A point in time is expressed as the duration since the host booted;
@@ -101,7 +101,7 @@ func KindOf(err error) Kind {
 		return Unanswered
 	case !ok || held.Final:
 		return Final
-	case cause.Of(held).Kind == cause.Doubt:
+	case refusal.Of(held).Kind == refusal.Doubt:
 		return Settling
 	case held.Transient:
 		return Transient

@@ -2,7 +2,7 @@ package health
 
 import (
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // IsMark reports whether a record is that of lockrun done. It ends a failure like any success. But nothing has run, so it says

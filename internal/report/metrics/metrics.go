@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
-	"github.com/lockrun/lockrun/internal/reason"
-	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // Set holds the metrics of all jobs. A job is a key, or a group of keys. The zero value is ready.

@@ -3,7 +3,7 @@ package show
 import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // Repeat is what a person has to know before they repeat a run that went wrong.

@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/internal/ui"
-	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // Checked is what Check has found.

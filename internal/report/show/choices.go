@@ -6,9 +6,9 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/internal/schedule"
-	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // This file decides what an operator can do about a job. check and the page both show that, so they offer the same.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/internal/ui"
-	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // indent sets off what a job printed, and the lines to paste.

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
-	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // outputQuoter finds the stored output of the runs that check reports.

@@ -4,14 +4,14 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // unlock is the only source of advice to run lockrun unlock. It offers no line for a holder with a lock delay, because the delay
 // covers work that outlives the holder, such as an SQL statement. Knowing that the host is dead does not make unlocking safe then.
 func (a Adviser) unlock(title string, l backends.State) Choice {
-	if delay := cause.LockDelay(&l); delay > 0 {
+	if delay := refusal.LockDelay(&l); delay > 0 {
 		return Choice{Title: fmt.Sprintf("wait until the lock is free: the job's --lock-delay of %s lets remote work such as an SQL query finish, "+
 			"and lockrun unlock would cancel that delay", ui.Duration(delay))}
 	}
@@ -27,7 +27,7 @@ func (a Adviser) ThenUnlock(intro string, l backends.State) string {
 // LeaseOf returns the lease that caused a refusal, with the fields that advice needs.
 func LeaseOf(held *backends.HeldError) backends.State {
 	l := backends.State{Key: held.Key, Holder: held.Holder, Token: held.Token}
-	cause.SetLockDelay(&l, cause.LockDelay(held))
+	refusal.SetLockDelay(&l, refusal.LockDelay(held))
 	return l
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // groups are the prefixes of keys that are shown as one job.

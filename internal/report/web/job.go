@@ -10,9 +10,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/internal/report/show"
-	"github.com/lockrun/lockrun/internal/unresolved"
 )
 
 // running is the placeholder outcome of a run in progress.

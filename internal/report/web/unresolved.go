@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // maxUnresolvedShown limits the list on the page of a group, which can have any number of keys.

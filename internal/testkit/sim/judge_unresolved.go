@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/unresolved"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // The limits of the list of unresolved runs, according to the manual.

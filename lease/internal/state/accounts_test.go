@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // These tests are about what a key's document tells people: why a run was refused, and what has happened before it.

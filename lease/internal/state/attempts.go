@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // An attempt is counted when its lease is granted, before the command starts, so that a crash cannot hide the attempt.
@@ -138,7 +138,7 @@ func halfDone(no *backends.HeldError, last *backends.Record) *backends.HeldError
 	}
 
 	no.Reason += "; " + reason.HalfDone(last.Holder, how)
-	return cause.With(no, cause.Cause{Kind: cause.HalfDone})
+	return refusal.With(no, refusal.Cause{Kind: refusal.HalfDone})
 }
 
 // InterruptedBefore checks whether the attempt before the new lease l was interrupted, for example by a host crash. If

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // Just after an outage, the store's contents may be out of date: a job may have finished without its host having
@@ -41,7 +41,7 @@ func (d *Document) settlingRefusal(no backends.HeldError, at Moment) error {
 	no.Key, no.Transient = d.Key, true
 	no.Left, no.Until = time.Second, at.Now.Add(time.Second)
 
-	return cause.With(&no, cause.Cause{Kind: cause.Doubt})
+	return refusal.With(&no, refusal.Cause{Kind: refusal.Doubt})
 }
 
 // UnreportedAttempt returns the last attempt of r.RunID if that attempt's lease expired without a reported result, and

@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // With "lockrun done", an operator can declare that a run id has succeeded. The declaration is stored like a real

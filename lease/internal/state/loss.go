@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // LostIn reports whether the store has lost lease l, for example in a failover. It compares d, the key's current
@@ -46,7 +46,7 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	no.Left = left
 	no.SameRun = r.RunID != "" && r.RunID == l.RunID
 
-	return cause.With(no, cause.Cause{Kind: cause.Remembered})
+	return refusal.With(no, refusal.Cause{Kind: refusal.Remembered})
 }
 
 // renewalTime returns the timestamp for a renewal of l, which never decreases even if the store's clock is set back. A

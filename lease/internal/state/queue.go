@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -182,7 +182,7 @@ func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldErro
 	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
 		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
 
-	return cause.With(no, cause.Cause{Kind: cause.Waiter})
+	return refusal.With(no, refusal.Cause{Kind: refusal.Waiter})
 }
 
 // RefusalInQueue returns an error if r cannot be granted now, either because of the key's state or because a run with

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // overtaken reports whether waiter p is a --replace run that must give up because a newer --replace run has arrived.
@@ -141,7 +141,7 @@ func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldErro
 		return nil
 	}
 
-	no := cause.With(l.heldError(d.Key, "", l.Expires, at), cause.Cause{Kind: cause.Job})
+	no := refusal.With(l.heldError(d.Key, "", l.Expires, at), refusal.Cause{Kind: refusal.Job})
 	no.Unstoppable, no.MayObey = true, d.stopSupportOf(&l) == mayStop
 	return no
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // Slot is the stored state of one lease. A key has one Slot per concurrent holder.
@@ -140,13 +140,13 @@ func (l *Slot) reason(at Moment) string {
 }
 
 // cause returns why the slot is occupied, in machine-readable form.
-func (l *Slot) cause(at Moment) cause.Cause {
-	c := cause.Cause{For: l.Job}
+func (l *Slot) cause(at Moment) refusal.Cause {
+	c := refusal.Cause{For: l.Job}
 	switch {
 	case l.Live(at):
-		c.Kind = cause.Job
+		c.Kind = refusal.Job
 	case l.holdReason() == backends.MinimumHold:
-		c.Kind = cause.MinimumHold
+		c.Kind = refusal.MinimumHold
 	}
 	return c
 }
@@ -159,7 +159,7 @@ func (l *Slot) Grant() backends.Grant {
 func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
 	held := &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
 		Left: l.left(until, at), Reason: reason, Transient: l.Provisional}
-	cause.SetLockDelay(held, l.LockDelay)
+	refusal.SetLockDelay(held, l.LockDelay)
 	return held
 }
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cause"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // States returns one State per occupied slot, or a single State if no slot is occupied.
@@ -43,7 +43,7 @@ func (l Slot) state(d *Document, at Moment) backends.State {
 		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable, Owner: l.runOwner(), About: cmp.Or(l.About, d.Log.about())}
 	s.Ended, s.Reason, s.Job = !l.Live(at), l.reason(at), l.Job
 	s.Overdue = l.overdue(at)
-	cause.SetLockDelay(&s, l.LockDelay)
+	refusal.SetLockDelay(&s, l.LockDelay)
 	if l.With != "" {
 		s.With = strings.Split(l.With, "\n")
 	}

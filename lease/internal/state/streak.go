@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // With --pause-after, a key is paused automatically after a number of consecutive unsuccessful runs. The pause is set

@@ -1,9 +1,9 @@
-// Package cause says why a run was refused, in a form that code can act on. The text of a refusal is for people: it may have
+// Package refusal says why a run was refused, in a form that code can act on. The text of a refusal is for people: it may have
 // an operator's words, or the name of a store.
 //
 // A refusal is a backends.HeldError, and each exported field of that is promised for ever. So it embeds [Hidden] under an
 // unexported name, and only this package can reach what is in there.
-package cause
+package refusal
 
 import "time"
 

@@ -9,7 +9,7 @@ import (
 	"net/http/httptrace"
 	"sync/atomic"
 
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // proxyError is a failure to connect to an HTTP proxy, or to get a tunnel from it.

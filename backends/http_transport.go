@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // clients trust one set of authorities, since net/http cannot change those of a transport.

@@ -28,7 +28,7 @@ func goList(t *testing.T, format string, patterns ...string) []string {
 // The arrows of the design point one way: main to drivers to the contract to the standard library.
 func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
 	for _, dep := range goList(t, `{{if not .Standard}}{{.ImportPath}}{{end}}`, "-deps", module+"/backends") {
-		if !slices.Contains([]string{"/backends", "/internal/backoff", "/internal/record/refusal", "/internal/dial", "/internal/jitter", "/internal/record/reason", "/internal/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
+		if !slices.Contains([]string{"/backends", "/internal/storekit/backoff", "/internal/record/refusal", "/internal/storekit/dial", "/internal/storekit/jitter", "/internal/record/reason", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
 			t.Errorf("backends depends on %s", dep)
 		}
 	}

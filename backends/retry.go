@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/backoff"
-	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
 // UntilAnswered calls f until its answer is definite, its error is permanent, or ctx ends. f must be safe to repeat.

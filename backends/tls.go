@@ -11,7 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // TLS returns the configuration that the parameters ca, cert, key and server_name ask for. Without ca it trusts the system's

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 const proxyRemedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url)"

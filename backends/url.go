@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // URL is a parsed backend URL. net/url cannot parse lists of hosts, and silently misreads some passwords; see ParseURL.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 func TestCurrentPasswordFollowsTheFile(t *testing.T) {

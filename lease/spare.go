@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/reopen"
+	"github.com/lockrun/lockrun/internal/storekit/reopen"
 )
 
 // spare is a second backend for the same store, with its own connection. It is open only while a slow lease release is

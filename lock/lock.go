@@ -19,7 +19,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/reopen"
+	"github.com/lockrun/lockrun/internal/storekit/reopen"
 	"github.com/lockrun/lockrun/lease"
 )
 

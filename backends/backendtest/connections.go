@@ -9,8 +9,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/notice"
-	"github.com/lockrun/lockrun/internal/reopen"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/reopen"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -117,7 +117,7 @@ func NoticeSuffices(t *testing.T, p *testserver.Proxy, watcher, writer backends.
 	Await(t, "the watch", func() bool { return p.Requests() >= requests })
 
 	loaded := p.LoseRequest(load, testserver.CloseIt)
-	is, _, err := writer.Swap(notice.Awaited(t.Context()), old.Name, old.Version, []byte("new"))
+	is, _, err := writer.Swap(notification.Awaited(t.Context()), old.Name, old.Version, []byte("new"))
 	watching.Wait()
 
 	if err != nil || !same(next, is) || loaded() {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
 // testPages has names whose order differs between bytes, a language's collation and a walk through folders.
@@ -173,7 +173,7 @@ func testNext(t *testing.T, open Opener) {
 		return // a waiter reads the document after each change
 	}
 
-	awaited := notice.Awaited(t.Context())
+	awaited := notification.Awaited(t.Context())
 	is := put(t, s, "k/next", "", "first")
 	for i, ctx := range []context.Context{awaited, awaited, t.Context()} {
 		var writer sync.WaitGroup

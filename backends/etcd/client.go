@@ -10,8 +10,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
-	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 const loginPath = "/v3/auth/authenticate"

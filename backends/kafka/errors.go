@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // code is an error code of Kafka, or one of the negative ones, which are lockrun's.

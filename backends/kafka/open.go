@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // target is what the URL and the options say. All links of a store share what its pointers point to.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
-	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // login is what a new connection says first.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
-	"github.com/lockrun/lockrun/internal/secret"
-	"github.com/lockrun/lockrun/internal/urlparams"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
+	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
 const example = "redis://host:6379/0, redis+sentinel://s1,s2,s3/mymaster or redis+cluster://h1,h2,h3"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
-	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
 // Store is a backends.Store.
@@ -208,7 +208,7 @@ func (s *Store) watch(ctx context.Context, name, version string) (next *backends
 			return poll.While(ctx, unchanged)
 		}
 
-		if item, ok := notice.Open(message, name, version); ok {
+		if item, ok := notification.Open(message, name, version); ok {
 			next = &item
 		}
 		return err

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
 // swap returns the time, and also the document if its version differs, or that of the third key. The server may refuse any
@@ -92,7 +92,7 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 	written := backends.Item{Name: name, Version: mine, Data: data}
 
 	keys := []any{s.at(name), s.index(s.tag(name))}
-	args := []any{version, name, stamped, s.twin(name), notice.Seal(ctx, version, written)}
+	args := []any{version, name, stamped, s.twin(name), notification.Seal(ctx, version, written)}
 	if other != nil {
 		keys = append(keys, s.at(other.Name))
 		args = append(args, other.Version)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
-	"github.com/lockrun/lockrun/internal/secret"
-	"github.com/lockrun/lockrun/internal/urlparams"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
+	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
 // mysqlModes are the values of ssl-mode, also in the spelling of MariaDB's connectors and of libpq.

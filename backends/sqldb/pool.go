@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 )
 
 const (

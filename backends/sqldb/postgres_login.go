@@ -18,8 +18,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
-	"github.com/lockrun/lockrun/internal/dial"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // postgresLogin makes connections.

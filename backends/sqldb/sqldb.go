@@ -20,7 +20,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
-	"github.com/lockrun/lockrun/internal/urlparams"
+	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
 // dialect is what differs between the databases.

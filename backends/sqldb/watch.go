@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
-	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
 // listener is a Store whose server can report changes. One goroutine serves all its watches, on a connection that it
@@ -46,7 +46,7 @@ func (s *listener) Next(ctx context.Context, name, version string) (backends.Ite
 		return backends.Item{Name: name}, err
 	}
 
-	if next, ok := notice.Open(sealed, name, version); ok {
+	if next, ok := notification.Open(sealed, name, version); ok {
 		return next, nil
 	}
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
 // The statements that write a document. $1 is its name, $2 its new version, $3 its data, and $4 the notice for watchers.
@@ -37,7 +37,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 
 	var sealed string
 	if s.notify != "" {
-		sealed = notice.Seal(ctx, version, is)
+		sealed = notification.Seal(ctx, version, is)
 	}
 	if len(sealed) >= noticeLimit {
 		sealed = ""

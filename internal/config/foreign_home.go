@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/home"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 func (s *resolver) getenv(name string) string { return Variable(s.env, name) }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/reopen"
-	"github.com/lockrun/lockrun/internal/secret"
-	"github.com/lockrun/lockrun/internal/urlparams"
+	"github.com/lockrun/lockrun/internal/storekit/reopen"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
+	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 	"github.com/lockrun/lockrun/lease"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/lease"
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/besteffort"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 func TestABestEffortRequestSendsNoRejectedPassword(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // NameFile adds to a refused login the file that the URL's secret came from, if there is one.

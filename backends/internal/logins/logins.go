@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/backoff"
-	"github.com/lockrun/lockrun/internal/besteffort"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // patience is how long a login waits for the result of the one before it, whose connection may be dead.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/backoff"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // account is a server with one password, and a host that logs in to it.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
 // The outage lengths are those in docs/choosing.md. The worst moment for an outage to begin is just before a heartbeat.

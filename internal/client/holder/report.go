@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
 // This file sends a finished job's result to the store, and retries if the store is unavailable.

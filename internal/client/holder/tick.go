@@ -6,8 +6,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/dial"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // Tick is the scheduled time that a run belongs to. It determines the run id.

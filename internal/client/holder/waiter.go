@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/backoff"
 	"github.com/lockrun/lockrun/internal/client/waiting"
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // waiter runs the loop in which a run waits for its key or its store. Package waiting chooses each step, and the

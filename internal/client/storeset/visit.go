@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // Visit tracks which stores have failed during one operation.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
 // This file delays a run briefly when the store may just have recovered from an outage. Other runs need that time to record

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/besteffort"
 	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 )
 
 const (

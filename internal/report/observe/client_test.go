@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // slowLookup is how long the name server ignores queries. It exceeds exportTime.

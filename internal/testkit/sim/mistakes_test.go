@@ -2,7 +2,7 @@ package sim
 
 // The packages that mistakes are made in.
 const (
-	inBackoff  = "internal/backoff"
+	inBackoff  = "internal/storekit/backoff"
 	inCatchup  = "internal/client/catchup"
 	inHolder   = "internal/client/holder"
 	inRun      = "internal/client/run"

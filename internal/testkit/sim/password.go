@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
 // A simulated client uses the real throttle for rejected passwords. It authenticates with every request, which is the worst

@@ -6,7 +6,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/reopen"
+	"github.com/lockrun/lockrun/internal/storekit/reopen"
 	"github.com/lockrun/lockrun/lease"
 )
 

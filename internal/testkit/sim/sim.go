@@ -30,7 +30,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
 // Result is what a simulation has shown.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/jitter"
-	"github.com/lockrun/lockrun/internal/notice"
+	"github.com/lockrun/lockrun/internal/storekit/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/notification"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
@@ -152,7 +152,7 @@ func (c *Client) writeKey(ctx context.Context, v View, d *state.Document, at sta
 	}
 
 	if d.MayHaveQueue(at) {
-		ctx = notice.Awaited(ctx)
+		ctx = notification.Awaited(ctx)
 	}
 	return c.Write(ctx, KeyName(d.Key), v.Items[0].Version, d.Encode(at))
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/dial"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // Reader loads and lists documents with a timeout per request. It is for work that has no overall deadline, such as

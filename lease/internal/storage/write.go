@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/boottime"
-	"github.com/lockrun/lockrun/internal/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
 var errNoWrites = &backends.Error{

@@ -15,7 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // AWS finds the service "s3" or "dynamodb" from the URL, else the environment, else the profile. It does not use the

@@ -1,10 +1,10 @@
-// Package notice puts a document into the notification of its change, which saves a waiting run one round trip.
+// Package notification puts a document into the notification of its change, which saves a waiting run one round trip.
 //
 // A server guards its channels less than its data. Any user of a PostgreSQL database may listen and notify, and the
 // channels of Redis are shared by all its databases. So the document is encrypted, and the key is the version that it
 // replaces. That is a random word which only those know who may read the document. Nobody else can read a notice or forge
 // one, and a watcher can open only the one that follows the version which it has.
-package notice
+package notification
 
 import (
 	"context"

@@ -14,7 +14,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/secret"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 const (

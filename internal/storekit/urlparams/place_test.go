@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/urlparams"
+	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
 // Fallbacks have stored these, so they must never change.

@@ -1,4 +1,4 @@
-package notice
+package notification
 
 import (
 	"encoding/base64"

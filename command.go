@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/cli/crashorders"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
@@ -24,6 +23,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellline"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

@@ -37,11 +37,11 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	_ "github.com/lockrun/lockrun/internal/proc/mainstack" // for a quicker start
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 func main() {

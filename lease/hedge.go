@@ -7,7 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 

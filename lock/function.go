@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // keepAfter is the delay before the goroutines that renew and monitor the lease are started. Many

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // The store's clock goes on while the host is suspended, and does not jump when somebody sets the wall clock. It is the time since

@@ -17,7 +17,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lease"
 )

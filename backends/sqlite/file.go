@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/home"
+	"github.com/lockrun/lockrun/internal/sys/home"
 )
 
 // DefaultPath returns the database to use if none is named: a host-wide one for root, and the user's own otherwise.

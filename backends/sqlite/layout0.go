@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // Layout 0 has the tables keys, leases, runs and history. Today's table goes into the same file.

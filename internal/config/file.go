@@ -13,8 +13,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/lockrun/lockrun/internal/home"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
+	"github.com/lockrun/lockrun/internal/sys/home"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

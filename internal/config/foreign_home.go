@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/home"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
+	"github.com/lockrun/lockrun/internal/sys/home"
 )
 
 func (s *resolver) getenv(name string) string { return Variable(s.env, name) }

@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/lockrun/lockrun/internal/duration"
+	"github.com/lockrun/lockrun/internal/ui/duration"
 )
 
 // Quoted quotes user input, and shortens it if it is long.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/client/holder"
@@ -19,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/client/run"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // Signals are those that ask lockrun to exit while there is no job to forward them to. They are a run.Shutdown.

@@ -3,8 +3,8 @@ package doctor
 import (
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/cli/call"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
 	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // RenewerName is the name of the background process that takes and renews a lease for --while-pid.

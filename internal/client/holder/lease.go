@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // State is the state of a lease as its holder sees it. The transitions are:

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // leases is a composite lease with one part per store or per key. If any part is lost, the whole lease is lost.

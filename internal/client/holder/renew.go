@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // Keep renews the lease in the background. Call it once, before other goroutines use l, and call the returned function after

@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // This file sends a finished job's result to the store, and retries if the store is unavailable.

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // InterruptedError means that a shutdown was requested before the job could start. The run holds no lease.

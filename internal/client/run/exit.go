@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // Exit is the name of an exit status, such as "skipped". The CLI maps each name to a numeric exit code.

@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // Role is a bit mask that says how a job uses a store: to acquire leases (Backend), to keep a copy of its run history

@@ -67,7 +67,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/panics"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // phase is the stage of waiting that a run has reached. The package comment describes each phase.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // Package supervise tests the guard as a separate process. The tests in this file cover conditions

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // StartOf returns the start time of a process, which distinguishes the process from a later one

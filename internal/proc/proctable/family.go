@@ -5,7 +5,7 @@ package proctable
 import (
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // Family tracks a set of processes and their descendants across scans. A process remains a member

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // Deadline is the time by which all of a job's processes must be dead. The zero value means no

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // groupLives reaps any exited children in the process group, and reports whether the group still

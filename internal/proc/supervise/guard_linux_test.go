@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // family is a shell script that starts every kind of descendant that this build can find. members

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // reap collects the wait statuses of the command and the guard, without blocking. It waits for

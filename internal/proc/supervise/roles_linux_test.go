@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // roles lists the helper programs that the tests start as real processes, by re-executing this test

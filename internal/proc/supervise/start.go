@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // ErrTooLate means that the command was not started because the deadline for killing it had already

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // stopIfDue sends SIGTERM to the job if there is a reason to stop it, and SIGKILL once the grace

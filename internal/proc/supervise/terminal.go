@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // terminal manages the controlling terminal. The command runs in its own process group, so it can

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 const (

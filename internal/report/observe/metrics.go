@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/report/metrics"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
 // Measured adds a finished run to --metrics-file, and sends its key's totals to --pushgateway. Ended waits for that.

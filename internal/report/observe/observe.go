@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/panics"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
+	"github.com/lockrun/lockrun/internal/sys/panics"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

@@ -29,8 +29,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // Result is what a simulation has shown.

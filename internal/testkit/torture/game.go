@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // minCopies is how many of the requested documents must be in the cache for the cache to be used. Validating cached

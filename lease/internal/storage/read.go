@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 

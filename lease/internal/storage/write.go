@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/boottime"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 var errNoWrites = &backends.Error{

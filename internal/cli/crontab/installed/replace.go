@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/home"
+	"github.com/lockrun/lockrun/internal/sys/home"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 

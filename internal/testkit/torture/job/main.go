@@ -35,7 +35,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/boottime"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 func main() {

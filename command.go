@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/crashorders"
+	"github.com/lockrun/lockrun/internal/cli/crashrelease"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
@@ -29,11 +29,11 @@ import (
 
 // command is the run.Job of lockrun run: COMMAND with all its processes, started again if --retries says so.
 type command struct {
-	*call.Call
+	*invocation.Call
 	*heartbeat
 
 	run     *run.Run
-	signals *call.Signals
+	signals *invocation.Signals
 	span    *observe.Span // nil without --trace
 
 	path          string // of the program
@@ -43,13 +43,13 @@ type command struct {
 	output        output.Tail
 }
 
-func newCommand(c *call.Call, r *run.Run, signals *call.Signals, span *observe.Span) *command {
+func newCommand(c *invocation.Call, r *run.Run, signals *invocation.Signals, span *observe.Span) *command {
 	cmd := &command{Call: c, heartbeat: newHeartbeat(), run: r, signals: signals, span: span}
 
 	owner := r.Request.Owner
 	cmd.instructGuard = sync.OnceFunc(func() {
 		cmd.starter.Prepare()
-		cmd.starter.SetCrashOrders(crashorders.Of(c.Cfg, r.Stores, owner))
+		cmd.starter.SetCrashOrders(crashrelease.Of(c.Cfg, r.Stores, owner))
 	})
 	return cmd
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/report/metrics"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // TestOptionsAreDocumented compares docs/options.md with the help. A table follows its name, which is in a comment.
@@ -261,7 +261,7 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 		}
 	}
 	same("field", 0, fieldsOf(t, backends.Record{}))
-	same("field", 1, fieldsOf(t, show.StatusLine{}))
+	same("field", 1, fieldsOf(t, terminal.StatusLine{}))
 	same("outcome", 0, strings.Fields(strings.Trim(fmt.Sprint(config.AllOutcomes), "[]")))
 	same("metric", 0, metrics.Names())
 }

@@ -3,8 +3,8 @@ package main
 import (
 	"errors"
 
-	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/verbs"
+	"github.com/lockrun/lockrun/internal/cli/commands"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
 )
@@ -55,7 +55,7 @@ func exitCode(cfg *config.Config, e run.Ending) int {
 
 // usualCode is exitCode without --exit-code.
 func usualCode(e run.Ending) int {
-	var sig call.Signalled
+	var sig invocation.Signalled
 
 	switch {
 	case errors.As(e.Refusal, &sig):
@@ -70,10 +70,10 @@ func usualCode(e run.Ending) int {
 	return codeOK
 }
 
-// explainedCode returns the exit code of a command of package verbs, if there is nothing left to say about its end.
+// explainedCode returns the exit code of a command of package commands, if there is nothing left to say about its end.
 func explainedCode(err error) (code int, explained bool) {
-	var sig verbs.Signalled
-	var exited verbs.Exited
+	var sig commands.Signalled
+	var exited commands.Exited
 	switch {
 	case err == nil:
 		return codeOK, true
@@ -81,11 +81,11 @@ func explainedCode(err error) (code int, explained bool) {
 		return 128 + int(sig), true
 	case errors.As(err, &exited):
 		return int(exited), true
-	case errors.Is(err, verbs.No):
+	case errors.Is(err, commands.No):
 		return codeNo, true
-	case errors.Is(err, verbs.Misused):
+	case errors.Is(err, commands.Misused):
 		return codeUsage, true
-	case errors.Is(err, verbs.Unfinished):
+	case errors.Is(err, commands.Unfinished):
 		return codeSkipped, true
 	}
 	return 0, false

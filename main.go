@@ -27,11 +27,11 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/crashorders"
+	"github.com/lockrun/lockrun/internal/cli/commands"
+	"github.com/lockrun/lockrun/internal/cli/crashrelease"
 	"github.com/lockrun/lockrun/internal/cli/help"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/cli/script"
-	"github.com/lockrun/lockrun/internal/cli/verbs"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
@@ -47,14 +47,14 @@ import (
 func main() {
 	silenceLibraries()
 
-	c := newCall(call.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
+	c := newCall(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
 
 	var err error
 	switch os.Args[0] {
 	case observe.HookHelper:
 		err = observe.HookMain()
 	case guard.Name:
-		err = crashorders.Follow(guard.Orders(), c.Stores)
+		err = crashrelease.Follow(guard.Orders(), c.Stores)
 	case script.RenewerName:
 		err = script.RenewerMain(c)
 	default:
@@ -74,12 +74,12 @@ func silenceLibraries() {
 }
 
 // newCall returns an invocation that has no options yet.
-func newCall(std call.IO, open drivers.Opener) *call.Call {
-	return &call.Call{IO: std, Stores: open.Stores, CodeOf: exitCode}
+func newCall(std invocation.IO, open drivers.Opener) *invocation.Call {
+	return &invocation.Call{IO: std, Stores: open.Stores, CodeOf: exitCode}
 }
 
-// leaseVerbs are the commands that take, renew or release a lease. Package verbs has the others.
-var leaseVerbs = map[string]func(*call.Call) int{
+// leaseVerbs are the commands that take, renew or release a lease. Package commands has the others.
+var leaseVerbs = map[string]func(*invocation.Call) int{
 	"run":     doRun,
 	"acquire": script.Acquire,
 	"renew":   script.Renew,
@@ -87,19 +87,19 @@ var leaseVerbs = map[string]func(*call.Call) int{
 }
 
 // dispatch carries out a command line, without the program's name, and returns the exit code.
-func dispatch(argv []string, std call.IO, open drivers.Opener) (code int) {
+func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) {
 	c := newCall(std, open)
 	c.Configure(&config.Config{}) // so that a bug in reading the options can be printed
 
 	defer func() { c.UI.Flush() }()
 	defer panics.Catch(func(bug error) { code = c.Failed(bug) })
 
-	cfg, problems := config.Read(verbs.AllRows(), argv, std.Env, exitCodes)
+	cfg, problems := config.Read(commands.AllRows(), argv, std.Env, exitCodes)
 	c.Configure(cfg)
 
 	switch {
 	case cfg.Help:
-		return delegate(c, open, verbs.Explain)
+		return delegate(c, open, commands.Explain)
 	case len(problems) > 0:
 		return reject(c, problems)
 	}
@@ -108,7 +108,7 @@ func dispatch(argv []string, std call.IO, open drivers.Opener) (code int) {
 		c.UI.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
-		if verbs.AllRows().Find(cfg.Verb).RunOptions != config.ExaminesRun { // doctor shows them as findings
+		if commands.AllRows().Find(cfg.Verb).RunOptions != config.ExaminesRun { // doctor shows them as findings
 			c.UI.Alarm("%s", text)
 		}
 	}
@@ -116,12 +116,12 @@ func dispatch(argv []string, std call.IO, open drivers.Opener) (code int) {
 	if do, ok := leaseVerbs[cfg.Verb]; ok {
 		return do(c)
 	}
-	return delegate(c, open, verbs.Do)
+	return delegate(c, open, commands.Do)
 }
 
-// delegate carries out a command of package verbs, and returns the exit code.
-func delegate(c *call.Call, open drivers.Opener, do func(*verbs.Call) error) int {
-	err := do(&verbs.Call{
+// delegate carries out a command of package commands, and returns the exit code.
+func delegate(c *invocation.Call, open drivers.Opener, do func(*commands.Call) error) int {
+	err := do(&commands.Call{
 		Cfg: c.Cfg, In: c.In, Out: c.Out, Err: c.Err, Env: c.Env, UI: c.UI, Manual: manual(),
 		Stores: func() *storeset.Set { return open.Stores(c.Cfg) },
 		Open:   func(st config.Store) (core.Backend, error) { return open.One(c.Cfg, st) },
@@ -134,7 +134,7 @@ func delegate(c *call.Call, open drivers.Opener, do func(*verbs.Call) error) int
 }
 
 // reject prints all problems of an invocation. A wrong command line (64) wins over a wrong configuration file (78).
-func reject(c *call.Call, problems []config.Problem) int {
+func reject(c *invocation.Call, problems []config.Problem) int {
 	exit := problems[0].Exit
 	for _, p := range problems {
 		c.UI.Err("%s", p.Text)
@@ -153,5 +153,5 @@ func reject(c *call.Call, problems []config.Problem) int {
 var version = "1.4.0"
 
 func manual() help.Manual {
-	return help.Manual{Version: version, Verbs: verbs.Rows(), ExitCodes: exitCodes}
+	return help.Manual{Version: version, Verbs: commands.Rows(), ExitCodes: exitCodes}
 }

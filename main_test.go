@@ -14,7 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/cli/call"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
@@ -47,7 +47,7 @@ type spoken struct {
 // invoke carries out a command line in this process. A job can read what lockrun has said so far in the file $SAID.
 func invoke(t testing.TB, open opener, env []string, argv ...string) spoken {
 	dir := t.TempDir()
-	std := call.IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
+	std := invocation.IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
 	defer std.Out.Close()
 	defer std.Err.Close()
 	code := dispatch(argv, std, open)

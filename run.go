@@ -5,8 +5,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
-	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/narrate"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/messages"
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
@@ -15,8 +15,8 @@ import (
 )
 
 // doRun runs a command under a lease.
-func doRun(c *call.Call) int {
-	signals := call.Listen() // from now on, so that none is missed while the store is asked
+func doRun(c *invocation.Call) int {
+	signals := invocation.Listen() // from now on, so that none is missed while the store is asked
 
 	if c.UI.Watched() {
 		for _, gap := range supervise.Unprotected() {
@@ -36,10 +36,10 @@ func doRun(c *call.Call) int {
 
 // runOnce is a run from start to end. Package run decides everything about the lease. It gets a process tree as its job, a
 // narrator who prints its messages, and the observers. Those come last, so they can neither change the exit code nor delay a kill.
-func runOnce(c *call.Call, signals *call.Signals, series *catchup.Series) (*run.Run, run.Ending) {
+func runOnce(c *invocation.Call, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
 	span := observe.StartSpan(c.Cfg, c.Env)
 
-	r := narrate.Follow(c, c.NewRun(signals, span.TraceID()))
+	r := messages.Follow(c, c.NewRun(signals, span.TraceID()))
 	job := newCommand(c, r, signals, span)
 	observers := observe.New(c.Cfg, c.UI, job.environment)
 
@@ -67,7 +67,7 @@ func runOnce(c *call.Call, signals *call.Signals, series *catchup.Series) (*run.
 // outcomeObserver adds the exit code to a run's end, for the result file and the ping.
 type outcomeObserver struct {
 	*observe.Observers
-	call *call.Call
+	call *invocation.Call
 }
 
 func (o outcomeObserver) Outcome(e run.Ending, rec backends.Record, events []run.Event) {
@@ -94,7 +94,7 @@ type finished struct {
 }
 
 // catchUp runs the owed ticks and the current one. The result file describes the run that gives the exit code.
-func catchUp(c *call.Call, signals *call.Signals) int {
+func catchUp(c *invocation.Call, signals *invocation.Signals) int {
 	runs := 0
 
 	result := catchup.Run(c.Cfg.CatchUp, func(series *catchup.Series) (finished, catchup.End) {

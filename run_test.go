@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/call"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
@@ -242,7 +242,7 @@ func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
 	t.Helper()
 
 	cfg, problems := config.Read(manual().Verbs, strings.Fields("--key k "+options+" -- /bin/true"), nil, exitCodes)
-	c, signals := newCall(call.IO{}, open), call.Listen()
+	c, signals := newCall(invocation.IO{}, open), invocation.Listen()
 	c.Configure(cfg)
 
 	r := c.NewRun(signals, "")

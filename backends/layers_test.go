@@ -42,7 +42,7 @@ func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 			continue
 		}
 		for dep := range strings.SplitSeq(deps, ",") {
-			if dep == module || dep == module+"/lease" && name != module+"/internal/cli/verbs" || strings.HasPrefix(dep, module+"/backends/") {
+			if dep == module || dep == module+"/lease" && name != module+"/internal/cli/commands" || strings.HasPrefix(dep, module+"/backends/") {
 				t.Errorf("%s depends on %s", name, dep)
 			}
 		}

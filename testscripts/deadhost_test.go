@@ -8,7 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
-	"github.com/lockrun/lockrun/internal/testkit/past"
+	"github.com/lockrun/lockrun/internal/testkit/backdate"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -20,7 +20,7 @@ func cmdDiedAt(ts *testscript.TestScript, args []string) {
 	store, err := sqlite.Open(url, backends.Options{})
 	ts.Check(err)
 
-	b := lease.New(past.Store{Store: store, Behind: duration(ts, args[1])}, backends.Options{})
+	b := lease.New(backdate.Store{Store: store, Behind: duration(ts, args[1])}, backends.Options{})
 	defer b.Close()
 
 	hasHeartbeat := args[2] != "script"

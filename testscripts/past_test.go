@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/schedule"
-	"github.com/lockrun/lockrun/internal/testkit/past"
+	"github.com/lockrun/lockrun/internal/testkit/backdate"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -36,7 +36,7 @@ func ranAt(file, key, expr string, tick time.Time) error {
 		return err
 	}
 
-	b := lease.New(past.Store{Store: store, Behind: time.Since(tick)}, backends.Options{})
+	b := lease.New(backdate.Store{Store: store, Behind: time.Since(tick)}, backends.Options{})
 	defer b.Close()
 
 	l, err := b.Acquire(context.Background(), backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "earlier",

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/cli/verbs"
+	"github.com/lockrun/lockrun/internal/cli/commands"
 	"github.com/lockrun/lockrun/internal/config"
 )
 
 func TestMain(m *testing.M) {
 	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
-	config.AllVerbs = verbs.Rows()
+	config.AllVerbs = commands.Rows()
 	os.Exit(m.Run())
 }
 

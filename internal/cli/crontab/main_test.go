@@ -4,11 +4,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/cli/commands"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
-	"github.com/lockrun/lockrun/internal/cli/verbs"
 )
 
 func TestMain(m *testing.M) {
-	crontab.SetVerbs(verbs.Rows())
+	crontab.SetVerbs(commands.Rows())
 	os.Exit(m.Run())
 }

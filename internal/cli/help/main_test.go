@@ -4,11 +4,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/cli/commands"
 	"github.com/lockrun/lockrun/internal/cli/help"
-	"github.com/lockrun/lockrun/internal/cli/verbs"
 )
 
 func TestMain(m *testing.M) {
-	help.SetVerbs(verbs.Rows())
+	help.SetVerbs(commands.Rows())
 	os.Exit(m.Run())
 }

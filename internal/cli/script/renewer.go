@@ -11,12 +11,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/call"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
@@ -33,7 +33,7 @@ type renewerOrders struct {
 }
 
 // startRenewer has a renewer take the lease, and prints the token.
-func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
+func startRenewer(c *invocation.Call, signals *invocation.Signals) acquireResult {
 	orders := renewerOrders{Config: *c.Cfg, ScriptStart: process.StartOf(c.Cfg.WhilePID)}
 	if orders.ScriptStart == "" {
 		return failAcquire(c, run.Usage,
@@ -56,12 +56,12 @@ func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
 	}
 	died := func() acquireResult {
 		return failAcquire(c, run.Internal,
-			"the background process died, so the lease is not being renewed; see %s", show.AdviserFor(c.Cfg).Command("status"))
+			"the background process died, so the lease is not being renewed; see %s", terminal.AdviserFor(c.Cfg).Command("status"))
 	}
 
 	switch sig := signals.Await(renewer.Answered, nil); {
 	case sig != 0:
-		return dismiss(refuse(c, newRun(c, signals), &run.InterruptedError{Request: call.Signalled(sig)}))
+		return dismiss(refuse(c, newRun(c, signals), &run.InterruptedError{Request: invocation.Signalled(sig)}))
 	case answer == nil:
 		return died()
 	case !answer.granted():
@@ -79,7 +79,7 @@ func startRenewer(c *call.Call, signals *call.Signals) acquireResult {
 }
 
 // RenewerMain is the main function of the renewer. The call gets its options from lockrun acquire.
-func RenewerMain(c *call.Call) error {
+func RenewerMain(c *invocation.Call) error {
 	var o renewerOrders
 	orders := process.Orders()
 	if err := orders.Decode(&o); err != nil {
@@ -99,8 +99,8 @@ func RenewerMain(c *call.Call) error {
 
 // takeAndRenew takes the lease, and keeps it if lockrun acquire confirms that it has printed the token. It returns the refusal, if
 // there is one to report.
-func takeAndRenew(c *call.Call, orders *json.Decoder, scriptStart string) *acquireResult {
-	call.Listen() // and ignore them
+func takeAndRenew(c *invocation.Call, orders *json.Decoder, scriptStart string) *acquireResult {
+	invocation.Listen() // and ignore them
 
 	var confirmed bool
 	ctx, cancel := context.WithCancel(context.Background())

@@ -8,14 +8,14 @@ import (
 	"strconv"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/call"
-	"github.com/lockrun/lockrun/internal/cli/narrate"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/messages"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -31,18 +31,18 @@ func (a acquireResult) granted() bool { return a.Record.Outcome == "" }
 type noJob struct{ run.Unprepared }
 
 // newRun returns the part of the script's run that this process has.
-func newRun(c *call.Call, shutdown run.Shutdown) *run.Run {
-	return narrate.Follow(c, c.NewRun(shutdown, ""))
+func newRun(c *invocation.Call, shutdown run.Shutdown) *run.Run {
+	return messages.Follow(c, c.NewRun(shutdown, ""))
 }
 
 // Acquire takes a lease for a shell script and prints its token.
-func Acquire(c *call.Call) int {
+func Acquire(c *invocation.Call) int {
 	take := takeWithoutRenewer
 	if c.Cfg.WhilePID != 0 {
 		take = startRenewer
 	}
 
-	a := take(c, call.Listen())
+	a := take(c, invocation.Listen())
 	if !a.granted() {
 		c.WriteResult(a.Record, a.Code, a.Record.Reason)
 	}
@@ -50,7 +50,7 @@ func Acquire(c *call.Call) int {
 }
 
 // takeWithoutRenewer takes a lease that only the script renews.
-func takeWithoutRenewer(c *call.Call, signals *call.Signals) acquireResult {
+func takeWithoutRenewer(c *invocation.Call, signals *invocation.Signals) acquireResult {
 	r := newRun(c, signals)
 	defer r.Close()
 
@@ -66,13 +66,13 @@ func takeWithoutRenewer(c *call.Call, signals *call.Signals) acquireResult {
 }
 
 // refuse ends an acquire that did not get the lease.
-func refuse(c *call.Call, r *run.Run, err error) acquireResult {
+func refuse(c *invocation.Call, r *run.Run, err error) acquireResult {
 	e := r.Refused(err)
 	return acquireResult{r.Record(e), c.CodeOf(c.Cfg, e)}
 }
 
 // failAcquire ends an acquire for a reason that is not the store's, and prints it.
-func failAcquire(c *call.Call, exit run.Exit, format string, a ...any) acquireResult {
+func failAcquire(c *invocation.Call, exit run.Exit, format string, a ...any) acquireResult {
 	reason := fmt.Sprintf(format, a...)
 	c.UI.Err("%s", reason)
 
@@ -81,7 +81,7 @@ func failAcquire(c *call.Call, exit run.Exit, format string, a ...any) acquireRe
 
 // handOver tells the script about its lease. If that fails, the caller has to give the lease back. Unlike a run, acquire
 // depends on the result file: the script might read the slot of an earlier lease from it.
-func handOver(c *call.Call, lease backends.Record) acquireResult {
+func handOver(c *invocation.Call, lease backends.Record) acquireResult {
 	if c.Cfg.ResultFile != "" {
 		if err := observe.WriteResult(c.Cfg.ResultFile, lease, 0, ""); err != nil {
 			c.Cfg.ResultFile = "" // one complaint is enough
@@ -97,7 +97,7 @@ func handOver(c *call.Call, lease backends.Record) acquireResult {
 
 // printToken avoids os.File, whose SIGPIPE would kill lockrun with the lease taken. A closed stdout counts as a failure,
 // although Go has opened /dev/null in its place.
-func printToken(c *call.Call, token int64) error {
+func printToken(c *invocation.Call, token int64) error {
 	fd := ui.FdOf(c.Out)
 	if fd < 0 || (fd == 1 && supervise.WasClosed(fd)) {
 		return errors.New("stdout is closed")
@@ -107,7 +107,7 @@ func printToken(c *call.Call, token int64) error {
 }
 
 // Renew restarts the TTL of a lease.
-func Renew(c *call.Call) int {
+func Renew(c *invocation.Call) int {
 	return withLease(c, func(r *run.Run, store core.Backend) error {
 		ttl, err := r.RenewScript(store, c.Cfg.Token, c.Cfg.TTL)
 		if err != nil {
@@ -120,7 +120,7 @@ func Renew(c *call.Call) int {
 }
 
 // Release ends a script's lease as a job with the exit code of --status would. Without that, it records a success.
-func Release(c *call.Call) int {
+func Release(c *invocation.Call) int {
 	end := backends.End{Outcome: backends.Succeeded, ExitCode: c.Cfg.Status}
 	if c.Cfg.Status != nil && *c.Cfg.Status != 0 {
 		end.Outcome = backends.Failed
@@ -138,7 +138,7 @@ func Release(c *call.Call) int {
 }
 
 // withLease opens the store for do, and explains a refusal of the lease that --key and --token name.
-func withLease(c *call.Call, do func(*run.Run, core.Backend) error) int {
+func withLease(c *invocation.Call, do func(*run.Run, core.Backend) error) int {
 	r := newRun(c, &run.ContextShutdown{Context: context.Background()})
 	defer r.Close()
 
@@ -161,7 +161,7 @@ func withLease(c *call.Call, do func(*run.Run, core.Backend) error) int {
 			c.Cfg.Key, c.Cfg.Token)
 	case isHeld:
 		c.UI.Err("token %d belongs to a running job on %s%s",
-			held.Token, held.Holder, show.Then("; to stop that job", show.AdviserFor(c.Cfg).Stop(c.Cfg.Key, held.Token)))
+			held.Token, held.Holder, terminal.Then("; to stop that job", terminal.AdviserFor(c.Cfg).Stop(c.Cfg.Key, held.Token)))
 	case err != nil:
 		return c.Failed(err)
 	}

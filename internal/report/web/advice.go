@@ -4,19 +4,19 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // facts returns what the choices depend on, for one key of the job.
-func (j *Job) facts(key string) show.Job {
+func (j *Job) facts(key string) terminal.Job {
 	records := slices.Concat(j.Runs, j.Skips)
 	records = slices.DeleteFunc(records, func(r *backends.Record) bool { return r.Key != key })
 
-	return show.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
+	return terminal.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
 }
 
 // choices returns what can be done about a job, as check does.
-func choices(advise show.Adviser, j *Job) []show.Choice {
+func choices(advise terminal.Adviser, j *Job) []terminal.Choice {
 	if j.keys > 0 {
 		return nil
 	}
@@ -25,7 +25,7 @@ func choices(advise show.Adviser, j *Job) []show.Choice {
 
 // choicesToResolve returns the ways to resolve r. If r is also the job's failure, they include what
 // check advises for that failure.
-func choicesToResolve(advise show.Adviser, r UnresolvedRun) []show.Choice {
+func choicesToResolve(advise terminal.Adviser, r UnresolvedRun) []terminal.Choice {
 	if r.isFailure() && r.job.AdviceIsForFailure() {
 		return choices(advise, r.job)
 	}

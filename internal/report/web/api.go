@@ -13,7 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // api serves the endpoints for programs. If the store is down, they get an error instead of stale data.
@@ -39,7 +39,7 @@ func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 		}
 
 		records := v.history(r.URL.Query().Get("key"), q)
-		send(w, r, http.StatusOK, lines, func(w io.Writer) { show.JSONLines(w, records) })
+		send(w, r, http.StatusOK, lines, func(w io.Writer) { terminal.JSONLines(w, records) })
 	}
 }
 
@@ -66,7 +66,7 @@ func historyQuery(params url.Values) (q backends.Query, err error) {
 func (v *View) printStatus(w io.Writer) {
 	byKey := func(a, b *Job) int { return cmp.Compare(a.Key, b.Key) }
 	for _, j := range slices.SortedFunc(slices.Values(v.Jobs), byKey) {
-		show.JSONLines(w, show.StatusLines(j.states, j.Verdict))
+		terminal.JSONLines(w, terminal.StatusLines(j.states, j.Verdict))
 	}
 }
 

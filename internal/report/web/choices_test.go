@@ -9,12 +9,12 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/record/reason"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // offered returns all that the page offers for a job, as one text.
 func offered(j *Job) (text string) {
-	for _, c := range choices(show.Adviser{}, j) {
+	for _, c := range choices(terminal.Adviser{}, j) {
 		text += strings.Join([]string{c.Caution, c.Title, c.Line}, "\n") + "\n"
 	}
 	return text
@@ -23,7 +23,7 @@ func offered(j *Job) (text string) {
 // pagesOf returns the overview, the job's page and that of its newest run, without their markup.
 func pagesOf(t *testing.T, j *Job) (all string) {
 	query := url.Values{"key": {"k"}, "at": {j.Runs[0].StartedAt.Format(time.RFC3339Nano)}}
-	templates := template.Must(template.New("").Funcs(functions(show.Adviser{})).ParseFS(files, "page/*.html"))
+	templates := template.Must(template.New("").Funcs(functions(terminal.Adviser{})).ParseFS(files, "page/*.html"))
 
 	for _, name := range []string{"", "job", "run"} {
 		var page strings.Builder
@@ -53,7 +53,7 @@ func TestAMarkIsNoRun(t *testing.T) {
 
 	j := assessed(mark, crash)
 	wants(t, "the pages", pagesOf(t, j), "Was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
-	if left := (show.Adviser{}).ChoicesAfter(j.facts("k"), crash[0]); j.Usual != 0 || left != nil {
+	if left := (terminal.Adviser{}).ChoicesAfter(j.facts("k"), crash[0]); j.Usual != 0 || left != nil {
 		t.Errorf("it usually takes %v, and the crash still has the choices %v", j.Usual, left)
 	}
 }
@@ -82,7 +82,7 @@ func TestAFunctionHasNoCrontab(t *testing.T) {
 // Without its store, a pasted line would change the local file instead.
 func TestTheLinesNameTheStore(t *testing.T) {
 	store, o := newFlaky()
-	o.Advise = show.AdviserOf([]string{"redis://jobs:hunter2@leases.internal"})
+	o.Advise = terminal.AdviserOf([]string{"redis://jobs:hunter2@leases.internal"})
 	wants(t, "the empty page", get(t, New(t.Context(), o), "/").Body.String(), "lockrun -b redis://jobs@leases.internal --key nightly")
 	run(t, store, "k", backends.Failed)
 

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/record/unresolved"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // running is the placeholder outcome of a run in progress.
@@ -217,7 +217,7 @@ func (j *Job) failing(now time.Time) {
 		j.Summary = "Could not start " + moment(last.StartedAt, now)
 	case !last.Outcome.Started():
 		j.Summary = fmt.Sprintf("Unable to start since %s, %d times in a row", clock(first.StartedAt, now), n)
-	case n == 1 && show.EndIsUnknown(last):
+	case n == 1 && terminal.EndIsUnknown(last):
 		j.Summary = "Started " + moment(last.StartedAt, now) + ", and " + verb(last)
 	case n == 1:
 		j.Summary = upper(verb(last)) + " " + moment(last.EndedAt, now)
@@ -225,7 +225,7 @@ func (j *Job) failing(now time.Time) {
 		j.Summary = fmt.Sprintf("Failing since %s, %d times in a row", clock(first.StartedAt, now), n)
 	}
 
-	j.Output = show.Summary(last.Output)
+	j.Output = terminal.Summary(last.Output)
 	j.Detail = "On " + last.Holder
 	if n > 1 && last.Outcome == backends.Failed && last.ExitCode != nil { // otherwise the summary has it
 		j.Detail = fmt.Sprintf("Exit code %d on %s", *last.ExitCode, last.Holder)
@@ -235,7 +235,7 @@ func (j *Job) failing(now time.Time) {
 		j.Detail += ", " + sign
 	}
 
-	why, log, _ := reason.CutNoOutput(show.Reason(last))
+	why, log, _ := reason.CutNoOutput(terminal.Reason(last))
 	if log != "" {
 		j.Detail += ", with its output in " + log
 	}
@@ -243,7 +243,7 @@ func (j *Job) failing(now time.Time) {
 		j.Detail += ": " + why
 	}
 
-	switch holder := show.RepeatOf(j.facts(last.Key), last).RunningOn; {
+	switch holder := terminal.RepeatOf(j.facts(last.Key), last).RunningOn; {
 	case j.Overdue != nil:
 		j.Detail += ". Its next run, on " + j.Overdue.Holder + ", may be dead: " + silence(j.Overdue, now)
 	case holder != "":
@@ -335,7 +335,7 @@ func (j *Job) late(now time.Time) {
 	if j.Last != nil && health.IsMark(j.Last) {
 		j.Detail = "Last marked as done " + moment(j.Last.StartedAt, now) + " by " + j.Last.Holder
 	}
-	if skip := show.BusySkip(j.facts(j.Key)); skip != nil {
+	if skip := terminal.BusySkip(j.facts(j.Key)); skip != nil {
 		j.Detail = skip.Holder + " skipped the latest scheduled run: " + skip.Reason
 	}
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // block is the rectangle of one run.
@@ -38,7 +38,7 @@ func blockOf(r *backends.Record, w Window) block {
 	if b.class == "none" { // it never started, so it has no length of its own
 		b.to = b.from.Add(5 * w.pixel())
 	}
-	if sign := show.LastSign(r); !sign.IsZero() { // the rest of its lease would look like work
+	if sign := terminal.LastSign(r); !sign.IsZero() { // the rest of its lease would look like work
 		b.to = sign
 	}
 	return b
@@ -50,7 +50,7 @@ func (b *block) link(w Window) (begin, end string) {
 	switch {
 	case mayBeDead(b.Record):
 		when += " on " + b.Holder + ", which " + overdue
-	case show.HasDuration(b.Record):
+	case terminal.HasDuration(b.Record):
 		when += fmt.Sprintf(" to %s, %s on %s", b.EndedAt.In(w.Now.Location()).Format("15:04"), span(took(b.Record)), b.Holder)
 	case b.Outcome.Started():
 		when = whenAndWhere(b.Record, w.Now)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -15,7 +15,7 @@ func nameOf(r *backends.Record) string { return name(r.Key, r.About) }
 
 // name returns a job's key, or its description if the key is a hash.
 func name(key, about string) string {
-	if !show.KnownByAbout(key, about) {
+	if !terminal.KnownByAbout(key, about) {
 		return key
 	}
 
@@ -28,7 +28,7 @@ func aside(key, about string) string {
 	if about == key {
 		return ""
 	}
-	if !show.KnownByAbout(key, about) {
+	if !terminal.KnownByAbout(key, about) {
 		return about
 	}
 

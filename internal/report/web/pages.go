@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // Page is the data for the templates.
@@ -52,22 +52,22 @@ type Count struct {
 }
 
 // functions returns the template functions.
-func functions(advise show.Adviser) template.FuncMap {
+func functions(advise terminal.Adviser) template.FuncMap {
 	return template.FuncMap{
 		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
 		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "lastLines": lastLines,
-		"whereOutputIs": show.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
-		"hasDuration": show.HasDuration, "endIsUnknown": show.EndIsUnknown, "lastSign": show.LastSign, "whenAndWhere": whenAndWhere,
+		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
+		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastSign": terminal.LastSign, "whenAndWhere": whenAndWhere,
 		"mayBeDead":    mayBeDead,
 		"doctor":       advise.Doctor,
-		"choices":      func(j *Job) []show.Choice { return choices(advise, j) },
-		"choicesAfter": func(j *Job, r *backends.Record) []show.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
+		"choices":      func(j *Job) []terminal.Choice { return choices(advise, j) },
+		"choicesAfter": func(j *Job, r *backends.Record) []terminal.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
 		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 
 		"run":              advise.Run,
 		"logs":             advise.Logs,
-		"choicesToResolve": func(r UnresolvedRun) []show.Choice { return choicesToResolve(advise, r) },
+		"choicesToResolve": func(r UnresolvedRun) []terminal.Choice { return choicesToResolve(advise, r) },
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window

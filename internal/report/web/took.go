@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // chart draws how long runs took, under the same axis as their lane.
@@ -24,7 +24,7 @@ const chartHeight = 150
 func tookChart(w Window, j *Job) template.HTML {
 	var runs []block
 	for _, r := range slices.Concat(j.Runs, j.Held) {
-		if show.HasDuration(r) && !mayBeDead(r) && r.EndedAt.After(w.From) {
+		if terminal.HasDuration(r) && !mayBeDead(r) && r.EndedAt.After(w.From) {
 			runs = append(runs, blockOf(r, w))
 		}
 	}

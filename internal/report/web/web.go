@@ -23,7 +23,7 @@ import (
 	"unicode"
 
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // Options configures the page.
@@ -34,7 +34,7 @@ type Options struct {
 	Prefix  string                        // only keys that begin with it
 	Groups  []string                      // prefixes; the keys of each are shown as one job
 	Hosts   Hosts                         // by which names it may be asked for
-	Advise  show.Adviser                  // writes the lines to paste
+	Advise  terminal.Adviser              // writes the lines to paste
 
 	// MetricsOnly leaves out the page and the records, which may show more than the metrics do.
 	MetricsOnly bool

@@ -9,7 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/report/show"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 func upper(s string) string { return strings.ToUpper(s[:1]) + s[1:] }
@@ -22,11 +22,11 @@ func plural(n int, noun string) string {
 }
 
 // lastLines returns as much of an output as a job's page has room for.
-func lastLines(s string) string { return strings.Join(show.Excerpt(s, 8), "\n") }
+func lastLines(s string) string { return strings.Join(terminal.Excerpt(s, 8), "\n") }
 
 // lastSign says when a run whose end is unknown was last heard of, or returns "".
 func lastSign(r *backends.Record, now time.Time) string {
-	if at := show.LastSign(r); !at.IsZero() {
+	if at := terminal.LastSign(r); !at.IsZero() {
 		return "last heartbeat " + moment(at, now)
 	}
 	return ""
@@ -51,9 +51,9 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 	}
 
 	switch {
-	case show.HasDuration(r):
+	case terminal.HasDuration(r):
 		text += ", after " + span(took(r))
-	case show.EndIsUnknown(r):
+	case terminal.EndIsUnknown(r):
 		text = strings.TrimSuffix("started "+text+", "+lastSign(r, now), ", ")
 	}
 	return upper(text)
@@ -61,7 +61,7 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 
 // said returns one line about a run for a table.
 func said(r *backends.Record) string {
-	text := cmp.Or(show.Summary(r.Output), show.Reason(r))
+	text := cmp.Or(terminal.Summary(r.Output), terminal.Reason(r))
 	if text == "" && health.AskedToEnd(r) {
 		return upper(verb(r))
 	}
@@ -94,7 +94,7 @@ func explain(r *backends.Record) string {
 		return "Nothing ran. An operator marked this run as succeeded, but the mark was later removed with lockrun forget."
 	case health.IsMark(r):
 		return "Nothing ran. An operator marked this run as succeeded with lockrun done, so no host will start it."
-	case r.Outcome == backends.Unlocked && show.EndIsUnknown(r):
+	case r.Outcome == backends.Unlocked && terminal.EndIsUnknown(r):
 		return "An operator forcibly released the lease. Its holder has not reported since, so the job's progress is unknown."
 	}
 

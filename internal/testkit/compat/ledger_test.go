@@ -8,8 +8,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
+	"github.com/lockrun/lockrun/internal/testkit/backdate"
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
-	"github.com/lockrun/lockrun/internal/testkit/past"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -38,7 +38,7 @@ func (h host) ranDaysAgo(job daily, days int) {
 	store, err := sqlite.Open(url, backends.Options{})
 	check(h.t, err)
 
-	b := lease.New(past.Store{Store: store, Behind: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
+	b := lease.New(backdate.Store{Store: store, Behind: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
 	defer b.Close()
 
 	l, err := b.Acquire(h.t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "earlier",

@@ -1,0 +1,64 @@
+package commands
+
+import (
+	"context"
+
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+var checkRow = &config.Verb{
+	Name: "check", Args: "[KEY... --succeeded-within D]", MaxArgs: config.Unlimited,
+	Help: "report unhealthy jobs, and exit 1 if there are any",
+	Long: "Without KEY, check lists the jobs that need attention, and exits 1 if there are any. For each job it shows the description, the failure, " +
+		"the output and the command to run it again. It also lists silent hosts and unresolved runs (interrupted, " +
+		"with no attempt left), which do not affect the exit code. With KEY, check exits 1 unless the job has succeeded within D.\n" +
+		"Use check for monitoring, or before a job that depends on another job:\n" +
+		"lockrun check extract --succeeded-within 12h && lockrun --key load -- ./load",
+
+	Access: config.Reads, Since: config.SecondRelease,
+	Options: "prefix succeeded-within",
+	Check:   checkTimeLimit,
+}
+
+func checkTimeLimit(in *config.Input) {
+	switch named := len(in.Keys) > 0; {
+	case named && !in.Given("succeeded-within"):
+		in.Reject("checking a key requires a maximum age for its last success; add e.g. --succeeded-within 26h, or check the job's health with %s",
+			terminal.AdviserFor(in.Config).Command("check", "--prefix", in.Keys[0]))
+	case named:
+	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys
+		in.Within = 0
+	case !in.Flagged("prefix"): // a script's $KEY may be empty
+		in.Reject("the KEY argument is missing; usage: lockrun check KEY... --succeeded-within D")
+	}
+}
+
+// doCheck names the jobs that need a look.
+func doCheck(c *Call) error {
+	return c.show(noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+		found, err := terminal.Check(ctx, from, cfg, p)
+
+		switch {
+		case err != nil, found.Jobs > 0, found.Troubled > 0:
+		case cfg.Prefix != "":
+			c.UI.Warn("nothing was checked: no job with the key prefix %q was found in %s", cfg.Prefix, from.Name())
+		case cfg.BackendsFlagged:
+			c.UI.Warn("nothing was checked: no job has run on %s; check that your jobs use this store", from.Name())
+		default:
+			c.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
+		}
+
+		unshared := len(cfg.Backends) == 1 && cfg.Backends[0].URL == "" // then a job looks fine on each host, and runs on all
+		if unshared && found.Jobs > 0 && len(cfg.Keys) == 0 {
+			noteLocalStore(c)
+		}
+
+		if len(found.SilentHosts) > 0 { // the other hosts do their work, so no job needs a look
+			c.UI.Warn("%s", goneSilent(c, found.SilentHosts))
+		}
+
+		return found.Troubled == 0, err
+	})
+}

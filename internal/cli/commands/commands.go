@@ -1,0 +1,74 @@
+// Package commands has the commands that take no lease, each with its row in the file of its name.
+// Package main has the others.
+//
+// A command returns an error, which the program prints and turns into an exit code. If it has explained itself, it returns
+// a [Verdict].
+package commands
+
+import "github.com/lockrun/lockrun/internal/config"
+
+// commands lists all commands in the order of the manual page. Those without a function take a lease.
+var commands = []struct {
+	row *config.Verb
+	do  func(*Call) error
+}{
+	{row: config.Run},
+	{crontabRow, doCrontab},
+	{statusRow, doStatus},
+	{historyRow, doHistory},
+	{logsRow, doLogs},
+	{checkRow, doCheck},
+	{retryRow, doRetry},
+	{doneRow, doDone},
+	{hostsRow, doHosts},
+	{stopRow, doStop},
+	{unlockRow, doUnlock},
+	{row: config.Acquire},
+	{row: config.Renew},
+	{row: config.Release},
+	{initRow, doInit},
+	{doctorRow, doDoctor},
+	{pauseRow, doPause},
+	{resumeRow, doResume},
+	{forgetRow, doForget},
+	{pruneRow, doPrune},
+	{migrateRow, doMigrate},
+	{serveRow, doServe},
+	{metricsRow, doMetrics},
+	{installRow, doInstall},
+	{versionRow, doVersion},
+	{helpRow, doHelp},
+	{completionRow, doCompletion},
+}
+
+// Rows returns the rows of all commands, those of package main too.
+func Rows() (rows config.Verbs) {
+	for _, command := range commands {
+		rows = append(rows, command.row)
+	}
+	return rows
+}
+
+// AllRows is Rows with the one that only the completion scripts use.
+func AllRows() config.Verbs { return append(Rows(), completeRow) }
+
+// Do carries out the command that c names.
+func Do(c *Call) error {
+	if c.Cfg.Verb == completeRow.Name {
+		return doComplete(c)
+	}
+
+	for _, command := range commands {
+		if command.row.Name == c.Cfg.Verb && command.do != nil {
+			result := command.do(c)
+			if mayBeMistyped(command.row, c.Cfg, result) {
+				hintAtKeys(c)
+			}
+			return result
+		}
+	}
+	panic("no handler is registered for the command " + c.Cfg.Verb)
+}
+
+// Explain prints the help of the command that was called with --help.
+func Explain(c *Call) error { return c.print(c.Manual.Verb(AllRows().Find(c.Cfg.Verb))) }

@@ -1,0 +1,121 @@
+package commands
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core/roster"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// completeRow is what the completion scripts call. The help does not list it.
+var completeRow = &config.Verb{
+	Name: "__complete", Args: "keys|stores|hosts PREFIX", MinArgs: 2, MaxArgs: 2, PlainArgs: true,
+	Help: "print shell completion candidates, one per line",
+
+	Access: config.Reads,
+	Check:  (*config.Input).ResolveStoreNames,
+}
+
+// Somebody waits at a prompt, and nobody reads more names than these.
+const (
+	completionTime = 1500 * time.Millisecond
+	mostOffers     = 1000
+)
+
+// doComplete prints what it has found in time. A store that fails or hangs offers nothing.
+func doComplete(c *Call) error {
+	found := &offers{prefix: c.Cfg.Keys[1], names: map[string]bool{}}
+
+	switch kind := c.Cfg.Keys[0]; kind {
+	case "stores":
+		for _, name := range c.Cfg.StoreNames {
+			found.add(name)
+		}
+	case "keys":
+		search(c, found.addKeys)
+	case "hosts":
+		search(c, found.addHosts)
+	default:
+		c.UI.Err("unknown completion type %s; use keys, stores or hosts", ui.Quoted(kind))
+		return Misused
+	}
+
+	return c.print(found.lines())
+}
+
+// offers are the names that begin with a prefix.
+type offers struct {
+	prefix string
+
+	mu    sync.Mutex
+	names map[string]bool
+}
+
+// add leaves out a name that would pass for an option, or that is not safe to show. It reports whether there is room for more.
+func (o *offers) add(name string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	if strings.HasPrefix(name, o.prefix) && !strings.HasPrefix(name, "-") && ui.OneLine(name) == name {
+		o.names[name] = true
+	}
+	return len(o.names) < mostOffers
+}
+
+func (o *offers) lines() (text string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+
+	for _, name := range slices.Sorted(maps.Keys(o.names)) {
+		text += name + "\n"
+	}
+	return text
+}
+
+// search asks the main store, and does not wait for a client library that ignores its deadline.
+func search(c *Call, in func(context.Context, storeset.Report)) {
+	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
+	defer cancel()
+
+	go func() {
+		defer cancel()
+
+		set := storeset.New(c.Stores().Main())
+		defer set.Close()
+
+		in(ctx, storeset.Report{Set: set})
+	}()
+	<-ctx.Done()
+}
+
+func (o *offers) addKeys(ctx context.Context, from storeset.Report) {
+	for e, err := range from.Survey(ctx, backends.Selection{Prefix: o.prefix}) {
+		if err != nil || !o.add(e.Key) {
+			return
+		}
+	}
+}
+
+func (o *offers) addHosts(ctx context.Context, from storeset.Report) {
+	for _, drain := range from.Drains(ctx) {
+		holder, _ := drain.Scope.Host()
+		o.add(holder)
+	}
+
+	for e, err := range from.Survey(ctx, backends.Selection{Roster: roster.Always, History: roster.Unsummed}) {
+		if err != nil {
+			return
+		}
+		for _, h := range roster.Hosts(e) {
+			o.add(h.Holder)
+		}
+	}
+}

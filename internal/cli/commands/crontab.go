@@ -1,0 +1,287 @@
+package commands
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/mattn/go-isatty"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+var crontabRow = &config.Verb{
+	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
+	Help: "add locking to the jobs in a crontab",
+	Long: "Use --adopt once to copy your crontab to a source file, with lock settings as comments. Keep that file in git, and install it on each host with --apply:\n" +
+		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \\\n" +
+		"        --timeout 1h --keep-output 16KB >jobs.cron\n" +
+		"    lockrun crontab --apply jobs.cron\n" +
+		"Give each application its own --prefix, and choose a --timeout longer than your longest job. By default, " +
+		"--adopt adds --ttl 10m and a --standby longer than the timeout plus the TTL.\n" +
+		"For a file in /etc/cron.d, add --system to both commands, and --to /etc/cron.d/NAME to the second.\n" +
+		"Without --apply, lockrun reads FILE or stdin, prints the converted crontab, and changes nothing. Each job gets a key, " +
+		"its schedule, and the options that you pass. @reboot lines and lines that already use a lock are left unchanged. " +
+		"lockrun warns about each job that may behave differently under a lock.\n" +
+		"In the source file, \"# lockrun: defaults OPTIONS\" sets options for the jobs below it. " +
+		"Above a job or at the end of its line, \"# lockrun: --key NAME --timeout 1h\" sets that job's options, " +
+		"\"# lockrun: skip\" leaves the job unlocked so that it runs on every host, and \"# lockrun: ok\" silences its warnings.",
+
+	Access: config.Reads, RunOptions: config.WrapsRuns,
+	Options: "adopt apply to print force prefix system check undo", FlagsOnly: "prefix",
+	Variants: map[string]config.Variant{
+		"prefix": {Help: "prefix each key with P"},
+		"print":  {Help: "with --apply, only list the changes (dry run)"},
+		"force":  {Help: "with --apply, install the file even if a safety check fails"},
+	},
+	Check: checkCrontabMode,
+}
+
+func checkCrontabMode(in *config.Input) {
+	in.Jobs = in.ForJobs()
+	if in.Apply { // whoever gives these means this command, and not a mail for each run
+		delete(in.Jobs.Flags, "quiet")
+		delete(in.Jobs.Flags, "verbose")
+	}
+
+	var modes []string
+	for name, chosen := range map[string]bool{"--adopt": in.Adopt, "--apply": in.Apply, "--check": in.Check, "--undo": in.Undo} {
+		if chosen {
+			modes = append(modes, name)
+		}
+	}
+	slices.Sort(modes)
+
+	switch {
+	case len(modes) > 1:
+		in.Reject("%s and %s cannot be combined; remove one of them", modes[0], modes[1])
+	case in.Apply && len(in.Keys) == 0:
+		in.Reject("--apply needs a file; use lockrun crontab --apply FILE, or - for stdin")
+	case in.To != "" && (!in.Apply || !in.System):
+		in.Reject("--to needs --apply and --system")
+	case in.Print && !in.Apply:
+		in.Reject("--print needs --apply")
+	case in.Force && !in.Apply:
+		in.Reject("--force needs --apply")
+	}
+}
+
+// doCrontab prints a crontab with each job under a lock, or does what its mode says.
+func doCrontab(c *Call) error {
+	text, err := readCrontab(c)
+	if err != nil {
+		c.UI.Err("%v", err)
+		return Misused
+	}
+
+	o, err := crontabOptions(c)
+	if err != nil {
+		c.UI.Err("%v", err)
+		return Misused
+	}
+
+	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
+		const danger = "each crontab line would call %s, a temporary binary from go run that will be deleted; install lockrun and run the installed binary"
+		if c.Cfg.Apply {
+			c.UI.Err("nothing was changed: "+danger, o.Program)
+			return No
+		}
+		c.UI.Warn(danger, o.Program)
+	}
+
+	switch {
+	case c.Cfg.Check:
+		return checkCrontab(c, text, o)
+	case c.Cfg.Apply:
+		return applyCrontab(c, text, o)
+	case c.Cfg.Adopt:
+		return convertCrontab(c, crontab.Adopt, text, o)
+	case c.Cfg.Undo:
+		return convertCrontab(c, crontab.Undo, text, o)
+	}
+	return convertCrontab(c, crontab.Wrap, text, o)
+}
+
+func convertCrontab(c *Call, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
+	result, findings := convert(text, o)
+	if sayFindings(c, findings) {
+		return Misused
+	}
+
+	if result == "" {
+		c.UI.Warn("the crontab is empty; installing it would remove all jobs")
+	}
+	return c.print(result)
+}
+
+// sayFindings reports whether one of them is fatal.
+func sayFindings(c *Call, findings []crontab.Finding) (fatal bool) {
+	for _, f := range findings {
+		sayFinding(c, f)
+		fatal = fatal || f.Fatal
+	}
+	return fatal
+}
+
+// sayFinding waits for each line, since the printer drops what does not fit into its queue.
+func sayFinding(c *Call, f crontab.Finding) {
+	if f.Fatal {
+		c.UI.Err("line %d: %s", f.Line, f.Text)
+	} else {
+		c.UI.Warn("line %d: %s", f.Line, f.Text)
+	}
+	c.UI.Flush()
+}
+
+func checkCrontab(c *Call, text string, o crontab.Options) error {
+	var findings []crontab.Finding
+	if crontab.IsSource(text, o) && !isInstalled(c, text) {
+		_, findings = crontab.Wrap(text, o)
+	} else {
+		findings = crontab.Check(text, o)
+	}
+
+	var report strings.Builder
+	for _, f := range findings {
+		if f.Doubt {
+			sayFinding(c, f)
+		} else {
+			fmt.Fprintf(&report, "line %d: %s\n", f.Line, ui.OneLine(f.Text))
+		}
+	}
+
+	if report.Len() == 0 {
+		return nil
+	}
+	return cmp.Or(c.print(report.String()), error(No))
+}
+
+// isInstalled reports whether cron runs the text that is being checked. A source file there has no locks.
+func isInstalled(c *Call, text string) bool {
+	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
+		path, _ := filepath.Abs(c.Cfg.Keys[0])
+		return slices.ContainsFunc([]string{"/etc/cron", "/usr/local/etc/cron", "/var/spool/cron/", "/var/cron/"}, func(start string) bool {
+			return strings.HasPrefix(path, start)
+		})
+	}
+
+	program, err := installed.FindProgram(c.Env)
+	if err != nil {
+		return false
+	}
+	own, _ := program.Read() // without the right to read it, this user has none
+	return own.Text == text
+}
+
+// readCrontab reads the file that is named, or stdin.
+func readCrontab(c *Call) (string, error) {
+	in := c.In
+	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
+		file, err := os.Open(c.Cfg.Keys[0])
+		if err != nil {
+			return "", fmt.Errorf("cannot read the crontab %s: %w; check the path", c.Cfg.Keys[0], ui.Cause(err))
+		}
+		defer file.Close()
+		in = file
+	}
+
+	if len(c.Cfg.Keys) == 0 && isatty.IsTerminal(uintptr(ui.FdOf(in))) {
+		return "", errors.New("no crontab given; name a file, or use crontab -l | lockrun crontab")
+	}
+
+	data, err := io.ReadAll(io.LimitReader(in, crontab.MaxBytes+1))
+	if len(data) > crontab.MaxBytes {
+		return "", fmt.Errorf("the crontab is larger than %d MiB; check the path, or split it into several files", crontab.MaxBytes>>20)
+	}
+	if err != nil {
+		return "", fmt.Errorf("cannot read the crontab: %w; check the path", err)
+	}
+	return string(data), nil
+}
+
+func crontabOptions(c *Call) (crontab.Options, error) {
+	o := crontab.Options{
+		System: c.Cfg.System, SystemFile: len(c.Cfg.Keys) > 0 && isSystemCrontab(c.Cfg.Keys[0]),
+		Host:    crontab.ThisHost(config.Variable(c.Env, "PATH")),
+		Program: installedPath(), Verbs: c.Manual.Verbs, Jobs: c.Cfg.Jobs, Prefix: c.Cfg.Prefix,
+
+		CheckStores: func(stores []config.Store) error { return checkURLs(c, stores) },
+	}
+
+	if strings.ContainsAny(o.Prefix+strings.Join(o.Jobs.Flags.Words(), ""), "\r\n") {
+		return o, errors.New("an option contains a line break, which is not allowed in a crontab; set the option in the config file")
+	}
+	if len(o.Prefix) > crontab.MaxPrefix {
+		return o, fmt.Errorf("--prefix is too long; use at most %d bytes", crontab.MaxPrefix)
+	}
+
+	if err := checkURLs(c, c.Cfg.Backends); err != nil {
+		return o, err
+	}
+
+	zone, err := schedule.HostZone()
+	if err != nil {
+		return o, fmt.Errorf("crontab %w", err)
+	}
+	if system := schedule.SystemZone(); !c.Cfg.Check && !c.Cfg.Undo && !schedule.SameZone(zone, system) {
+		c.UI.Warn("the generated schedules use TZ=%s from your environment, but this host's time zone is %s; unset TZ unless cron uses the same value", zone, system)
+	}
+
+	o.Zone = zone
+	return o, nil
+}
+
+func isSystemCrontab(file string) bool {
+	path, _ := filepath.Abs(file)
+	return file != "-" && (path == "/etc/crontab" || filepath.Base(filepath.Dir(path)) == "cron.d")
+}
+
+// checkURLs finds a misspelt URL, which would stop every job. Opening a store does not use the network.
+func checkURLs(c *Call, stores []config.Store) error {
+	for _, st := range stores {
+		if !strings.Contains(st.URL, ":") {
+			continue
+		}
+
+		b, err := c.Open(st)
+		if isUsage(err) {
+			return err
+		}
+		if err == nil {
+			_ = b.Close()
+		}
+	}
+	return nil
+}
+
+// isTemporaryBuild reports whether a program lies where go run puts it: in a temporary folder, or in Go's cache.
+func isTemporaryBuild(path string) bool {
+	return regexp.MustCompile(`/go-build\d+/|/[0-9a-f]{64}-d/`).MatchString(path)
+}
+
+// installedPath returns the full path by which lockrun was started, because cron's PATH lacks /usr/local/bin. It keeps
+// a symbolic link, whose target may change with each upgrade.
+func installedPath() string {
+	path, err := exec.LookPath(os.Args[0])
+	if err != nil {
+		path, err = os.Executable()
+	}
+	if err == nil {
+		path, err = filepath.Abs(path)
+	}
+	if err != nil {
+		return "lockrun"
+	}
+	return path
+}

@@ -1,0 +1,106 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+// clash is a new key that the store knows with another description.
+type clash struct {
+	crontab.Change
+	other string
+}
+
+func (k clash) String() string {
+	return fmt.Sprintf("the store already has the key %q with the description %q; if that is a different job, only one of the two would run, "+
+		"so give this crontab its own --prefix NAME/", k.Key, k.other)
+}
+
+// checkNewKeys refuses to give a plain job a key that the store knows as another job's. The job then runs on as it did.
+//
+// Any other clash gets only a warning. The store keeps a job's old description until its next run, so that is what a new
+// host finds after an edit. And a refusal would leave that host without the job.
+func checkNewKeys(c *Call, changes []crontab.Change) error {
+	clashes := takenKeys(c, changes)
+
+	if c.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
+		warnOfClashes(c, clashes)
+		return nil
+	}
+
+	for _, k := range clashes {
+		c.UI.Err("%s", k)
+		c.UI.Flush()
+	}
+	c.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
+	return No
+}
+
+// warnOfClashes names --force, because a prefix is a change of key once the crontab is installed.
+func warnOfClashes(c *Call, clashes []clash) {
+	for _, k := range clashes {
+		c.UI.Warn("%s, and add --force", k)
+		c.UI.Flush()
+	}
+}
+
+// takenKeys asks the stores. One that does not answer stops nothing, since a host has to get its crontab in an outage too.
+func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
+	asked := map[config.Store]map[string]crontab.Change{} // by store and key
+	for _, change := range changes {
+		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
+			continue
+		}
+		if asked[*change.Store] == nil {
+			asked[*change.Store] = map[string]crontab.Change{}
+		}
+		asked[*change.Store][change.Key] = change
+	}
+
+	for st, wanted := range asked {
+		keys := slices.Sorted(maps.Keys(wanted))
+
+		known := within(c.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, c, st, keys) })
+		if known == nil {
+			c.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
+				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Doctor())
+		}
+
+		for _, key := range keys {
+			if other := known[key]; other != "" && !wanted[key].IsDescribedAs(other) {
+				clashes = append(clashes, clash{Change: wanted[key], other: other})
+			}
+		}
+	}
+	return clashes
+}
+
+// descriptionsIn returns those that a store has for some keys, or nil if it does not answer.
+func descriptionsIn(ctx context.Context, c *Call, st config.Store, keys []string) map[string]string {
+	store, err := c.Open(st.WithPassword())
+	if err != nil {
+		return nil
+	}
+
+	set := storeset.New(storeset.Opened(storeset.Backend, store))
+	defer set.Close()
+
+	abouts := map[string]string{}
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}) {
+		if err != nil {
+			return nil
+		}
+		abouts[e.Key] = health.Judge(e).About
+	}
+	return abouts
+}

@@ -1,0 +1,146 @@
+package commands
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// checkTarget refuses a --to that would destroy something. It warns if cron would not run the jobs there, or would run them twice.
+func checkTarget(c *Call, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
+	if harm := harmAt(target, old, o); harm != "" && !c.Cfg.Force {
+		c.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
+		return No
+	}
+
+	warn := func(format string, a ...any) {
+		c.UI.Warn(format, a...)
+		c.UI.Flush()
+	}
+
+	if link := target.Link(); link != "" {
+		warn("%s is a symbolic link and will be replaced by a regular file; its target %s is left unchanged", old.Path, link)
+	}
+
+	switch {
+	case !target.IsRead():
+		warn("this host's cron does not read %s; to have cron run the jobs, use --to /etc/cron.d/NAME", old.Path)
+		return nil
+	case !target.WouldBeTrusted():
+		warn("cron ignores %s unless it belongs to root; run this as root", old.Path)
+	}
+
+	twinsIn := crontab.Twins(next, o)
+	others, _ := installed.CronOf(o.Host).System() // root can read all, and anybody else has been warned
+	for _, other := range others {
+		if target.IsAt(other.Path) {
+			continue
+		}
+		for _, twin := range twinsIn(other.Text) {
+			warn("line %d of %s runs the job %q too, but without a lock; remove that line", twin.Line, other.Path, twin.Key)
+		}
+	}
+
+	for _, need := range needsOf(c, next, o) {
+		if need.isDenied(c) {
+			warn("line %d: %s cannot %s %s, so the job would not start; change the file's location, owner or permissions",
+				need.line, ui.Quoted(need.user), need.access, need.path)
+		}
+	}
+	return nil
+}
+
+// harmAt returns what is wrong with replacing a file, and the remedy, or "".
+func harmAt(target installed.File, old installed.Crontab, o crontab.Options) string {
+	isEmpty := strings.TrimSpace(old.Text) == ""
+	inCronD := filepath.Base(filepath.Dir(old.Path)) == "cron.d" // perhaps that of an image
+
+	switch {
+	case target.IsOfAUser():
+		return "is a user's crontab, which has no user column; omit --system and --to"
+	case !isEmpty && !target.IsRead() && !inCronD && !crontab.IsSystem(old.Text):
+		return "is not a system crontab; use --to /etc/cron.d/NAME"
+	case !isEmpty && target.IsRead() && !old.Ignored && !target.WouldBeTrusted():
+		return "would no longer belong to root, so cron would run none of its jobs; run this as root"
+	}
+	return ""
+}
+
+// need is a file without which a user's job cannot start.
+type need struct {
+	user, path string
+	access     installed.Access
+	line       int // the first that has it
+}
+
+func (n need) isDenied(c *Call) bool {
+	account, err := installed.AccountOf(n.user, c.Env)
+	return err == nil && account.IsDenied(n.access, n.path)
+}
+
+// needsOf returns the program, the config files and the password files of a converted crontab, once for each user.
+func needsOf(c *Call, next string, o crontab.Options) (needs []need) {
+	seen := map[need]bool{}
+
+	for _, l := range crontab.Lines(next, o) {
+		add := func(access installed.Access, path string) {
+			n := need{user: l.User, path: path, access: access}
+			if seen[n] {
+				return
+			}
+			seen[n] = true
+
+			if _, err := os.Stat(path); err == nil && filepath.IsAbs(path) { // a missing file may come later
+				n.line = l.Number
+				needs = append(needs, n)
+			}
+		}
+
+		if l.Calls(o.Program) {
+			add(installed.Start, o.Program)
+		}
+		for _, path := range settingsOf(c, l) {
+			add(installed.Read, path)
+		}
+	}
+	return needs
+}
+
+// settingsOf returns the files from which a line takes its store, as this user finds them.
+func settingsOf(c *Call, l crontab.Line) []string {
+	env := []string{"HOME=" + config.Variable(c.Env, "HOME")}
+	for name, value := range l.Variables() {
+		if strings.HasPrefix(name, "LOCKRUN_") {
+			env = append(env, name+"="+value)
+		}
+	}
+
+	files := []string{config.SystemFile, l.Flags.Last("config"), config.Variable(env, "LOCKRUN_CONFIG")}
+
+	stores, _ := config.StoresOf(l.Flags, env) // the conversion has said what is wrong with them
+	for _, st := range stores {
+		if end := strings.LastIndex(st.From, ":"); st.Name != "" && end > 0 {
+			files = append(files, st.From[:end], st.PasswordFile)
+		}
+	}
+	return slices.DeleteFunc(files, func(path string) bool { return path == "" })
+}
+
+// sourceOf returns the file that a crontab is read from, or nil for a pipe.
+func sourceOf(c *Call) os.FileInfo {
+	path := c.Cfg.Keys[0]
+	if path == "-" {
+		path = "/dev/stdin"
+	}
+
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
+		return info
+	}
+	return nil
+}

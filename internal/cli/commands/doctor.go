@@ -1,0 +1,81 @@
+package commands
+
+import (
+	"context"
+	"reflect"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/doctor"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/lease"
+)
+
+var doctorRow = &config.Verb{
+	Name: "doctor",
+	Help: "diagnose problems with the store and this host",
+	Long: "Pass a job's key and options to check them too, without running the job. Exits 1 if a check fails.",
+
+	Access: config.Reads, Since: config.FirstRelease, RunOptions: config.ExaminesRun,
+	Options: "json",
+	Variants: map[string]config.Variant{
+		"key": {Default: "no job is checked"},
+	},
+}
+
+// doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
+func doDoctor(c *Call) error {
+	adoptRunInPod(c)
+	return c.withStores(examine)
+}
+
+// adoptRunInPod gives doctor the options of the lockrun that runs this key in the same container. They are in the pod's args,
+// which kubectl exec does not pass on. If doctor has options of its own, the user wants to know about those.
+func adoptRunInPod(c *Call) {
+	runs := c.runsInPod(c.Cfg.Key)
+	if len(runs) == 0 {
+		return
+	}
+
+	keyOnly, _ := config.Read(c.Manual.Verbs, []string{c.Cfg.Verb, "--key=" + c.Cfg.Key}, c.Env, c.Manual.ExitCodes)
+	keyOnly.JSON = c.Cfg.JSON
+	if !reflect.DeepEqual(keyOnly, c.Cfg) {
+		return
+	}
+
+	adopted := *runs[0].Cfg
+	adopted.Verb, adopted.JSON, adopted.ReadOnly = c.Cfg.Verb, c.Cfg.JSON, true
+	*c.Cfg = adopted
+	c.UI.Announce("checking the options of process %d, which runs %q in this container", runs[0].PID, c.Cfg.Key)
+}
+
+func examine(_ context.Context, c *Call, set *storeset.Set) error {
+	codeNamed := func(name string) int { return config.CodeNamed(c.Manual.ExitCodes, name) }
+
+	checks := (&doctor.Exam{Cfg: c.Cfg, Env: c.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
+
+	var verdict error
+	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {
+		verdict = No
+	}
+	if !c.Cfg.JSON {
+		for i := range checks {
+			checks[i].Remedy = terminal.AdviserFor(c.Cfg).InRemedy(checks[i].Remedy)
+		}
+	}
+
+	p := c.page()
+	terminal.Findings(p, checks)
+	return c.printed(p.Flush(), verdict)
+}
+
+// timingOf returns the timing that a run with this configuration would get.
+func timingOf(cfg *config.Config) doctor.Timing {
+	grant := backends.Grant{TTL: cfg.TTL, Drift: lease.Drift(cfg.TTL)}
+	t := holder.NewTiming(grant, holder.Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace})
+
+	return doctor.Timing{Every: t.Heartbeat, Grace: t.Grace, Term: t.Deadlines(0).Stop}
+}

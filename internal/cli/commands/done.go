@@ -1,0 +1,103 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"os"
+	"regexp"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+var doneRow = &config.Verb{
+	Name: "done", Args: "KEY --run-id ID", MinArgs: 1, MaxArgs: 1,
+	Help: "mark a tick or run id as succeeded without running it",
+	Long: "Use this command when the work was completed but no run recorded a success. All hosts will then skip that tick or run id. " +
+		"To undo this, use lockrun forget KEY --run-id ID.\n" +
+		"Exits 75 if that run still holds the key, and 1 if the key appears to be mistyped.",
+
+	Access:  config.Writes,
+	Options: "run-id reason holder", FlagsOnly: "run-id",
+	Variants: map[string]config.Variant{
+		"run-id": {Help: "the run id, or the time of the tick", Default: "required"},
+		"reason": {Help: "reason to record in the history"},
+		"holder": {Help: signatureHelp},
+	},
+	Check: checkDone,
+}
+
+func checkDone(in *config.Input) {
+	if in.RunID == "" {
+		advise := terminal.AdviserFor(in.Config)
+		in.Reject("no run given; add --run-id with the run id or the time of the tick, as shown by %s or %s",
+			advise.Command("check"), advise.Command("history"))
+	}
+}
+
+// doDone marks a run as succeeded.
+func doDone(c *Call) error { return c.withStores(markDone) }
+
+func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
+	key := c.Cfg.Keys[0]
+
+	// A mark under a wrong key would leave the real run undone. But a key may also be new, as in a store that replaces a lost one.
+	unused := unusedKeys(c)
+	if len(unused) > 0 && unused[0].near != "" {
+		c.UI.Err("nothing was marked: %s", unused[0])
+		return No
+	}
+
+	host, _ := os.Hostname() // only shown to people
+	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: c.Cfg.RunID, Reason: c.Cfg.Reason,
+		By: c.operator(), Host: host, PID: os.Getpid()})
+
+	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
+		c.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
+			terminal.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock first", terminal.LeaseOf(held)))
+		return Unfinished
+	}
+	if err != nil {
+		return err
+	}
+
+	if marked.Already != nil {
+		c.UI.Announce("nothing to mark: %v", marked.Already)
+		return nil
+	}
+
+	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
+	if len(unused) > 0 {
+		c.UI.Alarm("no job has run with the key %q on %s; the run was marked as done anyway, so check that the key and the store are correct", key, set.Name())
+	} else if marked.NeverStarted {
+		c.UI.Warn("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
+			terminal.Then("; if the run id is mistyped, undo the mark", terminal.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
+	}
+	warnOfOddTick(c, marked)
+	return nil
+}
+
+// timeLike matches the usual ways to write a date or a time of day, and a time in the basic format of ISO 8601.
+var timeLike = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?($|[ Tt_]\d)|\d{8}T\d{4})|(^| )\d\d?:\d\d`)
+
+// warnOfOddTick speaks of a mark that may not be the one that was meant.
+func warnOfOddTick(c *Call, marked storeset.Marked) {
+	key := c.Cfg.Keys[0]
+	at, isTime := config.TimeOfTick(marked.RunID)
+	asTick := at.UTC().Format(time.RFC3339)
+
+	switch {
+	case marked.Schedule != "" && marked.Ahead:
+		c.UI.Alarm("tick %s of %q is not due yet; because it is marked as done, it will not run at its scheduled time%s", marked.RunID, key,
+			terminal.Then("; to undo that", terminal.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
+	case marked.Schedule == "" && isTime && asTick != marked.RunID:
+		c.UI.Alarm("the store has no schedule for %q, so --run-id was treated as plain text, not as a scheduled time; "+
+			"if you meant a scheduled run, repeat the command with --run-id %s", key, asTick)
+	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
+		c.UI.Warn("the run id %q looks like a time, but scheduled runs use a different format, so none of them was marked as done; "+
+			"to mark a scheduled run, write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
+	}
+}

@@ -1,0 +1,74 @@
+package commands
+
+import (
+	"context"
+	"errors"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+)
+
+var forgetRow = &config.Verb{
+	Name: "forget", Args: "KEY|--host NAME", MaxArgs: 1,
+	Help: "remove a key and its history, or retire a host",
+	Long: "Exits 1 if the key is held, or if the key or the host is unknown.",
+
+	Access: config.Writes, Insists: "record fallback",
+	Options: "holder run-id host reason", FlagsOnly: "run-id",
+	Variants: map[string]config.Variant{
+		"run-id": {Help: "remove only the record that this run id has succeeded"},
+		"holder": {Help: signatureHelp},
+		"host":   {Help: "remove host NAME from `lockrun hosts`, and end its drain"},
+		"reason": {Help: "reason to record in the history"},
+	},
+	Check: checkForget,
+}
+
+func checkForget(in *config.Input) {
+	if !checkHostAlone(in) && len(in.Keys) == 0 {
+		in.MissingArgument()
+	}
+}
+
+// doForget removes a key, one of its done-marks, or a host.
+func doForget(c *Call) error {
+	if c.Cfg.Host != "" {
+		return c.withStores(forgetHost)
+	}
+	return c.withStores(forget)
+}
+
+func forget(ctx context.Context, c *Call, set *storeset.Set) error {
+	key, id := c.Cfg.Keys[0], c.Cfg.RunID
+
+	var store string
+	progress := everySecond(func(sum backends.Pruned) {
+		c.UI.Notice("%s: removed %s so far", store, quantity(sum.Documents, "document"))
+	})
+	err := set.Forget(ctx, storeset.ForgetRequest{Key: key, RunID: id, Progress: func(name string, sum backends.Pruned) {
+		store = name
+		progress(sum)
+	}})
+
+	switch found := !errors.Is(err, backends.ErrNotHeld); {
+	case errors.As(err, new(*storeset.InUse)):
+		c.UI.Err("%v; try again when that run has ended", err)
+		return No
+	case found && err != nil:
+		return err
+	case !found && id != "":
+		c.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, c.command("history"))
+		return No
+	case !found:
+		c.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, c.command("status"))
+		return No
+	case id != "":
+		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
+	default:
+		c.UI.Notice("forgot %q and removed its history, its completed run ids and any pause", key)
+	}
+
+	c.recordAct(ctx, set, backends.Forgotten)
+	return nil
+}

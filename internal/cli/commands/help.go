@@ -1,0 +1,34 @@
+package commands
+
+import (
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+var helpRow = &config.Verb{
+	Name: "help", Args: "[COMMAND|man]", MaxArgs: 1, PlainArgs: true,
+	Help: "show help for a command, or print the manual page",
+
+	Since: config.FirstRelease,
+}
+
+// doHelp prints the help for lockrun, or for one verb.
+func doHelp(c *Call) error {
+	if len(c.Cfg.Keys) == 0 {
+		return c.print(c.Manual.General())
+	}
+	topic := c.Cfg.Keys[0]
+	if about := c.Manual.Verbs.Find(topic); about != nil {
+		return c.print(c.Manual.Verb(about))
+	}
+	if topic == "man" {
+		return c.print(c.Manual.Page())
+	}
+
+	if near := c.Manual.Verbs.Meant(topic); near != "" {
+		c.UI.Err("unknown command %s; did you mean lockrun help %s?", ui.Quoted(topic), near)
+	} else {
+		c.UI.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
+	}
+	return Misused
+}

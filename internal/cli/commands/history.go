@@ -1,0 +1,36 @@
+package commands
+
+import (
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+var historyRow = &config.Verb{
+	Name: "history", Args: "[KEY]", MaxArgs: 1,
+	Help: "show finished and skipped runs, newest first",
+	Long: "The table also shows missed ticks and operator actions (paused, resumed, forgotten). It omits runs that were skipped as already done.\n" +
+		"--json includes those skipped runs, but omits missed ticks and operator actions. Use --outcome to select any kind of entry.",
+
+	Access: config.Reads, Since: config.FirstRelease,
+	Options:  "prefix json limit since outcome follow interval",
+	Variants: map[string]config.Variant{"interval": {Help: "how often `--follow` polls the store"}},
+	Check:    checkHistory,
+}
+
+func checkHistory(in *config.Input) {
+	if !in.Follow && in.Flagged("interval") {
+		in.Reject("--interval needs --follow")
+	}
+
+	if in.Limit == 0 && !in.JSON {
+		in.Limit = 20
+	}
+}
+
+// doHistory shows finished and refused runs.
+func doHistory(c *Call) error {
+	if c.Cfg.Follow {
+		return c.showUntilStopped(terminal.Follow)
+	}
+	return c.show(withStandIn, terminal.History)
+}

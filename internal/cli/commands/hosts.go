@@ -1,0 +1,122 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+var hostsRow = &config.Verb{
+	Name: "hosts",
+	Help: "list the hosts that run jobs and when each was last seen",
+	Long: "A host is listed once it has tried to run a job at three consecutive ticks (scheduled times). If it later misses " +
+		"three ticks at which other hosts tried to run the job, it is reported as silent, and lockrun hosts exits 1.\n" +
+		"lockrun pause --host NAME stops a host from starting jobs, and lockrun forget --host NAME removes it from the list.",
+
+	Access:  config.Reads,
+	Options: "prefix json",
+}
+
+// doHosts lists the hosts, and exits 1 if one has gone silent.
+func doHosts(c *Call) error { return c.withStores(hosts) }
+
+func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
+	p := c.page()
+	silent, err := terminal.Hosts(ctx, storeset.Report{Set: set}, c.Cfg, p)
+	if err != nil {
+		return err
+	}
+
+	unwritten := p.Flush()
+	if len(silent) == 0 {
+		return c.printed(unwritten, nil)
+	}
+
+	c.UI.Notice("%s", goneSilent(c, silent))
+	return c.printed(unwritten, No)
+}
+
+func goneSilent(c *Call, hosts []string) string {
+	return fmt.Sprintf("these hosts have gone silent: %s; they no longer request the locks of their scheduled jobs, "+
+		"so check that cron is running there, or retire a host with %s", someKeys(hosts), c.command("forget", "--host", "NAME"))
+}
+
+// checkHostAlone reports whether the command is about a host, and rejects anything else that it names.
+func checkHostAlone(in *config.Input) (ofHost bool) {
+	switch {
+	case !in.Flagged("host"):
+		return false
+	case in.Host == "":
+		in.Reject("--host is empty; pass a name listed by %s", terminal.AdviserFor(in.Config).Command("hosts"))
+	case len(in.Keys) > 0 || in.All || in.Prefix != "" || in.RunID != "":
+		in.Reject("--host applies to all jobs on a host, so it cannot be combined with a key, --all, --prefix or --run-id; remove either --host or those arguments")
+	}
+	return true
+}
+
+// pauseHost drains a host.
+func pauseHost(ctx context.Context, c *Call, set *storeset.Set) error {
+	host := c.Cfg.Host
+
+	warnIfShortened := c.watchPause(ctx, set)
+	seen, err := set.PauseHost(ctx, host, backends.Pause{By: c.operator(), Reason: c.Cfg.Reason, For: c.Cfg.For})
+	if err != nil {
+		return err
+	}
+	c.recordAct(ctx, set, backends.WasPaused)
+	warnIfShortened()
+
+	if seen {
+		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, c.command("resume", "--host", host)))
+	} else if err := doubtHost(ctx, c, set); err != nil {
+		return err
+	}
+
+	if c.Cfg.Wait == 0 {
+		return nil
+	}
+
+	running, err := set.AwaitHost(ctx, host, c.Cfg.Wait, c.waitingFor)
+	return c.stillRunning(running, err)
+}
+
+// resumeHost ends a drain.
+func resumeHost(ctx context.Context, c *Call, set *storeset.Set) error {
+	ended, err := set.ResumeHost(ctx, c.Cfg.Host)
+	if err != nil {
+		return err
+	}
+	if !ended {
+		c.UI.Err("nothing to resume: host %q is not drained; see %s", c.Cfg.Host, c.command("hosts"))
+		return No
+	}
+
+	c.recordAct(ctx, set, backends.Resumed)
+	c.UI.Announce("resumed: host %q can start jobs again", c.Cfg.Host)
+	return nil
+}
+
+// forgetHost retires a host.
+func forgetHost(ctx context.Context, c *Call, set *storeset.Set) error {
+	retired, err := set.RetireHost(ctx, c.Cfg.Host)
+	if err != nil {
+		return err
+	}
+	if len(retired.Keys) == 0 && !retired.Drained {
+		c.UI.Err("nothing to forget: host %q is not listed for any job; see %s", c.Cfg.Host, c.command("hosts"))
+		return No
+	}
+	c.recordAct(ctx, set, backends.Forgotten)
+
+	done := fmt.Sprintf("retired host %q from %s", c.Cfg.Host, quantity(len(retired.Keys), "job"))
+	if retired.Drained {
+		c.UI.Announce("%s; the host is no longer drained, so it will start jobs if its cron is still running", done)
+	} else {
+		c.UI.Notice("%s", done)
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package commands
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// slowTable takes a minute to be created, and answers a read after some time.
+type slowTable struct {
+	core.Backend
+	backends.Initer
+	answer time.Duration
+}
+
+func (s *slowTable) Name() string { return "slow" }
+
+func (s *slowTable) Now(ctx context.Context) (time.Time, error) {
+	if !backends.Sleep(ctx, s.answer) {
+		return time.Time{}, ctx.Err()
+	}
+	return time.Time{}, backends.Permanent("no such table", "run lockrun init")
+}
+
+func (s *slowTable) Init(ctx context.Context) error {
+	backends.Sleep(ctx, time.Minute)
+	return ctx.Err()
+}
+
+func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := &config.Config{BackendTimeout: backends.DefaultTimeout}
+		c := &Call{Cfg: cfg, UI: ui.New(nil, ui.Options{})}
+
+		for answer, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
+			table, began := &slowTable{answer: answer}, time.Now()
+
+			err := create(c, table, table)
+			if time.Since(began) != want || (err == nil) != (answer == 0) {
+				t.Errorf("with an answer after %v, init ends after %v with %v", answer, time.Since(began), err)
+			}
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package commands
+
+import (
+	"context"
+
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/web"
+)
+
+var metricsRow = &config.Verb{
+	Name: "metrics",
+	Help: "print Prometheus metrics for all jobs",
+	Long: "The counters are computed from the history, so they decrease when the store deletes old runs. " +
+		"A running lockrun serve keeps cumulative counts instead.",
+
+	Access: config.Reads, Since: config.FirstRelease,
+	Options: "prefix group listen",
+	Variants: map[string]config.Variant{
+		"listen": {Help: "keep serving the metrics at http://ADDR/metrics", Default: "print them once"},
+	},
+	Check: checkMetrics,
+}
+
+func checkMetrics(in *config.Input) {
+	if in.Listen != "" && !in.Flagged("listen") { // it may be meant for serve
+		in.Caution("%s sets a listen address, so lockrun metrics starts a server instead of printing the metrics once; "+
+			"remove that setting, and pass --listen when you want a server", in.Source("listen"))
+	}
+}
+
+// doMetrics prints what the page has at /metrics, or serves only that.
+func doMetrics(c *Call) error {
+	page := pageOptions(c)
+	page.MetricsOnly = true
+	if c.Cfg.Listen != "" {
+		return serveUntilStopped(c, page)
+	}
+
+	p := c.page()
+	if err := web.WriteMetrics(context.Background(), page, p.Untrusted()); err != nil {
+		return err
+	}
+
+	return c.printed(p.Flush(), nil)
+}

@@ -1,0 +1,156 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/lease"
+)
+
+var migrateRow = &config.Verb{
+	Name: "migrate",
+	Help: "migrate data written by an older version of lockrun",
+	Long: "After migration, the old binaries can never use the store again. migrate exits 75 if an old binary is running a job. " +
+		"Migration deletes nothing and is idempotent.",
+
+	Access: config.Writes, Insists: "record",
+	Options: "from print",
+	Check:   func(in *config.Input) { in.KeepLayout = true },
+}
+
+// doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
+func doMigrate(c *Call) error {
+	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
+	defer debug.SetGCPercent(debug.SetGCPercent(40))
+
+	return c.withStores(migrateStores)
+}
+
+// migrationStep merges old data into one store.
+type migrationStep struct {
+	into      *storeset.Member
+	from      *storeset.Member // into, for its own data
+	marksOnly bool
+}
+
+// migrationSteps covers each store of the set. from is the store of --from, or nil.
+func migrationSteps(cfg *config.Config, set *storeset.Set, from *storeset.Member) (steps []migrationStep) {
+	for _, m := range set.Members {
+		steps = append(steps, migrationStep{into: m, from: m})
+	}
+
+	for i, m := range set.With(storeset.Backend) {
+		if from != nil && cfg.From.URL != cfg.Backends[i].URL {
+			steps = append(steps, migrationStep{into: m, from: from})
+		}
+		if record := set.One(storeset.Record); record != nil { // the old release kept its done-marks only there
+			steps = append(steps, migrationStep{into: m, from: record, marksOnly: true})
+		}
+	}
+	return steps
+}
+
+func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
+	var from *storeset.Member
+	if c.Cfg.From != nil {
+		b, err := c.Open(*c.Cfg.From)
+		if err != nil {
+			return err
+		}
+		defer b.Close()
+		from = storeset.Opened(storeset.Backend, b)
+	}
+
+	var left error // --exit-code skipped=0 is meant for jobs, and must not hide that work is left
+	visit := set.Visit(storeset.Any)
+	for _, step := range migrationSteps(c.Cfg, set, from) {
+		verdict := step.take(ctx, c, visit)
+		if errors.Is(verdict, No) {
+			return cmp.Or(visit.Err(), verdict)
+		}
+		left = cmp.Or(left, verdict)
+	}
+
+	return cmp.Or(visit.Err(), left)
+}
+
+// take returns the step's Verdict, if it has one. The visit hears of any other error.
+func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (verdict error) {
+	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
+	useAsSource := func(b core.Backend) error {
+		o.From = core.Public(b)
+		return nil
+	}
+	if step.from != step.into && !visit.Ask(step.from, useAsSource) {
+		return nil
+	}
+
+	visit.Ask(step.into, func(into core.Backend) error {
+		err := migrate(ctx, c, storeset.Whole(into), o)
+		if errors.As(err, new(Verdict)) {
+			verdict = err
+			return nil
+		}
+		return err
+	})
+	return verdict
+}
+
+// migrate carries out one step, and says what came of it.
+func migrate(ctx context.Context, c *Call, into core.Backend, o lease.MigrateOptions) error {
+	subject := into.Name()
+	if o.From != nil {
+		subject += ", from " + o.From.Name()
+	}
+
+	var shown time.Time
+	o.Progress = func(n lease.Migrated) {
+		if !o.DryRun && time.Since(shown) >= time.Second {
+			shown = time.Now()
+			c.UI.Notice("%s: %d of %d keys, %d records", subject, n.Earlier+n.Keys, n.Total, n.Records)
+		}
+	}
+
+	n, err := lease.Migrate(ctx, core.Public(into), o)
+	for _, tick := range n.Ahead {
+		c.UI.Warn("the future tick %s of %q will be skipped, because it was run early and succeeded at %s; "+
+			"to let it run on schedule, run %s",
+			tick.RunID, tick.Key, tick.At.Format(time.RFC3339), c.command("forget", "--run-id", tick.RunID, "--", tick.Key))
+	}
+
+	switch held := errors.As(err, new(*backends.HeldError)); {
+	case held && o.DryRun:
+		return c.print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
+	case held:
+		c.UI.Err("%s: %v; run lockrun migrate again when that job has ended", subject, err)
+		return Unfinished
+	case err != nil:
+		return err
+	case !n.Found && o.From != nil && !o.MarksOnly:
+		c.UI.Err("%s has no data written by lockrun %s; check --from", o.From.Name(), layout0.Release)
+		return No
+	}
+	return c.print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
+}
+
+func migrationSummary(n lease.Migrated, dryRun bool) string {
+	counts := fmt.Sprintf("(keys: %d, records: %d, run ids: %d)", n.Keys, n.Records, n.RunIDs)
+	switch {
+	case !n.Found:
+		return "nothing to migrate"
+	case n.Keys == 0 && n.Earlier > 0:
+		return "all keys are migrated"
+	case dryRun:
+		return "would lock out lockrun " + layout0.Release + " and merge its data " + counts
+	}
+	return "migrated " + counts
+}

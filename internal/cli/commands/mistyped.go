@@ -1,0 +1,126 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// hintTime is how long a command waits for a store that it asks only for a hint.
+const hintTime = 2 * time.Second
+
+// mayBeMistyped reports whether a command's result is what a wrong key would give, and a person may be reading it.
+func mayBeMistyped(row *config.Verb, cfg *config.Config, result error) bool {
+	namesKeys := !row.PlainArgs && row.Access != config.NoStore && len(cfg.Keys) > 0 && row != doneRow // that has looked itself
+	forScript := cfg.JSON || cfg.Mine || cfg.Quiet
+	takesAnyKey := row == historyRow || row == pauseRow
+
+	return namesKeys && !forScript && (errors.Is(result, No) || (result == nil && takesAnyKey))
+}
+
+// hintAtKeys names a similar key for each one that no job has used. It changes no exit code, since the key may be new.
+func hintAtKeys(c *Call) {
+	for _, unused := range unusedKeys(c) {
+		if unused.near != "" {
+			c.UI.Warn("%s", unused)
+		}
+	}
+}
+
+// unusedKey is a key with which no job has run, and one that may have been meant, or "".
+type unusedKey struct{ key, near string }
+
+func (k unusedKey) String() string {
+	return fmt.Sprintf("no job has run with the key %q; did you mean %q?", k.key, k.near)
+}
+
+// unusedKeys returns those of the command's keys that no job has used, as far as the main store says so in time.
+func unusedKeys(c *Call) []unusedKey {
+	return within(hintTime, func(ctx context.Context) (all []unusedKey) {
+		set := storeset.New(c.Stores().Main())
+		defer set.Close()
+
+		from := storeset.Report{Set: set}
+		for e, err := range from.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}) {
+			if err == nil && !wasUsed(e) {
+				all = append(all, unusedKey{key: e.Key, near: nearestKey(e.Key, keysLike(ctx, from, e.Key))})
+			}
+		}
+		return all
+	})
+}
+
+func wasUsed(e *backends.Entry) bool {
+	isRun := func(r backends.Record) bool { return !health.IsMark(&r) }
+	return slices.ContainsFunc(e.Recent, isRun) || len(e.Running()) > 0 || len(e.Ticks) > 0
+}
+
+// keysLike returns the keys of jobs with the same first letter, and then others, which may have a prefix. A script may ask for a
+// new key again and again, so it must not read the whole store.
+func keysLike(ctx context.Context, from storeset.Report, key string) (keys []string) {
+	const most = 500
+
+	first := string([]rune(key)[0])
+	for _, prefix := range slices.Compact([]string{first, strings.ToLower(first), ""}) {
+		read := 0
+		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}) {
+			if read++; err != nil || read > most {
+				break
+			}
+			if wasUsed(e) {
+				keys = append(keys, e.Key)
+			}
+		}
+	}
+	return keys
+}
+
+// nearestKey returns the known key that may have been meant, or "". A source file shows its keys without their prefix, so the
+// same key with one comes first.
+func nearestKey(key string, known []string) string {
+	if i := slices.IndexFunc(known, func(other string) bool { return addsPrefix(other, key) }); i >= 0 {
+		return known[i]
+	}
+	if near := ui.Nearest(key, known); near != "" {
+		return near
+	}
+
+	for _, other := range known {
+		bare := other[strings.LastIndexByte(other, '/')+1:]
+		if addsPrefix(key, other) || (!strings.Contains(key, "/") && ui.Nearest(key, []string{bare}) != "") {
+			return other
+		}
+	}
+	return ""
+}
+
+// addsPrefix reports whether long is short with a prefix, like shop/ or shop:.
+func addsPrefix(long, short string) bool {
+	prefix, found := strings.CutSuffix(long, short)
+	return found && strings.TrimRight(prefix, "/:.-_") != prefix
+}
+
+// within returns the answer of ask, or nothing if that takes too long. It does not wait for a client library that ignores
+// its deadline.
+func within[T any](limit time.Duration, ask func(context.Context) T) (answer T) {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+
+	answered := make(chan T, 1)
+	go func() { answered <- ask(ctx) }()
+
+	select {
+	case answer = <-answered:
+	case <-ctx.Done():
+	}
+	return answer
+}

@@ -1,0 +1,85 @@
+package commands
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core/roster"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// doubtHost warns that the store does not know the host that was drained. If it knows one with nearly that name, --wait fails:
+// a script would take exit code 0 for leave to reboot, while the jobs of that host go on.
+func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
+	const mistyped = "%s has no recent run from the host %q; did you mean %q? The drain applies only to the host name that you typed. " +
+		"To undo the drain: %s"
+
+	host := c.Cfg.Host
+	undo := c.command("resume", "--host", host)
+	near, err := hostLike(ctx, set, host)
+
+	switch {
+	case err != nil && c.Cfg.Wait > 0:
+		return err
+	case near == "":
+		c.UI.Warn("drained host %q %s, but %s has no recent run from a host of that name; %s lists the known names",
+			host, pauseEnd(c, undo), set.Name(), c.command("hosts"))
+	case c.Cfg.Wait == 0:
+		c.UI.Warn(mistyped, set.Name(), host, near, undo)
+	default:
+		c.UI.Err(mistyped, set.Name(), host, near, undo)
+		return No
+	}
+	return nil
+}
+
+// hostLike returns the holder that a name which no holder has is probably meant for, or "".
+func hostLike(ctx context.Context, set *storeset.Set, name string) (string, error) {
+	known := map[string]bool{}
+
+	all := backends.Selection{Roster: roster.Always, History: roster.Unsummed}
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, all) {
+		if err != nil {
+			return "", err
+		}
+
+		for _, s := range e.Running() {
+			known[s.Holder] = true
+		}
+		for _, r := range e.Recent {
+			known[r.Holder] = true
+		}
+		for _, h := range roster.Hosts(e) {
+			known[h.Holder] = true
+		}
+	}
+
+	holders := slices.Sorted(maps.Keys(known))
+	if i := slices.IndexFunc(holders, func(holder string) bool { return nearHosts(name, holder) }); i >= 0 {
+		return holders[i], nil
+	}
+	return "", nil
+}
+
+// nearHosts compares the first labels by themselves, because a long domain would make all its hosts look alike.
+func nearHosts(a, b string) bool {
+	if inDomain(a, b) || inDomain(b, a) {
+		return true
+	}
+
+	labelOfA, _, _ := strings.Cut(a, ".")
+	labelOfB, _, _ := strings.Cut(b, ".")
+	if labelOfA != labelOfB {
+		a, b = labelOfA, labelOfB
+	}
+	return ui.Nearest(a, []string{b}) != ""
+}
+
+// inDomain reports whether long is the host name short, with or without a domain after it.
+func inDomain(long, short string) bool {
+	return strings.HasPrefix(strings.ToLower(long)+".", strings.ToLower(short)+".")
+}

@@ -1,0 +1,96 @@
+package commands
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core/health"
+)
+
+// A pause replaces an earlier one that was set in the same way. So a script's pause of ten minutes can end one that a
+// person has set until further notice. That must not happen in silence.
+
+// watchPause reads the pause that the command is about to replace. Call the result afterwards: it warns if the pause now
+// ends sooner.
+func (c *Call) watchPause(ctx context.Context, set *storeset.Set) (warnIfShortened func()) {
+	if c.Cfg.For == 0 {
+		return func() {}
+	}
+
+	before := c.currentPause(ctx, set)
+	return func() {
+		if before == nil {
+			return
+		}
+
+		after := c.currentPause(ctx, set) // nil if it is over already
+		if after == nil || outlasts(before, after) {
+			c.UI.Alarm("this pause replaces a longer one set by %s, which would have lasted %s; run lockrun pause again if the longer pause is still needed",
+				before.By, describeEnd(before))
+		}
+	}
+}
+
+// currentPause returns the main store's pause of what the command names. It returns nil if there is none, or if the store
+// does not answer; the pause itself then fails too.
+func (c *Call) currentPause(ctx context.Context, set *storeset.Set) *backends.PauseRule {
+	store, err := set.Main().Open()
+	if err != nil {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, set.Timeout)
+	defer cancel()
+
+	if len(c.Cfg.Keys) > 0 {
+		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}))
+		if err != nil {
+			return nil
+		}
+		return asRule(health.PauseOf(entries[0]))
+	}
+
+	scope := backends.PrefixScope(c.Cfg.Prefix)
+	if c.Cfg.Host != "" {
+		scope = backends.HostScope(c.Cfg.Host)
+	}
+
+	rules, _ := store.PauseRules(ctx)
+	for _, rule := range rules {
+		if rule.Scope == scope {
+			return &rule
+		}
+	}
+	return nil
+}
+
+func asRule(pause *backends.State) *backends.PauseRule {
+	if pause == nil {
+		return nil
+	}
+
+	rule := &backends.PauseRule{By: pause.Holder, Reason: pause.Reason}
+	if pause.ExpiresAt != nil {
+		rule.Until = *pause.ExpiresAt
+	}
+	return rule
+}
+
+func outlasts(p, other *backends.PauseRule) bool {
+	return !other.Until.IsZero() && (p.Until.IsZero() || p.Until.After(other.Until))
+}
+
+func describeEnd(p *backends.PauseRule) string {
+	text := "until resumed"
+	if !p.Until.IsZero() {
+		text = "until " + p.Until.UTC().Format(time.RFC3339)
+	}
+
+	if p.Reason != "" {
+		text += " (" + p.Reason + ")"
+	}
+	return text
+}

@@ -1,0 +1,86 @@
+package commands
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+)
+
+var pruneRow = &config.Verb{
+	Name: "prune",
+	Help: "delete data that is older than its retention period",
+	Long: "prune never removes a lease, a pause or a queue entry. " +
+		"The done_days setting determines how long the store remembers whether a tick or run id has succeeded, and how many times it was attempted.",
+
+	Access:  config.Writes,
+	Options: "prefix idle print",
+	Check:   (*config.Input).ResolveJobKeep,
+}
+
+// doPrune removes what is past its retention. With --print it lists the idle keys instead, and counts the rest.
+func doPrune(c *Call) error { return c.withStores(prune) }
+
+func prune(ctx context.Context, c *Call, set *storeset.Set) error {
+	var name string // of the store that is being pruned
+	out := bufio.NewWriter(c.Out)
+	o := backends.PruneOptions{Prefix: c.Cfg.Prefix, Idle: c.Cfg.Idle, DryRun: c.Cfg.Print}
+	o.Keep = func(key string) backends.Keep { return cmp.Or(c.Cfg.JobKeep[key], c.Cfg.Keep) }
+	o.Progress = everySecond(func(sum backends.Pruned) { c.UI.Notice("%s: so far %s", name, pruneSummary(sum, o.DryRun)) })
+	if o.DryRun {
+		o.OnIdle = func(key string) { fmt.Fprintf(out, "would remove %q\n", key) }
+	}
+
+	err := set.Prune(ctx, storeset.PruneRequest{
+		PruneOptions: o,
+		Begin:        func(store string) { name = store },
+		End:          func(store string, sum backends.Pruned) { tellPruned(c, out, store, sum) },
+	})
+
+	return cmp.Or(err, c.printed(out.Flush(), nil))
+}
+
+func tellPruned(c *Call, out io.Writer, name string, sum backends.Pruned) {
+	if sum.Skipped > 0 {
+		c.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
+			name, quantity(sum.Skipped, "key"))
+	}
+	if c.Cfg.Print {
+		fmt.Fprintf(out, "%s: %s\n", name, pruneSummary(sum, true))
+	} else {
+		c.UI.Notice("%s: %s", name, pruneSummary(sum, false))
+	}
+}
+
+func pruneSummary(sum backends.Pruned, dry bool) string {
+	format := "removed %d of %s, and cleaned up %s"
+	if dry {
+		format = "would remove %d of %s, and clean up %s"
+	}
+	return fmt.Sprintf(format, sum.Idle, quantity(sum.Keys, "key"), quantity(sum.Documents, "other document"))
+}
+
+func quantity(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+// everySecond passes on at most one report a second, and none in the first.
+func everySecond(report func(backends.Pruned)) func(backends.Pruned) {
+	last := time.Now()
+
+	return func(sum backends.Pruned) {
+		if time.Since(last) >= time.Second {
+			last = time.Now()
+			report(sum)
+		}
+	}
+}

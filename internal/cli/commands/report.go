@@ -1,0 +1,100 @@
+package commands
+
+import (
+	"context"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/supervise"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Whether a report goes on with the other stores if a backend is down; see [storeset.Report]. Monitoring must notice that.
+const (
+	withStandIn = true
+	noStandIn   = false
+)
+
+func (c *Call) page() *terminal.Page { return terminal.NewPage(c.Out, c.Env, c.Cfg.JSON) }
+
+// show prints the answer of ask, and exits 1 if the answer is no. Each request has a timeout, and the report has none.
+func (c *Call) show(allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
+	from, err := c.openSource(allowPartial)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+
+	p := c.page()
+	yes, err := ask(c.storeContext(), from, c.Cfg, p)
+	unwritten := p.Flush() // also after an error, so that the last line is whole
+
+	switch {
+	case err != nil:
+		return err
+	case !yes:
+		return c.printed(unwritten, No)
+	}
+	return c.printed(unwritten, nil)
+}
+
+// showUntilStopped prints a report that goes on. Like tail -f, it exits 128+N after signal N, and as after SIGPIPE once
+// its reader is gone.
+func (c *Call) showUntilStopped(report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
+	from, err := c.openSource(withStandIn)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+
+	stops := make(chan os.Signal, 2)
+	defer supervise.NotifyEnd(stops)()
+
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	go awaitHangUp(ctx, ui.FdOf(c.Out), stops)
+
+	p, ended := c.page(), make(chan error, 1)
+	go func() { ended <- report(ctx, from, c.Cfg, p, c.UI) }()
+
+	select {
+	case err := <-ended:
+		if err != nil {
+			return err
+		}
+		return c.printed(p.Flush(), nil)
+	case sig := <-stops:
+		cancel()
+		select {
+		case <-ended: // it has given the terminal back
+		case <-time.After(time.Second): // nobody reads what it prints
+		}
+		return Signalled(sig.(syscall.Signal))
+	}
+}
+
+// awaitHangUp sends SIGPIPE on stops when nobody can read fd any more, even if there is nothing to write.
+func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
+	for backends.Sleep(ctx, 250*time.Millisecond) {
+		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
+		_, err := unix.Poll(fds, 0)
+		if err == nil && fds[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0 {
+			stops <- unix.SIGPIPE
+			return
+		}
+	}
+}
+
+// openSource opens the stores that the verb reports on.
+func (c *Call) openSource(allowPartial bool) (storeset.Report, error) {
+	set, err := c.openStores()
+	return storeset.Report{Set: set, AllowPartial: allowPartial}, err
+}

@@ -1,0 +1,231 @@
+package commands
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+var retryRow = &config.Verb{
+	Name: "retry", Args: "KEY", MinArgs: 1, MaxArgs: 1,
+	Help: "run a job's crontab line now",
+	Long: "retry finds the job's line in your crontab, /etc/crontab or /etc/cron.d, and runs it with the environment variables, " +
+		"working directory and user that cron would use. Only root can run another user's line.\n" +
+		"retry runs the latest tick, even if that tick has failed. It exits with the job's exit code, " +
+		"76 if the tick has already succeeded, or 1 if it finds no line to run.",
+
+	Options: "backend run-id attempts rerun", FlagsOnly: "backend run-id attempts rerun",
+	Variants: map[string]config.Variant{
+		"backend":  {Help: "run the crontab line only if it uses this store", Default: "as in the crontab line"},
+		"run-id":   {Help: "the time of the tick to run", Default: "the latest tick"},
+		"attempts": {Help: "allow a total of N attempts for the tick", Default: "as in the crontab line"},
+	},
+	Check: checkRetry,
+}
+
+func checkRetry(in *config.Input) {
+	in.Jobs = in.ForJobs()
+
+	if tick, isTime := config.TimeOfTick(in.RunID); isTime {
+		in.RunID = tick.UTC().Format(time.RFC3339)
+	}
+	if in.RunID != "" && ui.ShellWord(in.RunID) != in.RunID {
+		in.Reject("--run-id %s is not the time of a tick; use a value such as 2026-12-17T02:00:00Z", ui.Quoted(in.RunID))
+	}
+}
+
+// cronLine is a line together with the crontab that has it.
+type cronLine struct {
+	crontab.Line
+	in   installed.Crontab
+	cron installed.Cron
+}
+
+func (l cronLine) String() string { return fmt.Sprintf("line %d of %s", l.Number, l.in.Name()) }
+
+// doRetry runs a job's line. It asks no store: all that it runs is in a crontab of this host.
+func doRetry(c *Call) error {
+	line, job, err := findLine(c, c.Cfg.Keys[0])
+	if err != nil {
+		c.UI.Err("nothing ran: %v", err)
+		return No
+	}
+
+	ticks := ticksOf(line, job.Variables.Values["TZ"])
+	tick := c.Cfg.RunID
+	if tick == "" && ticks != nil { // left to itself, a run would take the next tick if that is near
+		tick = ticks.Before(time.Now()).UTC().Format(time.RFC3339)
+	}
+
+	job.Command, job.Input, err = line.With(retryOptions(c, tick))
+	if err != nil {
+		c.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
+		return No
+	}
+
+	if job.Variables.Doubt != "" {
+		c.UI.Warn("%s", job.Variables.Doubt)
+	}
+	if tick == "" {
+		c.UI.Announce("running %s", line)
+	} else {
+		c.UI.Announce("running %s for %s", line, tick)
+	}
+	c.UI.Flush()
+
+	code, err := job.Run(c.Out, c.Err)
+	if err != nil {
+		c.UI.Err("cannot run %s: %v", line, err)
+		return No
+	}
+
+	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
+	at, isTime := config.TimeOfTick(tick)
+	if code == config.CodeNamed(c.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
+		c.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
+	}
+	return Exited(code)
+}
+
+// findLine returns the only line that has the key, unless that uses another store, and its job without the command.
+func findLine(c *Call, key string) (cronLine, installed.Job, error) {
+	all, leftOut := installedLines(c)
+
+	var found cronLine
+	var job installed.Job
+	var places []string
+	var obstacle, elsewhere error
+
+	for _, l := range all {
+		if l.Key != key {
+			continue
+		}
+
+		candidate, err := jobOf(c, l)
+		if errors.Is(err, errOtherStore) {
+			elsewhere = err
+		} else {
+			found, job, obstacle, places = l, candidate, err, append(places, l.String())
+		}
+	}
+
+	switch places = slices.Compact(places); {
+	case len(places) == 1:
+		return found, job, obstacle
+	case len(places) > 1:
+		return found, job, fmt.Errorf("%s use the same key %q, so lockrun cannot determine which line to retry; give each job its own key, or run one of the lines manually",
+			strings.Join(places, " and "), key)
+	case elsewhere != nil:
+		return found, job, elsewhere
+	}
+	return found, job, missingLine(c, key, all, leftOut)
+}
+
+// missingLine says that no line has the key, and where one may have been overlooked.
+func missingLine(c *Call, key string, all []cronLine, leftOut []error) error {
+	for _, err := range leftOut {
+		c.UI.Warn("ignoring %v", err)
+	}
+
+	var keys []string
+	for _, l := range all {
+		keys = append(keys, l.Key)
+	}
+
+	missing := fmt.Sprintf("no line of your crontab, /etc/crontab or /etc/cron.d has the key %q", key)
+	if near := nearestKey(key, keys); near != "" {
+		return fmt.Errorf("%s; did you mean %q?", missing, near)
+	}
+	return fmt.Errorf("%s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
+		missing, runIDOption(c.Cfg.RunID))
+}
+
+func runIDOption(id string) string {
+	if id == "" {
+		return ""
+	}
+	return " --run-id " + id
+}
+
+// installedLines returns the lines with a key in all crontabs that this user can read.
+func installedLines(c *Call) (all []cronLine, leftOut []error) {
+	host := crontab.ThisHost(config.Variable(c.Env, "PATH"))
+	cron := installed.CronOf(host)
+	crontabs, leftOut := cron.System()
+
+	if program, err := installed.FindProgram(c.Env); err == nil {
+		own, err := program.Read()
+		crontabs = slices.Insert(crontabs, 0, own)
+		if err != nil {
+			leftOut = append(leftOut, fmt.Errorf("your crontab: %w", err))
+		}
+	}
+
+	o := crontab.Options{Host: host, Program: installedPath(), Verbs: c.Manual.Verbs}
+	for _, in := range crontabs {
+		o.System = in.Path != ""
+		for _, line := range crontab.Lines(in.Text, o) {
+			all = append(all, cronLine{Line: line, in: in, cron: cron})
+		}
+	}
+	return all, leftOut
+}
+
+// jobOf returns as whom and with which variables a line runs, or why it must not run.
+func jobOf(c *Call, l cronLine) (installed.Job, error) {
+	account, err := installed.AccountOf(l.User, c.Env)
+	if err != nil {
+		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run the job manually", l, err)
+	}
+
+	job := installed.Job{Cron: l.cron, Account: account, Umask: l.cron.Umask(account, l.in)}
+	job.Variables = l.cron.Variables(account, l.in, l.Variables(), c.Env)
+	err = checkStoreOf(c, l, job.Variables)
+
+	if !account.Usable() && !errors.Is(err, errOtherStore) {
+		return job, fmt.Errorf("%s runs as %s; try again as that user, or as root", l, l.User)
+	}
+	return job, err
+}
+
+// ticksOf returns the schedule that names a line's runs, or nil.
+func ticksOf(l cronLine, zone string) *schedule.Schedule {
+	s, err := schedule.ParseIn(l.Schedule(), cmp.Or(strings.TrimPrefix(zone, ":"), schedule.SystemZone()))
+	if err != nil || l.Flags["run-id"] != nil {
+		return nil
+	}
+	return s
+}
+
+// retryOptions returns what makes a line run one tick at once, also after a failure, and say so if it does not.
+func retryOptions(c *Call, tick string) []string {
+	options := "--standby 0 --catch-up 0 --splay 0 --replace=false" + runIDOption(tick)
+	for _, name := range []string{"skipped", "done"} {
+		options += fmt.Sprintf(" --exit-code %s=%d", name, config.CodeNamed(c.Manual.ExitCodes, name))
+	}
+
+	if c.Cfg.Attempts > 0 {
+		options += " --attempts " + strconv.Itoa(c.Cfg.Attempts)
+	}
+	if c.Cfg.Rerun {
+		options += " --rerun"
+	}
+
+	if !c.Cfg.Quiet {
+		options += " --quiet=false"
+	}
+	if c.Cfg.Verbose || (!c.UI.Watched() && !c.Cfg.Quiet) { // without a terminal, only this says why a run is refused
+		options += " --verbose"
+	}
+	return strings.Fields(options)
+}

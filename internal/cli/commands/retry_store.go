@@ -1,0 +1,69 @@
+package commands
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/config"
+)
+
+var errOtherStore = errors.New("uses a different store")
+
+// checkStoreOf returns why a line must not run with these variables. On another store than cron's, a tick that has succeeded
+// would run again, and without the shared lock. On another than the one that was asked for, advice about staging would run
+// the job of production.
+func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
+	const nameIt = "specify the store in the crontab line with -b"
+
+	asked := c.Cfg.Jobs.Flags["backend"] != nil
+	inLine := l.Flags["backend"] != nil
+	inCrontab := l.Variables()["LOCKRUN_BACKEND"]
+	named := inLine || (inCrontab != "" && inCrontab == vars.Values["LOCKRUN_BACKEND"])
+
+	configFile := l.Flags.Last("config")
+	findsConfig := configFile == "" || (l.Literal("config") && filepath.IsAbs(configFile))
+	readable := l.Literal("backend") && (inLine || (findsConfig && l.CallsDirectly()))
+
+	switch {
+	case named && !asked:
+		return nil
+	case !readable && asked:
+		return fmt.Errorf("%s selects its store at run time, so lockrun cannot check that it matches --backend; omit --backend, or %s", l, nameIt)
+	case !readable && vars.Doubt == "": // it will find what it finds under cron
+		return nil
+	case !readable:
+		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
+	}
+
+	own, err := config.StoresOf(l.Flags, vars.Env())
+	if err != nil && !inLine {
+		return fmt.Errorf("cannot determine which store %s uses: %w", l, err)
+	}
+
+	given := c.Cfg.Backends
+	if !asked {
+		given, _ = config.StoresOf(config.Flags{"key": {l.Key}, "config": c.Cfg.Jobs.Flags["config"]}, c.Env) // read once already
+	}
+	hasGiven := len(given) > 0 && given[0].URL != ""
+
+	switch differs := hasGiven && !isAmong(given[0], own, l.Flags["backend"]); {
+	case differs && named:
+		return fmt.Errorf("%s %w than %s; omit --backend to use the crontab line's store", l, errOtherStore, given[0].Shown())
+	case differs:
+		return fmt.Errorf("%s %w than %s (the line appears to use %s); %s", l, errOtherStore, given[0].Shown(), own[0].Shown(), nameIt)
+	case !hasGiven && vars.Doubt != "":
+		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
+	}
+	return nil
+}
+
+// isAmong reports whether a store is one of a line's. If the line's config files cannot be read, its name has to do.
+func isAmong(st config.Store, stores []config.Store, names []string) bool {
+	if len(stores) == 0 || slices.ContainsFunc(stores, config.Store.IsUndefined) {
+		return slices.Contains(names, st.Name) || slices.Contains(names, st.URL) || slices.ContainsFunc(stores, st.Same)
+	}
+	return slices.ContainsFunc(stores, st.Same)
+}

@@ -1,0 +1,107 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/report/web"
+)
+
+var serveRow = &config.Verb{
+	Name: "serve",
+	Help: "serve a web dashboard of all jobs",
+	Long: "The page shows running, failed and late jobs on all hosts that use the store. It is read-only and has no authentication. " +
+		"Prometheus metrics are at /metrics.",
+
+	Access: config.Reads, Since: config.SecondRelease,
+	Options: "prefix group listen allow-host",
+	Check:   func(in *config.Input) { in.Listen = cmp.Or(in.Listen, config.DefaultListen) },
+}
+
+// doServe serves the web page until TERM or INT.
+func doServe(c *Call) error { return serveUntilStopped(c, pageOptions(c)) }
+
+func serveUntilStopped(c *Call, page web.Options) error {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+
+	b, err := c.openSource(noStandIn)
+	if err == nil {
+		_, err = b.Main().Open()
+		_ = b.Close() // the page opens its own
+	}
+	if backends.IsPermanent(err) || isUsage(err) { // other errors may be temporary, and the page shows them
+		return err
+	}
+
+	err = serve(ctx, c, page)
+	if !errors.Is(err, http.ErrServerClosed) {
+		c.UI.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
+		return No
+	}
+	return nil
+}
+
+func serve(ctx context.Context, c *Call, page web.Options) error {
+	l, err := net.Listen("tcp", c.Cfg.Listen)
+	if err != nil {
+		return err
+	}
+	announce(c, page, l.Addr())
+
+	page.Hosts = admittedHosts(c, l.Addr())
+
+	s := &http.Server{
+		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
+		ReadTimeout:  5 * time.Second, // for the request only, so it does not end a stream of events
+		WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
+
+		MaxHeaderBytes: 64 << 10, // includes the query, which the page repeats many times
+	}
+	context.AfterFunc(ctx, func() { _ = s.Close() })
+	return s.Serve(l)
+}
+
+// admittedHosts limits the page's names if it listens on loopback. This host's name, and the one in --listen, are not foreign.
+func admittedHosts(c *Call, addr net.Addr) web.Hosts {
+	a, ok := addr.(*net.TCPAddr)
+	if !ok || !a.IP.IsLoopback() {
+		return web.Hosts{}
+	}
+
+	self, _ := os.Hostname()
+	return web.Hosts{Port: a.Port, Names: append([]string{self, c.Cfg.Listen}, c.Cfg.AllowHosts...)}
+}
+
+func announce(c *Call, page web.Options, addr net.Addr) {
+	if page.MetricsOnly {
+		c.UI.Notice("serving metrics on http://%s/metrics", addr)
+		return
+	}
+
+	if a, ok := addr.(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
+		c.UI.Warn("anyone who can reach %s can view the dashboard, because it has no authentication", addr)
+	}
+	c.UI.Notice("the page is at http://%s/", addr)
+}
+
+func pageOptions(c *Call) web.Options {
+	return web.Options{
+		Open:    func() (survey.Source, error) { return c.openSource(noStandIn) },
+		Timeout: c.Cfg.BackendTimeout, Zone: time.Local,
+		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups, Advise: terminal.AdviserFor(c.Cfg),
+	}
+}

@@ -1,0 +1,96 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/pod"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+var statusRow = &config.Verb{
+	Name: "status", Args: "[KEY...]", MaxArgs: config.Unlimited,
+	Help: "show each lock's holder, start time and expiry",
+	Long: "Without KEY, status shows all keys. With KEY, it exits 0 if all of the given keys are held, and 1 otherwise.",
+
+	Access: config.Reads, Since: config.FirstRelease,
+	Options:  "holder prefix json mine watch interval",
+	Variants: map[string]config.Variant{"interval": {Help: "how often `--watch` polls the store"}},
+	Check:    checkStatus,
+}
+
+func checkStatus(in *config.Input) {
+	switch {
+	case !in.Mine && in.Flagged("holder"):
+		in.Reject("--holder needs --mine")
+	case in.Mine && len(in.Keys) == 0:
+		in.Reject("--mine needs a key: lockrun status --mine KEY")
+	case !in.Watch && in.Flagged("interval"):
+		in.Reject("--interval needs --watch")
+	}
+}
+
+// doStatus shows who holds what.
+func doStatus(c *Call) error {
+	if c.Cfg.Watch {
+		return c.showUntilStopped(terminal.Watch)
+	}
+
+	counts := terminal.IsHeld
+	if c.Cfg.Mine {
+		counts = c.isMine
+	}
+
+	err := c.show(withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+		return terminal.Status(ctx, from, cfg, p, counts)
+	})
+	if err == nil || errors.Is(err, No) {
+		noteLocalStore(c)
+	}
+
+	return err
+}
+
+// isMine reports whether a job of this holder has the lease.
+func (c *Call) isMine(s backends.State) bool {
+	if !terminal.IsHeld(s) || s.Holder != c.Cfg.Holder || s.Ended {
+		return false
+	}
+
+	// A container that was killed starts again under the same name, and waits for the lease of its earlier self.
+	runs := c.runsInPod(s.Key)
+	ofAcquire := !s.Stoppable
+	if len(runs) == 0 || ofAcquire || s.AcquiredAt == nil {
+		return true
+	}
+
+	mayHold := func(r pod.Run) bool { return r.Cfg.Holder != s.Holder || r.MayHold(*s.AcquiredAt) }
+	return slices.ContainsFunc(runs, mayHold)
+}
+
+func (c *Call) runsInPod(key string) []pod.Run {
+	return pod.Runs(c.Env, key, c.Manual.Verbs, c.Manual.ExitCodes)
+}
+
+// noteLocalStore tells a person who may expect the whole fleet that no other host shares these locks.
+func noteLocalStore(c *Call) {
+	who := "this host"
+	for _, st := range c.Cfg.Backends {
+		if st.URL == "" {
+			who = "this host and user"
+		} else if !strings.HasPrefix(st.URL, "sqlite:") {
+			return
+		}
+	}
+
+	remedy := "use --backend"
+	if c.Cfg.BackendsFlagged {
+		remedy = "pass its URL or name instead"
+	}
+	c.UI.Notice("this store is local to %s; to see a shared store, %s", who, remedy)
+}

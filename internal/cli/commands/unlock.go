@@ -1,0 +1,55 @@
+package commands
+
+import (
+	"context"
+	"errors"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+)
+
+var unlockRow = &config.Verb{
+	Name: "unlock", Args: "KEY --token N|--force", MinArgs: 1, MaxArgs: 1,
+	Help: "forcibly release the lock of a dead host",
+	Long: "After unlock, a running job is stopped at its next heartbeat. Another host may start the job before then, " +
+		"so use lockrun stop if the host is alive. Unlocking also cancels the job's --lock-delay. Exits 1 if there was no lock to release.",
+
+	Access: config.Writes, Since: config.FirstRelease,
+	Options: "holder token force",
+	Check:   checkUnlock,
+}
+
+func checkUnlock(in *config.Input) {
+	switch {
+	case in.Force && in.Flagged("token"):
+		in.Reject("--force (break any lease) and --token (break one specific lease) cannot be combined; remove one of them")
+	case in.Force:
+		in.Token = 0
+	case !in.Given("token"):
+		in.Reject("no token given; add --token N (see %s), or --force to break any lease", terminal.AdviserFor(in.Config).Command("status"))
+	}
+}
+
+// doUnlock breaks a lease.
+func doUnlock(c *Call) error { return c.withStores(unlock) }
+
+func unlock(ctx context.Context, c *Call, set *storeset.Set) error {
+	key := c.Cfg.Keys[0]
+	broken, err := set.Unlock(ctx, key, c.Cfg.Token, "broken by "+c.operator())
+
+	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
+	case notHeld && c.Cfg.Token == 0:
+		c.UI.Err("nothing to unlock: %q is not held", key)
+		return No
+	case notHeld:
+		c.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, c.Cfg.Token, c.command("status"))
+		return No
+	}
+
+	for _, s := range broken {
+		c.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
+	}
+	return err
+}

@@ -1,0 +1,18 @@
+package commands
+
+import (
+	"fmt"
+
+	"github.com/lockrun/lockrun/internal/config"
+)
+
+var versionRow = &config.Verb{
+	Name: "version",
+	Help: "print the version",
+
+	Since: config.FirstRelease,
+}
+
+func doVersion(c *Call) error {
+	return c.print(fmt.Sprintf("lockrun %s\n", c.Manual.Version))
+}

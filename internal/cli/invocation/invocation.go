@@ -1,0 +1,143 @@
+// Package invocation is one invocation of lockrun: its options, its streams and its stores. It turns them into a run.
+package invocation
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/nested"
+	"github.com/lockrun/lockrun/internal/cli/pod"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// IO is what an invocation inherits from its parent.
+type IO struct {
+	In, Out, Err *os.File
+	Env          []string
+}
+
+// Call is one invocation.
+type Call struct {
+	IO
+	Cfg *config.Config
+	UI  *ui.Printer
+
+	// Stores returns the stores that a configuration names. None of them is open yet.
+	Stores func(*config.Config) *storeset.Set
+
+	// CodeOf returns the exit code of an ending, after --exit-code.
+	CodeOf func(*config.Config, run.Ending) int
+}
+
+// Configure gives the call its options, and a printer that follows them.
+func (c *Call) Configure(cfg *config.Config) {
+	c.Cfg = cfg
+	c.UI = ui.New(c.Err, ui.Options{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
+}
+
+// Code returns the exit code for one of lockrun's own answers.
+func (c *Call) Code(exit run.Exit) int { return c.CodeOf(c.Cfg, run.Ending{Exit: exit}) }
+
+// NewRun returns the run that the options describe. traceID may be "".
+func (c *Call) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
+	cfg := c.Cfg
+	host, _ := os.Hostname() // only shown to people, so the run can do without it
+
+	spec := run.Spec{
+		Key: cfg.Key, With: cfg.With, Slots: cfg.Slots, About: cfg.About,
+		Holder: cfg.Holder, Host: host, PID: os.Getpid(), TraceID: traceID,
+		TTL: cfg.TTL, Heartbeat: cfg.Heartbeat, Grace: cfg.Grace, HoldAtLeast: cfg.HoldAtLeast, LockDelay: cfg.LockDelay,
+		RunID: cfg.RunID, Schedule: cfg.Schedule, Zone: cfg.BackfillZone,
+		Attempts: cfg.Attempts, PauseAfter: cfg.PauseAfter, Rerun: cfg.Rerun, Replace: cfg.Replace,
+		Wait: cfg.Wait, Standby: cfg.Standby, CatchUp: cfg.CatchUp, Splay: cfg.Splay,
+		OnUnavailable: run.OnUnavailable(cfg.OnUnavail), ContinueIfLost: cfg.OnLost == "continue",
+		Script: cfg.Verb != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: c.UI.OnTerminal(),
+	}
+	if cfg.ExplicitBackendTimeout {
+		spec.BackendTimeout = cfg.BackendTimeout
+	}
+	if cfg.AutoTTL {
+		spec.AutoTTL = c.autoTTL
+	}
+	spec.Enclosure = nested.Enclosure(c.Env, spec)
+
+	return run.New(spec, c.Stores(cfg), boottime.Now, shutdown)
+}
+
+// autoTTL derives the TTL from the key's history. If the store is down, the request for the lease will report it.
+func (c *Call) autoTTL(ctx context.Context, store core.Backend) time.Duration {
+	q := backends.Query{Key: c.Cfg.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: config.AutoTTLRuns}
+	runs, err := holder.Call(ctx, c.Cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) { return store.History(ctx, q) })
+
+	ttl := config.TTLFor(runs)
+	if err != nil {
+		c.UI.Warn("cannot read the history, so --ttl auto falls back to %s: %v", ui.Duration(ttl), err)
+	} else {
+		c.UI.Info("--ttl auto is %s, based on the duration of %d successful runs", ui.Duration(ttl), len(runs))
+	}
+
+	return ttl
+}
+
+// Failed prints an error and returns its exit code.
+func (c *Call) Failed(err error) int {
+	if c.Cfg.Key != "" {
+		c.UI.Err("%s (key %q)", c.StoreFailure(err), c.Cfg.Key)
+	} else {
+		c.UI.Err("%s", c.StoreFailure(err))
+	}
+	return c.Code(run.ExitOf(err))
+}
+
+// StoreFailure returns the text of an error. If a store is down, it says that first. Whether lockrun was reading the clock or
+// taking the lease just then is only a detail.
+func (c *Call) StoreFailure(err error) string {
+	failure, ofStore := errors.AsType[*backends.Error](err)
+	if !ofStore {
+		return err.Error()
+	}
+
+	text := strings.Replace(err.Error(), failure.Remedy, terminal.AdviserFor(c.Cfg).InRemedy(failure.Remedy), 1)
+	if failure.Permanent || errors.Is(err, backends.ErrLocal) {
+		return text
+	}
+	return "store unavailable: " + text
+}
+
+// WriteResult writes the file of --result-file, if there is one.
+func (c *Call) WriteResult(rec backends.Record, code int, message string) {
+	if c.Cfg.ResultFile == "" {
+		return
+	}
+
+	if err := observe.WriteResult(c.Cfg.ResultFile, rec, code, message); err != nil {
+		c.UI.Warn("cannot write the result file: %v", err)
+	}
+}
+
+// Watched reports whether somebody follows the messages as they come: on a terminal, or in a log.
+func (c *Call) Watched() bool { return c.UI.Watched() || c.logged() }
+
+// logged reports whether this runs in CI or in a pod. Nothing is mailed there, and the log is all that a person sees.
+func (c *Call) logged() bool { return config.Variable(c.Env, "CI") != "" || pod.Inside(c.Env) }
+
+// Progress says why a run waits or does nothing. Unlike other notices, it goes into a log too.
+func (c *Call) Progress(format string, a ...any) {
+	if c.logged() {
+		c.UI.Announce(format, a...)
+	} else {
+		c.UI.Notice(format, a...)
+	}
+}

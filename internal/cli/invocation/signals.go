@@ -1,0 +1,78 @@
+package invocation
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/proc/supervise"
+	"github.com/lockrun/lockrun/internal/sys/panics"
+)
+
+// Signals are those that ask lockrun to exit while there is no job to forward them to. They are a run.Shutdown.
+type Signals struct {
+	*supervise.Signals
+	shuttingDown bool // such a signal has arrived after the job's end
+}
+
+// Listen catches signals from now on. Call it once.
+func Listen() *Signals { return &Signals{Signals: supervise.Listen()} }
+
+// Signalled is the error of a run that a signal ended before it had the lease.
+type Signalled syscall.Signal
+
+func (Signalled) Error() string { return "ended by a signal while waiting for the lease" }
+
+// Requested reports whether any such signal has come, whoever has dealt with it.
+func (s *Signals) Requested() bool { return s.Asked() != 0 }
+
+// Interrupt calls f, and cancels its context when a signal arrives. The request is then a [Signalled].
+func (s *Signals) Interrupt(f func(context.Context) error) (request, err error) {
+	sig, err := s.cancelAfter(0, f)
+	if sig == 0 {
+		sig = s.Pending()
+	}
+
+	if sig == 0 {
+		return nil, err
+	}
+	return Signalled(sig), err
+}
+
+// Hurry calls f, a step after the job's end. Once a signal has asked lockrun to exit, f gets one more second, and
+// then its context ends.
+func (s *Signals) Hurry(f func(context.Context) error) error {
+	if s.shuttingDown {
+		ctx, cancel := context.WithTimeout(context.Background(), run.ShutdownGrace)
+		defer cancel()
+		return f(ctx)
+	}
+
+	sig, err := s.cancelAfter(run.ShutdownGrace, f)
+	s.shuttingDown = sig != 0
+
+	return err
+}
+
+// cancelAfter calls f, and cancels its context when delay has passed since a signal. f must return soon after that.
+func (s *Signals) cancelAfter(delay time.Duration, f func(context.Context) error) (syscall.Signal, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+
+	var err error
+	returned := make(chan struct{})
+	go func() {
+		defer close(returned)
+		defer panics.Catch(func(bug error) { err = bug })
+		err = f(ctx)
+	}()
+
+	sig := s.Await(returned, nil)
+	if sig != 0 {
+		time.AfterFunc(delay, cancel)
+	}
+	<-returned
+
+	return sig, err
+}

@@ -1,0 +1,55 @@
+package messages
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// holderWarning is for the first run that a holder blocks which is slow, or may be dead. The job would otherwise stop
+// everywhere in silence. Only such a refusal costs a request.
+func (n *Narrator) holderWarning(err error) string {
+	held, isHeld := errors.AsType[*backends.HeldError](err)
+
+	switch {
+	case !isHeld:
+	case refusal.Of(held).Silence > 0:
+		return n.silentHolderWarning(held)
+	case held.Slow:
+		return n.slowHolderWarning(held)
+	}
+	return ""
+}
+
+// silentHolderWarning tells a person at a terminal each time, since the usual skip would say that the job runs.
+func (n *Narrator) silentHolderWarning(held *backends.HeldError) string {
+	if !n.UI.OnTerminal() && !n.run.FirstToWarn(fmt.Sprint("silent ", held.Token)) {
+		return ""
+	}
+
+	return fmt.Sprintf("nothing ran: %q is held, but %s", held.Key, terminal.MayBeDead(held.Holder, refusal.Of(held).Silence, held.Until)) +
+		n.advise().ThenUnlock(terminal.IfDead, terminal.LeaseOf(held))
+}
+
+func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
+	if !n.run.FirstToWarn(fmt.Sprint("slow ", held.Token)) {
+		return ""
+	}
+
+	age := held.Until.Add(-held.Left).Sub(held.Since)
+
+	warning := fmt.Sprintf("nothing ran: an earlier run of %q is taking too long (on %s for %s so far) and blocks all further runs",
+		held.Key, held.Holder, ui.Duration(age))
+	if n.Cfg.Timeout == 0 {
+		warning += "; set a --timeout for the job"
+	}
+
+	if stop := n.advise().Stop(held.Key, held.Token); stop != "" {
+		warning += fmt.Sprintf("; to stop the job if it is hung (%s): %s", terminal.StopRisk, stop)
+	}
+	return warning
+}

@@ -1,0 +1,212 @@
+package messages
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// A refusal is silent under cron, because in a healthy fleet it means that another host does the work. The functions here find
+// the cases in which a run is dropped or doubled instead. Each returns a warning, or "".
+
+// refusalWarning explains a refusal that the user cannot have meant.
+func (n *Narrator) refusalWarning(e run.Ending) string {
+	req, err := n.run.Request, e.Refusal
+	done, isDone := errors.AsType[*backends.DoneError](err)
+	held, isHeld := errors.AsType[*backends.HeldError](err)
+	scheduled := req.Schedule != "" && n.Cfg.RunID == "" // and not a backfill
+
+	switch {
+	case isHeld && errors.As(err, new(*run.NestedError)):
+		return fmt.Sprintf("nothing ran: %q is held by the enclosing job; use a different key for the nested lockrun", held.Key)
+	case isHeld && refusal.Of(held).Kind == refusal.Remembered:
+		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; "+
+			"use a --wait longer than that job's TTL", held.Holder, held.Key)
+	case n.run.Behind(): // another host was quicker
+		return ""
+	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
+		return ""
+	case isHeld && (refusal.Of(held).Kind == refusal.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
+		return n.notAgainWarning(e, held)
+	case isHeld && req.Replace && held.Unstoppable:
+		return "nothing ran: " + n.advise().Unstoppable(terminal.LeaseOf(held))
+	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
+		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; --replace has already sent a stop request, so the running job may stop later; "+
+			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
+	case isHeld && scheduled && n.droppedByHold(held):
+		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because an earlier run with --hold-at-least keeps the lock for another %s; "+
+			"set --hold-at-least well below the interval between ticks, or remove it", req.RunID, req.Key, ui.Duration(held.Left))
+	case isHeld && held.Final && held.SameRun && scheduled && n.Cfg.Standby > 0 && n.run.Series == nil:
+		return offTickWarning(req, n.run.Tick, "has already been tried (use --standby 0 to try it again)")
+	case isDone && scheduled:
+		return n.doneTickWarning(done)
+	case isDone && n.Code(run.Done) == 0:
+		return fmt.Sprintf("nothing ran: %v; %s", done, run.OnlyRerun)
+	}
+	return ""
+}
+
+// droppedByHold reports whether a tick is lost only because the run before it started late, and its minimum hold still lasts.
+// A hold that is longer than the interval is meant to drop ticks, and with --catch-up the tick stays owed.
+func (n *Narrator) droppedByHold(held *backends.HeldError) bool {
+	byHold := refusal.Of(held) == refusal.Cause{Kind: refusal.MinimumHold} && !held.SameRun
+	meantForEachTick := n.run.Request.HoldAtLeast > 0 && n.run.Request.HoldAtLeast <= n.run.Tick.Next.Sub(n.run.Tick.At)
+
+	return byHold && meantForEachTick && n.run.Series == nil
+}
+
+// startsApart is the least time between two starts by cron, which may be slow.
+const startsApart = 50 * time.Second
+
+// notAgainWarning is for a run that may not repeat an attempt. After a crash, nobody else would say that the job was not done.
+// It never says that nothing ran: a person who believes that allows another attempt, and may pay twice.
+//
+// With --catch-up a line may fire each minute, so only a start at the tick warns. Of the standbys of an attempt, one does.
+func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) string {
+	switch {
+	case n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart:
+		return ""
+	case n.Cfg.Standby > 0 && held.Token != 0 && !n.run.FirstToWarn(fmt.Sprint("ended ", held.Token)):
+		return ""
+	}
+
+	next := n.advise().Check(n.Cfg.Key)
+	if held.Attempts == 0 { // a newer tick has started, and check speaks only of that
+		next = n.advise().History(n.Cfg.Key)
+	}
+	return "not started again: " + e.Reason + n.next(next)
+}
+
+// secondStartWarning is for a run that starts an interrupted tick or run id again.
+func secondStartWarning(req backends.Request, earlier *backends.Record) string {
+	if earlier == nil {
+		return ""
+	}
+
+	how := ""
+	switch earlier.Outcome {
+	case backends.Crashed:
+		how = " (" + terminal.WhyCrashed + ")"
+	case backends.Failed:
+		how = " by " + earlier.Signal
+	case backends.Lost, backends.Unlocked:
+		how = " (it " + earlier.Outcome.Traits().Phrase + ")"
+	}
+
+	return fmt.Sprintf("run %q of %q is starting again, because attempt %d on %s was interrupted%s; the work of that attempt may be repeated",
+		req.RunID, req.Key, earlier.Attempt, earlier.Holder, how)
+}
+
+// doneTickWarning looks for signs that the scheduler and --schedule disagree.
+func (n *Narrator) doneTickWarning(done *backends.DoneError) string {
+	req := n.run.Request
+
+	if done.Schedule != "" && !schedule.Same(done.Schedule, req.Schedule) {
+		return fmt.Sprintf("nothing ran: tick %s of %q was completed by a run with the schedule %q, but this run has %q; "+
+			"give each job its own key, and use the same schedule on every host", req.RunID, req.Key, done.Schedule, req.Schedule)
+	}
+	if warning := zoneWarning(req, done.Zone); warning != "" {
+		return "nothing ran: " + warning
+	}
+	if n.run.Series != nil { // a start between ticks is normal
+		return ""
+	}
+	if warning := offTickWarning(req, n.run.Tick, "is done"); warning != "" {
+		return warning
+	}
+
+	return n.startedTwiceWarning()
+}
+
+// offTickWarning is for a start so far from its tick that it was probably meant as a run of its own.
+func offTickWarning(req backends.Request, tick holder.Tick, state string) string {
+	if !tick.BetweenTicks() {
+		return ""
+	}
+
+	return fmt.Sprintf("nothing ran: %q was started %s after its tick %s, which %s; "+
+		"make --schedule %q (evaluated in %s) match the times at which the job is started",
+		req.Key, ui.Duration(tick.Started.Sub(tick.At)), req.RunID, state, req.Schedule, req.Zone)
+}
+
+// startedTwiceWarning is for a scheduler that fires again minutes after the tick. That looks like a host that is late, unless
+// this very host has done the tick. A punctual start asks the store nothing.
+func (n *Narrator) startedTwiceWarning() string {
+	if n.run.Tick.Started.Sub(n.run.Tick.At) < startsApart {
+		return ""
+	}
+
+	req := n.run.Request
+	successes, _ := n.run.History(backends.Query{Key: req.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: 1})
+
+	for _, last := range successes {
+		here := last.Host == req.Host && last.Holder == req.Holder
+		if here && last.RunID == req.RunID && n.run.Tick.Started.Sub(last.StartedAt) >= startsApart {
+			return fmt.Sprintf("nothing ran: this host has started %q twice for the tick %s; make --schedule %q match the times at which the job is started", req.Key, req.RunID, req.Schedule)
+		}
+	}
+
+	return ""
+}
+
+// changedLineWarning is for a host that has left a schedule by which others still run the job. Jobs may also share a
+// key on purpose. Then this host has never had the other schedule, or has had both side by side.
+func changedLineWarning(req backends.Request, history []backends.Record) string {
+	here := func(r backends.Record) bool { return r.Holder == req.Holder }
+	ours := func(r backends.Record) bool { return schedule.Same(r.Schedule, req.Schedule) }
+
+	i := slices.IndexFunc(history, func(r backends.Record) bool { return r.Schedule != "" && !ours(r) })
+	if i < 0 {
+		return ""
+	}
+	other := history[i]
+
+	lastShared := slices.IndexFunc(history, func(r backends.Record) bool {
+		return here(r) && schedule.Same(r.Schedule, other.Schedule)
+	})
+	if lastShared < 0 {
+		return otherTimesWarning(req, other, history[:i])
+	}
+	if history[lastShared].RunID >= other.RunID {
+		return ""
+	}
+	if slices.ContainsFunc(history[lastShared:], func(r backends.Record) bool { return here(r) && ours(r) }) {
+		return ""
+	}
+
+	return fmt.Sprintf("%q still runs on %s with the schedule %q, but this host now uses %q, so the job runs on both schedules; "+
+		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
+}
+
+// otherTimesWarning is for hosts that start one job at different times, as with a random minute for each. Different jobs
+// may share a key on purpose, but not one that was made from the command, nor the description.
+func otherTimesWarning(req backends.Request, other backends.Record, since []backends.Record) string {
+	sameJob := crontab.IsDefaultKey(req.Key) || (req.About != "" && req.About == other.About)
+	changed := slices.ContainsFunc(since, func(r backends.Record) bool { return r.Holder == other.Holder })
+	if !sameJob || changed {
+		return ""
+	}
+
+	return fmt.Sprintf("%q last ran on %s with the schedule %q, but this host has %q, so the job may run on both schedules; "+
+		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
+}
+
+// zoneWarning is for hosts that read one expression in different time zones, so that each has ticks of its own.
+func zoneWarning(req backends.Request, other string) string {
+	if other == "" || req.Zone == "" || schedule.SameZone(other, req.Zone) {
+		return ""
+	}
+
+	return fmt.Sprintf("%q last ran in the time zone %s, but this host evaluates the schedule in %s, so the job may run once per zone; "+
+		"use the same time zone on all hosts, or begin --schedule with CRON_TZ=ZONE", req.Key, other, req.Zone)
+}

@@ -1,0 +1,62 @@
+package terminal
+
+import (
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/reason"
+)
+
+// Repeat is what a person has to know before they repeat a run that went wrong.
+type Repeat struct {
+	Run *backends.Record
+
+	RunningOn     string // the holder that repeats it now, if there is one
+	NoAttemptLeft bool   // known only if the run is unresolved, or a later run was refused
+	Done          bool   // its tick or run id has succeeded since
+}
+
+// RepeatOf looks at what has followed a run of a job.
+func RepeatOf(j Job, run *backends.Record) *Repeat {
+	r := &Repeat{Run: run}
+
+	for _, s := range health.OwnRuns(&backends.Entry{States: j.States}) {
+		if s.Key == run.Key && s.RunID == run.RunID && s.Token > run.Token {
+			r.RunningOn = s.Holder
+		}
+	}
+
+	for _, other := range j.Records {
+		if other.Key != run.Key || other.RunID != run.RunID || run.RunID == "" {
+			continue
+		}
+
+		refused := run.Attempt > 0 && other.Outcome.Refusal() && reason.IsOutOfAttempts(other.Reason)
+		succeeded := other.Outcome == backends.Succeeded && !health.IsUndoneMark(other) && !other.EndedAt.Before(run.EndedAt)
+		r.NoAttemptLeft, r.Done = r.NoAttemptLeft || refused, r.Done || succeeded
+	}
+
+	for _, u := range j.Unresolved {
+		r.NoAttemptLeft = r.NoAttemptLeft || (u.Key == run.Key && u.RunID == run.RunID && u.Attempts == run.Attempt)
+	}
+
+	return r
+}
+
+// Attempts returns the value of --attempts that allows one more start, or 0 if none is known to be needed.
+func (r *Repeat) Attempts() int {
+	if !r.NoAttemptLeft {
+		return 0
+	}
+	return r.Run.Attempt + 1
+}
+
+// Caution says what to do before the run is repeated, or returns "".
+func (r *Repeat) Caution() string {
+	switch {
+	case r.NoAttemptLeft:
+		return "the run has no attempt left and may be incomplete; check its work before you retry it"
+	case health.Interrupted(r.Run):
+		return "the run was interrupted and may be incomplete; check its work before running it again"
+	}
+	return ""
+}

@@ -1,0 +1,134 @@
+package terminal
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// indent sets off what a job printed, and the lines to paste.
+const indent = "    "
+
+// facts returns what an operator needs to know about a job in trouble, and what to do.
+// output has the lines that quote the output of the failed or slow run.
+func facts(e *backends.Entry, v health.Verdict, output []string, advise Adviser) (all []string) {
+	j := jobOf(e, v)
+
+	switch {
+	case v.Health == health.Failed:
+		all = failureFacts(withOutput(v.Last, e.Records), output)
+		all = append(all, leaseFacts(j, e.At)...)
+	case v.Health == health.Slow && v.Overdue != nil:
+		all = []string{fmt.Sprintf("its last heartbeat was %s", ago(*v.Overdue.RenewedAt, e.At)), leaseEnd(*v.Overdue)}
+		all = append(all, output...)
+	case v.Health == health.Slow:
+		l := health.Oldest(health.OwnRuns(e))
+		all = []string{fmt.Sprintf("the job is running on %s as process %d", l.Holder, l.PID)}
+		all = append(all, output...)
+	case v.Health == health.Late && !v.NeverFinishes():
+		all = lateFacts(j)
+	}
+
+	for _, c := range advise.Choices(j) {
+		all = append(all, c.lines()...)
+	}
+	return all
+}
+
+func jobOf(e *backends.Entry, v health.Verdict) Job {
+	j := Job{Verdict: v, Key: e.Key, States: e.States, Ticks: e.Ticks, Unresolved: unresolved.Of(e)}
+	for _, r := range slices.Concat(e.Records, e.Recent) {
+		j.Records = append(j.Records, &r)
+	}
+	return j
+}
+
+func (c Choice) lines() []string {
+	if c.Line == "" {
+		return slices.Concat(wrapped(c.Caution), wrapped(c.Title))
+	}
+	return append(wrapped(c.Caution), strings.TrimSuffix(c.Title+", "+c.Where, ", ")+":", indent+c.Line)
+}
+
+func leaseEnd(l backends.State) string {
+	return fmt.Sprintf("its lease expires at %s, in %s", utc(*l.ExpiresAt), ui.Duration(max(*l.ExpiresIn, 0)))
+}
+
+// leaseFacts says who has the key of a job that has failed, if that changes what can be done.
+func leaseFacts(j Job, now time.Time) []string {
+	if j.Overdue != nil {
+		return wrapped("the job was started again, but " + mayBeDead(*j.Overdue, now))
+	}
+	if holder := RepeatOf(j, j.Last).RunningOn; holder != "" {
+		return []string{"the job is running again on " + holder}
+	}
+
+	for _, s := range j.States {
+		if s.Ended && s.Token == j.Last.Token {
+			return wrapped(fmt.Sprintf("the failed run keeps the lock until %s (%s), so wait until then", utc(*s.ExpiresAt), s.Reason))
+		}
+	}
+	return nil
+}
+
+// lateFacts tells a job that hosts still ask for, but whose keys are busy, from one that may be retired.
+func lateFacts(j Job) []string {
+	all := []string{"the job has never run"}
+	if i := slices.IndexFunc(j.Records, func(r *backends.Record) bool { return r.Outcome.Started() && !health.IsMark(r) }); i >= 0 {
+		all[0] = "the job last ran on " + j.Records[i].Holder
+	}
+
+	if skip := BusySkip(j); skip != nil {
+		all = append(all, wrapped(fmt.Sprintf("%s skipped the latest scheduled run: %s", skip.Holder, skip.Reason))...)
+		all = append(all, "increase the job's --wait, or change its schedule")
+	}
+	return all
+}
+
+// withOutput returns the copy of a run that has its output, if there is one.
+func withOutput(run *backends.Record, records []backends.Record) *backends.Record {
+	same := func(r backends.Record) bool { return r.Output != "" && r.Token == run.Token && r.Owner == run.Owner }
+	if i := slices.IndexFunc(records, same); i >= 0 {
+		return &records[i]
+	}
+	return run
+}
+
+func failureFacts(r *backends.Record, output []string) (all []string) {
+	if sign := lastSign(r); sign != "" {
+		all = append(all, sign+"; the job may have continued after that")
+	}
+	if r.Failures > 1 {
+		all = append(all, fmt.Sprintf("%d runs in a row have not succeeded", r.Failures))
+	}
+	if why, _, _ := reason.CutNoOutput(Reason(r)); why != "" {
+		all = append(all, wrapped("reason: "+why)...)
+	}
+
+	if output == nil && r.Outcome.Started() {
+		output = wrapped("no output was kept: " + WhereOutputIs(r))
+	}
+	return append(all, output...)
+}
+
+// textWidth leaves room for the indent in a line of 100 columns.
+const textWidth = 96
+
+// wrapped breaks a text between its words.
+func wrapped(text string) (lines []string) {
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < textWidth {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return lines
+}

@@ -1,0 +1,193 @@
+package terminal
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Follow prints the last records, oldest first, and then each new one. It returns nil when ctx ends or stdout fails.
+// A store that does not answer the first time ends it too. Later, Follow warns and asks again.
+func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, printer Printer) error {
+	f := &follower{from: from, early: map[uint64]backends.Outcome{}}
+	past, err := f.start(ctx, cfg)
+	if err != nil {
+		return err
+	}
+
+	write := recordPrinter(newHistoryTable(cfg, p), p, past)
+	write(past)
+
+	down := outage{printer: printer}
+	for pause := cfg.Interval; p.Flush() == nil && backends.Sleep(ctx, pause); {
+		began := time.Now()
+		records, err := f.poll(ctx)
+		write(records)
+
+		if ctx.Err() != nil || backends.IsPermanent(err) {
+			return err
+		}
+		down.note(err)
+
+		pause = cfg.Interval
+		if err == nil { // do not keep a large store busy
+			pause = max(pause, time.Since(began))
+		}
+	}
+
+	return nil
+}
+
+// Printer is where a report that goes on says that the store is down, and that it is back.
+type Printer interface {
+	Warn(format string, a ...any)
+	Notice(format string, a ...any)
+}
+
+// outage reports each outage once.
+type outage struct {
+	printer Printer
+	going   bool
+}
+
+func (o *outage) note(err error) {
+	switch {
+	case err != nil && !o.going:
+		o.printer.Warn("trying again: %v", err)
+	case err == nil && o.going:
+		o.printer.Notice("the store is available again")
+	}
+
+	o.going = err != nil
+}
+
+type follower struct {
+	from  survey.Source
+	query backends.Query
+	feed  survey.Feed
+	gaps  survey.Gaps
+	early map[uint64]backends.Outcome // printed at the start, perhaps before the feed had them
+	acts  map[uint64]bool             // as of the last poll
+
+	repeats bool // they are printed besides what the query matches
+}
+
+// start returns the records to print first, oldest first. The feed starts before they are read, so none is missed.
+func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backends.Record, err error) {
+	f.query, err = queryOf(ctx, f.from, cfg)
+	if err != nil {
+		return nil, err
+	}
+
+	f.feed.Selection = backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Outputs: cfg.JSON}
+	f.feed.First = survey.Lately
+	f.repeats = hidesDone(cfg)
+	if _, err := f.poll(ctx); err != nil {
+		return nil, err
+	}
+	f.feed.First = survey.Everything
+
+	past, err = survey.Collect(recordsOf(ctx, f.from, cfg, f.query))
+	for _, r := range past {
+		f.early[survey.ID(&r)] = r.Outcome
+		f.gaps.MarkReported(r)
+	}
+	slices.Reverse(past)
+
+	return past, err
+}
+
+// poll returns the new records, oldest first. There may be some besides an error.
+func (f *follower) poll(ctx context.Context) (records []backends.Record, err error) {
+	err = f.feed.Poll(ctx, f.from, func(e *backends.Entry, news []survey.News) {
+		for _, gap := range f.gaps.News(e) {
+			if f.query.Matches(gap) {
+				records = append(records, gap)
+			}
+		}
+		for _, n := range news {
+			wanted := f.query.Matches(*n.Record) || f.repeats && isRepeat(n.Record, e.Recent)
+			if wanted && f.early[survey.ID(n.Record)] != n.Outcome {
+				records = append(records, *n.Record)
+			}
+		}
+	})
+
+	if err == nil {
+		var acts []backends.Record
+		acts, err = f.newActs(ctx)
+		records = append(records, acts...)
+	}
+
+	slices.SortStableFunc(records, backends.NewestFirst)
+	slices.Reverse(records)
+
+	return records, err
+}
+
+// newActs returns what operators have done since the last poll. It belongs to no key's records, so the feed lacks it.
+func (f *follower) newActs(ctx context.Context) (news []backends.Record, _ error) {
+	q := f.query
+	q.Limit = 0
+	q.Outcomes = slices.DeleteFunc(slices.Clone(backends.Acts), func(o backends.Outcome) bool { return !f.query.AsksFor(o) })
+	if len(q.Outcomes) == 0 {
+		return nil, nil
+	}
+
+	acts, err := survey.Collect(f.from.Records(ctx, q, backends.Selection{}))
+	if err != nil {
+		return nil, err
+	}
+
+	seen := map[uint64]bool{}
+	for _, act := range acts {
+		id := survey.ID(&act)
+		if !f.acts[id] && f.early[id] != act.Outcome {
+			news = append(news, act)
+		}
+		seen[id] = true
+	}
+	f.acts = seen
+
+	return news, nil
+}
+
+// recordPrinter prints the heading, and returns a function that prints records below it. The columns leave room for
+// records that are still to come.
+func recordPrinter(t *historyTable, p *Page, first []backends.Record) func([]backends.Record) {
+	if p.asJSON {
+		return func(records []backends.Record) { JSONLines(p, records) }
+	}
+
+	var blanks []string
+	for _, n := range []int{len(time.Time{}.Format(t.timeLayout)), 0, 16, 11, 4, 7, 7, 7, 12, 16, 20, 20, 0} {
+		blanks = append(blanks, strings.Repeat(" ", n))
+	}
+
+	t.row(blanks...)
+	for _, r := range first {
+		t.row(t.cells(r)...)
+	}
+
+	widths := t.layout(p.width)
+	fmt.Fprintln(p, t.line(p, widths, t.head, true))
+
+	return func(records []backends.Record) {
+		for _, r := range records {
+			cells := oneLineEach(t.cells(r))
+			for i, cell := range cells {
+				if p.width == 0 { // only a terminal needs cells cut
+					widths[i] = max(widths[i], ui.Width(cell))
+				}
+			}
+			fmt.Fprintln(p, t.line(p, widths, cells, false))
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package terminal
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
+)
+
+// outputQuoter finds the stored output of the runs that check reports.
+type outputQuoter struct {
+	from   survey.Source
+	advise Adviser
+	room   bool  // quote several lines instead of one
+	err    error // the first error; it ends further reads, so that an outage costs one timeout instead of one per job
+}
+
+// quote returns the lines about the output of the run that makes a job unhealthy, or nil if that
+// run has no stored output.
+func (q *outputQuoter) quote(ctx context.Context, e *backends.Entry, v health.Verdict) []string {
+	token, output, intro := unfinishedRun(e, v), "", "last output"
+
+	switch {
+	case token != 0:
+		s := q.snapshot(ctx, e.Key, token)
+		if q.err != nil {
+			return wrapped(q.err.Error())
+		}
+		if s != nil {
+			output, intro = s.Output, "output as of "+utc(s.CapturedAt)
+		}
+	case v.Health == health.Failed:
+		token, output = v.Last.Token, withOutput(v.Last, e.Records).Output
+	}
+
+	lines := quoted(output, intro, cmp.Or(q.advise.Logs(e.Key, token), q.advise.Command("logs")), q.room)
+
+	// One line is not enough to decide what to do about an unresolved run.
+	if len(lines) == 1 && slices.ContainsFunc(unresolved.Of(e), func(r unresolved.Run) bool { return r.Token == token }) {
+		lines = append(lines, q.toSeeOutput(e.Key, token)...)
+	}
+	return lines
+}
+
+// refer returns the lines that lead to the output of r, or nil if r has no stored output.
+func (q *outputQuoter) refer(ctx context.Context, r unresolved.Run) []string {
+	s := q.snapshot(ctx, r.Key, r.Token)
+	isStored := (s != nil && s.Output != "") || (r.Reported && q.recordHasOutput(ctx, r))
+
+	switch {
+	case q.err != nil:
+		return wrapped(q.err.Error())
+	case isStored:
+		return q.toSeeOutput(r.Key, r.Token)
+	}
+	return nil
+}
+
+func (q *outputQuoter) toSeeOutput(key string, token int64) []string {
+	return choose("to see the run's output", "", q.advise.Logs(key, token)).lines()
+}
+
+func (q *outputQuoter) snapshot(ctx context.Context, key string, token int64) (s *snapshot.Snapshot) {
+	if q.err == nil {
+		s, q.err = q.from.Snapshot(ctx, key, token)
+	}
+	return s
+}
+
+func (q *outputQuoter) recordHasOutput(ctx context.Context, r unresolved.Run) bool {
+	if q.err != nil {
+		return false
+	}
+
+	query := backends.Query{Key: r.Key, Since: r.StartedAt, Outcomes: backends.Runs}
+	for record, err := range q.from.Records(ctx, query, backends.Selection{Outputs: true}) {
+		if q.err = err; err != nil || record.Token == r.Token {
+			return record.Output != ""
+		}
+	}
+	return false
+}
+
+// unfinishedRun returns the token of the slow or crashed run that makes a job unhealthy, or 0.
+func unfinishedRun(e *backends.Entry, v health.Verdict) int64 {
+	switch {
+	case v.Health == health.Slow && v.Overdue != nil:
+		return v.Overdue.Token
+	case v.Health == health.Slow:
+		return health.Oldest(health.OwnRuns(e)).Token
+	case v.Health == health.Failed && snapshot.RunOf(*withOutput(v.Last, e.Records)).Outcome == backends.Crashed:
+		return v.Last.Token
+	}
+	return 0
+}

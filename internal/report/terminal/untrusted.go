@@ -1,0 +1,36 @@
+package terminal
+
+import (
+	"io"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/ui"
+)
+
+// Untrusted returns a writer for whole lines that come from other hosts. Only a terminal needs protection from them.
+func (p *Page) Untrusted() io.Writer {
+	if p.terminal {
+		return defuser{to: p}
+	}
+	return p
+}
+
+type defuser struct{ to io.Writer }
+
+func (d defuser) Write(lines []byte) (int, error) {
+	_, err := io.WriteString(d.to, defused(string(lines)))
+	return len(lines), err
+}
+
+// defused escapes all control characters except newlines and tabs, so that a job's output cannot control the terminal.
+func defused(text string) string {
+	lines := strings.Split(strings.TrimSuffix(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), "\n")
+	for i, line := range lines {
+		cells := strings.Split(line, "\t")
+		for j, cell := range cells {
+			cells[j] = ui.OneLine(cell)
+		}
+		lines[i] = strings.Join(cells, "\t")
+	}
+	return strings.Join(lines, "\n") + "\n"
+}

@@ -1,0 +1,16 @@
+package terminal
+
+import "testing"
+
+func TestDefused(t *testing.T) {
+	for text, want := range map[string]string{
+		"a\tb\r\nü\n":           "a\tb\nü\n",
+		"no newline":            "no newline\n",
+		"\x1b]0;title\a\n10%\r": `\x1b]0;title\a` + "\n" + `10%\r` + "\n",
+		"\xff\u009b2J":          `\xff\u009b2J` + "\n",
+	} {
+		if got := defused(text); got != want {
+			t.Errorf("%q becomes %q, want %q", text, got, want)
+		}
+	}
+}

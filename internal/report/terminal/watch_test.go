@@ -1,0 +1,74 @@
+package terminal
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// shaky is a store that fails its second and third survey, and ends the report at its fifth.
+type shaky struct {
+	survey.Source
+	surveys int
+	end     func()
+	said    []string
+}
+
+func (s *shaky) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
+	s.surveys++
+	switch s.surveys {
+	case 2, 3:
+		return func(yield func(*backends.Entry, error) bool) { yield(nil, errors.New("no answer")) }
+	case 5:
+		s.end()
+	}
+
+	return s.Source.Survey(ctx, sel)
+}
+
+func (s *shaky) Warn(format string, a ...any)   { s.said = append(s.said, fmt.Sprintf(format, a...)) }
+func (s *shaky) Notice(format string, a ...any) { s.Warn(format, a...) }
+
+// watched returns what Watch prints and says about five keys, on a screen of this height.
+func watched(t *testing.T, height int) (printed, said string) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+
+	var out strings.Builder
+	s := &shaky{Source: lease.New(memory.New(nil), backends.Options{}).(survey.Source), end: cancel}
+	p := &Page{Writer: bufio.NewWriter(&out), fd: -1, height: height}
+
+	if err := Watch(ctx, s, &config.Config{Keys: strings.Fields("a b c d e"), Interval: time.Millisecond}, p, s); err != nil {
+		t.Fatal(err)
+	}
+
+	return out.String(), strings.Join(s.said, "; ")
+}
+
+func TestWatchOutlastsAnOutage(t *testing.T) {
+	out, said := watched(t, 0)
+
+	if strings.Count(out, "KEY") != 2 || strings.Contains(out, "\x1b") || said != "trying again: no answer; the store is available again" {
+		t.Errorf("it printed %q and said %q", out, said)
+	}
+}
+
+func TestWatchFitsATerminalAndGivesItBack(t *testing.T) {
+	out, said := watched(t, 6)
+
+	if !strings.HasPrefix(out, enterScreen) || !strings.HasSuffix(out, leaveScreen) || said != "" ||
+		strings.Count(out, "... and 3 more") != 4 || strings.Count(out, "not up to date: no answer") != 2 {
+		t.Errorf("it printed %q and said %q", out, said)
+	}
+}

@@ -1,6 +1,6 @@
 // Package run implements the life cycle of one run, from the request for its lease to its last event:
 //
-//	ask       resolve the tick, request the lease, and wait for it    ask.go
+//	ask       resolve the tick, request the lease, and wait for it    acquire.go
 //	hold      renew the lease, and pass its deadlines to the job      hold.go
 //	work      run the job                                             job.go
 //	classify  determine the outcome                                   ending.go

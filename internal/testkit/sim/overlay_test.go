@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// This file builds the lockruns of mistakes_test.go, and plays the fixed seeds with each.
+// This file builds the lockruns of mutants_test.go, and plays the fixed seeds with each.
 
 const (
 	repository = "../../.."
@@ -152,7 +152,7 @@ func TestEachRuleHasAMistake(t *testing.T) {
 	}
 	for _, declared := range strings.Split(string(text), ` Rule = "`)[1:] {
 		if rule, _, _ := strings.Cut(declared, `"`); !broken[Rule(rule)] {
-			t.Errorf("no mistake in mistakes_test.go breaks the rule %q", rule)
+			t.Errorf("no mistake in mutants_test.go breaks the rule %q", rule)
 		}
 	}
 }

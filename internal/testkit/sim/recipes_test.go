@@ -35,7 +35,7 @@ func TestRecipesAreAsWritten(t *testing.T) {
 			written.Schedule = ""
 		}
 		if literal(written) != literal(r.line) {
-			t.Errorf("%s says %s, but draw_recipes.go has %s", r.source, literal(written), literal(r.line))
+			t.Errorf("%s says %s, but generate_recipes.go has %s", r.source, literal(written), literal(r.line))
 		}
 	}
 }
@@ -49,7 +49,7 @@ func commandIn(t *testing.T, source, mark string) string {
 
 	_, text, found := strings.Cut(string(data), mark)
 	if !found {
-		t.Fatalf("%s no longer has %q; correct draw_recipes.go", source, mark)
+		t.Fatalf("%s no longer has %q; correct generate_recipes.go", source, mark)
 	}
 
 	text = regexp.MustCompile(`"(--[a-z-]*)",\s+`).ReplaceAllString(mark+text, "$1 ") // a list in YAML

@@ -15,7 +15,7 @@ import (
 // What a lockrun says is evidence, never an excuse. If it says that a store did not answer, the judge looks for the fault.
 type Rule string
 
-// The rules that the judge checks. mistakes_test.go has a lockrun that breaks each.
+// The rules that the judge checks. mutants_test.go has a lockrun that breaks each.
 const (
 	NoOverlap        Rule = "jobs do not overlap"
 	Notices          Rule = "a job whose lease is gone is stopped at the next heartbeat"

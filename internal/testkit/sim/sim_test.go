@@ -20,7 +20,7 @@ var (
 	fixed   = flag.Uint64("fixed", 10, "how many seeds TestFixedSeeds plays")
 )
 
-// rareCases have to occur in the seeds of make ci. If one is missing, draw.go no longer leads there.
+// rareCases have to occur in the seeds of make ci. If one is missing, generate.go no longer leads there.
 var rareCases = []string{
 	"a crash is told",
 	"a guess is wrong",

@@ -7,7 +7,7 @@ import (
 )
 
 // Verb is the row of one of lockrun's commands: all that is needed to read its command line and to print its help.
-// leaseverbs.go has those that take a lease, and package commands the others.
+// lease_commands.go has those that take a lease, and package commands the others.
 type Verb struct {
 	Name  string
 	Needs string // required options, for the usage line

@@ -7,7 +7,7 @@ import (
 )
 
 // This file has the judge's excuses. Each needs a fault or a command of the plan that can have done this very harm, and
-// ends when that can no longer act. See also limits_lease.go and limits_loss.go.
+// ends when that can no longer act. See also exemptions_lease.go and exemptions_loss.go.
 
 // limit is an exception that the manual states. "" is none.
 type limit string

@@ -49,7 +49,7 @@ var mistakes = []mistake{
 	{"a report after data loss does not restore the attempt", FewAttempts, inState, `«forgotten > 0» {`, `false`},
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
-	{"a doubt ends as a skip", TrueRefusals, inWaiting, `case «refusal.Of(refusal).Kind == refusal.Doubt»:`, `refusal.Of(refusal).Kind == refusal.Doubt && false`},
+	{"a doubt ends as a skip", TrueRefusals, inWaiting, `case «refusal.Of(held).Kind == refusal.Doubt»:`, `refusal.Of(held).Kind == refusal.Doubt && false`},
 	{"a new password has to come within seconds", LosesNoRun, inWaiting, `errorSince+«errorTime»`, `10 * time.Second`},
 	{"a standby gives up a refused login at once", AwaitsStore, inWaiting, `max(m.outageDeadline(), «m.NextTick»)`, `noWait`},
 	{"a run that waits already gives up at a wrong answer", AwaitsStore, inWaiting, `case «waitsAlready»:`, `false`},

@@ -62,6 +62,9 @@ STATICCHECK := $(GO) tool -modfile=tools/go.mod staticcheck
 TEST := $(if $(CANARY),scripts/canary) scripts/loopback-only \
 	$(shell env --default-signal=INT true 2>/dev/null && echo env --default-signal=HUP,INT,QUIT) $(GO) test -vet=off -timeout 20m
 
+# go test passes if its -run pattern matches nothing, so pipe its output through this filter.
+MUST_MATCH := awk '{ print; fflush() } /no tests to run/ { none = 1 } END { exit none }'
+
 # make test and make check give go no flags, so that they reuse what go run . has compiled. These targets have the flags of a
 # release, and their tests start lockrun as make build makes it. So does make test AS_RELEASED=true.
 RELEASED := build static-pure ci ci-needs race releases examples canary seeds purego cross bench dist package-test platforms torture mutants
@@ -99,13 +102,6 @@ packages = $$($(GO) list $(1) | grep -v $(foreach but,$(2),-e '/$(but)$$'))
 # These need the earlier releases.
 WITH_RELEASES := internal/testkit/compat internal/testkit/torture
 
-# These need what only make ci installs: the tools of the examples, a browser, or musl. A test that calls released belongs here,
-# because that compiles all of lockrun a second time.
-WITH_TOOLS := TestAction|TestGitHubAction|TestGitLab|TestWorkflow|TestAnsible|TestUnderCron|TestStandbyUnit|TestDrill|TestCancelledScripts|TestComponent
-WITH_TOOLS := $(WITH_TOOLS)|TestPrometheus|TestAlertsOnPrinted|TestDashboard|TestPushgatewayGets|TestCalendarsTickAsInSystemd
-WITH_TOOLS := $(WITH_TOOLS)|TestKubernetesExample|TestBareRoot|TestLicenses|TestInChromium|TestReadmeAndDocs/monitoring.md
-WITH_TOOLS := $(WITH_TOOLS)|TestASystemCrontabWithoutItsPlace|TestTheTargetOf|TestTheCanaryNotices|TestProcedure|TestScripts/^(metrics|metrics_file|example_systemd|example_catch_up)$$
-
 # Tests spend much of their time waiting for servers, so three packages run at once, and the slowest go first.
 SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise
 SLOWEST += ./backends/kubernetes ./backends/zookeeper ./backends/etcd ./backends/firestore ./backends/nats ./lock
@@ -114,7 +110,7 @@ SLOWEST += ./backends/kubernetes ./backends/zookeeper ./backends/etcd ./backends
 TESTED = $(if $(BEFORE_RACE),$(addprefix ./,$(WITHOUT_RACE)),./testscripts $(SLOWEST) ./...)
 
 test: needs ## the command, and every store against its real server; installs those servers
-	$(TEST) -count=1 -p 3 -skip '$(WITH_TOOLS)' $(TESTFLAGS) \
+	TEST_TIER=base $(TEST) -count=1 -p 3 $(TESTFLAGS) \
 		$(call packages,$(TESTED),$(WITH_RELEASES) $(LEAVE_OUT))
 
 test-%: needs ## the tests of one store, like make test-redis or make test-sqldb
@@ -193,31 +189,28 @@ releases: ci-needs ## today's lockrun against the earlier releases, and a short 
 # A cold and busy machine can spend minutes on SQLite in Go, which would count against the time of a test.
 examples: ci-needs ## the end-to-end tests that need cron, Ansible, Prometheus and the like
 	$(MAKE) -s static-pure OUT=/dev/null
-	$(TEST) -count=1 -run '$(WITH_TOOLS)' $(TESTFLAGS) ./testscripts
+	TEST_TIER=tools $(TEST) -count=1 $(TESTFLAGS) ./testscripts
 
 # It cannot run inside the canary. Linux stacks at most two overlays, and the root of a container is one already.
 canary: # the canary's own test
-	scripts/loopback-only $(GO) test -vet=off -count=1 $(TESTFLAGS) -run TestTheCanaryNotices ./internal/testkit/sandbox
+	TEST_TIER=tools scripts/loopback-only $(GO) test -vet=off -count=1 $(TESTFLAGS) ./internal/testkit/sandbox
 
 # The simulator is fastest on one processor, and ten times slower with the race detector.
 seeds: # the simulator's fixed seeds
-	GOMAXPROCS=1 $(TEST) -count=1 $(TESTFLAGS) ./internal/testkit/sim -run TestFixedSeeds -fixed 1000
+	GOMAXPROCS=1 $(TEST) -count=1 $(TESTFLAGS) ./internal/testkit/sim -run TestFixedSeeds -fixed 1000 | $(MUST_MATCH)
 
 SEEDS ?= 10000
 simulate: ## play SEEDS seeds twice each, and print those that fail; SEED=7 prints one trace, and SHRINK=1 cuts it down
 	@dir=$$(mktemp -d); trap 'rm -r $$dir' EXIT; $(GO) test -vet=off -c -o $$dir/sim ./internal/testkit/sim; \
-	GOMAXPROCS=1 $$dir/sim -test.run TestSimulate $(if $(SEED),-seed $(SEED) $(if $(SHRINK),-shrink),-seeds $(SEEDS)) $(SIMFLAGS) | \
-		sed -E 's/^(--- FAIL: [A-Za-z]+) .*/\1/'
+	GOMAXPROCS=1 $$dir/sim -test.run TestSimulate $(if $(SEED),-seed $(SEED) $(if $(SHRINK),-shrink),-seeds $(SEEDS)) $(SIMFLAGS) 2>&1 | \
+		$(MUST_MATCH) | sed -E 's/^(--- FAIL: [A-Za-z]+) .*/\1/'
 
 mistakes: ## prove that the fixed seeds find lockruns that are broken on purpose (MISTAKE='part of a name')
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsFindMistakes -mistakes
-
-# The scripts in which lockrun is killed or frozen.
-GUARD_SCRIPTS := kill9|frozen_lockrun|descendants|child_nested|guard_
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsFindMistakes -mistakes | $(MUST_MATCH)
 
 purego: ci-needs # without a C compiler: the other SQLite driver, and the guard; then the guard of macOS and FreeBSD
 	CGO_ENABLED=0 $(TEST) -count=1 -short $(TESTFLAGS) ./backends/sqlite ./internal/proc/supervise
-	CGO_ENABLED=0 $(TEST) -count=1 $(TESTFLAGS) -run 'TestScripts$$/($(GUARD_SCRIPTS))' ./testscripts
+	CGO_ENABLED=0 TEST_TIER=guard $(TEST) -count=1 $(TESTFLAGS) ./testscripts
 	CGO_ENABLED=0 $(GO) vet -tags=$(TAGS),portable ./internal/proc/supervise
 	CGO_ENABLED=0 $(TEST) -count=1 -tags=$(TAGS),portable $(TESTFLAGS) ./internal/proc/supervise
 

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // step is what a workflow says of one.
@@ -23,6 +25,7 @@ type step struct {
 
 // TestGitHubAction runs examples/ci/github-actions.yml as GitHub's runner would.
 func TestGitHubAction(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "bash", "git", "node")
 
@@ -31,6 +34,7 @@ func TestGitHubAction(t *testing.T) {
 
 // The command of run: gets the runner's signal, and none of the secrets that only actions have.
 func TestGitHubActionIsCancelled(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "bash", "node")
 
@@ -48,6 +52,7 @@ func TestGitHubActionIsCancelled(t *testing.T) {
 
 // Without a lockrun on the PATH, the action takes the release of its own repository, which this machine serves.
 func TestGitHubActionDownloads(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	tools := []string{"bash", "curl", "dirname", "grep", "gzip", "node", "sed", "sha256sum", "tar", "tr", "uname"}
 	need(t, tools...)

@@ -10,10 +10,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // The rules get what lockrun metrics prints while successes push failures out of a short history.
 func TestAlertsOnPrintedMetrics(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "promtool")
 	h := example(t).with("LOCKRUN_HISTORY_KEEP=4")

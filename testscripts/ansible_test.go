@@ -4,10 +4,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestAnsibleExample plays the example on this host. A host that is still on the last release has to find its tick done.
 func TestAnsibleExample(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "ansible-playbook", "bash", "root", "unshare", "cron")
 	h := example(t)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // bareSteps run in order. JOB stands for the only command there is. The output is stdout and stderr together.
@@ -43,6 +44,7 @@ const (
 // lockrun needs nothing but its own file, as in an image built from scratch: no /proc, /tmp, /etc/passwd, time zones, shell or
 // environment.
 func TestBareRoot(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "make", "musl-gcc")
 	words := strings.NewReplacer("JOB", "-- /lockrun version", "REDIS", testserver.StartRedis(t, testserver.RedisConfig{}).URL())

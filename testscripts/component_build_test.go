@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // builtCronJob is what the tests read of kustomize's output.
@@ -28,6 +29,7 @@ type builtCronJob struct {
 }
 
 func TestComponentWrapsAnyCronJob(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	needKustomize(t)
 
@@ -105,6 +107,7 @@ func (p podTemplate) summary() string {
 }
 
 func TestComponentRefusesByName(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	needKustomize(t)
 
@@ -140,6 +143,7 @@ func TestComponentRefusesByName(t *testing.T) {
 
 // The API server accepts each of these schedules, at least before Kubernetes 1.29.
 func TestComponentKnowsWhichSchedulesLockrunReadsAlike(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	needKustomize(t)
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // shapes has the kinds of line that crontabs have. Cron starts them together, so each has a file of its own.
@@ -56,6 +57,7 @@ func cronAt(when time.Time, text string) string {
 // TestUnderCron runs the README's recipe and the manual's line on fleets of three hosts, with Redis and a real cron. Only cron can show how it
 // reads a line, and what it mails. All fleets wait for the same minute.
 func TestUnderCron(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "busybox", "bash")
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})

@@ -3,10 +3,13 @@ package testscripts
 import (
 	"regexp"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestTheTargetOfASystemCrontab needs a host with an /etc of its own, and a user beside root.
 func TestTheTargetOfASystemCrontab(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "bash", "setpriv")
 

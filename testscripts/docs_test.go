@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // document runs what one document shows, from top to bottom, as a reader would who has nothing yet.
@@ -83,7 +84,13 @@ func TestReadmeAndDocs(t *testing.T) {
 	}
 	for _, name := range names {
 		t.Run(filepath.Base(name), func(t *testing.T) {
+			if name == "docs/monitoring.md" { // it starts Prometheus
+				tier.Only(t, tier.Tools)
+			} else {
+				tier.Only(t, tier.Base)
+			}
 			t.Parallel()
+
 			dir := t.TempDir()
 			t.Cleanup(func() { killAllIn(dir) })
 			d := &document{t: t, name: name, dir: dir, env: readmeEnv(t, dir)}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // example is a host on which the recipes of examples/ are tried, with the embedded store.
@@ -99,6 +100,7 @@ func TestHookExamples(t *testing.T) {
 
 // TestDrillExample runs parts of the fault drill, which may call nothing broken but what is.
 func TestDrillExample(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "redis-server", "redis-cli")
 	placeholder := testserver.StartRedis(t, testserver.RedisConfig{}) // its port stays reserved for this test

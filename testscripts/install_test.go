@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // sudo resets PATH, so make install must work without Go.
@@ -32,6 +34,7 @@ func TestInstallNeedsNoGo(t *testing.T) {
 }
 
 func TestLicensesCoverWhatIsLinked(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "musl-gcc", "dpkg")
 

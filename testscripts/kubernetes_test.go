@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestKubernetesExample applies the examples, unedited, to a namespace that admits only restricted pods. The API server
 // has no nodes, so the test runs each pod's command itself, with that pod's account and variables.
 func TestKubernetesExample(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	k := testserver.StartKubernetes(t)

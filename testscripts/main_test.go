@@ -5,6 +5,7 @@ package testscripts
 import (
 	"flag"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // binDir holds the program and the helpers that scripts find in PATH; repo is the module's folder.
@@ -28,6 +30,9 @@ func TestMain(m *testing.M) {
 	}
 
 	flag.Parse()
+	if err := tier.Restrict(); err != nil {
+		log.Fatal(err)
+	}
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
 		_ = p.Value.Set("8") // they wait most of the time, and the one with cron for up to a minute
 	}
@@ -78,7 +83,8 @@ func runMake(program string, args ...string) error {
 
 var buildReleased = sync.OnceValue(func() error { return runMake(filepath.Join(binDir, "released", "lockrun"), "build") })
 
-// released returns lockrun exactly as make builds it. That one reads /etc/lockrun, so run it only with an /etc of its own.
+// released returns lockrun exactly as make builds it. That binary reads /etc/lockrun, so run it only
+// with a private /etc. It is a second build, so the caller belongs in the tier Tools.
 func released(t *testing.T) string {
 	t.Helper()
 	need(t, "make", "musl-gcc")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // These tests follow the manual's multi-step procedures on a recipeFleet, taking the commands from the manual.
@@ -26,6 +27,7 @@ func startFleetRedis(t *testing.T) (server *testserver.Redis, config string) {
 }
 
 func TestProcedureMoveStore(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	blocks := manualBlocks(t, "docs/several-stores.md", "Move to another store", 8)
 	define, initialise, useBoth, apply := blocks[0], blocks[1], blocks[2], blocks[3]
@@ -76,6 +78,7 @@ func TestProcedureMoveStore(t *testing.T) {
 }
 
 func TestProcedureReplaceLostStore(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	blocks := manualBlocks(t, "docs/operating.md", "Replace a store that is gone for good", 5)
 	stopCron, initialise, markDone, startCron, retry := blocks[0], blocks[1], blocks[2], blocks[3], blocks[4]
@@ -114,6 +117,7 @@ func TestProcedureReplaceLostStore(t *testing.T) {
 }
 
 func TestProcedureRotatePassword(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	blocks := manualBlocks(t, "docs/operating.md", "Change the store's password", 2)
 	onServer, onHost := blocks[0], blocks[1]
@@ -144,6 +148,7 @@ func TestProcedureRotatePassword(t *testing.T) {
 }
 
 func TestProcedureDrainHost(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	drain, resume, _ := strings.Cut(manualBlocks(t, "docs/operating.md", "Reboot a host", 1)[0], "\n")
 
@@ -175,6 +180,7 @@ func TestProcedureDrainHost(t *testing.T) {
 }
 
 func TestProcedureUpgrade(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	upgrade := manualBlocks(t, "docs/upgrading.md", "Replace the binary", 1)[0]
 	previous, err := releases.Latest().Built()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 const rulesFile = "examples/prometheus/lockrun.rules.yml"
@@ -20,6 +21,7 @@ const rulesFile = "examples/prometheus/lockrun.rules.yml"
 // TestPrometheusRules runs the cases of the rules, and wants each alert to have one in which it fires and one in which it
 // does not.
 func TestPrometheusRules(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "promtool")
 	for _, args := range [][]string{{"check", "rules", "lockrun.rules.yml"}, {"test", "rules", "lockrun.rules.test.yml"}} {
@@ -49,6 +51,7 @@ func readRepo(t *testing.T, name string) string {
 
 // What the examples ask for is what lockrun writes: a metric that was renamed must not leave them asking for the old one.
 func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	known := map[string]bool{} // true once an example has asked for it, or if none has to
 	for _, f := range metrics.Families {
@@ -79,6 +82,7 @@ func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 
 // TestDashboard has every query of the dashboard answered by a Prometheus that scrapes "lockrun serve" over the store of real runs.
 func TestDashboard(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "prometheus")
 	h := example(t)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // runnerJob plays one job as actions/runner does. Its steps share a process group and RUNNER_TRACKING_ID, and pass on variables
@@ -137,6 +138,7 @@ func (j *runnerJob) wantsRecord(parts ...string) {
 }
 
 func TestActionReleasesOnlyAfterTheCancelledProgram(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t)
@@ -161,6 +163,7 @@ func TestActionReleasesOnlyAfterTheCancelledProgram(t *testing.T) {
 
 // sudo clears the environment, and the runner then does not know the process either.
 func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t)
@@ -179,6 +182,7 @@ func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 
 // In a container job the runner signals only its docker exec, so the step goes on until the post step has run.
 func TestActionStopsItsCommandIfTheCancelNeverArrives(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t, "run=exec ./deploy")
@@ -195,6 +199,7 @@ func TestActionStopsItsCommandIfTheCancelNeverArrives(t *testing.T) {
 }
 
 func TestActionInAContainerWaitsForEveryNewProcess(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t).inContainer()
@@ -215,6 +220,7 @@ sleep 0.5; `+j.binary+` status -b `+j.backend+` k && touch ended-under-the-lock`
 }
 
 func TestActionAllowsAnEarlyRelease(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t)
@@ -226,6 +232,7 @@ func TestActionAllowsAnEarlyRelease(t *testing.T) {
 }
 
 func TestActionRecordsNoSuccessThatItIsNotSureOf(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t)
@@ -238,6 +245,7 @@ func TestActionRecordsNoSuccessThatItIsNotSureOf(t *testing.T) {
 }
 
 func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t, "key=k\n", "wait=1h") // folded YAML ends with a newline
@@ -255,6 +263,7 @@ func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {
 var expiresInAnHour = regexp.MustCompile(`"holder":"me".*"expires_in[a-z_]*":3[56]\d\d`)
 
 func TestActionOptions(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	t.Run("env wins over a default, and an input over env", func(t *testing.T) {

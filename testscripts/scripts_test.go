@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestScripts runs each file of scripts/. Their PATH has only lockrun and the programs that package sandbox lists. Beside the
@@ -32,9 +34,18 @@ import (
 //	elapsed NAME MIN MAX          so much time has passed since then
 //	json FILE|stdout FIELD=VALUE  of the first line; VALUE may be null, * (anything but null) or >N
 //	ranat KEY FILE AGO            the store gets a success, so long ago, of the schedule in FILE
+//
+// A script belongs to the base tier, unless its first line names others, as in "# tiers: tools".
 func TestScripts(t *testing.T) {
+	files, err := filepath.Glob("scripts/*.txtar")
+	check(t, err)
+	files = slices.DeleteFunc(files, func(file string) bool { return !tier.Selected(scriptTiers(t, file)...) })
+	if len(files) == 0 {
+		t.Fatal("no script belongs to the selected tier")
+	}
+
 	testscript.Run(t, testscript.Params{
-		Dir:                 "scripts",
+		Files:               files,
 		Setup:               setup,
 		Condition:           condition,
 		RequireExplicitExec: true,
@@ -46,6 +57,20 @@ func TestScripts(t *testing.T) {
 			"ranat": plain(cmdRanAt), "diedat": plain(cmdDiedAt),
 		},
 	})
+}
+
+func scriptTiers(t *testing.T, file string) []tier.Tier {
+	firstLine, _, _ := strings.Cut(readRepo(t, "testscripts/"+file), "\n")
+	names, declared := strings.CutPrefix(firstLine, "# tiers:")
+	if !declared {
+		return []tier.Tier{tier.Base}
+	}
+
+	tiers, err := tier.Parse(names)
+	if err != nil || len(tiers) == 0 {
+		t.Fatalf("%s: invalid tiers %q: %v", file, names, err)
+	}
+	return tiers
 }
 
 // setup gives each script a store, a home and nothing of the caller's lockrun.

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // lockScript says how to start a script that takes a lock. All of its steps are the program stepProgram.
@@ -125,6 +127,7 @@ func TestEachScriptThatTakesALockIsKnown(t *testing.T) {
 
 // TestCancelledScripts cancels each script in its first step. What the script does undisturbed says how much work a success needs.
 func TestCancelledScripts(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "bash", "busybox", "dash", "pgrep", "setsid")
 

@@ -7,11 +7,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestStandbyUnit starts the command of examples/systemd/order-relay.service on two hosts, with a socket in place of systemd's.
 // scripts/example_systemd.txtar has systemd check the unit itself.
 func TestStandbyUnit(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "bash", "systemd-notify")
 

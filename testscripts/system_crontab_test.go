@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestASystemCrontabWithoutItsPlace needs a host with an /etc of its own, since lockrun looks there for files to compare with.
 func TestASystemCrontabWithoutItsPlace(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "bash")
 

@@ -7,10 +7,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestWorkflowHoldsTheLock has act run examples/ci/github-actions-steps.yml, with its jobs on this host.
 func TestWorkflowHoldsTheLock(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "act", "bash", "node")
 

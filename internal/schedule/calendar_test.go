@@ -8,10 +8,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestCalendarsTickAsInSystemd follows the advice for each calendar, and compares the ticks with systemd's own.
 func TestCalendarsTickAsInSystemd(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	testserver.Need(t, "systemd-analyze")
 
 	for _, calendar := range []string{

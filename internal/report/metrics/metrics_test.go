@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 var oddKeys = []string{"plain", `quo"te`, "new\nline", `back\slash`, `\n`, "tab\tbell\a", "ключ", "a{b}=\"c\",d", "#no comment", " "}
@@ -97,6 +98,7 @@ func TestTheLatestRunSetsTheExitCode(t *testing.T) {
 }
 
 func TestPrometheusAcceptsIt(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	testserver.Need(t, "promtool")
 	cmd := exec.Command("promtool", "check", "metrics")
 	cmd.Stdin = strings.NewReader(written(filled()))

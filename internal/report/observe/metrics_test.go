@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -44,6 +45,7 @@ func wantLines(t *testing.T, text string, lines ...string) {
 }
 
 func TestPushgatewayGetsTheTotalsOfEachKey(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	gateway := testserver.StartPushgateway(t)
 	cfg := config.Config{Pushgateway: "http://" + gateway.Addr()}

@@ -11,10 +11,12 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // TestInChromium has a real browser look at the page, on a phone and on large screens. LOCKRUN_TEST_PICTURES names a folder for pictures.
 func TestInChromium(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	testserver.Need(t, "chromium")
 	page := New(t.Context(), optionsFor(newShop(morning)))
 	store, options := newFlaky()

@@ -1,6 +1,8 @@
 package sandbox_test
 
 import (
+	"flag"
+	"log"
 	"os"
 	"os/exec"
 	"strings"
@@ -8,9 +10,15 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 func TestMain(m *testing.M) {
+	flag.Parse()
+	if err := tier.Restrict(); err != nil {
+		log.Fatal(err)
+	}
+
 	os.Setenv("LOCKRUN_PING", "http://127.0.0.1:9/of-the-user")
 	os.Exit(sandbox.Run(m.Run))
 }
@@ -26,6 +34,7 @@ func TestJobsFindOnlyTheListedPrograms(t *testing.T) {
 
 // Each misdeed would be harmless even if the canary did not contain it.
 func TestTheCanaryNotices(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	testserver.Need(t, "bash", "unshare")
 	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
 		testserver.Missing(t, "the right to mount is missing here")

@@ -11,7 +11,7 @@ type amnesia struct{ At time.Duration }
 func (a amnesia) start() time.Duration { return a.At }
 func (amnesia) play(w *world)          { clear(w.serversAt(0)[0].items) }
 
-// A judge that finds nothing may be blind. make mistakes tries each rule; this is the quick proof that it can speak at all.
+// A judge that finds nothing may be blind. make sim-mutants tries each rule; this is the quick proof that it can speak at all.
 func TestTheJudgeReportsViolations(t *testing.T) {
 	for rule, steps := range map[Rule][2]Step{
 		NoOverlap:   {Run{TTL: 60 * s, Job: 5 * s}, Run{At: 2 * s}},

@@ -16,7 +16,7 @@ const (
 
 // mistakes are lockruns that are broken on purpose. The fixed seeds have to find each, by its rule.
 //
-// If you change the code that one names, change its text too, and try it: make mistakes MISTAKE='part of its name'.
+// If you change the code that one names, change its text too, and try it: make sim-mutants MISTAKE='part of its name'.
 var mistakes = []mistake{
 	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(l.Expires)`, `at.Now.Before(l.Expires)`},
 	{"a step of the clock goes unnoticed", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},

@@ -157,7 +157,7 @@ func TestEachRuleHasAMistake(t *testing.T) {
 	}
 }
 
-// TestSeedsFindMistakes is make mistakes.
+// TestSeedsFindMistakes is make sim-mutants.
 func TestSeedsFindMistakes(t *testing.T) {
 	if !*tryMistakes {
 		t.Skip("give -mistakes")

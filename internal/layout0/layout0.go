@@ -1,7 +1,9 @@
-// Package layout0 describes what release 0.1.0 stored, in terms that are the same for all of its stores.
+// Package layout0 describes the data that lockrun 0.1.0 (the "old release") stored, independently
+// of the store type.
 //
-// That release had a layout of its own in each store, and cannot see today's documents. Each of those stores has a
-// [Source] in its file layout0.go, which reads the old data and shuts the old release out. Package lease merges it.
+// The old release used a different layout in each store, and cannot read the current documents.
+// Each of those stores implements a [Source] in its file layout0.go, which reads the old data and
+// fences off the old release. Package lease merges the data into the current layout.
 package layout0
 
 import (
@@ -14,21 +16,22 @@ import (
 // Release is the only release with this layout.
 const Release = "0.1.0"
 
-// ErrUnmigrated is the answer of a store whose old data has not been migrated.
+// ErrUnmigrated is returned by a store whose old data has not been migrated.
 var ErrUnmigrated error = &backends.Error{
 	Err:       backends.InWords("the store contains data from lockrun "+Release+", whose locks are incompatible with this release", backends.ErrVersion),
 	Remedy:    "run lockrun migrate",
 	Permanent: true,
 }
 
-// Store is implemented by the stores that the old release had.
+// Store is implemented by the stores that the old release supported.
 type Store interface {
-	// Layout0 returns nil if this kind of server is newer. It does not use the network. Each exchange of the Source may
-	// take as long as timeout.
+	// Layout0 returns the store's old data, or nil if the old release did not support this server
+	// or configuration. It does not use the network. timeout applies to each request that the
+	// Source sends.
 	Layout0(timeout time.Duration) Source
 }
 
-// Of returns the old data of a store, or nil if it cannot have any.
+// Of returns the Source of s, or nil if s cannot contain old data.
 func Of(s backends.Store, timeout time.Duration) Source {
 	if old, ok := s.(Store); ok {
 		return old.Layout0(timeout)
@@ -36,13 +39,16 @@ func Of(s backends.Store, timeout time.Duration) Source {
 	return nil
 }
 
-// Source is the old data of one store, for one goroutine. It never removes any of it.
+// Source gives access to the old data of one store, and never deletes that data. It is not safe for
+// concurrent use.
 type Source interface {
-	// Found reports whether the old release has used the store. It is quick, and needs no more rights than a run.
+	// Found reports whether the old release has used the store. It is fast, and needs no more
+	// permissions than a normal run.
 	Found(ctx context.Context) (bool, error)
 
-	// Fence keeps the old release from getting further leases. It may be repeated. It lets running jobs end well, and
-	// returns a *backends.HeldError if it has to wait for that.
+	// Fence prevents the old release from acquiring new leases, but lets running jobs finish
+	// normally. It is idempotent, and returns a *backends.HeldError if it must wait for a job to
+	// finish.
 	Fence(ctx context.Context) error
 
 	// Keys returns the state of all keys, in any order.
@@ -51,24 +57,27 @@ type Source interface {
 	// Records returns the runs and refusals of a key that Keys has returned, in any order.
 	Records(ctx context.Context, key string) ([]Record, error)
 
-	// Marks passes the run ids of such a key to each, about [Batch] at a time. An id may come more than once.
+	// Marks calls each with the run ids of a key that Keys has returned, in batches of about
+	// [Batch]. A run id may be repeated.
 	Marks(ctx context.Context, key string, each func([]Mark) error) error
 }
 
-// Batch is how many records or marks are read at once.
+// Batch is the number of records or marks read per request.
 const Batch = 256
 
-// Embedded is a Source on this host, which is migrated without being asked.
+// Embedded is a Source on the local host, which is migrated automatically.
 type Embedded interface {
-	// Preview reports whether the store is open for reading only. Then Fence shuts nobody out, and what is merged goes
-	// into a copy that only this process sees.
+	// Preview reports whether the store is open read-only. In that case Fence does not block the
+	// old release, and the data is merged into a copy that is private to this process.
 	Preview() bool
 
-	// End takes a lease from its holder, who finds that out at its next heartbeat. It writes no record.
+	// End revokes a lease without writing a record. The holder detects the loss at its next
+	// heartbeat.
 	End(ctx context.Context, key string, token int64) error
 }
 
-// Staged is a Source that occupies the place of today's documents. Until Finish, its store answers [ErrUnmigrated].
+// Staged is a Source whose data occupies the location of the current documents. Its store returns
+// [ErrUnmigrated] until Finish is called.
 type Staged interface {
 	Finisher
 
@@ -76,34 +85,36 @@ type Staged interface {
 	Stage(ctx context.Context) (backends.Store, error)
 }
 
-// Finisher is a Source with a last step, after all of it was merged into its own store. The step may be repeated.
+// Finisher is a Source that needs a final step after all its data has been merged into the same
+// store. Finish is idempotent.
 type Finisher interface {
 	Finish(ctx context.Context) error
 }
 
 // KeyFencer is a Source whose Fence covers only the keys that exist.
 type KeyFencer interface {
-	// FenceKey covers one more, unless the old release has used it. It returns the key's state after that.
+	// FenceKey extends the fence to key, unless the old release has used the key. It returns the
+	// key's resulting state.
 	FenceKey(ctx context.Context, key string) (Key, error)
 }
 
 // Key is the state of one key.
 type Key struct {
 	Name     string
-	Token    int64 // the last one granted
-	Starts   int   // since the last success, of runs without a run id
+	Token    int64 // the last token granted
+	Starts   int   // runs without a run id since the last success
 	Pause    *Pause
 	Leases   []Lease
-	Unfenced bool // of a KeyFencer: the old release can still get a lease
+	Unfenced bool // with a KeyFencer: the old release can still acquire the key
 }
 
-// Pause may have ended.
+// Pause is a key's pause, which may have expired.
 type Pause struct {
 	By, Reason string
-	At, Until  time.Time // Until is zero for a pause without an end
+	At, Until  time.Time // Until is zero for an indefinite pause
 }
 
-// Lease is a slot that is held, is kept by a minimum hold, or has run out.
+// Lease is a slot that is held, retained by a minimum hold, or expired.
 type Lease struct {
 	Slot          int
 	Token         int64
@@ -114,10 +125,10 @@ type Lease struct {
 	Waited        time.Duration
 	At            time.Time
 	Expires, Hold time.Time
-	Live          bool // when it was read
-	Recorded      bool // it was released, or its end is in the history for another reason
+	Live          bool // held at the time it was read
+	Recorded      bool // released, or its end is otherwise in the history
 
-	// These only matter in an Embedded source, which is in use while the lease lives.
+	// These fields matter only for an Embedded source, which stays in use while the lease is live.
 	Loose bool // a script may renew and release it by its token
 	TTL   time.Duration
 }
@@ -125,21 +136,22 @@ type Lease struct {
 // Record is a run or a refusal.
 type Record struct {
 	backends.Record
-	ID string // the same in the copies that the servers of a quorum have; "" in other stores
+	ID string // shared by the copies on a quorum's servers; "" in other stores
 }
 
-// Mark is what is known about a run id.
+// Mark is the stored state of a run id.
 type Mark struct {
 	RunID    string
 	Attempts int
-	At       time.Time // of the last change
-	Done     time.Time // zero unless it has succeeded
+	At       time.Time // time of the last change
+	Done     time.Time // time of the success, or zero
 }
 
 // Used reports whether the key has ever been granted, or is paused.
 func (k Key) Used() bool { return k.Token > 0 || k.Pause != nil }
 
-// Held names a job of the old release that has the key. It returns nil if there is none.
+// Held returns an error that describes a job of the old release holding the key, or nil if there is
+// no such job.
 func (k Key) Held() *backends.HeldError {
 	for _, l := range k.Leases {
 		if l.Live {
@@ -156,7 +168,7 @@ func (l Lease) Ended(key string, outcome backends.Outcome, at time.Time) backend
 		Token: l.Token, Slot: &l.Slot, Outcome: outcome, StartedAt: l.At, EndedAt: at, Waited: l.Waited}
 }
 
-// Micros reads microseconds since 1970, where 0 stands for no time.
+// Micros converts microseconds since the Unix epoch to a time. It maps 0 to the zero time.
 func Micros(n int64) time.Time {
 	if n == 0 {
 		return time.Time{}
@@ -164,7 +176,7 @@ func Micros(n int64) time.Time {
 	return time.UnixMicro(n).UTC()
 }
 
-// Damaged is the error for something that the old release cannot have written.
+// Damaged returns the error for data that the old release cannot have written.
 func Damaged(where string) error {
 	return backends.Permanent(where+" is not in the format that lockrun "+Release+" writes", "repair or remove it, and try again")
 }

@@ -8,16 +8,17 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// SQLite and MySQL had the same tables under different names. Their sources select the columns that this file reads.
-// Times and durations are microseconds, and NULL is "".
+// The old release used the same tables in SQLite and MySQL, under different names. Both Sources
+// select the columns that this file parses. Times and durations are in microseconds, and NULL is
+// represented as "".
 
-// Number reads an integer. Anything else is 0.
+// Number parses an integer. It returns 0 if text is not an integer.
 func Number(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
 
-// Optional reads a number of units. Anything else is nil.
+// Optional parses an integer and multiplies it by unit. It returns nil if text is not an integer.
 func Optional[T int | time.Duration](text string, unit T) *T {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
@@ -26,15 +27,17 @@ func Optional[T int | time.Duration](text string, unit T) *T {
 	return new(T(n) * unit)
 }
 
-// Time reads microseconds since 1970.
+// Time parses microseconds since the Unix epoch.
 func Time(text string) time.Time { return Micros(Number(text)) }
 
-// Duration is so many microseconds.
+// Duration converts microseconds to a time.Duration.
 func Duration(micros int64) time.Duration { return time.Duration(micros) * time.Microsecond }
 
-// KeysOfRows joins two tables. The leases have to be read first, so that the keys show what an ended run has left.
+// KeysOfRows joins the rows of two tables. The caller must query leases first, so that keys
+// includes the effects of a run that ends between the two queries. The columns are:
 //
-//	leases: key, slot, token, attempt, run id, holder, host, pid, waited, acquired, expires, hold, recorded, live, loose, ttl
+//	leases: key, slot, token, attempt, run id, holder, host, pid, waited, acquired, expires,
+//	        hold, recorded, live, loose, ttl
 //	keys:   key, token, starts, paused by, reason, at, until
 func KeysOfRows(leases, keys [][]string) []Key {
 	byKey := map[string][]Lease{}
@@ -57,14 +60,15 @@ func KeysOfRows(leases, keys [][]string) []Key {
 	return all
 }
 
-// Tables has the methods of a Source that read a key's past. Each function returns the next [Batch] rows, ordered by
-// their first column.
+// Tables implements the Source methods that read a key's history. Each function returns up to
+// [Batch] rows whose first column is greater than after, ordered by that column.
 type Tables struct {
-	// History has runs (kind 0) and refusals (kind 1): number, token, run id, attempt, holder, host, pid, slot,
-	// outcome, reason, exit code, started, ended, waited, duration, backend.
+	// History returns runs (kind 0) or refusals (kind 1). The columns are number, token, run id,
+	// attempt, holder, host, pid, slot, outcome, reason, exit code, started, ended, waited,
+	// duration and backend.
 	History func(ctx context.Context, key string, kind, after int64) ([][]string, error)
 
-	// Runs has run id, attempts, last change, done.
+	// Runs returns the columns run id, attempts, last change and done.
 	Runs func(ctx context.Context, key, after string) ([][]string, error)
 }
 

@@ -7,14 +7,16 @@ import (
 	"strings"
 )
 
-// calendarWords are the shorthands of OnCalendar that have no nickname. @weekly is on Sunday.
+// calendarWords are the shorthands of systemd's OnCalendar that have no equivalent cron nickname.
+// "weekly" means Monday, whereas @weekly means Sunday.
 var calendarWords = map[string]string{
 	"minutely": "* * * * *", "weekly": "0 0 * * mon", "quarterly": "0 0 1 */3 *",
 	"semiannually": "0 0 1 1,7 *", "semi-annually": "0 0 1 1,7 *",
 }
 
-// fromCalendar translates systemd's OnCalendar, like "daily" or "Mon..Fri *-*-* 04:00:00". It returns "" for text that is
-// none, and for a calendar that names a year.
+// fromCalendar translates a systemd OnCalendar expression, such as "daily" or "Mon..Fri *-*-*
+// 04:00:00", to cron syntax. It returns "" if text is not such an expression, or if it specifies a
+// year.
 func fromCalendar(text string) string {
 	word := strings.ToLower(text)
 	if same := calendarWords[word]; same != "" {
@@ -39,7 +41,8 @@ func fromCalendar(text string) string {
 		date = fromMonthsEnd(date)
 	}
 
-	// Only with six fields do both day fields have to match, as in systemd.
+	// systemd requires both day fields to match, which only the six-field syntax does. Use five
+	// fields if that makes no difference and the second is 0.
 	words := []string{second, minute, hour, date, month, weekday}
 	oneDayField := date == "*" || weekday == "*"
 	if strings.Trim(second, "0") == "" && oneDayField {
@@ -50,8 +53,9 @@ func fromCalendar(text string) string {
 	return regexp.MustCompile(`\b0(\d)`).ReplaceAllString(expr, "$1")
 }
 
-// fromMonthsEnd translates the days after a ~, of which 1 is the last of the month. A step without a range runs to the end of the
-// month, so 7/1 is its last week. For anything else it returns a field that does not parse.
+// fromMonthsEnd translates the list of days after a "~", where 1 is the last day of the month. A
+// step without a range continues to the end of the month, so 7/1 is the last seven days. An invalid
+// list yields a field that fails to parse.
 func fromMonthsEnd(list string) string {
 	var days []string
 
@@ -76,7 +80,7 @@ func fromMonthsEnd(list string) string {
 	return cmp.Or(strings.Join(days, ","), "invalid")
 }
 
-// scans reports whether all of text has the format.
+// scans reports whether all of text matches format, and stores the parsed values.
 func scans(text, format string, values ...any) bool {
 	_, err := fmt.Sscanf(text+"\n", format+"\n", values...)
 	return err == nil

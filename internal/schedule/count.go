@@ -10,7 +10,8 @@ func (s *Schedule) Has(t time.Time) bool {
 	return t.Nanosecond() == 0 && s.second.has(t.UTC().Second()) && s.isTick(t.Truncate(time.Minute).In(s.loc))
 }
 
-// Count returns the number of ticks from first to last, both included. Its cost grows with the days, not with the ticks.
+// Count returns the number of ticks from first to last, inclusive. Its cost is proportional to the
+// number of days, not of ticks.
 func (s *Schedule) Count(first, last time.Time) (n int) {
 	end := last.Truncate(time.Second).Add(time.Second)
 
@@ -23,11 +24,13 @@ func (s *Schedule) Count(first, last time.Time) (n int) {
 	return n
 }
 
-// countUnit counts the ticks of the largest unit of the wall clock that begins at t and is no longer than most.
+// countUnit counts the ticks in the largest wall-clock unit (day, hour, minute or second) that
+// begins at t and is no longer than most.
 func (s *Schedule) countUnit(t time.Time, most time.Duration) (ticks int, unit time.Duration) {
 	wall := wallClock(t)
 	fits := func(unit time.Duration) bool { return unit <= most && wall.Truncate(unit).Equal(wall) }
-	steady := func(unit time.Duration) bool { return offset(t.Add(-day)) == offset(t.Add(unit)) } // see isTick
+	// A clock change in the preceding day can move or suppress ticks; see isTick.
+	steady := func(unit time.Duration) bool { return offset(t.Add(-day)) == offset(t.Add(unit)) }
 
 	switch {
 	case fits(day) && steady(day):

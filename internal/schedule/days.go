@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// days is what the two day fields select.
+// days is the set of days that the day-of-month and day-of-week fields select.
 type days struct {
 	ofMonth    set
-	beforeLast set  // L and L-N: days before the last of the month
-	nearest    set  // NW: the working day nearest to day N
-	lastWork   bool // LW
+	beforeLast set  // L and L-N: N days before the last day of the month
+	nearest    set  // NW: the working day (Monday to Friday) nearest to day N
+	lastWork   bool // LW: the last working day of the month
 
 	ofWeek set
-	nth    [5]set // D#N: days of the week, by their turn in the month
-	last   set    // DL: days of the week, on their last turn in the month
+	nth    [5]set // D#N: the Nth weekday D of the month, at index N-1
+	last   set    // DL: the last weekday D of the month
 
-	either bool // one field has to match, not both
+	either bool // a match in either field suffices
 }
 
-// everyDay is what two stars select.
+// everyDay is the result of "*" in both day fields.
 var everyDay = days{ofMonth: 1<<32 - 2, ofWeek: 1<<7 - 1}
 
 func (d *days) match(wall time.Time) bool {
@@ -35,7 +35,8 @@ func (d *days) match(wall time.Time) bool {
 	return byMonth && byWeek || d.either && (byMonth || byWeek)
 }
 
-// nearestTo returns the days for which day n is the nearest working day within a month of this length.
+// nearestTo returns the days whose nearest working day in the same month is day n. weekday is the
+// weekday of n, and length is the number of days in the month.
 func nearestTo(weekday time.Weekday, n, length int) set {
 	switch {
 	case weekday == time.Saturday || weekday == time.Sunday:
@@ -52,7 +53,7 @@ func nearestTo(weekday time.Weekday, n, length int) set {
 	return 1 << n
 }
 
-// addOfMonth adds one entry of the list of days of the month.
+// addOfMonth adds one comma-separated entry of the day-of-month field.
 func (d *days) addOfMonth(entry string) error {
 	switch upper := strings.ToUpper(entry); {
 	case upper == "L":
@@ -76,7 +77,7 @@ func (d *days) addOfMonth(entry string) error {
 	return monthDays.into(&d.ofMonth)(entry)
 }
 
-// addOfWeek adds one entry of the list of days of the week. Sunday is both 0 and 7.
+// addOfWeek adds one comma-separated entry of the day-of-week field. Both 0 and 7 mean Sunday.
 func (d *days) addOfWeek(entry string) error {
 	if name, turn, found := strings.Cut(entry, "#"); found {
 		nth, _ := strconv.Atoi(turn)

@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// explain completes a syntax error. If expr is another scheduler's spelling, it translates it, and keeps its zone.
+// explain adds advice to the syntax error err. If expr is in another scheduler's syntax, the advice
+// is its translation, including any time zone.
 func explain(err error, expr string) error {
 	if same := withoutQuotes(expr); same != expr && valid(same) {
 		return fmt.Errorf("has quotes inside the value; write '%s'", strings.TrimSpace(same))
 	}
 
 	zone, words := split(strings.TrimPrefix(expr, "OnCalendar="))
-	if last := len(words) - 1; zone == "" && last > 0 && isZoneName(words[last]) { // as systemd has it
+	if last := len(words) - 1; zone == "" && last > 0 && isZoneName(words[last]) { // systemd puts the zone last
 		zone, words = "CRON_TZ="+words[last], words[:last]
 	}
 
@@ -36,7 +37,8 @@ func explain(err error, expr string) error {
 		return fmt.Errorf("ends with a year, as in Quartz or EventBridge; write '%s'", inZone(same))
 	}
 
-	if len(strings.Fields(expr)) == 1 && !strings.HasPrefix(text, "@") { // the shell has split it
+	// The expression was probably unquoted, and split by the shell.
+	if len(strings.Fields(expr)) == 1 && !strings.HasPrefix(text, "@") {
 		return errors.New("is not a cron expression: it is a single word; put the whole expression in quotes, like '0 1 * * *'")
 	}
 	if errors.As(err, new(advice)) {
@@ -64,7 +66,7 @@ func isZoneName(word string) bool {
 	return err == nil
 }
 
-// forInterval says what to write for @every.
+// forInterval suggests a replacement for "@every" with the interval in text.
 func forInterval(text string) string {
 	d, _ := time.ParseDuration(strings.TrimSpace(text))
 	divides := func(whole, unit time.Duration) bool { return d > 0 && d%unit == 0 && whole%d == 0 }
@@ -78,7 +80,8 @@ func forInterval(text string) string {
 	return "use a cron expression like '*/10 * * * *', or replace the schedule with --hold-at-least to set a minimum interval between runs"
 }
 
-// withoutYear translates the seven fields of Quartz and the six of EventBridge. Both count Sunday as 1.
+// withoutYear translates a seven-field Quartz or six-field EventBridge expression, or returns "".
+// Both formats number Sunday as 1.
 func withoutYear(text string) string {
 	words := strings.Fields(strings.TrimSuffix(strings.TrimPrefix(text, "cron("), ")"))
 	year := len(words) - 1

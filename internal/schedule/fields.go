@@ -21,7 +21,7 @@ func span(low, high, step int) (s set) {
 // field is the range of one field of a cron expression.
 type field struct {
 	min, max int
-	names    string // of the values from min on, separated by spaces
+	names    string // space-separated names of the values, starting at min
 }
 
 var (
@@ -44,8 +44,8 @@ func (f field) into(s *set) func(string) error {
 	}
 }
 
-// values parses one entry of a list: *, N or N-M, with an optional /STEP. As in cron, a step that is longer than the
-// range leaves the first value.
+// values parses one entry of a list: *, N or N-M, with an optional /STEP. As in cron, a step larger
+// than the range selects only the first value.
 func (f field) values(entry string) (set, error) {
 	text, every, stepped := strings.Cut(entry, "/")
 
@@ -83,13 +83,14 @@ func (f field) bounds(text string) (low, high int, err error) {
 	switch {
 	case err != nil || low <= high:
 		return low, high, err
-	case f == weekDays && high == 0: // Sunday stands at both ends of the week
+	case f == weekDays && high == 0: // Sunday is both 0 and 7
 		return low, 7, nil
 	case f == weekDays && low == 7:
 		return 0, high, nil
 	}
 
-	// Some crons go around the end, and others never start the job.
+	// Reject a reversed range, because some cron implementations wrap around and others never start
+	// the job.
 	return 0, 0, advice{fmt.Errorf("the range %.60q is reversed; write %d-%d,%d-%d", text, low, f.max, f.min, high)}
 }
 

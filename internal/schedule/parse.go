@@ -12,7 +12,7 @@ import (
 // ErrNever means that a valid expression has no tick, like February 30.
 var ErrNever = errors.New("never matches; check the day and the month")
 
-// advice is an error that already says what to write instead.
+// advice is an error whose message already suggests a correction.
 type advice struct{ error }
 
 var nicknames = map[string]string{
@@ -20,11 +20,12 @@ var nicknames = map[string]string{
 	"@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@hourly": "0 * * * *",
 }
 
-// Parse parses the five fields of crontab(5), the six of Spring, or a nickname like @daily. Times are in the host's
-// zone, unless CRON_TZ=ZONE comes first. An error continues a sentence that starts with the expression.
+// Parse parses a five-field crontab(5) expression, a six-field Spring expression, or a nickname
+// such as @daily. Times are in the host's zone unless expr starts with CRON_TZ=ZONE. Error messages
+// are phrased to follow the quoted expression.
 func Parse(expr string) (*Schedule, error) { return ParseIn(expr, "") }
 
-// ParseIn is like Parse with zone in place of the host's, unless zone is "".
+// ParseIn is like Parse, but uses zone instead of the host's zone if zone is not empty.
 func ParseIn(expr, zone string) (*Schedule, error) {
 	prefix, words := split(expr)
 
@@ -53,7 +54,8 @@ func ParseIn(expr, zone string) (*Schedule, error) {
 	return s, nil
 }
 
-// Same reports whether two expressions select the same times on a wall clock, whatever their spelling and zone.
+// Same reports whether two expressions select the same wall-clock times, regardless of notation and
+// time zone.
 func Same(exprA, exprB string) bool {
 	_, wordsA := split(exprA)
 	_, wordsB := split(exprB)
@@ -81,7 +83,8 @@ func split(expr string) (prefix string, words []string) {
 	return "", words
 }
 
-// parseWords returns a schedule without a zone. It is strict, because a typo would silently give runs the wrong names.
+// parseWords returns a schedule without a zone. It is strict, because a typo would silently give
+// runs the wrong run ids.
 func parseWords(words []string) (*Schedule, error) {
 	switch {
 	case len(words) == 5:
@@ -99,7 +102,8 @@ func parseWords(words []string) (*Schedule, error) {
 	return parseCrontab(strings.Fields(same))
 }
 
-// parseCrontab parses five fields. If neither day field starts with a star, one of them has to match.
+// parseCrontab parses five fields. If neither day field starts with a wildcard, a match in either
+// one suffices.
 func parseCrontab(words []string) (*Schedule, error) {
 	s, err := parseFields(append([]string{"0"}, words...))
 	if err != nil {
@@ -109,13 +113,13 @@ func parseCrontab(words []string) (*Schedule, error) {
 	d := &s.days
 	d.either = !star(words[2]) && !star(words[4])
 	if d.either && (d.ofMonth == everyDay.ofMonth || d.ofWeek == everyDay.ofWeek) {
-		*d = everyDay // one form, for Same
+		*d = everyDay // normalise, so that Same can compare with ==
 	}
 	return s, nil
 }
 
-// parseSpring parses six fields. Both day fields have to match, a step through the week starts on Monday, and
-// Sunday to Sunday is the whole week.
+// parseSpring parses six fields with Spring's rules: both day fields must match, "*/N" in the
+// day-of-week field starts on Monday, and SUN-SUN is the whole week.
 func parseSpring(words []string) (*Schedule, error) {
 	if strings.Contains(words[0]+words[1]+words[2]+words[4], "?") {
 		return nil, errors.New("in a six-field expression, the first field is seconds, and ? is allowed only in the day fields")

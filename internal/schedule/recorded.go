@@ -2,17 +2,19 @@ package schedule
 
 import "sync"
 
-// recorded keeps what Recorded has parsed. Many keys share a schedule, and a zone is read from a file.
+// recorded caches the results of Recorded, because many keys share a schedule and loading a zone
+// reads a file.
 var recorded sync.Map
 
-// Recorded returns the schedule of a run, or nil if this host cannot read it. Without a zone it takes the host's.
+// Recorded parses the schedule stored with a run, and returns nil if this host cannot parse it. An
+// empty zone means the host's zone.
 func Recorded(expr, zone string) *Schedule {
 	key := [2]string{expr, zone}
 	if known, ok := recorded.Load(key); ok {
 		return known.(*Schedule)
 	}
 
-	s, _ := ParseIn(expr, zone) // nil with an error
+	s, _ := ParseIn(expr, zone) // s is nil on error
 	if zone != "" {
 		recorded.Store(key, s)
 	}
@@ -20,7 +22,7 @@ func Recorded(expr, zone string) *Schedule {
 	return s
 }
 
-// SameTicks reports whether two expressions, each read in its zone, have the same ticks.
+// SameTicks reports whether two expressions, each interpreted in its own zone, have the same ticks.
 func SameTicks(exprA, zoneA, exprB, zoneB string) bool {
 	return (exprA == exprB || Same(exprA, exprB)) && SameZone(zoneA, zoneB)
 }

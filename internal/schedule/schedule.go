@@ -1,4 +1,5 @@
-// Package schedule parses cron expressions and finds their ticks. A scheduled run is named after its tick.
+// Package schedule parses cron expressions and computes their ticks, the times at which they fire.
+// The run id of a scheduled run is its tick.
 package schedule
 
 import "time"
@@ -10,7 +11,7 @@ type Schedule struct {
 	fixed bool // neither minute nor hour starts with *
 }
 
-// times is what an expression selects on a wall clock.
+// times is the set of wall-clock times that an expression selects.
 type times struct {
 	second, minute, hour, month set
 	days                        days
@@ -18,7 +19,7 @@ type times struct {
 
 const day = 24 * time.Hour
 
-// TickOf returns the run id for now, which is its tick in UTC.
+// TickOf returns the run id of a run that starts at now: its tick, formatted as RFC 3339 in UTC.
 func TickOf(expr string, now time.Time) (string, error) {
 	s, err := Parse(expr)
 	if err != nil {
@@ -27,8 +28,9 @@ func TickOf(expr string, now time.Time) (string, error) {
 	return s.Tick(now).UTC().Format(time.RFC3339), nil
 }
 
-// Tick returns the last tick that has passed, so that a manual rerun repairs the previous run. If the next tick is very close, it
-// returns that one, because cron starts a little early on some hosts.
+// Tick returns the tick of a run that starts at now. This is normally the latest past tick, so that
+// a manual rerun retries the previous run. If the next tick is imminent, Tick returns the next tick
+// instead, because cron fires slightly early on some hosts.
 func (s *Schedule) Tick(now time.Time) time.Time {
 	last, next := s.Before(now), s.After(now)
 	if last.IsZero() || !next.IsZero() && next.Sub(now) < min(time.Minute, next.Sub(last)/4) {
@@ -43,7 +45,8 @@ func (s *Schedule) Before(now time.Time) time.Time { return s.find(now, -time.Se
 // After returns the first tick after now, or the zero time.
 func (s *Schedule) After(now time.Time) time.Time { return s.find(now.Add(time.Second), time.Second) }
 
-// Meets reports whether both schedules select one time on a wall clock. It looks at the days of a single leap year.
+// Meets reports whether the two schedules have a wall-clock time in common. It checks only the days
+// of one leap year.
 func (s *Schedule) Meets(other *Schedule) bool {
 	const year = 2028
 
@@ -60,7 +63,8 @@ func (s *Schedule) Meets(other *Schedule) bool {
 	return false
 }
 
-// find returns the nearest tick in the direction of step, which is one second.
+// find returns the nearest tick, searching forward if step is time.Second and backward if it is
+// -time.Second.
 func (s *Schedule) find(from time.Time, step time.Duration) time.Time {
 	from = s.matchSecond(from.Truncate(time.Second), step)
 
@@ -85,7 +89,9 @@ func (s *Schedule) matchSecond(t time.Time, step time.Duration) time.Time {
 
 // search steps through the minutes until it finds a tick. It skips days and hours that do not match.
 func (s *Schedule) search(from time.Time, step time.Duration) time.Time {
-	const longestGap = 40 * 366 * day // February 29 on a given weekday, around 2100, which is not a leap year
+	// The rarest tick is February 29 on a given weekday. Its longest gap spans 2100, which is not a
+	// leap year.
+	const longestGap = 40 * 366 * day
 	for t := from.Truncate(time.Minute).In(s.loc); t.Sub(from).Abs() < longestGap; t = t.Add(step) {
 		if s.isTick(t) {
 			return t
@@ -94,7 +100,7 @@ func (s *Schedule) search(from time.Time, step time.Duration) time.Time {
 		unit := max(s.mismatch(wall), time.Minute)
 		skip := wall.Truncate(unit).Sub(wall) // to the first minute of the unit
 		if step > 0 {
-			skip += unit - time.Minute // or to its last
+			skip += unit - time.Minute // or, going forward, to the last minute
 		}
 		if offset(t.Add(skip+step)) == offset(t) { // never skip a clock change
 			t = t.Add(skip)
@@ -103,8 +109,9 @@ func (s *Schedule) search(from time.Time, step time.Duration) time.Time {
 	return time.Time{}
 }
 
-// isTick reports whether cron starts the job at t. A job with wildcards runs whenever the wall clock matches. A job at a fixed time
-// runs exactly once when clocks change: right after a skipped hour, and only in the first pass of a repeated one.
+// isTick reports whether cron starts the job in the minute t. A job with a wildcard hour or minute
+// runs whenever the wall clock matches. A job at a fixed time runs exactly once when clocks change:
+// immediately after a skipped hour, and only in the first occurrence of a repeated hour.
 func (s *Schedule) isTick(t time.Time) bool {
 	wall := wallClock(t)
 	if !s.fixed {
@@ -120,7 +127,8 @@ func (s *Schedule) isTick(t time.Time) bool {
 	return false
 }
 
-// mismatch returns the largest unit of a wall clock time that does not match, or 0 if all of them do.
+// mismatch returns the largest unit (day, hour or minute) in which wall does not match the
+// schedule, or 0 if wall matches.
 func (s *Schedule) mismatch(wall time.Time) time.Duration {
 	switch {
 	case !s.month.has(int(wall.Month())) || !s.days.match(wall):

@@ -11,10 +11,11 @@ import (
 	"time"
 )
 
-// Zone returns the name of the zone in which the schedule is read. Other hosts can give it to ParseIn and SameZone.
+// Zone returns the name of the schedule's time zone, in a form that other hosts can pass to ParseIn
+// and SameZone.
 func (s *Schedule) Zone() string { return nameOf(s.loc) }
 
-// HostZone returns the name of the zone in which Parse reads an expression that names none.
+// HostZone returns the name of the time zone that Parse uses for an expression without CRON_TZ.
 func HostZone() (string, error) {
 	loc, err := hostZone()
 	if err != nil {
@@ -58,7 +59,7 @@ func parseZone(prefix string) (*time.Location, error) {
 	return loadZone(zone)
 }
 
-// loadZone takes a name like Europe/Berlin, or a POSIX rule like CST-8.
+// loadZone loads a zone name such as Europe/Berlin, or a POSIX TZ rule such as CST-8.
 func loadZone(zone string) (*time.Location, error) {
 	if loc, err := time.LoadLocation(zone); err == nil {
 		return loc, nil
@@ -69,30 +70,31 @@ func loadZone(zone string) (*time.Location, error) {
 	return nil, advice{fmt.Errorf("the time zone %.60q is unknown; use a name like Europe/Berlin", zone)}
 }
 
-// posixZone returns the zone of a POSIX rule, or nil. Go reads such rules only in the footer of a zone file (RFC 8536),
-// so this builds a file that has nothing else.
+// posixZone returns the zone for a POSIX TZ rule, or nil if the rule is invalid. Go parses such
+// rules only in the footer of a TZif file (RFC 8536), so posixZone builds a minimal file with that
+// footer.
 func posixZone(rule string) *time.Location {
 	if !regexp.MustCompile(`^([A-Za-z]{3,}|<[-+\w]+>)[-+]?\d`).MatchString(rule) {
 		return nil
 	}
 
 	block := append([]byte("TZif2"), make([]byte, 31)...)
-	block = binary.BigEndian.AppendUint32(block, 1) // one type of local time
-	block = binary.BigEndian.AppendUint32(block, 1) // whose name is empty
+	block = binary.BigEndian.AppendUint32(block, 1) // typecnt: one local time type
+	block = binary.BigEndian.AppendUint32(block, 1) // charcnt: its name is empty
 	block = append(block, make([]byte, 7)...)
 
 	loc, err := time.LoadLocationFromTZData(rule, fmt.Appendf(nil, "%s%[1]s\n%s\n", block, rule))
 	if err != nil {
 		return nil
 	}
-	if name, _ := time.Now().In(loc).Zone(); name == "" { // Go has ignored an invalid rule
+	if name, _ := time.Now().In(loc).Zone(); name == "" { // Go silently ignores an invalid rule
 		return nil
 	}
 	return loc
 }
 
-// hostZone returns the zone of this process. Go silently uses UTC for a TZ that it cannot load, so that this host would
-// disagree with its own cron.
+// hostZone returns the time zone of this process. It fails if TZ cannot be loaded, because Go would
+// silently use UTC, and lockrun would then disagree with the host's cron.
 func hostZone() (*time.Location, error) {
 	tz := strings.TrimPrefix(os.Getenv("TZ"), ":")
 
@@ -100,10 +102,11 @@ func hostZone() (*time.Location, error) {
 		return time.Local, nil
 	}
 
-	// time.Local will not do: a library may have loaded it before the embedded zone database was there.
+	// Do not use time.Local, because a library may have initialised it before the embedded zone
+	// database was registered.
 	loc, err := time.LoadLocation(tz)
 	if filepath.IsAbs(tz) {
-		data, _ := os.ReadFile(tz) // no data is rejected too
+		data, _ := os.ReadFile(tz) // a read error fails below, as empty data
 		loc, err = time.LoadLocationFromTZData(tz, data)
 	}
 	if err == nil {
@@ -118,7 +121,7 @@ func hostZone() (*time.Location, error) {
 
 const systemZoneFile = "/etc/localtime"
 
-// nameOf returns a name that means the same on every host.
+// nameOf returns a name for loc that has the same meaning on every host.
 func nameOf(loc *time.Location) string {
 	name := loc.String()
 	switch {
@@ -133,7 +136,8 @@ func nameOf(loc *time.Location) string {
 // SystemZone returns the zone of a process without a TZ variable, like the cron daemon.
 func SystemZone() string { return nameOfFile(systemZoneFile) }
 
-// nameOfFile returns the name of the zone in a zone file. For a copy, which has no name, it returns the POSIX rule.
+// nameOfFile returns the name of the zone in the TZif file at path. If the file is a copy whose
+// path does not reveal the name, it returns the file's POSIX rule.
 func nameOfFile(path string) string {
 	data, _ := os.ReadFile(path)
 	if _, err := time.LoadLocationFromTZData(path, data); err != nil {
@@ -147,7 +151,8 @@ func nameOfFile(path string) string {
 	_, name, _ := strings.Cut(cmp.Or(target, path), "zoneinfo/")
 	name = strings.TrimPrefix(name, "posix/")
 
-	// Mounting the host's /etc/localtime into a container follows the link, and so replaces the image's file for UTC.
+	// Do not trust the name UTC. Mounting the host's /etc/localtime into a container follows the
+	// image's symlink, and so replaces the contents of the image's UTC file.
 	if name == "" || filepath.Base(name) == "UTC" {
 		if rule == "UTC0" || posixZone(rule) == nil {
 			return "UTC"

@@ -23,9 +23,10 @@ func Quoted(s string) string {
 	return strconv.Quote(s)
 }
 
-// ShellWord returns s as one word for sh, zsh and fish, in quotes if it needs them.
+// ShellWord returns s as one word for sh, zsh and fish, quoted if necessary.
 //
-// A backslash stands outside the quotes. Inside, fish would let it escape the closing one.
+// Backslashes are placed outside the quotes, because fish would let a quoted backslash escape the
+// closing quote.
 func ShellWord(s string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+=.,:/@"
 	if s != "" && s[0] != '=' && strings.Trim(s, plain) == "" { // zsh expands =word
@@ -37,7 +38,7 @@ func ShellWord(s string) string {
 // Duration formats d with at most two units: 44m12s, 1d3h, 250ms.
 func Duration(d time.Duration) string { return duration.Text(d) }
 
-// Cause strips the path from an error, for a message that already has it.
+// Cause strips the path from an *os.PathError, for a message that already includes the path.
 func Cause(err error) error {
 	var p *os.PathError
 	if errors.As(err, &p) {

@@ -1,4 +1,4 @@
-// Package ui prints lockrun's messages, and formats values for people.
+// Package ui prints lockrun's messages and formats values for display.
 package ui
 
 import (
@@ -14,36 +14,38 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Printer prints messages on stderr. A message is one line in lower case, without a full stop. An error says what happened,
-// where, and what to do.
+// Printer prints messages on stderr. A message is one line in lower case, without a full stop. An
+// error states what failed, where, and what to do.
 //
-// cron mails all output, so a success or a skip prints nothing, except on a terminal or with --verbose.
+// Because cron mails all output, a success or skip prints nothing, except on a terminal or with
+// --verbose.
 //
-// Printing never delays or kills lockrun. The first message starts a writer with a bounded queue. If nobody reads stderr and
-// the queue is full, messages are dropped. All methods are safe for concurrent use.
+// Printing never blocks or kills lockrun. The first message starts a writer goroutine with a
+// bounded queue, and messages are dropped while the queue is full. All methods are safe for
+// concurrent use.
 type Printer struct {
 	Options
-	File *os.File // a reference keeps the garbage collector from closing it
+	File *os.File // keeps the garbage collector from closing fd
 	fd   int      // -1 without a file
 	tty  bool
 
 	once   sync.Once
-	ready  atomic.Bool // the writer runs
+	ready  atomic.Bool // the writer goroutine has started
 	writes chan func()
 }
 
 const (
-	queue     = 256                    // lines that may wait for a slow reader
-	flushTime = 250 * time.Millisecond // how long an exit waits for a reader that does not read
-	stallTime = 5 * time.Second        // and for an overloaded host or disk
+	queue     = 256                    // messages buffered for a slow reader
+	flushTime = 250 * time.Millisecond // how long Flush waits for a blocked reader
+	stallTime = 5 * time.Second        // how long Flush waits for an overloaded host or disk
 )
 
 // Options holds the options of a Printer.
 type Options struct {
-	JSON    bool   // one object a line
-	Quiet   bool   // only errors and alarms
-	Verbose bool   // also what went well
-	Key     string // goes into each JSON object
+	JSON    bool   // print one JSON object per line
+	Quiet   bool   // print only errors and alarms
+	Verbose bool   // also print notices and informational messages
+	Key     string // included in each JSON object
 }
 
 // New returns a Printer that writes to f, which may be nil or broken.
@@ -53,7 +55,8 @@ func New(f *os.File, m Options) *Printer {
 	return u
 }
 
-// FdOf returns the file's descriptor, or -1. File.Fd would switch a shared descriptor to blocking mode.
+// FdOf returns f's descriptor, or -1. It avoids File.Fd, which would switch a shared descriptor to
+// blocking mode.
 func FdOf(f *os.File) int {
 	n := -1
 	if conn, err := f.SyscallConn(); err == nil {
@@ -62,40 +65,42 @@ func FdOf(f *os.File) int {
 	return n
 }
 
-// Err says why lockrun failed, even with --quiet.
+// Err prints an error, even with --quiet.
 func (u *Printer) Err(format string, a ...any) { u.say("error", format, a...) }
 
-// Warn says what went wrong without changing the outcome; --quiet silences it.
+// Warn prints a warning about a problem that does not change the outcome. --quiet suppresses it.
 func (u *Printer) Warn(format string, a ...any) {
 	if !u.Quiet {
 		u.say("warning", format, a...)
 	}
 }
 
-// Alarm is a warning that a run was dropped, may be doubled, or has no lock. --quiet keeps it.
+// Alarm prints a warning that a run was dropped, may be duplicated, or has no lock. --quiet does
+// not suppress it.
 func (u *Printer) Alarm(format string, a ...any) { u.say("warning", format, a...) }
 
-// Notice says what a person at a terminal wants to know and a crontab does not: a skip, a done.
+// Notice prints a message that is useful interactively but unwanted under cron, such as a skip. See
+// [Printer.Watched].
 func (u *Printer) Notice(format string, a ...any) {
 	if u.Watched() {
 		u.say("notice", format, a...)
 	}
 }
 
-// Announce is a Notice that needs no terminal; --quiet silences it.
+// Announce is like Notice, but prints even without a terminal. --quiet suppresses it.
 func (u *Printer) Announce(format string, a ...any) {
 	if !u.Quiet {
 		u.say("notice", format, a...)
 	}
 }
 
-// Watched reports whether notices are printed.
+// Watched reports whether Notice prints anything.
 func (u *Printer) Watched() bool { return u.Verbose || u.tty && !u.Quiet }
 
 // OnTerminal reports whether the messages go to a terminal.
 func (u *Printer) OnTerminal() bool { return u.tty }
 
-// Info prints only with --verbose.
+// Info prints a message only with --verbose.
 func (u *Printer) Info(format string, a ...any) {
 	if u.Verbose {
 		u.say("info", format, a...)
@@ -123,7 +128,7 @@ func (u *Printer) say(level, format string, a ...any) {
 	u.once.Do(u.start)
 	select {
 	case u.writes <- func() { _ = WriteRaw(u.fd, line+"\n") }:
-	default: // nobody is reading, and the job matters more than the message
+	default: // the queue is full: drop the message rather than block
 	}
 }
 
@@ -137,7 +142,8 @@ func (u *Printer) start() {
 	u.ready.Store(true)
 }
 
-// Flush waits until all messages are written, but gives up on a reader that does not read.
+// Flush waits until all queued messages are written. It gives up after flushTime if the reader is
+// blocked, and otherwise after stallTime.
 func (u *Printer) Flush() {
 	if !u.ready.Load() {
 		return
@@ -156,14 +162,14 @@ func (u *Printer) Flush() {
 	}
 }
 
-// Full reports whether a write would have to wait for the reader.
+// Full reports whether a write to fd would block.
 func Full(fd int) bool {
 	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, 0)
 	return n == 0
 }
 
-// WriteRaw calls write(2) directly, because os.File raises SIGPIPE on stdout and stderr if the reader is gone. It waits if
-// another process has made the descriptor non-blocking.
+// WriteRaw writes s with write(2) directly, because os.File raises SIGPIPE if stdout or stderr is a
+// broken pipe. It blocks even if another process has made the descriptor non-blocking.
 func WriteRaw(fd int, s string) error {
 	for b := []byte(s); len(b) > 0; {
 		n, err := syscall.Write(fd, b)

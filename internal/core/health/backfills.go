@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Usually the run that ended last tells how a job is. A backfill does not: that last week's tick was made up says nothing
-// about last night's. This file finds the runs that do. All lists of runs have the newest first.
+// A job's health normally depends on the run that ended last. A backfill is the exception, because
+// running last week's tick does not show whether last night's tick succeeded. This file selects the
+// runs that determine health. All lists of runs are sorted newest first.
 
 // tickOf returns the tick of a scheduled run, or the zero time.
 func tickOf(r *backends.Record) time.Time {
@@ -16,11 +17,12 @@ func tickOf(r *backends.Record) time.Time {
 		return time.Time{}
 	}
 
-	tick, _ := time.Parse(time.RFC3339, r.RunID) // zero with an error
+	tick, _ := time.Parse(time.RFC3339, r.RunID) // a parse error yields the zero time
 	return tick
 }
 
-// IsBackfill reports whether a run has another tick than that of its start. --run-id and --catch-up both make such runs.
+// IsBackfill reports whether r ran for a tick other than the one that was current when it started.
+// Both --run-id and --catch-up can create such runs.
 func IsBackfill(r *backends.Record) bool {
 	tick := tickOf(r)
 	if tick.IsZero() {
@@ -31,10 +33,11 @@ func IsBackfill(r *backends.Record) bool {
 	return cron != nil && cron.Has(tick) && !cron.OnTime(tick, r.StartedAt, r.Waited)
 }
 
-// isAhead reports whether a run is a backfill of a tick that had not come yet.
+// isAhead reports whether r is a backfill that started before its tick.
 func isAhead(r *backends.Record) bool { return tickOf(r).After(r.StartedAt) && IsBackfill(r) }
 
-// newestTick returns the last run of the newest tick that had come, or nil.
+// newestTick returns the latest run of the newest tick, or nil. It ignores backfills that started
+// before their tick.
 func newestTick(runs []backends.Record) (newest *backends.Record) {
 	for i := range runs {
 		r := &runs[i]
@@ -49,7 +52,8 @@ func newestTick(runs []backends.Record) (newest *backends.Record) {
 	return newest
 }
 
-// inTurn leaves out the backfills, except those of the newest tick.
+// withoutOldBackfills removes the backfills from a copy of runs, except for those of the newest
+// tick.
 func inTurn(runs []backends.Record) []backends.Record {
 	newest := newestTick(runs)
 
@@ -59,8 +63,9 @@ func inTurn(runs []backends.Record) []backends.Record {
 	})
 }
 
-// failedBackfills returns the backfills that went wrong, and are still news. They are no longer news once their tick has
-// been run again, or once the job has been started for a tick that came after them.
+// failedBackfills returns the failed backfills that still affect the job's health. A failure no
+// longer counts once the same tick has been rerun, or once the job has started for a tick later
+// than the end of the backfill.
 func failedBackfills(runs, running []backends.Record) (failed []backends.Record) {
 	for i, r := range runs {
 		if !r.Outcome.Bad() || !IsBackfill(&r) {
@@ -80,10 +85,12 @@ func failedBackfills(runs, running []backends.Record) (failed []backends.Record)
 	return failed
 }
 
-// mostFailedBackfills limits what Decisive returns, since each renewal writes those records again.
+// maxFailedBackfills limits the result of Decisive, because those records are kept in the key's
+// document, which every renewal rewrites.
 const mostFailedBackfills = 4
 
-// Decisive returns the few runs that a judgement needs, however many backfills or marks follow them. One may appear twice.
+// Decisive returns the few runs that [Judge] still needs after any number of later backfills or
+// manual done-marks. The result may contain duplicates.
 func Decisive(runs []backends.Record) []backends.Record {
 	needed := failedBackfills(runs, nil)
 	needed = needed[:min(len(needed), mostFailedBackfills)]
@@ -101,7 +108,7 @@ func Decisive(runs []backends.Record) []backends.Record {
 	return needed
 }
 
-// runningOf describes the leases of a key as runs that have not ended.
+// runningOf converts the key's active leases to records of unfinished runs.
 func runningOf(e *backends.Entry) (runs []backends.Record) {
 	for _, s := range slices.Backward(e.Running()) {
 		runs = append(runs, backends.Record{Schedule: s.Schedule, Zone: s.Zone, RunID: s.RunID, StartedAt: *s.AcquiredAt})

@@ -8,18 +8,20 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// habits is what to expect of a job. A field is zero if the job's runs do not tell.
+// baseline is a job's expected behaviour, derived from its recent runs. A field is zero if it
+// cannot be derived.
 type habits struct {
-	usual, longest time.Duration // of a successful run
-	successes      int           // that these two come from
+	usual, longest time.Duration // durations of successful runs
+	successes      int           // sample size of usual and longest
 	schedule, zone string
 	every          time.Duration
-	due            time.Time // of the run after the last one
+	due            time.Time // when the next run is expected
 	cron           *schedule.Schedule
-	delay          time.Duration // from a tick to its start, as with --splay
+	delay          time.Duration // between a tick and its run's start, as with --splay
 }
 
-// runsByHand is how many runs without --schedule a scheduled job may have in a row. After more, it has no schedule.
+// maxManualRuns is how many consecutive runs may omit --schedule before the job is no longer
+// considered scheduled.
 const runsByHand = 3
 
 func habitsOf(e *backends.Entry) (h habits) {
@@ -47,7 +49,8 @@ func habitsOf(e *backends.Entry) (h habits) {
 	for _, r := range slices.Backward(runs) {
 		h.excuseTicksOf(runs)
 
-		// A backfill excuses only the ticks that came while it had the key, and none that was missed before.
+		// A backfill excuses the ticks that passed while it held the key, but not a tick that had
+		// been missed earlier.
 		if !IsBackfill(&r) || h.due.After(r.StartedAt.Add(-time.Minute)) {
 			h.excuseUntil(r.EndedAt)
 		}
@@ -55,7 +58,8 @@ func habitsOf(e *backends.Entry) (h habits) {
 	h.excuseTicksOf(runs)
 
 	for _, s := range e.Ticks {
-		if s.Fate == backends.TickPaused && h.cron != nil && s.Has(h.due) { // such a tick is not missed, and not owed
+		// A tick during a pause is neither missed nor owed.
+		if s.Fate == backends.TickPaused && h.cron != nil && s.Has(h.due) {
 			h.excuseUntil(s.Last)
 			h.excuseTicksOf(runs)
 		}
@@ -64,10 +68,13 @@ func habitsOf(e *backends.Entry) (h habits) {
 	return h
 }
 
-// habitsWithoutRuns expects a job that has never started at the first tick that it has let pass, if there is one.
+// baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its
+// first missed or skipped tick, if there is one.
 func habitsWithoutRuns(e *backends.Entry) (h habits) {
 	for _, s := range e.Ticks {
-		stillBlocked := s.Fate == backends.TickSkipped && e.At.Sub(s.First) > h.slack() // the store waits only for a missed tick
+		// The store waits before it reports a tick as missed, but not as skipped, so apply the
+		// slack here.
+		stillBlocked := s.Fate == backends.TickSkipped && e.At.Sub(s.First) > h.slack()
 		if s.Fate == backends.TickMissed || stillBlocked {
 			return habits{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First}
 		}
@@ -75,8 +82,9 @@ func habitsWithoutRuns(e *backends.Entry) (h habits) {
 	return h
 }
 
-// servedUntil returns the time after which the job's next tick is due. That is its latest start, but a backfill counts as
-// started at its tick. If only backfills are known, nothing tells which ticks have run, and the latest start has to do.
+// servedUntil returns the time after which the job's next tick is due. This is the latest start
+// time, where a backfill counts as having started at its tick. If all runs are backfills, it is
+// unknown which ticks have run, so the latest actual start is used.
 func servedUntil(runs []backends.Record) (until time.Time) {
 	onlyBackfills := true
 	for _, r := range runs {
@@ -94,7 +102,8 @@ func servedUntil(runs []backends.Record) (until time.Time) {
 	return until
 }
 
-// excuseUntil expects no start before the last run has ended: the lock was there to prevent it.
+// excuseUntil moves the due time past end, the end of a run or pause, because the lock prevented
+// any earlier start.
 func (h *habits) excuseUntil(end time.Time) {
 	switch {
 	case h.due.IsZero(), h.due.After(end):
@@ -105,7 +114,8 @@ func (h *habits) excuseUntil(end time.Time) {
 	}
 }
 
-// excuseTicksOf expects no start at a tick that has run ahead of its time. The ticks before such a one are still due.
+// excuseTicksOf advances the due time while that tick already has a run, such as one that ran ahead
+// of schedule. It stops at the first tick without a run.
 func (h *habits) excuseTicksOf(runs []backends.Record) {
 	ranAhead := func(r backends.Record) bool { return r.RunID == h.due.UTC().Format(time.RFC3339) }
 
@@ -114,7 +124,7 @@ func (h *habits) excuseTicksOf(runs []backends.Record) {
 	}
 }
 
-// useSchedule expects the job at the ticks of a run's schedule. The next one is due after last.
+// useSchedule adopts the schedule of r, and makes the job due at the first tick after last.
 func (h *habits) useSchedule(r *backends.Record, last time.Time) {
 	h.schedule, h.zone = r.Schedule, r.Zone
 
@@ -129,7 +139,8 @@ func (h *habits) useSchedule(r *backends.Record, last time.Time) {
 		h.due = last.Add(h.every).Round(time.Minute)
 	}
 
-	// An earlier release recorded no zone. Its run id shows whether this host's is the right one.
+	// Old records have no time zone, so cron may be in this host's zone. Trust cron only if the run
+	// id is one of its ticks.
 	tick, err := time.Parse(time.RFC3339, r.RunID)
 	if err != nil || !cron.Before(tick).Equal(tick) {
 		return
@@ -137,17 +148,18 @@ func (h *habits) useSchedule(r *backends.Record, last time.Time) {
 
 	h.cron = cron
 	h.due = cron.After(last)
-	if r.StartedAt.Before(cron.After(tick)) && !IsMark(r) { // otherwise it has made up for an old tick
+	// A run that started after the following tick was catching up, so its delay is not typical.
+	if r.StartedAt.Before(cron.After(tick)) && !IsMark(r) {
 		h.delay = min(max(r.StartedAt.Sub(tick), 0), time.Hour)
 	}
 }
 
-// slack is how long after it is due a job may still start.
+// slack returns how long a job may be overdue before it is late.
 func (h *habits) slack() time.Duration {
 	return h.delay + min(max(h.every/10, 2*time.Minute), time.Hour)
 }
 
-// next returns the first tick after now and after the pause.
+// next returns the next tick that pause does not cover, or the zero time if there is none.
 func (h *habits) next(now time.Time, pause *backends.State) time.Time {
 	switch {
 	case h.cron == nil, pause != nil && pause.ExpiresAt == nil:
@@ -159,9 +171,10 @@ func (h *habits) next(now time.Time, pause *backends.State) time.Time {
 	return schedule.Latest(h.due, h.cron.After(now))
 }
 
-// tooLong reports whether a run that goes on is slow.
+// tooLong reports whether a run in progress is slow.
 //
-// Until three successes show what is usual, the schedule has to do. Without one, the job may be a service.
+// Until three successes have established the usual duration, the limit is derived from the
+// schedule. Until then, a job without a schedule has no limit, because it may be a service.
 func (h *habits) tooLong(started, now time.Time) bool {
 	took := now.Sub(started)
 	switch {
@@ -175,14 +188,14 @@ func (h *habits) tooLong(started, now time.Time) bool {
 		return h.every > 0 && took > 2*h.every
 	}
 
-	own := schedule.Latest(started, h.cron.Tick(started)) // a host's clock may be a little ahead
+	own := schedule.Latest(started, h.cron.Tick(started)) // the host's clock may be slightly ahead
 	return !now.Before(h.cron.After(h.cron.After(own)).Add(-tickSkew))
 }
 
-// tickSkew is how early, by the store's clock, a host may ask for a tick.
+// tickSkew is how long before a tick, by the store's clock, a host may request the lease for it.
 const tickSkew = 5 * time.Second
 
-// durations returns those of the runs that came to a good end by themselves.
+// durations returns the durations of the runs that succeeded without being signalled.
 func durations(runs []backends.Record) (all []time.Duration) {
 	for _, r := range runs {
 		if r.Outcome == backends.Succeeded && r.Signal == "" && !IsMark(&r) {
@@ -193,13 +206,14 @@ func durations(runs []backends.Record) (all []time.Duration) {
 	return all
 }
 
-// cronDelay is how long after the full minute a job of cron may ask for its lease.
+// cronDelay is how far from the start of a minute a job started by cron may request its lease.
 const cronDelay = 5 * time.Second
 
-// rhythm returns the time between starts if three quarters of them keep to it. What follows a failure may be a retry,
-// and does not count.
+// inferInterval returns the interval between starts if at least three quarters of the gaps match
+// it, and 0 otherwise. The gap after a failure is ignored, because the next run may be a retry.
 //
-// A person may start a job three times at about the same distance. So it takes five starts, or three that are as punctual as cron's.
+// Three manual runs can be evenly spaced by chance, so five starts are required, or three that are
+// on the minute like cron's.
 func rhythm(runs []backends.Record) time.Duration {
 	asked := func(r backends.Record) time.Time { return r.StartedAt.Add(-r.Waited) }
 	onTheMinute := func(t time.Time) bool { return t.Sub(t.Round(time.Minute)).Abs() <= cronDelay }
@@ -246,7 +260,8 @@ func median(all []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(all))[len(all)/2]
 }
 
-// parsed returns a schedule, or nil. If this host does not know the zone, it tries its own.
+// parsed returns the parsed schedule, or nil if expr is invalid. If zone is unknown on this host,
+// the host's own zone is used.
 func parsed(expr, zone string) *schedule.Schedule {
 	cron := schedule.Recorded(expr, zone)
 	if cron == nil {

@@ -1,6 +1,7 @@
-// Package health judges whether a job needs a look. The page, status, check and the metrics all show this judgement.
+// Package health determines whether a job needs attention. The web page, the status and check
+// commands and the metrics all report its result.
 //
-// It needs only a key's leases and its last few runs, which one read of the store yields.
+// It uses only a key's leases and recent runs, which a single read of the store provides.
 package health
 
 import (
@@ -12,44 +13,47 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// Health is the judgement in one word. The words are part of the contract with users.
+// Health is a job's health state. Its values are part of lockrun's stable interface.
 type Health string
 
-// A job keeps its health until it runs, is paused or is forgotten. Time alone never heals it.
+// An unhealthy job stays unhealthy until it runs, is paused or is forgotten.
 const (
 	OK      Health = "ok"
-	Failed  Health = "failed"  // its last run went wrong, or a tick that was made up did
-	Late    Health = "late"    // it should have started, or each next tick replaces it
-	Slow    Health = "slow"    // it has been running for much longer than usual, or its holder has missed a heartbeat
-	Paused  Health = "paused"  // an operator already knows
-	Unknown Health = "unknown" // no run of it has ever started, and no tick has gone by
+	Failed  Health = "failed"  // the last run or a backfill failed
+	Late    Health = "late"    // a start is overdue, or each run is replaced by the next
+	Slow    Health = "slow"    // running much longer than usual, or a heartbeat was missed
+	Paused  Health = "paused"  // paused by an operator
+	Unknown Health = "unknown" // no run has started, and no tick has passed
 )
 
-// Good reports whether the job needs no look.
+// Good reports whether the job needs no attention.
 func (h Health) Good() bool { return h == OK || h == Paused || h == Unknown }
 
-// Verdict is the judgement of one job, with the facts behind it.
+// Verdict is a job's health and the facts that it is based on.
 type Verdict struct {
 	Health Health
-	Since  time.Time        // when the trouble began
-	Last   *backends.Record // the run that has failed if the health is Failed, or else the newest that has ended; may be nil
-	Next   time.Time        // the next tick of its schedule that no pause covers; zero if there is none
-	Every  time.Duration    // usual time between starts; 0 if unknown
-	Usual  time.Duration    // usual duration of a run; 0 if unknown
+	Since  time.Time // when the job became unhealthy
+	// Last is the failed run if Health is Failed, and otherwise the latest finished run or nil.
+	Last  *backends.Record
+	Next  time.Time     // the next tick outside a pause; zero if there is none
+	Every time.Duration // usual time between starts; 0 if unknown
+	Usual time.Duration // usual duration of a run; 0 if unknown
 
-	Overdue *backends.State // the lease of a run whose holder has missed a heartbeat, and may be dead; or nil
+	// Overdue is a lease whose holder has missed a heartbeat and may be dead, or nil.
+	Overdue *backends.State
 
-	About          string // what the job is; "" if no run said
-	Schedule, Zone string // as its runs have them; "" if it has none
-	Replaced       int    // how many of its last runs in a row the next tick has replaced
-	PausedItself   bool   // --pause-after has paused it
-	Bad, Of        int    // so many of its last few runs went wrong
+	About          string // the job's description; "" if no run set one
+	Schedule, Zone string // as recorded by its runs; "" if unscheduled
+	Replaced       int    // number of latest consecutive runs stopped by --replace
+	PausedItself   bool   // paused by --pause-after
+	Bad, Of        int    // Bad of the last Of runs failed
 }
 
-// Unreliable reports whether the job often goes wrong. That alone needs no look: it may be so by design.
+// Unreliable reports whether the job fails often. This does not affect its health, because some
+// jobs are expected to.
 func (v Verdict) Unreliable() bool { return v.Bad >= 3 && 2*v.Bad >= v.Of }
 
-// Judge returns the verdict on a key at the time it was read.
+// Judge evaluates the health of a key as of the time when e was read.
 func Judge(e *backends.Entry) Verdict {
 	h := habitsOf(e)
 	running, pause := OwnRuns(e), PauseOf(e)
@@ -69,7 +73,9 @@ func Judge(e *backends.Entry) Verdict {
 	failure, since := failureOf(e)
 
 	v.PausedItself = pause != nil && pause.Holder == reason.PauseAfter
-	if v.PausedItself && failure == nil { // nobody knows of such a pause, so the job needs a look whatever has run since
+	// No operator knows about an automatic pause, so the job needs attention even if a later run
+	// succeeded.
+	if v.PausedItself && failure == nil {
 		failure, since = lastBad(e.Recent), *pause.AcquiredAt
 	}
 
@@ -96,29 +102,32 @@ func Judge(e *backends.Entry) Verdict {
 	return v
 }
 
-// OwnRuns returns the leases of the key's jobs that have not ended. It leaves out other jobs that hold the key as a further one.
+// OwnRuns returns the active leases of the key's own job. It excludes other jobs that hold the key
+// as an additional key.
 func OwnRuns(e *backends.Entry) []backends.State {
 	return slices.DeleteFunc(e.Running(), func(s backends.State) bool { return s.Job != "" })
 }
 
-// NeverFinishes reports whether each next tick replaces the job before it has ended.
+// NeverFinishes reports whether the job's runs keep being replaced by the next tick's run before
+// they finish.
 func (v Verdict) NeverFinishes() bool { return v.Replaced >= 2 }
 
-// NeverSlow is how long any run may take.
+// NeverSlow is the duration up to which no run is considered too long.
 const NeverSlow = time.Minute
 
-// TooLong reports whether a run that started at this time, and still has its lease, is slow.
+// TooLong reports whether a run that began at started, and still holds its lease, is slow.
 func TooLong(e *backends.Entry, started time.Time) bool {
 	h := habitsOf(e)
 	return h.tooLong(started, e.At)
 }
 
-// Oldest returns the first of one or more leases.
+// Oldest returns the lease that was acquired first. leases must not be empty.
 func Oldest(leases []backends.State) backends.State {
 	return slices.MinFunc(leases, func(a, b backends.State) int { return a.AcquiredAt.Compare(*b.AcquiredAt) })
 }
 
-// about also looks at the runs, since they may come from another store than the state.
+// about returns the job's description. It falls back to the recent runs, because they may come from
+// a different store than the state.
 func about(e *backends.Entry) string {
 	text := e.States[0].About
 	for _, r := range e.Recent {
@@ -127,7 +136,9 @@ func about(e *backends.Entry) string {
 	return text
 }
 
-// countBad leaves out the oldest run if that is the last success, which is kept however many runs came after it.
+// countBad returns the number of failed runs and the number of runs considered. It skips the oldest
+// run if that is the last success, because the store retains the last success regardless of how
+// many runs followed.
 func countBad(runs []backends.Record) (bad, of int) {
 	for i, r := range runs {
 		switch {
@@ -144,7 +155,8 @@ func countBad(runs []backends.Record) (bad, of int) {
 	return bad, of
 }
 
-// countReplaced counts only scheduled runs. A service that each deploy replaces is meant to end that way.
+// countReplaced returns how many of the latest runs in a row were stopped by --replace. Only
+// scheduled runs count, because being replaced by a deployment is the normal end of a service.
 func countReplaced(runs []backends.Record) (n int) {
 	for _, r := range runs {
 		if r.Outcome != backends.Stopped || r.Schedule == "" || !reason.IsReplaced(r.Reason) {
@@ -164,11 +176,13 @@ func PauseOf(e *backends.Entry) *backends.State {
 	return e.States[0].Pause
 }
 
-// AskedToEnd reports whether a run failed because its lockrun was told to stop, as when a service is handed over.
+// AskedToEnd reports whether a run failed because its lockrun process received a signal, as during
+// the handover of a service.
 func AskedToEnd(r *backends.Record) bool { return r.Outcome == backends.Failed && r.Signal != "" }
 
-// FailedUntilNow reports whether the runs that have ended make a job failed. It leaves out a run that has begun since.
-// It also leaves out an operator's marks, since no hook has heard of those, and the alert is still open.
+// FailedUntilNow reports whether the job is failed according to its finished runs, ignoring any run
+// in progress. It also ignores manual done-marks, because they trigger no hook and so leave the
+// alert open.
 func FailedUntilNow(e *backends.Entry) bool {
 	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return IsMark(&r) })
 
@@ -176,7 +190,8 @@ func FailedUntilNow(e *backends.Entry) bool {
 	return failure != nil
 }
 
-// failureOf returns the run that makes a job failed, or nil, and when the trouble began.
+// failureOf returns the run that makes the job's health Failed, or nil, and the time when the
+// failures began.
 func failureOf(e *backends.Entry) (_ *backends.Record, since time.Time) {
 	runs := inTurn(e.Recent)
 	if len(runs) > 0 && runs[0].Outcome.Bad() && !handedOver(e, &runs[0]) {
@@ -211,11 +226,13 @@ func failingSince(runs []backends.Record) (since time.Time) {
 }
 
 const (
-	handoverTime = time.Minute // a successor that starts later is just the next run
-	provenAfter  = time.Hour   // a service that failed has recovered once its successor has run this long
+	handoverTime = time.Minute // a run that starts later is not a successor
+	// provenAfter is how long a successor must run before a failed service counts as recovered.
+	provenAfter = time.Hour
 )
 
-// handedOver reports whether another run carries on for the last one. A service never succeeds, so that has to do.
+// handedOver reports whether another run has taken over from last. A handover counts as a recovery,
+// because a service never records a success.
 func handedOver(e *backends.Entry, last *backends.Record) bool {
 	askedToEnd := AskedToEnd(last)
 	if askedToEnd && len(e.States[0].Queue) > 0 {

@@ -5,13 +5,15 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// IsMark reports whether a record is that of lockrun done. It ends a failure like any success. But nothing has run, so it says
-// nothing about when the job starts, how long it takes, or which hosts have it.
+// IsMark reports whether r is a manual done-mark, written by "lockrun done". A mark clears a
+// failure like any success, but no job ran, so it is no evidence of the job's start times, duration
+// or hosts.
 func IsMark(r *backends.Record) bool {
 	return r.Outcome == backends.Succeeded && r.Token == 0 && reason.IsMarked(r.Reason)
 }
 
-// IsUndoneMark reports whether a record is a mark that was taken back. Only the history still shows it.
+// IsUndoneMark reports whether r is a manual done-mark that was revoked. Such a mark appears only
+// in the history.
 func IsUndoneMark(r *backends.Record) bool { return IsMark(r) && reason.IsUndone(r.Reason) }
 
 // JobRan reports whether a record belongs to a run that started its job, unlike a mark or a refusal.

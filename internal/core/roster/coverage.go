@@ -8,23 +8,25 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Coverage finds the jobs that a host lacks, as after a change of a crontab that has not reached it.
+// Coverage finds the jobs that are missing on a host, for example because a crontab change was not
+// deployed there.
 //
-// Hosts that share a store need not share a crontab. So a host lacks only the jobs of those with which it has one in common.
-// And it lacks only those that they have asked for since it joined.
+// Hosts that share a store need not share a crontab. A job therefore counts as missing only if a
+// peer runs it and it has been requested since the host joined. A peer is a host with which this
+// host has a job in common.
 type Coverage struct {
 	jobs   []coveredJob
-	joined map[string]time.Time // by holder: since when it takes part in any job
+	joined map[string]time.Time // when each holder first became a member of any job
 }
 
 type coveredJob struct {
 	key    string
-	asked  time.Time       // when a holder last did
-	active []string        // the holders that take part, and are not silent
-	known  map[string]bool // also those that have only begun to ask
+	asked  time.Time       // the latest request by any holder
+	active []string        // members in the state Active
+	known  map[string]bool // all holders with a request, including non-members
 }
 
-// AddJob takes in one key, with the result of [Hosts].
+// AddJob adds one key. hosts must be the result of [Hosts] for e.
 func (c *Coverage) AddJob(e *backends.Entry, hosts []Host) {
 	if len(hosts) == 0 {
 		return
@@ -57,9 +59,10 @@ func (c *Coverage) noteJoined(h backends.Attendance) {
 	}
 }
 
-// LackedBy returns the keys of the jobs that a holder lacks.
+// LackedBy returns the keys of the jobs that are missing on holder.
 func (c *Coverage) LackedBy(holder string) (keys []string) {
-	if !slices.ContainsFunc(c.jobs, func(job coveredJob) bool { return !job.known[holder] }) { // as in most fleets
+	// Fast path: in most fleets, every host has every job.
+	if !slices.ContainsFunc(c.jobs, func(job coveredJob) bool { return !job.known[holder] }) {
 		return nil
 	}
 

@@ -8,18 +8,19 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Fleet has the hosts that take part in any job or are drained, by holder.
+// Fleet holds the hosts that are members of any job or are drained, indexed by holder name.
 type Fleet map[string]*Member
 
-// Member is a host over all jobs. It is silent if it is so in any of them, unless it is drained.
+// Member is a host's status across all jobs. A host that is silent in any job is Silent, unless it
+// is drained.
 type Member struct {
 	Host
 	Jobs     int
-	SilentIn []string // keys
+	SilentIn []string // keys of the jobs in which the host is silent
 	Drain    *backends.PauseRule
 }
 
-// AddJob takes in the hosts of one key.
+// AddJob adds the hosts of one key.
 func (f Fleet) AddJob(key string, hosts []Host) {
 	for _, h := range hosts {
 		m := f.of(h.Holder)
@@ -32,7 +33,8 @@ func (f Fleet) AddJob(key string, hosts []Host) {
 	}
 }
 
-// AddDrain takes in a rule that is in force. It ignores one that is not for a host.
+// AddDrain marks the host of an active pause rule as drained. It ignores a rule that does not apply
+// to a host.
 func (f Fleet) AddDrain(rule backends.PauseRule) {
 	if holder, ofHost := rule.Scope.Host(); ofHost {
 		m := f.of(holder)
@@ -47,7 +49,7 @@ func (f Fleet) of(holder string) *Member {
 	return f[holder]
 }
 
-// Holders returns all names, sorted.
+// Holders returns the sorted names of all holders.
 func (f Fleet) Holders() []string { return slices.Sorted(maps.Keys(f)) }
 
 // In returns the holders that are in this state, sorted.

@@ -7,25 +7,25 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// State says how a host is doing. The words are part of the contract with users.
+// State is a host's status in a job. Its values are part of lockrun's stable interface.
 type State string
 
 // A drained host is never silent.
 const (
 	Active  State = "active"
-	Silent  State = "silent" // it has missed three ticks that another host asked for
+	Silent  State = "silent" // missed three ticks that another host requested
 	Drained State = "drained"
 )
 
-// Host is a holder that takes part in a job.
+// Host is a member of a job: a holder that has requested three consecutive ticks.
 type Host struct {
 	Holder    string
 	LastAsked time.Time
 	State     State
 }
 
-// Hosts returns who takes part in the job of an entry, by name. The entry needs its roster and the newest records: see
-// [Always] and [Unsummed], or else survey.Feed.
+// Hosts returns the members of e's job, sorted by name. e must include the roster and the newest
+// records, so read it with [Always] and [Unsummed], or through survey.Feed.
 func Hosts(e *backends.Entry) (all []Host) {
 	r := Of(e)
 	if r == nil {
@@ -40,7 +40,8 @@ func Hosts(e *backends.Entry) (all []Host) {
 	return all
 }
 
-// stateOf does not count the ticks during a drain as missed, unless the host was silent before.
+// stateOf returns the state of h. Ticks during a drain do not count as missed, unless the host was
+// already silent when the drain began.
 func stateOf(h backends.Attendance, r *backends.Roster, e *backends.Entry) State {
 	excused := lastOf(h.Ticks)
 

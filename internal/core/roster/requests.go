@@ -9,14 +9,14 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// ask is one holder's request for a tick, whatever came of it.
+// request is one holder's request to run a tick, whether it was granted or refused.
 type ask struct {
 	holder         string
 	tick, at       time.Time
 	schedule, zone string
 }
 
-// asksIn returns the requests of which an entry has a trace, oldest first.
+// requestsIn returns the requests found in e's records, leases and queues, oldest first.
 func asksIn(e *backends.Entry) (all []ask) {
 	add := func(runID string, a ask) {
 		if a.holder == "" || a.schedule == "" {
@@ -44,7 +44,7 @@ func asksIn(e *backends.Entry) (all []ask) {
 		}
 
 		add(s.RunID, ask{holder: s.Holder, at: *s.AcquiredAt, schedule: s.Schedule, zone: s.Zone})
-		for _, q := range s.Queue { // a waiter does not say which schedule it has
+		for _, q := range s.Queue { // a waiter has no schedule, so use the lease's
 			add(q.RunID, ask{holder: q.Holder, at: q.Since, schedule: s.Schedule, zone: s.Zone})
 		}
 	}
@@ -53,7 +53,8 @@ func asksIn(e *backends.Entry) (all []ask) {
 	return all
 }
 
-// tickAfter returns the tick that follows t, or the zero time if this host cannot read the schedule.
+// tickAfter returns the tick that follows t, or the zero time if this host cannot parse the
+// schedule.
 func tickAfter(t time.Time, expr, zone string) time.Time {
 	s := schedule.Recorded(expr, zone)
 	if s == nil {
@@ -62,10 +63,10 @@ func tickAfter(t time.Time, expr, zone string) time.Time {
 	return s.After(t)
 }
 
-// leeway is how early or late a host's cron may be.
+// leeway is how early or late a host's cron may start a job.
 const leeway = time.Minute
 
-// punctual reports whether a request was for the tick of its time.
+// punctual reports whether the request was for the tick that was current at the time.
 func punctual(a ask) bool {
 	if delay := a.at.Sub(a.tick); delay < leeway {
 		return delay > -2*leeway

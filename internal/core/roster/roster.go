@@ -1,7 +1,9 @@
-// Package roster finds out which hosts take part in a scheduled job, and which of them have gone silent.
+// Package roster determines which hosts are members of a scheduled job, and which members have gone
+// silent.
 //
-// No run reports that it is there. Each leaves a record anyway, and the store sums those up in a roster before it cleans
-// them away. A reader adds the newer ones in the same way. Adding a record twice changes nothing.
+// Hosts do not register. Membership is derived from the records that runs leave, which the store
+// summarises in a roster before deleting them. A reader applies newer records to the roster in the
+// same way. Applying a record is idempotent.
 package roster
 
 import (
@@ -15,24 +17,26 @@ import (
 )
 
 const (
-	// streak is how many ticks in a row make a holder take part, and how many it may miss before it is silent.
+	// streak is the number of consecutive ticks that a holder must request to become a member, and
+	// the number of missed ticks that makes a member silent.
 	streak = 3
 
-	// A roster has at most so many holders that take part. It has room for as many candidates, since all hosts of a new job
-	// are candidates at the same time.
+	// maxMembers limits a roster's members. The same limit applies to candidates for membership,
+	// because all hosts of a new job are candidates at the same time.
 	mostMembers = 500
 
-	// mostRetired is how many retired holders a roster remembers.
+	// maxRetired limits the retired holders that a roster keeps.
 	mostRetired = 100
 
-	// lateRecord is how long after its end a record may still be written.
+	// lateRecord is how long after a run's end its record may still be written.
 	lateRecord = time.Minute
 )
 
-// Always is a Selection.Roster that reads the roster of each key.
+// Always is a value for backends.Selection.Roster that reads the roster of every key.
 func Always(*backends.Entry) bool { return true }
 
-// Unsummed is a Selection.History that reads the records which a roster lacks.
+// Unsummed is a value for backends.Selection.History that reads the records which the roster does
+// not include yet.
 func Unsummed(e *backends.Entry, _ int) backends.Depth {
 	if e.Roster == nil {
 		return backends.Depth{}
@@ -45,8 +49,8 @@ func Unsummed(e *backends.Entry, _ int) backends.Depth {
 	return backends.Depth{Runs: &since, Refusals: &since}
 }
 
-// Of returns the roster of an entry with all that its records, leases and waiters add, or nil if no host has asked.
-// It does not change the entry.
+// Of returns e's roster, updated with e's records, leases and waiters, or nil if no host has
+// requested a tick. It does not modify e.
 func Of(e *backends.Entry) *backends.Roster {
 	asks := asksIn(e)
 	if len(asks) == 0 && (e.Roster == nil || len(e.Roster.Hosts) == 0) {
@@ -60,7 +64,7 @@ func Of(e *backends.Entry) *backends.Roster {
 	return b.roster()
 }
 
-// Merge returns what two rosters of one job know together. Either may be nil.
+// Merge combines two rosters of the same job. Either may be nil.
 func Merge(first, second *backends.Roster) *backends.Roster {
 	switch {
 	case second == nil:
@@ -86,7 +90,7 @@ func Merge(first, second *backends.Roster) *backends.Roster {
 	return b.roster()
 }
 
-// Retire voids all that a holder has asked so far, and reports whether the roster had any of it.
+// Retire discards all of holder's requests so far, and reports whether the roster had any.
 func Retire(r *backends.Roster, holder string, now time.Time) bool {
 	i := slices.IndexFunc(r.Hosts, func(h backends.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
 	if i < 0 {
@@ -97,7 +101,7 @@ func Retire(r *backends.Roster, holder string, now time.Time) bool {
 	return true
 }
 
-// book is a roster that is being added to.
+// builder accumulates requests into a roster.
 type book struct {
 	backends.Roster
 	hosts map[string]backends.Attendance
@@ -115,10 +119,11 @@ func newBook(from *backends.Roster) *book {
 	return b
 }
 
-// add takes in one request. They must come in the order of their times.
+// add applies one request. Requests must be added in chronological order.
 //
-// A backfill by hand says nothing about who runs a job, so a request for an old tick does not count. The exception is a
-// job that has never been started on time: something else than cron hands out its ticks.
+// A request for an old tick is ignored, because a manual backfill does not show which hosts
+// normally run the job. The exception is a job that has never started on time, whose ticks must be
+// assigned by something other than cron.
 func (b *book) add(a ask) {
 	if punctual(a) {
 		b.notePunctual(a.at)
@@ -153,7 +158,8 @@ func (b *book) noteTicks(ticks []time.Time, schedule, zone string) {
 	b.Ticks = newestTicks(b.Ticks, ticks)
 }
 
-// roster leaves out the holders whose streak has broken before they took part. So the names of pods do not pile up.
+// roster returns the result. It drops holders that stopped requesting ticks before they became
+// members, so that short-lived names, such as those of pods, do not accumulate.
 func (b *book) roster() *backends.Roster {
 	byLastSign := func(x, y backends.Attendance) int {
 		if order := schedule.Latest(y.Asked, y.Retired).Compare(schedule.Latest(x.Asked, x.Retired)); order != 0 {

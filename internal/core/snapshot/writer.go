@@ -37,7 +37,7 @@ type Writer struct {
 	cancel  context.CancelFunc
 	stopped chan struct{} // closed when the periodic writes have ended, which hands the fields below over to Finish
 
-	version string // of the document, as last confirmed by the store
+	version string // the document's version, as last confirmed by the store
 	saved   string // the output in that version
 	trimmed bool
 }

@@ -1,7 +1,8 @@
-// Package ledger replays a Kafka partition of layout 0.
+// Package ledger replays a Kafka partition that lockrun 0.1.0 (the "old release") wrote.
 //
-// There each record is a request, like LOCK or RELEASE, and only the records before it tell what came of it. So this
-// package has to decide exactly as release 73b7790 did. Times are milliseconds of the broker's clock.
+// Each record is a request, such as LOCK or RELEASE, whose result is not stored but follows from
+// the preceding records. This package must therefore apply exactly the same rules as the old
+// release. Times are in milliseconds on the broker's clock.
 package ledger
 
 import (
@@ -23,12 +24,13 @@ const Fence = `{"lockrun":2,"did":"migrated"}`
 type Record struct {
 	Offset int64
 	Time   int64
-	Epoch  int32 // of the leader that appended it
+	Epoch  int32 // epoch of the partition leader that appended the record
 	Value  []byte
-	Header []byte // "lockrun" of a request; nil for other records
+	Header []byte // a request's "lockrun" header; nil for other records
 }
 
-// IsRequest reports whether the old release has written a record with this key and value.
+// IsRequest reports whether a record with this key and value is a request written by the old
+// release.
 func IsRequest(key, value []byte) bool {
 	return bytes.IndexByte(key, 0) >= 0 && bytes.HasPrefix(value, []byte(`{"lockrun":1,"type":`))
 }
@@ -36,8 +38,8 @@ func IsRequest(key, value []byte) bool {
 // request is the value of a record.
 type request struct {
 	Type, Key, Owner string
-	Writer           string // a process, and
-	N                int64  // which of its records this is
+	Writer           string // identifies the writing process
+	N                int64  // sequence number among Writer's records
 
 	Token        int64
 	TTL          int64  `json:"ttl_ms"`
@@ -46,8 +48,8 @@ type request struct {
 	Holder, Host string
 	Slots, PID   int
 	Waited       int64 `json:"waited_us"`
-	Last         bool  // a refusal goes into the history
-	Unsure       bool  // the writer's earlier LOCKs are void, should one still arrive
+	Last         bool  // final attempt: record a refusal in the history
+	Unsure       bool  // ignore the writer's earlier LOCKs if they arrive late
 	Past         *past
 
 	Outcome    backends.Outcome
@@ -61,26 +63,27 @@ type request struct {
 	DoneAge  int64 `json:"done_ms"`
 }
 
-// Ledger is what the records so far amount to. Its zero value is an empty partition.
+// Ledger is the state that results from the records replayed so far. The zero value represents an
+// empty partition.
 type Ledger struct {
 	Fenced  bool
 	keys    map[string]*key
 	epoch   int32
-	elected int64 // the time of that epoch's first record
+	elected int64 // time of the first record in epoch
 }
 
-// key is the state of one key, with all that has left it.
+// key is the state of one key, together with its history and the run ids evicted from that state.
 type key struct {
 	state
 	name           string
-	offset         int64 // of its last record
+	offset         int64 // offset of the key's last record
 	keep           int
-	highest        int64 // of the tokens in runs
+	highest        int64 // highest token in runs
 	runs, refusals []layout0.Record
 	marks          map[string]run
 }
 
-// Add replays the next record. Like the old release, it passes over what it cannot read.
+// Add replays the next record. Like the old release, it skips records that it cannot parse.
 func (l *Ledger) Add(r Record) {
 	if r.Epoch != l.epoch {
 		l.epoch, l.elected = r.Epoch, r.Time
@@ -101,7 +104,9 @@ func (l *Ledger) Add(r Record) {
 	}
 
 	k := l.key(req.Key)
-	if knew.State != nil && knew.AsOf >= k.offset { // its writer also knew what the topic has forgotten since
+	// Prefer the header's state if it is up to date, because it also reflects records that the
+	// topic has since deleted.
+	if knew.State != nil && knew.AsOf >= k.offset {
 		k.state = *knew.State
 		k.keepMarks()
 	}
@@ -128,7 +133,7 @@ func (k *key) keepMarks() {
 	}
 }
 
-// record adds a record, or completes the one with its token.
+// record appends r to the history, or merges r into an existing record with the same token.
 func (k *key) record(r backends.Record) {
 	if old := k.recordOf(r.Token); old != nil {
 		*old = backends.Complete(*old, r)
@@ -156,7 +161,7 @@ func (k *key) recordOf(token int64) *backends.Record {
 	return nil
 }
 
-// Keys returns the keys as they are at this time of the broker.
+// Keys returns the state of all keys at now, a time on the broker's clock.
 func (l *Ledger) Keys(now time.Time) (all []layout0.Key) {
 	for _, k := range l.keys {
 		s := k.state
@@ -183,7 +188,7 @@ func (l *Ledger) Records(name string) []layout0.Record {
 	return slices.Concat(l.keys[name].runs, l.keys[name].refusals)
 }
 
-// Marks passes the run ids of a key to each.
+// Marks calls each with batches of the key's run ids.
 func (l *Ledger) Marks(name string, each func([]layout0.Mark) error) error {
 	runs := l.keys[name].marks
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(runs)), layout0.Batch) {

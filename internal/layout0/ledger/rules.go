@@ -9,20 +9,21 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// state is what decides the next request for a key. Each record's header has it as its writer knew it.
+// state determines the result of the next request for a key. Each record's header contains the
+// state as its writer last saw it.
 type state struct {
 	Time    int64 `json:"time_ms"`
 	Epoch   int32
 	Token   int64
 	Starts  int
 	Pause   *pause
-	Leases  []lease // by slot
-	Runs    []run   // the newest few
-	Dropped int64   // above the last offset that changed a run id which has left Runs
+	Leases  []lease // sorted by slot
+	Runs    []run   // the most recently used run ids
+	Dropped int64   // 1 + the last offset that changed a run id evicted from Runs
 	Gone    []sender
 }
 
-// remembered is how many Runs and Gone a state has.
+// remembered is the number of entries that state.Runs and state.Gone retain.
 const remembered = 8
 
 type pause struct {
@@ -32,7 +33,7 @@ type pause struct {
 }
 
 type lease struct {
-	sender             // of its last LOCK
+	sender             // sender of the lease's last LOCK
 	Slot, PID, Attempt int
 	Token              int64
 	Holder, Host       string
@@ -53,7 +54,7 @@ type run struct {
 	Offset   int64
 }
 
-// past is what the writer of a LOCK had found out about its run id.
+// past is the state of a LOCK's run id, as the writer looked it up at offset AsOf.
 type past struct {
 	run
 	AsOf int64 `json:"as_of"`
@@ -66,7 +67,7 @@ type sender struct {
 
 func (r *request) sender() sender { return sender{Owner: r.Owner, Writer: r.Writer, N: r.N} }
 
-// overtakenBy reports whether the request's writer sent s after it.
+// overtakenBy reports whether s identifies a later record with the same owner and writer as r.
 func (r *request) overtakenBy(s sender) bool {
 	return s.Owner == r.Owner && s.Writer == r.Writer && s.N > r.N
 }
@@ -91,7 +92,8 @@ func (l lease) at(t int64) layout0.Lease {
 	}
 }
 
-// advance sets the time. A new leader has another clock, so live leases begin again.
+// advance moves the state's clock to t. A new epoch restarts the TTL of live leases, because the
+// new partition leader has a different clock.
 func (s *state) advance(t int64, epoch int32) {
 	const maxSkew = 10 * 60 * 1000
 	if epoch == s.Epoch {
@@ -150,7 +152,7 @@ func (k *key) apply(r *request) {
 	}
 }
 
-// after is the end of a span that begins now, or 0 if there is no span.
+// after returns the time span milliseconds from now, or 0 if span is 0.
 func (k *key) after(span int64) int64 {
 	if span == 0 {
 		return 0
@@ -159,7 +161,7 @@ func (k *key) after(span int64) int64 {
 }
 
 func (k *key) lock(r *request, own *lease) {
-	if own != nil && own.live(k.Time) { // a repetition
+	if own != nil && own.live(k.Time) { // a retry of a granted LOCK
 		own.Expires, own.TTL = k.Time+r.TTL, r.TTL
 		if !r.overtakenBy(own.sender) {
 			own.sender = r.sender()
@@ -172,7 +174,7 @@ func (k *key) lock(r *request, own *lease) {
 
 	if p := r.Past; p != nil && k.run(r.RunID) == nil {
 		if p.AsOf+1 < k.Dropped {
-			return // its writer knew too little, and asks again
+			return // Past may be stale; the writer retries
 		}
 		if (p.Attempts > 0 || p.Done) && p.At >= k.Time-r.doneAge() {
 			*k.touch(r.RunID) = run{ID: r.RunID, Attempts: p.Attempts, At: p.At, Done: p.Done, Offset: k.offset}
@@ -261,7 +263,7 @@ func (k *key) release(r *request, l *lease) {
 	k.forget(r)
 }
 
-// undo takes a lease back with its attempt.
+// undo removes a lease and no longer counts its attempt.
 func (k *key) undo(l lease) {
 	k.drop(l.Token)
 	if l.RunID == "" {
@@ -286,7 +288,7 @@ func (k *key) unlock(r *request) {
 	}
 }
 
-// note adds a record that came without a release.
+// note adds a record that was written separately from a release.
 func (k *key) note(r backends.Record) {
 	if l := k.find(func(l lease) bool { return l.Token == r.Token }); l != nil {
 		k.presumeCrash(*l)
@@ -304,7 +306,7 @@ func (k *key) run(id string) *run {
 	return nil
 }
 
-// touch makes a run id the newest.
+// touch moves a run id to the end of k.Runs, adding it if necessary, and evicts the oldest ones.
 func (k *key) touch(id string) *run {
 	touched := *cmp.Or(k.run(id), &run{ID: id})
 	touched.At, touched.Offset = k.Time, k.offset
@@ -320,7 +322,8 @@ func (k *key) touch(id string) *run {
 	return &k.Runs[len(k.Runs)-1]
 }
 
-// dropRuns asks about each run id that is not running, oldest first.
+// dropRuns evicts the run ids for which drop returns true. It calls drop oldest first, and skips
+// run ids with an unreleased lease.
 func (k *key) dropRuns(drop func(run) bool) {
 	k.Runs = slices.DeleteFunc(k.Runs, func(r run) bool {
 		running := k.find(func(l lease) bool { return l.RunID == r.ID && !l.Released }) != nil

@@ -7,16 +7,17 @@ const (
 	undone = "undone: "
 )
 
-// Marked is the reason of a success that an operator has declared with lockrun done. why may be "".
+// Marked returns the reason for a success that an operator recorded with "lockrun done". why may be
+// empty.
 func Marked(why string) string { return strings.TrimSuffix(marked+": "+why, ": ") }
 
-// IsMarked reports whether a reason is that of [Marked], also if it was [Undone].
+// IsMarked reports whether reason came from [Marked], even if it was later passed to [Undone].
 func IsMarked(reason string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(reason, undone), marked)
 }
 
-// Undone adds to the reason of [Marked] that lockrun forget has taken the mark back.
+// Undone amends a [Marked] reason to show that "lockrun forget" revoked the mark.
 func Undone(reason string) string { return undone + reason }
 
-// IsUndone reports whether a reason is that of [Undone].
+// IsUndone reports whether reason came from [Undone].
 func IsUndone(reason string) bool { return strings.HasPrefix(reason, undone+marked) }

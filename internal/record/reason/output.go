@@ -7,7 +7,8 @@ const (
 	outputGoesTo   = ", since its output goes to "
 )
 
-// WithNoOutput adds to the reason of a run with --keep-output that there was none to keep. file is where it went, or "".
+// WithNoOutput appends a note that a run with --keep-output produced no output to keep. file is the
+// file to which the output was redirected, or "".
 func WithNoOutput(reason, file string) string {
 	note := printedNothing
 	if file != "" {
@@ -16,7 +17,7 @@ func WithNoOutput(reason, file string) string {
 	return strings.TrimPrefix(reason+"; "+note, "; ")
 }
 
-// CutNoOutput returns what [WithNoOutput] was given, and whether the reason is one of its results.
+// CutNoOutput reverses [WithNoOutput], and reports whether reason contained its note.
 func CutNoOutput(reason string) (before, file string, found bool) {
 	before, rest, found := strings.Cut(reason, printedNothing)
 	return strings.TrimSuffix(before, "; "), strings.TrimPrefix(rest, outputGoesTo), found

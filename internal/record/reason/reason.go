@@ -1,7 +1,8 @@
-// Package reason has the phrases in a record's reason that lockrun itself reads again.
+// Package reason defines the phrases in a record's reason that lockrun itself parses.
 //
-// Health, metrics and the ledger of ticks need to know why a run was skipped or stopped, and the records of all releases
-// say that only in words. So each phrase stands here beside its test. Stored records have these words: never change them.
+// Health checks, metrics and the tick ledger need to know why a run was skipped or stopped, and
+// records store that only as text. The function that builds a phrase is therefore kept next to the
+// one that matches it. Never change a phrase, because existing records contain it.
 package reason
 
 import (
@@ -18,48 +19,51 @@ const (
 	noAttempt   = "no attempt left"
 )
 
-// PauseAfter stands in the place of the operator in a pause that a key has given itself.
+// PauseAfter is recorded as the operator of an automatic pause.
 const PauseAfter = "--pause-after"
 
-// HeldBy begins the reason of a run that was skipped because somebody had the key.
+// HeldBy returns the start of the reason for a run that was skipped because holder held the key.
 func HeldBy(holder string) string { return heldBy + holder }
 
 // IsHeld reports whether a reason begins with [HeldBy].
 func IsHeld(reason string) bool { return strings.HasPrefix(reason, heldBy) }
 
-// PausedBy begins the reason of a run that was skipped because the key was paused.
+// PausedBy returns the start of the reason for a run that was skipped because the key was paused.
 func PausedBy(operator string) string { return pausedBy + operator }
 
 // IsPaused reports whether a reason begins with [PausedBy].
 func IsPaused(reason string) bool { return strings.HasPrefix(reason, pausedBy) }
 
-// ReplacedBy is part of the reason of a run that a run with --replace has stopped.
+// ReplacedBy returns part of the reason for a run that was stopped by another run's --replace.
 func ReplacedBy(holder string) string { return replacedBy + holder }
 
 // IsReplaced reports whether a reason contains [ReplacedBy].
 func IsReplaced(reason string) bool { return strings.Contains(reason, replacedBy) }
 
-// NewSchedule is the reason of a start with --catch-up whose tick is older than its schedule.
+// NewSchedule returns the reason for declining a --catch-up run whose tick predates the store's
+// first record of the schedule.
 func NewSchedule(tick string) string { return "tick " + tick + newSchedule }
 
-// IsNewSchedule reports whether a reason is that of [NewSchedule].
+// IsNewSchedule reports whether reason came from [NewSchedule].
 func IsNewSchedule(reason string) bool {
 	return strings.HasPrefix(reason, "tick ") && strings.HasSuffix(reason, newSchedule)
 }
 
-// Interrupted is the reason of a waiter that a signal has ended. obstacle says what it was waiting for.
+// Interrupted returns the reason for a waiter that was ended by a signal. obstacle describes what
+// blocked the waiter.
 func Interrupted(obstacle string) string { return interrupted + obstacle }
 
-// Obstacle returns what was in a run's way, whether or not the run was [Interrupted].
+// Obstacle returns what blocked a run, by removing any [Interrupted] prefix from reason.
 func Obstacle(reason string) string { return strings.TrimPrefix(reason, interrupted) }
 
-// The reasons of a refusal that comes from a backends.Caution.
+// The reasons for a refusal during the settling period after an outage. See backends.Caution.
 const (
 	Unreported = "its lease has run out, but it may still report how the job has ended"
 	Unordered  = "the store is back, and the runs that have waited for it are taking their places"
 )
 
-// OutOfAttempts begins the reason of a run that was refused because its run id has had all the starts that --attempts allows.
+// OutOfAttempts returns the start of the reason for a run that was refused because its run id has
+// reached the --attempts limit.
 func OutOfAttempts(runID string, used, allowed int) string {
 	return fmt.Sprintf("run %q has %s (%d of %d used)", runID, noAttempt, used, allowed)
 }
@@ -67,19 +71,21 @@ func OutOfAttempts(runID string, used, allowed int) string {
 // IsOutOfAttempts reports whether a reason contains [OutOfAttempts].
 func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, noAttempt) }
 
-// HalfDone ends the reason of a run that was refused after an attempt on this host was cut short in that way.
+// HalfDone returns the end of the reason for a run that was refused after the previous attempt, on
+// holder, was interrupted. how describes the interruption.
 func HalfDone(holder, how string) string {
 	return fmt.Sprintf("the last attempt started on %s and was cut short (%s), so its work may be half done", holder, how)
 }
 
-// For is the reason why a further key is held: the job with this key has it beside its own.
+// For returns the reason for a lease that job holds as an additional key.
 func For(job string) string { return fmt.Sprintf("for the job %q", job) }
 
-// Needs is the reason of a run that a further key has refused. It begins with neither [HeldBy] nor [PausedBy], because the
-// run's own key was free. So its tick stays owed.
+// Needs returns the reason for a run that was refused because an additional key was unavailable. It
+// begins with neither [HeldBy] nor [PausedBy], so that the tick stays owed, because the run's own
+// key was free.
 func Needs(key, obstacle string) string {
 	return fmt.Sprintf("it needs %q, which is %s", key, obstacle)
 }
 
-// IsNeeds reports whether a reason is that of [Needs].
+// IsNeeds reports whether reason came from [Needs].
 func IsNeeds(reason string) bool { return strings.HasPrefix(reason, `it needs "`) }

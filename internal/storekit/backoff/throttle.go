@@ -19,8 +19,9 @@ const (
 	Postponement = 10 * time.Second
 )
 
-// schedule has the delay after each rejection; the last delay repeats. The second attempt is for a server that was starting.
-// The third is for a server that gets a new password later than this host.
+// schedule lists the delay after each rejection; the last delay repeats. The second attempt allows
+// for a server that was still starting, and the third for a server that receives a new password
+// later than this host.
 var schedule = []time.Duration{10 * time.Second, 100 * time.Second, time.Minute}
 
 // Throttle decides when a rejected password may be sent again. The zero value allows an attempt. A Throttle is not safe for
@@ -28,7 +29,7 @@ var schedule = []time.Duration{10 * time.Second, 100 * time.Second, time.Minute}
 type Throttle struct {
 	count  int
 	recent [maxAttempts]time.Time // the latest rejections, newest first
-	due    time.Time              // of the next scheduled attempt
+	due    time.Time              // time of the next scheduled attempt
 	early  bool                   // the latest attempt was ahead of schedule
 }
 

@@ -85,7 +85,7 @@ func (d Dialer) resolve(ctx context.Context, network, addr string) ([]string, er
 
 	ips, err := cmp.Or(d.names, names).resolve(ctx, host)
 	if err != nil {
-		// Client libraries recognise a request that was never sent by the operation "dial".
+		// Client libraries check for Op "dial" to recognise a request that was never sent.
 		return nil, &Error{Step: Lookup, Err: &net.OpError{Op: "dial", Net: network, Err: err}}
 	}
 

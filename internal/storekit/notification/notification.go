@@ -1,9 +1,11 @@
-// Package notification puts a document into the notification of its change, which saves a waiting run one round trip.
+// Package notification embeds a changed document in its change notification, which saves a waiting
+// run one round trip.
 //
-// A server guards its channels less than its data. Any user of a PostgreSQL database may listen and notify, and the
-// channels of Redis are shared by all its databases. So the document is encrypted, and the key is the version that it
-// replaces. That is a random word which only those know who may read the document. Nobody else can read a notice or forge
-// one, and a watcher can open only the one that follows the version which it has.
+// Notification channels have weaker access control than data: any user of a PostgreSQL database can
+// LISTEN and NOTIFY, and Redis channels are shared by all databases. The document is therefore
+// encrypted with a key derived from its previous version, a random string known only to clients
+// that can read the document. No other client can read or forge a notification, and a watcher can
+// decrypt only the one that follows the version it has.
 package notification
 
 import (
@@ -18,10 +20,12 @@ import (
 
 type awaitedKey struct{}
 
-// Awaited marks a write that a run may be waiting for. No other write is worth sending twice.
+// Awaited marks a write that a run may be waiting for. Only such writes are worth the cost of
+// sending the document twice.
 func Awaited(ctx context.Context) context.Context { return context.WithValue(ctx, awaitedKey{}, true) }
 
-// Seal returns the notice of a write as base64, or "" if none is needed. replaced is the version before it.
+// Seal returns the base64-encoded, encrypted notification payload for written, or "" if none is
+// needed. replaced is the document's previous version.
 func Seal(ctx context.Context, replaced string, written backends.Item) string {
 	if replaced == "" || ctx.Value(awaitedKey{}) == nil {
 		return ""
@@ -33,7 +37,8 @@ func Seal(ctx context.Context, replaced string, written backends.Item) string {
 	return base64.StdEncoding.EncodeToString(sealed)
 }
 
-// Open returns the document that has replaced this version. It reports false for any other notice, and for an empty one.
+// Open decrypts notice and returns the document that replaced version. It returns false if notice
+// is empty or belongs to any other write.
 func Open(notice, name, version string) (backends.Item, bool) {
 	sealed, err := base64.StdEncoding.DecodeString(notice)
 	if err != nil || version == "" {
@@ -53,8 +58,8 @@ func Open(notice, name, version string) (backends.Item, bool) {
 
 func cipherOf(version string) cipher.AEAD {
 	key := sha256.Sum256([]byte("lockrun notice " + version))
-	block, _ := aes.NewCipher(key[:])              // the key has the right length
-	aead, _ := cipher.NewGCMWithRandomNonce(block) // the block is AES
+	block, _ := aes.NewCipher(key[:])              // cannot fail: the key has a valid length
+	aead, _ := cipher.NewGCMWithRandomNonce(block) // cannot fail for AES
 
 	return aead
 }

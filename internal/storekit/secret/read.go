@@ -14,8 +14,9 @@ const firstReadTimeout = time.Minute
 // ReadFile is [ReadWithin] with limits that suit certificates, keys and tokens.
 func ReadFile(path string) ([]byte, error) { return ReadWithin(path, maxFile, firstReadTimeout) }
 
-// ReadWithin is [ReadAtMost] with a timeout, for a pipe without a writer or a file system that hangs. Neither read can be
-// interrupted, so its goroutine stays behind. After a timeout, os.IsTimeout is true of the error.
+// ReadWithin is [ReadAtMost] with a timeout, for a pipe without a writer or a file system that
+// hangs. Neither read can be interrupted, so a timeout leaks a goroutine. The timeout error
+// satisfies os.IsTimeout.
 func ReadWithin(path string, limit int64, timeout time.Duration) ([]byte, error) {
 	var data []byte
 	done := make(chan error, 1)

@@ -1,4 +1,5 @@
-// Package secret reads passwords and authorities again, so that a run that lasts for hours outlives their rotation.
+// Package secret reads and rereads credentials and CA certificates, so that a long run survives
+// their rotation.
 package secret
 
 import (
@@ -10,11 +11,11 @@ import (
 
 const (
 	maxFile     = 8 << 20
-	readTimeout = time.Second // for a network file system that hangs
+	readTimeout = time.Second // in case a network file system hangs
 )
 
-// Reread returns what a file holds now, or nil if that cannot be read. It returns nil for anything but a regular file: a pipe
-// delivers only once, and may be the job's stdin.
+// Reread returns the current contents of a file, or nil if it cannot be read. It returns nil for
+// anything but a regular file, because a pipe can be read only once and may be the job's stdin.
 func Reread(path string) []byte {
 	if path == "" {
 		return nil
@@ -51,13 +52,14 @@ func readRegular(path string) []byte {
 	return text
 }
 
-// Login is a user and a password. On Redis and NATS, a user without a password may be the secret.
+// Login is a user name and password. On Redis and NATS, User may itself be the secret if Password
+// is empty.
 type Login struct{ User, Password string }
 
-// Origin is the config file in which a URL with a password was written.
+// Origin identifies the config file that defines a URL with a password.
 type Origin struct {
 	File string
-	Read func() (now Login, found bool) // nil if the URL is from elsewhere
+	Read func() (now Login, found bool) // rereads the credentials; nil if not from a file
 }
 
 // Hidden holds internal state inside an exported type.
@@ -71,17 +73,19 @@ func (h *Hidden) reveal() *Hidden { return h }
 // URL is a *backends.URL.
 type URL interface{ reveal() *Hidden }
 
-// OriginOf returns where a URL was written.
+// OriginOf returns the origin that SetOrigin recorded in u.
 func OriginOf(u URL) Origin { return u.reveal().origin }
 
-// SetOrigin notes where a URL was written. Copies of the URL keep that.
+// SetOrigin records where u was defined. Later copies of u keep the origin.
 func SetOrigin(u URL, o Origin) { u.reveal().origin = o }
 
 // ShareLogins makes all stores that are opened from u, or from later copies of u, share their authentication state.
 func ShareLogins(u URL) { u.reveal().logins = new(sync.Map) }
 
-// InheritLogins extends that sharing to a URL that a store has derived from its own.
+// InheritLogins makes derived, a URL that a store has built from its own, share the authentication
+// state of from.
 func InheritLogins(derived, from URL) { derived.reveal().logins = from.reveal().logins }
 
-// SharedLogins returns the map in which package logins stores that state, or nil if the state is not shared.
+// SharedLogins returns the map in which package logins keeps u's authentication state, or nil if
+// the state is not shared.
 func SharedLogins(u URL) *sync.Map { return u.reveal().logins }

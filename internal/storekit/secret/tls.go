@@ -7,20 +7,21 @@ import (
 	"sync"
 )
 
-// Roots are the authorities in a file that may change.
+// Roots holds the CA certificates from a file that may change.
 type Roots struct {
-	Read     func() []byte // returns PEM
-	Unusable error         // the result as long as Read has never returned a certificate
+	Read     func() []byte // returns the file's current PEM data
+	Unusable error         // the error until Read has returned a valid certificate
 
 	mu   sync.Mutex
 	text []byte
 	pool *x509.CertPool
 }
 
-// Current returns the same pool until the file changes. While the file is being replaced, that is the last good one.
+// Current returns the certificate pool, which stays the same until the file changes. If the file is
+// invalid, for example while it is being replaced, Current returns the last valid pool.
 func (r *Roots) Current() (*x509.CertPool, error) { return r.Take(r.Read()) }
 
-// Take is Current for a text that the caller has read.
+// Take is like Current, but uses PEM data that the caller has already read.
 func (r *Roots) Take(text []byte) (*x509.CertPool, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -33,12 +34,12 @@ func (r *Roots) Take(text []byte) (*x509.CertPool, error) {
 	}
 
 	if r.pool == nil {
-		return x509.NewCertPool(), r.Unusable // nil would trust the system's
+		return x509.NewCertPool(), r.Unusable // a nil pool would trust the system's CAs
 	}
 	return r.pool, nil
 }
 
-// Trust makes each new connection with c trust what roots returns then.
+// Trust makes each new connection that uses c call roots for its CA certificates.
 func Trust(c *tls.Config, roots func() (*x509.CertPool, error)) {
 	BeforeConnect(c, func(next *tls.Config) (err error) {
 		next.RootCAs, err = roots()
@@ -46,10 +47,11 @@ func Trust(c *tls.Config, roots func() (*x509.CertPool, error)) {
 	})
 }
 
-// BeforeConnect adds a step to [Current]. It may set RootCAs, or fail.
+// BeforeConnect registers a step that [Current] runs before each connection. The step may set
+// RootCAs or return an error.
 //
-// crypto/tls has a callback for a client's certificate, but none for its authorities. So the steps are kept in the callback for
-// servers, which a client never calls, and which each copy of the configuration has too.
+// crypto/tls has a callback for the client certificate, but none for root CAs. The steps are
+// therefore chained in GetConfigForClient, which TLS clients never call and which Clone preserves.
 func BeforeConnect(c *tls.Config, step func(next *tls.Config) error) {
 	earlier := c.GetConfigForClient
 	if earlier == nil {
@@ -66,7 +68,8 @@ func BeforeConnect(c *tls.Config, step func(next *tls.Config) error) {
 	}
 }
 
-// Current returns the configuration for a connection that begins now. c may be nil.
+// Current returns the configuration for a new connection, with up-to-date CA certificates. c may be
+// nil.
 func Current(c *tls.Config) (*tls.Config, error) {
 	if c == nil || c.GetConfigForClient == nil {
 		return c, nil

@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// locating are the parameters that choose a store. The others say how to reach it, or how to log in.
+// locating lists the parameters that identify a store. All others only affect how to connect or
+// authenticate.
 var locating = strings.Fields(`account context database db dbname domain endpoint host options port prefix region schema
 	search_path service socket table`)
 
@@ -21,9 +22,11 @@ var defaultPorts = map[string]string{
 	"postgres": "5432", "mysql": "3306", "etcd": "2379", "nats": "4222", "zookeeper": "2181", "kafka": "9092",
 }
 
-// Place says which store a URL means, without the login, TLS, and the order of the hosts. It has no secret.
+// Place returns a canonical identifier of the store at u, independent of credentials, TLS settings
+// and the order of hosts. It contains no secrets.
 //
-// Fallbacks store a hash of it. If a release changed the result for a URL, that store would lose what its fallbacks hold.
+// The result for a given URL must never change between releases, because fallback stores keep a
+// hash of it. A change would disconnect the store from its data in the fallbacks.
 func Place(u *backends.URL) string {
 	scheme := cmp.Or(plainSchemes[u.Scheme], strings.Replace(u.Scheme, "rediss", "redis", 1))
 

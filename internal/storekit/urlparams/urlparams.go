@@ -1,4 +1,5 @@
-// Package urlparams translates the URL parameters of other programs into lockrun's, so that a URL can be pasted as it is.
+// Package urlparams translates the URL parameters of other clients into lockrun's, so that an
+// existing connection URL works unchanged.
 package urlparams
 
 import (
@@ -10,13 +11,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// TLS is what one parameter says about TLS.
+// TLS is the TLS setting that one URL parameter implies.
 type TLS int
 
-// The last five are modes, from the weakest to the strongest.
+// The values from Off onward are complete modes, ordered from weakest to strongest.
 const (
 	Nothing TLS = iota
-	On          // with all checks, unless another parameter says NoName or NoChecks
+	On          // full verification, unless another parameter implies NoName or NoChecks
 	NoName
 	NoChecks
 
@@ -27,28 +28,30 @@ const (
 	VerifyFull
 )
 
-// Values maps the values of a parameter, in lower case, to what they say.
+// Values maps a parameter's lower-case values to the TLS settings that they imply.
 type Values map[string]TLS
 
-// Switch returns the values of a parameter that is true or false.
+// Switch returns the Values of a boolean parameter.
 func Switch(yes, no TLS) Values { return Values{"true": yes, "1": yes, "false": no, "0": no} }
 
-// modes are the values of lockrun's parameter tls.
+// modes maps each mode to its value in lockrun's "tls" parameter.
 var modes = map[TLS]string{
 	Off: "false", Preferred: "preferred", SkipVerify: "skip-verify", VerifyCA: "verify-ca", VerifyFull: "true",
 }
 
-// Table lists the parameters of one store.
+// Table describes the URL parameters that one store accepts.
 type Table struct {
-	Own     []string          // named in the error about an unknown parameter
-	Kept    string            // more that stay as they are, separated by spaces
-	Ignored string            // those that tune another client, and affect neither the lock nor its protection
-	Renamed map[string]string // from their name to ours
-	TLS     map[string]Values // together they become the parameter tls
+	Own  []string // lockrun's own, listed in the error for an unknown one
+	Kept string   // others that are passed through, space-separated
+	// Ignored lists, space-separated, the tuning options of other clients that affect neither
+	// locking nor security.
+	Ignored string
+	Renamed map[string]string // maps another client's name to lockrun's
+	TLS     map[string]Values // combined into the "tls" parameter
 }
 
-// Translate returns a copy of u that has only the parameters in Own and Kept, or a *backends.UsageError.
-// scheme is what the URL's scheme says about TLS.
+// Translate returns a copy of u that has only the parameters in Own and Kept, or a
+// *backends.UsageError. scheme is the TLS setting that the URL's scheme implies.
 func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 	ours := *u
 	ours.Query = map[string][]string{}
@@ -92,7 +95,7 @@ func (t Table) checkNames(u *backends.URL) error {
 	return u.Only(slices.Concat(t.Own, used)...)
 }
 
-// strongest returns the most protection that any parameter asks for.
+// strongest returns the most secure mode that the settings request.
 func strongest(said []TLS) TLS {
 	mode := slices.Max(said)
 
@@ -108,7 +111,8 @@ func strongest(said []TLS) TLS {
 	return On
 }
 
-// setMode raises the parameter tls to mode. It leaves a value that it does not know for URL.OptionalTLS to judge.
+// setMode raises u's "tls" parameter to at least mode. It leaves an unknown value unchanged, for
+// URL.OptionalTLS to validate.
 func setMode(u *backends.URL, mode TLS) {
 	given := Nothing
 	for known, value := range modes {

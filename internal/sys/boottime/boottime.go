@@ -1,6 +1,6 @@
-// Package boottime is the one clock by which a lease's deadline is judged: time since the host was started, going on
-// while it is suspended, never set by anybody. Go's own monotonic clock stops in suspend (golang/go#24595), so a laptop
-// that wakes up would believe that its lease is still good.
+// Package boottime provides the clock for all lease deadlines: the time since boot, which includes
+// suspend and cannot be set. Go's monotonic clock stops during suspend (golang/go#24595), so a
+// laptop that resumes would treat an expired lease as valid.
 package boottime
 
 import (
@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Now is the time since the host was started. It may be called at any time and by any goroutine, and costs one system
-// call. Time spent suspended is missing unless CountsSuspend.
+// Now returns the time since boot, which includes suspend only if [CountsSuspend] is true. It costs
+// one system call, and may be called at any time from any goroutine.
 func Now() time.Duration {
 	if simulated != nil {
 		return simulated()
@@ -17,14 +17,15 @@ func Now() time.Duration {
 	return now()
 }
 
-// CountsSuspend is false on FreeBSD, and in a sandbox that refuses Linux's boot clock.
+// CountsSuspend reports whether [Now] includes time spent suspended. It is false on FreeBSD, and in
+// a Linux sandbox that denies CLOCK_BOOTTIME.
 func CountsSuspend() bool { return countsSuspend() }
 
-// BootID is a random name of this boot: two readings differ if and only if the host was restarted in between. It is
-// empty where the system has none.
+// BootID returns a random identifier that changes if and only if the host reboots, or "" if the
+// system provides none.
 var BootID = sync.OnceValue(readBootID)
 
 var simulated func() time.Duration
 
-// Simulate replaces the clock. Call it before the first reading.
+// Simulate replaces the clock. Call it before the first call to Now.
 func Simulate(clock func() time.Duration) { simulated = clock }

@@ -1,6 +1,6 @@
 package boottime
 
-// Package guard uses this package, so it must not import os, strings or x/sys/unix.
+// This file must not import os, strings or x/sys/unix, because package guard depends on it.
 import (
 	"syscall"
 	"time"
@@ -12,7 +12,7 @@ const clockMonotonic, clockBoottime = 1, 7
 func now() time.Duration {
 	t, ok := read(clockBoottime)
 	if !ok {
-		t, _ = read(clockMonotonic) // or no deadline would ever come
+		t, _ = read(clockMonotonic) // a clock stuck at 0 would never reach a deadline
 	}
 	return t
 }

@@ -1,7 +1,9 @@
 //go:build unix
 
-// Package home keeps lockrun out of another user's home. The environment often names one: supervisord's user= leaves root's, and
-// sudo -E the caller's. Settings there are not this user's, and a folder that root makes there locks its owner out.
+// Package home keeps lockrun from using another user's home directory. The environment often points
+// to one: supervisord's user= keeps root's HOME, and sudo -E keeps the caller's. The configuration
+// there belongs to the other user, and a directory that root creates there would be inaccessible to
+// that user.
 package home
 
 import (
@@ -13,8 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Own returns getenv without the homes of others. If HOME is one, it becomes that of this user's account, or empty. A folder
-// like XDG_CONFIG_HOME becomes empty if it lies in one.
+// Own wraps getenv to hide other users' home directories. If HOME belongs to another user, it is
+// replaced with the home directory of uid, or "" if there is none. An XDG_* variable that points
+// into another user's home becomes empty.
 func Own(getenv func(string) string, uid int) func(string) string {
 	given := getenv("HOME")
 	foreign := isForeign(given, uid)
@@ -29,7 +32,8 @@ func Own(getenv func(string) string, uid int) func(string) string {
 			return value
 		case foreign && contains(given, value):
 			return ""
-		case inHomeOfAnotherAccount(value, uid) && !usableWithoutAccount(value, uid): // su changes only HOME
+		// su changes HOME, but leaves the XDG variables of the previous user.
+		case inHomeOfAnotherAccount(value, uid) && !usableWithoutAccount(value, uid):
 			return ""
 		}
 		return value
@@ -52,8 +56,9 @@ func StateDir(getenv func(string) string) string {
 	return filepath.Join(dir, "lockrun")
 }
 
-// isForeign reports whether a home belongs to another user. Root owns most folders that are nobody's home, like / or an image's
-// /app. So one of root's counts only if it is root's home, or closed to this process.
+// isForeign reports whether home belongs to a user other than uid. Root owns most directories that
+// are nobody's home, such as / or an image's /app, so a directory owned by root is foreign only if
+// it is root's home or is inaccessible to this process.
 func isForeign(home string, uid int) bool {
 	if !filepath.IsAbs(home) {
 		return false
@@ -85,7 +90,8 @@ func inHomeOfAnotherAccount(path string, uid int) bool {
 	return theirs != "" && theirs != "/" && contains(theirs, path)
 }
 
-// nearest returns the path or its closest parent that this process can see, and the owner of that.
+// nearest returns path, or its closest ancestor that this process can stat, together with the
+// owner's uid.
 func nearest(path string) (_ string, owner int) {
 	var stat unix.Stat_t
 
@@ -100,7 +106,7 @@ func contains(dir, path string) bool {
 	return strings.HasPrefix(filepath.Clean(path)+"/", filepath.Clean(dir)+"/")
 }
 
-// ofAccount returns the home in /etc/passwd, or "".
+// ofAccount returns the home directory of uid from the user database, or "".
 func ofAccount(uid int) string {
 	account, err := user.LookupId(strconv.Itoa(uid))
 	if err != nil || !filepath.IsAbs(account.HomeDir) {

@@ -1,4 +1,5 @@
-// Package duration writes a length of time for people. Unlike package ui, it is light enough for a program that imports lock.
+// Package duration formats durations for display. It is separate from package ui so that programs
+// which import package lock do not get ui's dependencies.
 package duration
 
 import (

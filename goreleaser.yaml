@@ -1,8 +1,9 @@
-# The archives and packages. make dist builds them, and .github/workflows/release.yml publishes them
-# in the repository of the git remote.
-# The Linux builds need a C compiler for each architecture (Debian: musl-tools for amd64, gcc-aarch64-linux-gnu for arm64):
-# for SQLite's C driver, and so that jobs inherit all ignored signals.
-# The Nix expression needs nix-hash (Debian: nix-bin), and is left out without it.
+# Defines the release archives and packages. "make dist" builds them, and
+# .github/workflows/release.yml publishes them to the repository of the git remote.
+#
+# The Linux builds use cgo for SQLite's C driver, and so that jobs inherit all ignored signals. They
+# need a C compiler for each architecture (Debian: musl-tools for amd64, gcc-aarch64-linux-gnu for
+# arm64). The Nix expression is skipped unless nix-hash is installed (Debian: nix-bin).
 version: 2
 project_name: lockrun
 
@@ -10,7 +11,7 @@ before:
   hooks:
     - go mod verify
     - scripts/package-docs dist-docs
-    # The tag has to agree with the program, and so with the changelog and the Action.
+    # The tag must match the version in main.go, and therefore the changelog and the Action.
     - sh -c 'grep -qF "lockrun {{ .Version }}\"" dist-docs/lockrun.1 || { echo "main.go has another version than {{ .Version }}"; exit 1; }'
 
 builds:
@@ -27,7 +28,7 @@ builds:
 
   - id: linux-arm64
     binary: lockrun
-    skip: '{{ isEnvSet "LOCKRUN_PACKAGE_ONE" }}' # for a test of the packages on this machine
+    skip: '{{ isEnvSet "LOCKRUN_PACKAGE_ONE" }}' # set by scripts/package-test
     goos: [linux]
     goarch: [arm64]
     env: [CGO_ENABLED=1, CC=aarch64-linux-gnu-gcc]
@@ -39,12 +40,12 @@ builds:
 
   - id: others
     binary: lockrun
-    skip: '{{ isEnvSet "LOCKRUN_PACKAGE_ONE" }}' # for a test of the packages on this machine
+    skip: '{{ isEnvSet "LOCKRUN_PACKAGE_ONE" }}' # set by scripts/package-test
     goos: [darwin, freebsd]
     goarch: [amd64, arm64]
     env: [CGO_ENABLED=0]
     flags: [-trimpath]
-    tags: [urfave_cli_no_docs, sqlite_omit_load_extension] # netgo would bypass the resolver of macOS
+    tags: [urfave_cli_no_docs, sqlite_omit_load_extension] # netgo would bypass macOS's resolver
     ldflags:
       - -s -w
     mod_timestamp: "{{ .CommitTimestamp }}"
@@ -53,7 +54,7 @@ archives:
   - id: default
     formats: [tar.gz]
     name_template: "{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}"
-    # The time of the commit, so that two builds of it are equal to the byte.
+    # Use the commit time, so that builds are reproducible.
     builds_info: {owner: root, group: root, mode: 0755, mtime: "{{ .CommitDate }}"}
     files:
       - {src: LICENSE, info: &info {owner: root, group: root, mode: 0644, mtime: "{{ .CommitDate }}"}}
@@ -100,11 +101,11 @@ sboms:
   - id: programs
     artifacts: binary
     documents: ["{{ .ProjectName }}_{{ .Version }}_{{ .Os }}_{{ .Arch }}.cdx.json"]
-    cmd: bash # in the folder dist
+    cmd: bash # runs in dist/
     args: [../scripts/sbom, "$artifact", "$document"]
 
-# These two are written into dist/, to be copied into a tap or a package set by hand. Without the name of a repository,
-# they would be left out.
+# The Homebrew cask and the Nix expression are written to dist/, to be copied into a tap or package
+# set manually. goreleaser skips them unless a repository name is set.
 homebrew_casks:
   - repository: {name: homebrew-tap}
     skip_upload: true
@@ -112,8 +113,9 @@ homebrew_casks:
     homepage: *homepage
     manpages: [man/lockrun.1]
     completions: {bash: completions/lockrun.bash, zsh: completions/_lockrun, fish: completions/lockrun.fish}
-    # Gatekeeper blocks a quarantined binary that is not notarized. hooks.post would generate Homebrew's deprecated postflight
-    # stanza. The outer braces pass Homebrew's own placeholder through goreleaser's templates.
+    # Gatekeeper blocks a quarantined binary that is not notarized. hooks.post would generate
+    # Homebrew's deprecated postflight stanza. The outer braces pass Homebrew's own placeholder
+    # through goreleaser's templates.
     custom_block: |
       postflight_steps do
         on_macos do
@@ -137,7 +139,7 @@ checksum:
   algorithm: sha256
 
 snapshot:
-  version_template: "1.4.0" # as in main.go, so that make dist needs no tag
+  version_template: "1.4.0" # same as main.go, so that "make dist" needs no tag
 
 changelog:
-  disable: true # CHANGELOG.md is written by hand
+  disable: true # CHANGELOG.md is not generated

@@ -1,4 +1,4 @@
-# Runs .ci/run as it expects: on Debian, as root, and with the right to make namespaces.
+# Runs .ci/run in the environment it expects: Debian, as root, with permission to create namespaces.
 name: ci
 on:
   push:
@@ -17,10 +17,10 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0} # the earlier releases are built from the history
+        with: {fetch-depth: 0} # tests build earlier releases from the git history
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
 
-      # It installs the servers that Debian lacks.
+      # micromamba installs the servers that Debian does not package.
       - uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
 

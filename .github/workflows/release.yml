@@ -1,8 +1,8 @@
-# Publishes a release when its tag is pushed. It goes to the repository that this runs in, and only once all tests have passed.
+# Publishes a release to the current repository when a version tag is pushed and all tests pass.
 name: release
 on:
   push:
-    tags: ["v[0-9]+.[0-9]+.[0-9]+"] # not v1, which only points the Action to a release
+    tags: ["v[0-9]+.[0-9]+.[0-9]+"] # excludes v1, the Action's moving tag
 permissions:
   contents: read
 
@@ -10,11 +10,11 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
-  # There are archives for macOS and FreeBSD, which ci only compiles.
+  # The release includes macOS and FreeBSD binaries, which ci compiles but does not run.
   smoke:
     uses: ./.github/workflows/smoke.yml
 
-  # goreleaser.yaml stops this job before any upload if the tag is not the version in main.go.
+  # goreleaser.yaml fails this job before any upload if the tag differs from the version in main.go.
   packages:
     needs: [ci, smoke]
     permissions:
@@ -33,7 +33,8 @@ jobs:
           GITHUB_TOKEN: ${{ github.token }}
           GORELEASER_CURRENT_TAG: ${{ github.ref_name }} # the commit may have other tags too
 
-      # They have the checksums of this build, and are copied into a tap or a package set by hand.
+      # The Homebrew cask and the Nix expression contain this build's checksums. Copy them into a
+      # tap or package set manually.
       - uses: actions/upload-artifact@v4
         with:
           name: homebrew-and-nix
@@ -41,7 +42,7 @@ jobs:
             dist/homebrew
             dist/nix
 
-  # Each image is built and tried on a machine of its own architecture.
+  # Each image is built and tested on a runner with the same architecture.
   images:
     needs: [packages]
     permissions:
@@ -71,7 +72,7 @@ jobs:
           ARCH: ${{ matrix.arch }}
         run: |
           echo "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-          image=ghcr.io/${GITHUB_REPOSITORY,,} # a registry takes only lower case
+          image=ghcr.io/${GITHUB_REPOSITORY,,} # image names must be lower case
           docker tag lockrun "$image:${GITHUB_REF_NAME#v}-$ARCH"
           docker push "$image:${GITHUB_REF_NAME#v}-$ARCH"
 

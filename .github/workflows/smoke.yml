@@ -1,4 +1,4 @@
-# Starts the builds that make ci can only compile.
+# Smoke-tests the macOS and FreeBSD builds, which "make ci" compiles but cannot run.
 name: smoke
 on:
   push:

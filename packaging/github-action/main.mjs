@@ -1,4 +1,5 @@
-// The step of action.yml: runs the input "run" under the lock, or else takes the lock for the rest of the job.
+// The main step of action.yml. It runs the "run" input under the lock or, without that input,
+// acquires the lock for the rest of the job.
 import { createHash } from "node:crypto";
 import { accessSync, constants, mkdtempSync, readFileSync, statSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
@@ -7,12 +8,12 @@ import { fileURLToPath } from "node:url";
 import { describe } from "./processes.mjs";
 import { execute, fail, input, report, saveState, stepEnvironment } from "./runner.mjs";
 
-// Without a URL, lockrun would lock a file that no other runner sees.
+// Without a URL, lockrun would use a local file that no other runner can see.
 if (input("backend") === "") {
   fail("the input backend is empty; GitHub gives no secrets to pull requests from forks");
 }
 
-// Not the trimmed input: a script may end with an escaped newline.
+// Do not use input(), which trims, because a script may end with an escaped newline.
 const command = process.env.INPUT_RUN ?? "";
 if (command === "" && input("timeout") !== "") {
   fail("the input timeout needs the input run, because lockrun cannot stop other steps; use timeout-minutes for those");
@@ -30,7 +31,8 @@ const env = {
   LOCKRUN_HOLDER: process.env.LOCKRUN_HOLDER || `${process.env.GITHUB_REPOSITORY}#${process.env.GITHUB_RUN_ID}`,
 };
 
-// These are flags, so that a lockrun that is too old for one refuses it, and a nested one does not inherit it.
+// Pass these as flags instead of environment variables, so that an older lockrun rejects an option
+// that it does not support, and a nested lockrun does not inherit them.
 const flags = [
   ...["wait", "slots", "timeout"].filter((name) => input(name) !== "").map((name) => `--${name}=${input(name)}`),
   ...furtherKeys.map((key) => `--with=${key}`),
@@ -43,12 +45,13 @@ if (command === "") {
   process.exit(await execute(lockrun, [...flags, "--", ...shell], env, { onStart: saveProgram }));
 }
 
-// saveProgram lets post.mjs stop this step's lockrun, if a cancel does not reach it.
+// saveProgram records this step's lockrun process, so that post.mjs can stop it if a cancellation
+// does not reach it.
 function saveProgram(pid) {
   saveState("program", describe(pid) ?? null);
 }
 
-// installed returns the lockrun on the PATH, if there is one.
+// installed returns the path of the lockrun in PATH, or undefined.
 function installed() {
   const folders = process.env.PATH.split(delimiter);
   return folders.map((folder) => resolve(folder, "lockrun")).find(isProgram);
@@ -63,7 +66,7 @@ function isProgram(path) {
   }
 }
 
-// download also puts lockrun on the PATH of the later steps.
+// download fetches lockrun, adds it to the PATH of later steps, and returns its path.
 async function download() {
   const script = fileURLToPath(new URL("download", import.meta.url));
   const code = await execute("bash", [script, folder], stepEnvironment());
@@ -75,10 +78,11 @@ async function download() {
   return join(folder, "lockrun");
 }
 
-// hold takes the lease, and leaves post.mjs what it needs to release it.
+// hold acquires the lease, and saves the state that post.mjs needs to release it.
 async function hold() {
-  // The parent is the runner's process for this job, so the lease ends even if the post step never runs. In a job's container
-  // the parent is outside, and process 1 lives as long as the job.
+  // Tie the lease to the parent, the runner's process for this job, so that the lease ends even if
+  // the post step never runs. In a container job, the parent is outside the container (ppid is 0),
+  // but process 1 lives as long as the job.
   const job = process.ppid || 1;
   const result = join(folder, "lease.json");
 
@@ -88,11 +92,12 @@ async function hold() {
     fail(`did not get the lock "${input("key")}" (exit code ${code})`, code);
   }
 
-  // The pid is that of lockrun's background process, which renews the lease.
+  // pid identifies lockrun's background process, which renews the lease.
   const { key, token, slot, host, pid } = JSON.parse(readFileSync(result, "utf8"));
   const marks = [key, ...furtherKeys].map((key) => `${digest(key)}:${digest(`${host} ${pid}`)}`);
 
-  // With this variable, a lockrun in a later step knows that it would wait for its own job. nested.go has the format.
+  // This variable lets a lockrun in a later step detect that it would wait for its own job. The
+  // format is defined in internal/cli/nested.
   report("GITHUB_ENV", `LOCKRUN_ENCLOSING=${[process.env.LOCKRUN_ENCLOSING, ...marks].join(" ").trim()}`);
   report("GITHUB_OUTPUT", `token=${token}`);
   report("GITHUB_OUTPUT", `slot=${slot}`);

@@ -1,6 +1,8 @@
-// The post step of action.yml: releases the lease that main.mjs has taken, and records how the job ended.
+// The post step of action.yml. It releases the lease that main.mjs acquired, and records the job's
+// result.
 //
-// It reads no input but job-status. Inside nested composite actions, the runner gives a post step the wrong ones.
+// It reads no input except job-status, because the runner passes the wrong inputs to a post step
+// inside nested composite actions.
 import { spawnSync } from "node:child_process";
 
 import { canSeeProcesses, describe, follow, isSame, stop, variable } from "./processes.mjs";
@@ -8,7 +10,7 @@ import { execute, fail, input, state, stepEnvironment, warn } from "./runner.mjs
 
 const codeLost = 79;
 
-// A cancel is recorded like a command that INT has ended.
+// A cancellation is recorded like a command that was killed by SIGINT.
 const statusOf = { success: 0, failure: 1, cancelled: 130 };
 
 await stopMainStep(state("program"));
@@ -18,8 +20,9 @@ if (lease) {
   await finish();
 }
 
-// stopMainStep ends the lockrun of the main step, if a cancel has not. In a container job the runner signals only its own
-// docker exec, which passes nothing on. If lockrun has to be killed, its guard kills the command and ends the lease.
+// stopMainStep stops the main step's lockrun if it survived a cancellation. In a container job, the
+// runner signals only its own "docker exec", which does not forward signals. If lockrun has to be
+// killed, its guard kills the command and releases the lease.
 async function stopMainStep(program) {
   if (program) {
     const isProgram = (p) => isSame(p, program);
@@ -38,11 +41,12 @@ async function finish() {
   }
 }
 
-// jobStatus returns the exit code to record. Only a certain success may mark a run id as done.
+// jobStatus returns the exit code to record. An uncertain result counts as a failure, because a
+// success marks the run id as done.
 function jobStatus() {
   const status = statusOf[input("job-status")];
 
-  // Inside a composite action, act reports the status of that action, and not that of the job.
+  // Inside a composite action, act reports that action's status instead of the job's.
   const unreliable = status === statusOf.success && lease.inCompositeUnderAct;
   if (status === undefined || unreliable) {
     warn(`the runner does not say how the job ended, so the run of "${lease.key}" is recorded as failed; ` +
@@ -53,16 +57,19 @@ function jobStatus() {
   return status;
 }
 
-// stopLeftovers ends what the job has started under the lock. It returns why the lock cannot be released, if anything may be left.
+// stopLeftovers stops the processes that the job started under the lock. If any may remain, it
+// returns the reason why the lock cannot be released.
 //
-// The runner signals only a step's shell, so the program that the shell has started goes on. The runner kills it by its
-// RUNNER_TRACKING_ID, but only after this step. So this signals no process that the runner would spare, and only waits for those.
+// The runner signals only a step's shell, so the shell's children keep running. The runner later
+// kills them by their RUNNER_TRACKING_ID, but only after this step. stopLeftovers signals only
+// processes that the runner would kill, and waits for the others.
 async function stopLeftovers() {
   if (!canSeeProcesses) {
     return "this system does not show whether its programs have ended";
   }
 
-  // sudo and env -i hide the variables. But steps share the runner's process group, and a container has nothing but the job.
+  // sudo and env -i hide the environment variables, so also match the runner's process group, which
+  // all steps share. In a container, every process belongs to the job.
   const { group, parent } = describe(process.pid);
   const isMarked = (p) => variable(p, "LOCKRUN_ENCLOSING")?.includes(lease.mark);
   const isOfJob = (p) => parent === 0 || p.group === group || isMarked(p);
@@ -78,7 +85,7 @@ async function stopLeftovers() {
 async function release(status) {
   const { lockrun, key, token } = lease;
 
-  // Its complaint about a lease that is gone would be wrong after an early release.
+  // If a step has already released the lease, "lockrun release" would wrongly report it as lost.
   if (wasReleased()) {
     return;
   }
@@ -94,7 +101,8 @@ async function release(status) {
   }
 }
 
-// wasReleased reports whether a step has run lockrun release. A lease that was broken or ran out has another outcome.
+// wasReleased reports whether a step has run "lockrun release". A lease that was unlocked or
+// expired has a different outcome in the history.
 function wasReleased() {
   const args = ["history", "--json", "--outcome=succeeded,failed", "--", lease.key];
   const { stdout } = spawnSync(lease.lockrun, args, { env: leaseEnvironment(), encoding: "utf8", maxBuffer: Infinity });
@@ -102,7 +110,8 @@ function wasReleased() {
   return (stdout ?? "").includes(`"token":${lease.token},`);
 }
 
-// leaseEnvironment has the options with which the lease was taken. Later steps may have changed the variables.
+// leaseEnvironment returns the environment with the options that were used to acquire the lease,
+// because later steps may have changed the LOCKRUN_* variables.
 function leaseEnvironment() {
   const others = Object.entries(stepEnvironment()).filter(([name]) => !name.startsWith("LOCKRUN_"));
   return { ...Object.fromEntries(others), ...lease.options };

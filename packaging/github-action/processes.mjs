@@ -1,13 +1,16 @@
-// Finds and stops what the steps of a job have left running. It reads /proc, so it sees something only on Linux.
+// Finds and stops the processes that a job's steps left running. It reads /proc, so it works only
+// on Linux.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
-// How long a process may take to end after a signal. The runner allows a cancelled step the same time.
+// How long a process may take to exit after a signal, in milliseconds. The runner gives a cancelled
+// step the same time.
 const patience = 10_000;
 
 export const canSeeProcesses = existsSync("/proc/self/stat");
 
-// describe returns a living process, or undefined. Its start tells it from a later one with the same pid.
+// describe returns the details of a live process, or undefined. The start time distinguishes the
+// process from a later one with the same pid.
 export function describe(pid) {
   const stat = read(pid, "stat");
   const end = stat.lastIndexOf(")");
@@ -24,7 +27,8 @@ export function isSame(a, b) {
   return a?.pid === b.pid && a.start === b.start;
 }
 
-// variable returns the value with which a process was started. Those of another user cannot be read.
+// variable returns a variable from p's initial environment. The environment of another user's
+// process is unreadable.
 export function variable(p, name) {
   const entry = read(p.pid, "environ").split("\0").find((entry) => entry.startsWith(`${name}=`));
   return entry?.slice(name.length + 1);
@@ -38,8 +42,9 @@ function read(pid, file) {
   }
 }
 
-// follow returns a function that lists the processes for which isRoot is true, and their descendants. A process stays in the list
-// when its parent dies. This process and its ancestors are never in it.
+// follow returns a function that lists the processes for which isRoot is true, and their
+// descendants. A process stays in the list when its parent dies. This process and its ancestors are
+// never listed.
 export function follow(isRoot) {
   const ourselves = new Set();
   for (let p = describe(process.pid); p; p = describe(p.parent)) {
@@ -61,7 +66,8 @@ export function follow(isRoot) {
   };
 }
 
-// stop sends TERM and then KILL to those processes of a list for which maySignal is true. It returns those that are left.
+// stop sends SIGTERM and then SIGKILL to the processes in list() for which maySignal is true. It
+// returns the listed processes that remain.
 export async function stop(list, maySignal) {
   for (const signal of ["SIGTERM", "SIGKILL"]) {
     const targets = list().filter(maySignal);
@@ -83,6 +89,6 @@ function send(p, signal) {
   try {
     process.kill(p.pid, signal);
   } catch {
-    // It has ended, or belongs to another user. The next look shows which.
+    // The process has exited or belongs to another user. The next poll shows which.
   }
 }

@@ -1,14 +1,15 @@
-// What both steps of action.yml need from GitHub's runner.
+// Helpers through which both steps of action.yml interact with GitHub's runner.
 import { spawn } from "node:child_process";
 import { appendFileSync, writeSync } from "node:fs";
 import { constants } from "node:os";
 
-// input has no white space around it: folded YAML ends with a newline, which would make a key another one.
+// input returns an action input, trimmed, because a folded YAML scalar ends with a newline that
+// would change the key.
 export function input(name) {
   return (process.env[`INPUT_${name.toUpperCase()}`] ?? "").trim();
 }
 
-// saveState leaves a value for the post step. The runner keeps it after a cancel too.
+// saveState saves a value for the post step. The value survives a cancellation.
 export function saveState(name, value) {
   report("GITHUB_STATE", `${name}=${JSON.stringify(value)}`);
 }
@@ -37,13 +38,15 @@ function annotate(level, message) {
   writeSync(2, `::${level}::lockrun: ${escaped}\n`);
 }
 
-// stepEnvironment returns the variables that a step with run: has. The runner gives an action more, which hold secrets.
+// stepEnvironment returns the environment that a "run:" step would have. It removes the variables
+// that the runner gives only to actions, because they contain secrets.
 export function stepEnvironment() {
   const actionsOnly = /^(INPUT_(KEY|RUN|BACKEND|TTL|WAIT|SLOTS|TIMEOUT|WITH|JOB-STATUS)|STATE_(lease|program)|ACTIONS_(RUNTIME_TOKEN|(RUNTIME|CACHE|RESULTS)_URL))$/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !actionsOnly.test(name)));
 }
 
-// execute returns a program's exit code. The runner signals only this process when it cancels a step, so it passes signals on.
+// execute runs a program and returns its exit code. It forwards signals, because the runner signals
+// only this process when it cancels a step.
 export async function execute(program, args, env, { stdout = "inherit", onStart } = {}) {
   const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
   const forward = (signal) => child.kill(signal);

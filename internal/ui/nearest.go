@@ -7,8 +7,8 @@ import (
 	"github.com/xrash/smetrics"
 )
 
-// Nearest returns the name of which word is most likely a misspelling, or "". Names that differ
-// only in their digits, such as job-1 and job-2, are not considered misspellings.
+// Nearest returns the entry of names that word most likely misspells, or "". Names that differ only
+// in their digits, such as job-1 and job-2, are not considered misspellings.
 func Nearest(word string, names []string) (nearest string) {
 	const longest = 255
 

@@ -22,7 +22,7 @@ if (lease) {
 
 // stopMainStep stops the main step's lockrun if it survived a cancellation. In a container job, the
 // runner signals only its own "docker exec", which does not forward signals. If lockrun has to be
-// killed, its guard kills the command and releases the lease.
+// killed, its guard kills the command and usually releases the lease.
 async function stopMainStep(program) {
   if (program) {
     const isProgram = (p) => isSame(p, program);

@@ -44,7 +44,7 @@ func asksIn(e *backends.Entry) (all []ask) {
 		}
 
 		add(s.RunID, ask{holder: s.Holder, at: *s.AcquiredAt, schedule: s.Schedule, zone: s.Zone})
-		for _, q := range s.Queue { // a waiter has no schedule, so use the lease's
+		for _, q := range s.Queue { // waiters do not record a schedule, so use the lease's
 			add(q.RunID, ask{holder: q.Holder, at: q.Since, schedule: s.Schedule, zone: s.Zone})
 		}
 	}

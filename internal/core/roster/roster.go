@@ -122,8 +122,8 @@ func newBook(from *backends.Roster) *book {
 // add applies one request. Requests must be added in chronological order.
 //
 // A request for an old tick is ignored, because a manual backfill does not show which hosts
-// normally run the job. The exception is a job that has never started on time, whose ticks must be
-// assigned by something other than cron.
+// normally run the job. The exception is a job that has never started on time, which indicates that
+// something other than cron assigns its ticks.
 func (b *book) add(a ask) {
 	if punctual(a) {
 		b.notePunctual(a.at)

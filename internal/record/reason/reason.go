@@ -80,9 +80,9 @@ func HalfDone(holder, how string) string {
 // For returns the reason for a lease that job holds as an additional key.
 func For(job string) string { return fmt.Sprintf("for the job %q", job) }
 
-// Needs returns the reason for a run that was refused because an additional key was unavailable. It
-// begins with neither [HeldBy] nor [PausedBy], so that the tick stays owed, because the run's own
-// key was free.
+// Needs returns the reason for a run that was refused because an additional key was unavailable.
+// The run's own key was free, so its tick must stay owed. The reason therefore begins with neither
+// [HeldBy] nor [PausedBy].
 func Needs(key, obstacle string) string {
 	return fmt.Sprintf("it needs %q, which is %s", key, obstacle)
 }

@@ -1,6 +1,7 @@
 package boottime
 
-// This file must not import os, strings or x/sys/unix, because package guard depends on it.
+// On Linux, this package must not import os, strings or x/sys/unix, because package guard depends
+// on it and must be initialised before the store client libraries.
 import (
 	"syscall"
 	"time"

@@ -11,11 +11,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// maxBacklog bounds the memory that a frozen store costs.
+// maxBacklog limits the number of changes queued for an unresponsive member store.
 const maxBacklog = 1024
 
-// backlog sends a slow store the changes that the majority made without it. Otherwise it would never have a lease, and the
-// loss of one other store's data would free the key. Each change is tried once: the next heartbeat brings another.
+// backlog sends a slow member store the changes that a majority accepted without it. Otherwise that
+// member would never store a lease, and data loss on just one other member would free the key.
+// Changes are not retried, because the next heartbeat writes a newer version.
 type backlog struct {
 	store   backends.Store
 	timeout time.Duration
@@ -23,9 +24,9 @@ type backlog struct {
 	cancel  context.CancelFunc
 
 	mu      sync.Mutex
-	waiting map[string]*cell // the newest change of each name; nil deletes
+	waiting map[string]*cell // the latest change per name; nil means delete
 	sending map[string]*cell
-	drained chan struct{} // nil unless drain runs
+	drained chan struct{} // nil unless drain is running
 }
 
 func newBacklog(store backends.Store, timeout time.Duration) *backlog {
@@ -33,7 +34,8 @@ func newBacklog(store backends.Store, timeout time.Duration) *backlog {
 	return &backlog{store: store, timeout: timeout, ctx: ctx, cancel: cancel, waiting: map[string]*cell{}}
 }
 
-// note takes a change that was agreed on. If it has arrived, it is only sent again to overrule an older one on its way.
+// enqueue queues a committed change. If the member already has the change (arrived), it is resent
+// only to supersede an older change that is still in flight.
 func (b *backlog) note(name string, change *cell, arrived bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,7 +66,7 @@ func (b *backlog) drain() {
 	}
 }
 
-// take returns the changes to send next. If there are none, drain has to end.
+// take returns the next changes to send. If there are none, drain must exit.
 func (b *backlog) take() map[string]*cell {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -78,7 +80,8 @@ func (b *backlog) take() map[string]*cell {
 	return b.sending
 }
 
-// send makes one change. As Paxos requires, a store that has promised a higher ballot is left alone.
+// send applies one change. As Paxos requires, it does not write if the member has promised a higher
+// ballot.
 func (b *backlog) send(ctx context.Context, name string, change *cell) error {
 	if change == nil {
 		return b.store.Delete(ctx, name)
@@ -103,7 +106,7 @@ func (b *backlog) send(ctx context.Context, name string, change *cell) error {
 	return err
 }
 
-// close waits a moment for the last changes, which include a run's done-mark.
+// close waits briefly for the remaining changes, which may include a run's done-mark.
 func (b *backlog) close() {
 	defer b.cancel()
 

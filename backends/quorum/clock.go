@@ -8,11 +8,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// maxSkew is how far the clocks that decide may differ. Leases would allow for any skew, but the names of ticks, the ends of
-// pauses and the ages of records need the true time.
+// maxSkew is the largest tolerated difference between the bounds of the members' clocks. Leases are
+// safe with any skew, but tick names, pause expiry and record ages need the real time.
 const maxSkew = 10 * time.Second
 
-// Blur implements backends.Blurred.
+// Blur implements [backends.Blurred]. It returns the largest clock uncertainty observed so far.
 func (q *Store) Blur() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -20,11 +20,13 @@ func (q *Store) Blur() time.Duration {
 	return q.blur
 }
 
-// bounds combines the times of a majority, whose clocks may differ.
+// bounds derives a lower and an upper bound for the time from the clocks of at least a majority.
 //
-// More than half of all stores are at or above low, and more than half at or below high. So the low of one answer is never above
-// the high of another, whichever stores gave them, except for the time that has passed. That is what leases need: they run from
-// high, and others judge them by low. If three of three answer, both are the middle clock.
+// A majority of all members is at or above low, and a majority is at or below high. Because
+// majorities overlap, low from one read never exceeds high from another, whichever members
+// responded, except by the time elapsed between the reads. Leases rely on this: they start at high,
+// and other runs check their expiry against low. If three of three members respond, both bounds are
+// the median clock.
 func (q *Store) bounds(answers map[int]reading) (low, high time.Time) {
 	var times []time.Time
 	for _, a := range answers {
@@ -35,7 +37,8 @@ func (q *Store) bounds(answers map[int]reading) (low, high time.Time) {
 	return times[len(times)-q.majority()], times[q.majority()-1]
 }
 
-// clock returns the time halfway between the bounds. It fails if they are too far apart to tell which clock is wrong.
+// clock returns the midpoint of the bounds. It fails if they are more than maxSkew apart, because
+// it cannot determine which clock is wrong.
 func (q *Store) clock(answers map[int]reading) (time.Time, error) {
 	low, high := q.bounds(answers)
 	skew := max(0, high.Sub(low))

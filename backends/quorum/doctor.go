@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Scope implements backends.Scoped.
+// Scope implements [backends.Scoped].
 func (q *Store) Scope(ctx context.Context) (string, error) {
 	scopes := make([]string, len(q.of))
 	err := backends.Each(len(q.of), func(i int) (err error) {
@@ -26,7 +26,8 @@ func (q *Store) Scope(ctx context.Context) (string, error) {
 	return "a majority of: " + strings.Join(scopes, "; "), err
 }
 
-// Doctor implements backends.Doctor.
+// Doctor implements [backends.Doctor]. It checks each member, compares their clocks, and detects
+// hosts that are the same server.
 func (q *Store) Doctor(ctx context.Context) []backends.Check {
 	clocks := make(chan backends.Check)
 	go func() { clocks <- q.checkClocks(ctx) }()
@@ -42,8 +43,9 @@ func (q *Store) Doctor(ctx context.Context) []backends.Check {
 	return slices.Concat(slices.Concat(found...), q.findAliases(ctx), []backends.Check{<-clocks})
 }
 
-// findAliases has a finding if two hosts are one server. Each is asked to create the same document, and only the second
-// name of a server finds it there. A server that fails is for its own checks to report.
+// findAliases reports hosts that are the same server. It creates the same document through every
+// host, so a conflict reveals a second name for one server. Other errors are left for the member's
+// own checks to report.
 func (q *Store) findAliases(ctx context.Context) []backends.Check {
 	name := "doctor/" + rand.Text()
 	found := make([]backends.Check, len(q.of))
@@ -58,16 +60,16 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 		}
 		return nil
 	})
-	_ = backends.Each(len(q.of), func(i int) error { return q.of[i].Delete(ctx, name) }) // nobody reads it if it stays
+	_ = backends.Each(len(q.of), func(i int) error { return q.of[i].Delete(ctx, name) }) // a leftover is harmless
 
 	return slices.DeleteFunc(found, func(c backends.Check) bool { return c.Cause == "" })
 }
 
-// checkClocks finds a wrong clock while the others still outvote it.
+// checkClocks warns about a wrong clock while the other members still outvote it.
 func (q *Store) checkClocks(ctx context.Context) backends.Check {
 	offsets := make([]time.Duration, len(q.of))
 	err := backends.Each(len(q.of), func(i int) error {
-		_, now, err := q.of[i].Load(ctx, "k/now") // even a user for only some keys can read it
+		_, now, err := q.of[i].Load(ctx, "k/now") // readable even with a per-key ACL
 		offsets[i] = time.Until(now)
 		return err
 	})

@@ -13,14 +13,16 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// oldCopies is layout 0, in which each server had a copy of everything, and a majority counted. A migration needs all
-// servers: without one, it could not tell whether a pause had a majority.
+// oldCopies reads layout 0 (the format of release 0.1.0), in which every server had a full copy of
+// the data and the majority decided. Migration requires all servers, because otherwise it could not
+// determine whether a pause had a majority.
 type oldCopies struct {
 	store  *Store
 	copies []layout0.Source
 }
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun migrate access to the data of release 0.1.0. It returns nil if the members
+// cannot have such data.
 func (q *Store) Layout0(timeout time.Duration) layout0.Source {
 	o := &oldCopies{store: q}
 	for _, s := range q.of {
@@ -62,15 +64,17 @@ func (o *oldCopies) Keys(ctx context.Context) (all []layout0.Key, err error) {
 	return all, nil
 }
 
-// newestGranted returns the copy with the last token that was granted. A server that answered late may have a higher one,
-// which nobody got. Less than a majority can have a lower one, so the lowest majority has it.
+// newestGranted returns the copy with the last granted token. A server that responded late may have
+// a higher token that no run received. Only a minority can have a lower token, so the granted token
+// is the highest among the majority with the lowest tokens.
 func (o *oldCopies) newestGranted(copies []layout0.Key) layout0.Key {
 	slices.SortFunc(copies, func(a, b layout0.Key) int { return cmp.Or(cmp.Compare(a.Token, b.Token), b.Starts-a.Starts) })
 	return copies[min(o.store.majority(), len(copies))-1]
 }
 
-// agreed has the counters, the pause and the leases of a majority. One copy of a live lease is enough,
-// since its holder may not know yet that other servers have lost theirs.
+// agreed merges the copies of a key into the counters, pause and leases that a majority has. A live
+// lease needs only one copy, because its holder may not have noticed yet that the other servers
+// lost theirs.
 func (o *oldCopies) agreed(copies []layout0.Key) layout0.Key {
 	newest := o.newestGranted(copies)
 	k := layout0.Key{Name: newest.Name, Token: newest.Token, Starts: newest.Starts}
@@ -98,9 +102,10 @@ func (o *oldCopies) agreed(copies []layout0.Key) layout0.Key {
 	return k
 }
 
-// Records returns each run once. A server that missed its end may call it crashed, or know it by another token.
+// Records returns one record per run. A server that missed the end of a run may have recorded it as
+// crashed, or under a different token.
 func (o *oldCopies) Records(ctx context.Context, key string) (all []layout0.Record, err error) {
-	places := map[string]int{} // by id, and by token
+	places := map[string]int{} // index into all, by ID and by token
 	for _, source := range o.copies {
 		records, err := source.Records(ctx, key)
 		if err != nil {
@@ -127,7 +132,8 @@ func (o *oldCopies) Records(ctx context.Context, key string) (all []layout0.Reco
 	return all, nil
 }
 
-// knowsBetter trusts the run itself most, then an operator, and last a successor that had to guess.
+// knowsBetter reports whether a is more reliable than b. The run's own report ranks highest, then
+// an operator's unlock, and last a crash inferred by a later run.
 func knowsBetter(a, b backends.Record) bool {
 	rank := func(r backends.Record) int {
 		if r.Outcome.Released() {
@@ -138,9 +144,9 @@ func knowsBetter(a, b backends.Record) bool {
 	return rank(a) > rank(b) || rank(a) == rank(b) && a.Token > b.Token
 }
 
-// Marks passes a run id again only if a later server knows more about it.
+// Marks yields a run id again only if a later server has recorded more progress for it.
 func (o *oldCopies) Marks(ctx context.Context, key string, each func([]layout0.Mark) error) error {
-	passed := map[string]int{} // attempts, or the most for a success
+	passed := map[string]int{} // attempts by run id; MaxInt after a success
 	known := func(m layout0.Mark) bool {
 		progress := m.Attempts
 		if !m.Done.IsZero() {

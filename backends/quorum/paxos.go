@@ -17,11 +17,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// cell is what a store keeps for a document. Ballots compare as text.
+// cell is the Paxos acceptor state that a member stores for one document: the promised ballot, the
+// accepted ballot and the accepted value (Is). Ballots are compared as strings.
 type cell struct {
 	Promise, Accepted string
 	Is                backends.Item
-	at                string // the version of the cell itself
+	at                string // the version of the cell in the member store
 }
 
 var errForeign = backends.Permanent("this prefix already holds data that was not written through a quorum URL", "use another prefix")
@@ -40,14 +41,15 @@ func parseCell(it backends.Item) (cell, error) {
 	return c, nil
 }
 
-// reading is one store's answer to Load.
+// reading is one member's response to Load.
 type reading struct {
 	items []backends.Item
 	now   time.Time
 }
 
-// mayHaveForgotten reports whether only some of the stores have a key's document. One of the others may have lost it,
-// and then its newest version may be on a store that has not answered yet.
+// mayHaveForgotten reports whether only some of the responding members have a key's document. The
+// others may have lost their data, in which case the newest version may be on a member that has not
+// responded yet.
 func mayHaveForgotten(answers map[int]reading) bool {
 	have := 0
 	for _, a := range answers {
@@ -62,7 +64,7 @@ func mayHaveForgotten(answers map[int]reading) bool {
 	return 0 < have && have < len(answers)
 }
 
-// read returns the cells of each name, by store.
+// read returns, for each name, the cells indexed by member.
 func (q *Store) read(ctx context.Context, names ...string) (cells []map[int]cell, now time.Time, err error) {
 	load := func(ctx context.Context, i int) (a reading, err error) {
 		a.items, a.now, err = q.of[i].Load(ctx, names...)
@@ -103,7 +105,8 @@ func (q *Store) read(ctx context.Context, names ...string) (cells []map[int]cell
 	return cells, now, err
 }
 
-// write changes cells that nobody else has changed.
+// write applies change to each cell with compare-and-swap, and returns the cells that were written.
+// It fails unless they are a majority.
 func (q *Store) write(ctx context.Context, cells map[int]cell, change func(c *cell)) (map[int]cell, error) {
 	return each(ctx, q, slices.Collect(maps.Keys(cells)), func(ctx context.Context, i int) (cell, error) {
 		c := cells[i]
@@ -118,7 +121,8 @@ func (q *Store) write(ctx context.Context, cells map[int]cell, change func(c *ce
 	})
 }
 
-// accept writes a proposal to the stores that have promised. Once it is agreed on, the others get it in the background.
+// accept writes proposal to the members that have promised its ballot. Once a majority has
+// accepted, the other members receive the proposal in the background.
 func (q *Store) accept(ctx context.Context, promised map[int]cell, proposal cell) error {
 	accepted, err := q.write(ctx, promised, func(c *cell) { c.Accepted, c.Is = proposal.Accepted, proposal.Is })
 	if err != nil {
@@ -133,7 +137,8 @@ func (q *Store) accept(ctx context.Context, promised map[int]cell, proposal cell
 	return nil
 }
 
-// newest returns the document that was accepted last, and whether a majority has it. If so, no newer one has been agreed on.
+// newest returns the document with the highest accepted ballot. settled reports whether a majority
+// has that ballot, which proves that no newer document has been committed.
 func (q *Store) newest(cells map[int]cell) (is backends.Item, settled bool) {
 	last, n := "", 0
 	for _, c := range cells {
@@ -147,7 +152,8 @@ func (q *Store) newest(cells map[int]cell) (is backends.Item, settled bool) {
 	return is, n >= q.majority()
 }
 
-// ballot returns a ballot higher than those in cells. It follows the clock, so that it rises even if stores have lost their data.
+// ballot returns a ballot higher than any in cells. Ballots are based on the time so that they keep
+// increasing even if members lose their data.
 func (q *Store) ballot(cells map[int]cell, now time.Time) string {
 	count := now.UnixMicro()
 	for _, c := range cells {
@@ -158,11 +164,12 @@ func (q *Store) ballot(cells map[int]cell, now time.Time) string {
 	return fmt.Sprintf("%016x-%s", count, q.id)
 }
 
-// change lets f modify the current document, and returns what most stores have then. f returns false to keep the
-// document, and may be called again with a newer one.
+// change lets f modify the current document, and returns the document that a majority then has. f
+// returns false to leave the document unchanged, and may be called again with a newer version.
 //
-// First most stores promise to accept nothing older than this change. Then they accept it. It has to follow the newest document
-// that any of them had accepted before the promise, since that may be one that others have agreed on.
+// In the prepare phase, a majority promises not to accept a lower ballot. In the accept phase,
+// those members store the proposal. The proposal must be based on the newest document that any of
+// them accepted before promising, because that document may already be committed.
 func (q *Store) change(ctx context.Context, name string, f func(is *backends.Item) bool) (backends.Item, time.Time, error) {
 	for try := 0; ; try++ {
 		read, now, err := q.read(ctx, name)
@@ -176,7 +183,9 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 		ballot := q.ballot(read[0], now)
 		cells, err := q.write(ctx, read[0], func(c *cell) { c.Promise = ballot })
 		if err == nil {
-			is, _ = q.newest(read[0]) // a store that was too slow to promise may know what the others have lost
+			// Include members that were too slow to promise: they may have data that the others
+			// lost.
+			is, _ = q.newest(read[0])
 			f(&is)
 
 			err = q.accept(ctx, cells, cell{Promise: ballot, Accepted: ballot, Is: is})
@@ -184,7 +193,8 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 				return is, now, nil
 			}
 		}
-		if try > 0 && !errors.Is(err, backends.ErrConflict) { // else other stores may do
+		// Retry any error once, because a different majority may succeed.
+		if try > 0 && !errors.Is(err, backends.ErrConflict) {
 			return backends.Item{}, now, err
 		}
 		if !backends.Sleep(ctx, mathrand.N(time.Millisecond<<min(try, 8))) {
@@ -193,8 +203,9 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 	}
 }
 
-// Load asks each store for all documents at once, and settles those on which the stores do not agree. If that is the first
-// one, it reads the others again, since they have to be read later.
+// Load implements [backends.Store]. It reads all documents with one Load per member, and runs a
+// Paxos round for each document on which no majority agrees. After such a round for the first
+// document, it rereads the others, because they must not be read before the first.
 func (q *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	cells, now, err := q.read(ctx, names...)
 	if err != nil {
@@ -231,6 +242,7 @@ func (q *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return items, now, err
 }
 
+// Swap implements [backends.Store].
 func (q *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	mine := backends.Item{Name: name, Version: rand.Text(), Data: data}
 	is, now, err := q.change(ctx, name, func(is *backends.Item) bool {
@@ -246,7 +258,8 @@ func (q *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return is, now, err
 }
 
-// Watch implements backends.Watcher. It looks again whenever a store reports a change, which may only be a promise.
+// Watch implements [backends.Watcher]. It rereads the document whenever a member reports a change,
+// because the change may be only a Paxos promise.
 func (q *Store) Watch(ctx context.Context, name, version string) error {
 	for {
 		cells, _, err := q.read(ctx, name)

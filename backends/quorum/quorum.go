@@ -1,9 +1,12 @@
-// Package quorum makes one store of several independent ones. It works while most of them do.
+// Package quorum combines several independent stores, its members, into one store that is available
+// while a majority of them is.
 //
-// The algorithm is CASPaxos (Denis Rystsov, 2018), see change. A store that comes back empty has forgotten documents, and may
-// then vote for an old one. So leases are safe if one store forgets at a time, and heartbeats reach all of them in between.
+// The algorithm is CASPaxos (Denis Rystsov, 2018). A member that restarts without its data may vote
+// for an outdated document. Leases are therefore safe as long as only one member loses its data at
+// a time, and heartbeats reach all members between such losses.
 //
-// It is no backends.Remover. A store that missed a removal would bring the document back, and might outvote a newer one.
+// [Store] does not implement [backends.Remover], because a member that missed a removal would
+// resurrect the document, which might then override a newer version.
 package quorum
 
 import (
@@ -20,21 +23,22 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that replicates each document to a majority of its members.
 type Store struct {
 	name     string
 	readOnly bool
 	of       []backends.Store
-	all      []int  // the numbers of all stores
-	id       string // makes ballots of different processes different
+	all      []int  // the indexes of all members
+	id       string // makes ballots unique across processes
 
-	backlogs []*backlog // by store
+	backlogs []*backlog // indexed by member
 
 	mu   sync.Mutex
 	blur time.Duration
 }
 
-// Of opens each host of a URL as a store of its own. The stores have to be Watchers.
+// Of returns a function that opens a quorum store, calling open for each host in the URL. The
+// stores that open returns must implement [backends.Watcher].
 func Of(open backends.OpenFunc) backends.OpenFunc {
 	return func(u *backends.URL, o backends.Options) (backends.Store, error) {
 		q := &Store{name: u.String(), readOnly: o.ReadOnly, id: rand.Text()}
@@ -57,9 +61,10 @@ func Of(open backends.OpenFunc) backends.OpenFunc {
 	}
 }
 
+// Name implements [backends.Store].
 func (q *Store) Name() string { return q.name }
 
-// Close gives slow stores a moment to catch up.
+// Close waits briefly for slow members to catch up, and then closes all members.
 func (q *Store) Close() error {
 	return backends.Each(len(q.of), func(i int) error {
 		q.backlogs[i].close()
@@ -67,22 +72,23 @@ func (q *Store) Close() error {
 	})
 }
 
-// majority is how many stores are more than half.
 func (q *Store) majority() int { return len(q.of)/2 + 1 }
 
-// patience is how long to wait for the other stores once a majority has answered. A dead or frozen one costs this once per
-// change.
+// stragglerWait is how long to wait for the remaining members once a majority has responded. A dead
+// or frozen member adds this delay once per change.
 const patience = 20 * time.Millisecond
 
-// longPatience applies when there is a reason to hear from a slow store.
+// longStragglerWait replaces stragglerWait when a slow member's response may matter.
 const longPatience = 500 * time.Millisecond
 
-// each calls f for some of the stores at once, and returns the answers by store. It fails without a majority.
+// each calls f concurrently for the members in some, and returns the successful results by member.
+// It fails unless a majority of all members succeeds.
 func each[T any](ctx context.Context, q *Store, some []int, f func(ctx context.Context, i int) (T, error)) (map[int]T, error) {
 	return gather(ctx, q, some, f, func(map[int]T) time.Duration { return patience })
 }
 
-// gather is like each, but wait decides from a majority's answers how long to wait for the next one.
+// gather is like each, but once a majority has responded, it calls wait with the results so far to
+// decide how long to wait for the next response.
 func gather[T any](
 	ctx context.Context, q *Store, some []int, f func(context.Context, int) (T, error), wait func(map[int]T) time.Duration,
 ) (map[int]T, error) {
@@ -148,12 +154,12 @@ func (q *Store) noMajority(answered int, errs []error) error {
 	}
 }
 
-// List returns what any store has.
+// List implements [backends.Store]. It returns the names that any responding member has.
 func (q *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return q.union(ctx, func(ctx context.Context, i int) ([]string, error) { return q.of[i].List(ctx, prefix) })
 }
 
-// ListFrom implements backends.Pager.
+// ListFrom implements [backends.Pager].
 func (q *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	names, err := q.union(ctx, func(ctx context.Context, i int) ([]string, error) {
 		return backends.ListFrom(ctx, q.of[i], prefix, after, limit)
@@ -162,7 +168,7 @@ func (q *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return names[:min(limit, len(names))], err
 }
 
-// union returns the names that any store lists, in order.
+// union returns the sorted union of the members' lists.
 func (q *Store) union(ctx context.Context, list func(ctx context.Context, i int) ([]string, error)) ([]string, error) {
 	lists, err := each(ctx, q, q.all, list)
 
@@ -172,7 +178,8 @@ func (q *Store) union(ctx context.Context, list func(ctx context.Context, i int)
 	return slices.Compact(names), err
 }
 
-// Delete may miss a store that does not answer. Then the document may come back, which does no harm.
+// Delete implements [backends.Store]. A document may reappear if an unresponsive member misses the
+// deletion, which is harmless because only obsolete documents are deleted.
 func (q *Store) Delete(ctx context.Context, names ...string) error {
 	done, err := each(ctx, q, q.all, func(ctx context.Context, i int) (bool, error) { return true, q.of[i].Delete(ctx, names...) })
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// denied reports whether the user lacks a right. Inside a script, each version of the server has its own words for that.
+// denied reports whether err is an ACL denial. Inside a script, the wording depends on the server's
+// version.
 func denied(err error) bool {
 	return refused(err, "NOPERM") || refused(err, "The user executing the script can't") || refused(err, "ACL failure in script")
 }
@@ -18,7 +19,8 @@ var keyDenial = regexp.MustCompile(`(to|can't) access .*\bkeys?\b`)
 
 func deniedKey(err error) bool { return denied(err) && keyDenial.MatchString(err.Error()) }
 
-// harmlessCommands returns each command that a reader or a run sends, in a form that changes nothing.
+// harmlessCommands returns every command that a run sends (or a read-only client, if readOnly is
+// set), with arguments that make it a no-op.
 func (s *Store) harmlessCommands(readOnly bool) [][]any {
 	absent := s.at("doctor/absent")
 
@@ -42,8 +44,10 @@ func (s *Store) harmlessCommands(readOnly bool) [][]any {
 
 // aclGaps describes what the user's ACL lacks.
 type aclGaps struct {
-	needed []string // rules without which no job runs
-	useful []string // rules without which jobs hand over later, or stop when a slot moves
+	needed []string // rules without which no job can run
+	// useful lists the rules without which lock handover is slower, or jobs stop during a slot
+	// migration.
+	useful []string
 
 	// someKeys is set if the user can access only some of the keys under the prefix. No rule is
 	// suggested for that, because the restriction may be what isolates one team from another.
@@ -52,7 +56,7 @@ type aclGaps struct {
 
 func (g aclGaps) rules() []string { return slices.Concat(g.needed, g.useful) }
 
-// probeACL finds the gaps by sending harmless commands.
+// probeACL finds missing permissions by sending harmlessCommands.
 func (s *Store) probeACL(ctx context.Context, addr string, readOnly bool) (gaps aclGaps, err error) {
 	commands := s.harmlessCommands(readOnly)
 
@@ -78,8 +82,8 @@ func (s *Store) probeACL(ctx context.Context, addr string, readOnly bool) (gaps 
 	return gaps, err
 }
 
-// deniedSharedKeys returns those of the Redis keys shared by all jobs that the user cannot access
-// as a run does.
+// deniedSharedKeys returns the Redis keys that all jobs share but that the user cannot access in
+// the way a run needs.
 func (s *Store) deniedSharedKeys(ctx context.Context, addr, tag string) (keys []string, err error) {
 	commands := [][]any{{"ZADD", s.index(tag), "XX", 0, ""}, {"GET", s.at("p/all")}, {"PERSIST", s.at("k/now")}}
 
@@ -93,7 +97,8 @@ func (s *Store) deniedSharedKeys(ctx context.Context, addr, tag string) (keys []
 	return keys, err
 }
 
-// rightsRemedy names all missing rights at once. The server's refusal names only the first.
+// aclRemedy returns a remedy that lists all missing permissions, because the server's error names
+// only the first.
 func (s *Store) rightsRemedy(ctx context.Context, addr string, refusal error) string {
 	if deniedKey(refusal) {
 		return s.keysRemedy()
@@ -109,13 +114,13 @@ func (s *Store) rightsRemedy(ctx context.Context, addr string, refusal error) st
 	return s.grant(gaps.rules())
 }
 
-// keysRemedy is the advice for a user who may not access a key.
+// keysRemedy returns the remedy for a user who is denied access to a Redis key.
 func (s *Store) keysRemedy() string {
 	return fmt.Sprintf("compare the job's key and the prefix %q with the key patterns that ACL GETUSER %s shows (see docs/backends/redis.md)",
 		s.prefix, s.shownUser())
 }
 
-// grant says how to add ACL rules.
+// grant returns a remedy that shows how to add the ACL rules.
 func (s *Store) grant(rules []string) string {
 	if len(rules) == 0 {
 		return "grant the user the permissions listed in docs/backends/redis.md"
@@ -129,7 +134,7 @@ func (s *Store) shownUser() string {
 	switch {
 	case s.login.url.User == "":
 		return "default"
-	case s.login.url.CurrentPassword() == "": // then the name may be a password itself
+	case s.login.url.CurrentPassword() == "": // the "user name" may really be a password
 		return "USER"
 	}
 

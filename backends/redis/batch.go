@@ -12,18 +12,18 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 )
 
-// server has the connections to one address. Requests that have to wait for one share a pipeline when it is free, which
-// saves both sides most of their system calls.
+// server holds the connections to one address. Requests that are waiting for a connection are
+// batched into one pipeline, which saves most system calls on both client and server.
 type server struct {
 	*goredis.Client
 	turns backends.Turns
 	trace *dial.Trace
 
 	mu   sync.Mutex
-	open *batch // it waits for its turn, and takes more requests
+	open *batch // the batch that is waiting for a connection and still accepts requests
 }
 
-// batch is the requests of one pipeline.
+// batch holds the requests that are sent in one pipeline.
 type batch struct {
 	requests []*request
 	commands int
@@ -32,16 +32,17 @@ type batch struct {
 	err  error
 }
 
-// batchSize is the number of commands at which a batch takes no more requests.
+// batchSize is the number of commands at which a batch stops accepting requests.
 const batchSize = 128
 
 type request struct {
 	ctx      context.Context
 	commands [][]any
-	sent     []*goredis.Cmd // nil if ctx had ended before its turn
+	sent     []*goredis.Cmd // nil if ctx ended before the batch was sent
 }
 
-// exchange returns when ctx ends, even if the request goes on. The library only notices deadlines.
+// exchange sends commands in a batch and waits for the replies. It returns when ctx ends even if
+// the request is still in flight, because go-redis honours deadlines but not cancellation.
 func (s *server) exchange(ctx context.Context, commands [][]any) ([]*goredis.Cmd, error) {
 	r := &request{ctx: ctx, commands: commands}
 	b := s.join(r)
@@ -58,7 +59,8 @@ func (s *server) exchange(ctx context.Context, commands [][]any) ([]*goredis.Cmd
 	return r.sent, b.err
 }
 
-// join adds a request to the open batch, or starts one. A renewal must not wait for others, and WAIT would make them wait.
+// join adds r to the open batch, or starts a new batch. A renewal gets its own batch because it
+// must not wait for other requests, and so does WAIT, because it would block them.
 func (s *server) join(r *request) *batch {
 	alone := backends.IsRenewal(r.ctx) || slices.ContainsFunc(r.commands, func(words []any) bool { return words[0] == "WAIT" })
 
@@ -81,14 +83,14 @@ func (s *server) join(r *request) *batch {
 	return b
 }
 
-// send carries out a batch. ctx limits only the wait for its turn.
+// send executes b. ctx limits only the wait for a connection.
 func (s *server) send(ctx context.Context, b *batch) {
 	defer close(b.done)
 
 	b.err = s.turns.Do(ctx, func() error { return s.pipeline(s.close(b)) })
 }
 
-// close returns the requests of a batch that are still wanted. It gets no more.
+// seal stops b from accepting requests, and returns the requests whose contexts have not ended.
 func (s *server) close(b *batch) []*request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -126,13 +128,13 @@ func (s *server) pipeline(requests []*request) error {
 	}
 
 	if first := sent[0].Err(); refused(first, isFull) || refused(first, "") && !refused(err, "") {
-		return &rejection{cause: first} // the server said why it hangs up
+		return &rejection{cause: first} // the server's reason for closing the connection
 	}
 
 	return err
 }
 
-// sharedContext lasts until the last deadline of the requests.
+// sharedContext returns a context that lasts until the latest of the requests' deadlines.
 func sharedContext(requests []*request) (context.Context, context.CancelFunc) {
 	if len(requests) == 1 {
 		return requests[0].ctx, func() {}

@@ -16,27 +16,30 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
 
-// client keeps one go-redis client for each address, all with the same login. go-redis's own Sentinel and cluster clients notice
-// a failover late, so master.go finds the master.
+// client keeps one go-redis client per address, all with the same credentials. The Sentinel and
+// cluster clients of go-redis are slow to detect a failover, so master.go locates the master
+// instead.
 type client struct {
 	goredis.Options
 	login login
 	mu    sync.Mutex
 	all   map[string]*server // by address
 
-	idle sync.Map // by address: a *goredis.PubSub without channels, which is closed with its client
+	// idle maps an address to an unsubscribed *goredis.PubSub that is kept for reuse. Closing the
+	// go-redis client also closes the PubSub.
+	idle sync.Map
 }
 
 // keepAlive detects a dead connection after 45 seconds, like the dialer of go-redis.
 var keepAlive = net.KeepAliveConfig{Enable: true, Idle: 30 * time.Second, Interval: 5 * time.Second, Count: 3}
 
-// newClient allows each connection and each answer the timeout of o.
+// newClient returns a client that allows o.Timeout for each dial and each reply.
 func newClient(l login, secure *tls.Config, o backends.Options) *client {
 	return &client{login: l, all: map[string]*server{}, Options: goredis.Options{
 		TLSConfig: secure,
 		Protocol:  2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
 		PoolSize:    poll.ForRequests(o.Connections),
-		DialTimeout: o.Timeout, ReadTimeout: o.Timeout, // the library would cut longer deadlines than these
+		DialTimeout: o.Timeout, ReadTimeout: o.Timeout, // go-redis caps context deadlines at these
 		ReadBufferSize: 8 << 10, WriteBufferSize: 8 << 10,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}}}
 }
@@ -68,7 +71,8 @@ func (c *client) close() {
 	}
 }
 
-// send sends commands as a pipeline and returns their answers. A refusal is returned in the place of its answer.
+// send sends commands in a pipeline and returns their replies. An error reply is returned as an
+// element of the slice, not as the error.
 func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
 	server := c.at(addr)
 	sent, err := server.exchange(ctx, commands)
@@ -90,26 +94,27 @@ func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]an
 	return answers, nil
 }
 
-// unconnected reports whether a request may have failed for want of a new connection.
+// unconnected reports whether a request may have failed because no new connection could be
+// established.
 func unconnected(err error) bool {
 	failed, isNet := errors.AsType[*net.OpError](err)
 
 	return errors.As(err, new(*rejection)) || backends.IsHangUp(err) || isNet && failed.Op == "dial"
 }
 
-// rejection is the refusal of a connection or its login. It has no Unwrap, or go-redis would pass it off as the answer to
-// each command.
+// rejection means that the server rejected a connection or its authentication. It has no Unwrap
+// method, because go-redis would then report the cause as the reply to every command.
 type rejection struct{ cause error }
 
 func (r *rejection) Error() string { return r.cause.Error() }
 
-// ask is like send, but also returns the first refusal as its error.
+// call is like send, but also returns the first error reply as its error.
 func (c *client) ask(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
 	answers, err := c.send(ctx, addr, commands...)
 	return answers, cmp.Or(err, firstRefusal(answers))
 }
 
-// asError returns the answer if it is a refusal, and otherwise nil.
+// asError returns answer if it is an error reply, and nil otherwise.
 func asError(answer any) error {
 	err, _ := answer.(error)
 	return err
@@ -125,7 +130,8 @@ func firstRefusal(answers []any) error {
 	return nil
 }
 
-// within returns when ctx ends, even if f does not. The library only notices deadlines.
+// within runs f, but returns as soon as ctx ends, because go-redis honours deadlines but not
+// cancellation.
 func within(ctx context.Context, f func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- f() }()
@@ -137,7 +143,8 @@ func within(ctx context.Context, f func() error) error {
 	}
 }
 
-// changed waits for a message about a document. It calls look once it has subscribed, to ask whether to wait at all.
+// awaitMessage subscribes to channel and returns the next message. After subscribing it calls
+// shouldWait, and returns "" without waiting if the result is false.
 func (c *client) changed(ctx context.Context, addr, channel string, look func() (wait bool, err error)) (string, error) {
 	sub, err := c.subscribe(ctx, addr, channel)
 	if err != nil {
@@ -153,11 +160,11 @@ func (c *client) changed(ctx context.Context, addr, channel string, look func() 
 		})
 	}
 	if err != nil {
-		go sub.Close() // it waits for a server that does not answer
+		go sub.Close() // Close blocks if the server is unresponsive
 		return "", err
 	}
 
-	_ = within(ctx, func() error { return sub.Unsubscribe(ctx, channel) }) // the next subscribe notices a failure
+	_ = within(ctx, func() error { return sub.Unsubscribe(ctx, channel) }) // the next subscribe detects a failure
 	if other, found := c.idle.Swap(addr, sub); found {
 		go other.(*goredis.PubSub).Close()
 	}
@@ -165,7 +172,8 @@ func (c *client) changed(ctx context.Context, addr, channel string, look func() 
 	return message.Payload, nil
 }
 
-// subscribe uses the connection of the last subscription if that still works.
+// subscribe subscribes to channel, reusing the previous subscription's connection if it still
+// works.
 func (c *client) subscribe(ctx context.Context, addr, channel string) (*goredis.PubSub, error) {
 	if idle, found := c.idle.LoadAndDelete(addr); found {
 		sub := idle.(*goredis.PubSub)
@@ -180,7 +188,8 @@ func (c *client) subscribe(ctx context.Context, addr, channel string) (*goredis.
 	return sub, subscribeOn(ctx, sub, channel)
 }
 
-// subscribeOn waits for the server's confirmation, and skips what is left of an earlier subscription. On failure it closes sub.
+// subscribeOn subscribes to channel and waits for the server's confirmation, discarding any
+// messages left from an earlier subscription. On failure it closes sub.
 func subscribeOn(ctx context.Context, sub *goredis.PubSub, channel string) error {
 	err := within(ctx, func() error {
 		err := sub.Subscribe(ctx, channel)

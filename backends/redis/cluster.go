@@ -21,7 +21,8 @@ func clusterTags() []string {
 	return tags
 }
 
-// clusterTag returns the hash tag that a name has in a cluster. It depends on the key alone.
+// clusterTag returns a document's hash tag in a cluster. The tag depends only on the lock key,
+// which is the second segment of name.
 func clusterTag(name string) string {
 	_, rest, _ := strings.Cut(name, "/")
 	key, _, _ := strings.Cut(rest, "/")
@@ -29,8 +30,9 @@ func clusterTag(name string) string {
 	return fmt.Sprintf("{%02x}", crc32.ChecksumIEEE([]byte(key))%tagCount)
 }
 
-// redirect returns the address in a refusal like "MOVED 3999 10.0.0.1:6381", or "" if err is not of this kind. Redis writes
-// IPv6 without brackets, and may leave the host out if it is that of the node from.
+// redirect returns the address in a redirection such as "MOVED 3999 10.0.0.1:6381", or "" if err is
+// not a redirection of the given kind. Redis writes IPv6 addresses without brackets, and may omit
+// the host if it is the same as that of from, the node that replied.
 func redirect(err error, kind, from string) string {
 	if !refused(err, kind) {
 		return ""
@@ -48,8 +50,9 @@ func redirect(err error, kind, from string) string {
 	return net.JoinHostPort(cmp.Or(host, sameHost), port)
 }
 
-// followAsk is client.send for a slot that may be moving, so that each of its keys is on one of two nodes. From the first
-// command that is redirected, they go one by one, which keeps their order.
+// followAsk is like client.send, but follows ASK redirections, which occur while a slot is
+// migrating and its keys are split between two nodes. From the first redirected command on, it
+// resends the commands one at a time to preserve their order.
 func (s *Store) followAsk(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
 	answers, err := s.servers.send(ctx, addr, commands...)
 	next := slices.IndexFunc(answers, func(answer any) bool { return redirect(asError(answer), "ASK", addr) != "" })
@@ -59,7 +62,7 @@ func (s *Store) followAsk(ctx context.Context, addr string, commands ...[]any) (
 
 	for next < len(commands) {
 		end := next + 1
-		if end < len(commands) && commands[end][0] == "WAIT" { // it counts the writes of its own connection
+		if end < len(commands) && commands[end][0] == "WAIT" { // WAIT must use the write's connection
 			end++
 		}
 
@@ -75,7 +78,8 @@ func (s *Store) followAsk(ctx context.Context, addr string, commands ...[]any) (
 	return answers, nil
 }
 
-// sendToEither sends commands to the owner of a moving slot, or to the node that the owner names for the first of them.
+// sendToEither sends commands to the owner of a migrating slot. If the owner replies ASK to the
+// first command, it resends them all to the migration's target.
 func (s *Store) sendToEither(ctx context.Context, owner string, commands [][]any) ([]any, error) {
 	answers, err := s.servers.send(ctx, owner, commands...)
 	if err != nil {
@@ -95,8 +99,8 @@ func (s *Store) sendToEither(ctx context.Context, owner string, commands [][]any
 	return answers[1:], asError(answers[0])
 }
 
-// doSpread sends commands that have one key each, of any slots, in one pipeline per node. A refusal is returned in the place
-// of its answer.
+// doSpread sends single-key commands for arbitrary slots, using one pipeline per node. Error
+// replies are returned as elements of answers.
 func (s *Store) doSpread(ctx context.Context, commands ...[]any) (answers []any, err error) {
 	err = s.on(ctx, s.tags[0], func(addr string) (err error) {
 		answers, err = s.followAsk(ctx, addr, commands...)
@@ -110,7 +114,8 @@ func (s *Store) doSpread(ctx context.Context, commands ...[]any) (answers []any,
 	return answers, err
 }
 
-// followMoved replaces each MOVED among the answers of the node from by the answer of the node that it names.
+// followMoved resends each command that got a MOVED reply to the slot's owner, and updates answers
+// in place. from is the node that sent the original replies.
 func (s *Store) followMoved(ctx context.Context, from string, commands [][]any, answers []any) error {
 	byNode := map[string][]int{}
 	for i, answer := range answers {

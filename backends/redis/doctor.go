@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Scope implements backends.Scoped.
+// Scope implements [backends.Scoped].
 func (s *Store) Scope(context.Context) (string, error) {
 	servers := strings.Join(s.guides, ",")
 
@@ -26,7 +26,8 @@ func (s *Store) Scope(context.Context) (string, error) {
 	return fmt.Sprintf("server %s, database %d, prefix %q", servers, s.login.db, s.prefix), nil
 }
 
-// Doctor implements backends.Doctor. It writes to each master as a run does, and looks for what makes one forget leases.
+// Doctor implements [backends.Doctor]. It tests writes on each master, and checks for settings that
+// could make a master lose leases.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	addrs := make([]string, len(s.tags))
 	err := backends.Each(len(s.tags), func(i int) (err error) {
@@ -57,7 +58,7 @@ func (s *Store) unreachable(err error) []backends.Check {
 	}
 }
 
-// exam is the examination of one master.
+// checker runs Doctor's checks on one master.
 type exam struct {
 	store     *Store
 	addr, tag string
@@ -84,7 +85,8 @@ func (e *exam) run(ctx context.Context) []backends.Check {
 	return e.found
 }
 
-// add adds a finding. The remedy is left out if all is fine, and is advice if the check is only ok.
+// add records a finding. If fine is set, the remedy is omitted. A finding that is ok but not fine
+// passes, with the remedy as advice.
 func (e *exam) add(check string, ok, fine bool, cause, remedy string) {
 	if fine {
 		remedy = ""
@@ -118,8 +120,8 @@ func (e *exam) checkRights(ctx context.Context) error {
 	return nil
 }
 
-// checkSharedKeys examines a user who can access only some keys. The store does not know the job's
-// key, which the doctor command reads itself.
+// checkSharedKeys checks a user whose ACL covers only some keys. The store does not know the job's
+// key, so the doctor command tests that key itself.
 func (e *exam) checkSharedKeys(ctx context.Context) error {
 	keys, err := e.store.deniedSharedKeys(ctx, e.addr, e.tag)
 	if err != nil {
@@ -162,7 +164,7 @@ func (e *exam) awaitReplicas(ctx context.Context) error {
 	return e.store.confirmed(got[0])
 }
 
-// checkScheme looks for keys that were made through the other scheme; see Store.twin.
+// checkScheme warns about keys that were created with the other URL scheme; see Store.twin.
 func (e *exam) checkScheme(ctx context.Context) {
 	tags := clusterTags()
 	if e.store.kind == "cluster" {
@@ -184,7 +186,8 @@ func (e *exam) checkScheme(ctx context.Context) {
 	}
 }
 
-// readInfo reports whether the server answers INFO. Jobs do not need it.
+// readInfo fills in the info field, and reports whether INFO succeeded. A failure is only a
+// warning, because jobs do not need INFO.
 func (e *exam) readInfo(ctx context.Context) bool {
 	got, err := e.store.servers.ask(ctx, e.addr, []any{"INFO"})
 	if err != nil {
@@ -202,7 +205,8 @@ func (e *exam) readInfo(ctx context.Context) bool {
 	return true
 }
 
-// shows reports whether INFO has a field, and says so if not. Managed services hide some.
+// shows reports whether INFO includes field, and otherwise records that check was skipped. Managed
+// services hide some fields.
 func (e *exam) shows(check, field string) bool {
 	if e.info[field] == "" {
 		e.add(check, true, true, "not checked, because the server does not report "+field, "")

@@ -19,7 +19,7 @@ var (
 
 const isFull = "max number of clients"
 
-// advice is what to do about an answer.
+// advice maps substrings of error replies to remedies.
 var advice = []struct {
 	says, remedy string
 	permanent    bool
@@ -44,13 +44,14 @@ var advice = []struct {
 	{isFull, "raise maxclients", false},
 }
 
-// refused reports whether the server refused something with this word.
+// refused reports whether err is an error reply from the server that contains word. An empty word
+// matches any error reply.
 func refused(err error, word string) bool {
 	var no goredis.Error
 	return errors.As(err, &no) && no != goredis.Nil && strings.Contains(no.Error(), word)
 }
 
-// explain turns any error into one line with a remedy.
+// explain converts err to a one-line error with a remedy.
 func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	var no goredis.Error
 	if errors.As(err, new(*backends.Error)) {
@@ -64,8 +65,8 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		}
 		return err
 	}
-	text, _, _ := strings.Cut(err.Error(), " script: ")     // and where in the script
-	text, _, _ = strings.Cut(text, ", with args beginning") // which may be a password
+	text, _, _ := strings.Cut(err.Error(), " script: ")     // drop the position in the script
+	text, _, _ = strings.Cut(text, ", with args beginning") // the arguments may include a password
 	text, _, _ = strings.Cut(text, " Are you sure")
 
 	e := &backends.Error{Err: backends.InWords(addr+": "+text, err)}

@@ -13,12 +13,15 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// oldKeys is layout 0. It spreads the keys over 256 tags. After PREFIX{xx}: come
+// oldKeys reads layout 0 (the format of release 0.1.0), which spreads lock keys over 256 hash tags.
+// Each Redis key is PREFIX{xx}: followed by one of:
 //
-//	keys        a set of the tag's keys
+//	keys        a set of the tag's lock keys
 //	lease:KEY   a hash with token, starts, pause and slots
-//	runs:KEY    a sorted set of records; skips:KEY is a list of them
-//	done:KEY    a sorted set of run ids by the time of success; tries:KEY has their attempts
+//	runs:KEY    a sorted set of run records
+//	skips:KEY   a list of records of skipped runs
+//	done:KEY    a sorted set of run ids, scored by the time of success
+//	tries:KEY   a sorted set of run ids, with their attempts in the score
 type oldKeys struct {
 	store   *Store
 	timeout time.Duration
@@ -26,26 +29,30 @@ type oldKeys struct {
 
 const oldTags = 256
 
-// fenceScript moves a set of keys aside, and puts a string in its place. Each grant and pause of the old release adds
-// to that set first, and now fails. Renewals and releases do not. It needs only rights that one of the releases needs.
+// fenceScript copies a tag's set of lock keys to a new name and replaces the original with a
+// string. The old release's grants and pauses then fail, because they first add to that set, while
+// its renewals and releases still work. The script needs only permissions that the old or the
+// current release already needs.
 const fenceScript = `if type(redis.pcall('GET', KEYS[1])) == 'string' then return 0 end
 for _, key in ipairs(redis.call('SMEMBERS', KEYS[1])) do redis.call('SADD', KEYS[2], key) end
 redis.call('SET', KEYS[1], 'migrated: upgrade lockrun')
 return 1`
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun migrate access to the data of release 0.1.0. It returns nil if the store
+// cannot have such data.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
-	if strings.ContainsAny(s.prefix, "{}") { // which the old release refused
+	if strings.ContainsAny(s.prefix, "{}") { // the old release rejected such prefixes
 		return nil
 	}
 	return &oldKeys{store: s, timeout: timeout}
 }
 
-// blameOldRights turns a denied PERSIST or GET into a version error if there is layout 0 data. The ACL of that release lacks
-// both commands, and its jobs may still be running, so the denial must not count as an outage.
+// explainOldACL turns a denied PERSIST or GET into a version error if the server has layout 0 data.
+// The old release's ACL lacks both commands, and its jobs may still be running, so the denial must
+// not count as an outage.
 func (s *Store) blameOldRights(ctx context.Context, err error) error {
 	refusal, explained := errors.AsType[*backends.Error](err)
-	old := s.Layout0(time.Minute) // ctx has the deadline
+	old := s.Layout0(time.Minute) // ctx sets the effective deadline
 	denied := refused(err, "the 'persist' command") || refused(err, "the 'get' command")
 	if !explained || old == nil || !denied {
 		return err
@@ -79,7 +86,8 @@ func (o *oldKeys) do(ctx context.Context, tag int, commands ...[]any) ([]any, er
 	return o.store.do(ctx, "", commands...)
 }
 
-// onAllTags sends a command about this name of each tag. A refusal is an error in the place of its answer.
+// onAllTags runs command on the Redis key called name under every tag. Error replies are returned
+// as elements of the slice.
 func (o *oldKeys) onAllTags(ctx context.Context, command, name string) ([]any, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -91,7 +99,9 @@ func (o *oldKeys) onAllTags(ctx context.Context, command, name string) ([]any, e
 	return o.store.doSpread(ctx, commands...)
 }
 
-// Found asks with one EXISTS if it can. A cluster cannot, and elsewhere a run needs no right to that command.
+// Found uses a single EXISTS if possible. It falls back to one command per tag in a cluster, which
+// rejects cross-slot commands, and if EXISTS is denied, because outside a cluster runs do not need
+// that permission.
 func (o *oldKeys) Found(ctx context.Context) (bool, error) {
 	if o.store.kind != "cluster" {
 		exists := []any{"EXISTS"}
@@ -106,7 +116,7 @@ func (o *oldKeys) Found(ctx context.Context) (bool, error) {
 	}
 
 	got, err := o.onAllTags(ctx, "GET", "keys")
-	if err == nil && refused(asError(got[0]), "the 'get' command") { // the old release's users lack it
+	if err == nil && refused(asError(got[0]), "the 'get' command") { // the old release's ACL lacks GET
 		got, err = o.onAllTags(ctx, "EXISTS", "keys")
 	}
 
@@ -114,7 +124,7 @@ func (o *oldKeys) Found(ctx context.Context) (bool, error) {
 		switch no, failed := answer.(error); {
 		case refused(no, "to run the"):
 			err = &backends.Error{Err: no, Remedy: o.store.grant(nil), Permanent: true}
-		case answer == nil, answer == int64(0), refused(no, "NOPERM"): // a user who is confined to some keys
+		case answer == nil, answer == int64(0), refused(no, "NOPERM"): // NOPERM: the ACL covers only some keys
 		case !failed, refused(no, "WRONGTYPE"):
 			return true, nil
 		default:
@@ -187,7 +197,7 @@ func oldTexts(answer any) (all []string) {
 	return all
 }
 
-// walk passes a list or sorted set of a key to each, page by page.
+// walk reads one of key's lists or sorted sets, and calls each for every page.
 func (o *oldKeys) walk(ctx context.Context, command, kind, key string, each func([]string) error, options ...any) error {
 	tag := oldTag(key)
 	for first := 0; ; first += layout0.Batch {
@@ -241,7 +251,7 @@ func (o *oldKeys) Marks(ctx context.Context, key string, each func([]layout0.Mar
 	if err != nil {
 		return err
 	}
-	return read("tries:", func(id string, score int64) layout0.Mark { // seconds, and 20 bits of attempts
+	return read("tries:", func(id string, score int64) layout0.Mark { // score is seconds<<20 | attempts
 		return layout0.Mark{RunID: id, Attempts: int(score % (1 << 20)), At: time.Unix(score>>20, 0).UTC()}
 	})
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// oldText is a lease, pause or record of layout 0: a line of words, a line of JSON, and for a record its reason.
+// oldText is a parsed lease, pause or record of layout 0. The stored form is a line of
+// space-separated fields, a line of JSON and, for a record, the reason.
 type oldText struct {
 	words []string
 	rest  string
@@ -30,7 +31,7 @@ func parseOld(text string, words int) (t oldText, ok bool) {
 	return t, err == nil && len(t.words) == words
 }
 
-// oldKey reads the hash of a key, which may be missing.
+// oldKey parses the lease hash of a key. hash is empty if the hash does not exist.
 func oldKey(name string, hash []string, now time.Time) (k layout0.Key, ok bool) {
 	k.Name, ok = name, true
 	for i := 0; i+1 < len(hash) && ok; i += 2 {
@@ -53,7 +54,7 @@ func oldKey(name string, hash []string, now time.Time) (k layout0.Key, ok bool) 
 	return k, ok
 }
 
-// oldPause reads "at until".
+// oldPause parses a pause, whose fields are "at until".
 func oldPause(text string) (*layout0.Pause, bool) {
 	t, ok := parseOld(text, 2)
 	if !ok {
@@ -62,8 +63,9 @@ func oldPause(text string) (*layout0.Pause, bool) {
 	return &layout0.Pause{By: t.Holder, Reason: t.Reason, At: layout0.Time(t.words[0]), Until: layout0.Time(t.words[1])}, true
 }
 
-// oldLease reads "owner token attempt state acquired renewed expires hold round". The states are L (held), P (proposed
-// to a quorum), R (released) and C (recorded as lost).
+// oldLease parses a lease, whose fields are "owner token attempt state acquired renewed expires
+// hold round". The states are L (held), P (proposed to a quorum), R (released) and C (recorded as
+// lost).
 func oldLease(text string, now time.Time) (layout0.Lease, bool) {
 	t, ok := parseOld(text, 9)
 	if !ok {
@@ -79,7 +81,8 @@ func oldLease(text string, now time.Time) (layout0.Lease, bool) {
 	}, true
 }
 
-// oldRecord reads "token slot attempt outcome started ended exit duration".
+// oldRecord parses a record, whose fields are "token slot attempt outcome started ended exit
+// duration".
 func oldRecord(key, text string) (layout0.Record, bool) {
 	t, ok := parseOld(text, 8)
 	if !ok {
@@ -99,7 +102,7 @@ func oldRecord(key, text string) (layout0.Record, bool) {
 	return layout0.Record{Record: r, ID: t.ID}, true
 }
 
-// oldRefusal reads what was in a run's way: a done-mark, a pause, or a lease.
+// oldRefusal parses what blocked a run: a done-mark, a pause or a lease.
 func oldRefusal(kind byte, text string, at time.Time) error {
 	switch kind {
 	case 'D':
@@ -121,7 +124,7 @@ func oldRefusal(kind byte, text string, at time.Time) error {
 	return held
 }
 
-// oldScore reads a whole number that the server may have printed with an exponent.
+// oldScore parses an integer score, which the server may have formatted with an exponent.
 func oldScore(text string) int64 {
 	score, _ := strconv.ParseFloat(text, 64)
 	return int64(score)

@@ -18,7 +18,7 @@ func (s *Store) tagsOf(prefix string) []string {
 	return s.tags
 }
 
-// readIndex is ListFrom for one tag. A negative limit means none.
+// readIndex is ListFrom for one tag. A negative limit means unlimited.
 func (s *Store) readIndex(ctx context.Context, tag, prefix, after string, limit int) ([]string, error) {
 	from := "[" + prefix
 	if after >= prefix {
@@ -39,7 +39,7 @@ func (s *Store) readIndex(ctx context.Context, tag, prefix, after string, limit 
 	return names, nil
 }
 
-// readIndexes calls readIndex for several tags at once.
+// readIndexes calls readIndex concurrently for each tag.
 func (s *Store) readIndexes(ctx context.Context, tags []string, prefix, after string, limit int) ([][]string, error) {
 	lists := make([][]string, len(tags))
 	err := backends.Each(len(tags), func(i int) (err error) {
@@ -50,13 +50,14 @@ func (s *Store) readIndexes(ctx context.Context, tags []string, prefix, after st
 	return lists, err
 }
 
+// List implements [backends.Store].
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	lists, err := s.readIndexes(ctx, s.tagsOf(prefix), prefix, "", -1)
 	return slices.Concat(lists...), err
 }
 
-// ListFrom implements backends.Pager. In a cluster it asks each tag for twice its share of the page, and asks again only
-// those that may have more of it.
+// ListFrom implements [backends.Pager]. In a cluster it first reads twice each tag's share of the
+// page, and then rereads only the tags that may have more names within the page.
 func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	tags := s.tagsOf(prefix)
 	if len(tags) == 1 {
@@ -81,7 +82,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return firstOf(append(lists, page), limit), err
 }
 
-// firstOf returns the first n different names of all lists, in order.
+// firstOf merges lists and returns the first n distinct names in sorted order.
 func firstOf(lists [][]string, n int) []string {
 	names := slices.Concat(lists...)
 	slices.Sort(names)

@@ -12,18 +12,19 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// login is what a new connection says first.
+// login holds the credentials and settings that are sent on each new connection.
 type login struct {
-	url      *backends.URL // has user and password
+	url      *backends.URL // supplies the user name and password
 	db       int
-	name     string // for CLIENT LIST
-	optional bool   // a server that needs no password is accepted too
+	name     string // the client name shown by CLIENT LIST
+	optional bool   // also accept a server that requires no password
 }
 
-// noPasswordNeeded is in the answer to AUTH of a server that lets everybody in.
+// noPasswordNeeded is part of the reply to AUTH from a server that requires no password.
 const noPasswordNeeded = "without any password configured"
 
-// onConnect returns the login to one server. Each has a gate of its own, since each has its own list of users.
+// onConnect returns the hook that authenticates new connections to addr. Each server gets its own
+// logins.Gate, because each has its own users.
 func (l login) onConnect(addr string, trace *dial.Trace) func(context.Context, *goredis.Conn) error {
 	gate := logins.ForServer(l.url, addr)
 
@@ -49,10 +50,12 @@ func (l login) onConnect(addr string, trace *dial.Trace) func(context.Context, *
 	}
 }
 
-// send logs in with one exchange, or with none if there is nothing to say.
+// send authenticates and configures conn, normally in one round trip, or in none if there is
+// nothing to send.
 //
-// A server without a password accepts any in HELLO, and in AUTH with the user "default". Only the short AUTH reveals that
-// the URL leads to the wrong server, where this host would have a lock of its own.
+// A server without a password accepts any password in HELLO, and in AUTH with the user "default".
+// Only the single-argument AUTH fails there, which reveals that the URL points to the wrong server,
+// where this host would not share its locks with the other hosts.
 func (l login) send(ctx context.Context, conn *goredis.Conn, as secret.Login) error {
 	user, password := as.User, as.Password
 	if user == "default" {
@@ -68,7 +71,8 @@ func (l login) send(ctx context.Context, conn *goredis.Conn, as secret.Login) er
 		return l.greet(ctx, conn, []any{"AUTH", user, password})
 	}
 
-	// In redis://WORD@host, redis-cli takes the word for a password, and libraries for a user who needs none.
+	// In redis://WORD@host, redis-cli treats WORD as a password, whereas client libraries treat it
+	// as a user without a password. Try both.
 	asPassword := l.greet(ctx, conn, []any{"AUTH", user})
 	if !refused(asPassword, "") {
 		return asPassword
@@ -85,7 +89,7 @@ func (l login) send(ctx context.Context, conn *goredis.Conn, as secret.Login) er
 	return asPassword
 }
 
-// greet sends auth, if any, together with the connection's settings.
+// greet sends the AUTH command in auth, if any, in one pipeline with the connection's settings.
 func (l login) greet(ctx context.Context, conn *goredis.Conn, auth []any) error {
 	pipeline := conn.Pipeline()
 
@@ -96,7 +100,7 @@ func (l login) greet(ctx context.Context, conn *goredis.Conn, auth []any) error 
 	if l.db != 0 {
 		required = append(required, pipeline.Do(ctx, "SELECT", l.db))
 	}
-	if l.name != "" { // jobs run without it too
+	if l.name != "" { // optional, so an error reply is ignored
 		pipeline.Do(ctx, "CLIENT", "SETNAME", l.name)
 	}
 
@@ -114,7 +118,8 @@ func (l login) greet(ctx context.Context, conn *goredis.Conn, auth []any) error 
 	return err
 }
 
-// skipHello keeps go-redis from beginning each connection with HELLO, since login.send does all that is needed.
+// skipHello is a hook that suppresses the HELLO that go-redis sends on each new connection, because
+// login.send performs the handshake.
 type skipHello struct{}
 
 func (skipHello) DialHook(next goredis.DialHook) goredis.DialHook { return next }

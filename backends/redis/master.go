@@ -12,14 +12,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// master is the server that had a tag's documents at the last lookup.
+// master caches the result of the last lookup of a tag's master.
 type master struct {
 	addr  string
 	found time.Time
 }
 
-// on calls f with the address of a tag's master. If that server fails or is no longer the master, on looks for the new one and
-// calls f again.
+// on calls f with the address of tag's master. With Sentinel or a cluster, if that server fails or
+// is no longer the master, on looks up the master again and retries f.
 func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) error {
 	for try := 1; ; try++ {
 		addr, err := s.master(ctx, tag)
@@ -41,11 +41,12 @@ func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) e
 	}
 }
 
-// moved lists refusals that another server may not give.
+// failoverErrors lists the error replies after which a retry on another server may succeed.
 var moved = []string{"READONLY", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN", "LOADING"}
 
-// master returns the address of the server that has the documents of a tag. The Sentinels are asked again for each heartbeat,
-// since a master that was cut off goes on answering, and only they know that it was replaced.
+// master returns the address of tag's master. It queries the Sentinels again if the cached address
+// is more than a second old, because a partitioned master keeps responding, and only the Sentinels
+// know that it has been replaced.
 func (s *Store) master(ctx context.Context, tag string) (string, error) {
 	s.mu.Lock()
 	known := s.masters[tag]
@@ -63,12 +64,13 @@ func (s *Store) master(ctx context.Context, tag string) (string, error) {
 	return known.addr, nil
 }
 
-// find asks all Sentinels or cluster nodes at once, so that a dead or frozen one causes no delay.
+// find looks up tag's master. It queries all Sentinels or cluster nodes concurrently, so that a
+// dead or frozen node causes no delay.
 func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	enough := 1
-	if s.kind == "sentinel" { // one that was cut off from the others still names the old master
+	if s.kind == "sentinel" { // a partitioned Sentinel still reports the old master
 		enough = len(s.guides)/2 + 1
 	}
 	found, failed, votes := make(chan string, len(s.guides)), make(chan error, len(s.guides)), map[string]int{}
@@ -101,7 +103,7 @@ func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 	return "", cmp.Or(err, errSplit)
 }
 
-// ask asks one Sentinel or cluster node for the master.
+// queryMaster requests the address of tag's master from one Sentinel or cluster node.
 func (s *Store) ask(ctx context.Context, guide, tag string) (string, error) {
 	if s.kind == "sentinel" {
 		return s.askSentinel(ctx, guide)
@@ -111,7 +113,7 @@ func (s *Store) ask(ctx context.Context, guide, tag string) (string, error) {
 	if owner := redirect(err, "MOVED", guide); owner != "" {
 		return owner, nil
 	}
-	if redirect(err, "ASK", guide) != "" { // the slot is this node's until all of it has moved
+	if redirect(err, "ASK", guide) != "" { // this node owns the slot until the migration ends
 		return guide, nil
 	}
 

@@ -14,7 +14,8 @@ import (
 
 const example = "redis://host:6379/0, redis+sentinel://s1,s2,s3/mymaster or redis+cluster://h1,h2,h3"
 
-// parameters returns lockrun's parameters for a kind of deployment, with those of redis-py, go-redis, ioredis and Lettuce.
+// parameters returns the URL parameters accepted for a kind of deployment: lockrun's own, and those
+// of redis-py, go-redis, ioredis and Lettuce.
 func parameters(kind string) urlparams.Table {
 	own := []string{"socket"}
 	if kind == "sentinel" {
@@ -44,7 +45,8 @@ func parameters(kind string) urlparams.Table {
 	}
 }
 
-// Open does not use the network.
+// Open returns the store for a redis://, redis+sentinel:// or redis+cluster:// URL, or the rediss
+// equivalent for TLS. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "redis"); err != nil {
 		return nil, err
@@ -121,7 +123,7 @@ func (s *Store) readHosts(u *backends.URL) error {
 	return nil
 }
 
-// readPath reads the master's name and the database.
+// readPath parses the Sentinel master name and the database number.
 func (s *Store) readPath(u *backends.URL) error {
 	path := strings.Split(strings.Trim(u.Path, "/")+"/", "/")
 	if s.kind == "sentinel" {
@@ -154,7 +156,8 @@ func (s *Store) readSettings(u *backends.URL) error {
 	return nil
 }
 
-// sentinelLogins returns the logins to try at a Sentinel: its own, or else none and then the master's.
+// sentinelLogins returns the credentials to try on a Sentinel, in order. Without
+// sentinel_password_file, it tries no credentials first and then the master's.
 func (s *Store) sentinelLogins(u *backends.URL, timeout time.Duration) ([]login, error) {
 	const example = "sentinel_password_file=/etc/lockrun/sentinel.pass"
 	own := &backends.URL{User: u.Param("sentinel_user"), PasswordFile: u.Param("sentinel_password_file")}

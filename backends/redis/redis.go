@@ -1,10 +1,13 @@
-// Package redis keeps documents in Redis or Valkey: on one server, on the master that Sentinels name, or in a cluster.
+// Package redis stores documents in Redis or Valkey: on a single server, on a master managed by
+// Sentinel, or in a cluster.
 //
-// A document is a string: its version, a newline, and its data. A sorted set lists the names of all documents. One
-// script replaces a document if nobody else has changed it. Whatever is read comes with the server's clock in one exchange.
+// Each document is a Redis string that consists of the version, a newline and the data. A sorted
+// set indexes the names of all documents. A Lua script implements compare-and-swap, and a read
+// fetches the server's time in the same round trip as the documents.
 //
-// In a cluster, all documents of a key and the set of their names have a common tag, like {3f}, and so are on one server. There
-// are 64 tags. On other servers the only tag is "".
+// In a cluster, all documents of a lock key share one of 64 hash tags, such as {3f}. Each tag has
+// its own index, so documents and their index are on the same node. Outside a cluster, the only tag
+// is "".
 package redis
 
 import (
@@ -21,20 +24,20 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses Redis or Valkey.
 type Store struct {
 	name, prefix string
 	kind         string // "", "sentinel" or "cluster"
-	service      string // what the Sentinels call the master
-	replicas     int    // how many must confirm a lease
+	service      string // the master's name in Sentinel
+	replicas     int    // how many replicas must acknowledge a lease write
 	readOnly     bool
 	tags         []string
 	servers      *client
-	login        login     // of servers
-	sentinels    []*client // one for each login to try
-	guides       []string  // the addresses of those who know the master: Sentinels, or nodes of the cluster
+	login        login     // used by servers
+	sentinels    []*client // one client per set of credentials to try
+	guides       []string  // the URL's addresses: a server, Sentinels or cluster nodes
 	watches      poll.Watches
-	noRanges     atomic.Bool // the server has refused GETRANGE
+	noRanges     atomic.Bool // the server has rejected GETRANGE
 
 	mu      sync.Mutex
 	masters map[string]master // by tag
@@ -48,8 +51,10 @@ var (
 	_ backends.Scoped   = (*Store)(nil)
 )
 
+// Name implements [backends.Store].
 func (s *Store) Name() string { return s.name }
 
+// Close implements [backends.Store].
 func (s *Store) Close() error {
 	s.servers.close()
 	for _, c := range s.sentinels {
@@ -59,7 +64,8 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// Blur implements backends.Blurred. After a failover another server's clock applies.
+// Blur implements [backends.Blurred]. With Sentinel or a cluster it allows for clock skew, because
+// a failover switches to another server's clock.
 func (s *Store) Blur() time.Duration {
 	if s.kind == "" {
 		return 0
@@ -67,7 +73,7 @@ func (s *Store) Blur() time.Duration {
 	return 500 * time.Millisecond
 }
 
-// tag returns the hash tag of a name, or of a prefix that includes a key.
+// tag returns the hash tag for a document name, or for a prefix that includes the lock key.
 func (s *Store) tag(name string) string {
 	if s.kind != "cluster" {
 		return ""
@@ -79,7 +85,7 @@ func (s *Store) tag(name string) string {
 func (s *Store) at(name string) string   { return s.prefix + s.tag(name) + name }
 func (s *Store) index(tag string) string { return s.prefix + tag + "names" }
 
-// do sends commands to the server that has a tag.
+// do sends commands to tag's master, and returns the first error reply as its error.
 func (s *Store) do(ctx context.Context, tag string, commands ...[]any) (got []any, err error) {
 	err = s.on(ctx, tag, func(addr string) (err error) {
 		got, err = s.followAsk(ctx, addr, commands...)
@@ -89,7 +95,8 @@ func (s *Store) do(ctx context.Context, tag string, commands ...[]any) (got []an
 	return got, err
 }
 
-// byTag calls f once for each tag's names, starting with the tag of the first name.
+// byTag groups names by tag and calls f for each group. The group of the first name completes
+// before the others start, as Load requires.
 func (s *Store) byTag(names []string, f func(tag string, names []string) error) error {
 	if len(names) == 0 {
 		return nil
@@ -110,13 +117,15 @@ func (s *Store) byTag(names []string, f func(tag string, names []string) error) 
 	return backends.Each(len(tags)-1, func(i int) error { return f(tags[i+1], groups[tags[i+1]]) })
 }
 
+// Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	var mu sync.Mutex
 	var found []backends.Item
 	var now time.Time
 	err := s.byTag(names, func(tag string, names []string) error {
-		// A replica rejects PERSIST, so its stale data never decides anything. PERSIST must come first, because go-redis closes
-		// a connection after READONLY only if that is the first reply of a pipeline.
+		// A replica rejects PERSIST, which prevents decisions based on its stale data. PERSIST must
+		// come first, because go-redis closes a connection after READONLY only if that is the first
+		// reply of a pipeline.
 		var commands [][]any
 		if !s.readOnly {
 			commands = append(commands, []any{"PERSIST", s.at(names[0])})
@@ -146,7 +155,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return backends.InOrder(names, found), now, err
 }
 
-// item parses the answer to GET.
+// item parses the reply to GET.
 func item(name string, value any) backends.Item {
 	is := backends.Item{Name: name}
 	if text, ok := value.(string); ok {
@@ -155,7 +164,7 @@ func item(name string, value any) backends.Item {
 	return is
 }
 
-// clock reads the answer of TIME: seconds and microseconds.
+// clock parses the reply to TIME: seconds and microseconds.
 func clock(answer any) (time.Time, error) {
 	parts, _ := answer.([]any)
 	if len(parts) != 2 {
@@ -171,13 +180,14 @@ func clock(answer any) (time.Time, error) {
 	return time.Unix(sec, micro*1000), nil
 }
 
-// Watch implements backends.Watcher.
+// Watch implements [backends.Watcher].
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	_, err := s.watch(ctx, name, version)
 	return err
 }
 
-// Next implements backends.Notifier. The notices of earlier releases are empty, and then it reads the document.
+// Next implements [backends.Notifier]. It reads the document if the notification does not contain
+// it, as is the case with notifications from earlier releases.
 func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, error) {
 	next, err := s.watch(ctx, name, version)
 	switch {
@@ -190,8 +200,9 @@ func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, 
 	return poll.Load(ctx, s.servers.ReadTimeout, s, name)
 }
 
-// watch returns the changed document, or nil if it has not seen it. It subscribes before it looks, so that it misses no
-// change. A user without the right to subscribe polls.
+// watch waits for a change and returns the new document, or nil if it did not receive the document.
+// It subscribes before checking the version so that no change is missed, and polls if the user is
+// not permitted to subscribe.
 func (s *Store) watch(ctx context.Context, name, version string) (next *backends.Item, err error) {
 	unchanged := func() (bool, error) {
 		item, err := poll.Load(ctx, s.servers.ReadTimeout, s, name)

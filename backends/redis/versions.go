@@ -9,11 +9,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// versionLength is that of the line before a document's data, see backends.Stamp.
+// versionLength is the length of the version line that backends.Stamp puts before a document's
+// data.
 const versionLength = 27
 
-// Versions returns the versions of documents without their data, in the order of the names, and the server's clock. It
-// returns errors.ErrUnsupported if the user may not read a part of a value.
+// Versions returns the versions of the named documents, in order, and the server's time, without
+// fetching the data. It returns [errors.ErrUnsupported] if GETRANGE is denied or unavailable.
 func (s *Store) Versions(ctx context.Context, names ...string) (versions []string, now time.Time, err error) {
 	if s.noRanges.Load() {
 		return nil, now, errors.ErrUnsupported
@@ -54,7 +55,8 @@ func (s *Store) Versions(ctx context.Context, names ...string) (versions []strin
 	return versions, now, err
 }
 
-// versionIn parses the answer to GETRANGE. A foreign value gets a version that Load never returns, so it is read each time.
+// versionIn parses the reply to GETRANGE. A value that lockrun did not write gets a version that
+// Load never returns, so it always appears to have changed.
 func versionIn(answer any) string {
 	line, _ := answer.(string)
 	if line == "" {

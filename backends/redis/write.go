@@ -12,11 +12,14 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
-// swap returns the time, and also the document if its version differs, or that of the third key. The server may refuse any
-// command, so SET is the last that must work. Each write adds the name to the index, which mends an index that was deleted.
-// Waking the watchers is optional.
+// swap is the compare-and-swap script. It returns the server's time and, on a conflict, the current
+// document. A conflict is a version mismatch on the document or on the optional KEYS[3].
 //
-// The script is sent in full: EVALSHA would save the server only 2 %, and need a fallback after a restart.
+// The server may reject any command, so SET is the last command that must succeed; notifying the
+// watchers is best effort. Every write adds the name to the index, which repairs a deleted index.
+//
+// The script is sent in full, because EVALSHA would save the server only 2% and would need a
+// fallback after a restart.
 const swap = `local version, name, value, twin, notice, other = unpack(ARGV)
 local function differs(is, version) return (is and string.match(is, '^[^\n]*') or '') ~= version or is == '' end
 local time, is = redis.call('TIME'), redis.call('GET', KEYS[1])
@@ -32,8 +35,9 @@ redis.call('SET', KEYS[1], value)
 redis.pcall('PUBLISH', KEYS[1], notice)
 return {time}`
 
-// remove deletes a document and its name in one step, so that a new document of that name stays in the index.
-// If a version is given and differs, it returns 0 instead.
+// remove is a script that atomically deletes a document and its index entry, so that a concurrently
+// recreated document stays in the index. If a version is given and does not match, the script
+// deletes nothing and returns 0.
 const remove = `local name, version = ARGV[1], ARGV[2]
 local is = version and redis.call('GET', KEYS[1])
 if is and string.match(is, '^[^\n]*') ~= version then return 0 end
@@ -42,13 +46,16 @@ redis.call('ZREM', KEYS[2], name)
 redis.pcall('PUBLISH', KEYS[1], '')
 return 1`
 
-// slotIsMoving is the answer to a script whose two keys are not on the same node yet.
+// slotIsMoving is the error reply to a script whose two keys are on different nodes during a slot
+// migration.
 const slotIsMoving = "TRYAGAIN"
 
 func isKeyDocument(name string) bool { return strings.HasPrefix(name, "k/") }
 
-// twin returns where a key's document would be with the other of redis:// and redis+cluster://. One server can take both
-// schemes, and the key would then have two locks. A real cluster refuses to look there, which the script ignores.
+// twin returns the Redis key that a lock's main document would have under the other URL scheme
+// (redis:// or redis+cluster://), or "" for any other document. A server may accept both schemes,
+// which would give one key two independent locks. A real cluster rejects the script's read of the
+// twin, and the script ignores that error.
 func (s *Store) twin(name string) string {
 	switch {
 	case !isKeyDocument(name):
@@ -68,11 +75,13 @@ func (s *Store) otherScheme() string {
 	return "redis+cluster://"
 }
 
+// Swap implements [backends.Store].
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	return s.swap(ctx, name, version, data, nil)
 }
 
-// CreateIf implements backends.Creator. In a cluster the other document may be on another server.
+// CreateIf implements [backends.Creator]. It is unsupported in a cluster, where other may be on a
+// different node.
 func (s *Store) CreateIf(ctx context.Context, name string, data []byte, other backends.Item) (backends.Item, time.Time, error) {
 	if s.kind == "cluster" {
 		return backends.Item{}, time.Time{}, errors.ErrUnsupported
@@ -86,7 +95,7 @@ func (s *Store) CreateIf(ctx context.Context, name string, data []byte, other ba
 	return created, now, nil
 }
 
-// swap also checks the version of other, unless that is nil.
+// swap implements Swap and CreateIf. If other is not nil, its version must match too.
 func (s *Store) swap(ctx context.Context, name, version string, data []byte, other *backends.Item) (backends.Item, time.Time, error) {
 	mine, stamped := backends.Stamp(data)
 	written := backends.Item{Name: name, Version: mine, Data: data}
@@ -114,7 +123,7 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 
 	now, err := clock(answer[0])
 	if len(answer) > 1 && err == nil {
-		if found := item(name, answer[1]); found.Version != mine { // else an earlier answer was lost
+		if found := item(name, answer[1]); found.Version != mine { // otherwise this write succeeded earlier and its reply was lost
 			return found, now, backends.ErrConflict
 		}
 	}
@@ -126,10 +135,11 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 	return written, now, err
 }
 
-// waitCommand waits for the replicas, for half a second at most.
+// waitCommand returns a WAIT command that waits up to 500 ms for the replicas.
 func (s *Store) waitCommand() []any { return []any{"WAIT", s.replicas, 500} }
 
-// confirmed checks the answer to waitCommand.
+// confirmed returns an error unless the reply to waitCommand shows that enough replicas
+// acknowledged the write.
 func (s *Store) confirmed(answer any) error {
 	n, _ := answer.(int64)
 	if int(n) >= s.replicas {
@@ -142,7 +152,8 @@ func (s *Store) confirmed(answer any) error {
 	}
 }
 
-// sendSwap returns the script's answer, and that of WAIT if replicas have to confirm.
+// sendSwap runs the swap script and returns its reply, followed by the reply to WAIT if replicas
+// must acknowledge the write.
 func (s *Store) sendSwap(ctx context.Context, name, version string, keys, args []any) ([]any, error) {
 	tag := s.tag(name)
 	eval := func(keys ...any) ([]any, error) {
@@ -159,7 +170,7 @@ func (s *Store) sendSwap(ctx context.Context, name, version string, keys, args [
 		return got, err
 	}
 
-	if version == "" { // the name goes first, since one without a document does no harm
+	if version == "" { // index first: an entry without a document is harmless
 		_, err = s.do(ctx, tag, []any{"ZADD", s.index(tag), 0, name})
 		if err != nil {
 			return nil, err
@@ -169,6 +180,7 @@ func (s *Store) sendSwap(ctx context.Context, name, version string, keys, args [
 	return eval(keys[0])
 }
 
+// Delete implements [backends.Store].
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return s.byTag(names, func(tag string, names []string) error {
 		var scripts, steps [][]any
@@ -186,7 +198,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	})
 }
 
-// Remove implements backends.Remover. It may fail while the document's slot is moving.
+// Remove implements [backends.Remover]. It may fail while the document's cluster slot is migrating.
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	tag := s.tag(name)
 

@@ -8,35 +8,36 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// server is where a URL leads.
+// server describes the database server that a URL points to.
 type server struct {
 	addr, database string
-	portHint       string // a remedy, if the port may not be the one that was meant
+	portHint       string // a remedy to show if the user may have intended another port
 	connect        func(context.Context) (conn, error)
 }
 
-// conn is one connection. It is used by one method at a time.
+// conn is a database connection. It is not safe for concurrent use.
 type conn interface {
-	// ask sends a text of one or more statements, and returns the rows of all answers. NULL is nil.
+	// query executes one or more SQL statements, and returns the rows of all result sets. NULL is
+	// nil.
 	ask(ctx context.Context, text string) ([][][]byte, error)
 	close()
 }
 
-// ask is send, with a remedy for its error.
+// query is like send, but adds a remedy to the error.
 func (s *Store) ask(ctx context.Context, text string) ([][][]byte, error) {
 	rows, err := s.send(ctx, text)
 	return rows, s.fail(ctx, err)
 }
 
-// query is one request on a connection. It may be repeated.
+// query is one request on a connection. It must be safe to retry.
 type query func(context.Context, conn) ([][][]byte, error)
 
-// send is request for a text.
+// send executes SQL text through request.
 func (s *Store) send(ctx context.Context, text string) ([][][]byte, error) {
 	return s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) { return c.ask(ctx, text) })
 }
 
-// request retries a query while another transaction is in its way.
+// request runs q, retrying with backoff while it conflicts with another transaction.
 func (s *Store) request(ctx context.Context, q query) ([][][]byte, error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		rows, loggedIn, err := s.exchange(ctx, q)

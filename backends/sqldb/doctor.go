@@ -9,7 +9,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// setting is a check that takes one query. Its row has the finding, and "t" if that is fine. {table} is the table's name.
+// setting is a Doctor check that consists of one query. The first column of the result is the
+// finding, and the second is "t" if no action is needed. {table} in the query stands for the table
+// name.
 type setting struct{ check, query, remedy string }
 
 const (
@@ -47,7 +49,7 @@ var postgresSettings = []setting{{
 	remedy: "turn autovacuum on: without it, the table grows until the disk is full",
 }}
 
-// Doctor implements backends.Doctor.
+// Doctor implements [backends.Doctor].
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	_, err := s.ask(ctx, "SELECT 1")
 	if err != nil {
@@ -98,7 +100,8 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 	return check
 }
 
-// checkWrites tests the rights with statements that match no row, so that it writes nothing that it could not delete.
+// checkWrites first tests the user's privileges with statements that match no rows, so that it
+// never writes a row that it cannot delete.
 func (s *Store) checkWrites(ctx context.Context) []backends.Check {
 	const writes = "INSERT INTO %s SELECT * FROM %[1]s WHERE 1 = 0; UPDATE %[1]s SET version = version WHERE 1 = 0; DELETE FROM %[1]s WHERE 1 = 0"
 
@@ -139,7 +142,8 @@ func (s *Store) checkSetting(ctx context.Context, one setting) backends.Check {
 	return check
 }
 
-// notChecked is the finding for what the server does not show. Jobs run without it.
+// notChecked returns the finding for a check whose information the server does not provide. The
+// check passes, because jobs do not need that information.
 func (s *Store) notChecked(check string, why error) backends.Check {
 	cause := "not checked"
 	if why != nil {

@@ -10,7 +10,8 @@ import (
 
 const lagging = ": promoting a lagging replica can lose a lease or the record of a success, so a job may run twice"
 
-// postgresReplicas needs no special right. A logical subscriber is left out, because it cannot be promoted.
+// postgresReplicas checks for asynchronous replicas, and needs no special privilege. It ignores
+// logical subscribers, because they cannot be promoted.
 var postgresReplicas = setting{
 	check: "replicas",
 	query: `SELECT n || ' connected, and commits wait for ' || CASE WHEN waits THEN names ELSE 'none' END, n = 0 OR waits
@@ -27,7 +28,8 @@ const (
 	mysqlReplicaThreads = "SELECT CAST(COUNT(*) AS CHAR) FROM information_schema.processlist WHERE command LIKE 'Binlog Dump%'"
 )
 
-// checkMySQLReplicas counts the replicas. MariaDB tells every user. MySQL only shows their threads, and only to some users.
+// checkMySQLReplicas warns about asynchronous replicas. MariaDB reports the number of replicas to
+// every user, whereas MySQL only lists their threads, which requires the PROCESS privilege.
 func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
 	status, err := s.send(ctx, mysqlReplicaStatus)
 	if err != nil {
@@ -55,7 +57,7 @@ func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
 		}
 	}
 
-	connected, _ := strconv.Atoi(count) // the server has counted
+	connected, _ := strconv.Atoi(count) // the server returns an integer
 	if waits {
 		return backends.Checked(s, "replicas", fmt.Sprintf("%d connected, and commits wait for a replica", connected), nil)
 	}

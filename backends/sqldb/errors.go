@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// code is the server's number for an error: four digits of MySQL, five characters of PostgreSQL, or one of these.
+// code identifies an error: a four-digit MySQL error number, a five-character PostgreSQL SQLSTATE,
+// or one of the constants below.
 type code string
 
 const (
@@ -21,11 +22,12 @@ const (
 
 	weakLogin     code = "weak-login"
 	clearPassword code = "clear-password"
-	poolerDenies  code = "pooler-denies"  // user or password
-	poolerRefuses code = "pooler-refuses" // a login, for any other reason
+	poolerDenies  code = "pooler-denies"  // a pooler rejected the user or password
+	poolerRefuses code = "pooler-refuses" // a pooler rejected the connection for another reason
 )
 
-// notOurs are errors about columns and their types.
+// notOurs lists the errors about columns and their types, which mean that the table does not have
+// lockrun's schema.
 const notOurs = string(wrongTable) + " 1054 1347 42703 42804 42809 42883"
 
 const (
@@ -35,7 +37,7 @@ const (
 
 var errReadOnly = &refusal{code: "25006", text: "the server is read-only"}
 
-// refusal is an error that the server answered.
+// refusal is an error response from the server.
 type refusal struct {
 	code code
 	text string
@@ -43,9 +45,10 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.text }
 
-// Is makes a wrong user or password a backends.ErrLogin.
+// Is matches backends.ErrLogin if the server rejected the user or password.
 func (r *refusal) Is(target error) bool {
-	// PostgreSQL has no number of its own for a password that a directory has refused.
+	// PostgreSQL has no specific code for a password rejected by an external authentication
+	// service.
 	method, _, _ := strings.Cut(r.text, " ")
 	byDirectory := r.code == "28000" && slices.Contains([]string{"LDAP", "PAM", "RADIUS"}, method)
 
@@ -71,22 +74,25 @@ func codeOf(err error) code {
 	return ""
 }
 
-// in reports whether c is in a list of codes.
+// in reports whether c is in a space-separated list of codes.
 func (c code) in(list string) bool { return slices.Contains(strings.Fields(list), string(c)) }
 
-// undone reports whether the server rolled the request back because of another transaction. In a cluster, that includes a name or
-// a table that was free a moment ago.
+// rolledBack reports whether the server rolled back the request because of a concurrent
+// transaction. That includes "already exists" errors, which a cluster returns when a row or table
+// is created concurrently.
 func (c code) undone() bool {
 	return c.in("1020 1062 1205 1213 3101 23505 40001 40P01 42710 42P07 XX000")
 }
 
-// interrupted reports whether the server ended a statement that took too long, and is well otherwise.
+// interrupted reports whether the server cancelled a statement that took too long, but is otherwise
+// healthy.
 func (c code) interrupted() bool { return c.in("1317 1969 3024 55P03 57014") }
 
-// cut reports whether the connection was closed. Some servers say so before they do it.
+// connLost reports whether the connection was closed. Some servers send an error before closing it.
 func (c code) cut() bool { return c == hungUp || c.in("1053 1927 4031 57P01 57P02 57P05") }
 
-// remedies says what to do about an error, and whether it is something to correct, rather than an outage.
+// remedies maps error codes to remedies. permanent marks a misconfiguration, as opposed to an
+// outage.
 var remedies = []struct {
 	codes, remedy string
 	permanent     bool
@@ -112,7 +118,7 @@ var remedies = []struct {
 	{"57P03", "wait until the server has started", false},
 }
 
-// fail adds the remedy to an error.
+// fail adds a remedy to err. It may query the server to diagnose a missing or incompatible table.
 func (s *Store) fail(ctx context.Context, err error) error {
 	if better := s.whyNoTable(ctx, err); better != nil {
 		return better
@@ -121,7 +127,7 @@ func (s *Store) fail(ctx context.Context, err error) error {
 	return s.explain(ctx, err)
 }
 
-// explain is fail without further questions to the server.
+// explain is like fail, but never queries the server.
 func (s *Store) explain(ctx context.Context, err error) error {
 	if s.portHint != "" && errors.Is(err, syscall.ECONNREFUSED) {
 		return &backends.Error{Err: backends.InWords(s.addr+": connection refused", err), Remedy: s.portHint}

@@ -11,17 +11,20 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// oldTables is layout 0 of MySQL: the leases in T, and T_keys, T_runs, T_history and T_schema.
+// oldTables reads MySQL's layout 0 (the format of release 0.1.0): the leases in table T, plus
+// T_keys, T_runs, T_history and T_schema.
 //
-// Today's table is T too. So it is filled as T_staged, and then one statement gives it that name and calls the old one
-// T_leases. No release ever sees a T that is half filled, or none.
+// The current table is also named T. Migration therefore fills T_staged, and then renames T to
+// T_leases and T_staged to T in one statement, so that no release ever finds T missing or partly
+// filled.
 type oldTables struct {
 	layout0.Tables
 	store   *Store
 	timeout time.Duration
 }
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun migrate access to the data of release 0.1.0. It returns nil if the store
+// cannot have such data.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 	const longestOldName = 40
 	if s.isPostgres() || len(s.tableName) > longestOldName {
@@ -67,9 +70,9 @@ func inMicros(column string) string {
 	return "TIMESTAMPDIFF(MICROSECOND, '1970-01-01', " + column + ")"
 }
 
-// has reports whether this user sees a table with this column.
+// has reports whether the table with this suffix is visible to the user and has column.
 func (o *oldTables) has(ctx context.Context, suffix, column string) (bool, error) {
-	where := fmt.Sprintf("table_schema = DATABASE() AND table_name = '%s' AND column_name = '%s'", // Open allows only plain names
+	where := fmt.Sprintf("table_schema = DATABASE() AND table_name = '%s' AND column_name = '%s'", // Open has validated the name
 		o.store.tableName+suffix, column)
 	rows, err := o.read(ctx, "information_schema.columns WHERE "+where, "1")
 	return len(rows) > 0, err
@@ -77,7 +80,8 @@ func (o *oldTables) has(ctx context.Context, suffix, column string) (bool, error
 
 func (o *oldTables) Found(ctx context.Context) (bool, error) { return o.has(ctx, "", "instance_id") }
 
-// Fence adds a column without a default. Only a grant inserts a lease, so running jobs still renew and release theirs.
+// Fence adds a NOT NULL column without a default, which makes the old release's inserts fail. Only
+// grants insert rows, so running jobs can still renew and release their leases.
 func (o *oldTables) Fence(ctx context.Context) error {
 	found, err := o.Found(ctx)
 	if !found {
@@ -85,7 +89,7 @@ func (o *oldTables) Fence(ctx context.Context) error {
 	}
 
 	_, err = o.ask(ctx, "ALTER TABLE "+o.table("")+" ADD COLUMN upgrade_lockrun TINYINT NOT NULL")
-	if codeOf(err) == "1060" { // it is there already
+	if codeOf(err) == "1060" { // the column already exists
 		return nil
 	}
 	return err
@@ -103,7 +107,8 @@ func (o *oldTables) Stage(ctx context.Context) (backends.Store, error) {
 	return staged, err
 }
 
-// Finish also makes the old release say that it is too old for these tables.
+// Finish swaps in the staged table. It also raises the schema version, so that the old release
+// reports that it is too old for these tables.
 func (o *oldTables) Finish(ctx context.Context) error {
 	found, err := o.Found(ctx)
 	if !found {
@@ -117,7 +122,7 @@ func (o *oldTables) Finish(ctx context.Context) error {
 
 func (o *oldTables) Keys(ctx context.Context) ([]layout0.Key, error) {
 	leases, found, err := o.leases(ctx)
-	if err == nil && !found { // somebody has dropped that table to make room
+	if err == nil && !found { // the lease table may have been dropped to free its name
 		found, err = o.has(ctx, "_keys", "run_seq")
 	}
 	if err != nil || !found {

@@ -20,16 +20,18 @@ var mysqlDialect = dialect{
 	readURL:    mysqlServer,
 	quote:      "`",
 	binary:     "x'%x'",
-	clock:      "CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR)", // whatever the session's time zone is
-	columns:    "name, version",
-	data:       "%s",
-	ifAbsent:   " ON DUPLICATE KEY UPDATE name = name",
-	schema:     "(\n  name VARBINARY(850) PRIMARY KEY,\n  version VARBINARY(32) NOT NULL,\n  data MEDIUMBLOB NOT NULL\n) ENGINE=InnoDB",
-	settings:   mysqlSettings,
+	// UTC_TIMESTAMP is independent of the session's time zone.
+	clock:    "CAST(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(6)) AS CHAR)",
+	columns:  "name, version",
+	data:     "%s",
+	ifAbsent: " ON DUPLICATE KEY UPDATE name = name",
+	schema:   "(\n  name VARBINARY(850) PRIMARY KEY,\n  version VARBINARY(32) NOT NULL,\n  data MEDIUMBLOB NOT NULL\n) ENGINE=InnoDB",
+	settings: mysqlSettings,
 }
 
-// Session settings are sent with the first request, which saves an exchange. A Galera node has to catch up with the others
-// before it answers; MySQL takes that for a comment.
+// Session settings are sent with the first request to save a round trip. wsrep_sync_wait makes a
+// Galera node catch up with the cluster before it responds. The /*M! syntax is specific to MariaDB,
+// and MySQL ignores it as a comment.
 const (
 	settings = "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ; SET autocommit = 1"
 	galera   = " /*M! , wsrep_sync_wait = 7 */"
@@ -70,7 +72,7 @@ func (c *mysqlConn) close() { c.Close() }
 
 func (c *mysqlConn) ask(ctx context.Context, text string) ([][][]byte, error) {
 	rows, err := c.send(ctx, c.first+text)
-	if codeOf(err) == "1193" { // a MariaDB that was built without Galera
+	if codeOf(err) == "1193" { // unknown variable: MariaDB built without Galera
 		rows, err = c.send(ctx, settings+"; "+text)
 	}
 	c.first = ""
@@ -94,7 +96,8 @@ func (c *mysqlConn) send(ctx context.Context, text string) (all [][][]byte, err 
 	return all, mysqlError(err)
 }
 
-// readRows appends the rows of one result. It refuses a name column of a text type, which would treat "Job" and "job" as equal.
+// readRows appends the rows of one result set to all. It rejects a name column that is not
+// VARBINARY, because a text type would treat "Job" and "job" as equal.
 func readRows(rows driver.Rows, all [][][]byte) ([][][]byte, error) {
 	columns := rows.Columns()
 	if kind := rows.(driver.RowsColumnTypeDatabaseTypeName).ColumnTypeDatabaseTypeName(0); columns[0] == "name" && kind != "VARBINARY" {
@@ -110,13 +113,14 @@ func readRows(rows driver.Rows, all [][][]byte) ([][][]byte, error) {
 		row := make([][]byte, len(values))
 		for i := range values {
 			text, _ := values[i].([]byte)
-			row[i] = bytes.Clone(text) // it belongs to the driver
+			row[i] = bytes.Clone(text) // the driver owns the buffer
 		}
 		all = append(all, row)
 	}
 }
 
-// mysqlError keeps what the server said.
+// mysqlError converts a driver error to a form that codeOf recognises, keeping the server's
+// message.
 func mysqlError(err error) error {
 	var e *mysql.MySQLError
 	switch {

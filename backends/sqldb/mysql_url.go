@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
-// mysqlModes are the values of ssl-mode, also in the spelling of MariaDB's connectors and of libpq.
+// mysqlModes lists the values of ssl-mode, including the spellings of MariaDB's connectors and
+// libpq.
 var mysqlModes = urlparams.Values{
 	"disabled": urlparams.Off, "disable": urlparams.Off,
 	"preferred": urlparams.Preferred, "prefer": urlparams.Preferred,
@@ -24,7 +25,8 @@ var mysqlModes = urlparams.Values{
 	"verify_identity": urlparams.VerifyFull, "verify-full": urlparams.VerifyFull,
 }
 
-// mysqlParameters are lockrun's, with those of MySQL Shell, JDBC, Prisma, and the drivers for Go, Python and Node.js.
+// mysqlParameters lists the accepted URL parameters: lockrun's own, and those of MySQL Shell, JDBC,
+// Prisma, and the Go, Python and Node.js drivers.
 var mysqlParameters = urlparams.Table{
 	Own:  []string{"ssl-mode", "tls", "ca", "cert", "key", "server_name", "socket", "table"},
 	Kept: "allowCleartextPasswords",
@@ -36,7 +38,9 @@ var mysqlParameters = urlparams.Table{
 	Renamed: map[string]string{
 		"ssl-ca": "ca", "ssl_ca": "ca", "sslca": "ca", "ssl-cert": "cert", "ssl_cert": "cert", "ssl-key": "key", "ssl_key": "key",
 		"unix_socket": "socket", "socketPath": "socket",
-		"sslcert": "ca", // Prisma's. Where it means the client's certificate, sslkey comes with it and is refused
+		// In Prisma, sslcert is the CA certificate. A URL that means a client certificate also has
+		// sslkey, which is rejected.
+		"sslcert": "ca",
 	},
 	TLS: map[string]urlparams.Values{
 		"ssl-mode": mysqlModes, "ssl_mode": mysqlModes, "sslMode": mysqlModes, "sslmode": mysqlModes,
@@ -118,7 +122,8 @@ func setMySQLTLS(c *mysql.Config, u *backends.URL) (err error) {
 		return err
 	}
 
-	// Logins by PAM, LDAP and IAM send the password as it is. It must not go to whoever claims to be the server.
+	// PAM, LDAP and IAM authentication send the password in clear text, so by default allow them
+	// only over a Unix socket or to a server with a verified certificate.
 	c.AllowCleartextPasswords = c.Net == "unix"
 	if c.TLS != nil {
 		verified := !c.TLS.InsecureSkipVerify || c.TLS.RootCAs != nil

@@ -15,39 +15,45 @@ import (
 const (
 	defaultConnections = 10
 
-	spareFor = 5 * time.Second        // a connection stays open unused, unless it is the last
-	fullFor  = time.Second            // no connection is added after the server has refused one
-	handBack = 500 * time.Millisecond // a request waits for the listener's connection, which may be dead
+	// idleTimeout is how long an unused connection stays open. The last connection never times out.
+	spareFor = 5 * time.Second
+	// dialCooldown is how long the pool stops growing after a failed connection attempt.
+	fullFor = time.Second
+	// recallTimeout limits a request's wait for the listener's connection, which may be dead.
+	handBack = 500 * time.Millisecond
 
-	// The last connection gives a request at least so long, even if its caller has left.
+	// A request or renewal on the pool's only connection may run this long even if its context
+	// ends.
 	requestTime = time.Second
 	renewalTime = 15 * time.Second
 )
 
 var errClosed = errors.New("the store is closed")
 
-// pool has a store's connections. A server that is full gives no connection back, so a run must keep the one that it has:
+// pool manages a store's connections. A server at its connection limit may not accept a
+// replacement, so a run must keep the connection that it has:
 //
-//   - The listener only borrows an idle connection, and hands it back as soon as a request needs it.
-//   - If the server refuses another connection, a request waits for one that is in use.
-//   - To cut off a request breaks its connection. So on the last one it goes on for a while without its caller.
+//   - The listener only borrows an idle connection, and returns it as soon as a request needs it.
+//   - If the server rejects a new connection, the request waits for a connection that is in use.
+//   - Cancelling a request breaks its connection, so a request on the only connection continues for
+//     a grace period after its caller has returned.
 //
-// The client libraries are used below database/sql, which would decide by itself what to send again.
+// The pool uses the drivers directly, because database/sql would apply its own retry policy.
 type pool struct {
 	dial  func(context.Context) (conn, error)
 	turns backends.Turns
 
-	life context.Context // ends with Close
+	life context.Context // cancelled by Close
 	end  context.CancelFunc
 
 	mu        sync.Mutex
-	idle      []idleConn // the one that was used last is last
-	open      int        // idle and in use
+	idle      []idleConn // most recently used last
+	open      int        // connections that are idle or in use
 	dialing   int
-	wanted    int // by so many requests that wait; the listener goes after them
+	wanted    int // waiting requests, which take priority over the listener
 	refusedAt time.Time
-	recall    func()        // asks the listener for its connection; nil if it has none, or has been asked
-	changed   chan struct{} // closed when a connection is returned or gone
+	recall    func()        // reclaims the listener's connection; nil if none is lent or once called
+	changed   chan struct{} // closed when a connection is returned or dropped
 	trimming  bool
 }
 
@@ -64,8 +70,8 @@ func newPool(dial func(context.Context) (conn, error), connections int) *pool {
 	return p
 }
 
-// exchange sends a query. The server may have closed an idle connection, and then the query is sent again on another.
-// loggedIn is false if there was no connection to send it on.
+// exchange runs q on a pooled connection. If the server has closed a reused connection, q is
+// retried on another connection. loggedIn is false if no connection could be obtained.
 func (p *pool) exchange(ctx context.Context, q query) (rows [][][]byte, loggedIn bool, err error) {
 	err = p.turns.Do(ctx, func() error {
 		for {
@@ -85,7 +91,7 @@ func (p *pool) exchange(ctx context.Context, q query) (rows [][][]byte, loggedIn
 	return rows, loggedIn, err
 }
 
-// get returns a connection for a request.
+// get returns a connection for a request. fresh reports whether the connection is new.
 func (p *pool) get(ctx context.Context) (c conn, fresh bool, err error) {
 	var dialAt time.Time
 	waited := false
@@ -126,13 +132,14 @@ func (p *pool) get(ctx context.Context) (c conn, fresh bool, err error) {
 	}
 }
 
-// served notes that a request waits no more. It needs mu.
+// served records that a request has stopped waiting. The caller must hold mu.
 func (p *pool) served() {
 	p.wanted--
 	p.signal()
 }
 
-// untilDial returns how long to wait for a connection that is in use, before making another. It needs mu.
+// untilDial returns how long to wait for a busy connection before opening a new one. The caller
+// must hold mu.
 func (p *pool) untilDial(earliest time.Time) time.Duration {
 	switch {
 	case p.open+p.dialing >= p.turns.Limit:
@@ -144,7 +151,8 @@ func (p *pool) untilDial(earliest time.Time) time.Duration {
 	return max(time.Until(earliest), fullFor-time.Since(p.refusedAt))
 }
 
-// add makes the connection that its caller has counted in dialing. It reports whether there are others.
+// add opens a connection that the caller has already counted in p.dialing. others reports whether
+// the pool has other open connections.
 func (p *pool) add(ctx context.Context) (c conn, others bool, err error) {
 	c, err = p.dial(ctx)
 
@@ -163,7 +171,8 @@ func (p *pool) add(ctx context.Context) (c conn, others bool, err error) {
 	return c, others, err
 }
 
-// lend returns a connection for the listener, which only gets a new one if there is no other. recall asks for it back.
+// lend returns a connection for the listener, opening a new one only if the pool is empty. The pool
+// calls recall when a request needs the connection back.
 func (p *pool) lend(ctx context.Context, recall func()) (c conn, fresh bool, err error) {
 	for {
 		p.mu.Lock()
@@ -198,13 +207,13 @@ func (p *pool) lend(ctx context.Context, recall func()) (c conn, fresh bool, err
 	return c, true, err
 }
 
-// takeBack is put for the listener's connection.
+// takeBack returns the listener's connection to the pool.
 func (p *pool) takeBack(c conn, err error) {
 	p.locked(func() { p.recall = nil })
 	p.put(c, err)
 }
 
-// askOn sends a query, and returns the connection to the pool.
+// queryOn runs q on c, and then returns c to the pool.
 func (p *pool) askOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
 	type answer struct {
 		rows [][][]byte
@@ -258,7 +267,8 @@ func (p *pool) leastTime(ctx context.Context) time.Duration {
 	return requestTime
 }
 
-// put ends the use of a connection. After most errors it is closed, since after a failover the name may lead to another server.
+// put returns c to the pool. After most errors it closes c instead, because a failover may have
+// pointed the host name at another server.
 func (p *pool) put(c conn, err error) {
 	p.mu.Lock()
 	keep := p.life.Err() == nil && (err == nil || codeOf(err).undone() || codeOf(err).interrupted())
@@ -283,7 +293,7 @@ func (p *pool) drop(c conn) {
 	})
 }
 
-// pop needs mu.
+// pop takes the most recently used idle connection, or returns nil. The caller must hold mu.
 func (p *pool) pop() conn {
 	if len(p.idle) == 0 {
 		return nil
@@ -295,7 +305,7 @@ func (p *pool) pop() conn {
 	return c.conn
 }
 
-// planTrim needs mu.
+// planTrim schedules trim if the pool has more than one connection. The caller must hold mu.
 func (p *pool) planTrim() {
 	if p.open > 1 && !p.trimming {
 		p.trimming = true
@@ -303,7 +313,7 @@ func (p *pool) planTrim() {
 	}
 }
 
-// trim gives the server back the connections that were only needed for a moment.
+// trim closes connections that have been idle for idleTimeout, but keeps at least one open.
 func (p *pool) trim() {
 	var spare []idleConn
 	p.locked(func() {
@@ -324,8 +334,8 @@ func (p *pool) trim() {
 	})
 }
 
-// CloseIdleConnections gives the server back all connections that are not in use, the last one too. It does not wait for
-// the server. The next request logs in again.
+// CloseIdleConnections closes all idle connections, including the last one, without waiting for the
+// server. The next request reconnects.
 func (p *pool) CloseIdleConnections() {
 	var idle []idleConn
 	p.locked(func() {
@@ -339,6 +349,7 @@ func (p *pool) CloseIdleConnections() {
 	}
 }
 
+// Close closes all connections.
 func (p *pool) Close() error {
 	p.end()
 
@@ -351,7 +362,8 @@ func (p *pool) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
 
-	for { // those in use say goodbye too, or the server would log an error
+	// Wait for busy connections to close cleanly too, or the server would log an error.
+	for {
 		p.mu.Lock()
 		open, changed := p.open, p.changed
 		p.mu.Unlock()
@@ -369,13 +381,13 @@ func (p *pool) locked(f func()) {
 	f()
 }
 
-// signal needs mu.
+// signal wakes the goroutines that are waiting on p.changed. The caller must hold mu.
 func (p *pool) signal() {
 	close(p.changed)
 	p.changed = make(chan struct{})
 }
 
-// await returns when something has changed or the time is up, and an error if ctx ends first.
+// await blocks until changed is closed, limit has elapsed or ctx ends, and returns ctx.Err().
 func await(ctx context.Context, changed <-chan struct{}, limit time.Duration) error {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()

@@ -22,23 +22,25 @@ var postgresDialect = dialect{
 	readURL:    postgresServer,
 	quote:      `"`,
 	binary:     `E'\\x%x'::bytea`,
-	begin:      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ", // a text is one transaction
+	begin:      "SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ", // a multi-statement query is one transaction
 	clock:      "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint",
 	columns:    "encode(name, 'hex'), encode(version, 'hex')",
 	data:       "encode(%s, 'hex')",
 	ifAbsent:   " ON CONFLICT DO NOTHING",
 	notify:     " RETURNING CASE WHEN NOT pg_try_advisory_xact_lock(" + lockID + ") THEN pg_notify('lockrun' || " + lockID + ", {notice}) END",
-	schema:     "(\n  name bytea PRIMARY KEY,\n  version bytea NOT NULL,\n  data bytea NOT NULL\n) WITH (fillfactor = 50)", // room to update in place
+	schema:     "(\n  name bytea PRIMARY KEY,\n  version bytea NOT NULL,\n  data bytea NOT NULL\n) WITH (fillfactor = 50)", // leave room for in-place updates
 	settings:   postgresSettings,
 
-	// Without statistics for a table that has just grown, the planner would sort all names for each page.
+	// If the table has just grown and has no statistics yet, the planner would otherwise sort all
+	// names for every page.
 	byIndex: "SET LOCAL enable_sort = off; ",
 }
 
-// postgres is the Store of PostgreSQL, which can do more than that of MySQL.
+// postgres extends Store with the optional interfaces that only PostgreSQL supports.
 type postgres struct{ listener }
 
-// CreateIf implements backends.Creator. MySQL would lock the other row for such a statement.
+// CreateIf implements backends.Creator. It is not offered for MySQL, where the statement would lock
+// the row of other.
 func (s *postgres) CreateIf(ctx context.Context, name string, data []byte, other backends.Item) (backends.Item, time.Time, error) {
 	is := backends.Item{Name: name, Version: rand.Text(), Data: data}
 
@@ -52,13 +54,13 @@ func (s *postgres) CreateIf(ctx context.Context, name string, data []byte, other
 
 type postgresConn struct {
 	*pgconn.PgConn
-	backendPID string // "" until isDirect has asked
+	backendPID string // cached by isDirect; "" until then
 
-	channels []int64           // on which it listens
-	heard    map[string]string // the first notification on each, by its name
+	channels []int64           // the channels being listened on
+	heard    map[string]string // the first payload received, by channel name
 
 	writes   int
-	prepared map[string]*pgconn.StatementDescription // by text; nil unless the connection is busy
+	prepared map[string]*pgconn.StatementDescription // by SQL text; nil until the connection is busy
 }
 
 func (c *postgresConn) close() {
@@ -66,7 +68,7 @@ func (c *postgresConn) close() {
 	defer cancel()
 	c.Close(ctx)
 
-	select { // after a request was cut off, pgconn asks the server to cancel it
+	select { // let pgconn send its cancel request for an aborted query
 	case <-c.CleanupDone():
 	case <-ctx.Done():
 	}
@@ -91,7 +93,8 @@ func rowsOf(results *pgconn.MultiResultReader) (all [][][]byte, err error) {
 	return all, postgresError(err)
 }
 
-// postgresError keeps what the server said.
+// postgresError converts a pgconn error to a form that codeOf recognises, keeping the server's
+// message.
 func postgresError(err error) error {
 	var e *pgconn.PgError
 	switch {

@@ -10,11 +10,12 @@ import (
 	"time"
 )
 
-// lockID is the advisory lock for a name. Watchers hold it shared, so a writer knows whether to notify. Always notifying would be
-// slow: the server lets only one notifying transaction commit at a time.
+// lockID is the SQL expression for a document's advisory lock ID. Watchers hold the lock in shared
+// mode, which lets a writer skip the notification if there are no watchers. Notifying on every
+// write would be slow, because the server serialises the commits of notifying transactions.
 const lockID = "('x' || encode(substr(sha256(name), 1, 8), 'hex'))::bit(64)::bigint"
 
-// channelOf is lockID.
+// channelOf computes the same value as lockID.
 func channelOf(name string) int64 {
 	sum := sha256.Sum256([]byte(name))
 	return int64(binary.BigEndian.Uint64(sum[:]))
@@ -22,7 +23,7 @@ func channelOf(name string) int64 {
 
 func channelName(channel int64) string { return fmt.Sprint("lockrun", channel) }
 
-// listen asks for the notifications of these channels, and of no others.
+// listen replaces the connection's subscriptions and advisory locks with those for channels.
 func (c *postgresConn) listen(ctx context.Context, channels []int64) error {
 	if slices.Equal(channels, c.channels) {
 		return nil
@@ -43,7 +44,8 @@ func (c *postgresConn) listen(ctx context.Context, channels []int64) error {
 	return err
 }
 
-// awaitNotification returns when something is in c.heard, ctx has ended or the time is up. None of that harms the connection.
+// awaitNotification blocks until c.notifications is not empty, ctx ends or limit elapses. The
+// connection remains usable in all three cases.
 func (c *postgresConn) awaitNotification(ctx context.Context, limit time.Duration) error {
 	if len(c.heard) > 0 {
 		return nil
@@ -60,8 +62,8 @@ func (c *postgresConn) awaitNotification(ctx context.Context, limit time.Duratio
 	return nil
 }
 
-// isDirect reports whether the connection has a session of its own. At the login, a pooler makes up a process id, since it
-// has to route requests to cancel.
+// isDirect reports whether the connection has its own server session, rather than going through a
+// pooler. A pooler reports a fake process ID at startup, because it has to route cancel requests.
 func (c *postgresConn) isDirect(ctx context.Context) (bool, error) {
 	if c.backendPID == "" {
 		rows, err := c.ask(ctx, "SELECT pg_backend_pid()")

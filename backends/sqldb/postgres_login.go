@@ -22,19 +22,19 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// postgresLogin makes connections.
+// postgresLogin opens and authenticates connections.
 type postgresLogin struct {
 	url     *postgresURL
 	gate    *logins.Gate
 	timeout time.Duration
 
-	// If nobody says anything about TLS, it is used once the server has demanded it. Asking first would cost each run an
-	// exchange.
+	// onDemand is set if TLS is not configured. TLS is then used only once the server has demanded
+	// it, because always negotiating it would cost every run a round trip.
 	onDemand bool
 	demanded atomic.Bool
 
 	mu          sync.Mutex
-	lastRefusal error // of a pooler, since some block a host that keeps failing
+	lastRefusal error // repeated until quietUntil: some poolers ban a host that keeps failing
 	quietUntil  time.Time
 }
 
@@ -58,7 +58,9 @@ func postgresServer(u *backends.URL, timeout time.Duration) (*server, error) {
 	}, nil
 }
 
-// configAtOpen checks the URL and the variables. A certificate that is being replaced only fails the logins meanwhile.
+// configAtOpen validates the URL and the environment variables. It tolerates invalid certificate
+// files, which may be in the middle of a rotation; only connection attempts made during the
+// rotation fail.
 func (l *postgresLogin) configAtOpen() (*pgconn.Config, error) {
 	c, err := l.url.config(l.sslmode(false))
 	if err != nil && mentions(err.Error(), badCertificates...) {
@@ -68,10 +70,11 @@ func (l *postgresLogin) configAtOpen() (*pgconn.Config, error) {
 	return c, err
 }
 
-// badCertificates are pgconn's words for files that can be read, but do not hold what they should.
+// badCertificates lists pgconn's error messages for TLS files that are readable but invalid.
 var badCertificates = []string{"unable to add ca", "unable to load cert", "failed to decode sslkey"}
 
-// config reads the files again, since ~/.pgpass and certificates are rotated too.
+// config builds the configuration for one connection attempt. It rereads ~/.pgpass and the
+// certificates, because they may have been rotated.
 func (l *postgresLogin) config(demanded bool) (*pgconn.Config, error) {
 	own, err := secret.Current(l.url.own)
 	if err != nil {
@@ -79,7 +82,7 @@ func (l *postgresLogin) config(demanded bool) (*pgconn.Config, error) {
 	}
 
 	c, err := l.url.config(l.sslmode(demanded))
-	if wrong, failed := errors.AsType[*backends.UsageError](err); failed { // the URL was good, so it is one of the files
+	if wrong, failed := errors.AsType[*backends.UsageError](err); failed { // Open validated the URL, so a file is at fault
 		return nil, &backends.Error{Err: backends.InWords(wrong.Why, backends.ErrLocal), Remedy: wrong.Remedy, Permanent: true}
 	}
 
@@ -92,7 +95,7 @@ func (l *postgresLogin) config(demanded bool) (*pgconn.Config, error) {
 	return c, nil
 }
 
-// sslmode returns the mode that overrules libpq's, or "".
+// sslmode returns the mode that overrides the libpq settings, or "" for no override.
 func (l *postgresLogin) sslmode(demanded bool) string {
 	switch {
 	case !l.onDemand:
@@ -147,7 +150,7 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 		return nil, err
 	}
 
-	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // the dialler does that
+	c.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil } // DialFunc resolves the host
 	c.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial.Dialer{}.DialContext(ctx, network, l.url.address(addr))
 		if err != nil {
@@ -157,7 +160,7 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 	}
 
 	if servers := len(l.url.addresses(c)); servers > 1 {
-		share := l.timeLeft(ctx) / time.Duration(servers) // one that hangs must leave time for the others
+		share := l.timeLeft(ctx) / time.Duration(servers) // a hung server must not use up the whole timeout
 		c.ConnectTimeout = min(share, cmp.Or(c.ConnectTimeout, share))
 
 		if c.ValidateConnect == nil && l.url.Param("target_session_attrs") == "" {
@@ -178,14 +181,16 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 	return &postgresConn{PgConn: p, heard: heard}, nil
 }
 
-// dialFailure hides a timeout from pgconn, which would replace it with the context's error and so lose the failed step.
+// dialFailure hides a timeout from pgconn, which would replace it with the context's error and so
+// lose which step failed.
 type dialFailure struct{ error }
 
 func (f dialFailure) Unwrap() error { return f.error }
 func (dialFailure) Timeout() bool   { return false }
 func (dialFailure) Temporary() bool { return false }
 
-// logIn takes the URL's password, or else the one that pgconn has found in a variable or in ~/.pgpass.
+// logIn connects with the URL's password, or else with the password that pgconn found in PGPASSWORD
+// or ~/.pgpass.
 func (l *postgresLogin) logIn(ctx context.Context, c *pgconn.Config) (p *pgconn.PgConn, err error) {
 	current := logins.Current(l.url.URL)
 	fromPassfile := current.Password == "" && c.Password != "" && os.Getenv("PGPASSWORD") == ""
@@ -200,7 +205,7 @@ func (l *postgresLogin) logIn(ctx context.Context, c *pgconn.Config) (p *pgconn.
 
 		err = loginError(err)
 		switch refused := codeOf(err).in(wrongLogin); {
-		case refused && c.Password == "": // libpq passes over a password file that is missing
+		case refused && c.Password == "": // the password file may be missing, which libpq ignores
 			return backends.InWords(err.Error(), errors.Join(err, backends.ErrLocal))
 		case refused && fromPassfile:
 			return logins.From(l.url.passfile(), err)
@@ -220,8 +225,9 @@ func (l *postgresLogin) timeLeft(ctx context.Context) time.Duration {
 	return l.timeout
 }
 
-// loginError returns the most telling one of pgconn's failed tries. A server's refusal says more than a server that is down
-// or a standby. That TLS is missing only matters if nothing else was tried.
+// loginError returns the most informative error among pgconn's connection attempts. A rejection by
+// a server is preferred to a server that is down or a standby. Missing TLS support is reported only
+// if there is no other error.
 func loginError(err error) error {
 	tries := []error{err}
 	if joined, ok := errors.Unwrap(err).(interface{ Unwrap() []error }); ok {
@@ -248,7 +254,7 @@ func explainTry(err error) error {
 		return &refusal{code: poolerCode(answer.Message), text: postgresError(err).Error()}
 	case answered:
 		return postgresError(err)
-	case unknown: // for verify-ca, pgconn does not wrap it as crypto/tls does
+	case unknown: // with verify-ca, pgconn does not wrap this error as crypto/tls does
 		return &tls.CertificateVerificationError{Err: authority}
 	case errors.Is(err, pgconn.ErrStandbyConnection), errors.Is(err, pgconn.ErrReadOnlyConnection):
 		return errReadOnly
@@ -261,7 +267,8 @@ func explainTry(err error) error {
 	return dial.During(dial.Login, postgresError(err))
 }
 
-// poolerCode tells the refusals of a pooler apart, which all have the same number.
+// poolerCode classifies a pooler's error by its message, because a pooler uses one SQLSTATE for all
+// errors.
 func poolerCode(message string) code {
 	switch {
 	case mentions(message, "ssl", "tls"):

@@ -9,16 +9,18 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// To parse and plan a write costs the server several times as much as to carry it out. But to prepare one takes a round
-// trip, and needs a session of its own. So only the busy connections of a program do that, and none behind a pooler.
+// Parsing and planning a write costs the server several times as much as executing it. Preparing a
+// statement, however, takes a round trip and requires a dedicated session, so writes are prepared
+// only on busy connections that do not go through a pooler.
 
-// busyAfter is the number of writes after which a connection is busy.
+// busyAfter is the number of writes after which a connection counts as busy.
 const busyAfter = 32
 
-// preparedSettings replace dialect.begin. A plan is kept while the table grows, so it must use the index from the start.
+// preparedSettings replaces dialect.begin for prepared statements. It disables sequential scans,
+// because a plan made for a small table stays cached while the table grows.
 const preparedSettings = "SET default_transaction_isolation = 'read committed'; SET enable_seqscan = off"
 
-// worthPreparing counts a write, and reports whether it goes through a prepared statement.
+// worthPreparing counts a write, and reports whether to use a prepared statement for it.
 func (c *postgresConn) worthPreparing(ctx context.Context) (bool, error) {
 	c.writes++
 	if c.writes != busyAfter {
@@ -38,8 +40,9 @@ func (c *postgresConn) worthPreparing(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-// writePrepared returns the server's clock if it has written the document. Otherwise the caller sends the write as a text,
-// which also finds out what is in the way.
+// writePrepared tries the write as a prepared statement, and returns the server's time if the
+// document was written. If it returns neither a time nor an error, the caller must send the write
+// as plain SQL, which also reads back any conflicting document.
 func (c *postgresConn) writePrepared(ctx context.Context, table string, write statement) (clock []byte, err error) {
 	if worth, err := c.worthPreparing(ctx); !worth {
 		return nil, err
@@ -64,7 +67,8 @@ func (c *postgresConn) writePrepared(ctx context.Context, table string, write st
 	return result.Rows[0][1], nil
 }
 
-// prepare adds the clock to what a write returns.
+// prepare returns the cached prepared statement for write, with the server's time appended to the
+// RETURNING clause.
 func (c *postgresConn) prepare(ctx context.Context, table string, write statement) (*pgconn.StatementDescription, error) {
 	if known := c.prepared[write.text]; known != nil {
 		return known, nil

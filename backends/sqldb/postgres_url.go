@@ -20,13 +20,15 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
-// libpqParameters are handed to pgconn, which would take any other name for a setting of the server.
+// libpqParameters lists the parameters that are passed to pgconn, which would treat any other name
+// as a server setting.
 const libpqParameters = `host port dbname passfile service servicefile connect_timeout target_session_attrs
 	options search_path application_name min_protocol_version max_protocol_version channel_binding require_auth
 	sslmode sslrootcert sslcert sslkey sslpassword sslcertmode sslsni sslnegotiation ssl_min_protocol_version
 	ssl_max_protocol_version krbsrvname sslcrl sslcrldir gssencmode requirepeer hostaddr`
 
-// postgresParameters are lockrun's and libpq's, with those of JDBC, Prisma, node-postgres and asyncpg.
+// postgresParameters lists the accepted URL parameters: lockrun's own, and those of libpq, JDBC,
+// Prisma, node-postgres and asyncpg.
 var postgresParameters = urlparams.Table{
 	Own:  []string{"sslmode", "sslrootcert", "tls", "ca", "cert", "key", "server_name", "socket", "table", "schema"},
 	Kept: libpqParameters,
@@ -52,7 +54,7 @@ var postgresParameters = urlparams.Table{
 			"true": urlparams.On, "1": urlparams.On, "false": urlparams.Off, "0": urlparams.Off, "disable": urlparams.Off,
 			"require": urlparams.SkipVerify, "verify-ca": urlparams.VerifyCA, "verify-full": urlparams.VerifyFull,
 		},
-		"targetServerType": { // the values that allow the primary, which lockrun looks for anyway
+		"targetServerType": { // only values that allow the primary, which lockrun selects anyway
 			"primary": urlparams.Nothing, "master": urlparams.Nothing, "preferprimary": urlparams.Nothing, "any": urlparams.Nothing,
 		},
 	},
@@ -60,17 +62,18 @@ var postgresParameters = urlparams.Table{
 
 var prismaTLS = urlparams.Values{"strict": urlparams.VerifyFull, "accept_invalid_certs": urlparams.SkipVerify}
 
-// sslModes are libpq's, from the weakest to the strongest.
+// sslModes lists libpq's sslmode values from weakest to strongest.
 var sslModes = []string{"disable", "allow", "prefer", "require", "verify-ca", "verify-full"}
 
-// postgresURL is a URL in the terms of libpq.
+// postgresURL is a URL translated to libpq settings.
 type postgresURL struct {
 	*backends.URL
 	settings map[string]string
-	own      *tls.Config // from lockrun's parameters; nil without any
+	own      *tls.Config // from lockrun's own TLS parameters; nil if there are none
 
-	// complete says that the URL names user, server and database. Then no variable may lead to another lock: PGPORT and
-	// PGOPTIONS are often meant for the job. The variables for TLS and the password apply all the same.
+	// complete is set if the URL names the user, host and database. Environment variables then must
+	// not redirect lockrun to a different lock table, because PGPORT and PGOPTIONS are often meant
+	// for the job. The variables for TLS and the password still apply.
 	complete bool
 }
 
@@ -116,17 +119,18 @@ func (p *postgresURL) readHosts() error {
 		p.settings["port"] = strings.Join(ports, ",")
 	}
 
-	if p.Param("socket") != "" { // see address
+	if p.Param("socket") != "" { // a placeholder that the address method replaces
 		p.settings["host"] = "/"
 	}
 
 	return nil
 }
 
-// readTLS adds lockrun's own parameters. If both they and sslmode are given, the stronger one counts.
+// readTLS merges lockrun's own TLS parameters into the settings. If sslmode is also given, the
+// stronger mode wins.
 func (p *postgresURL) readTLS() (err error) {
 	mode := strings.ToLower(p.settings["sslmode"])
-	if mode == "no-verify" { // node-postgres
+	if mode == "no-verify" { // used by node-postgres
 		mode = "require"
 	}
 
@@ -150,14 +154,15 @@ func (p *postgresURL) readTLS() (err error) {
 	}
 
 	ca := cmp.Or(p.Param("ca"), p.settings["sslrootcert"], os.Getenv("PGSSLROOTCERT"))
-	if ca != "" || p.Param("tls") == "true" && p.Param("sslmode") == "" { // tls=true trusts the system, not ~/.postgresql
+	// With tls=true, trust the system's CAs rather than those in ~/.postgresql.
+	if ca != "" || p.Param("tls") == "true" && p.Param("sslmode") == "" {
 		p.settings["sslrootcert"] = ca
 	}
 
 	return nil
 }
 
-// ownMode returns the sslmode that lockrun's parameters ask for, or "".
+// ownMode returns the sslmode equivalent to lockrun's own TLS parameters, or "".
 func (p *postgresURL) ownMode() string {
 	switch {
 	case p.own == nil && p.Param("tls") == "false":
@@ -173,7 +178,8 @@ func (p *postgresURL) ownMode() string {
 	return "require"
 }
 
-// silentOnTLS reports whether neither the URL nor a variable says anything about TLS.
+// silentOnTLS reports whether the URL is complete, and neither it nor the environment configures
+// TLS.
 func (p *postgresURL) silentOnTLS() bool {
 	for name := range p.settings {
 		if strings.HasPrefix(name, "ssl") || name == "channel_binding" {
@@ -191,9 +197,11 @@ func (p *postgresURL) silentOnTLS() bool {
 	return p.complete
 }
 
-// config lets pgconn add libpq's variables and files. An sslmode other than "" overrules them.
+// config returns the pgconn configuration, which also reflects libpq's environment variables and
+// files. A non-empty sslmode overrides all other sources.
 func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
-	for _, name := range []string{"sslrootcert", "sslcert", "sslkey", "passfile", "servicefile"} { // pgconn reads these files without a limit
+	// pgconn reads these files without a size limit.
+	for _, name := range []string{"sslrootcert", "sslcert", "sslkey", "passfile", "servicefile"} {
 		path, inURL := p.settings[name]
 		if !inURL {
 			path = os.Getenv(variableOf(name))
@@ -234,7 +242,7 @@ func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
 	return c, nil
 }
 
-// withoutTLS returns a copy for which pgconn reads no certificate.
+// withoutTLS returns a copy of p for which pgconn reads no certificate files.
 func (p *postgresURL) withoutTLS() *postgresURL {
 	plain := *p
 	plain.settings = maps.Clone(p.settings)
@@ -243,7 +251,7 @@ func (p *postgresURL) withoutTLS() *postgresURL {
 	return &plain
 }
 
-// passfile returns the file in which libpq looks for a password.
+// passfile describes, for error messages, where libpq looks for a password.
 func (p *postgresURL) passfile() string {
 	service := cmp.Or(p.settings["service"], os.Getenv("PGSERVICE"))
 	file := cmp.Or(p.settings["passfile"], os.Getenv("PGPASSFILE"), "~/.pgpass")
@@ -254,7 +262,8 @@ func (p *postgresURL) passfile() string {
 	return file
 }
 
-// unusable returns an error of pgconn without the settings that it quotes, which may have a secret.
+// unusable converts err to a usage error. It removes the connection string that pgconn quotes,
+// which may contain a secret.
 func (p *postgresURL) unusable(err error) error {
 	if parse, ok := errors.AsType[*pgconn.ParseConfigError](err); ok {
 		parse.ConnString = ""
@@ -267,7 +276,8 @@ func (p *postgresURL) unusable(err error) error {
 	}
 }
 
-// unread returns a setting of libpq that pgconn does not know, from the URL, the service or its variable.
+// unparsed returns a libpq setting that pgconn does not interpret, taken from the URL, the service
+// file or the setting's environment variable.
 func unread(c *pgconn.Config, name string) string {
 	return cmp.Or(c.RuntimeParams[name], os.Getenv(variableOf(name)))
 }
@@ -276,7 +286,8 @@ func variableOf(setting string) string {
 	return "PG" + strings.ToUpper(strings.ReplaceAll(setting, "_", ""))
 }
 
-// refuseUnsupported fails for a setting that would be ignored, although it protects the connection or names the server.
+// refuseUnsupported rejects settings that pgconn would silently ignore although they secure the
+// connection or select the server.
 func (p *postgresURL) refuseUnsupported(c *pgconn.Config) error {
 	for name, applies := range map[string]bool{
 		"sslcrl":      c.TLSConfig != nil,
@@ -318,12 +329,13 @@ func (p *postgresURL) adjustTLS(c *tls.Config, minVersion, maxVersion string) {
 	}
 }
 
-// hostsOf returns what pgconn tries, in order. A host may come twice, with and without TLS.
+// hostsOf returns the hosts that pgconn tries, in order. A host may appear twice, with and without
+// TLS.
 func hostsOf(c *pgconn.Config) []*pgconn.FallbackConfig {
 	return append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
 }
 
-// addresses returns each server once.
+// addresses returns the distinct server addresses in c.
 func (p *postgresURL) addresses(c *pgconn.Config) []string {
 	var all []string
 	for _, host := range hostsOf(c) {
@@ -334,7 +346,8 @@ func (p *postgresURL) addresses(c *pgconn.Config) []string {
 	return slices.Compact(all)
 }
 
-// address returns addr, unless the parameter socket names a socket or its folder.
+// address returns the address to dial for addr. The socket parameter, if set, overrides addr and
+// names either the socket or its directory.
 func (p *postgresURL) address(addr string) string {
 	socket := p.Param("socket")
 	if info, err := os.Stat(socket); err == nil && info.IsDir() {

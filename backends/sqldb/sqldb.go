@@ -1,13 +1,14 @@
-// Package sqldb keeps documents in one table of MySQL, MariaDB or PostgreSQL.
+// Package sqldb stores documents in a single table in MySQL, MariaDB or PostgreSQL.
 //
-// Each method is one request: a text of a few statements. A write is followed by a look at what is there then, in the same
-// text. So the version that is found shows whether the write took place, and a text may be sent again whatever became of the
-// first one.
+// Each operation is one multi-statement request. A write is followed by a read of the same row in
+// the same request. The version read back shows whether the write took effect, so a request can be
+// retried even if the outcome of the first attempt is unknown.
 //
-// Values are written in hexadecimal, so no character set, SQL mode or quote can change what a statement means.
+// Values are sent as hexadecimal literals, so no character set, SQL mode or quote character can
+// change the meaning of a statement.
 //
-// sqldb.go and write.go have the methods, pool.go keeps connections, errors.go says what to do about errors. What differs between the
-// databases is in the files named after them.
+// sqldb.go and write.go implement the operations, pool.go manages connections, and errors.go maps
+// errors to remedies. Database-specific code is in the files named after each database.
 package sqldb
 
 import (
@@ -23,26 +24,26 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
-// dialect is what differs between the databases.
+// dialect describes the differences between MySQL and PostgreSQL.
 type dialect struct {
 	port       string
 	parameters urlparams.Table
 	readURL    func(u *backends.URL, timeout time.Duration) (*server, error)
 
-	quote    string    // around a name
-	binary   string    // a value, given in hexadecimal
-	begin    string    // goes before each text
-	clock    string    // microseconds since 1970, by the server's clock
-	columns  string    // name and version
-	data     string    // a binary expression, as it is fetched
-	ifAbsent string    // after an INSERT that does nothing if the name exists
-	notify   string    // after a write, wakes the watchers; {notice} stands for what they are told
-	schema   string    // of a new table
-	byIndex  string    // goes before a query that has to walk the primary key
-	settings []setting // what Doctor looks at
+	quote    string    // the identifier quote character
+	binary   string    // format for a hexadecimal binary literal
+	begin    string    // prepended to each request
+	clock    string    // expression for the server's Unix time in microseconds
+	columns  string    // select list for name and version
+	data     string    // format for selecting a binary expression
+	ifAbsent string    // makes an INSERT do nothing if the name exists
+	notify   string    // write suffix that notifies watchers; {notice} is the payload
+	schema   string    // the table definition for CREATE TABLE
+	byIndex  string    // prepended to a query that must scan the primary key
+	settings []setting // checked by Doctor
 }
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses a table in MySQL, MariaDB or PostgreSQL.
 type Store struct {
 	dialect
 	server
@@ -50,9 +51,9 @@ type Store struct {
 	name     string
 	readOnly bool
 
-	table        string // as it is written in SQL
+	table        string // quoted and qualified for use in SQL
 	tableName    string // without quotes and schema
-	schemaName   string // "" leaves it to PostgreSQL's search path
+	schemaName   string // "" means PostgreSQL's search path
 	schemaChosen bool   // the URL names a schema or a search path
 }
 
@@ -68,7 +69,7 @@ var (
 	_ backends.Creator  = (*postgres)(nil)
 )
 
-// Open does not use the network.
+// Open returns the store for a MySQL or PostgreSQL URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "sqldb"); err != nil {
 		return nil, err
@@ -109,6 +110,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return s, nil
 }
 
+// Name implements [backends.Store].
 func (s *Store) Name() string { return s.name }
 
 func (s *Store) value(text string) string { return fmt.Sprintf(s.binary, text) }
@@ -121,7 +123,8 @@ func (s *Store) among(names []string) string {
 	return " WHERE name IN (" + strings.Join(all, ", ") + ")"
 }
 
-// look sends one request: write, then a read of the clock, then a read of documents.
+// execAndLoad executes write, reads the server's time and loads the documents that match where, in
+// that order and in one request. write may be empty.
 func (s *Store) look(ctx context.Context, write, where string) ([]backends.Item, time.Time, error) {
 	read := "SELECT " + s.columns + ", " + fmt.Sprintf(s.data, "data") + " FROM " + s.table + where
 	return parseLook(s.ask(ctx, s.begin+write+"SELECT "+s.clock+"; "+read))
@@ -144,16 +147,18 @@ func parseLook(rows [][][]byte, err error) (found []backends.Item, now time.Time
 	return found, now, err
 }
 
+// Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	write := ""
-	if !s.readOnly { // a replica refuses this, so its stale copy cannot cause a skip
+	if !s.readOnly { // a replica rejects this no-op write, so stale data cannot skip a run
 		write = "UPDATE " + s.table + " SET version = version WHERE 1 = 0; "
 	}
 	found, now, err := s.look(ctx, write, s.among(names))
 	return backends.InOrder(names, found), now, err
 }
 
-// Versions returns the versions of documents without their data, in the order of the names, and the server's clock.
+// Versions returns the versions of the named documents, in order, and the server's time, without
+// fetching the data.
 func (s *Store) Versions(ctx context.Context, names ...string) (versions []string, now time.Time, err error) {
 	found, now, err := parseLook(s.ask(ctx, s.begin+"SELECT "+s.clock+"; SELECT "+s.columns+" FROM "+s.table+s.among(names)))
 	for _, it := range backends.InOrder(names, found) {
@@ -162,11 +167,12 @@ func (s *Store) Versions(ctx context.Context, names ...string) (versions []strin
 	return versions, now, err
 }
 
+// List implements [backends.Store].
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.names(ctx, s.selectNames(prefix, prefix))
 }
 
-// ListFrom implements backends.Pager.
+// ListFrom implements [backends.Pager].
 func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	first := max(prefix, after+"\x00")
 	return s.names(ctx, s.byIndex+s.selectNames(prefix, first)+" ORDER BY name LIMIT "+strconv.Itoa(limit))
@@ -185,12 +191,13 @@ func (s *Store) names(ctx context.Context, query string) (names []string, err er
 	return names, err
 }
 
+// Delete implements [backends.Store].
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	_, err := s.ask(ctx, s.begin+"DELETE FROM "+s.table+s.among(names)+s.notifying("''"))
 	return err
 }
 
-// Remove implements backends.Remover.
+// Remove implements [backends.Remover].
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	here := s.among([]string{name})
 

@@ -14,7 +14,7 @@ const defaultTable = "lockrun"
 
 func (s *Store) isPostgres() bool { return s.port == postgresPort }
 
-// readTable reads the parameters table and schema.
+// readTable parses the table and schema URL parameters.
 func (s *Store) readTable(u *backends.URL) error {
 	name := u.Param("table")
 	s.schemaName = u.Param("schema")
@@ -30,7 +30,7 @@ func (s *Store) readTable(u *backends.URL) error {
 	switch {
 	case !isPlainName(name), !isPlainName(strings.ReplaceAll(s.schemaName, "-", "_")):
 		return u.Wrong("the table or schema name is invalid", "up to 60 letters, digits and underscores")
-	case s.isPostgres() && name != strings.ToLower(name): // in psql, that would name another table
+	case s.isPostgres() && name != strings.ToLower(name): // psql would fold the unquoted name to lower case
 		return u.Wrong("the table name contains a capital letter", "lower case")
 	}
 
@@ -46,7 +46,7 @@ func isPlainName(name string) bool {
 	return len(name) <= 60 && strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_") == ""
 }
 
-// setTable quotes a name that the user chose, since it may be a reserved word.
+// setTable sets the table name. A user-supplied name is quoted, because it may be a reserved word.
 func (s *Store) setTable(name string) {
 	s.tableName, s.table = name, name
 	if name != defaultTable {
@@ -67,8 +67,10 @@ func (s *Store) withTable(name string) *Store {
 
 func (s *Store) shownTable() string { return strings.ReplaceAll(s.table, s.quote, "") }
 
-// schemas returns the schema of PostgreSQL in which this user finds the table, or "". others have lockrun's table of that
-// name too. The search path begins with the user's name, so one URL can lead two users to two tables.
+// schemas returns the PostgreSQL schema in which this user's queries find the table, or "". Unless
+// the URL selects a schema, others lists the remaining schemas with a lockrun table of that name.
+// The default search path starts with the user's own schema, so the same URL can resolve to
+// different tables for different users.
 func (s *Store) schemas(ctx context.Context) (used string, others []string, err error) {
 	path := "current_schemas(false)::text[]"
 	if s.schemaName != "" {
@@ -90,7 +92,8 @@ func (s *Store) schemas(ctx context.Context) (used string, others []string, err 
 	return used, others, s.explain(ctx, err)
 }
 
-// inOtherSchema is the error for a user who would get a table, and so locks, of their own.
+// inOtherSchema returns the error for a table outside the user's search path. Creating a second
+// table would give that user separate locks.
 func (s *Store) inOtherSchema(schema string) error {
 	return backends.Permanent(
 		fmt.Sprintf("the table %s is in the schema %q, which is not on this user's search path", s.tableName, schema),
@@ -98,7 +101,8 @@ func (s *Store) inOtherSchema(schema string) error {
 			schema, s.tableName))
 }
 
-// whyNoTable returns a better error than err if the table is elsewhere or an earlier release's, and otherwise nil.
+// whyNoTable returns a more specific error than err if the table is in another schema or belongs to
+// an earlier release, and nil otherwise.
 func (s *Store) whyNoTable(ctx context.Context, err error) error {
 	switch {
 	case codeOf(err) == "42P01":
@@ -119,12 +123,13 @@ func (s *Store) whyNoTable(ctx context.Context, err error) error {
 	return nil
 }
 
-// InitPlan implements backends.Initer.
+// InitPlan implements [backends.Initer].
 func (s *Store) InitPlan() string {
 	return "CREATE TABLE IF NOT EXISTS " + s.table + " " + s.schema + ";\n"
 }
 
-// Init implements backends.Initer. Then it looks into the table, which may be somebody else's.
+// Init implements [backends.Initer]. It creates the table if necessary and then verifies its
+// columns, because an existing table may belong to another application.
 func (s *Store) Init(ctx context.Context) error {
 	if err := s.create(ctx); err != nil {
 		return err
@@ -136,7 +141,7 @@ func (s *Store) Init(ctx context.Context) error {
 func (s *Store) create(ctx context.Context) error {
 	if s.isPostgres() {
 		used, others, err := s.schemas(ctx)
-		if err != nil || used != "" { // a new table might come first in the search path, and hide that one
+		if err != nil || used != "" { // a new table could shadow the existing one in the search path
 			return err
 		}
 		if len(others) > 0 {
@@ -153,7 +158,7 @@ func (s *Store) checkTable(ctx context.Context) error {
 	return err
 }
 
-// Scope implements backends.Scoped.
+// Scope implements [backends.Scoped].
 func (s *Store) Scope(ctx context.Context) (string, error) {
 	scope := "server " + s.addr + ", database " + s.database
 

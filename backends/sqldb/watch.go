@@ -12,9 +12,10 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
-// listener is a Store whose server can report changes. One goroutine serves all its watches, on a connection that it
-// borrows from the pool. It works in rounds: it listens, reads the versions, and waits for a second at most, since changes
-// by hand notify nobody.
+// listener adds watches to a Store, using PostgreSQL's LISTEN and NOTIFY. One goroutine serves all
+// watches on a connection borrowed from the pool. In each round it subscribes, reads the versions
+// and waits for a notification. The wait is limited to a second, because manual changes to the
+// table send no notification.
 type listener struct {
 	*Store
 	timeout time.Duration
@@ -22,7 +23,7 @@ type listener struct {
 	mu        sync.Mutex
 	watches   []*watch
 	serving   bool
-	interrupt context.CancelFunc // ends the wait of this round
+	interrupt context.CancelFunc // ends the current round's wait
 }
 
 type watch struct {
@@ -30,7 +31,7 @@ type watch struct {
 	channel       int64
 	began         time.Time
 	woken         chan error
-	notice        string // what was heard on its channel; set before it is woken
+	notice        string // the notification's payload; set before the send on woken
 }
 
 // Watch implements backends.Watcher.
@@ -39,7 +40,7 @@ func (s *listener) Watch(ctx context.Context, name, version string) error {
 	return err
 }
 
-// Next implements backends.Notifier. It reads the document unless a notification has brought it.
+// Next implements backends.Notifier. It reads the document unless the notification contains it.
 func (s *listener) Next(ctx context.Context, name, version string) (backends.Item, error) {
 	sealed, err := s.watch(ctx, name, version)
 	if err != nil {
@@ -83,7 +84,7 @@ func (s *listener) add(w *watch) {
 	}
 }
 
-// wake ends those of the watches that have not ended yet.
+// wake ends the watches in some with err, skipping any that have already ended.
 func (s *listener) wake(some []*watch, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +97,7 @@ func (s *listener) wake(some []*watch, err error) {
 	}
 }
 
-// begin returns the watches of the next round. If there are none, the goroutine has to end.
+// begin returns the watches for the next round. If there are none, serve must exit.
 func (s *listener) begin(interrupt context.CancelFunc) []*watch {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -119,12 +120,14 @@ func (s *listener) serve() {
 		interrupt()
 		s.wake(ended, err)
 
-		// A busy client interrupts each round at once, and each round reads all its names.
+		// Throttle the rounds: each round reads every watched name, and a busy client interrupts
+		// each round immediately by adding a watch.
 		backends.Sleep(s.life, time.Duration(len(watches)-1)*200*time.Microsecond)
 	}
 }
 
-// round returns the watches that have ended. By then the connection is back in the pool, for their next requests.
+// round runs one round and returns the watches to wake. It first returns the connection to the
+// pool, so that the woken callers can use it for their next requests.
 func (s *listener) round(wait context.Context, interrupt func(), watches []*watch) ([]*watch, error) {
 	if s.life.Err() != nil {
 		return watches, errClosed
@@ -145,17 +148,18 @@ func (s *listener) round(wait context.Context, interrupt func(), watches []*watc
 	}
 	s.takeBack(c, err)
 
-	if err != nil && (fresh || !codeOf(err).cut()) { // the server may have closed an idle connection
+	if err != nil && (fresh || !codeOf(err).cut()) { // otherwise retry: the server closed an idle connection
 		return watches, err
 	}
 
 	return changed, nil
 }
 
-// awaitChanges returns the watches whose documents may have changed. ctx is for its requests, and wait for the time after them.
+// awaitChanges returns the watches whose documents may have changed. ctx limits the queries, and
+// wait limits the wait that follows them.
 //
-// Behind a pooler it only polls: the session belongs to other clients too, so lockrun must neither leave anything in it nor
-// clear it.
+// Behind a pooler it only polls, because the session is shared with other clients, and lockrun must
+// neither leave state in the session nor reset it.
 func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watches []*watch) ([]*watch, error) {
 	direct, err := c.isDirect(ctx)
 	if direct {
@@ -171,7 +175,7 @@ func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watc
 		return changed, err
 	}
 
-	if !direct { // often at first, for a quick handover
+	if !direct { // poll frequently at first, for a fast handover
 		backends.Sleep(wait, min(max(time.Since(watches[len(watches)-1].began)/10, 50*time.Millisecond), time.Second))
 		return nil, nil
 	}
@@ -184,7 +188,7 @@ func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watc
 	}), err
 }
 
-// outdated returns the watches whose documents have another version by now.
+// outdated returns the watches whose documents no longer have the watched version.
 func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*watch, error) {
 	names := make([]string, len(watches))
 	for i, w := range watches {
@@ -211,11 +215,13 @@ func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*w
 	return slices.DeleteFunc(slices.Clone(watches), func(w *watch) bool { return versions[w.name] == w.version }), nil
 }
 
-// mostChannels keeps a connection within its share of the server's locks, max_locks_per_transaction.
+// maxChannels keeps a connection's advisory locks within its share of the server's lock table,
+// which max_locks_per_transaction determines.
 const mostChannels = 32
 
-// channelsOf returns the channels to listen on. The other watches see a change a second later. Those for a document that
-// exists come first: they are waiting runs, and the others are holders that look for a request to stop.
+// channelsOf returns up to maxChannels channels to listen on. The remaining watches detect a change
+// up to a second later. Watches on existing documents take priority because they belong to waiting
+// runs, whereas the others are holders watching for a stop request.
 func channelsOf(watches []*watch) []int64 {
 	urgent := slices.Clone(watches)
 	slices.SortStableFunc(urgent, func(a, b *watch) int { return cmp.Compare(len(b.version), len(a.version)) })

@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
-// The statements that write a document. $1 is its name, $2 its new version, $3 its data, and $4 the notice for watchers.
-// $5 is the version that is expected, of this document or of the one named $6.
+// These statements write a document. $1 is its name, $2 its new version, $3 its data, and $4 the
+// notification payload. $5 is the expected version of this document or, for insertIf, of the
+// document named $6.
 const (
 	update   = "UPDATE {table} SET version = $2, data = $3 WHERE name = $1 AND version = $5"
 	insert   = "INSERT INTO {table} (name, version, data) VALUES ($1, $2, $3)"
@@ -20,15 +21,17 @@ const (
 		"WHERE coalesce((SELECT version FROM {table} WHERE name = $6), '') = $5"
 )
 
-// noticeLimit is the length at which PostgreSQL refuses a notification. Watchers read a document that does not fit.
+// noticeLimit is the payload length at which PostgreSQL rejects a notification. If a document does
+// not fit, watchers read it from the table instead.
 const noticeLimit = 8000
 
-// statement has its values apart from its text, so that a server can prepare it.
+// statement keeps SQL text separate from its parameter values, so that it can be prepared.
 type statement struct {
 	text   string
 	values []string
 }
 
+// Swap implements [backends.Store].
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	is := backends.Item{Name: name, Version: rand.Text(), Data: data}
 	if version == "" {
@@ -46,13 +49,14 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return s.write(ctx, update, is, sealed, version)
 }
 
-// write sends a statement that may write a document, and finds out whether it has.
+// write executes a conditional write of the document is, and returns ErrConflict if the write did
+// not take effect. extra holds the values of the parameters from $4 on.
 func (s *Store) write(ctx context.Context, text string, is backends.Item, further ...string) (backends.Item, time.Time, error) {
 	write := statement{
 		text:   text + s.notifying("encode($4, 'escape')"),
 		values: append([]string{is.Name, is.Version, string(is.Data)}, further...),
 	}
-	urgent := backends.IsRenewal(ctx) // it spends no time on preparing
+	urgent := backends.IsRenewal(ctx) // a renewal must not spend time preparing a statement
 
 	rows, err := s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) {
 		if p, ok := c.(*postgresConn); ok && !urgent {
@@ -77,13 +81,14 @@ func (s *Store) write(ctx context.Context, text string, is backends.Item, furthe
 	return is, now, nil
 }
 
-// notifying returns the end of a statement that wakes the watchers, and tells them the value of an expression.
+// notifying returns the statement suffix that notifies watchers, with the SQL expression as the
+// payload. It returns "" for MySQL.
 func (s *Store) notifying(expression string) string {
 	return strings.Replace(s.notify, "{notice}", expression, 1)
 }
 
-// checked returns a write with its values written out, and a look at what is there afterwards. The data comes back only if
-// it is somebody else's.
+// withReadBack returns the SQL for write with its values inlined, followed by reads of the server's
+// time and the row. The row's data is returned only if another client wrote it.
 func (s *Store) checked(write statement) string {
 	data := fmt.Sprintf(s.data, "CASE WHEN version = $2 THEN version ELSE data END")
 	text := write.text + "; SELECT " + s.clock + "; SELECT " + s.columns + ", " + data + " FROM {table} WHERE name = $1"

@@ -10,17 +10,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A holder proves that it is alive by a lock on one byte of the database, far past its end. Such a lock belongs to the open file
-// and not to a process: it ends with the last process that has it open, however that died. A PID would prove nothing,
-// since containers have their own.
+// A holder proves that it is alive by locking one byte of the database file, far past its end. The
+// lock is an open file description (OFD) lock, which the kernel releases when the last process
+// sharing the description exits, for any reason. A PID would prove nothing, because containers have
+// separate PID namespaces.
 //
-// The lock only ever shortens a lease. A holder that is frozen keeps its lock, and loses the lease when its time is up.
+// The lock can only shorten a lease. A frozen holder keeps the lock, but still loses its lease when
+// the lease expires.
 
-// pinned is this process's own open file of a database. It is never closed, because closing any open file of a database drops
-// the locks that SQLite has on it.
+// pinned is this process's own descriptor for a database file. It is never closed, because closing
+// any descriptor of the file would release SQLite's POSIX locks on it.
 type pinned struct {
 	file *os.File
-	ino  uint64 // a file that was put in the place of another proves nothing
+	ino  uint64 // identifies the file, because locks on a replacement prove nothing
 }
 
 var (
@@ -29,13 +31,14 @@ var (
 	held = map[string]pinned{} // by path and proof
 )
 
-// SQLite's readers lock the first of these bytes. Holders lock one from firstProof on.
+// SQLite's readers lock the byte range that starts at firstReader. Each holder locks one byte at or
+// after firstProof.
 const (
 	firstReader, readers = 0x40000000 + 2, 510
 	firstProof           = 1 << 62
 )
 
-// pinFile opens the database, unless this process has it open.
+// pinFile opens the database file, unless this process has already pinned the same inode.
 func pinFile(path string, ino uint64) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -45,13 +48,13 @@ func pinFile(path string, ino uint64) {
 	var st unix.Stat_t
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil || unix.Fstat(fd, &st) != nil {
-		return // SQLite will say why
+		return // SQLite reports the error when it opens the file
 	}
 	pins[path] = pinned{os.NewFile(uintptr(fd), path), st.Ino}
 }
 
-// holdReadLock holds a reader's lock until this process ends. Otherwise SQLite would treat this run as the last user: it would copy the
-// whole write-ahead log, wait for the disk twice and delete the log.
+// holdReadLock takes SQLite's shared lock until the process exits. Otherwise, closing the last
+// connection would make SQLite checkpoint the whole write-ahead log, sync twice and delete the log.
 func holdReadLock(path string) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -60,7 +63,8 @@ func holdReadLock(path string) {
 	}
 }
 
-// hasProofs reports whether the kernel has such locks. Before the file exists, the system is all there is to go by.
+// hasProofs reports whether OFD locks are available for liveness proofs. Until the file has been
+// opened, the result depends only on the operating system.
 func (s *Store) hasProofs() bool {
 	mu.Lock()
 	defer mu.Unlock()
@@ -72,7 +76,7 @@ func (s *Store) anyHolder() bool {
 	mu.Lock()
 	defer mu.Unlock()
 	p := pins[s.path]
-	for _, h := range held { // the kernel does not show a file its own locks
+	for _, h := range held { // F_OFD_GETLK does not report the descriptor's own locks
 		if h == p {
 			return true
 		}
@@ -80,7 +84,8 @@ func (s *Store) anyHolder() bool {
 	return p.file != nil && locked(p.file, firstProof, 0)
 }
 
-// Attend implements backends.Witness.
+// Attend implements [backends.Witness]. It takes a file lock that shows that owner is alive, and
+// returns the lock's identifier (the proof), or "" if locking fails.
 func (s *Store) Attend(owner string) string {
 	mu.Lock()
 	defer mu.Unlock()
@@ -101,14 +106,16 @@ func proofOf(owner string, ino uint64) (proof string, at int64) {
 	return fmt.Sprintf("live-%d-%d", ino, at), at
 }
 
-// File implements backends.Witness.
+// File implements [backends.Witness]. It returns the open file that holds the lock for proof, or
+// nil if this process does not hold that lock.
 func (s *Store) File(proof string) *os.File {
 	mu.Lock()
 	defer mu.Unlock()
 	return held[s.path+proof].file
 }
 
-// Ended implements backends.Witness.
+// Ended implements [backends.Witness]. It reports whether the file lock for proof has definitely
+// been released.
 func (s *Store) Ended(proof string) bool {
 	mu.Lock()
 	defer mu.Unlock()
@@ -120,7 +127,8 @@ func (s *Store) Ended(proof string) bool {
 	return err == nil && !mine && p.file != nil && p.ino == ino && !locked(p.file, at, 1)
 }
 
-// Leave implements backends.Witness.
+// Leave implements [backends.Witness]. It releases the file lock that [Store.Attend] took for
+// owner.
 func (s *Store) Leave(owner string) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -132,7 +140,7 @@ func (s *Store) Leave(owner string) {
 	}
 }
 
-// countAlive counts the proofs in a document that have not ended.
+// countAlive counts the liveness proofs in a document whose locks may still be held.
 func (s *Store) countAlive(data []byte) (n int) {
 	for text := range strings.SplitSeq(string(data), `"`) {
 		if strings.HasPrefix(text, "live-") && !s.Ended(text) {

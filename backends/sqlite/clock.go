@@ -9,16 +9,19 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// The store's clock goes on while the host is suspended, and does not jump when somebody sets the wall clock. It is the time since
-// the host was started, plus what the first user after that start added to make it the wall clock. All processes read that
-// from this document, also those in containers.
+// clockName names the document that defines the store's clock. That clock is the time since boot
+// plus an offset, so it keeps running during suspend and does not jump when the wall clock is set.
+// The first process to use the store after a boot chooses the offset to match the wall clock. All
+// processes, including those in containers, read the offset from this document.
 //
-// If the wall clock is set, the store follows as soon as nobody holds a lease that a process keeps alive. A paused virtual machine
-// needs that, and a host that learns the time only after its start. Ticks do not wait for that; see TickTime in package lease.
+// If the wall clock is set, the store adopts the new time as soon as no holder has a liveness lock.
+// That is needed after a virtual machine has been paused, and on hosts that synchronise their clock
+// only after booting. Ticks use the new time immediately; see TickTime in package lease.
 const clockName = "clock"
 
-// uptime reads the boot clock as it is outside of time namespaces, which shift it and keep the boot id. The id is "" if
-// this process cannot read the same clock as the others.
+// uptime returns the boot ID and the host's boot clock. It subtracts the offset of the process's
+// time namespace, because a time namespace shifts the clock without changing the boot ID. bootID is
+// "" if this process cannot determine the host's boot clock.
 func uptime() (bootID string, up time.Duration) {
 	offset, known := namespaceOffset()
 	if !known {
@@ -27,8 +30,9 @@ func uptime() (bootID string, up time.Duration) {
 	return boottime.BootID(), boottime.Now() - offset
 }
 
-// read returns the store's time, and whether the clock is from this boot and agrees with the wall clock. Systems without a boot
-// id use the wall clock.
+// readClock computes the store's time from the clock document. accurate reports whether the
+// document is from this boot and agrees with the wall clock. Systems without a boot ID use the wall
+// clock.
 func read(clock []byte) (now time.Time, right bool) {
 	wall := time.Now().Round(0)
 	bootID, up := uptime()
@@ -43,17 +47,19 @@ func read(clock []byte) (now time.Time, right bool) {
 	return now, now.Sub(wall).Abs() < time.Second
 }
 
-// now returns the store's time, after setting the clock if necessary.
+// now returns the store's time, first resetting the store's clock if that is necessary and safe.
 func (s *Store) now(c *conn, clock []byte) (time.Time, error) {
 	now, right := read(clock)
-	if right || s.readOnly || !s.hasProofs() { // without proofs, nobody knows when it is safe to set it
+	if right || s.readOnly || !s.hasProofs() { // a safe reset requires liveness proofs
 		return now, nil
 	}
 	if _, err := c.query("BEGIN IMMEDIATE"); err != nil {
 		return now, err
 	}
-	defer c.query("ROLLBACK") // which does nothing after a COMMIT
-	if !s.anyHolder() {       // a process that locks its byte after this look will see the new clock when it writes its lease
+	defer c.query("ROLLBACK") // no effect after COMMIT
+	// A process that takes its liveness lock after this check sees the new clock when it writes its
+	// lease.
+	if !s.anyHolder() {
 		bootID, up := uptime()
 		is := fmt.Appendf(nil, "%s %d", bootID, time.Now().UnixNano()-int64(up))
 		if _, err := c.query(`INSERT INTO `+table+` VALUES (?,'',?) ON CONFLICT (name) DO UPDATE SET data=excluded.data WHERE data=?`, clockName, is, clock); err != nil {

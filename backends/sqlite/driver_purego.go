@@ -9,12 +9,12 @@ import (
 	"modernc.org/sqlite"
 )
 
-// dial returns a connection that fails at once if the database is locked.
+// dial opens a connection whose statements fail immediately if the database is locked.
 func dial(uri string) (driver.Conn, error) {
 	return new(sqlite.Driver).Open(uri + "&_busy_timeout=0&_synchronous=NORMAL")
 }
 
-// code is SQLite's code of an error, 0 for others.
+// code returns the SQLite result code of err, or 0 if err is not from SQLite.
 func code(err error) int {
 	var e *sqlite.Error
 	if !errors.As(err, &e) {

@@ -14,7 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// The result codes of SQLite that we handle.
+// The SQLite result codes that this package handles.
 const (
 	codeError, codePerm, codeBusy, codeLocked, codeReadOnly, codeIOErr = 1, 3, 5, 6, 8, 10
 	codeCorrupt, codeFull, codeCantOpen, codeProtocol, codeNotADB      = 11, 13, 14, 15, 26
@@ -36,7 +36,7 @@ func temporary(err error, tries int) bool {
 	return false
 }
 
-// explain says what to do about an error.
+// explain adds a remedy to err.
 func (s *Store) explain(err error) error {
 	var known *backends.Error
 	if err == nil || errors.Is(err, backends.ErrConflict) || errors.As(err, &known) {
@@ -54,7 +54,7 @@ func (s *Store) explain(err error) error {
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if the disk is not full, check the kernel log for disk errors", false
 	case errors.Is(err, unix.EIO):
 		e.Remedy = checkDisk
-	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // as after an error of the disk
+	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // for example, remounted after a disk error
 		e.Err, e.Permanent = backends.InWords("the file system of "+dir+" is read-only", err), false
 		e.Remedy = "remount the file system read-write, or use another file"
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
@@ -80,8 +80,8 @@ func (s *Store) explain(err error) error {
 	return e
 }
 
-// adviceForLimit names the limit of this process that has caused err, or returns "". SQLite reports a limit like a fault of
-// the disk, or like a lack of rights.
+// adviceForLimit returns a remedy if a resource limit of this process caused err, and "" otherwise.
+// SQLite reports such failures as disk or permission errors.
 func (s *Store) adviceForLimit(err error) string {
 	c := code(err)
 	if errors.Is(err, unix.EMFILE) || (c == codeCantOpen || c == codeIOErr) && s.outOfDescriptors() {
@@ -93,7 +93,8 @@ func (s *Store) adviceForLimit(err error) string {
 	return ""
 }
 
-// outOfDescriptors tries to open as many files as a connection needs, since a failed one has closed its own again.
+// outOfDescriptors reports whether the process has too few free file descriptors for a connection.
+// It opens as many as a connection needs, because the failed connection has already closed its own.
 func (s *Store) outOfDescriptors() bool {
 	for range 4 {
 		fd, err := unix.Open(filepath.Dir(s.file()), unix.O_RDONLY|unix.O_CLOEXEC|unix.O_DIRECTORY, 0)
@@ -105,7 +106,8 @@ func (s *Store) outOfDescriptors() bool {
 	return false
 }
 
-// nearSizeLimit reports whether one more write could take a file of the database past the limit.
+// nearSizeLimit reports whether one more write could grow the database or its log past
+// RLIMIT_FSIZE.
 func (s *Store) nearSizeLimit() bool {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_FSIZE, &limit) != nil {
@@ -121,7 +123,7 @@ func (s *Store) nearSizeLimit() bool {
 	return uint64(limit.Cur) < needed
 }
 
-// whyNoTable says why the table is not there.
+// whyNoTable returns an error that explains why lockrun's table is missing.
 func whyNoTable(c *conn) error {
 	tables, err := c.query(`SELECT name, '', '' FROM sqlite_master WHERE type='table' ORDER BY name NOT LIKE 'lockrun%'`)
 	switch {
@@ -133,7 +135,8 @@ func whyNoTable(c *conn) error {
 	return errors.New("the file is another program's database")
 }
 
-// denied names the file that this user may not use. SQLite does not say which of them it is.
+// denied returns an error that names the database file or directory that this user cannot access,
+// or nil. SQLite's own error does not name the path.
 func (s *Store) denied() error {
 	need := uint32(unix.R_OK | unix.W_OK)
 	if s.readOnly {

@@ -18,8 +18,8 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/home"
 )
 
-// DefaultPath returns the database to use if none is named: a host-wide one for root, and the user's own otherwise.
-// A HOME that belongs to another user does not count.
+// DefaultPath returns the path of the database to use if no store is configured: a host-wide file
+// for root, and a per-user file otherwise. It does not use a HOME that belongs to another user.
 func DefaultPath(getenv func(string) string, uid int) (string, error) {
 	dir := home.StateDir(home.Own(getenv, uid))
 
@@ -37,7 +37,6 @@ func DefaultPath(getenv func(string) string, uid int) (string, error) {
 	return filepath.Join(dir, home.DatabaseName), nil
 }
 
-// answer is what an operation finds.
 type answer struct {
 	items []backends.Item
 	rows  [][]string
@@ -46,13 +45,14 @@ type answer struct {
 
 type operation func(c *conn, a *answer) error
 
-// do runs f on the open file.
+// do runs f with exclusive use of the connection, opening the database if necessary.
 func (s *Store) do(ctx context.Context, f operation) (answer, error) {
 	return s.inTurn(ctx, func(a *answer) error { return s.attempt(ctx, f, a) })
 }
 
-// inTurn gives f its own goroutine, because a hanging disk ignores contexts. In that case inTurn returns, and f keeps
-// the turn until it finishes.
+// inTurn waits for exclusive use of the connection, and runs f in a goroutine because disk I/O
+// cannot be cancelled. If the disk hangs, inTurn returns shortly after ctx ends, while f keeps the
+// connection until it finishes.
 func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, error) {
 	var a answer
 	done := make(chan error, 1)
@@ -70,7 +70,7 @@ func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, erro
 		return a, err
 	case <-ctx.Done():
 	}
-	select { // if f was waiting for a lock, it is about to return a better error
+	select { // if f was waiting for a lock, it is about to return a more specific error
 	case err := <-done:
 		return a, err
 	case <-time.After(200 * time.Millisecond):
@@ -79,7 +79,8 @@ func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, erro
 	}
 }
 
-// attempt retries f while its error is temporary. A write takes a tenth of a millisecond, so the first pauses are short.
+// attempt retries f while its error is temporary. The first delays are short, because a write takes
+// only about 0.1 ms.
 func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
 	err := ctx.Err()
 	for n := 0; err == nil; n++ {
@@ -99,8 +100,9 @@ func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
 	return err
 }
 
-// connect opens the file that has the path now. If the earlier one was deleted or replaced, its leases are gone with it, and their
-// holders hear of it at their next beat.
+// connect opens the file that is currently at s.path, reconnecting if the previous file was deleted
+// or replaced. The previous file's leases are then lost, which their holders detect at their next
+// heartbeat.
 func (s *Store) connect() error {
 	var st unix.Stat_t
 	err := unix.Stat(s.path, &st)
@@ -113,7 +115,7 @@ func (s *Store) connect() error {
 	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && st.Size == 0 {
 		if s.readOnly {
-			return nil // it has nothing
+			return nil // a nil connection reads as an empty store
 		}
 		if err = s.create(); err == nil {
 			err = unix.Stat(s.path, &st)
@@ -136,10 +138,11 @@ func (s *Store) connect() error {
 	return err
 }
 
-// file resolves symbolic links, since SQLite keeps its other files next to the target. The target need not exist yet.
+// file returns the database path with symbolic links resolved, because SQLite creates the -wal and
+// -shm files next to the target. The target need not exist yet.
 func (s *Store) file() string {
 	path := s.path
-	for range 40 { // the kernel follows no more either
+	for range 40 { // the kernel's limit on symbolic links
 		to, err := os.Readlink(path)
 		if err != nil {
 			break
@@ -156,7 +159,8 @@ func (s *Store) file() string {
 	return path
 }
 
-// checkLocation says why two runs that use this file might not see each other.
+// checkLocation returns an error if runs that use the file at path might not see each other's
+// locks.
 func checkLocation(path string) error {
 	if name := network(filepath.Dir(path)); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
@@ -187,11 +191,12 @@ func (s *Store) disconnect() {
 	s.c, s.preview = nil, ""
 }
 
-// create makes the database under another name first, so that nobody ever sees half of it. What group and others may do in its folder
-// they may do with the database, unless everybody may write there. An empty file keeps the rights that it has.
+// create builds the database under a temporary name, so that no process sees it partly initialised.
+// The file inherits the directory's read and write permissions for group and others, unless the
+// directory is world-writable. An existing empty file keeps its permissions.
 //
-// The -wal or -shm of a file that was deleted would be taken for the new one's. So they have to go first, and one process at a time
-// does all that.
+// Any -wal and -shm files of a deleted database must be removed first, or SQLite would use them
+// with the new database. A lock on the directory serialises these steps between processes.
 func (s *Store) create() error {
 	path := s.file()
 	dir := filepath.Dir(path)
@@ -210,7 +215,7 @@ func (s *Store) create() error {
 		return err
 	}
 	old, missing := os.Stat(path)
-	if missing == nil && old.Size() > 0 { // somebody was faster
+	if missing == nil && old.Size() > 0 { // another process created the database first
 		return nil
 	}
 	f, err := os.CreateTemp(dir, ".lockrun-*")
@@ -233,7 +238,8 @@ func (s *Store) create() error {
 	return cmp.Or(err, os.WriteFile(path, data, 0))
 }
 
-// createTable makes the table in an empty file. A key's document fits into a page of this size.
+// createTable initialises an empty database file. The page size is chosen so that a key's document
+// fits in one page.
 func createTable(path string) error {
 	c, err := open(path, "mode=rw")
 	if err != nil {
@@ -247,8 +253,8 @@ func createTable(path string) error {
 	return cmp.Or(err, c.Close())
 }
 
-// isDefault reports whether this is the default path. Only that one makes its folder: a folder that is missing anywhere else is more
-// likely a typing error.
+// isDefault reports whether the store uses the default path. lockrun creates the directory only for
+// that path, because any other missing directory is probably a typo.
 func (s *Store) isDefault() bool {
 	path, err := DefaultPath(os.Getenv, os.Geteuid())
 	return err == nil && path == s.file()
@@ -261,5 +267,6 @@ func createFolder(dir string) error {
 	if os.Geteuid() != 0 {
 		return os.MkdirAll(dir, 0o700)
 	}
-	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)) // whatever the umask: all users may see what runs
+	// Override the umask, so that all users can see which jobs are running.
+	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755))
 }

@@ -23,18 +23,19 @@ var namespaceOffset = sync.OnceValues(func() (_ time.Duration, known bool) {
 
 	offsets, err := os.ReadFile("/proc/self/timens_offsets")
 	if errors.Is(err, fs.ErrNotExist) {
-		_, err = os.Stat("/proc/self/") // if that is there, the kernel has no time namespaces
+		_, err = os.Stat("/proc/self/") // if /proc is mounted, the kernel lacks time namespaces
 		return 0, err == nil
 	}
 	return bootOffset(string(offsets))
 })
 
-// canLock is false in a sandbox that refuses locks of open files.
+// canLock reports whether OFD locks work on f. Some sandboxes reject them.
 func canLock(f *os.File) bool {
 	return f == nil || unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &unix.Flock_t{Type: unix.F_RDLCK}) == nil
 }
 
-// lock locks n bytes for as long as anybody has this open file.
+// lock takes a shared OFD lock on n bytes at offset at. The lock lasts until it is unlocked or
+// every copy of f's descriptor is closed.
 func lock(f *os.File, at, n int64) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_RDLCK, Start: at, Len: n})
 }
@@ -43,13 +44,15 @@ func unlock(f *os.File, at, n int64) {
 	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_UNLCK, Start: at, Len: n})
 }
 
-// locked reports whether another open file may have one of these bytes locked. n is 0 for all bytes from there on.
+// locked reports whether another open file description may hold a lock on any of the n bytes at
+// offset at. If n is 0, the range has no end.
 func locked(f *os.File, at, n int64) bool {
 	l := unix.Flock_t{Type: unix.F_WRLCK, Start: at, Len: n}
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &l) != nil || l.Type != unix.F_UNLCK
 }
 
-// reserve keeps room for the write-ahead log, so that a lease can be renewed and released for a while when the disk is full.
+// reserve preallocates space for the write-ahead log, so that leases can still be renewed and
+// released for a while after the disk fills up.
 func reserve(log string) {
 	if fd, err := unix.Open(log, unix.O_WRONLY|unix.O_CLOEXEC, 0); err == nil {
 		_ = unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, 2*longLog)
@@ -57,7 +60,8 @@ func reserve(log string) {
 	}
 }
 
-// networks are file systems on which SQLite's locks do not work between hosts, and on some not even between processes.
+// networks lists the file systems on which SQLite's locks do not work between hosts, and in some
+// cases not even between processes.
 var networks = map[int64]string{
 	unix.NFS_SUPER_MAGIC: "NFS", unix.SMB_SUPER_MAGIC: "SMB", unix.SMB2_SUPER_MAGIC: "SMB", unix.CIFS_SUPER_MAGIC: "SMB",
 	unix.V9FS_MAGIC: "9p", unix.FUSE_SUPER_MAGIC: "FUSE", unix.CEPH_SUPER_MAGIC: "Ceph", unix.AFS_SUPER_MAGIC: "AFS",
@@ -73,7 +77,8 @@ func network(dir string) string {
 	return networks[int64(uint32(st.Type))]
 }
 
-// mountedAlone reports whether a container was given this one file, and not its folder.
+// mountedAlone reports whether path is itself a mount point, as when a container mounts the
+// database file without its directory.
 func mountedAlone(path string) bool {
 	var st unix.Statx_t
 	return unix.Statx(unix.AT_FDCWD, path, 0, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0

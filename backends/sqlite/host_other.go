@@ -12,7 +12,8 @@ const listUsers = "fuser "
 
 func namespaceOffset() (time.Duration, bool) { return 0, true }
 
-// This system has no locks that belong to an open file. So the lease of a holder that died has to run out.
+// canLock is false because OFD locks are used only on Linux. Elsewhere, a dead holder's lease has
+// to expire.
 func canLock(*os.File) bool { return false }
 
 func lock(*os.File, int64, int64) error  { return errors.ErrUnsupported }

@@ -13,12 +13,14 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// Layout 0 has the tables keys, leases, runs and history. Today's table goes into the same file.
+// Layout 0 (the format of release 0.1.0) has the tables keys, leases, runs and history. Migration
+// adds the current table to the same file.
 const (
 	oldApplicationID = 0x6c6b726e
-	unmigrated       = "1" // as user_version
+	unmigrated       = "1" // the user_version before migration
 
-	// Only a grant inserts a lease, so running jobs still renew and release theirs.
+	// fence blocks the old release's grants. Only grants insert into leases, so running jobs can
+	// still renew and release their leases.
 	fence = `CREATE TRIGGER IF NOT EXISTS fence BEFORE INSERT ON leases
 		BEGIN SELECT RAISE(ABORT, 'a newer lockrun uses this database: upgrade lockrun'); END`
 )
@@ -29,14 +31,14 @@ type oldTables struct {
 	timeout time.Duration
 }
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun's migration access to the data of release 0.1.0.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 	o := &oldTables{store: s, timeout: timeout}
 	o.Tables = layout0.Tables{History: o.history, Runs: o.runs}
 	return o
 }
 
-// do is Store.do, but makes no file.
+// do is like Store.do, but does nothing if the database file does not exist.
 func (o *oldTables) do(ctx context.Context, f operation) (answer, error) {
 	return backends.Within(ctx, o.timeout, func(ctx context.Context) (answer, error) {
 		return o.store.inTurn(ctx, func(a *answer) error {
@@ -56,7 +58,8 @@ func (o *oldTables) rows(ctx context.Context, text string, args ...any) ([][]str
 	return a.rows, err
 }
 
-// oldVersion returns the user_version of a file that the old release made, and "" for any other.
+// oldVersion returns the user_version of a database that the old release created, and "" for any
+// other database.
 func oldVersion(c *conn) (string, error) {
 	id, err := c.rows("PRAGMA application_id")
 	if len(id) == 0 || layout0.Number(id[0][0]) != oldApplicationID {
@@ -70,7 +73,8 @@ func oldVersion(c *conn) (string, error) {
 	return version[0][0], nil
 }
 
-// version also ends a preview that is no longer needed, or cannot notice changes.
+// version returns the result of oldVersion. It also discards the preview if the file has since been
+// migrated, or if a -wal file has appeared, whose changes an immutable connection cannot see.
 func (o *oldTables) version(ctx context.Context) (string, error) {
 	a, err := o.do(ctx, func(c *conn, a *answer) error {
 		version, err := oldVersion(c)
@@ -108,7 +112,8 @@ func (o *oldTables) Fence(ctx context.Context) error {
 	return err
 }
 
-// copyTable hides today's table behind a temporary copy, and renews that when the file has changed.
+// copyTable shadows the current table with a temporary copy, into which a read-only process can
+// migrate the old data. It recreates the copy if the database has changed.
 func (o *oldTables) copyTable(c *conn) error {
 	version, err := c.rows("PRAGMA data_version")
 	if len(version) == 0 || version[0][0] == o.store.preview {
@@ -140,7 +145,8 @@ func execute(c *conn, statements ...string) error {
 	return nil
 }
 
-// Finish makes every command of the old release say that it is too old for this file.
+// Finish raises user_version, so that every command of the old release reports that it is too old
+// for this file.
 func (o *oldTables) Finish(ctx context.Context) error {
 	if o.Preview() {
 		return nil
@@ -181,7 +187,8 @@ func (o *oldTables) End(ctx context.Context, key string, token int64) error {
 	return err
 }
 
-// died reports whether a holder no longer locks its byte in the file beside the database, which had this inode.
+// died reports whether a holder running the old release has released its liveness lock in the -live
+// file. inode is the inode of the file that the holder locked.
 func (o *oldTables) died(owner string, inode int64) bool {
 	f, err := os.Open(o.store.file() + "-live")
 	if err != nil {

@@ -13,18 +13,19 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Init makes the database, as the first run would.
+// Init implements [backends.Initer]. It creates the database, as the first run would.
 func (s *Store) Init(ctx context.Context) error {
 	_, _, err := s.Load(ctx)
 	return err
 }
 
-// InitPlan implements backends.Initer.
+// InitPlan implements [backends.Initer].
 func (s *Store) InitPlan() string {
 	return "-- " + s.path + "\nPRAGMA journal_mode=WAL;\n" + schema + ";\n"
 }
 
-// Doctor looks for what keeps runs from working now, or will soon.
+// Doctor implements [backends.Doctor]. It checks for problems that make runs fail now or will do so
+// soon.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	write := s.explain(s.tryWrite(ctx))
 	_, schemaErr := s.value(ctx, `SELECT name, version, data FROM `+table+` LIMIT 0`)
@@ -71,22 +72,24 @@ func (s *Store) checkIntegrity(ctx context.Context) error {
 	return err
 }
 
-// checkPath says why this user can neither write the database nor make it.
+// checkPath returns an error if this user cannot write the database or, if it does not exist,
+// create it.
 func (s *Store) checkPath() error {
 	err := unix.Access(s.path, unix.R_OK|unix.W_OK)
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	case s.isDefault():
-		return nil // the first run makes the folder too
+		return nil // the first run also creates the directory
 	}
 	return unix.Access(filepath.Dir(s.file()), unix.W_OK|unix.X_OK)
 }
 
-// checkJournal only advises, since runs without a run id work in any mode.
+// checkJournal only warns about a journal mode other than WAL, because runs without a run id work
+// in any mode.
 func (s *Store) checkJournal(ctx context.Context) backends.Check {
 	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
-		if !s.frozen { // such a connection uses no journal
+		if !s.frozen { // an immutable connection uses no journal
 			a.items, err = c.query("PRAGMA main.journal_mode")
 		}
 		return err
@@ -109,7 +112,7 @@ func (s *Store) checkDeadHolders() backends.Check {
 	return check
 }
 
-// tryWrite takes the lock of a writer and gives it back. It makes nothing.
+// tryWrite acquires and releases SQLite's write lock. It does not create a missing database.
 func (s *Store) tryWrite(ctx context.Context) error {
 	if _, err := os.Stat(s.path); errors.Is(err, fs.ErrNotExist) {
 		return s.checkPath()

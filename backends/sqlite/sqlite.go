@@ -1,12 +1,13 @@
-// Package sqlite keeps documents in one table of a SQLite database on this host. It is the store that needs no server.
+// Package sqlite stores documents in a single table of a local SQLite database. It needs no server.
 //
-// All its users are processes of one host. Time is the host's, by a clock that nobody can set
-// (clock.go). A holder that died is noticed at once, by a lock of the kernel (alive.go). Commits do not wait for the disk:
-// a power cut that loses the last ones also ends every job. Writes that must survive one are
-// followed by [Store.Sync].
+// Because all clients run on one host, the store uses the host's boot clock, which does not jump
+// when the system time is set (clock.go), and detects a dead holder immediately through a kernel
+// file lock (alive.go). Commits are not synced to disk, because a power failure that loses the
+// latest commits also ends every job. Writes that must survive a power failure are followed by
+// [Store.Sync].
 //
-// Beside the database SQLite keeps two files, -wal and -shm, with the same mode. A new database takes its mode from its folder
-// (file.go), so a group can share one.
+// SQLite keeps -wal and -shm files next to the database, with the same permissions. A new database
+// inherits its permissions from its directory (file.go), so that a group of users can share it.
 package sqlite
 
 import (
@@ -28,26 +29,32 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// The name of the table has its version, so nobody has to ask for it. A table with another one belongs to another lockrun.
+// The table name includes the schema version, which saves a query to check the version. A table
+// with a different number belongs to another release of lockrun.
 const (
 	table   = "lockrun1"
 	columns = " (name TEXT PRIMARY KEY, version TEXT NOT NULL, data BLOB NOT NULL) STRICT"
 	schema  = "CREATE TABLE IF NOT EXISTS " + table + columns
 )
 
-// longLog is how long the write-ahead log may be when a run ends.
+// checkpointSize is the size of the write-ahead log above which Close checkpoints it.
 const longLog = 256 << 10
 
-// Store is a backends.Store. It has one connection, which one operation uses at a time.
+// Store is a [backends.Store] that uses a SQLite database. Operations take turns on its single
+// connection.
 type Store struct {
 	path     string
 	readOnly bool
 	syncs    chan struct{} // holds one element for each sync in progress
-	turn     chan struct{} // holds one element while an operation uses what follows
-	c        *conn         // nil: there is no file, or it has not been opened
-	ino      uint64        // of the file that c has open
-	frozen   bool          // this user may not make the missing -wal, so c reads a file that nobody changes, for one operation
-	preview  string        // the data_version that c's temporary table was copied at, if it has one; see layout0.go
+	turn     chan struct{} // a one-element semaphore that guards the fields below
+	c        *conn         // nil if the file is missing or not yet open
+	ino      uint64        // the inode of the file that c has open
+	// immutable is set if c was opened with immutable=1, because this read-only user cannot create
+	// the missing -wal file. Such a connection cannot see changes, so it lasts for one operation
+	// unless it holds a preview.
+	frozen bool
+	// preview is the data_version at which oldTables.copyTable made c's temporary table, or "".
+	preview string
 }
 
 var (
@@ -61,7 +68,8 @@ var (
 	_ backends.Scoped  = (*Store)(nil)
 )
 
-// Open returns the store of sqlite:///absolute/path. The first operation opens the file, and makes it unless o.ReadOnly is set.
+// Open returns the store for a URL of the form sqlite:///absolute/path. The first operation opens
+// the file, and creates it unless o.ReadOnly is set.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "sqlite"); err != nil {
 		return nil, err
@@ -79,9 +87,10 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}, nil
 }
 
+// Name implements [backends.Store].
 func (s *Store) Name() string { return "sqlite:" + s.path }
 
-// Scope implements backends.Scoped.
+// Scope implements [backends.Scoped].
 func (s *Store) Scope(context.Context) (string, error) {
 	info, err := os.Stat(s.path)
 	if err == nil && info.Mode()&0o022 != 0 {
@@ -90,6 +99,7 @@ func (s *Store) Scope(context.Context) (string, error) {
 	return "this host and user (" + s.file() + ")", nil
 }
 
+// Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	a, err := s.do(ctx, func(c *conn, a *answer) error { return s.load(c, a, names...) })
 	return a.items, a.now, err
@@ -101,7 +111,8 @@ func (s *Store) load(c *conn, a *answer, names ...string) error {
 		args = append(args, name)
 	}
 
-	// For IN, SQLite would build a temporary table, which costs more than the query.
+	// Use a join, because for IN, SQLite would build a temporary table that costs more than the
+	// query.
 	wanted := `(VALUES (?)` + strings.Repeat(",(?)", len(names)) + `)`
 	found, err := c.query(`SELECT name, version, data FROM `+wanted+` CROSS JOIN `+table+` ON name=column1`, args...)
 	if err == nil {
@@ -111,7 +122,8 @@ func (s *Store) load(c *conn, a *answer, names ...string) error {
 	return err
 }
 
-// Swap gives each document a random version, so versions never repeat, even if the file is replaced.
+// Swap implements [backends.Store]. Versions are random, so they do not repeat even if the file is
+// replaced.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	is := backends.Item{Name: name, Version: strconv.FormatUint(rand.Uint64(), 36), Data: data}
 	text := `UPDATE ` + table + ` SET version=?3, data=?4 WHERE name=?1 AND version=?2`
@@ -119,7 +131,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 		text = `INSERT INTO ` + table + ` VALUES (?1,?3,?4) ON CONFLICT DO NOTHING`
 	}
 
-	written := false // f is repeated if the file is busy
+	written := false // do may retry the callback after the write has succeeded
 	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
 		if !written {
 			written, err = c.change(text, name, version, is.Version, append([]byte{}, data...))
@@ -138,11 +150,12 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return append(a.items, is)[0], a.now, err
 }
 
+// List implements [backends.Store].
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	return s.ListFrom(ctx, prefix, "", math.MaxInt)
 }
 
-// ListFrom implements backends.Pager.
+// ListFrom implements [backends.Pager].
 func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	const text = `SELECT name FROM ` + table + ` WHERE name>=? AND name<? AND name<>? ORDER BY name LIMIT ?`
 	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
@@ -156,7 +169,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return names, err
 }
 
-// Remove implements backends.Remover.
+// Remove implements [backends.Remover].
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	_, err := s.do(ctx, func(c *conn, _ *answer) error {
 		removed, err := c.query(`DELETE FROM `+table+` WHERE name=? AND version=? RETURNING name`, name, version)
@@ -173,6 +186,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 	return err
 }
 
+// Delete implements [backends.Store].
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	_, err := s.do(ctx, func(c *conn, _ *answer) (err error) {
 		for i := 0; i < len(names) && err == nil; i++ {
@@ -183,7 +197,8 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return err
 }
 
-// Watch looks every 40 ms. It also returns when a holder whose proof is in the document has died.
+// Watch implements [backends.Watcher] by polling every 40 ms. It also returns when a holder named
+// in the document dies.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	for before := 0; ; {
 		items, _, err := s.Load(ctx, name)
@@ -200,26 +215,29 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	}
 }
 
-// Close copies the write-ahead log into the database when it is long, since the next run has to read it. That waits for the disk,
-// so one run in about sixteen does it.
+// Close closes the connection. If the write-ahead log is large, Close checkpoints it first, because
+// the next run has to read the whole log. A checkpoint waits for the disk, so the threshold is set
+// such that only about one run in sixteen performs one.
 func (s *Store) Close() error {
 	select {
 	case s.turn <- struct{}{}:
-	case <-time.After(100 * time.Millisecond): // a disk that hangs must not keep lockrun from ending
+	case <-time.After(100 * time.Millisecond): // a hung disk must not prevent lockrun from exiting
 		return nil
 	}
 	defer func() { <-s.turn }()
 	if fi, err := os.Stat(s.file() + "-wal"); err == nil && fi.Size() > longLog && !s.readOnly {
-		_, _ = s.c.query("PRAGMA wal_checkpoint(TRUNCATE)") // fails while others use it, and then one of them does it
+		_, _ = s.c.query("PRAGMA wal_checkpoint(TRUNCATE)") // if the log is in use, a later Close checkpoints it
 	}
 	s.disconnect()
 	return nil
 }
 
-// conn is one connection. The drivers are used below database/sql, because its pool would double the cost of a run.
+// conn is a database connection. It uses the driver directly, because the pool in database/sql
+// would double the cost of a run.
 type conn struct{ driver.Conn }
 
-// query runs a statement that returns documents, or nothing.
+// query runs a statement and returns up to three columns of each row as an Item's name, version and
+// data.
 func (c *conn) query(text string, args ...any) (all []backends.Item, err error) {
 	rows, err := c.rows(text, args...)
 	for _, row := range rows {
@@ -230,7 +248,8 @@ func (c *conn) query(text string, args ...any) (all []backends.Item, err error) 
 	return all, err
 }
 
-// change runs a statement, and reports whether it has changed a row. RETURNING would cost a temporary table.
+// change runs a statement and reports whether it changed a row. It avoids RETURNING, which would
+// cost a temporary table.
 func (c *conn) change(text string, args ...any) (bool, error) {
 	if c == nil {
 		return false, nil
@@ -253,8 +272,9 @@ func numbered(args []any) []driver.NamedValue {
 	return named
 }
 
-// rows runs a statement. Without a file it returns nothing. The drivers get no context: they would start a goroutine for
-// it, and no statement here waits for a lock.
+// rows runs a statement and returns its rows as strings. A nil conn, which stands for a missing
+// file, returns no rows. No cancellable context is passed, because the drivers would start a
+// goroutine to watch it, and no statement here waits for a lock.
 func (c *conn) rows(text string, args ...any) (all [][]string, err error) {
 	if c == nil {
 		return nil, nil

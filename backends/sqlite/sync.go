@@ -11,7 +11,7 @@ import (
 // maxSyncs limits concurrent syncs, because each one occupies a thread while the disk hangs.
 const maxSyncs = 64
 
-// Sync implements backends.Syncer. It does not use the store's only connection, so a slow disk
+// Sync implements [backends.Syncer]. It does not use the store's only connection, so a slow disk
 // flush does not block renewals or other requests.
 func (s *Store) Sync(ctx context.Context) error {
 	done := make(chan error, 1)

@@ -34,8 +34,8 @@ func newBacklog(store backends.Store, timeout time.Duration) *backlog {
 	return &backlog{store: store, timeout: timeout, ctx: ctx, cancel: cancel, waiting: map[string]*cell{}}
 }
 
-// enqueue queues a committed change. If the member already has the change (arrived), it is resent
-// only to supersede an older change that is still in flight.
+// enqueue queues a committed change. If the member already has the change (arrived), the change is
+// resent only to supersede an older one that is still in flight.
 func (b *backlog) note(name string, change *cell, arrived bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -74,8 +74,8 @@ func (q *Store) Close() error {
 
 func (q *Store) majority() int { return len(q.of)/2 + 1 }
 
-// stragglerWait is how long to wait for the remaining members once a majority has responded. A dead
-// or frozen member adds this delay once per change.
+// stragglerWait is the minimum time to wait for the remaining members once a majority has
+// responded. A dead or frozen member causes this wait once per change.
 const patience = 20 * time.Millisecond
 
 // longStragglerWait replaces stragglerWait when a slow member's response may matter.

@@ -121,7 +121,7 @@ func (e *exam) checkRights(ctx context.Context) error {
 }
 
 // checkSharedKeys checks a user whose ACL covers only some keys. The store does not know the job's
-// key, so the doctor command tests that key itself.
+// key, so the doctor command itself checks that the user can read that key.
 func (e *exam) checkSharedKeys(ctx context.Context) error {
 	keys, err := e.store.deniedSharedKeys(ctx, e.addr, e.tag)
 	if err != nil {
@@ -205,8 +205,8 @@ func (e *exam) readInfo(ctx context.Context) bool {
 	return true
 }
 
-// shows reports whether INFO includes field, and otherwise records that check was skipped. Managed
-// services hide some fields.
+// shows reports whether INFO includes field, and otherwise records the named check as skipped.
+// Managed services hide some fields.
 func (e *exam) shows(check, field string) bool {
 	if e.info[field] == "" {
 		e.add(check, true, true, "not checked, because the server does not report "+field, "")

@@ -157,7 +157,8 @@ func (s *Store) readSettings(u *backends.URL) error {
 }
 
 // sentinelLogins returns the credentials to try on a Sentinel, in order. Without
-// sentinel_password_file, it tries no credentials first and then the master's.
+// sentinel_password_file, the first attempt is unauthenticated and the second uses the master's
+// credentials.
 func (s *Store) sentinelLogins(u *backends.URL, timeout time.Duration) ([]login, error) {
 	const example = "sentinel_password_file=/etc/lockrun/sentinel.pass"
 	own := &backends.URL{User: u.Param("sentinel_user"), PasswordFile: u.Param("sentinel_password_file")}

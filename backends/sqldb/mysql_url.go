@@ -38,8 +38,8 @@ var mysqlParameters = urlparams.Table{
 	Renamed: map[string]string{
 		"ssl-ca": "ca", "ssl_ca": "ca", "sslca": "ca", "ssl-cert": "cert", "ssl_cert": "cert", "ssl-key": "key", "ssl_key": "key",
 		"unix_socket": "socket", "socketPath": "socket",
-		// In Prisma, sslcert is the CA certificate. A URL that means a client certificate also has
-		// sslkey, which is rejected.
+		// In Prisma, sslcert is the CA certificate. A URL that uses sslcert for a client
+		// certificate also has sslkey, which is rejected.
 		"sslcert": "ca",
 	},
 	TLS: map[string]urlparams.Values{

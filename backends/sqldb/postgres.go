@@ -57,7 +57,7 @@ type postgresConn struct {
 	backendPID string // cached by isDirect; "" until then
 
 	channels []int64           // the channels being listened on
-	heard    map[string]string // the first payload received, by channel name
+	heard    map[string]string // the first non-empty payload, or "", by channel name
 
 	writes   int
 	prepared map[string]*pgconn.StatementDescription // by SQL text; nil until the connection is busy

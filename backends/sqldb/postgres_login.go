@@ -58,9 +58,9 @@ func postgresServer(u *backends.URL, timeout time.Duration) (*server, error) {
 	}, nil
 }
 
-// configAtOpen validates the URL and the environment variables. It tolerates invalid certificate
-// files, which may be in the middle of a rotation; only connection attempts made during the
-// rotation fail.
+// configAtOpen validates the URL and the environment variables. It tolerates certificate files with
+// invalid contents, which may be in the middle of a rotation; connection attempts fail until the
+// files are valid.
 func (l *postgresLogin) configAtOpen() (*pgconn.Config, error) {
 	c, err := l.url.config(l.sslmode(false))
 	if err != nil && mentions(err.Error(), badCertificates...) {

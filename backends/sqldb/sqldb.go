@@ -150,7 +150,8 @@ func parseLook(rows [][][]byte, err error) (found []backends.Item, now time.Time
 // Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	write := ""
-	if !s.readOnly { // a replica rejects this no-op write, so stale data cannot skip a run
+	// A replica rejects this no-op write, so its stale data cannot cause a run to be skipped.
+	if !s.readOnly {
 		write = "UPDATE " + s.table + " SET version = version WHERE 1 = 0; "
 	}
 	found, now, err := s.look(ctx, write, s.among(names))

@@ -148,7 +148,7 @@ func (s *listener) round(wait context.Context, interrupt func(), watches []*watc
 	}
 	s.takeBack(c, err)
 
-	if err != nil && (fresh || !codeOf(err).cut()) { // otherwise retry: the server closed an idle connection
+	if err != nil && (fresh || !codeOf(err).cut()) { // otherwise retry: the server may have closed an idle connection
 		return watches, err
 	}
 

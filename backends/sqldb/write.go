@@ -49,8 +49,8 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return s.write(ctx, update, is, sealed, version)
 }
 
-// write executes a conditional write of the document is, and returns ErrConflict if the write did
-// not take effect. extra holds the values of the parameters from $4 on.
+// write executes text, a conditional write of one document, and returns ErrConflict if the write
+// did not take effect. extra holds the values of the parameters from $4 on.
 func (s *Store) write(ctx context.Context, text string, is backends.Item, further ...string) (backends.Item, time.Time, error) {
 	write := statement{
 		text:   text + s.notifying("encode($4, 'escape')"),

@@ -53,8 +53,9 @@ func pinFile(path string, ino uint64) {
 	pins[path] = pinned{os.NewFile(uintptr(fd), path), st.Ino}
 }
 
-// holdReadLock takes SQLite's shared lock until the process exits. Otherwise, closing the last
-// connection would make SQLite checkpoint the whole write-ahead log, sync twice and delete the log.
+// holdReadLock takes SQLite's shared lock until the process exits. Otherwise, if no other process
+// had the database open, closing the connection would make SQLite checkpoint the whole write-ahead
+// log, sync twice and delete the log.
 func holdReadLock(path string) {
 	mu.Lock()
 	defer mu.Unlock()

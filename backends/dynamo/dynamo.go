@@ -1,4 +1,5 @@
-// Package dynamo keeps documents as items of a DynamoDB table. A name's first part is the partition key, the rest the sort key.
+// Package dynamo stores documents as items in a DynamoDB table. The part of a document's name
+// before the first slash is the partition key, and the rest is the sort key.
 package dynamo
 
 import (
@@ -18,18 +19,18 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses a DynamoDB table.
 type Store struct {
 	backends.HTTP
 	url, table, region string
-	account            string // "" for that of the login
-	target             string // how requests name the table: by its ARN if there is an account
+	account            string // "" means the account that the credentials belong to
+	target             string // the table's name in requests, or its ARN if account is set
 	remover            deleteprobe.Remover
 }
 
 const example = "dynamodb://table?region=eu-west-1"
 
-// Open does not use the network.
+// Open returns the store for a dynamodb:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "dynamo"); err != nil {
 		return nil, err
@@ -92,7 +93,7 @@ type object = map[string]any
 
 type text struct{ S string }
 
-// item is a document as DynamoDB has it.
+// item is a document in DynamoDB's JSON format.
 type item struct {
 	Kind    text               `json:"kind"`
 	Name    text               `json:"name"`
@@ -100,7 +101,8 @@ type item struct {
 	Data    struct{ B []byte } `json:"data"`
 }
 
-// item makes sure that a foreign item, which lacks our attributes, does not look like a missing one.
+// item converts i to a document. An item that another program wrote has no version attribute, and
+// gets the version "unknown" so that it is not mistaken for a missing document.
 func (i item) item() backends.Item {
 	return backends.Item{Name: i.Kind.S + "/" + i.Name.S, Version: cmp.Or(i.Version.S, "unknown"), Data: append([]byte{}, i.Data.B...)}
 }
@@ -110,7 +112,7 @@ func key(name string) object {
 	return object{"kind": text{kind}, "name": text{rest}}
 }
 
-// ask sends one request. DynamoDB answers most refusals with status 400.
+// ask sends one API request. DynamoDB reports most errors with status 400.
 func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*backends.Answer, error) {
 	return s.Ask(ctx, "POST", s.url, map[string]string{"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "DynamoDB_20120810." + what}, body, into, expected...)
 }
@@ -121,16 +123,16 @@ func hasCode(a *backends.Answer, want string) bool {
 }
 
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	found, now, err := s.get(ctx, names[:1]) // which has to be read before the others
+	found, now, err := s.get(ctx, names[:1]) // the first document must be read before the others
 	if err == nil && len(names) > 1 {
 		var others []backends.Item
-		others, _, err = s.get(ctx, slices.Compact(slices.Sorted(slices.Values(names[1:])))) // a name that comes twice is refused
+		others, _, err = s.get(ctx, slices.Compact(slices.Sorted(slices.Values(names[1:])))) // DynamoDB rejects duplicate keys
 		found = append(found, others...)
 	}
 	return backends.InOrder(names, found), now, err
 }
 
-// get asks for at most 100 items at once, and asks again for those that the server left out.
+// get reads the named items in batches of at most 100, and retries unprocessed keys with backoff.
 func (s *Store) get(ctx context.Context, names []string) (found []backends.Item, now time.Time, err error) {
 	var left []any
 	for _, name := range names {
@@ -150,7 +152,7 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 		}
 
 		now, left = a.Now, left[n:]
-		for _, items := range r.Responses { // of one table, by its name or its ARN
+		for _, items := range r.Responses { // one entry, keyed by the table's name or ARN
 			for _, one := range items {
 				found = append(found, one.item())
 			}
@@ -189,7 +191,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	if json.Unmarshal(a.Body, &r) == nil && r.Item != nil {
 		return r.Item.item(), a.Now, backends.ErrConflict
 	}
-	return backends.Conflict(ctx, s, name) // there is no item, or the server does not send it along
+	return backends.Conflict(ctx, s, name) // the item is missing, or the server did not return it
 }
 
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
@@ -206,7 +208,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	body := object{"TableName": s.target, "ConsistentRead": true, "KeyConditionExpression": condition, "ExpressionAttributeValues": values,
 		"ProjectionExpression": "kind, #n", "ExpressionAttributeNames": object{"#n": "name"}}
 
-	// DynamoDB refuses a start that is empty, or outside the condition.
+	// DynamoDB rejects a start key that is empty or does not match the key condition.
 	switch within := strings.HasPrefix(after, prefix); {
 	case within && after != kind+"/":
 		body["ExclusiveStartKey"] = key(after)

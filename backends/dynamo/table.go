@@ -18,7 +18,7 @@ type keyElement struct{ AttributeName, KeyType string }
 
 var keySchema = []keyElement{{"kind", "HASH"}, {"name", "RANGE"}}
 
-// plan describes the table, with on-demand billing.
+// plan returns the body of the CreateTable request.
 func (s *Store) plan() object {
 	attribute := func(name string) object { return object{"AttributeName": name, "AttributeType": "S"} }
 	return object{"TableName": s.target, "BillingMode": "PAY_PER_REQUEST", "AttributeDefinitions": []object{attribute("kind"), attribute("name")},
@@ -31,7 +31,7 @@ func (s *Store) InitPlan() string {
 	return "aws dynamodb create-table --region " + s.region + " --cli-input-json '" + string(text) + "'\n"
 }
 
-// description is what DescribeTable says.
+// description is the part of the DescribeTable response that lockrun uses.
 type description struct {
 	TableStatus            string
 	KeySchema              []keyElement
@@ -47,7 +47,7 @@ func (s *Store) describe(ctx context.Context, expected ...int) (description, *ba
 	return r.Table, a, err
 }
 
-// Init implements backends.Initer. It returns when the table can be used.
+// Init implements backends.Initer. It waits until the table is ready for use.
 func (s *Store) Init(ctx context.Context) error {
 	pauses := backends.Backoff{First: 50 * time.Millisecond, Most: 2 * time.Second}
 
@@ -89,7 +89,7 @@ func (s *Store) createIfMissing(ctx context.Context) (ready bool, err error) {
 	return true, nil
 }
 
-// Scope implements backends.Scoped. Each account and region has its own table of this name.
+// Scope implements backends.Scoped. A table name is unique only within an account and region.
 func (s *Store) Scope(ctx context.Context) (string, error) {
 	account := s.account
 	if account == "" {
@@ -98,7 +98,8 @@ func (s *Store) Scope(ctx context.Context) (string, error) {
 			return "", err
 		}
 
-		// A job may not describe the table, but the refusal has its ARN too.
+		// A job may lack the DescribeTable permission, but the access-denied error contains the ARN
+		// too.
 		account = "not checked"
 		if arn := regexp.MustCompile(`:dynamodb:[^:]*:(\d+):table`).FindSubmatch(a.Body); arn != nil {
 			account = string(arn[1])
@@ -123,7 +124,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	return append(checks, backends.Checked(s, "rights", "items can be listed and deleted", err), s.checkTable(ctx))
 }
 
-// writeUnitsPerRun is about what the start and the end of one run take.
+// writeUnitsPerRun is the approximate write capacity that starting and ending one run consumes.
 const writeUnitsPerRun = 20
 
 func (s *Store) checkTable(ctx context.Context) backends.Check {

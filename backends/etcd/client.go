@@ -32,14 +32,15 @@ type reply struct {
 		Range struct{ KVs []keyValue } `json:"response_range"`
 	}
 
-	member int // that sent it
+	member int // index in Store.urls of the member that responded
 	now    time.Time
 }
 
-// url is that of the member that answered last.
+// url returns the URL of the member that responded last.
 func (s *Store) url() string { return s.urls[s.at.Load()] }
 
-// ask sends a request to the member that answered last. At the start, and if that one fails, it takes whichever answers first.
+// ask sends a request to the member that responded last. If there is no such member yet, or it
+// fails, ask uses whichever member responds first.
 func (s *Store) ask(ctx context.Context, what string, body any) (*reply, time.Time, error) {
 	patience := s.timeout
 	if len(s.urls) > 1 {
@@ -68,7 +69,8 @@ func (s *Store) ask(ctx context.Context, what string, body any) (*reply, time.Ti
 	return r, r.now, err
 }
 
-// askMember logs in again if it has to, even twice: an administrator may make several changes in a row.
+// askMember sends a request to one member. It reauthenticates up to twice, because an administrator
+// may make several changes in a row that each invalidate the token.
 func (s *Store) askMember(ctx context.Context, patience time.Duration, member int, what string, body any) (*reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -98,7 +100,8 @@ func (s *Store) askMember(ctx context.Context, patience time.Duration, member in
 	return r, errStaleLogin
 }
 
-// wantsLogin reports whether the token has expired. A JWT also does with each change of any user or role.
+// wantsLogin reports whether the server rejected the auth token. Besides expiring, a JWT becomes
+// invalid whenever any user or role changes.
 func (s *Store) wantsLogin(a *backends.Answer) bool {
 	_, text := a.Reason()
 
@@ -106,7 +109,8 @@ func (s *Store) wantsLogin(a *backends.Answer) bool {
 		s.user != "" && strings.Contains(text, "user name is empty")
 }
 
-// explain marks a refused login. It corrects the remedy where etcdctl would work, and only the gateway does not.
+// explain marks an authentication failure as backends.ErrLogin. It also replaces the remedy of
+// errors that are specific to the JSON gateway and would not occur with etcdctl.
 func (s *Store) explain(err error) error {
 	known, ok := errors.AsType[*backends.Error](err)
 	if !ok {
@@ -143,7 +147,8 @@ func (s *Store) help(status int, _ string) string {
 	return "check that a majority of the servers are running and can reach each other"
 }
 
-// sign adds the token of the login. The servers forget tokens that were not used for some minutes.
+// sign adds the auth token to r, and authenticates first if there is no token. etcd expires a token
+// that has been unused for a few minutes.
 func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 	if s.user == "" || r.URL.Path == loginPath {
 		return nil

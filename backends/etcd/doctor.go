@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Scope implements backends.Scoped. It writes the cluster's id as etcd's log does.
+// Scope implements backends.Scoped. It formats the cluster ID in hexadecimal, as etcd's log does.
 func (s *Store) Scope(ctx context.Context) (string, error) {
 	r, _, err := s.ask(ctx, "range", object{"key": []byte(s.prefix)})
 	if err != nil {
@@ -25,7 +25,8 @@ func (s *Store) Scope(ctx context.Context) (string, error) {
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	write := make(chan []backends.Check)
-	go func() { write <- backends.CheckWrites(ctx, s, "never") }() // on a full database it uses up all the time
+	// Check writes concurrently, because that check uses up the timeout if the database is full.
+	go func() { write <- backends.CheckWrites(ctx, s, "never") }()
 
 	compaction, size := s.checkCompaction(ctx), s.checkSize(ctx)
 	servers := backends.CheckServers(s, len(s.urls), func(i int) error {
@@ -40,7 +41,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	return append(<-write, compaction, size, servers)
 }
 
-// checkSize compares the database with its quota. Only the metrics have that in all versions, and for all users.
+// checkSize compares the database's size with its quota. It reads /metrics, the only source of both
+// values that is available in all etcd versions and to all users.
 func (s *Store) checkSize(ctx context.Context) backends.Check {
 	var size, quota float64
 	if a, err := s.Do(ctx, "GET", s.url()+"/metrics", nil, nil); err == nil {
@@ -61,7 +63,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	return check
 }
 
-// metric returns the value of a series without labels, or 0.
+// metric returns the value of a Prometheus series without labels, or 0 if the series is missing.
 func metric(text []byte, name string) float64 {
 	_, rest, _ := strings.Cut(string(text), "\n"+name+" ")
 	line, _, _ := strings.Cut(rest, "\n")
@@ -70,7 +72,8 @@ func metric(text []byte, name string) float64 {
 	return value
 }
 
-// checkCompaction asks for the first revision. By default etcd keeps them all, until it is full and refuses everybody's writes.
+// checkCompaction reads revision 1 to find out whether the database has ever been compacted. By
+// default etcd keeps all revisions until it is full, and then rejects every client's writes.
 func (s *Store) checkCompaction(ctx context.Context) backends.Check {
 	_, _, err := s.ask(ctx, "range", object{"key": []byte(s.prefix), "revision": 1})
 	if err != nil && strings.Contains(err.Error(), "compacted") {

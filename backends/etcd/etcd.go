@@ -1,8 +1,9 @@
-// Package etcd keeps documents as keys of etcd. It uses etcd's JSON gateway, since the gRPC client would slow
-// every start of lockrun, on any store.
+// Package etcd stores documents as etcd keys. It uses etcd's JSON gateway, because linking the gRPC
+// client would slow down lockrun's startup for every store.
 //
-// The value of a key begins with the document's version, a random word in a line of its own. A write is a transaction on the
-// condition that this word is still there. etcd's revisions would not do: they restart if the servers lose their data.
+// The first line of each value is the document's version, a random string. A write is a transaction
+// that succeeds only if that line is unchanged. etcd's revisions cannot serve as versions, because
+// they restart if the cluster loses its data.
 package etcd
 
 import (
@@ -19,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses an etcd cluster.
 type Store struct {
 	backends.HTTP
 	name, prefix string
@@ -28,12 +29,12 @@ type Store struct {
 	timeout      time.Duration
 	urls         []string
 	at           atomic.Int32 // index of the URL in use
-	reached      atomic.Bool  // that member has answered
-	token        atomic.Value // a string, once logged in
+	reached      atomic.Bool  // the member at that index has responded
+	token        atomic.Value // the auth token, a string
 	watches      poll.Watches
 }
 
-// Open does not use the network.
+// Open returns the store for an etcd:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "etcd"); err != nil {
 		return nil, err
@@ -68,7 +69,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 
 func (s *Store) Name() string { return s.name }
 
-// all sends one kind of request for many names. A transaction holds at most 128 requests.
+// all sends a request of the given kind for each name, in transactions of at most 128 requests,
+// which is etcd's limit.
 func (s *Store) all(ctx context.Context, kind string, names []string) (found []backends.Item, first time.Time, err error) {
 	for some := range slices.Chunk(names, 128) {
 		requests := make([]object, len(some))
@@ -105,7 +107,7 @@ func (s *Store) items(r *reply) (all []backends.Item) {
 }
 
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	if len(names) == 1 { // the gateway takes longer to convert a transaction
+	if len(names) == 1 { // avoid a transaction, which the gateway converts more slowly
 		r, now, err := s.ask(ctx, "range", object{"key": []byte(s.prefix + names[0])})
 		return backends.InOrder(names, s.items(r)), now, err
 	}
@@ -119,10 +121,10 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return err
 }
 
-// hasVersion returns the conditions of a transaction that a document has this version.
+// hasVersion returns the transaction conditions that hold if key has the given version.
 //
-// They compare a prefix of the value. etcd has no such test, but a value that starts with "version\n" sorts between "version"
-// and "version\v".
+// etcd cannot compare a prefix of a value, so the conditions test a range instead: a value that
+// starts with "version\n" sorts between "version" and "version\v".
 func hasVersion(key []byte, version string) []object {
 	if version == "" {
 		return []object{{"key": key, "target": "CREATE", "create_revision": 0}}
@@ -133,8 +135,8 @@ func hasVersion(key []byte, version string) []object {
 		{"key": key, "target": "VALUE", "result": "LESS", "value": []byte(version + "\v")}}
 }
 
-// ifVersion carries out a request if a document has this version and any further conditions hold. Otherwise it reads the
-// document.
+// ifVersion executes request if key has the given version and the further conditions hold.
+// Otherwise it reads the key.
 func (s *Store) ifVersion(ctx context.Context, key []byte, version string, request object, further ...object) (*reply, time.Time, error) {
 	conditions := append(hasVersion(key, version), further...)
 	read := object{"request_range": object{"key": key}}
@@ -166,7 +168,7 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, fur
 	}
 
 	found := backends.InOrder([]string{name}, s.items(r))[0]
-	if found.Version == mine { // it was written at the first try, whose answer was lost
+	if found.Version == mine { // an earlier attempt succeeded, but its response was lost
 		return found, now, nil
 	}
 
@@ -185,7 +187,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 	return err
 }
 
-// List asks for pages, so that no answer gets too large.
+// List implements backends.Store. It reads the names in pages to limit the size of each response.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	const pageSize = 10_000
 

@@ -25,7 +25,8 @@ func (s *Store) Next(ctx context.Context, name, version string) (item backends.I
 	return item, err
 }
 
-// next watches. If a watch breaks, a read finds another member or logs in again, for a second one.
+// next waits for the document to change. If the watch fails, next reads the document, which
+// switches to another member or reauthenticates as needed, and then watches once more.
 func (s *Store) next(ctx context.Context, name, version string) (backends.Item, error) {
 	if s.reached.Load() {
 		item, err := s.follow(ctx, name, version)
@@ -42,7 +43,7 @@ func (s *Store) next(ctx context.Context, name, version string) (backends.Item, 
 	return s.follow(ctx, name, version)
 }
 
-// report is one message of a watch.
+// watchResponse is one message of a watch stream.
 type report struct {
 	Result struct {
 		Created, Canceled bool
@@ -54,7 +55,8 @@ type report struct {
 	}
 }
 
-// follow reads the document once the server has begun to watch. The watch has a connection of its own.
+// follow watches the document on a dedicated connection. It reads the document after the server has
+// confirmed the watch, so that no earlier change is missed.
 func (s *Store) follow(ctx context.Context, name, version string) (backends.Item, error) {
 	none := backends.Item{Name: name}
 

@@ -1,7 +1,8 @@
-// Package firestore keeps documents as documents of Google's Firestore. It uses the REST interface, since Google's own client
-// makes each start of lockrun slower.
+// Package firestore stores documents in Google Cloud Firestore. It uses the REST API, because
+// linking Google's client library would slow down lockrun's startup.
 //
-// A document lockrun/k:nightly has the bytes in the field data. Its version is the time of its last update.
+// In the collection lockrun, the document k/nightly is stored as lockrun/k:nightly, with its
+// contents in the field "data". A document's version is its update time.
 package firestore
 
 import (
@@ -22,18 +23,20 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses a Firestore collection.
 type Store struct {
 	backends.HTTP
 	name, project, url string
-	root, parent       string // "projects/P/databases/D/documents", and the same or the document that has the collection
-	collection         string
-	remover            deleteprobe.Remover
+	// root is "projects/P/databases/D/documents". parent is the document that contains the
+	// collection, or root for a top-level collection.
+	root, parent string
+	collection   string
+	remover      deleteprobe.Remover
 }
 
 const example = "firestore://project/collection"
 
-// Open does not use the network.
+// Open returns the store for a firestore:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "firestore"); err != nil {
 		return nil, err
@@ -53,21 +56,22 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 	s.root = "projects/" + s.project + "/databases/" + database + "/documents"
 	s.parent = strings.Join(append([]string{s.root}, path[:last]...), "/")
-	s.Exact = true // answers have a readTime or a commitTime
+	s.Exact = true // responses contain a readTime or commitTime
 	s.Connections = o.Connections
 	s.remover = deleteprobe.Remover{Store: s, Send: s.removeIf, Prefix: "trial/", Never: never}
 
 	return s, s.connect(u)
 }
 
-// connect chooses between Google, a custom endpoint, and an emulator, which needs no credentials.
+// connect configures the endpoint and credentials for Google, a custom endpoint or an emulator. An
+// emulator needs no credentials.
 func (s *Store) connect(u *backends.URL) error {
 	endpoint, emulator, err := server(u)
 	if err != nil {
 		return err
 	}
 
-	s.TLS, err = u.TLS() // it follows SSL_CERT_FILE
+	s.TLS, err = u.TLS() // respects SSL_CERT_FILE
 	if err != nil {
 		return err
 	}
@@ -77,7 +81,7 @@ func (s *Store) connect(u *backends.URL) error {
 
 	if emulator {
 		s.Sign = func(r *http.Request, _ []byte, _ time.Time) error {
-			r.Header.Set("Authorization", "Bearer owner") // its security rules do not apply to the owner
+			r.Header.Set("Authorization", "Bearer owner") // bypasses the emulator's security rules
 			return nil
 		}
 		return nil
@@ -100,7 +104,7 @@ func server(u *backends.URL) (endpoint string, emulator bool, err error) {
 	switch given := u.Query["emulator"] != nil; {
 	case given && endpoint != "":
 		return "", false, u.Wrong("emulator and endpoint are mutually exclusive", "only one of them")
-	case given && u.Param("emulator") == "": // most likely an unset variable, and Google was not meant
+	case given && u.Param("emulator") == "": // probably an unset variable; do not fall back to Google
 		return "", false, u.Wrong("the emulator parameter is empty", "emulator=127.0.0.1:8080")
 	case endpoint == "" && host != "":
 		endpoint, emulator = "http://"+strings.TrimPrefix(host, "http://"), true
@@ -153,7 +157,8 @@ func (s *Store) Scope(context.Context) (string, error) {
 
 type object = map[string]any
 
-// document is a Firestore document. A write that changes nothing would keep Updated, so each write has a new Nonce.
+// document is a Firestore document. Each write sets a new Nonce, because Firestore does not advance
+// Updated if a write changes nothing.
 type document struct {
 	Name   string `json:"name"`
 	Fields struct {
@@ -167,7 +172,8 @@ type document struct {
 	Updated string `json:"updateTime,omitempty"`
 }
 
-// id makes one path element of a name.
+// id returns a document's resource name. Slashes in name become colons, so that it forms a single
+// path element.
 func (s *Store) id(name string) string {
 	return s.parent + "/" + s.collection + "/" + strings.ReplaceAll(name, "/", ":")
 }
@@ -176,7 +182,7 @@ func (d *document) name() string {
 	return strings.ReplaceAll(d.Name[strings.LastIndexByte(d.Name, '/')+1:], ":", "/")
 }
 
-// found is the answer of batchGet and runQuery. It may break off with an error.
+// queryResults is the response to batchGet or runQuery. An error element may cut it short.
 type found []struct {
 	Found    *document
 	Document *document
@@ -210,7 +216,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	}
 	var items []backends.Item
 	for _, one := range r {
-		if d := one.Found; d != nil { // without data it is not lockrun's, which package lease finds out
+		if d := one.Found; d != nil { // package lease detects a foreign document by its missing data
 			items = append(items, backends.Item{Name: d.name(), Version: d.Updated, Data: append([]byte{}, d.Fields.Data.Value...)})
 		}
 	}
@@ -239,10 +245,10 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	case a.Status < 300 && len(r.Results) == 1:
 		return backends.Item{Name: name, Version: r.Results[0].Updated, Data: data}, r.Time, nil
 	}
-	return backends.Conflict(ctx, s, name) // fails if the refusal was about the database
+	return backends.Conflict(ctx, s, name) // fails too if the error concerned the database itself
 }
 
-// maxWrites is how many deletes go into one commit.
+// maxWrites is the maximum number of deletes in one commit.
 const maxWrites = 500
 
 func (s *Store) Delete(ctx context.Context, names ...string) error {
@@ -282,7 +288,7 @@ func (s *Store) removeIf(ctx context.Context, name, version string) error {
 // never is a version that no document has.
 const never = "1970-01-02T00:00:00Z"
 
-// Doctor implements backends.Doctor. It does what runs do, with a document of its own.
+// Doctor implements backends.Doctor. It tests the operations that runs use on a temporary document.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := s.Remove(ctx, "k/~", never) // no key has this name
 	if errors.Is(err, errors.ErrUnsupported) {

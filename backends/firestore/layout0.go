@@ -12,15 +12,15 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// oldDocuments is layout 0, for the collection C:
+// oldDocuments reads layout 0, the data of release 0.1.0. For a collection C, the layout is:
 //
 //	C/KEY                   slots and pause, while there are any
 //	C-keys/KEY              token and starts
-//	C-keys/KEY/C-runs/N     a record; C-skips too
+//	C-keys/KEY/C-runs/N     a record; likewise C-skips
 //	C-keys/KEY/C-marks/ID   attempts and done-mark
 //
-// The old release writes C/KEY only on the condition that it is unchanged, and only if its field layout is 1. So
-// another number there is a fence that no grant can overtake.
+// That release updates C/KEY with compare-and-swap, and only if the field "layout" is 1. Writing
+// another number there therefore fences the key, even against a concurrent acquisition.
 type oldDocuments struct {
 	store   *Store
 	timeout time.Duration
@@ -44,12 +44,12 @@ type oldFields map[string]struct {
 
 func (f oldFields) number(name string) int64 { return layout0.Number(f[name].Integer) }
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun migrate access to the data of release 0.1.0.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 	return &oldDocuments{store: s, timeout: timeout}
 }
 
-// name returns the name of a key's document in the collection with this suffix.
+// name returns the resource name of key's document in the collection with the given suffix.
 func (o *oldDocuments) name(suffix, key string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 	reserved := key == "." || key == ".." || len(key) >= 4 && strings.HasPrefix(key, "__") && strings.HasSuffix(key, "__")
@@ -65,7 +65,7 @@ func (o *oldDocuments) name(suffix, key string) string {
 	return string(name)
 }
 
-// read sends a batchGet or a runQuery.
+// read sends a batchGet or runQuery request.
 func (o *oldDocuments) read(ctx context.Context, what string, body object) (all []oldDocument, now time.Time, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -93,8 +93,9 @@ func (o *oldDocuments) read(ctx context.Context, what string, body object) (all 
 	return all, now, nil
 }
 
-// page reads a part of a collection. The parent is named by cursors, since a key's percent signs would not survive in
-// every server's URL. All ids lie between "!" and "~".
+// page reads up to limit documents of a collection. It selects the parent with cursors instead of
+// the URL path, because some servers mangle the percent signs of an escaped key in a URL. All
+// document IDs sort between "!" and "~".
 func (o *oldDocuments) page(ctx context.Context, parent, suffix, after string, limit int) ([]oldDocument, error) {
 	collection := o.store.collection + suffix
 	cursor := func(name string) object { return object{"values": []object{{"referenceValue": name}}, "before": false} }
@@ -110,7 +111,7 @@ func (o *oldDocuments) page(ctx context.Context, parent, suffix, after string, l
 	return page, err
 }
 
-// walk passes a collection to each, page by page.
+// walk calls each for every page of a collection.
 func (o *oldDocuments) walk(ctx context.Context, parent, suffix string, each func([]oldDocument) error) error {
 	for after := ""; ; {
 		page, err := o.page(ctx, parent, suffix, after, layout0.Batch)
@@ -131,13 +132,13 @@ func (o *oldDocuments) Found(ctx context.Context) (bool, error) {
 	return len(page) > 0 && page[0].Fields.number("layout") > 0, err
 }
 
-// oldKey is a key with its document C/KEY, which has no name if it is absent.
+// oldKey is a key with its document C/KEY. slots.Name is "" if that document does not exist.
 type oldKey struct {
 	layout0.Key
 	slots oldDocument
 }
 
-// load reads both documents of each key at one moment.
+// load reads both documents of each key in one consistent snapshot.
 func (o *oldDocuments) load(ctx context.Context, keys ...string) ([]oldKey, error) {
 	var names []string
 	for _, key := range keys {
@@ -186,7 +187,8 @@ func (d oldDocument) leases(now time.Time) (all []layout0.Lease) {
 	return all
 }
 
-// lastBeat is when the old release last wrote the document.
+// lastBeat returns when the old release last wrote the document. Fencing changes the update time,
+// so fence saves the previous time in the field "written".
 func (d oldDocument) lastBeat() time.Time {
 	if before, fenced := d.Fields["written"]; fenced {
 		return before.Time
@@ -194,7 +196,7 @@ func (d oldDocument) lastBeat() time.Time {
 	return d.Updated
 }
 
-// eachKey passes all keys to each, page by page.
+// eachKey calls each for every page of keys.
 func (o *oldDocuments) eachKey(ctx context.Context, each func([]oldKey) error) error {
 	return o.walk(ctx, o.store.parent, "-keys", func(page []oldDocument) error {
 		names := make([]string, len(page))
@@ -223,7 +225,7 @@ func (o *oldDocuments) Keys(ctx context.Context) (all []layout0.Key, err error) 
 	return all, err
 }
 
-// Fence leaves out the keys that are in use, since their jobs could not release them.
+// Fence skips keys that are held, because a running job could not release a fenced key.
 func (o *oldDocuments) Fence(ctx context.Context) error {
 	return o.eachKey(ctx, func(keys []oldKey) error {
 		return backends.Each(len(keys), func(i int) error {
@@ -235,7 +237,7 @@ func (o *oldDocuments) Fence(ctx context.Context) error {
 	})
 }
 
-// fence does nothing if the key has changed since it was read.
+// fence blocks the old release from writing k. It does nothing if k has changed since it was read.
 func (o *oldDocuments) fence(ctx context.Context, k oldKey) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -300,7 +302,7 @@ func (f oldFields) record(key string) backends.Record {
 		StartedAt: f["started"].Time, EndedAt: f["ended"].Time, Waited: layout0.Duration(f.number("waited_us")),
 		Duration: layout0.Optional(f["duration_us"].Integer, time.Microsecond),
 	}
-	if r.EndedAt.Before(r.StartedAt) { // the server dated the end, in whole milliseconds
+	if r.EndedAt.Before(r.StartedAt) { // the server sets the end time, in whole milliseconds
 		r.EndedAt = r.StartedAt
 	}
 	return r

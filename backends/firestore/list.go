@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	maxPage    = 1000 // names in one query
+	maxPage    = 1000 // maximum number of names per query
 	aboveASCII = "\u00ff"
 	digits     = "0123456789"
 )
@@ -24,8 +24,11 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return listing.Pager{Scan: s.scan, Misplaced: s.misplaced}.ListFrom(ctx, prefix, after, limit)
 }
 
-// misplaced allows for the colons in ids, which list a1 before a/x. Names have many digits, so it does not ask for each
-// folder that might exist: the next name rules out all folders before it.
+// misplaced implements listing.Pager.Misplaced. Document IDs have colons in place of slashes, so
+// the server lists a1 before a/x.
+//
+// Each digit in last marks a directory that could be misplaced. Instead of querying them all,
+// misplaced fetches the next name, which rules out every directory that sorts before that name.
 func (s *Store) misplaced(ctx context.Context, prefix, after, last string) ([]string, error) {
 	prefixes := listing.Siblings(prefix, after, "/", digits)
 
@@ -47,7 +50,8 @@ func (s *Store) misplaced(ctx context.Context, prefix, after, last string) ([]st
 	return prefixes, nil
 }
 
-// scan returns up to limit names that follow after, both by their bytes and in the server's order.
+// scan returns up to limit names that sort after the given name, both in byte order and in the
+// server's order.
 func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	for start := after; len(names) < limit; {
 		size := min(limit-len(names), maxPage)
@@ -60,7 +64,7 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 			start = name
 			if name > after {
 				names = append(names, name)
-			} else { // its whole folder is not needed
+			} else { // skip the rest of this name's directory
 				start = name[:strings.LastIndex(name, "/")+1] + aboveASCII
 			}
 		}
@@ -72,7 +76,7 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 	return names, nil
 }
 
-// namesAfter sends one query. Each name is billed as a read.
+// namesAfter runs one query. Firestore bills each returned name as a read.
 func (s *Store) namesAfter(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	var r found
 	if _, err := s.ask(ctx, s.parent+":runQuery", s.namesQuery(prefix, after, limit), &r); err != nil {

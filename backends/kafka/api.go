@@ -7,14 +7,15 @@ import (
 	"github.com/segmentio/kafka-go/protocol"
 )
 
-// correlationID is the correlation id of all requests. Checking it first keeps lockrun from reading whatever size a foreign
-// answer seems to have.
+// correlationID is the correlation ID of every request. readResponse checks it first, so that it
+// does not trust the size field of a response from a server that is not Kafka.
 const correlationID = 0x10c4
 
-// untagged is the version for which kafka-go's codec takes all fields of a struct, without a tag that names their versions.
+// untagged is the version that makes kafka-go's codec use all fields of a struct, without needing
+// struct tags that list their versions.
 const untagged = -1
 
-// request is a struct with the fields of one version of a Kafka request, in their order.
+// request is a struct with the fields of one version of a Kafka request, in wire order.
 type request interface {
 	api() api
 }
@@ -23,7 +24,7 @@ type request interface {
 type api struct {
 	key     protocol.ApiKey
 	version int16
-	answer  any // points to an empty one
+	answer  any // pointer to an empty response
 }
 
 type requestHeader struct {
@@ -50,7 +51,6 @@ func writeRequest(w io.Writer, clientID string, r request) error {
 	return err
 }
 
-// readAnswer reads the answer to a request.
 func readAnswer(conn *protocol.Conn, r request) (any, error) {
 	const headSize = 8
 

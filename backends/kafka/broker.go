@@ -13,32 +13,32 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 )
 
-// link is a connection to the partition's leader, for one caller at a time.
+// link is a connection to the partition's leader. It is not safe for concurrent use.
 type link struct {
 	target
 	session
-	first int // which broker is asked first
+	first int // index of the broker to try first
 }
 
 // session is a connection to one broker.
 type session struct {
-	conn   *protocol.Conn // nil: none
+	conn   *protocol.Conn // nil if disconnected
 	broker string         // the address of conn
 
 	authenticating bool
 
-	// What the last answers said.
+	// The remaining fields hold data from the most recent responses.
 	answer
-	appended   int64            // the offset of the record that was written
-	cluster    string           // its id
-	nodes      map[int32]string // the addresses of all brokers
+	appended   int64            // offset of the appended record
+	cluster    string           // cluster ID
+	nodes      map[int32]string // addresses of all brokers, by node ID
 	controller string
-	partitions []partitionMetadata // all of the topic
-	partition  partitionMetadata   // that has the log
-	settings   map[string]string   // of the topic; none if the user may not see them
-	edges      []int64             // the start and the end of the log; -1 if this broker does not lead the partition
-	mechanisms []string            // for a login
-	challenge  []byte              // at the login
+	partitions []partitionMetadata // all partitions of the topic
+	partition  partitionMetadata   // the partition that holds the log
+	settings   map[string]string   // topic settings; empty if the user may not read them
+	edges      []int64             // log start and end offsets; -1 if this broker is not the leader
+	mechanisms []string            // SASL mechanisms that the broker offers
+	challenge  []byte              // the broker's last SASL message
 }
 
 func (l *link) hangUp() {
@@ -48,21 +48,22 @@ func (l *link) hangUp() {
 	l.conn = nil
 }
 
-// ask sends requests to the leader until there is an answer to each, even if connections break or the leader changes. It
-// gives up early if none of the URL's brokers has ever answered.
+// roundTrip sends requests to the leader and reads the responses, retrying if the connection breaks
+// or the leader changes. It does not retry if no broker in the URL has ever responded.
 func (l *link) ask(ctx context.Context, all ...request) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // an election takes seconds
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // a leader election takes seconds
 	defer cancel()
-	defer context.AfterFunc(l.life, cancel)() // Close waits for its turn
+	defer context.AfterFunc(l.life, cancel)() // otherwise this call would block Close
 
-	var why error // the last try often just times out, so an earlier error explains more
+	// The last attempt often merely times out, so keep an earlier, more informative error.
+	var why error
 	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 300*time.Millisecond) {
 		err := l.dial(ctx)
 		final := backends.IsPermanent(err) || l.nodes == nil
 		if err == nil {
 			l.answer = answer{}
 			err = l.send(ctx, all...)
-			wrong := backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know it yet
+			wrong := backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know the topic yet
 			final = wrong || errors.Is(err, outOfRange) || refusesRecord(err)
 		}
 
@@ -82,13 +83,13 @@ func (l *link) ask(ctx context.Context, all ...request) error {
 	}
 }
 
-// dial connects to the leader, after asking any broker for it.
+// dial connects to the partition's leader, whose address it gets from any broker.
 func (l *link) dial(ctx context.Context) error {
 	if l.conn != nil {
 		return nil
 	}
 
-	if err := l.meetAny(ctx); err != nil || l.edges[1] >= 0 { // only the leader knows the end of the log
+	if err := l.meetAny(ctx); err != nil || l.edges[1] >= 0 { // only the leader returns the end offset
 		return err
 	}
 
@@ -97,7 +98,8 @@ func (l *link) dial(ctx context.Context) error {
 	return l.meet(ctx, l.nodes[l.partition.Leader])
 }
 
-// meetAny meets the broker that answers first, of those in the URL and those that the cluster has named.
+// bootstrapAny calls bootstrap for the brokers in the URL and in the cluster's metadata, and keeps
+// the session of the first broker to respond.
 func (l *link) meetAny(ctx context.Context) error {
 	brokers, first := slices.Clone(l.brokers), l.first
 	for _, broker := range l.nodes {
@@ -108,7 +110,7 @@ func (l *link) meetAny(ctx context.Context) error {
 
 	type meeting struct {
 		*link
-		refusal error // of the cluster, so the other brokers would say the same
+		refusal error // a cluster-wide error, which the other brokers would return too
 	}
 
 	met, err := hedge.First(ctx, len(brokers), func(ctx context.Context, i int) (meeting, error) {
@@ -128,7 +130,8 @@ func (l *link) meetAny(ctx context.Context) error {
 	return cmp.Or(err, met.refusal)
 }
 
-// meet connects to a broker and asks it about the topic.
+// bootstrap connects to a broker, and fetches and checks the topic's metadata, offsets and
+// settings.
 func (l *link) meet(ctx context.Context, broker string) error {
 	err := l.connect(ctx, broker)
 	if err == nil {
@@ -155,7 +158,7 @@ func (l *link) openSocket(ctx context.Context, broker string) error {
 	defer cancel()
 	c, err := l.dialer.DialContext(one, "tcp", broker)
 	if backends.IsHangUp(err) {
-		return &backends.Error{Err: backends.InWords(broker+": the server closed the connection", err), // as a proxy does during a restart
+		return &backends.Error{Err: backends.InWords(broker+": the server closed the connection", err), // a proxy does this during a restart
 			Remedy: "if the broker does not use TLS, remove the TLS parameters from the URL; otherwise correct the port"}
 	}
 	if err != nil {
@@ -167,7 +170,8 @@ func (l *link) openSocket(ctx context.Context, broker string) error {
 	return nil
 }
 
-// oneTry limits one try, to leave time for the next leader if this one hangs. A write may wait 2.5 s for the replicas.
+// oneTry returns the context for one attempt. Its timeout leaves time to try a new leader if the
+// current one hangs, but allows for the 2.5 s that a write may wait for the replicas.
 func (t *target) oneTry(ctx context.Context) (context.Context, context.CancelFunc) {
 	limit := 10 * time.Second
 	if len(t.brokers) > 1 || t.several.Load() {
@@ -177,7 +181,7 @@ func (t *target) oneTry(ctx context.Context) (context.Context, context.CancelFun
 	return context.WithTimeout(ctx, limit)
 }
 
-// send writes all requests at once, and then reads the answers.
+// send pipelines the requests: it writes all of them before it reads the responses.
 func (l *link) send(ctx context.Context, all ...request) (err error) {
 	ctx, cancel := l.oneTry(ctx)
 	defer cancel()

@@ -27,7 +27,7 @@ func (s *Store) Scope(ctx context.Context) (scope string, err error) {
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	servers := make(chan backends.Check)
-	go func() { servers <- s.checkServers(ctx) }() // one that hangs uses up all the time
+	go func() { servers <- s.checkServers(ctx) }() // a hung broker would use up the timeout
 
 	topic := s.checkTopic(ctx)
 
@@ -39,7 +39,7 @@ func (s *Store) checkServers(ctx context.Context) backends.Check {
 		l := &link{target: s.target}
 		defer l.hangUp()
 
-		if err := l.meet(ctx, s.brokers[i]); l.nodes == nil { // other errors are about the topic
+		if err := l.meet(ctx, s.brokers[i]); l.nodes == nil { // errors after the metadata concern the topic
 			return err
 		}
 

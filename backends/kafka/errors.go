@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// code is an error code of Kafka, or one of the negative ones, which are lockrun's.
+// code is a Kafka error code. The negative constants below are lockrun's own.
 type code int16
 
 const (
@@ -33,7 +33,8 @@ const (
 
 const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
 
-// advice has the cause of an error, what to do, and whether it is something to correct, rather than an outage.
+// advice maps each error code to its cause and remedy. permanent marks an error that must be
+// corrected, as opposed to an outage.
 var advice = map[code]struct {
 	cause, remedy string
 	permanent     bool
@@ -70,15 +71,16 @@ func (c code) Error() string {
 	return cmp.Or(advice[c].cause, fmt.Sprintf("the broker returned error %d", int16(c)))
 }
 
-// Is makes a wrong user or password a backends.ErrLogin.
+// Is makes an authentication failure match backends.ErrLogin.
 func (c code) Is(target error) bool { return c == badLogin && target == backends.ErrLogin }
 
-// refusesRecord reports whether each broker would refuse the same record.
+// refusesRecord reports whether err is a rejection of the record itself, which every broker would
+// repeat.
 func refusesRecord(err error) bool {
 	return errors.Is(err, tooLarge) || errors.Is(err, badCodec) || errors.Is(err, badRecord)
 }
 
-// explain adds which broker it was, and what to do.
+// explain adds the broker's address and a remedy to err.
 func (l *link) explain(ctx context.Context, err error) error {
 	var c code
 	switch {

@@ -5,46 +5,52 @@ import (
 	"time"
 )
 
-// late is how many records may lie between the last one that a writer read and its change. A later change does not count, and its
-// writer retries. This bounds what a reader needs to judge a change.
+// maxLag is the maximum number of records between the last one that a writer has read and its
+// change. A change that lags further is invalid, and its writer retries. This bounds the number of
+// records that a reader needs to decide whether a change took effect.
 const late = 512
 
-// record is a record of the topic.
+// record is a Kafka record. A record with a name is a change: an attempt to write or delete that
+// document.
 type record struct {
-	at   int64 // its offset
+	at   int64 // offset
 	time time.Time
-	name string // "": it changes nothing
-	data []byte // nil: the document was deleted
+	name string // "" if the record is not a change
+	data []byte // nil for a deletion
 	mark
 	oldFields
 
-	filler bool // it is written with a key and without its mark, so that readers take it for another program's
+	// filler makes the record have a key and no header, so that a compacted topic accepts it and
+	// readers ignore it like another program's record.
+	filler bool
 
-	settled bool  // Index is as of the record itself, and
-	doc     int64 // this is the last change of this name that counts
+	settled bool  // doc is set, and Index is current as of offset at instead of Read
+	doc     int64 // offset of the last change of name that took effect
 }
 
-// mark is the header of a record that lockrun wrote. A record that changes no document has only an ID.
+// recordHeader is the header of a record that lockrun wrote. A record that is not a change has only
+// an ID.
 type mark struct {
-	ID    string          // random, but the same if the record is sent again
-	Read  int64           `json:",omitempty"` // its writer knew all records before this offset,
-	Seen  string          `json:",omitempty"` // and this was the ID of the last one
-	Was   int64           `json:",omitempty"` // the last change of this name that its writer knew; -1: none
-	Index map[fork]branch `json:",omitempty"` // as of Read
+	ID    string          // random; unchanged if the record is resent
+	Read  int64           `json:",omitempty"` // the writer had read the log up to this offset, exclusive
+	Seen  string          `json:",omitempty"` // ID of the record at Read-1
+	Was   int64           `json:",omitempty"` // offset of the change that this one replaces, or -1
+	Index map[fork]branch `json:",omitempty"` // where to find the other names, as of Read
 }
 
-// fork is where another name diverges from a record's name: 256 times the length of their common prefix, plus the next byte.
+// fork identifies where another name diverges from a record's name. Its value is 256 times the
+// length of their common prefix, plus the other name's next byte.
 type fork int
 
 func (f fork) level() int { return int(f >> 8) }
 
-// branch is the last change of all names behind a fork.
+// branch points to the latest change among the names that diverge at a fork.
 type branch struct {
 	At   int64
-	Dead bool `json:",omitempty"` // it deleted the last of these documents
+	Dead bool `json:",omitempty"` // that change deleted the branch's last document
 }
 
-// forkOf returns where name b diverges from name a. A name ends with a zero byte.
+// forkOf returns where name b diverges from name a. It treats names as ending with a zero byte.
 func forkOf(a, b string) fork {
 	i := 0
 	for i < len(a) && i < len(b) && a[i] == b[i] {
@@ -53,18 +59,19 @@ func forkOf(a, b string) fork {
 	return fork(i<<8 | int((b + "\x00")[i]))
 }
 
-// view is the part of the log that this process has read. Its methods do no I/O: they add the offsets that they lack to missing.
-// Their results only count if nothing was missing.
+// view caches the part of the log that this process has read. Its methods do no I/O. They append
+// the offsets of uncached records to missing, and their results are valid only if missing stays
+// empty.
 type view struct {
-	start, end int64 // of the log
+	start, end int64 // the log's start and end offsets
 	have       map[int64]*record
 	missing    []int64
 
-	gap    span // a migration has found no change from there up to, and not including, its end
-	buried bool // root has given up under the records of layout 0
+	gap    span // a migration found no changes in the offsets [from, to)
+	buried bool // root gave up because it found too many layout 0 records
 }
 
-// keep adds the records of an answer.
+// keep adds the fetched records to the cache.
 func (v *view) keep(a answer) {
 	v.start = a.start
 	for _, r := range a.found {
@@ -74,7 +81,8 @@ func (v *view) keep(a answer) {
 	}
 }
 
-// trim bounds the memory. The last record stays, since it shows whether the log is still the same.
+// trim bounds the cache's size. It keeps the last record, which sync needs to detect that the log
+// was truncated or replaced.
 func (v *view) trim() {
 	if len(v.have) > 20_000 {
 		maps.DeleteFunc(v.have, func(at int64, _ *record) bool { return at != v.end-1 })
@@ -89,9 +97,10 @@ func (v *view) get(at int64) *record {
 	return r
 }
 
-// valid reports whether the writer of a change had read this very log, and enough of it. After a lossy failover, or if the topic
-// was recreated, a writer may have stale records. A deletion must have seen every earlier record, so that its branch is known to
-// be dead. What lies before the start of the log cannot be checked, and is trusted.
+// valid reports whether r is a change whose writer had read this same log, and was at most maxLag
+// records behind. A writer may have cached stale records if the topic was recreated or a failover
+// lost data. The writer of a deletion must have read every earlier record, so that its branch is
+// known to be dead. Records before the start of the log cannot be checked, and are trusted.
 func (v *view) valid(r *record) bool {
 	if r.name == "" || r.Read > r.at || r.at-r.Read > late || r.data == nil && r.Read != r.at {
 		return false
@@ -103,8 +112,9 @@ func (v *view) valid(r *record) bool {
 	return last != nil && last.ID == r.Seen
 }
 
-// settle returns a valid record, with its index updated by the changes that its writer had not read. A change counts if none of
-// those has the same name.
+// resolve returns the valid record at the given offset, after updating its index with the changes
+// that its writer had not read. The record takes effect only if none of those changes modified the
+// same document. resolve returns nil if it needs a record that is not cached.
 func (v *view) settle(at int64) *record {
 	r, before := v.get(at), len(v.missing)
 	if r == nil || r.settled {
@@ -113,7 +123,7 @@ func (v *view) settle(at int64) *record {
 	index, doc := map[fork]branch{}, r.Was
 	maps.Copy(index, r.Index)
 	if r.Read < r.at {
-		v.get(r.Read - 1) // valid will ask for it
+		v.get(r.Read - 1) // prefetch for valid
 	}
 	for i := max(r.Read, v.start); i < r.at; i++ {
 		w := v.get(i)
@@ -136,7 +146,7 @@ func (v *view) settle(at int64) *record {
 	return r
 }
 
-// dead reports whether there is no document behind the forks after this level.
+// dead reports whether all branches of index that fork deeper than level are empty.
 func (v *view) dead(index map[fork]branch, level int) bool {
 	for f, b := range index {
 		if f.level() > level && b.At >= v.start && !b.Dead {
@@ -146,7 +156,7 @@ func (v *view) dead(index map[fork]branch, level int) bool {
 	return true
 }
 
-// root returns the last valid record. Its index leads to all others.
+// root returns the last valid record, from whose index all documents can be reached.
 func (v *view) root() *record {
 	for at, old := v.end-1, 0; at >= v.start; at-- {
 		if v.gap.from <= at && at < v.gap.to {
@@ -167,7 +177,7 @@ func (v *view) root() *record {
 		}
 
 		if len(v.missing) > 0 {
-			for i := at - 1; i > at-32; i-- { // which will be asked for next
+			for i := at - 1; i > at-32; i-- { // prefetch the records that the scan needs next
 				v.get(i)
 			}
 			break
@@ -176,7 +186,8 @@ func (v *view) root() *record {
 	return nil
 }
 
-// walk returns the records on the way from the root to a name. Each is the last one that shares some letters with it.
+// walk returns the records on the path from the root to name. Each step leads to the latest record
+// that shares a longer prefix with name.
 func (v *view) walk(name string) (steps []*record) {
 	for r := v.root(); r != nil; {
 		steps = append(steps, r)
@@ -189,7 +200,7 @@ func (v *view) walk(name string) (steps []*record) {
 	return steps
 }
 
-// last returns the last change of a name that counts, nil if there is none.
+// last returns the last change of name that took effect, or nil.
 func (v *view) last(name string) *record {
 	if steps := v.walk(name); len(steps) > 0 && steps[len(steps)-1].name == name {
 		return v.get(steps[len(steps)-1].doc)
@@ -197,7 +208,7 @@ func (v *view) last(name string) *record {
 	return nil
 }
 
-// change makes the record that changes a document.
+// change builds the record, including its index, that writes data to the named document.
 func (v *view) change(name string, data []byte) *record {
 	r := &record{name: name, data: data, mark: mark{ID: newID(), Read: v.end, Was: -1, Index: map[fork]branch{}}}
 	if last := v.get(v.end - 1); last != nil {

@@ -1,12 +1,15 @@
-// Package kafka keeps documents in one partition of a topic. Each change is a record, with the name as its key and the document
-// as its value. So the topic can be read as a trail of all that lockrun did.
+// Package kafka stores documents in one partition of a Kafka topic. Each change is a record whose
+// key is the document's name and whose value is its contents, so the topic also serves as an audit
+// trail.
 //
-// Kafka cannot compare and swap. But all readers see the records in the same order, so the order decides. Each change says up to
-// which offset its writer had read the log. It counts only if no other change of the same name came after that offset. A request
-// that is sent twice, or arrives late, does no harm.
+// Kafka has no compare-and-swap, but all readers see the records in the same order, and that order
+// resolves conflicts. Each change states the offset up to which its writer had read the log, and
+// takes effect only if the document was not changed between that offset and the change itself.
+// Duplicate and delayed requests are therefore harmless.
 //
-// Nobody reads the whole log. Each change also says where the last changes of other names are. So a document is found
-// in a few steps, however long the log is: see index.go, which knows no network.
+// No client reads the whole log. Each change also carries an index, a node of a prefix tree that
+// points to the latest changes of other names, so a lookup takes a few steps however long the log
+// is. index.go implements the index without doing any I/O.
 package kafka
 
 import (
@@ -22,7 +25,7 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// Store is a backends.Store. It remembers what it has read.
+// Store is a [backends.Store] that uses a Kafka topic. It caches the records that it has read.
 type Store struct {
 	*link
 	log      log
@@ -30,15 +33,16 @@ type Store struct {
 	guess    backends.Guess
 	end      context.CancelFunc
 	watches  poll.Watches
-	busy     backends.Turns // taken by whoever uses the fields below
+	busy     backends.Turns // guards the fields below
 	view     view
 	looked   time.Time // when the end of the log was last read
-	clock    time.Time // the leader's, at our last write
-	wrote    time.Time // this host's, at the same moment
-	denied   time.Time // when a report last found that it may not write
+	clock    time.Time // the leader's clock at the last write
+	wrote    time.Time // the local clock at the last write
+	denied   time.Time // when a read-only store was last denied permission to write
 }
 
-// Blur implements backends.Blurred. If another broker may become the leader, NTP has to keep their clocks within 0.5 s.
+// Blur implements backends.Blurred. If the partition is replicated, another broker may become the
+// leader, so NTP must keep the brokers' clocks within 0.5 s.
 func (s *Store) Blur() time.Duration {
 	if s.several.Load() {
 		return max(500*time.Millisecond, s.guess.Blur())
@@ -46,25 +50,26 @@ func (s *Store) Blur() time.Duration {
 	return s.guess.Blur()
 }
 
-// log is the partition. The tests have one in memory.
+// log is the partition. Tests use an in-memory implementation.
 type log interface {
-	// exchange appends a record, if there is one, and then reads these spans. It returns whole batches, at least one for a span
-	// that has records, and not always all of it. A first span from below zero means the newest records.
+	// exchange appends write, unless it is nil, and then reads the spans. It returns whole batches:
+	// at least one for each span that has records, but not necessarily the entire span. If the
+	// first span starts at a negative offset, it stands for the newest records.
 	exchange(ctx context.Context, write *record, read ...span) (answer, error)
 }
 
-// span is the records from one offset to another.
+// span is a range of offsets.
 type span struct {
 	from, to int64
-	wait     time.Duration // how long the broker may wait for the first one
+	wait     time.Duration // how long the broker may wait for the first record
 }
 
-// maxSpans is how many spans one exchange reads.
+// maxSpans is the maximum number of spans in one exchange.
 const maxSpans = 64
 
 type answer struct {
 	now        time.Time // the leader's clock; zero if nothing was written
-	start, end int64     // of the log
+	start, end int64     // the log's start and end offsets
 	found      []*record
 }
 
@@ -85,11 +90,14 @@ func (s *Store) exclusive(ctx context.Context, do func() error) error {
 
 func (s *Store) forget() { s.view, s.looked = view{have: map[int64]*record{}}, time.Time{} }
 
-// sync appends a record, if there is one, and reads the newest ones.
+// sync appends write, unless it is nil, and reads the newest records. now is zero if nothing was
+// appended.
 func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err error) {
 	v := &s.view
-	last := v.have[v.end-1]                // shows whether this is still the same log
-	if write != nil && !s.clock.IsZero() { // kafka-go shows readers the writer's time, not the one that the broker added
+	last := v.have[v.end-1] // detects a truncated or replaced log
+	// Set the timestamp to an estimate of the leader's clock, because kafka-go gives readers the
+	// producer's timestamp instead of the broker's.
+	if write != nil && !s.clock.IsZero() {
 		write.time = s.clock.Add(time.Since(s.wrote))
 	}
 	a, err := s.log.exchange(ctx, write, span{from: v.end - 1, to: v.end + 64})
@@ -107,7 +115,7 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 	return a.now, nil
 }
 
-// find calls f, and fetches the records that f missed, until it misses none.
+// find calls f repeatedly, fetching the records that f was missing, until none is missing.
 func (s *Store) find(ctx context.Context, f func(v *view)) error {
 	for v := &s.view; ; {
 		v.missing, v.buried = nil, false
@@ -141,8 +149,9 @@ func (s *Store) find(ctx context.Context, f func(v *view)) error {
 	}
 }
 
-// insist fetches a record that an answer has left out. A broker sends nothing while it gets old records from tiered storage.
-// Only if it sends later ones instead is the record gone.
+// refetch retries the fetch of a record that a response omitted. A broker returns nothing while it
+// loads old records from tiered storage, so the record counts as gone only if the broker returns
+// later records instead.
 func (s *Store) insist(ctx context.Context, at int64) error {
 	v := &s.view
 	for pause := 10 * time.Millisecond; v.have[at] == nil && at >= v.start; pause *= 2 {
@@ -168,10 +177,12 @@ func clockRecord() *record {
 	return &record{mark: mark{ID: newID()}, data: []byte(`{"lockrun":1,"did":"looked"}`)}
 }
 
-// look writes a record that changes nothing, to learn the leader's clock and the end of the log. Reading is not enough: a leader
-// that was replaced, and does not know it yet, still answers readers.
+// readClock appends a record that changes nothing, to get the leader's clock and the end of the
+// log. A fetch is not enough, because a deposed leader serves fetches until it learns that it has
+// been replaced.
 //
-// A topic that compacts refuses that record, and only a renewal may get around that; see checkVital.
+// A compacted topic rejects this record because it has no key. Only a renewal may work around that;
+// see checkVital.
 func (s *Store) look(ctx context.Context) (time.Time, error) {
 	r := clockRecord()
 
@@ -184,7 +195,8 @@ func (s *Store) look(ctx context.Context) (time.Time, error) {
 	return now, err
 }
 
-// glance is look for a report, which decides nothing. It writes at most once a minute, and not at all without the right.
+// estimateClock is readClock for a read-only store, which grants no leases and so can use an
+// estimate. It writes at most once a minute, and also works without write permission.
 func (s *Store) glance(ctx context.Context) (now time.Time, wrote bool, err error) {
 	hasClock := time.Since(s.wrote) < time.Minute
 	if !hasClock && time.Since(s.denied) > time.Minute {
@@ -211,7 +223,7 @@ func (s *Store) glance(ctx context.Context) (now time.Time, wrote bool, err erro
 
 func newID() string { return rand.Text()[:8] }
 
-// item is the document after a change.
+// item returns the document as of change r, which may be nil.
 func (r *record) item(name string) backends.Item {
 	if r == nil || r.data == nil {
 		return backends.Item{Name: name}
@@ -248,8 +260,9 @@ func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Ite
 	return items, now, err
 }
 
-// upkeep writes at most one change: the first of these documents that the topic would soon forget, or else a signpost, so
-// that nobody has to search long for the last change.
+// upkeep appends at most one change. It rewrites the first named document that retention would soon
+// delete. Otherwise, if the last change is far from the end of the log, it writes a dummy document
+// so that readers need not scan far back for the root.
 func (s *Store) upkeep(ctx context.Context, names []string, now time.Time) error {
 	var change *record
 	err := s.find(ctx, func(v *view) {
@@ -281,7 +294,8 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return is, now, err
 }
 
-// Delete implements backends.Store. A deletion only counts if no other record came in between, so it may take several tries.
+// Delete implements backends.Store. It may need several attempts, because a deletion takes effect
+// only if its writer had read every preceding record.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return s.exclusive(ctx, func() error {
 		for _, name := range names {
@@ -307,11 +321,11 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 	})
 }
 
-// swap writes data if the document's version fits. Nil data deletes it.
+// swap writes data if fits accepts the document's current version. Nil data deletes the document.
 func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(string) bool) (is backends.Item, now time.Time, err error) {
-	if s.clock.IsZero() { // a change has to carry the leader's time
+	if s.clock.IsZero() { // a change must carry the leader's time
 		_, err = s.look(ctx)
-	} else if time.Since(s.looked) > 50*time.Millisecond { // all readers have to look at what came between this exchange and the change
+	} else if time.Since(s.looked) > 50*time.Millisecond { // readers must check each record that the writer missed
 		_, err = s.sync(ctx, nil)
 	}
 	for id := ""; err == nil; {
@@ -324,10 +338,10 @@ func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(st
 		case last != nil && last.ID == id:
 			s.inUse.Store(true)
 			return is, now, nil
-		case fits(is.Version): // perhaps again, if the last try came too late to count
+		case fits(is.Version): // also retries a change that lagged too far to take effect
 			id = next.ID
 			now, err = s.sync(ctx, next)
-		case now.IsZero(): // what is known here may be old, so it proves no conflict
+		case now.IsZero(): // the view may be stale, so it does not prove a conflict
 			now, err = s.look(ctx)
 		default:
 			return is, now, backends.ErrConflict

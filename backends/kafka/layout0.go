@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0/ledger"
 )
 
-// oldLog is layout 0: requests in all partitions of the topic, which have to be replayed from the start.
+// oldLog reads layout 0, the data of release 0.1.0. That release wrote requests to all partitions
+// of the topic, and they must be replayed from the start.
 type oldLog struct {
 	store      *Store
 	timeout    time.Duration
@@ -20,28 +21,29 @@ type oldLog struct {
 type oldPartition struct {
 	ledger.Ledger
 	number  int32
-	next    int64 // the offset to go on with
+	next    int64 // the next offset to replay
 	changed int64 // the offset after the last change of a document
-	used    bool  // by the old release
+	used    bool  // the old release has written to the partition
 }
 
 // oldFields are the parts of a record that only matter to layout 0.
 type oldFields struct {
-	old       bool // the old release has written it
+	old       bool // written by the old release
 	oldHeader []byte
-	appended  int64 // by the broker's clock, in milliseconds
-	epoch     int32 // of that broker's leadership
+	appended  int64 // the broker's append time, in Unix milliseconds
+	epoch     int32 // that broker's leader epoch
 }
 
-// mostOldRecords is how many of them a run searches for the last change. Beyond that it asks for a migration.
+// maxOldRecords is how many layout 0 records a run scans in search of the last change before it
+// reports that the store must be migrated.
 const mostOldRecords = 2000
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun migrate access to the data of release 0.1.0.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 	return &oldLog{store: s, timeout: timeout, byKey: map[string]*oldPartition{}}
 }
 
-// Found looks at the first record, and at those that the store has read anyway.
+// Found checks only the log's first record and the records that are already cached.
 func (o *oldLog) Found(ctx context.Context) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -66,14 +68,14 @@ func (o *oldLog) Found(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
-// exchange is that of a link, within the timeout.
+// exchange calls l.exchange with a timeout.
 func (o *oldLog) exchange(ctx context.Context, l *link, write *record, read span) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	return l.exchange(ctx, write, read)
 }
 
-// catchUp appends a record, if there is one, and replays the partition up to its end.
+// catchUp appends write, unless it is nil, and replays the partition to its end.
 func (o *oldLog) catchUp(ctx context.Context, p *oldPartition, write *record) (now time.Time, err error) {
 	l := &link{target: o.store.target}
 	l.number = p.number
@@ -122,10 +124,10 @@ func (o *oldLog) Keys(ctx context.Context) (all []layout0.Key, err error) {
 		o.partitions = []*oldPartition{{}}
 	}
 
-	for i := 0; i < len(o.partitions); i++ { // the first one names the others
+	for i := 0; i < len(o.partitions); i++ { // catchUp appends the partitions that it discovers
 		p, now := o.partitions[i], time.Now()
 		_, err = o.catchUp(ctx, p, nil)
-		if err == nil && p.used && !o.store.readOnly { // only a write shows the leader's clock
+		if err == nil && p.used && !o.store.readOnly { // only a write returns the leader's clock
 			now, err = o.catchUp(ctx, p, clockRecord())
 		}
 		if err != nil {
@@ -144,7 +146,8 @@ func (o *oldLog) Keys(ctx context.Context) (all []layout0.Key, err error) {
 	})
 }
 
-// Fence waits until no job runs, since it also ends renewals and releases.
+// Fence returns a *backends.HeldError while any job is running, because the fence record would also
+// block the job's renewals and release.
 func (o *oldLog) Fence(ctx context.Context) error {
 	keys, err := o.Keys(ctx)
 	if err != nil {

@@ -7,14 +7,15 @@ import (
 	"strings"
 )
 
-// lead is a part of the index that a listing has yet to follow: a branch, or a name that it has found.
+// listEntry is a pending item of a listing: either a branch of the index that has yet to be
+// expanded, or a name that was found.
 type lead struct {
-	prefix string // of all names behind it, if each is followed by a zero byte
-	at     int64  // the last change of these names
-	found  bool   // prefix is a whole name, of a document that exists
+	prefix string // common prefix of the entry's names, each terminated by a zero byte
+	at     int64  // offset of the latest change among those names
+	found  bool   // prefix is the full name of an existing document
 }
 
-// mayHave reports whether a name behind l can begin with prefix, and be greater than after.
+// mayHave reports whether l can contain a name that has the given prefix and is greater than after.
 func (l lead) mayHave(prefix, after string) bool {
 	least := after + "\x01"
 
@@ -22,7 +23,7 @@ func (l lead) mayHave(prefix, after string) bool {
 		(l.prefix > least || strings.HasPrefix(least, l.prefix))
 }
 
-// follow returns what is one step behind each of these leads, in byte order.
+// follow expands each entry by one level of the index, and returns the results in byte order.
 func (v *view) follow(leads []lead) (next []lead) {
 	for _, l := range leads {
 		if l.found {
@@ -51,7 +52,7 @@ func (v *view) follow(leads []lead) (next []lead) {
 	return next
 }
 
-// List implements backends.Store. A Load after it finds the documents in memory.
+// List implements backends.Store. It caches the listed documents for a subsequent Load.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.ListFrom(ctx, prefix, "", math.MaxInt)
 }
@@ -66,7 +67,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return names, err
 }
 
-// list follows the first leads first, so that it reads little beyond the limit.
+// list expands entries in byte order, so that it reads few records beyond those needed for limit.
 func (s *Store) list(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	if _, err := s.sync(ctx, nil); err != nil {
 		return nil, err

@@ -13,11 +13,11 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// account is the user of the URL.
+// account holds the SASL state of the URL's user.
 type account struct {
-	gate   *logins.Gate // one for all brokers, since they share their users
-	named  string       // the mechanism of the URL; "": the strongest that works
-	worked atomic.Value // the mechanism of the last login
+	gate   *logins.Gate // shared by all brokers, because they have the same users
+	named  string       // the URL's mechanism; "" selects the strongest that works
+	worked atomic.Value // the mechanism that last succeeded
 }
 
 func accountOf(u *backends.URL) (*account, error) {
@@ -36,8 +36,9 @@ func accountOf(u *backends.URL) (*account, error) {
 	return &account{gate: logins.New(u), named: named}, nil
 }
 
-// usable returns which of a broker's mechanisms to try, the strongest first. A user may have a password for only one kind of
-// SCRAM. PLAIN reveals the password, so it is only for brokers without SCRAM.
+// usable returns the offered mechanisms to try, strongest first. It includes both SCRAM variants,
+// because a user may have credentials for only one. PLAIN reveals the password, so it is used only
+// if the broker does not offer SCRAM.
 func usable(offered []string) (all []string) {
 	for _, mechanism := range []string{"SCRAM-SHA-512", "SCRAM-SHA-256"} {
 		if slices.Contains(offered, mechanism) {
@@ -52,7 +53,8 @@ func usable(offered []string) (all []string) {
 	return all
 }
 
-// connect dials a broker and logs in. A broker hangs up after a failed login, so each mechanism needs a connection.
+// connect dials a broker and authenticates. Each mechanism needs a new connection, because a broker
+// disconnects after a failed authentication.
 func (l *link) connect(ctx context.Context, broker string) error {
 	if l.account == nil {
 		return l.openSocket(ctx, broker)
@@ -60,7 +62,7 @@ func (l *link) connect(ctx context.Context, broker string) error {
 
 	l.broker = broker
 	err := l.account.gate.Do(ctx, broker, func(as secret.Login) error {
-		l.hangUp() // after another password
+		l.hangUp() // the gate may be retrying with another password
 		return l.connectAs(ctx, broker, as)
 	})
 

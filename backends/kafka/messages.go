@@ -18,10 +18,10 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0/ledger"
 )
 
-// read keeps what an answer says, or returns the refusal in it.
+// read copies the data of response a into the session, and returns the response's error, if any.
 func (l *link) read(a any) (err error) {
 	defer func() {
-		if recover() != nil { // a broker that starts or ends may answer without what was asked for
+		if recover() != nil { // a starting or stopping broker may omit the requested topic or partition
 			err = errEmpty
 		}
 	}()
@@ -77,7 +77,7 @@ func (l *link) readMetadata(a *metadataAnswer) {
 	}
 }
 
-// about returns the requests for the topic's brokers, offsets and settings.
+// describeRequests returns the requests for the topic's metadata, offsets and settings.
 func (l *link) about() []request {
 	edgeAt := func(which int64) request {
 		return offsetsRequest{Replica: -1, Topics: inTopic(l.topic, offsetsPartition{Partition: l.number, Time: which})}
@@ -94,7 +94,7 @@ func (l *link) about() []request {
 // exchange implements log.
 func (l *link) exchange(ctx context.Context, write *record, read ...span) (answer, error) {
 	if read[0].from < 0 {
-		l.hangUp() // a new connection begins with asking for the ends of the log
+		l.hangUp() // reconnecting fetches the log's start and end offsets
 		if err := l.ask(ctx); err != nil {
 			return answer{}, err
 		}
@@ -103,7 +103,8 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 
 	var fetches []request
 	for _, s := range read {
-		most := int32(min(s.to-s.from, 32))<<11 + 1 // not more, since kafka-go takes 64 KB of memory for each record
+		// Keep fetches small, because kafka-go allocates 64 KB for each record.
+		most := int32(min(s.to-s.from, 32))<<11 + 1
 		fetches = append(fetches, l.fetch(s, most))
 	}
 
@@ -115,7 +116,8 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 	return l.produce(ctx, write, fetches)
 }
 
-// fetch returns the request for records from the start of a span on. It needs no fetch session, and any leader may answer.
+// fetch returns a request for the records starting at s.from. The request uses no fetch session and
+// accepts any leader epoch.
 func (l *link) fetch(s span, maxBytes int32) fetchRequest {
 	partition := fetchPartition{Partition: l.number, LeaderEpoch: -1, Offset: s.from, MaxBytes: maxBytes}
 
@@ -123,8 +125,9 @@ func (l *link) fetch(s span, maxBytes int32) fetchRequest {
 		Topics: inTopic(l.topic, partition)}
 }
 
-// produce appends a record, and fetches from a log that has it. Kafka serves a connection's requests in order, so that takes
-// one round trip. Redpanda may serve a fetch before the record is replicated.
+// produce appends a record, and then fetches from a log that includes it. That takes one round trip
+// on Kafka, which serves a connection's requests in order. Redpanda may serve the fetch before the
+// record is replicated, in which case produce repeats the fetch.
 func (l *link) produce(ctx context.Context, write *record, fetches []request) (answer, error) {
 	batch, err := packBatch(write)
 	if err != nil {
@@ -160,7 +163,7 @@ func packBatch(r *record) ([]byte, error) {
 	return sized.Bytes()[sizeField:], nil
 }
 
-// packer gives one record to kafka-go.
+// packer is a protocol.RecordReader that yields one record.
 type packer struct {
 	*record
 	sent bool
@@ -174,7 +177,9 @@ func (r *packer) ReadRecord() (*protocol.Record, error) {
 
 	header, err := json.Marshal(r.mark)
 	p := &protocol.Record{Time: r.time, Value: protocol.NewBytes(r.data), Headers: []protocol.Header{{Key: "lockrun", Value: header}}}
-	if r.name != "" { // a topic that compacts refuses records without a key, and it would lose documents
+	// Only changes get a key. A compacted topic, which would lose documents, therefore rejects the
+	// other records.
+	if r.name != "" {
 		p.Key = protocol.NewBytes([]byte(r.name))
 	}
 	if r.filler {
@@ -183,16 +188,18 @@ func (r *packer) ReadRecord() (*protocol.Record, error) {
 	return p, err
 }
 
-// batchHeader begins a batch of records. kafka-go does not pass on the time that the broker has put there.
+// batchHeader is the start of a record batch. lockrun decodes it because kafka-go does not expose
+// the broker's append time.
 type batchHeader struct {
 	Offset int64
-	Length int32 // of all that follows
-	Epoch  int32 // of the leader
+	Length int32 // size of the rest of the batch
+	Epoch  int32 // leader epoch
 	_      [19]byte
-	Time   int64 // in milliseconds
+	Time   int64 // Unix milliseconds
 }
 
-// unpackBatches reads whole batches. The last one of an answer may be cut off.
+// unpackBatches decodes the complete batches in data. The last batch of a response may be
+// truncated.
 func unpackBatches(data []byte) (all []*record) {
 	for {
 		var header batchHeader
@@ -238,7 +245,7 @@ func unpack(set protocol.RecordSet) (all []*record) {
 	return all
 }
 
-// bytesOf copies the bytes and gives their buffer back.
+// bytesOf returns a copy of b's contents and releases its buffer.
 func bytesOf(b protocol.Bytes) (all []byte) {
 	if b != nil {
 		all, _ = protocol.ReadAll(b)

@@ -13,26 +13,27 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// target is what the URL and the options say. All links of a store share what its pointers point to.
+// target is the configuration from the URL and the options. Each link has a copy, so state that all
+// links share is held by pointer.
 type target struct {
 	name, topic string
-	number      int32 // of the partition; only a migration reads another than 0
+	number      int32 // partition number; 0 except during a migration
 	clientID    string
 	brokers     []string
-	account     *account // nil: no login
+	account     *account // nil without SASL
 	dialer      dial.Dialer
 	timeout     time.Duration
 	doneAge     time.Duration
 
-	life      context.Context            // ends with Close
-	several   *atomic.Bool               // other brokers may come to lead the partition
+	life      context.Context            // cancelled by Close
+	several   *atomic.Bool               // the partition has several replicas, so its leader can change
 	inUse     *atomic.Bool               // the store has changed a document
-	retention *atomic.Pointer[retention] // nil: not known
+	retention *atomic.Pointer[retention] // holds nil if the retention is unknown
 }
 
 const example = "kafka://b1:9092,b2:9092/topic"
 
-// Open does not use the network.
+// Open returns the store for a kafka:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "kafka"); err != nil {
 		return nil, err
@@ -74,7 +75,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return s, nil
 }
 
-// checkURL also accepts partitions, over which the first release spread its keys. Documents are always in partition 0.
+// checkURL validates u. It still accepts the partitions parameter, because the first release spread
+// its keys over several partitions. Documents are always in partition 0.
 func checkURL(u *backends.URL) error {
 	if err := u.Only("sasl", "client_id", "partitions", "tls", "ca", "cert", "key", "server_name"); err != nil {
 		return err

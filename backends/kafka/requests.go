@@ -2,14 +2,16 @@ package kafka
 
 import "github.com/segmentio/kafka-go/protocol"
 
-// These are the requests that lockrun sends, and their answers. Each has one version, which Kafka 2.1 to 4 know, because asking
-// a broker for its own would cost another exchange.
+// This file defines the requests that lockrun sends and their responses. Each request uses one
+// fixed version that Kafka 2.1 to 4 support, because negotiating versions would cost another round
+// trip.
 //
-// kafka-go has a package for each, but those prepare all their versions at every start of a program, whatever its store. Its
-// codec works without them, and without registering anything.
+// kafka-go has a package for each request, but those packages initialize all their versions at
+// program startup, whichever store is used. Its codec works without them, and needs no
+// registration.
 
 func (produceRequest) api() api   { return api{protocol.Produce, 7, new(produceAnswer)} }
-func (fetchRequest) api() api     { return api{protocol.Fetch, 10, new(fetchAnswer)} } // the first that may read zstd
+func (fetchRequest) api() api     { return api{protocol.Fetch, 10, new(fetchAnswer)} } // the first version that supports zstd
 func (offsetsRequest) api() api   { return api{protocol.ListOffsets, 1, new(offsetsAnswer)} }
 func (metadataRequest) api() api  { return api{protocol.Metadata, 4, new(metadataAnswer)} }
 func (configsRequest) api() api   { return api{protocol.DescribeConfigs, 1, new(configsAnswer)} }
@@ -22,7 +24,7 @@ type topicOf[P any] struct {
 	Partitions []P
 }
 
-// inTopic is the part of a request that is about one partition.
+// inTopic wraps one partition in the topic list of a request.
 func inTopic[P any](topic string, partition P) []topicOf[P] {
 	return []topicOf[P]{{Topic: topic, Partitions: []P{partition}}}
 }
@@ -81,7 +83,7 @@ type offsetsRequest struct {
 
 type offsetsPartition struct {
 	Partition int32
-	Time      int64 // -2 asks for the start of the log, and -1 for its end
+	Time      int64 // -2 requests the log's start offset, and -1 its end offset
 }
 
 type offsetsAnswer struct {

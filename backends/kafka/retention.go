@@ -9,13 +9,13 @@ import (
 
 const day = 24 * time.Hour
 
-// retention says when the topic drops records.
+// retention describes when the topic deletes records.
 type retention struct {
-	age    time.Duration // 0: never
+	age    time.Duration // 0 means no age limit
 	bySize bool
 }
 
-// retentionOf returns nil if the user may not see the settings.
+// retentionOf parses the topic's settings. It returns nil if the user may not read them.
 func retentionOf(settings map[string]string) *retention {
 	ms, err := strconv.ParseInt(settings["retention.ms"], 10, 64)
 	if err != nil {
@@ -31,8 +31,9 @@ func retentionOf(settings map[string]string) *retention {
 	return r
 }
 
-// Retention returns how long the topic keeps a record, 0 if for ever or not known, and whether it has a size limit too.
-// Package lease refuses what would not last.
+// Retention returns how long the topic keeps a record, or 0 if that is unlimited or unknown, and
+// whether the topic also has a size limit. Package lease rejects leases and pauses that would
+// outlast the retention.
 func (s *Store) Retention() (age time.Duration, bySize bool) {
 	if r := s.retention.Load(); r != nil {
 		return r.age, r.bySize
@@ -41,12 +42,13 @@ func (s *Store) Retention() (age time.Duration, bySize bool) {
 	return 0, false
 }
 
-// RetentionRemedy says how to make the topic keep records for this long.
+// RetentionRemedy returns instructions for making the topic keep records for at least age.
 func (s *Store) RetentionRemedy(age time.Duration) string {
 	return s.alter(fmt.Sprintf("retention.ms=%d", (age+day).Milliseconds()), "retention.bytes=-1")
 }
 
-// fading reports whether a document has to be written again, because its record is halfway to being dropped.
+// needsRewrite reports whether a document must be written again, because its record r is halfway to
+// the topic's age or size limit.
 func (s *Store) fading(r *record, now time.Time) bool {
 	if r == nil || r.data == nil {
 		return false
@@ -54,7 +56,7 @@ func (s *Store) fading(r *record, now time.Time) bool {
 
 	limit := s.retention.Load()
 	if limit == nil {
-		limit = &retention{age: 7 * day, bySize: true} // Kafka's default age, and any size
+		limit = &retention{age: 7 * day, bySize: true} // assume Kafka's default age, and a size limit
 	}
 
 	age, v := now.Sub(r.time), &s.view

@@ -9,22 +9,23 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// mechanisms are those of franz-go, which hash a password as it is, like a broker. The SCRAM of kafka-go applies SASLprep
-// first, so a broker refuses a password like "m²". It also builds the tables for that at each start of lockrun.
+// mechanisms maps SASL mechanism names to franz-go's implementations, which hash the password
+// unmodified, as brokers do. kafka-go's SCRAM applies SASLprep first, so a broker would reject a
+// password such as "m²". It would also build the SASLprep tables at every startup.
 var mechanisms = map[string]func(login) sasl.Mechanism{
 	"PLAIN":         func(l login) sasl.Mechanism { return plain.Auth{User: l.user, Pass: l.password}.AsMechanism() },
 	"SCRAM-SHA-256": func(l login) sasl.Mechanism { return scram.Auth{User: l.user, Pass: l.password}.AsSha256Mechanism() },
 	"SCRAM-SHA-512": func(l login) sasl.Mechanism { return scram.Auth{User: l.user, Pass: l.password}.AsSha512Mechanism() },
 }
 
-// login is a SASL login.
 type login struct {
 	mechanism, user, password string
 }
 
-// prove logs in. say sends a message to the broker and returns the answer.
+// authenticate runs the SASL exchange. send sends one message to the broker and returns the
+// response.
 func (l login) prove(ctx context.Context, say func([]byte) ([]byte, error)) error {
-	if l.password == "" { // no broker accepts that, and the password's file may yet be filled
+	if l.password == "" { // no broker accepts this, but the password file may be filled in later
 		return badLogin
 	}
 
@@ -33,7 +34,8 @@ func (l login) prove(ctx context.Context, say func([]byte) ([]byte, error)) erro
 		return err
 	}
 
-	for blame, done := errNotKafka, false; !done; blame = errImpostor { // SCRAM's second answer is the server's proof
+	// SCRAM's second response proves the server's identity, so an invalid one suggests an impostor.
+	for blame, done := errNotKafka, false; !done; blame = errImpostor {
 		answer, err := say(text)
 		if err != nil {
 			return err
@@ -51,7 +53,8 @@ func (l login) prove(ctx context.Context, say func([]byte) ([]byte, error)) erro
 	return nil
 }
 
-// endless reports whether a server asks for a million iterations or more. Kafka allows 16,384, and hashing knows no timeout.
+// tooManyIterations reports whether a SCRAM challenge demands a million iterations or more. Kafka
+// allows at most 16,384, and the hashing cannot be cancelled.
 func endless(challenge []byte) bool {
 	return regexp.MustCompile(`,i=\+?\d{7}`).Match(challenge)
 }

@@ -11,23 +11,25 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// settings returns the topic's settings as names and values. Leases are unsafe without the first ones; see checkVital.
+// settings returns the recommended topic settings as name-value pairs. Leases are unsafe without
+// the first two; see checkVital.
 func settings(replicas int, keep time.Duration) [][2]string {
 	return [][2]string{
-		{"message.timestamp.type", "LogAppendTime"}, // the brokers' clocks decide
+		{"message.timestamp.type", "LogAppendTime"}, // use the broker's clock
 		{"cleanup.policy", "delete"},
 		{"retention.ms", strconv.FormatInt(keep.Milliseconds(), 10)},
 		{"retention.bytes", "-1"},
-		{"min.insync.replicas", strconv.Itoa(max(1, replicas-1))}, // so one broker may be lost, and no record with it
+		{"min.insync.replicas", strconv.Itoa(max(1, replicas-1))}, // survive the loss of one broker without losing records
 		{"unclean.leader.election.enable", "false"},
 	}
 }
 
-// checkVital returns the error for a topic that a run must not use.
+// checkVital returns an error if the topic's settings make it unsafe for leases.
 //
-// A store that has written to the topic goes on if compaction is turned on later, so that its jobs keep their leases. That is
-// safe: a record that compaction has removed leaves a hole, and whoever needs it gets errForeign instead of a wrong answer.
-// New runs are still refused, since each begins with a record without a key.
+// A store that has already changed a document continues if compaction is enabled later, so that its
+// jobs keep their leases. That is safe because a compacted record leaves a gap in the offsets, and
+// a reader that needs the record gets errForeign instead of a wrong result. New runs are still
+// rejected, because each begins by writing a record without a key.
 func (l *link) checkVital() error {
 	vital := settings(0, 0)[:2]
 	if l.inUse.Load() {
@@ -37,7 +39,8 @@ func (l *link) checkVital() error {
 	return l.checkSettings(vital)
 }
 
-// checkSettings returns the error for a topic without these settings. A higher number is always good, and -1 is without limit.
+// checkSettings returns an error if the topic does not have the given settings. A numeric setting
+// is a minimum, and -1 means unlimited.
 func (l *link) checkSettings(settings [][2]string) error {
 	var wrong, right []string
 	for _, s := range settings {
@@ -53,13 +56,14 @@ func (l *link) checkSettings(settings [][2]string) error {
 	return backends.Permanent("the topic has "+strings.Join(wrong, " and "), l.alter(right...))
 }
 
-// alter is the remedy for wrong settings.
+// alter returns a remedy with the command that applies the given settings.
 func (t *target) alter(settings ...string) string {
 	return fmt.Sprintf("run kafka-configs.sh --bootstrap-server %s --alter --entity-type topics --entity-name %s --add-config %s",
 		t.brokers[0], t.topic, strings.Join(settings, ","))
 }
 
-// newSettings are those of a topic that Init creates. Other jobs may use it with the default age of done-marks.
+// newSettings returns the settings of a topic that Init creates. The retention covers at least the
+// default lifetime of done-marks, because other jobs that use the default may share the topic.
 func (t *target) newSettings(replicas int) [][2]string {
 	return settings(replicas, max(t.doneAge, backends.DefaultKeep.DoneAge)+day)
 }
@@ -73,10 +77,10 @@ func (t *target) InitPlan() string {
 	return plan + "\n"
 }
 
-// Init implements backends.Initer. It returns when all brokers know the topic.
+// Init implements backends.Initer. It waits until all brokers know about the topic.
 func (s *Store) Init(ctx context.Context) error {
 	return s.exclusive(ctx, func() error {
-		s.hangUp() // only a new connection asks about the topic
+		s.hangUp() // only a new connection fetches the topic's metadata
 		err := s.ask(ctx)
 		if !errors.Is(err, noTopic) {
 			return err

@@ -8,8 +8,9 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/poll"
 )
 
-// Watch implements backends.Watcher. It waits on its own connection, so that it blocks no other call. Without one it polls
-// itself, since its caller would do that with Load, which appends a record each time.
+// Watch implements backends.Watcher. It waits on a dedicated connection so that it does not block
+// other calls. If no such connection is available, Watch polls instead of returning an error,
+// because the caller would poll with Load, which appends a record each time.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	err := s.watches.Do(ctx, func() error { return s.follow(ctx, name, version) })
 	if err == nil || ctx.Err() != nil {
@@ -17,7 +18,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	}
 
 	return poll.While(ctx, func() (bool, error) {
-		seen, err := s.peek(ctx, name, 50*time.Millisecond) // many watches share one request
+		seen, err := s.peek(ctx, name, 50*time.Millisecond) // lets concurrent watches share one request
 		return seen.version == version, err
 	})
 }
@@ -38,13 +39,14 @@ func (s *Store) follow(ctx context.Context, name, version string) error {
 	}
 }
 
-// sighting is a document's version when the log had this end.
+// sighting is a document's version as of the log's end offset.
 type sighting struct {
 	version string
 	end     int64
 }
 
-// peek reads without writing. What the store has read within maxAge will do.
+// peek returns the document's version without appending a record. It reuses the cached view if that
+// is newer than maxAge.
 func (s *Store) peek(ctx context.Context, name string, maxAge time.Duration) (sighting, error) {
 	return poll.Look(ctx, s.timeout, func(ctx context.Context) (seen sighting, err error) {
 		err = s.exclusive(ctx, func() error {
@@ -61,7 +63,8 @@ func (s *Store) peek(ctx context.Context, name string, maxAge time.Duration) (si
 	})
 }
 
-// awaitRecord returns when a record with this name is at this offset or later, or the log has lost records.
+// awaitRecord waits until the log has a record for name at offset from or later, or has lost
+// records.
 func (l *link) awaitRecord(ctx context.Context, name string, from int64) error {
 	for {
 		a, err := l.exchange(ctx, nil, span{from: from, to: from + 32, wait: 2 * time.Second})

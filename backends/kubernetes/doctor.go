@@ -14,7 +14,8 @@ const (
 	leaseQuota = "count/leases.coordination.k8s.io"
 	makeRoom   = "raise the namespace's quota on Leases, or lower history_keep and run lockrun prune"
 
-	// manyLeases take about 100 MB of an API server's memory.
+	// manyLeases is the count at which Doctor recommends pruning. That many Leases use about 100 MB
+	// of an API server's memory.
 	manyLeases = 10_000
 )
 
@@ -24,7 +25,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		return []backends.Check{backends.Checked(s, "write", "", err)}
 	}
 
-	// Only a creation meets the namespace, the quota and the admission rules.
+	// Use a dry-run create, because only a create is checked against the namespace, the quota and
+	// the admission rules.
 	trial := object{"metadata": pack("k/~", "", nil).Metadata}
 	_, err := s.ask(ctx, "POST", "?dryRun=All", trial, new(any))
 
@@ -94,7 +96,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 	return s.passed("quota", cause, "")
 }
 
-// quantity parses a count. Kubernetes writes 2000 as 2k.
+// quantity parses a Kubernetes quantity, such as "2k" for 2000.
 func quantity(text string) float64 {
 	units := map[string]float64{"": 1, "k": 1e3, "M": 1e6, "G": 1e9, "Ki": 1 << 10, "Mi": 1 << 20, "Gi": 1 << 30}
 	digits := strings.TrimRight(text, "kKMGi")

@@ -1,8 +1,9 @@
-// Package kubernetes keeps documents in the Lease objects of a namespace, so that kubectl get leases shows who runs what. It speaks
-// plain HTTPS, since Kubernetes' own client would slow every start of lockrun, on any store.
+// Package kubernetes stores documents in the Lease objects of a namespace, so that "kubectl get
+// leases" shows who holds each lock. It uses plain HTTPS, because linking the Kubernetes client
+// library would slow down lockrun's startup for every store.
 //
-// The document of the key nightly is in the object lockrun.k.nightly, in an annotation. It is compressed, since all annotations of an
-// object together may have 256 KB.
+// The document of the key nightly is an annotation of the Lease lockrun.k.nightly. Documents are
+// compressed, because an object's annotations are limited to 256 KB in total.
 package kubernetes
 
 import (
@@ -28,7 +29,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses the Leases of a Kubernetes namespace.
 type Store struct {
 	backends.HTTP
 	name, namespace string
@@ -36,14 +37,18 @@ type Store struct {
 	timeout         time.Duration
 	watches         poll.Watches
 
-	finding sync.Mutex // guards the next two, and the fields of HTTP that come from them, until findCluster has succeeded
+	// clusterMu guards cluster, url and the HTTP fields derived from them, until findCluster has
+	// succeeded.
+	finding sync.Mutex
 	cluster kubeauth.Cluster
-	url     string // of the namespace's leases
+	url     string // URL of the namespace's Leases
 
-	unsure atomic.Bool // whether the namespace exists; a writer learns that from its first write
+	// mustCheckNamespace is true for a read-only store until checkNamespace succeeds. A writable
+	// store detects a missing namespace at its first write.
+	unsure atomic.Bool
 }
 
-// Open does not use the network.
+// Open returns the store for a kubernetes:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "kubernetes"); err != nil {
 		return nil, err
@@ -64,12 +69,13 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	s.Connections = poll.ForRequests(o.Connections)
 	s.unsure.Store(o.ReadOnly)
 
-	_ = s.findCluster() // a request tries again, and reports the error
+	_ = s.findCluster() // the next request retries and reports the error
 
 	return s, nil
 }
 
-// findCluster reads the kubeconfig until that has worked once. A tool may be writing it just now.
+// findCluster loads the kubeconfig and caches it. A failure is not cached, because another program
+// may be rewriting the file.
 func (s *Store) findCluster() error {
 	s.finding.Lock()
 	defer s.finding.Unlock()
@@ -89,7 +95,7 @@ func (s *Store) findCluster() error {
 	return nil
 }
 
-// Close closes idle connections, and ends a login that is under way.
+// Close closes idle connections and cancels any authentication in progress.
 func (s *Store) Close() error {
 	s.finding.Lock()
 	defer s.finding.Unlock()
@@ -99,7 +105,8 @@ func (s *Store) Close() error {
 
 func (s *Store) Name() string { return s.name }
 
-// Warning returns one line with a remedy if another cluster may have been meant, and else "".
+// Warning returns a one-line warning with a remedy if the user may have meant another cluster, and
+// otherwise "".
 func (s *Store) Warning() string {
 	s.finding.Lock()
 	defer s.finding.Unlock()
@@ -121,10 +128,11 @@ func (s *Store) Scope(context.Context) (string, error) {
 	return scope + ", from " + s.cluster.From, nil
 }
 
-// verbs are what the account has to be allowed to do with leases.
+// verbs are the RBAC verbs that the account needs on Leases.
 var verbs = []string{"get", "list", "watch", "create", "update", "delete"}
 
-// help says first if KUBECONFIG was passed over, since the refusal may come from a cluster that was not meant.
+// help returns the remedy for an HTTP status. If KUBECONFIG was ignored, it mentions that first,
+// because the error may come from the wrong cluster.
 func (s *Store) help(status int, _ string) string {
 	if s.cluster.Warning == "" || status != 401 && status != 403 && status != 404 {
 		return s.remedy(status)
@@ -149,7 +157,7 @@ func (s *Store) remedy(status int) string {
 
 type object = map[string]any
 
-// resource is the Lease that has a document.
+// resource is a Lease object that holds a document.
 type resource struct {
 	Metadata struct {
 		Name        string            `json:"name"`
@@ -167,7 +175,7 @@ type resource struct {
 	} `json:"spec"`
 }
 
-// most is larger than any document, see backends.Store.
+// maxDocumentSize exceeds the size of any valid document; see backends.Store.
 const most = 1 << 20
 
 type list struct {
@@ -184,7 +192,8 @@ var (
 	unusual = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(~..|[^a-z0-9])+`) })
 )
 
-// id turns a name into a valid object name or label. If that loses characters, it appends a hash.
+// id converts a document name to a valid object name or label value. If the conversion is lossy, it
+// appends a hash.
 func id(name string) string {
 	if len(name) < 64 && plain().MatchString(name) {
 		return strings.ReplaceAll(name, "/", ".")
@@ -193,7 +202,8 @@ func id(name string) string {
 	return fmt.Sprintf("%s.%.10x", strings.TrimRight(readable, "-"), sha256.Sum256([]byte(name)))
 }
 
-// labels has one for each folder that a name is in: lockrun/folder, lockrun/subfolder, and so on.
+// labels returns one label for each directory level of name: lockrun/folder, lockrun/subfolder, and
+// so on.
 func labels(name string) map[string]string {
 	all, label := map[string]string{}, "folder"
 	for i, c := range name {
@@ -205,7 +215,7 @@ func labels(name string) map[string]string {
 	return all
 }
 
-// holders lists the holders in a key's document. Other documents have none.
+// holders returns the comma-separated holders in a key's document, or "" for any other document.
 func holders(data []byte) string {
 	var d struct{ Slots []struct{ Holder string } }
 	_ = json.NewDecoder(bytes.NewReader(data)).Decode(&d)
@@ -216,14 +226,14 @@ func holders(data []byte) string {
 	return strings.Join(names, ", ")
 }
 
-// pack makes the object of a document.
+// pack returns the Lease object that stores a document.
 func pack(name, version string, data []byte) *resource {
 	l := &resource{}
 	m := &l.Metadata
 	m.UID, m.Version, _ = strings.Cut(version, "/")
 	m.Name, m.Labels, m.Annotations.Name = "lockrun."+id(name), labels(name), name
 	l.Spec.Holder = holders(data)
-	var packed bytes.Buffer // never fails
+	var packed bytes.Buffer // writes to a Buffer cannot fail
 	to := gzip.NewWriter(&packed)
 	_, _ = to.Write(data)
 	_ = to.Close()
@@ -231,12 +241,12 @@ func pack(name, version string, data []byte) *resource {
 	return l
 }
 
-// item is the document of an object. Its version has the object's UID, since Kubernetes' own versions may repeat if the cluster
-// has lost its data.
+// item returns the document stored in l. The version includes the object's UID, because resource
+// versions may repeat after the cluster has lost its data.
 func (l *resource) item(name string) backends.Item {
 	is := backends.Item{Name: name, Version: l.Metadata.UID + "/" + l.Metadata.Version, Data: []byte{}}
-	if from, err := gzip.NewReader(bytes.NewReader(l.Metadata.Annotations.Document)); err == nil { // else it is not lockrun's
-		is.Data, _ = io.ReadAll(io.LimitReader(from, most)) // a forged one may unpack to a thousand times its size
+	if from, err := gzip.NewReader(bytes.NewReader(l.Metadata.Annotations.Document)); err == nil { // fails for a foreign Lease
+		is.Data, _ = io.ReadAll(io.LimitReader(from, most)) // guard against a decompression bomb
 	}
 	return is
 }
@@ -252,7 +262,7 @@ func (s *Store) ask(ctx context.Context, method, path string, body, into any, ex
 	switch {
 	case ok && errors.As(err, new(*tls.CertificateVerificationError)):
 		known.Remedy = "correct the server or certificate-authority field in " + s.cluster.From
-	case ok && strings.Contains(known.Err.Error(), "exceeded quota"): // only its text tells it from a missing right
+	case ok && strings.Contains(known.Err.Error(), "exceeded quota"): // same status as a permission error
 		known.Remedy = makeRoom
 	case ok && strings.Contains(known.Err.Error(), "system:anonymous"):
 		known.Remedy = s.help(401, "")
@@ -261,7 +271,9 @@ func (s *Store) ask(ctx context.Context, method, path string, body, into any, ex
 	return a, err
 }
 
-// checkNamespace keeps a mistyped namespace from reading as one without keys. Not every account may ask.
+// checkNamespace returns an error if the namespace does not exist, so that a mistyped namespace
+// does not appear to be an empty store. It accepts status 403, because not every account may read
+// namespaces.
 func (s *Store) checkNamespace(ctx context.Context) error {
 	if !s.unsure.Load() {
 		return nil
@@ -289,10 +301,11 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return backends.LoadEach(ctx, names, s.read)
 }
 
-// Swap sends the UID along. Without it, Kubernetes would create a Lease again that somebody has deleted.
+// Swap implements backends.Store. An update includes the object's UID, because Kubernetes would
+// otherwise recreate a Lease that has been deleted.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	l, method, path := pack(name, version, data), "PUT", "/lockrun."+id(name)
-	l.Spec.Renewed = s.Now().Format("2006-01-02T15:04:05.000000Z") // an object that does not change would keep its version
+	l.Spec.Renewed = s.Now().Format("2006-01-02T15:04:05.000000Z") // an unchanged object would keep its version
 	if version == "" {
 		method, path = "POST", ""
 	}
@@ -306,10 +319,11 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return backends.Conflict(ctx, s, name)
 }
 
-// pageSize is how many Leases one answer has. Each comes with its document.
+// pageSize is the number of Leases per list response, each of which includes its document.
 const pageSize = "250"
 
-// List reads a page at a time. The store is no backends.Pager: names of objects have hashes, and so another order.
+// List implements backends.Store. Store does not implement backends.Pager, because object names can
+// contain hashes and so sort differently from document names.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	var in []string
 	for label, value := range labels(prefix) {
@@ -343,8 +357,9 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, nil
 }
 
-// Remove implements backends.Remover. It tries nothing out first: preconditions are part of the API server itself, and
-// a trial Lease would not fit into the full quota that is to be freed.
+// Remove implements backends.Remover. It does not first probe whether the server enforces
+// preconditions, because they are built into the API server, and because a probe Lease would not
+// fit in a full quota, which is when removal is needed.
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	uid, resourceVersion, _ := strings.Cut(version, "/")
 	options := object{"preconditions": object{"uid": uid, "resourceVersion": resourceVersion}}
@@ -369,7 +384,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	return s.watches.Do(ctx, func() error { return s.watch(ctx, name, version) })
 }
 
-// watch looks first, and then watches from there on a connection of its own.
+// watch reads the Lease, and then watches from that resource version on a dedicated connection.
 func (s *Store) watch(ctx context.Context, name, version string) error {
 	only := "?fieldSelector=metadata.name%3Dlockrun." + id(name)
 	l, err := poll.Look(ctx, s.timeout, func(ctx context.Context) (l list, err error) {
@@ -391,7 +406,7 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 		return err
 	}
 	defer events.Close()
-	if _, err = events.Read(make([]byte, 1)); err == io.EOF { // the server ends a watch after some minutes
+	if _, err = events.Read(make([]byte, 1)); err == io.EOF { // the server closes a watch after a few minutes
 		return nil
 	}
 	return backends.Unreachable(ctx, s.cluster.Server, err)

@@ -10,7 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 )
 
-// If an account requires a size, a new bucket gets the largest one between these that fits.
+// If the account requires a size limit, a new bucket gets the largest size in this range that fits.
 const (
 	largestBucket  = 256 << 20
 	smallestBucket = 1 << 20
@@ -39,7 +39,7 @@ func (s *Store) Init(ctx context.Context) error {
 	}
 
 	if err == nil {
-		_, err = l.info() // somebody else may have been faster
+		_, err = l.info() // another client may have created the bucket first
 	}
 
 	if err != nil {
@@ -49,8 +49,9 @@ func (s *Store) Init(ctx context.Context) error {
 	return s.explain(ctx, err)
 }
 
-// create asks for less until the servers and the account allow it. Numbers start at random, so that a bucket that is deleted and
-// created again does not repeat them.
+// create creates the bucket's stream, reducing the replicas and size until the servers and the
+// account accept them. Sequence numbers start at a random value, so that a recreated bucket does
+// not repeat them.
 func (s *Store) create(l link) error {
 	noRoom := []nats.ErrorCode{codeTooLarge, codeNoStorage, codeNoResources, codeNoPeers}
 
@@ -72,10 +73,11 @@ func (s *Store) create(l link) error {
 	}
 }
 
-// Retention tells package lease whether the bucket drops entries to save space. One that drops them by age is refused.
+// Retention reports in bySize whether the bucket drops entries to save space. age is always 0,
+// because the store rejects a bucket that expires entries.
 func (s *Store) Retention() (age time.Duration, bySize bool) { return 0, s.evicting.Load() }
 
-// RetentionRemedy says how to make the bucket keep its entries.
+// RetentionRemedy returns instructions for making the bucket keep its entries.
 func (s *Store) RetentionRemedy(time.Duration) string {
 	return "run nats stream edit KV_" + s.bucket + " --discard=new"
 }

@@ -23,12 +23,12 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// client has the connection to one of the servers.
+// client maintains a connection to one of the servers.
 type client struct {
-	url     *backends.URL // for the login
+	url     *backends.URL // source of the credentials
 	servers []string
-	gates   map[string]*logins.Gate // by server, since each has its own list of users
-	tls     *tls.Config             // nil unless the URL asks for it
+	gates   map[string]*logins.Gate // per server, because each has its own list of users
+	tls     *tls.Config             // nil unless the URL enables TLS
 	options []nats.Option
 	conn    atomic.Pointer[nats.Conn]
 }
@@ -39,7 +39,8 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 		c.gates[server] = logins.ForServer(u, server)
 	}
 
-	if _, err := c.keys(); errors.As(err, new(*os.PathError)) { // a file with other content may just be being replaced
+	// Ignore invalid contents for now, because another program may be replacing the file.
+	if _, err := c.keys(); errors.As(err, new(*os.PathError)) {
 		return nil, u.Wrong(err.Error(), "credentials=FILE, with a user credentials file or an nkey seed")
 	}
 
@@ -53,7 +54,8 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 
 	c.options = append(c.options, nats.Name("lockrun"), nats.NoReconnect(), nats.Timeout(timeout),
 		nats.SkipHostLookup(), // package dial resolves host names
-		// A forbidden request is never answered, so hang up instead of waiting.
+		// The server never responds to a request that violates a permission, so close the
+		// connection instead of waiting.
 		nats.ErrorHandler(func(c *nats.Conn, _ *nats.Subscription, _ error) { c.Close() }))
 
 	return c, nil
@@ -78,7 +80,7 @@ func (c *client) readTLS(u *backends.URL) (err error) {
 	return err
 }
 
-// keys reads the file of the parameter credentials, if there is one.
+// credentialOptions reads the file that the URL's credentials parameter names, if any.
 func (c *client) keys() ([]nats.Option, error) {
 	file := c.url.Param("credentials")
 	if file == "" {
@@ -97,7 +99,8 @@ func (c *client) keys() ([]nats.Option, error) {
 	return []nats.Option{key}, nil
 }
 
-// loginOption takes a user or a password alone for a token.
+// loginOption returns the authentication option. A user name or password on its own is sent as a
+// token.
 func loginOption(as secret.Login) nats.Option {
 	if as.User != "" && as.Password != "" {
 		return nats.UserInfo(as.User, as.Password)
@@ -106,7 +109,7 @@ func loginOption(as secret.Login) nats.Option {
 	return nats.Token(as.User + as.Password)
 }
 
-// connection returns the current connection, or a new one to the server that answers first.
+// connection returns the current connection, or a new connection to the first server that responds.
 func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
 	old := c.conn.Load()
 	if old != nil && !old.IsClosed() {
@@ -121,14 +124,14 @@ func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
 		return nil, err
 	}
 
-	if !c.conn.CompareAndSwap(old, conn) { // somebody else was faster
+	if !c.conn.CompareAndSwap(old, conn) { // another goroutine connected first
 		conn.Close()
 	}
 
 	return c.conn.Load(), nil
 }
 
-// dial connects to one server, with the credentials and the authorities as they are now.
+// dial connects to one server, using the current credentials and CA certificates.
 func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err error) {
 	options, err := c.keys()
 	if err != nil {
@@ -157,7 +160,8 @@ func (d contextDialer) Dial(network, addr string) (net.Conn, error) {
 	return dial.Dialer{Shuffle: true}.DialContext(d.ctx, network, addr) // spread clients over the servers of one host name
 }
 
-// connect makes one connection. The library knows no context, so its try may go on in the background.
+// connect opens one connection. The NATS library takes no context, so the attempt may continue in
+// the background after ctx ends.
 func connect(ctx context.Context, server string, config *tls.Config, options []nats.Option) (_ *nats.Conn, err error) {
 	var trace dial.Trace
 	defer trace.Begin(dial.Login)()
@@ -194,7 +198,7 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 	return conn, explain(ctx, server, trace.Attribute(ctx, err))
 }
 
-// explain says in plain words why there is no answer.
+// explain converts an error of the NATS library into one with a readable cause and a remedy.
 func explain(ctx context.Context, server string, err error) error {
 	switch {
 	case errors.Is(err, nats.ErrNoServers):

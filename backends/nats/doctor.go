@@ -15,7 +15,8 @@ import (
 // probe is the document that Doctor writes and deletes.
 const probe = "x/doctor"
 
-// Scope implements backends.Scoped. Each account has its own buckets, and the time of creation tells them apart.
+// Scope implements backends.Scoped. It includes the bucket's creation time, which distinguishes
+// buckets of the same name in different accounts.
 func (s *Store) Scope(ctx context.Context) (scope string, err error) {
 	_, err = s.with(ctx, func(l link) error {
 		r, err := l.info()
@@ -61,7 +62,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	}))
 }
 
-// checkSize compares use and limit of the bucket, or of the account if the bucket has no limit.
+// checkSize compares the bucket's usage with its limit. If the bucket has no limit, it checks the
+// account instead.
 func (s *Store) checkSize(ctx context.Context) backends.Check {
 	var bucket reply
 	_, err := s.with(ctx, func(l link) (err error) {

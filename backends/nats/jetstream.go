@@ -14,7 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Error codes of JetStream.
+// JetStream error codes.
 const (
 	codeNoPeers       = 10005
 	codeNoResources   = 10023
@@ -24,23 +24,23 @@ const (
 	codeNoStream      = 10059
 	codeWrongNumber   = 10071
 	codeNoCluster     = 10074
-	codeNotStored     = 10077 // as in a full bucket
+	codeNotStored     = 10077 // for example, the bucket is full
 	codeNeedsMaxBytes = 10113
-	codeNoTier        = 10120 // the account may not have this number of replicas
+	codeNoTier        = 10120 // the account does not allow this number of replicas
 	codeTooLarge      = 10122
 	codeWriteInFlight = 10164
 )
 
 var errNoBucket = backends.Permanent("the bucket does not exist", "run lockrun init")
 
-// refusal is an error of JetStream that any server would give, such as a limit.
+// refusal is a JetStream error that every server would return, such as an exceeded limit.
 type refusal struct{ error }
 
 // link is a connection together with the context of one call.
 type link struct {
 	*nats.Conn
 	ctx    context.Context
-	api    string // the beginning of the subjects of JetStream's requests
+	api    string // subject prefix of the JetStream API
 	stream string
 }
 
@@ -57,29 +57,30 @@ func (s *Store) connect(ctx context.Context) (link, error) {
 
 type object = map[string]any
 
-// reply has the fields that we need from any kind of answer.
+// reply combines the fields that lockrun uses from all kinds of JetStream responses.
 type reply struct {
 	Error   nats.APIError
-	Seq     int64 // of the message that was written
+	Seq     int64 // sequence number of the published message
 	Message struct {
 		Seq  int64
 		Data []byte
 	}
 
-	TS      time.Time // the clock of the server that leads the stream
+	TS      time.Time // the stream leader's clock
 	Created time.Time
 	Cluster struct{ Name, Leader string }
 	Config  nats.StreamConfig
 	State   nats.StreamState
-	Total   int // of its subjects
+	Total   int // number of matching subjects
 }
 
 func (l link) ask(what string, about object) (reply, error) {
-	text, _ := json.Marshal(about) // it has only strings and numbers
+	text, _ := json.Marshal(about) // cannot fail for these plain values
 	return l.send(l.api+what+"."+l.stream, text, -1)
 }
 
-// send writes a message if the last one of its subject has this number. 0 means that there must be none, and -1 any.
+// send publishes a message if the subject's last message has the given sequence number. A number of
+// 0 requires that the subject has no message, and -1 disables the check.
 func (l link) send(subject string, data []byte, number int64) (r reply, err error) {
 	m := &nats.Msg{Subject: subject, Data: data}
 	if number >= 0 {
@@ -106,7 +107,8 @@ func (l link) send(subject string, data []byte, number int64) (r reply, err erro
 	return r, err
 }
 
-// request repeats a message that nobody listens for, as the library's own Publish does while the leader changes.
+// request sends m and waits for the response. Like the library's Publish, it retries if there are
+// no responders, which happens while the leader changes.
 func (l link) request(m *nats.Msg) (*nats.Msg, error) {
 	for retries := nats.DefaultPubRetryAttempts; ; retries-- {
 		answer, err := l.RequestMsgWithContext(l.ctx, m)
@@ -116,7 +118,8 @@ func (l link) request(m *nats.Msg) (*nats.Msg, error) {
 	}
 }
 
-// info asks the server that leads the stream for its clock and state. It refuses a bucket that cannot keep leases.
+// info fetches the stream's state and its leader's clock. It returns a permanent error if the
+// bucket is unsafe for leases.
 func (l link) info() (reply, error) {
 	r, err := l.ask("STREAM.INFO", nil)
 	switch {
@@ -137,10 +140,11 @@ func evicts(c nats.StreamConfig) bool {
 	return c.Discard == nats.DiscardOld && (c.MaxBytes > 0 || c.MaxMsgs > 0)
 }
 
-// underWay is how many calls share the connection at once. More would only wait in the server, ahead of a renewal.
+// maxInFlight is the maximum number of concurrent calls on the connection. Additional calls would
+// only queue in the server, where they would delay renewals.
 const underWay = 32
 
-// with calls f when it is its turn, and reads the clock at the same time.
+// withLink calls f, subject to maxInFlight, and concurrently reads the server's clock.
 func (s *Store) with(ctx context.Context, f func(l link) error) (now time.Time, err error) {
 	var result error
 	err = s.turns.Do(ctx, func() error {
@@ -151,7 +155,8 @@ func (s *Store) with(ctx context.Context, f func(l link) error) (now time.Time, 
 	return now, cmp.Or(result, s.explain(ctx, err))
 }
 
-// try hangs up after an error that another server may not have, so that the next call may reach one.
+// try implements withLink. After an error that may be specific to this server, it closes the
+// connection so that the next call can reach another server.
 func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error) {
 	before := s.conn.Load()
 	l, err := s.connect(ctx)
@@ -173,7 +178,7 @@ func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error
 	case err == nil, err == backends.ErrConflict:
 		s.evicting.Store(evicts(info.Config))
 		return info.TS, err
-	case errors.Is(err, context.Canceled), errors.As(err, new(refusal)): // other calls may still use the connection
+	case errors.Is(err, context.Canceled), errors.As(err, new(refusal)): // other calls can still use the connection
 		return info.TS, s.explain(ctx, err)
 	}
 
@@ -181,7 +186,9 @@ func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error
 	ended := l.IsClosed() && !errors.Is(err, nats.ErrPermissionViolation) || backends.IsHangUp(err)
 	l.Close()
 
-	if ended && l.Conn == before && ctx.Err() == nil && !s.closed.Load() { // it was idle for too long, or its login has expired
+	// Retry if a reused connection was closed, because it may have been idle for too long or its
+	// credentials may have expired.
+	if ended && l.Conn == before && ctx.Err() == nil && !s.closed.Load() {
 		return s.try(ctx, f)
 	}
 

@@ -1,7 +1,9 @@
-// Package nats keeps documents in a key-value bucket of NATS JetStream.
+// Package nats stores documents in a NATS JetStream key-value bucket.
 //
-// A bucket is a stream of numbered messages. A write names the number of the message that it replaces. Numbers repeat if a server
-// loses its last messages. So a message begins with a random word, the document's version, and a number only counts on one connection.
+// A bucket is a stream of messages, and a conditional write names the sequence number of the
+// message that it replaces. Sequence numbers cannot serve as versions, because they repeat if a
+// server loses its newest messages. Each message therefore begins with a random version string, and
+// a sequence number is trusted only on the connection that received it.
 package nats
 
 import (
@@ -20,7 +22,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses a JetStream key-value bucket.
 type Store struct {
 	*client
 	name, bucket, domain string
@@ -30,18 +32,19 @@ type Store struct {
 	watches              poll.Watches
 
 	mu     sync.Mutex
-	places map[string]place // of the documents that were seen last, by name
-	spare  *consumer        // of the last watch, for the next
+	places map[string]place // recently seen documents, by name
+	spare  *consumer        // the last watch's consumer, kept for reuse
 }
 
-// place says where a version was seen. Knowing it saves a write one round trip.
+// place records the sequence number of a version, and the connection on which it was seen. Caching
+// it saves a write one round trip.
 type place struct {
 	conn    *nats.Conn
 	version string
-	number  int64 // of its message
+	number  int64
 }
 
-// Open does not use the network.
+// Open returns the store for a nats:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "nats"); err != nil {
 		return nil, err
@@ -66,7 +69,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 
 	named := *u
-	if u.CurrentPassword() == "" { // the user is a token
+	if u.CurrentPassword() == "" { // the user name is a secret token
 		named.User = ""
 	}
 
@@ -85,10 +88,12 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// Blur implements backends.Blurred. In a cluster, the next leader of the stream has another clock.
+// Blur implements backends.Blurred. It allows for clock skew between successive leaders of the
+// stream.
 func (s *Store) Blur() time.Duration { return 500 * time.Millisecond }
 
-// A subject has a dot where a name has a slash, and NATS's own tools allow no '~' in keys.
+// Subjects have dots in place of slashes, and '=' in place of '~', which NATS's own tools do not
+// allow in keys.
 var toSubject, toName = strings.NewReplacer("/", ".", "~", "="), strings.NewReplacer(".", "/", "=", "~")
 
 func (s *Store) subject(name string) string { return "$KV." + s.bucket + "." + toSubject.Replace(name) }
@@ -104,7 +109,7 @@ func (s *Store) remember(name string, at place) {
 	s.places[name] = at
 }
 
-// recall returns the number of a version's message, if it was seen on this connection.
+// recall returns the sequence number of a version, if the version was seen on l's connection.
 func (s *Store) recall(l link, name, version string) (number int64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,12 +123,12 @@ func (s *Store) recall(l link, name, version string) (number int64, known bool) 
 	return at.number, at.conn == l.Conn && at.version == version
 }
 
-// get returns a document and the number of its message.
+// get returns a document and its sequence number.
 func (s *Store) get(l link, name string) (is backends.Item, number int64, err error) {
 	is.Name = name
 
 	r, err := l.ask("STREAM.MSG.GET", object{"last_by_subj": s.subject(name)})
-	if len(r.Message.Data) > 0 { // an empty one is being deleted
+	if len(r.Message.Data) > 0 { // an empty message marks a deletion in progress
 		is.Version, is.Data = backends.Unstamp(r.Message.Data)
 		s.remember(name, place{conn: l.Conn, version: is.Version, number: r.Message.Seq})
 	}
@@ -131,7 +136,8 @@ func (s *Store) get(l link, name string) (is backends.Item, number int64, err er
 	return is, r.Message.Seq, err
 }
 
-// put writes a document's message as link.send does. It returns the new number, or 0 if the condition does not hold.
+// put publishes a document's message, with the condition of link.send. It returns the new sequence
+// number, or 0 if the condition failed.
 func (s *Store) put(l link, name string, value []byte, number int64) (int64, error) {
 	subject := s.subject(name)
 	if s.domain != "" {
@@ -143,13 +149,14 @@ func (s *Store) put(l link, name string, value []byte, number int64) (int64, err
 	return r.Seq, err
 }
 
-// purge removes a document's messages up to this number.
+// purge removes a document's messages up to and including the given sequence number.
 func (s *Store) purge(l link, name string, number int64) error {
 	_, err := l.ask("STREAM.PURGE", object{"filter": s.subject(name), "seq": number + 1})
 	return err
 }
 
-// Load has many requests under way at once. JetStream's own batches may come from a replica that is behind.
+// Load implements backends.Store. It sends concurrent requests instead of using JetStream's batch
+// reads, which a lagging replica may serve.
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	now, err = s.with(ctx, func(l link) (err error) {
 		items, _, err = backends.LoadEach(ctx, names, func(_ context.Context, name string) (backends.Item, time.Time, error) {
@@ -163,8 +170,9 @@ func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Ite
 	return items, now, err
 }
 
-// replace writes a value if the document has this version. Otherwise it returns the document, and ErrConflict. number is that
-// of the last message either way.
+// replace writes value if the document has the given version. Otherwise it returns the current
+// document and ErrConflict. In both cases, number is the sequence number of the document's last
+// message.
 func (s *Store) replace(l link, name, version string, value []byte) (found backends.Item, number int64, err error) {
 	number, known := s.recall(l, name, version)
 	for ; ; known = true {
@@ -187,7 +195,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 
 	now, err = s.with(ctx, func(l link) error {
 		found, number, err := s.replace(l, name, version, value)
-		if err != nil && found.Version != mine { // it is ours if the answer to an earlier try was lost
+		if err != nil && found.Version != mine { // if the version is mine, an earlier attempt succeeded
 			is = found
 			return err
 		}
@@ -201,7 +209,8 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return is, now, err
 }
 
-// List gets up to 100,000 names at once. JetStream cannot begin at a name, or send fewer.
+// List implements backends.Store. Each response has up to 100,000 names, because JetStream can
+// neither start at a given name nor return smaller pages.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	_, err = s.with(ctx, func(l link) error {
 		for {
@@ -219,7 +228,9 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, err
 }
 
-// Delete first writes an empty message, to wake the watchers. A full bucket refuses that, but has to shrink all the more.
+// Delete implements backends.Store. It publishes an empty message to wake watchers, and then purges
+// the document. A full bucket rejects that message, but Delete still purges, because that frees
+// space.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	_, err := s.with(ctx, func(l link) error {
 		return backends.Each(len(names), func(i int) error {
@@ -239,7 +250,8 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return err
 }
 
-// Remove implements backends.Remover. The empty message decides, and the purge spares whatever was written after it.
+// Remove implements backends.Remover. It deletes the document by conditionally publishing an empty
+// message. The purge that follows preserves any later write.
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	_, err := s.with(ctx, func(l link) error {
 		found, number, err := s.replace(l, name, version, nil)

@@ -15,12 +15,13 @@ import (
 const (
 	mostConsumers = 8
 
-	// A consumer is kept so long for the next watch, and the server drops it so long after that. Deleting it would need a
-	// permission that users have not given.
+	// consumerIdleTime is how long a consumer is kept for the next watch, and also how long the
+	// server then waits before removing it. Deleting a consumer explicitly would need a permission
+	// that users have not granted.
 	consumerRest = time.Second
 
-	// lookAgain is how often a watcher reads the document. A purge sends no report, and a busy server may purge the empty
-	// message of a deletion before it has delivered it.
+	// recheckInterval is how often a watcher rereads the document. A purge sends no notification,
+	// and a busy server may purge a deletion's empty message before delivering it.
 	lookAgain = 2 * time.Second
 )
 
@@ -30,14 +31,15 @@ type consumer struct {
 	name string
 }
 
-// Watch implements backends.Watcher. If the server refuses a consumer, the connection stays, and the caller polls.
+// Watch implements backends.Watcher. If the server refuses to create a consumer, the connection
+// stays open and the caller falls back to polling.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	err := s.watches.Do(ctx, func() error { return s.watch(ctx, name, version) })
 
 	return cmp.Or(ctx.Err(), err)
 }
 
-// watch looks at the document when the server has begun to watch.
+// watch starts the consumer before it reads the document, so that no change falls between the two.
 func (s *Store) watch(ctx context.Context, name, version string) error {
 	c, err := s.consumerOf(ctx, name)
 	if err != nil {
@@ -51,7 +53,7 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 				continue
 			}
-		} else if err == nil && waited { // the consumer has missed a change, so it may have died with its server
+		} else if err == nil && waited { // the consumer missed a change, so its server may have died
 			_ = c.Unsubscribe()
 			return nil
 		}
@@ -62,14 +64,15 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 	}
 }
 
-// consumerOf returns a consumer that has no reports yet.
+// consumerOf returns a consumer with no pending messages, reusing the spare consumer if possible.
 func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) {
 	if c := s.takeSpare(func(c *consumer) bool { return c.name == name && c.IsValid() }); c != nil {
 		for n, _, _ := c.Pending(); n > 0; n-- {
 			_, _ = c.NextMsg(time.Second)
 		}
 
-		return &consumer{Subscription: c.Subscription, name: name}, nil // its old timer must not find it again
+		// Return a new pointer, so that the timer from the earlier keepSpare call cannot match it.
+		return &consumer{Subscription: c.Subscription, name: name}, nil
 	}
 
 	return poll.Look(ctx, s.timeout, func(look context.Context) (*consumer, error) {
@@ -79,7 +82,7 @@ func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) 
 			c.Subscription, err = s.subscribe(l, name)
 			return err
 		})
-		if err != nil || ctx.Err() != nil { // nobody may be waiting for it
+		if err != nil || ctx.Err() != nil { // the caller may have stopped waiting
 			_ = c.Unsubscribe()
 			return nil, cmp.Or(err, ctx.Err())
 		}
@@ -88,7 +91,7 @@ func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) 
 	})
 }
 
-// subscribe asks for the coming changes of a document.
+// subscribe creates a consumer for a document's future changes.
 func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
 	changes, err := l.SubscribeSync(nats.NewInbox())
 	if err != nil {
@@ -102,7 +105,7 @@ func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
 	return changes, err
 }
 
-// keepSpare keeps a consumer for a moment. A run usually watches the same document again.
+// keepSpare keeps c for consumerIdleTime, because a run usually watches the same document again.
 func (s *Store) keepSpare(c *consumer) {
 	s.mu.Lock()
 	old := s.spare

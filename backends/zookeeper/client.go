@@ -16,28 +16,29 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// underWay is how many batches are sent at once. The server answers in order, so a renewal waits for all before it.
+// maxInFlight is the maximum number of outstanding batches. The server responds in order, so a
+// renewal must wait for every batch sent before it.
 const underWay = 16
 
-// client asks the servers, over one connection at a time.
+// client sends requests to the servers, over one connection at a time.
 type client struct {
 	hosts    []string
 	dialer   dialer
-	hint     string        // what else may be wrong if a server hangs up
-	greeting func() []byte // with the current password
-	dialing  chan struct{} // full while somebody looks for a server
+	hint     string        // a possible TLS-related cause if a server closes the connection
+	greeting func() []byte // builds the handshake with the current password
+	dialing  chan struct{} // a lock, held while a goroutine is connecting
 	timeout  time.Duration
-	ensemble atomic.Bool // there are several servers that may lead
+	ensemble atomic.Bool // the server is part of an ensemble, so the leader can change
 	turns    backends.Turns
 
 	mu      sync.Mutex
 	closed  bool
-	next    int // the host to ask first; guarded by dialing
+	next    int // index of the host to try first; guarded by dialing
 	conn    *conn
 	changed chan struct{} // see changes
 }
 
-// newClient begins with any of the hosts, so that not all clients crowd on the first one.
+// newClient returns a client that starts at a random host, to spread clients over the servers.
 func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeout time.Duration) *client {
 	c := &client{hosts: hosts, dialer: dial.Dialer{TLS: config}, hint: "requires TLS (tls=true)", greeting: greeting, timeout: timeout,
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
@@ -48,7 +49,7 @@ func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeo
 	return c
 }
 
-// Close ends the session, but does not wait for an answer.
+// Close ends the session without waiting for the server's response.
 func (c *client) Close() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,14 +79,14 @@ func (c *client) current() (*conn, error) {
 	return c.conn, nil
 }
 
-// reply is what one server made of a batch.
+// reply holds the responses to a batch, and the connection on which they arrived.
 type reply struct {
 	conn    *conn
 	answers []answer
 }
 
-// ask sends requests as one batch. If a server does not answer in half the time, ask tries the others, so a request may be
-// carried out twice.
+// roundTrip sends requests as one batch and returns the responses. If a server does not respond
+// within half the timeout, roundTrip tries the other servers, so a request may be executed twice.
 func (c *client) ask(ctx context.Context, requests ...request) (answers []answer, err error) {
 	patience := hedge.Patience(ctx, c.timeout)
 
@@ -163,7 +164,8 @@ func (c *client) askOnce(ctx context.Context, patience time.Duration, requests [
 	return reply{conn: conn, answers: answers}, c.unreachable(ctx, conn.host, err)
 }
 
-// dial sends requests on new connections, and keeps the first one that is answered.
+// dial sends the requests on new connections to the servers, and keeps the first connection that
+// returns the responses.
 func (c *client) dial(ctx context.Context, patience time.Duration, requests []request) (reply, error) {
 	c.next++
 	first, hello := c.next, c.greeting()

@@ -23,22 +23,23 @@ var (
 	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "check the host and port in the URL"}
 )
 
-// conn is a connection to one server. Requests may be sent while it is still being made, and are answered in order.
+// conn is a connection to one server. Requests may be submitted while it is still connecting, and
+// responses arrive in request order.
 type conn struct {
 	host  string
-	hello []byte // has the login
+	hello []byte // the handshake, including the credentials
 	trace dial.Trace
 	out   chan *batch
-	life  context.Context // its cause says why the connection ended
+	life  context.Context // cancelled, with the cause, when the connection ends
 	end   context.CancelCauseFunc
 	gone  chan struct{} // closed when nothing more will be sent
-	pings *time.Ticker  // keep the session, since the server closes the connection when that ends
+	pings *time.Ticker  // keeps the session alive; the server disconnects if it expires
 
 	mu   sync.Mutex
-	sent []*batch // those that are not fully answered
+	sent []*batch // batches that still await responses
 }
 
-// batch is requests that are sent in one piece, and their answers.
+// batch holds requests that are sent in one write, and their responses.
 type batch struct {
 	requests []request
 	answers  []answer
@@ -50,8 +51,8 @@ type dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// connect returns at once. hello is sent before any request. changed is called when a watched node has changed, and when the
-// connection has ended.
+// connect starts connecting in the background and returns immediately. hello is sent before any
+// request. changed is called when a watched node changes and when the connection ends.
 func connect(d dialer, host string, hello []byte, changed func()) *conn {
 	c := &conn{host: host, hello: hello, out: make(chan *batch), gone: make(chan struct{})}
 	c.pings = time.NewTicker(time.Hour)
@@ -62,7 +63,7 @@ func connect(d dialer, host string, hello []byte, changed func()) *conn {
 			close(c.gone)
 		} else {
 			context.AfterFunc(c.life, func() { _ = nc.SetDeadline(time.Now().Add(goodbye)) })
-			go c.write(nc, slices.Clip(hello)) // other connections begin with the same bytes
+			go c.write(nc, slices.Clip(hello)) // hello is shared, so append must not write to it
 			err = c.read(bufio.NewReader(nc), changed)
 		}
 		c.end(err)
@@ -71,8 +72,8 @@ func connect(d dialer, host string, hello []byte, changed func()) *conn {
 	return c
 }
 
-// ask sends requests and waits for their answers. If they do not come in time the connection ends, so that the next request
-// goes to another server.
+// roundTrip sends requests and waits for their responses. On a timeout it closes the connection, so
+// that the next request goes to another server.
 func (c *conn) ask(ctx context.Context, patience time.Duration, requests []request) ([]answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -94,7 +95,8 @@ func (c *conn) ask(ctx context.Context, patience time.Duration, requests []reque
 	}
 }
 
-// goodbye limits the time for closing the session. If it is not closed, the servers keep it for a while.
+// closeTimeout limits the time spent closing the session. The servers keep an unclosed session
+// until it expires.
 const goodbye = 100 * time.Millisecond
 
 // write sends batches until the connection ends.
@@ -126,8 +128,8 @@ func (c *conn) write(nc net.Conn, out []byte) {
 	}
 }
 
-// read hands out the answers until the connection ends. An answer out of turn ends the connection, as in ZooKeeper's own client.
-// Otherwise it would confirm the wrong request.
+// read dispatches responses until the connection ends. As in ZooKeeper's own client, an
+// out-of-order response ends the connection, because it would otherwise confirm the wrong request.
 func (c *conn) read(r io.Reader, changed func()) error {
 	for due := int32(1); ; {
 		var size [4]byte
@@ -148,12 +150,12 @@ func (c *conn) read(r io.Reader, changed func()) error {
 			return errNeedsSASL
 		case number == -1:
 			changed()
-		case number == 0: // the session's timeout in milliseconds
+		case number == 0: // the handshake response, with the session timeout in milliseconds
 			c.pings.Reset(max(time.Duration(binary.BigEndian.Uint32(p[4:]))*time.Millisecond/3, 100*time.Millisecond))
 		case number == due:
 			due++
 			c.answered(a)
-		case number > 0: // -2 and -4 answer a ping and the login
+		case number > 0: // ignore -2 and -4, the responses to ping and authentication
 			return errOutOfTurn
 		}
 	}
@@ -163,7 +165,7 @@ func (c *conn) answered(a answer) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.sent) == 0 {
-		return // it is the answer to the goodbye
+		return // the response to opClose
 	}
 	b := c.sent[0]
 	if b.answers = append(b.answers, a); len(b.answers) == len(b.requests) {

@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Scope implements backends.Scoped. An ensemble has no name.
+// Scope implements backends.Scoped. It identifies the ensemble by its hosts, because an ensemble
+// has no name.
 func (s *Store) Scope(context.Context) (string, error) {
 	return fmt.Sprintf("path %s on the ensemble of %s", s.root, strings.Join(s.hosts, ",")), nil
 }
@@ -49,7 +50,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	}))
 }
 
-// tryWrite uses each right that a run needs, in transactions that leave nothing behind.
+// tryWrite exercises each permission that a run needs, in transactions that leave no nodes behind.
 func (s *Store) tryWrite(ctx context.Context) (code, error) {
 	probe := func(name string) request {
 		return multi(set(s.path("clock"), ""), create(s.path(name), s.login), remove(s.path(name)))
@@ -62,14 +63,15 @@ func (s *Store) tryWrite(ctx context.Context) (code, error) {
 
 	inRoot, _ := result(answers[0])
 	inKeys, _ := result(answers[1])
-	if inKeys == codeNoNode { // the first run creates that folder
+	if inKeys == codeNoNode { // the first run creates the node k
 		return inRoot, nil
 	}
 
 	return cmp.Or(inKeys, answers[2].code), nil
 }
 
-// checkQuota compares use and limits. A path and its parents can have only one quota between them.
+// checkQuota compares usage with the quota. ZooKeeper allows at most one quota on a path and its
+// ancestors.
 func (s *Store) checkQuota(ctx context.Context) backends.Check {
 	for _, at := range append(s.parents(), s.root) {
 		quota := "/zookeeper/quota" + at
@@ -103,7 +105,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 	return backends.Checked(s, "size", "the path has no quota; lockrun does not check how much memory the servers have left", nil)
 }
 
-// quotaOf parses a node like "count=5,bytes=-1=;countHardLimit=9".
+// quotaOf parses the data of a quota node, such as "count=5,bytes=-1=;countHardLimit=9".
 func quotaOf(a answer) map[string]float64 {
 	data, _ := cutText(a.body)
 

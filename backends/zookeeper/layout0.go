@@ -12,17 +12,18 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
-// oldNodes is layout 0. Its nodes hold JSON, with times in microseconds:
+// oldNodes reads layout 0, the data of release 0.1.0. Its nodes hold JSON, with times in
+// microseconds:
 //
-//	keys/KEY               the state
-//	keys/KEY/lease-OWNER   exists while the holder's session lives
-//	keys/KEY/runs/N        a record; refused/N too
+//	keys/KEY               the key's state
+//	keys/KEY/lease-OWNER   exists while the holder's session is alive
+//	keys/KEY/runs/N        a record; likewise refused/N
 //	keys/KEY/ids/HH/ID     attempts and done-mark
 type oldNodes struct {
 	store   *Store
 	timeout time.Duration
 	paths   map[string]string // by key
-	now     time.Time         // of the last answer
+	now     time.Time         // the leader's clock at the last response
 }
 
 type oldState struct {
@@ -43,12 +44,13 @@ type oldState struct {
 	}
 }
 
-// Layout0 is for lockrun migrate.
+// Layout0 gives lockrun migrate access to the data of release 0.1.0.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 	return &oldNodes{store: s, timeout: timeout, paths: map[string]string{}}
 }
 
-// ask sends one request about each node, and calls each with the answer unless the node is missing.
+// queryEach sends one request per path, and passes each response's body to each. It skips missing
+// nodes.
 func (o *oldNodes) ask(ctx context.Context, paths []string, question func(path string) request,
 	each func(path string, body []byte) error) error {
 	for some := range slices.Chunk(paths, layout0.Batch) {
@@ -108,7 +110,8 @@ func (o *oldNodes) Found(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
-// Fence forbids new keys, and then new leases. A release creates nodes further down, so it still works.
+// Fence prevents the old release from creating keys, and then from creating leases. Running jobs
+// can still release their leases, because that only creates nodes deeper in the tree.
 func (o *oldNodes) Fence(ctx context.Context) error {
 	if err := o.forbidChildren(ctx, o.store.path("keys")); err != nil {
 		return err
@@ -121,7 +124,8 @@ func (o *oldNodes) Fence(ctx context.Context) error {
 	return o.forbidChildren(ctx, keys...)
 }
 
-// forbidChildren takes the right to create from everybody, and leaves the other rights.
+// forbidChildren removes the CREATE permission from every ACL entry of the nodes, and keeps the
+// other permissions.
 func (o *oldNodes) forbidChildren(ctx context.Context, paths ...string) error {
 	const opGetACL, opSetACL, mayCreate, statSize = 6, 7, 4, 68
 
@@ -129,7 +133,7 @@ func (o *oldNodes) forbidChildren(ctx context.Context, paths ...string) error {
 	getACL := func(path string) request { return request{op: opGetACL, body: text(nil, path)} }
 	err := o.ask(ctx, paths, getACL, func(path string, body []byte) error {
 		list := body[:max(0, len(body)-statSize)]
-		for entry := list[min(4, len(list)):]; len(entry) >= 4; { // rights, scheme, id
+		for entry := list[min(4, len(list)):]; len(entry) >= 4; { // each entry has permissions, scheme and ID
 			binary.BigEndian.PutUint32(entry, binary.BigEndian.Uint32(entry)&^mayCreate)
 			_, entry = cutText(entry[4:])
 			_, entry = cutText(entry)
@@ -148,7 +152,8 @@ func (o *oldNodes) forbidChildren(ctx context.Context, paths ...string) error {
 	return o.ask(ctx, paths, setACL, func(string, []byte) error { return nil })
 }
 
-// Keys looks for leases first, so that the states show what an ended run has left.
+// Keys lists the lease nodes before it reads the states, so that if a run's lease node is gone, the
+// state includes that run's last write.
 func (o *oldNodes) Keys(ctx context.Context) (all []layout0.Key, err error) {
 	paths, err := o.below(ctx, o.store.path("keys"))
 	if err != nil {
@@ -177,7 +182,8 @@ func (o *oldNodes) Keys(ctx context.Context) (all []layout0.Key, err error) {
 	return all, err
 }
 
-// key has to estimate when leases expire, since only the leader knows the end of a session.
+// key converts s to a layout0.Key. Lease expiry times are estimates, because only the leader knows
+// when a session expires.
 func (s oldState) key(written, now time.Time, alive func(owner string) bool) layout0.Key {
 	k := layout0.Key{Name: s.Key, Token: s.Token, Starts: s.Starts}
 	if p := s.Pause; p != nil {

@@ -31,7 +31,7 @@ func (s *Store) refused(c code) error {
 	return e
 }
 
-// firstRefusal returns the error for the first answer that is neither a success nor a conflict.
+// firstRefusal returns the error for the first response that is neither a success nor a conflict.
 func (s *Store) firstRefusal(answers []answer) error {
 	for _, a := range answers {
 		if a.code != 0 && !a.code.isConflict() {
@@ -42,13 +42,13 @@ func (s *Store) firstRefusal(answers []answer) error {
 	return nil
 }
 
-// stuck is the error for a document whose transactions keep failing.
+// stuck returns the error for a document whose transactions keep failing.
 func (s *Store) stuck(name string) error {
 	return &backends.Error{Err: fmt.Errorf("repeated attempts to change the znode %s failed", s.path(name)),
 		Remedy: "check whether another program writes to the znode or has created child znodes"}
 }
 
-// unreachable is the error for a server that has not answered.
+// unreachable returns the error for a server that did not respond.
 func (c *client) unreachable(ctx context.Context, host string, err error) error {
 	if backends.IsHangUp(err) {
 		return &backends.Error{Err: fmt.Errorf("%s: the server closed the connection", host),
@@ -57,7 +57,8 @@ func (c *client) unreachable(ctx context.Context, host string, err error) error 
 	return backends.Unreachable(ctx, host, err)
 }
 
-// parents returns the nodes above the root, from the top. Init leaves them open, since other programs may need them too.
+// parents returns the root's ancestors, top down. Init creates them with an open ACL, because other
+// programs may need them too.
 func (s *Store) parents() (all []string) {
 	for i, c := range s.root {
 		if c == '/' && i > 0 {
@@ -68,8 +69,9 @@ func (s *Store) parents() (all []string) {
 	return all
 }
 
-// Init implements backends.Initer. Parents may already exist in places where we may not create nodes, so it succeeds if the clock
-// can be written in the end.
+// Init implements backends.Initer. It ignores errors from creating nodes if the clock node is
+// writable afterwards, because the root's ancestors may already exist where the user may not create
+// nodes.
 func (s *Store) Init(ctx context.Context) error {
 	var all []request
 	for _, parent := range s.parents() {
@@ -88,7 +90,7 @@ func (s *Store) Init(ctx context.Context) error {
 	return nil
 }
 
-// InitPlan implements backends.Initer, with commands for zkCli.sh.
+// InitPlan implements backends.Initer. It returns commands for zkCli.sh.
 func (s *Store) InitPlan() string {
 	plan, rights := "", ""
 	if s.login {

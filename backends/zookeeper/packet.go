@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// The few requests that we need. In ZooKeeper's protocol numbers are big-endian, and a text begins with its length.
+// Opcodes of the requests that lockrun uses. In ZooKeeper's protocol, integers are big-endian and
+// strings are length-prefixed.
 
 const (
 	opCreate   = 1
@@ -27,16 +28,16 @@ type request struct {
 }
 
 type answer struct {
-	zxid int64 // the last transaction that the server knew
+	zxid int64 // ID of the last transaction that the server has seen
 	code code
 	body []byte
 }
 
-// code is why a request was refused.
+// code is a ZooKeeper error code, or 0 for success.
 type code int32
 
 const (
-	codeNotTried       code = -2 // since another request of the transaction was refused
+	codeNotTried       code = -2 // another request in the transaction failed
 	codeConnectionLoss code = -4
 	codeTimeout        code = -7
 	codeNoNode         code = -101
@@ -46,13 +47,13 @@ const (
 	codeNotEmpty       code = -111
 	codeSessionExpired code = -112
 	codeSessionMoved   code = -118
-	codeReadOnly       code = -119 // a server that has lost the others
+	codeReadOnly       code = -119 // the server has lost contact with the quorum
 	codeNeedsSASL      code = -124
 	codeOverQuota      code = -125
 	codeThrottled      code = -127
 )
 
-// isConflict reports whether the nodes are not as the request expected.
+// isConflict reports whether the request failed because a node was not in the expected state.
 func (c code) isConflict() bool {
 	return c == codeNoNode || c == codeBadVersion || c == codeNodeExists || c == codeNotEmpty
 }
@@ -65,13 +66,14 @@ func (c code) isTemporary() bool {
 func number(b []byte, n int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(n)) }
 func text(b []byte, s string) []byte  { return append(number(b, int32(len(s))), s...) }
 
-// packet is the request as it is sent. The answer will have the same number.
+// packet encodes the request with sequence number (xid) n, which the response repeats.
 func (r request) packet(n int32) []byte {
 	head := number(number(number(nil, int32(8+len(r.body))), n), r.op)
 	return append(head, r.body...)
 }
 
-// about returns a read request. If watch is 1, the server reports the node's next change.
+// readRequest returns a read request for path. If watch is 1, the server reports the node's next
+// change.
 func about(op int32, path string, watch byte) request {
 	return request{op, append(text(nil, path), watch)}
 }
@@ -81,17 +83,18 @@ const anyVersion = -1
 func remove(path string) request    { return removeAt(path, anyVersion) }
 func set(path, data string) request { return setAt(path, data, anyVersion) }
 
-// removeAt fails unless the node was written this many times.
+// removeAt returns a delete request that fails unless the node's write count equals writes.
 func removeAt(path string, writes int32) request {
 	return request{op: opDelete, body: number(text(nil, path), writes)}
 }
 
-// setAt fails unless the node was written this many times.
+// setAt returns a write request that fails unless the node's write count equals writes.
 func setAt(path, data string, writes int32) request {
 	return request{op: opSet, body: number(text(text(nil, path), data), writes)}
 }
 
-// create returns the request for an empty node. With a login only that user may use it, otherwise everybody.
+// create returns a request that creates an empty node. If login is true, the node's ACL admits only
+// the authenticated user, and otherwise anyone.
 func create(path string, login bool) request {
 	scheme, id := "world", "anyone"
 	if login {
@@ -102,7 +105,7 @@ func create(path string, login bool) request {
 	return request{opCreate, number(text(text(b, scheme), id), plain)}
 }
 
-// multi is a transaction.
+// multi combines requests into a transaction.
 func multi(all ...request) request {
 	var b []byte
 	for _, r := range all {
@@ -111,20 +114,23 @@ func multi(all ...request) request {
 	return request{opMulti, number(append(number(b, -1), 1), -1)}
 }
 
-// greeting asks for a session of half a minute, and logs in.
+// greeting returns the handshake: a request for a session with a 30 s timeout, followed by an
+// authentication request if user is set.
 func greeting(user, password string) []byte {
 	b := number(nil, 45)
-	b = append(b, make([]byte, 4+8)...) // the protocol's version, and the last transaction seen: none, since the servers may have lost it
+	// Send zero as the protocol version, and as the last zxid seen, because the servers may have
+	// lost that transaction.
+	b = append(b, make([]byte, 4+8)...)
 	b = number(b, 30_000)
-	b = text(append(b, make([]byte, 8)...), string(make([]byte, 16))) // a new session
-	b = append(b, 0)                                                  // no read-only session
+	b = text(append(b, make([]byte, 8)...), string(make([]byte, 16))) // zero session ID and password: a new session
+	b = append(b, 0)                                                  // do not accept a read-only session
 	if user != "" {
 		b = append(b, request{opLogin, text(text(number(nil, 0), "digest"), user+":"+password)}.packet(-4)...)
 	}
 	return b
 }
 
-// cutText returns the text at the beginning of an answer, and what follows.
+// cutString splits b into its leading length-prefixed string and the rest.
 func cutText(b []byte) (s, rest []byte) {
 	if len(b) < 4 {
 		return nil, nil
@@ -133,7 +139,7 @@ func cutText(b []byte) (s, rest []byte) {
 	return b[4 : 4+n : 4+n], b[4+n:]
 }
 
-// children returns the names in the answer to opChildren.
+// children returns the names in a response to opChildren.
 func children(body []byte) (names []string) {
 	for rest := body[min(4, len(body)):]; len(rest) > 0; {
 		var name []byte
@@ -143,21 +149,24 @@ func children(body []byte) (names []string) {
 	return names
 }
 
-// mtime is when a node was written, by the leader's clock. The answer ends with 68 bytes about the node.
+// mtime returns the node's modification time on the leader's clock. body must end with the node's
+// 68-byte Stat structure.
 func mtime(body []byte) time.Time {
 	return time.UnixMilli(int64(binary.BigEndian.Uint64(body[len(body)-68+24:]))).UTC()
 }
 
-// writesOf is how often a node was written since it was created. ZooKeeper calls that its version.
+// writesOf returns the node's write count: the number of writes since its creation, which ZooKeeper
+// calls the node's version.
 func writesOf(body []byte) int32 { return int32(binary.BigEndian.Uint32(body[len(body)-68+32:])) }
 
-// result parses the answer to a transaction. On success, the body is that of its last request.
+// result parses the response to a transaction. On success, the returned body ends with the result
+// of the last request.
 func result(a answer) (code, []byte) {
-	const head = 9 // before each request's answer, and at the end
+	const head = 9 // size of the header before each result, and of the terminator
 	if a.code != 0 {
 		return a.code, nil
 	}
-	for b := a.body; len(b) > head && int32(binary.BigEndian.Uint32(b)) == -1; b = b[head+4:] { // these are refusals
+	for b := a.body; len(b) > head && int32(binary.BigEndian.Uint32(b)) == -1; b = b[head+4:] { // type -1 is an error result
 		if c := code(binary.BigEndian.Uint32(b[5:])); c != 0 && c != codeNotTried {
 			return c, nil
 		}

@@ -13,27 +13,33 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A write proves in one transaction that the document still has its version. ZooKeeper can only compare a node's count of
-// writes, which restarts if the node is recreated, and goes back after a restore. So there are three proofs:
+// A write must verify in one transaction that the document still has the expected version.
+// ZooKeeper can compare only a node's write count, which restarts if the node is recreated and goes
+// back after a restore. A write therefore checks three conditions:
 //
-//   - The version ends with that count. It shows that the node was written, by whomever.
-//   - An empty marker beside the node is named by the version: k/nightly.VERSION. Older releases rely on this alone.
-//   - The node of a key has a marker as a child too: k/nightly/VERSION. That one cannot outlive the node. Other documents
-//     have none, since older releases could not delete them then.
+//   - The node's write count equals the number at the end of the version. This detects a write by
+//     any client.
+//   - An empty sibling node, a marker, is named after the version: k/nightly.VERSION. Older
+//     releases check only this condition.
+//   - A key's node also has a marker as a child, which cannot outlive the node: k/nightly/VERSION.
+//     Other documents have no child marker, because older releases could then not delete them.
 //
-// The version in the node's first line is the truth. If a proof fails although that is unchanged, the write mends the markers.
+// The version in the node's first line is authoritative. If a condition fails although that version
+// is unchanged, the write repairs the markers.
 
-// maxTries bounds the writes that fail although the document seems unchanged.
+// maxTries limits the attempts of a write that keeps failing although the document appears
+// unchanged.
 const maxTries = 8
 
-// node is a document with its proofs.
+// node is a document with the write count and markers that a transaction checks.
 type node struct {
 	backends.Item
 	writes  int32
-	markers []string // their paths
+	markers []string // paths of the marker nodes
 }
 
-// isVersion tells a version of any release from the first line of foreign data.
+// isVersion reports whether s is a version that some release of lockrun wrote, as opposed to the
+// first line of another program's data.
 func isVersion(s string) bool {
 	word, count, _ := strings.Cut(s, "-")
 
@@ -45,8 +51,9 @@ func isKey(name string) bool { return strings.HasPrefix(name, "k/") }
 
 func (s *Store) sibling(name, version string) string { return s.path(name) + "." + version }
 
-// expected returns the node as the write of this version left it. Versions of older releases have no count. They get 0,
-// which no document has, so the transaction fails and the node is inspected.
+// expected returns the state in which the write of version left the node. Versions from older
+// releases lack a write count and get 0, which no document has, so the transaction fails and the
+// caller inspects the node.
 func (s *Store) expected(name, version string) node {
 	n := node{Item: backends.Item{Name: name, Version: version}}
 	if version == "" {
@@ -65,7 +72,8 @@ func (s *Store) expected(name, version string) node {
 	return n
 }
 
-// inspect reads a node after a transaction on this version has failed.
+// inspect reads a node's actual write count and markers, for use when those derived from version
+// may be wrong.
 func (s *Store) inspect(ctx context.Context, name, version string) (node, time.Time, error) {
 	at, sibling := s.path(name), s.sibling(name, version)
 	answers, now, err := s.read(ctx, about(opGet, at, 0), about(opChildren, at, 0), about(opExists, sibling, 0))
@@ -87,7 +95,7 @@ func (s *Store) inspect(ctx context.Context, name, version string) (node, time.T
 	switch hasSibling := answers[2].code == 0; {
 	case hasSibling && n.Version == version:
 		n.markers = append(n.markers, sibling)
-	case hasSibling: // it has outlived its node
+	case hasSibling: // a stale marker, left from an earlier version
 		_, err = s.ask(ctx, remove(sibling))
 	}
 
@@ -102,7 +110,7 @@ func (n node) removeMarkers() (steps []request) {
 	return steps
 }
 
-// replacement is the transaction that puts next in the place of old.
+// replacement returns the transaction that replaces old with next.
 func (s *Store) replacement(old node, next backends.Item) request {
 	at := s.path(next.Name)
 
@@ -146,7 +154,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 
 		found, now, err := s.inspect(ctx, name, version)
 		switch {
-		case err != nil, strings.HasPrefix(found.Version, word): // the answer to an earlier try was lost
+		case err != nil, strings.HasPrefix(found.Version, word): // an earlier attempt succeeded, but its response was lost
 			return found.Item, now, err
 		case found.Version != version, version != "" && !isVersion(version):
 			return found.Item, now, backends.ErrConflict
@@ -173,8 +181,9 @@ func (s *Store) removal(n node) request {
 	return multi(append(n.removeMarkers(), removeAt(s.path(n.Name), n.writes))...)
 }
 
-// emptyFolders returns the requests that remove the folders which a deleted document may leave empty. A key's queue goes
-// only with the key: an older release stops waiting if it vanishes at the wrong moment.
+// emptyFolders returns the requests that remove the parent nodes that deleting name may leave
+// empty. A key's queue node is removed only with the key, because an older release stops waiting if
+// that node vanishes at the wrong moment.
 func (s *Store) emptyFolders(name string) (all []request) {
 	kind, rest, _ := strings.Cut(name, "/")
 	switch kind {
@@ -185,7 +194,7 @@ func (s *Store) emptyFolders(name string) (all []request) {
 	}
 
 	for folder := path.Dir(name); strings.Contains(folder, "/"); folder = path.Dir(folder) {
-		all = append(all, removeAt(s.path(folder), 0)) // a folder is never written
+		all = append(all, removeAt(s.path(folder), 0)) // a parent node's write count is always 0
 	}
 
 	return all
@@ -218,7 +227,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 	return s.stuck(name)
 }
 
-// Delete skips a document that is being written at the same moment.
+// Delete implements backends.Store. It skips a document that is being written concurrently.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	found, _, err := s.read(ctx, s.aboutEach(opGet, names)...)
 	if err != nil {
@@ -253,7 +262,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 			continue
 		}
 
-		err := s.Remove(ctx, n.Name, n.Version) // its markers may differ from the expected ones
+		err := s.Remove(ctx, n.Name, n.Version) // the markers may differ from the expected ones
 		if err != nil && !errors.Is(err, backends.ErrConflict) {
 			return err
 		}

@@ -1,13 +1,16 @@
-// Package zookeeper keeps documents as nodes of ZooKeeper.
+// Package zookeeper stores documents as ZooKeeper nodes.
 //
-// The document k/nightly is the node /lockrun/k/nightly. Its first line is its version. write.go says how a write proves
-// that this has not changed.
+// The document k/nightly is the node /lockrun/k/nightly, whose first line is the document's
+// version. write.go explains how a write verifies that the version is unchanged.
 //
-// Only a write reveals the leader's clock. So each question begins with a write of the node /lockrun/clock. It also brings the
-// server that answers up to date, which may be behind the others.
+// Only a write returns the leader's clock, so each read begins with a write to the node
+// /lockrun/clock. That write also brings the connected server up to date, in case it lags behind
+// the leader.
 //
-// The package speaks ZooKeeper's protocol itself. So session, login and first question cost one round trip, while the Go client
-// needs one for each, and waits without regard to contexts. Nothing lives in a session, so it does not matter when one ends.
+// The package implements ZooKeeper's protocol itself, so that opening a session, authenticating and
+// the first read take a single round trip. The Go client library needs one for each step, and
+// ignores contexts while it waits. The store creates no ephemeral nodes, so the end of a session
+// does not affect leases.
 package zookeeper
 
 import (
@@ -23,10 +26,10 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses a ZooKeeper server or ensemble.
 type Store struct {
 	*client
-	name, root string // the root is the path of the URL
+	name, root string // root is the URL's path
 	url        *backends.URL
 	login      bool
 	readOnly   bool
@@ -35,7 +38,7 @@ type Store struct {
 
 const example = "zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun"
 
-// Open does not use the network.
+// Open returns the store for a zookeeper:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "zookeeper"); err != nil {
 		return nil, err
@@ -59,7 +62,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 	named := *u
 	named.Path = root
-	// A server takes any password, and only refuses the requests. The session stays, so a wrong one is not sent again.
+	// ZooKeeper accepts any password, and rejects only the requests that follow. The session stays
+	// open, so a wrong password is not sent again.
 	hello := func() []byte { return greeting(u.User, logins.Current(u).Password) }
 	c := newClient(u.Addrs("2181"), tls, hello, o.WithDefaults().Timeout)
 	return &Store{client: c, name: named.String(), root: root, url: u, login: u.User != "", readOnly: o.ReadOnly}, nil
@@ -67,7 +71,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 
 func (s *Store) Name() string { return s.name }
 
-// Blur implements backends.Blurred. The servers of an ensemble take turns as leader, each with its own clock.
+// Blur implements backends.Blurred. It allows for clock skew between successive leaders of an
+// ensemble.
 func (s *Store) Blur() time.Duration {
 	if s.ensemble.Load() {
 		return max(500*time.Millisecond, s.guess.Blur())
@@ -75,7 +80,9 @@ func (s *Store) Blur() time.Duration {
 	return s.guess.Blur()
 }
 
-// read sends questions behind a write of the clock, so that the answers are not older than the call.
+// read sends the requests after a write to the clock node, so that the responses reflect every
+// write that completed before the call. A read-only store without write permission loses that
+// guarantee, and estimates the time.
 func (s *Store) read(ctx context.Context, questions ...request) ([]answer, time.Time, error) {
 	clock := s.path("clock")
 	answers, err := s.ask(ctx, append([]request{set(clock, "")}, questions...)...)
@@ -100,7 +107,7 @@ func (s *Store) read(ctx context.Context, questions ...request) ([]answer, time.
 
 func (s *Store) path(name string) string { return s.root + "/" + name }
 
-// aboutEach returns the same read request for each name.
+// readRequests returns a read request for each name.
 func (s *Store) aboutEach(op int32, names []string) []request {
 	questions := make([]request, len(names))
 	for i, name := range names {
@@ -110,7 +117,7 @@ func (s *Store) aboutEach(op int32, names []string) []request {
 	return questions
 }
 
-// itemOf returns the document in the answer to opGet.
+// itemOf returns the document in a response to opGet.
 func itemOf(name string, a answer) backends.Item {
 	item := backends.Item{Name: name}
 	if a.code == 0 {
@@ -135,7 +142,8 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return items, now, nil
 }
 
-// List looks into a folder, and then into many of its folders at once. ZooKeeper cannot list a part of a folder.
+// List implements backends.Store. It walks the tree breadth first, reading many nodes per batch.
+// ZooKeeper cannot list only some of a node's children.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	const atOnce = 1000
 
@@ -149,7 +157,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 		}
 
 		for i, name := range some {
-			if strings.HasPrefix(name, prefix) && isVersion(itemOf(name, answers[i]).Version) { // its marker is missing
+			if strings.HasPrefix(name, prefix) && isVersion(itemOf(name, answers[i]).Version) { // a document whose marker is missing
 				names = append(names, name)
 				continue
 			}
@@ -163,7 +171,8 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, nil
 }
 
-// splitByMarker sorts the nodes of a folder into those with a marker beside them, which are documents, and the others.
+// splitByMarker splits the children of folder into those that have a sibling marker, which are
+// documents, and the others. It omits the markers themselves.
 func splitByMarker(folder string, nodes []string) (marked, others []string) {
 	hasMarker := map[string]bool{}
 	for _, child := range nodes {
@@ -184,7 +193,8 @@ func splitByMarker(folder string, nodes []string) (marked, others []string) {
 	return marked, others
 }
 
-// Watch implements backends.Watcher. Only opExists can watch a node that does not exist yet.
+// Watch implements backends.Watcher. It sets the watch with an exists request, the only kind that
+// can watch a node that does not exist yet.
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	changed := s.changes()
 

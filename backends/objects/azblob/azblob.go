@@ -1,4 +1,5 @@
-// Package azblob is package objects for azblob:// alone. It links only the login of Azure.
+// Package azblob is the part of package objects that supports azblob:// URLs. It links only Azure's
+// authentication code.
 package azblob
 
 import (
@@ -7,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
 )
 
-// Open does not use the network.
+// Open returns the store for an azblob:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return bucket.Open(u, o, bucket.Logins{Azure: azureauth.Azure})
 }

@@ -1,4 +1,5 @@
-// Package gcs is package objects for gs:// alone. It links only the login of Google.
+// Package gcs is the part of package objects that supports gs:// URLs. It links only Google's
+// authentication code.
 package gcs
 
 import (
@@ -7,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
 )
 
-// Open does not use the network.
+// Open returns the store for a gs:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return bucket.Open(u, o, bucket.Logins{Google: googleauth.Google})
 }

@@ -1,4 +1,5 @@
-// Package s3 is package objects for s3:// alone. It links only the login of AWS.
+// Package s3 is the part of package objects that supports s3:// URLs. It links only AWS's
+// authentication code.
 package s3
 
 import (
@@ -7,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
 )
 
-// Open does not use the network.
+// Open returns the store for an s3:// URL. It does not use the network.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return bucket.Open(u, o, bucket.Logins{AWS: awsauth.AWS})
 }

@@ -55,7 +55,7 @@ func listAzure(s *Store, p page) request {
 	}
 	if p.start != "" {
 		q.Set("startFrom", p.start)
-		r.header = map[string]string{"X-Ms-Version": "2026-02-06"} // the first that has startFrom
+		r.header = map[string]string{"X-Ms-Version": "2026-02-06"} // the first API version with startFrom
 	}
 
 	r.url = s.bucketURL + "?" + q.Encode()

@@ -1,7 +1,9 @@
-// Package bucket is the store behind package objects, without any vendor's login.
-// It needs conditional writes, which proof.go tries out. dialects.go says what differs.
+// Package bucket implements the store of package objects, without any vendor's authentication code.
+// The store depends on conditional writes, which proof.go verifies. dialects.go describes how the
+// vendors' protocols differ.
 //
-// An object is a random line and then the document. The line gives each write an ETag of its own.
+// An object consists of a random line followed by the document. The random line gives each write a
+// unique ETag.
 package bucket
 
 import (
@@ -18,32 +20,34 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 )
 
-// Store is a backends.Store.
+// Store is a [backends.Store] that uses an object storage bucket.
 type Store struct {
 	*dialect
 	backends.HTTP
 	name, bucket, prefix string
 	base, bucketURL      string
-	vendor               bool // base is AWS, Google or Azure itself
+	vendor               bool // base is AWS, Google or Azure, not a compatible server
 	remover              deleteprobe.Remover
 
-	region, encryption, kmsKey string // of S3
-	location                   string // of a new bucket at Google
-	account                    string // of Azure
+	region, encryption, kmsKey string // S3 only
+	location                   string // GCS only: the location of a new bucket
+	account                    string // Azure only
 
-	proven          atomic.Bool // the server honours conditions
-	provenVersioned atomic.Bool // and did so with versioning turned on
-	bareETags       atomic.Bool // it wants If-Match without quotes
+	proven          atomic.Bool // the server enforces write conditions
+	provenVersioned atomic.Bool // it also does so with versioning enabled
+	bareETags       atomic.Bool // the server needs If-Match without quotes
 }
 
-// Logins are the vendors' logins. Each one links its SDK, so a driver leaves out those that it does not need.
+// Logins holds each vendor's authentication function. Each function links its vendor's SDK, so a
+// driver sets only those that it needs.
 type Logins struct {
 	AWS    func(u *backends.URL, service string) (cloudauth.AWSService, error)
 	Google func(file, scope, quotaProject string) backends.Login
 	Azure  func(account string) (l backends.Login, endpoint string)
 }
 
-// Open does not use the network.
+// Open returns the store for u, whose scheme must have a function in logins. It does not use the
+// network.
 func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, error) {
 	has := map[string]bool{"s3": logins.AWS != nil, "gs": logins.Google != nil, "azblob": logins.Azure != nil}
 	if !has[u.Scheme] {
@@ -69,7 +73,7 @@ func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, e
 		return nil, u.Wrong("the URL must name exactly one bucket", d.example)
 	case s.base != "" && cloudauth.Host(s.base) == "":
 		return nil, u.Wrong("endpoint is not a valid URL", "endpoint=https://host:port")
-	case len(s.prefix) > 150: // a name in it may have 850 bytes, and an object's 1024
+	case len(s.prefix) > 150: // object names are limited to 1024 bytes, and document names to 850
 		return nil, u.Wrong("the prefix is longer than 150 bytes", d.example)
 	}
 
@@ -132,7 +136,8 @@ func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends
 	return s.Do(ctx, r.method, r.url, r.header, r.body, expected...)
 }
 
-// blameLength explains an error that has no remedy yet. S3 clones keep objects as files, whose names have 255 bytes.
+// explainLongName adds a remedy to err if it has none and name may be too long. S3-compatible
+// servers store objects as files, whose names are limited to 255 bytes.
 func (s *Store) blameLength(name string, err error) error {
 	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
 
@@ -169,7 +174,9 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return backends.LoadEach(ctx, names, s.read)
 }
 
-// Swap has the server prove its conditions before a key's first document, and whenever its answer gives a reason.
+// Swap implements backends.Store. It makes sure that the server enforces write conditions before it
+// creates a key's document. It checks again if the server rejects a true condition, or turns out to
+// have versioning enabled.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	isKey := strings.HasPrefix(name, "k/")
 	if isKey && version == "" {
@@ -180,7 +187,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 
 	w, err := s.write(ctx, name, version, data, s.bareETags.Load())
 	if w.refusedTrueCondition {
-		err = s.prove(ctx) // which finds out how this server spells ETags
+		err = s.prove(ctx) // also detects whether the server needs unquoted ETags
 		if err == nil {
 			w, err = s.write(ctx, name, version, data, s.bareETags.Load())
 		}
@@ -193,16 +200,17 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return w.found, w.now, err
 }
 
-// written is the result of a write, also of one that was refused.
+// written is the result of a write, whether it succeeded or was rejected.
 type written struct {
 	found                backends.Item
 	now                  time.Time
-	versioned            bool // the server is an S3 clone, and keeps old versions
+	versioned            bool // an S3-compatible server with versioning enabled
 	refusedTrueCondition bool
-	refusal              error // in the server's words, unless the version has changed
+	refusal              error // the server's error; nil if the document's version has changed
 }
 
-// write is Swap without any proof. With bare, it sends the version without quotes.
+// write is Swap without the check of the server. If bare is true, it sends the version without
+// quotes.
 func (s *Store) write(ctx context.Context, name, version string, data []byte, bare bool) (written, error) {
 	_, body := backends.Stamp(data)
 	if s.provenVersioned.Load() {
@@ -233,7 +241,8 @@ func spell(version string, bare bool) string {
 	return version
 }
 
-// refused tells a lost race from the many other meanings of the same statuses.
+// refused reads the document after a rejected write, to distinguish a conflict from the many other
+// errors that have the same status codes.
 func (s *Store) refused(ctx context.Context, name, version string, a *backends.Answer) (w written, err error) {
 	w.found, w.now, err = s.read(ctx, name)
 	if err != nil {
@@ -247,7 +256,8 @@ func (s *Store) refused(ctx context.Context, name, version string, a *backends.A
 	w.refusedTrueCondition = a.Status == 412
 	w.refusal = s.Fail(a)
 
-	// The winner's object may have been deleted since. Only a proof tells that from a policy.
+	// A create may have conflicted with an object that has since been deleted. Only prove can
+	// distinguish that from a policy that forbids the write.
 	code, _ := a.Reason()
 	if version == "" && (a.Status == 412 || code == "BlobAlreadyExists") {
 		return w, backends.ErrConflict
@@ -280,10 +290,11 @@ func (s *Store) removeIf(ctx context.Context, name, version string) error {
 	return deleteprobe.Refused(ctx, s, name)
 }
 
-// Init implements backends.Initer. It looks first: in us-east-1, creating a bucket again resets its ACLs.
+// Init implements backends.Initer. It first checks whether the bucket exists, because in us-east-1
+// creating an existing bucket resets its ACLs.
 func (s *Store) Init(ctx context.Context) error {
 	maybeMissing := []int{404}
-	if s.dialect == &azure { // the right to create containers does not include the right to look into them
+	if s.dialect == &azure { // permission to create containers does not include permission to list their blobs
 		maybeMissing = append(maybeMissing, 403)
 	}
 
@@ -306,7 +317,7 @@ func (s *Store) createBucket(ctx context.Context) error {
 	case a.Status < 300 || code == "BucketAlreadyOwnedByYou" || code == "ContainerAlreadyExists":
 		return nil
 	case a.Status == 409:
-		_, err = s.look(ctx) // it is somebody else's, unless we may read it
+		_, err = s.look(ctx) // the bucket exists, but may belong to someone else
 		return err
 	}
 
@@ -318,7 +329,8 @@ func (s *Store) createBucket(ctx context.Context) error {
 	return err
 }
 
-// creationRemedy replaces the usual one, which names the rights of a job.
+// creationRemedy returns the remedy for a failure to create the bucket. The usual remedy would list
+// only the permissions that a job needs.
 func (s *Store) creationRemedy() string {
 	if s.dialect == &gcs && googleProject() == "" {
 		return "set GOOGLE_CLOUD_PROJECT to the project for the new bucket"

@@ -7,21 +7,22 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 )
 
-// dialect is what differs between the clouds. Names are those of objects, with the prefix. Version "" means that there
-// must be no object.
+// dialect holds everything that differs between the vendors' protocols. Its functions take object
+// names, which include the store's prefix. For put, the version "" means that the object must not
+// exist.
 type dialect struct {
 	example    string
-	parameters []string // of the URL
+	parameters []string // additional URL parameters
 	rights     string
 	never      string // a version that no object has
 	open       func(s *Store, u *backends.URL, logins Logins) error
 	get        func(s *Store, name string) request
 	put        func(s *Store, name, version string, body []byte) request
-	remove     func(s *Store, name, version string) request // whatever its version for ""
+	remove     func(s *Store, name, version string) request // unconditional if version is ""
 	list       func(s *Store, p page) request
 	version    func(a *backends.Answer) string
-	create     func(s *Store) request // of the bucket
-	plan       func(s *Store) string  // the command that does the same
+	create     func(s *Store) request // creates the bucket
+	plan       func(s *Store) string  // the CLI command that creates the bucket
 }
 
 var dialects = map[string]*dialect{"s3": &s3, "gs": &gcs, "azblob": &azure}
@@ -32,7 +33,7 @@ type request struct {
 	body        []byte
 }
 
-// S3 and Azure share these, since both use the conditions of plain HTTP.
+// S3 and Azure share the following functions, because both use standard HTTP conditional requests.
 
 func etag(a *backends.Answer) string { return a.Header.Get("ETag") }
 

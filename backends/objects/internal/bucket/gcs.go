@@ -41,7 +41,8 @@ func openGCS(s *Store, u *backends.URL, logins Logins) error {
 	return nil
 }
 
-// emulatorGCS returns the endpoint that the environment names, or "". As for Google's clients, its scheme is optional.
+// emulatorGCS returns the endpoint in STORAGE_EMULATOR_HOST, or "". As with Google's client
+// libraries, the scheme is optional.
 func emulatorGCS() string {
 	host := strings.TrimSuffix(os.Getenv("STORAGE_EMULATOR_HOST"), "/")
 	if host == "" || strings.Contains(host, "://") {
@@ -87,7 +88,7 @@ func generation(a *backends.Answer) string {
 	}
 
 	var object struct{ Generation string }
-	_ = json.Unmarshal(a.Body, &object) // without a generation the next write fails
+	_ = json.Unmarshal(a.Body, &object) // an empty generation makes the next write fail
 
 	return object.Generation
 }

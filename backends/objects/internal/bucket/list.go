@@ -13,14 +13,14 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/listing"
 )
 
-// maxPage is the most names that all the clouds return at once.
+// maxPage is the largest page size that all three vendors support.
 const maxPage = 1000
 
-// page asks for a part of a listing.
+// page holds the parameters of one list request.
 type page struct {
 	prefix string
-	start  string // earlier names are not needed; some servers send them all the same
-	token  string // from the page before
+	start  string // where to start; some servers return earlier names anyway
+	token  string // continuation token from the previous page
 	size   int
 }
 
@@ -33,7 +33,8 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return listing.Pager{Scan: s.scan, Misplaced: s.misplaced}.ListFrom(ctx, prefix, after, limit)
 }
 
-// misplaced allows for servers with real folders, like SeaweedFS and Azure Data Lake. They list a/x before a-b.
+// misplaced implements listing.Pager.Misplaced. Servers with real directories, such as SeaweedFS
+// and Azure Data Lake, list a/x before a-b.
 func (s *Store) misplaced(_ context.Context, prefix, after, last string) ([]string, error) {
 	if s.vendor && s.dialect != &azure {
 		return nil, nil
@@ -44,12 +45,13 @@ func (s *Store) misplaced(_ context.Context, prefix, after, last string) ([]stri
 
 // scan reads pages until it has at least limit names that are greater than after.
 func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
-	p := page{prefix: s.prefix + prefix, size: min(limit, maxPage-1) + 1} // Google and Azure include the start
+	p := page{prefix: s.prefix + prefix, size: min(limit, maxPage-1) + 1} // Google and Azure also return p.start itself
 	if after != "" {
 		p.start = s.prefix + after
 	}
 
-	// SeaweedFS loses names if it goes on inside the folder s/a/ under the prefix s/a. So S3 clones get the prefix s/.
+	// SeaweedFS omits names if a listing with the prefix s/a resumes inside the directory s/a/, so
+	// widen the prefix to s/ on S3-compatible servers.
 	folder := prefix[:strings.LastIndex(prefix, "/")+1]
 	widen := s.dialect == &s3 && !s.vendor && folder != prefix
 
@@ -62,7 +64,7 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 		switch {
 		case err != nil:
 			return nil, err
-		case a.Status == 400 && p.start != "": // not every Azure cloud takes one
+		case a.Status == 400 && p.start != "": // some Azure clouds reject startFrom
 			p.prefix, p.start, widen = s.prefix+prefix, "", false
 			continue
 		case a.Status == 400:
@@ -78,7 +80,7 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 			if name > after && !strings.HasPrefix(name, prefix) {
 				return names, nil
 			}
-			if name > after && !strings.HasSuffix(name, "/") { // consoles mark a folder with such an object
+			if name > after && !strings.HasSuffix(name, "/") { // skip the directory placeholders that web consoles create
 				names = append(names, name)
 			}
 		}
@@ -124,7 +126,8 @@ func parseListing(body []byte) (objects []string, next string, err error) {
 	return objects, answer.Next + answer.Token, nil
 }
 
-// look lists one object. That needs no right that a job does not have.
+// listOne lists one object. It tests access to the bucket using only permissions that jobs need
+// anyway.
 func (s *Store) look(ctx context.Context, expected ...int) (*backends.Answer, error) {
 	return s.send(ctx, s.list(s, page{prefix: s.prefix + "k/", size: 1}), expected...)
 }

@@ -9,21 +9,25 @@ import (
 )
 
 const (
-	// mark is an object that says that somebody has proven the server's conditions. Older releases trust it anywhere.
+	// proofMarker is the name of an object that records that the server passed prove. Older
+	// releases trust this marker on any server.
 	mark     = "conditions"
 	markText = "The server refuses a write whose condition does not hold.\n"
 
-	// trialPrefix begins the names of the objects on which conditions are tried out.
+	// trialPrefix is the name prefix of the temporary objects that are used to test conditions.
 	trialPrefix = "trial-"
 
-	// versionedStamp begins an object's random line once the conditions were proven with versioning turned on. Ceph has
-	// ignored them in such buckets only. The stamp saves later runs the proof.
+	// versionedStamp is prepended to an object's random line once prove has passed with versioning
+	// enabled, so that later runs can skip that check. Ceph has been known to ignore conditions
+	// only in versioned buckets.
 	versionedStamp = "versioned-"
 
 	needConditions = "use a server that supports If-Match and If-None-Match; on Ceph, use a bucket without versioning"
 )
 
-// proveOnce trusts the mark only at a vendor. Elsewhere a setting of the bucket, or an upgrade, may have outdated it.
+// proveOnce calls prove unless the server has already passed. It trusts proofMarker only on AWS,
+// Google and Azure, because on other servers a bucket setting or an upgrade may have invalidated
+// the result.
 func (s *Store) proveOnce(ctx context.Context) error {
 	if s.proven.Load() {
 		return nil
@@ -44,17 +48,19 @@ func (s *Store) proveOnce(ctx context.Context) error {
 	if err := s.prove(ctx); err != nil {
 		return err
 	}
-	_, _ = s.write(ctx, mark, found.Version, []byte(markText), false) // without it, the next key repeats the proof
+	_, _ = s.write(ctx, mark, found.Version, []byte(markText), false) // on failure, a later run repeats the check
 
 	return nil
 }
 
-// prove makes sure that true conditions pass and false ones do not. A server that ignores them would grant a lease to
-// everybody, and one that refuses all would never renew it.
+// prove verifies that the server accepts writes whose condition is true and rejects the others. A
+// server that ignored conditions would grant a lease to every client, and one that rejected all of
+// them would never renew a lease.
 func (s *Store) prove(ctx context.Context) error {
 	name := trialPrefix + rand.Text()
 
-	// Nobody else writes this object, so a conflict means that a request was repeated after it had passed.
+	// No other client writes this object, so a conflict means that a successful request was
+	// retried.
 	first, err := s.write(ctx, name, "", nil, false)
 	if first.refusal != nil {
 		return first.refusal
@@ -62,11 +68,11 @@ func (s *Store) prove(ctx context.Context) error {
 	if err != nil && !errors.Is(err, backends.ErrConflict) {
 		return err
 	}
-	defer func() { _ = s.Delete(ctx, name) }() // nobody reads it if it stays
+	defer func() { _ = s.Delete(ctx, name) }() // a leftover object is harmless
 
 	stale := first.found.Version
 	second, err := s.write(ctx, name, stale, nil, false)
-	bare := second.refusedTrueCondition // Ceph compares the quotes too
+	bare := second.refusedTrueCondition // Ceph treats the quotes as part of the ETag
 	if bare {
 		_, err = s.write(ctx, name, stale, nil, true)
 	}
@@ -81,7 +87,7 @@ func (s *Store) prove(ctx context.Context) error {
 			return err
 		}
 		if a.Status < 300 {
-			_ = s.Delete(ctx, mark) // so that older releases look again too
+			_ = s.Delete(ctx, mark) // make older releases repeat the check too
 			return backends.Permanent("the server ignores write conditions, so it could grant the same lease to several hosts",
 				needConditions)
 		}
@@ -94,7 +100,7 @@ func (s *Store) prove(ctx context.Context) error {
 	return nil
 }
 
-// Doctor implements backends.Doctor. It always repeats the proof.
+// Doctor implements backends.Doctor. It always retests the server's conditional writes.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := s.prove(ctx)
 	writes := backends.Checked(s, "conditional writes", "the server enforces write conditions", err)
@@ -118,7 +124,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	}
 }
 
-// checkLostObject sends a heartbeat for an object that does not exist.
+// checkLostObject checks that the server rejects a conditional update of a missing object, as when
+// a deleted lease is renewed.
 func (s *Store) checkLostObject(ctx context.Context, name string) backends.Check {
 	const what = "lost data"
 

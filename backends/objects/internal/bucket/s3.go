@@ -49,7 +49,7 @@ func openS3(s *Store, u *backends.URL, logins Logins) error {
 	s.TLS, s.Login = service.TLS, service.Login
 
 	s.bucketURL = s.base + "/" + s.bucket
-	if host := cloudauth.Host(s.base); strings.HasPrefix(host, "s3-fips.") { // these want the bucket in the host
+	if host := cloudauth.Host(s.base); strings.HasPrefix(host, "s3-fips.") { // FIPS endpoints need virtual-hosted URLs
 		s.bucketURL = "https://" + s.bucket + "." + host
 	}
 
@@ -59,7 +59,7 @@ func openS3(s *Store, u *backends.URL, logins Logins) error {
 func putS3(s *Store, name, version string, body []byte) request {
 	r := putObject(s, name, version, body)
 
-	sum := md5.Sum(body) // a bucket with Object Lock demands a checksum
+	sum := md5.Sum(body) // Object Lock requires a checksum
 	r.header["Content-MD5"] = base64.StdEncoding.EncodeToString(sum[:])
 
 	if s.encryption != "" {
@@ -85,7 +85,7 @@ func listS3(s *Store, p page) request {
 
 func createS3(s *Store) request {
 	r := request{method: "PUT", url: s.bucketURL}
-	if s.region != "us-east-1" { // which must not be named
+	if s.region != "us-east-1" { // S3 rejects us-east-1 as a location constraint
 		location := "<LocationConstraint>" + html.EscapeString(s.region) + "</LocationConstraint>"
 		r.body = []byte("<CreateBucketConfiguration>" + location + "</CreateBucketConfiguration>")
 	}

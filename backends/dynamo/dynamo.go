@@ -70,6 +70,7 @@ const never = "never"
 // Billed implements backends.Metered.
 func (s *Store) Billed() bool { return cloudauth.IsVendor(s.url) }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return "dynamodb://" + s.table }
 
 const notOurs = "use another table, because this table does not have lockrun's schema"
@@ -122,6 +123,7 @@ func hasCode(a *backends.Answer, want string) bool {
 	return strings.HasSuffix(code, want)
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	found, now, err := s.get(ctx, names[:1]) // the first document must be read before the others
 	if err == nil && len(names) > 1 {
@@ -169,6 +171,7 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 	return found, now, nil
 }
 
+// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	is = backends.Item{Name: name, Version: rand.Text(), Data: data}
 	full := key(name)
@@ -194,6 +197,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return backends.Conflict(ctx, s, name) // the item is missing, or the server did not return it
 }
 
+// List implements backends.Store.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.ListFrom(ctx, prefix, "", math.MaxInt)
 }
@@ -236,6 +240,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	}
 }
 
+// Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return backends.Each(len(names), func(i int) error {
 		_, err := s.ask(ctx, "DeleteItem", object{"TableName": s.target, "Key": key(names[i])}, new(any))

@@ -67,10 +67,11 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return s, nil
 }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
 // all sends a request of the given kind for each name, in transactions of at most 128 requests,
-// which is etcd's limit.
+// which is etcd's default limit.
 func (s *Store) all(ctx context.Context, kind string, names []string) (found []backends.Item, first time.Time, err error) {
 	for some := range slices.Chunk(names, 128) {
 		requests := make([]object, len(some))
@@ -106,6 +107,7 @@ func (s *Store) items(r *reply) (all []backends.Item) {
 	return all
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	if len(names) == 1 { // avoid a transaction, which the gateway converts more slowly
 		r, now, err := s.ask(ctx, "range", object{"key": []byte(s.prefix + names[0])})
@@ -116,6 +118,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return backends.InOrder(names, found), now, err
 }
 
+// Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	_, _, err := s.all(ctx, "request_delete_range", names)
 	return err
@@ -144,6 +147,7 @@ func (s *Store) ifVersion(ctx context.Context, key []byte, version string, reque
 	return s.ask(ctx, "txn", object{"compare": conditions, "success": []object{request}, "failure": []object{read}})
 }
 
+// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	return s.swap(ctx, name, version, data)
 }

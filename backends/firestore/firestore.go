@@ -145,6 +145,7 @@ func (s *Store) help(emulator bool, status int, code string) string {
 	return ""
 }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
 // Billed implements backends.Metered.
@@ -202,6 +203,7 @@ func (s *Store) ask(ctx context.Context, what string, body, into any, expected .
 	return a, err
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	ids := make([]string, len(names))
 	for i, name := range names {
@@ -223,6 +225,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return backends.InOrder(names, items), r[0].Time, nil
 }
 
+// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	was := object{"updateTime": version}
 	if version == "" {
@@ -251,6 +254,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 // maxWrites is the maximum number of deletes in one commit.
 const maxWrites = 500
 
+// Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	for batch := range slices.Chunk(names, maxWrites) {
 		var writes []object

@@ -15,6 +15,7 @@ const (
 	digits     = "0123456789"
 )
 
+// List implements backends.Store.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.scan(ctx, prefix, "", math.MaxInt)
 }

@@ -231,6 +231,7 @@ func (r *record) item(name string) backends.Item {
 	return backends.Item{Name: name, Version: fmt.Sprintf("%d-%s", r.at, r.ID), Data: r.data}
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	err = s.exclusive(ctx, func() error {
 		wrote := true
@@ -284,6 +285,7 @@ func (s *Store) upkeep(ctx context.Context, names []string, now time.Time) error
 	return err
 }
 
+// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	data = append([]byte{}, data...)
 	err = s.exclusive(ctx, func() error {
@@ -325,7 +327,8 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(string) bool) (is backends.Item, now time.Time, err error) {
 	if s.clock.IsZero() { // a change must carry the leader's time
 		_, err = s.look(ctx)
-	} else if time.Since(s.looked) > 50*time.Millisecond { // readers must check each record that the writer missed
+	} else if time.Since(s.looked) > 50*time.Millisecond {
+		// Refresh the view, because readers must check each record that the writer missed.
 		_, err = s.sync(ctx, nil)
 	}
 	for id := ""; err == nil; {
@@ -350,6 +353,7 @@ func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(st
 	return is, now, err
 }
 
+// Close implements backends.Store.
 func (s *Store) Close() error {
 	s.end()
 

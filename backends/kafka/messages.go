@@ -177,8 +177,8 @@ func (r *packer) ReadRecord() (*protocol.Record, error) {
 
 	header, err := json.Marshal(r.mark)
 	p := &protocol.Record{Time: r.time, Value: protocol.NewBytes(r.data), Headers: []protocol.Header{{Key: "lockrun", Value: header}}}
-	// Only changes get a key. A compacted topic, which would lose documents, therefore rejects the
-	// other records.
+	// Only changes and fillers get a key. A compacted topic, which would lose documents, therefore
+	// rejects the other records.
 	if r.name != "" {
 		p.Key = protocol.NewBytes([]byte(r.name))
 	}

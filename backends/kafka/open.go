@@ -99,4 +99,5 @@ func checkURL(u *backends.URL) error {
 	return nil
 }
 
+// Name implements backends.Store.
 func (t *target) Name() string { return t.name }

@@ -32,8 +32,8 @@ func retentionOf(settings map[string]string) *retention {
 }
 
 // Retention returns how long the topic keeps a record, or 0 if that is unlimited or unknown, and
-// whether the topic also has a size limit. Package lease rejects leases and pauses that would
-// outlast the retention.
+// whether the topic also has a size limit. Package lease rejects an operation for which the
+// retention is too short.
 func (s *Store) Retention() (age time.Duration, bySize bool) {
 	if r := s.retention.Load(); r != nil {
 		return r.age, r.bySize

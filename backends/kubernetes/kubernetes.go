@@ -103,6 +103,7 @@ func (s *Store) Close() error {
 	return s.HTTP.Close()
 }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
 // Warning returns a one-line warning with a remedy if the user may have meant another cluster, and
@@ -297,6 +298,7 @@ func (s *Store) read(ctx context.Context, name string) (is backends.Item, now ti
 	return l.item(name), a.Now, nil
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	return backends.LoadEach(ctx, names, s.read)
 }
@@ -372,6 +374,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 	return err
 }
 
+// Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return backends.Each(len(names), func(i int) error {
 		_, err := s.ask(ctx, "DELETE", "/lockrun."+id(names[i]), nil, new(any), 404)
@@ -406,7 +409,7 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 		return err
 	}
 	defer events.Close()
-	if _, err = events.Read(make([]byte, 1)); err == io.EOF { // the server closes a watch after a few minutes
+	if _, err = events.Read(make([]byte, 1)); err == io.EOF { // the server closes each watch after a timeout
 		return nil
 	}
 	return backends.Unreachable(ctx, s.cluster.Server, err)

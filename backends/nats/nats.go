@@ -79,8 +79,10 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return s, nil
 }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
+// Close implements backends.Store.
 func (s *Store) Close() error {
 	s.closed.Store(true)
 	s.conn.Load().Close()
@@ -190,6 +192,7 @@ func (s *Store) replace(l link, name, version string, value []byte) (found backe
 	}
 }
 
+// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	mine, value := backends.Stamp(data)
 

@@ -155,7 +155,7 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		case number == due:
 			due++
 			c.answered(a)
-		case number > 0: // ignore -2 and -4, the responses to ping and authentication
+		case number > 0: // not -2 or -4, the responses to ping and authentication
 			return errOutOfTurn
 		}
 	}

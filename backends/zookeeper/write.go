@@ -126,6 +126,7 @@ func (s *Store) replacement(old node, next backends.Item) request {
 	return multi(append(steps, setAt(at, next.Version+"\n"+string(next.Data), old.writes))...)
 }
 
+// Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	word, old := rand.Text(), s.expected(name, version)
 
@@ -181,7 +182,7 @@ func (s *Store) removal(n node) request {
 	return multi(append(n.removeMarkers(), removeAt(s.path(n.Name), n.writes))...)
 }
 
-// emptyFolders returns the requests that remove the parent nodes that deleting name may leave
+// emptyFolders returns the requests that remove the directory nodes that deleting name may leave
 // empty. A key's queue node is removed only with the key, because an older release stops waiting if
 // that node vanishes at the wrong moment.
 func (s *Store) emptyFolders(name string) (all []request) {
@@ -194,7 +195,7 @@ func (s *Store) emptyFolders(name string) (all []request) {
 	}
 
 	for folder := path.Dir(name); strings.Contains(folder, "/"); folder = path.Dir(folder) {
-		all = append(all, removeAt(s.path(folder), 0)) // a parent node's write count is always 0
+		all = append(all, removeAt(s.path(folder), 0)) // a directory's write count is always 0, unlike a document's
 	}
 
 	return all

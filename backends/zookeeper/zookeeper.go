@@ -69,6 +69,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	return &Store{client: c, name: named.String(), root: root, url: u, login: u.User != "", readOnly: o.ReadOnly}, nil
 }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
 // Blur implements backends.Blurred. It allows for clock skew between successive leaders of an
@@ -128,6 +129,7 @@ func itemOf(name string, a answer) backends.Item {
 	return item
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	answers, now, err := s.read(ctx, s.aboutEach(opGet, names)...)
 	if err != nil {

@@ -91,6 +91,7 @@ func Open(u *backends.URL, o backends.Options, logins Logins) (backends.Store, e
 	return s, nil
 }
 
+// Name implements backends.Store.
 func (s *Store) Name() string { return s.name }
 
 // Billed implements backends.Metered.
@@ -136,7 +137,7 @@ func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends
 	return s.Do(ctx, r.method, r.url, r.header, r.body, expected...)
 }
 
-// explainLongName adds a remedy to err if it has none and name may be too long. S3-compatible
+// explainLongName adds a remedy to err if it has none and name may be too long. Some S3-compatible
 // servers store objects as files, whose names are limited to 255 bytes.
 func (s *Store) blameLength(name string, err error) error {
 	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
@@ -170,6 +171,7 @@ func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time
 	return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
 }
 
+// Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	return backends.LoadEach(ctx, names, s.read)
 }
@@ -266,6 +268,7 @@ func (s *Store) refused(ctx context.Context, name, version string, a *backends.A
 	return w, w.refusal
 }
 
+// Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return backends.Each(len(names), func(i int) error {
 		_, err := s.send(ctx, s.remove(s, s.prefix+names[i], ""), 404)

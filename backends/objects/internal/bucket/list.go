@@ -24,6 +24,7 @@ type page struct {
 	size   int
 }
 
+// List implements backends.Store.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.scan(ctx, prefix, "", math.MaxInt)
 }

@@ -48,7 +48,7 @@ func (s *Store) proveOnce(ctx context.Context) error {
 	if err := s.prove(ctx); err != nil {
 		return err
 	}
-	_, _ = s.write(ctx, mark, found.Version, []byte(markText), false) // on failure, a later run repeats the check
+	_, _ = s.write(ctx, mark, found.Version, []byte(markText), false) // on failure, the next run on a new key repeats the check
 
 	return nil
 }

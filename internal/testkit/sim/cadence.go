@@ -2,7 +2,7 @@ package sim
 
 import "time"
 
-// The schedules that are drawn.
+// The schedules that the generator uses.
 const (
 	everyTenSeconds      = "*/10 * * * * *"
 	everyMinute          = "* * * * *"
@@ -13,7 +13,8 @@ const (
 	everySixHours        = "0 */6 * * *"
 )
 
-// cadence is a schedule as the judge knows it, without a parser. Its times count from the epoch.
+// cadence describes a schedule without lockrun's cron parser: the interval between ticks, and the
+// time from the epoch to the first tick.
 type cadence struct {
 	every time.Duration
 	first time.Duration
@@ -29,18 +30,18 @@ var cadences = map[string]cadence{
 	everySixHours:        {every: 6 * time.Hour},
 }
 
-// cadenceOf returns the zero cadence for a schedule that is not drawn.
+// cadenceOf returns the zero cadence for an unknown schedule.
 func cadenceOf(schedule string) cadence { return cadences[schedule] }
 
-// lastTick returns the latest tick that has come at that time.
+// lastTick returns the latest tick at or before t.
 func (c cadence) lastTick(t time.Duration) time.Duration {
 	return epoch.Add(t-c.first).Truncate(c.every).Sub(epoch) + c.first
 }
 
-// early is how long before a tick a start may come, and still count as that tick's.
+// early returns how long before a tick a run may start and still belong to that tick.
 func (c cadence) early() time.Duration { return min(c.every/4, time.Minute) }
 
-// tickOfStart returns the tick that names a run.
+// tickOfStart returns the tick that a run belongs to, given its start time.
 func (c cadence) tickOfStart(start time.Duration) time.Duration {
 	return c.lastTick(start + c.early() - 1)
 }

@@ -8,14 +8,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges that a second start, a half-done job and a crash each reach a person.
+// This file checks that the user is notified of repeated starts, half-done jobs and crashes.
 
-// interrupted reports whether the job has started, and its host or lease has ended it.
+// interrupted reports whether the job started, and was then ended by a fault of its host or by the
+// loss of its lease.
 func (j *job) interrupted() bool {
 	return j.r.started() && j.outcome != backends.Succeeded && !j.conclusive()
 }
 
-// lastAttemptBefore returns the run whose job had this run id last, and whether the store must know that as clearly.
+// lastAttemptBefore returns the last run before r that started a job with r's run id. isClear is
+// false if the store may have a different view of that attempt.
 func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear bool) {
 	isClear = !r.outage && !w.mayRerun(r) && len(w.plan.Stores) == 1 && w.plan.Keep == 0
 
@@ -46,12 +48,14 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 		}
 	}
 
-	const recalled = 4 // the manual says that only the latest runs are known by their hosts
+	// According to the manual, the store remembers the hosts of only the latest runs.
+	const recalled = 4
 	limits := slices.Concat(w.markLimits(last, span{0, r.asking().to}), w.leaseLimits(last, r.asking().to), w.leaseLimits(r, r.asking().to))
 	return last, isClear && newer <= recalled && firstOf(limits) == "" && r.life.from-last.life.to < historyAge-day
 }
 
-// judgeSecondStart checks the warning of a run that has started, and the words of one that has no attempt left.
+// checkSecondStart checks the warning of a run that repeats an interrupted attempt, and the message
+// of a run that has no attempt left.
 func (w *world) judgeSecondStart(r *run, rivals []*run) {
 	if r.RunID == "" {
 		return
@@ -60,7 +64,7 @@ func (w *world) judgeSecondStart(r *run, rivals []*run) {
 	last, isClear := w.lastAttemptBefore(r, rivals)
 	isClear = isClear && !r.Old && !(r.troubled() && r.bid)
 	repeatsInterrupted := last != nil && last.job.interrupted()
-	reportedInTime := last != nil && last.releasedAt < r.earliestGrant() // until its report, a job counts as interrupted
+	reportedInTime := last != nil && last.releasedAt < r.earliestGrant() // a job counts as interrupted until its result is reported
 
 	switch {
 	case !isClear:
@@ -79,7 +83,8 @@ func (w *world) judgeSecondStart(r *run, rivals []*run) {
 	}
 }
 
-// judgeCrashes counts how often the hook problem has heard of each crash. Each key must have had a run after the faults.
+// checkCrashes checks that each crash fired the problem hook exactly once. Call it only when every
+// key has had a run after the faults, because crashes are discovered by later runs.
 func (w *world) judgeCrashes() {
 	for _, r := range w.runs {
 		rivals := w.rivalsOf(r)
@@ -93,7 +98,8 @@ func (w *world) judgeCrashes() {
 			}
 		}
 
-		// A run that asks at the wrong moment may take the news with it, or find it a second time.
+		// A run that fails at the wrong moment may discover a crash without reporting it, or may
+		// discover the crash a second time.
 		unreliable := func(o *run) bool {
 			return o.life.to > r.life.from && o.whole == nil && (o.troubled() || o.Old || o.Script || o.outage)
 		}
@@ -113,9 +119,10 @@ func (w *world) judgeCrashes() {
 	}
 }
 
-// judgePromptHooks checks that the hooks of a job's end have not waited for a late report.
+// checkPromptHooks checks that the hooks for a job's outcome did not wait for a delayed report to
+// the store.
 func (w *world) judgePromptHooks(r *run) {
-	const lastRequests = time.Minute // one to each store, and for the key's health
+	const lastRequests = time.Minute // one request per store, plus the key's health check
 
 	i := slices.IndexFunc(r.events, func(f fired) bool { return string(f.event) == string(r.job.outcome) })
 	if i < 0 || r.frozen.from != never {

@@ -9,9 +9,10 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges --attempts, and what a run does whose store is down at its start.
+// This file checks --attempts, and the behavior of a run whose store is down when the run starts.
 
-// judgeAttempts counts the jobs of the same run id that were granted before this one.
+// checkAttempts compares r's attempt number and --attempts limit with the number of earlier starts
+// of its run id.
 func (w *world) judgeAttempts(r *run, rivals []*run) {
 	if !r.started() || r.outage {
 		return
@@ -34,8 +35,8 @@ func (w *world) judgeAttempts(r *run, rivals []*run) {
 	}
 }
 
-// miscounted applies if the main store has granted a start of the run id, up to that of r, while it had lost an earlier one.
-// The two then have the same number.
+// miscounted applies if the main store granted an attempt of the run id, no later than r's, after
+// losing its record of the earlier attempt. Two attempts then have the same number.
 func (w *world) miscounted(earlier, r *run, rivals []*run) limit {
 	return limitIf(slices.ContainsFunc(append(slices.Clone(rivals), r), func(o *run) bool {
 		granting := o.granting(earlier)
@@ -48,8 +49,8 @@ func (w *world) miscounted(earlier, r *run, rivals []*run) limit {
 	}), dataLoss)
 }
 
-// mayBeSpent reports whether other runs may have used up the attempts of this one. One with a fault may have had a lease
-// that it never heard of, or could not give back.
+// mayBeSpent reports whether the attempts of r's run id may have been used up. A run with a fault
+// may have used attempts on leases whose grant it never received, or that it failed to release.
 func (w *world) mayBeSpent(r *run, rivals []*run) bool {
 	starts := 0
 	for _, o := range rivals {
@@ -71,10 +72,10 @@ func (w *world) mayBeSpent(r *run, rivals []*run) bool {
 	return spent && r.Replace
 }
 
-// awaitsStore reports whether the run is to wait for a store that is down.
+// awaitsStore reports whether r must wait for a store that is down.
 func (w *world) awaitsStore(r *run) bool { return (r.Wait > 0 || r.Standby > 0) && !w.mayGoOn(r) }
 
-// nextTick returns when the tick after that of the run's start comes, or never.
+// nextTick returns the time of the tick after r's own, or never if r has no schedule.
 func (r *run) nextTick() time.Duration {
 	c := cadenceOf(r.Schedule)
 	if c.every == 0 {
@@ -83,7 +84,7 @@ func (r *run) nextTick() time.Duration {
 	return c.tickOfStart(cmp.Or(r.beganAt, r.life.from)) + c.every
 }
 
-// storeWaitEnds returns until when the run waits for its store.
+// storeWaitEnds returns the deadline of r's wait for its store.
 func (w *world) storeWaitEnds(r *run) time.Duration {
 	end := r.life.from + max(r.Wait, r.Standby)
 	if c := cadenceOf(r.Schedule); c.every > 0 {
@@ -92,7 +93,7 @@ func (w *world) storeWaitEnds(r *run) time.Duration {
 	return end
 }
 
-// outageWaitEnds returns until when a run must have waited that gives up because its store is down.
+// outageWaitEnds returns the earliest time at which r may give up because its store is down.
 func (w *world) outageWaitEnds(r *run) time.Duration {
 	switch {
 	case !w.awaitsStore(r):
@@ -100,10 +101,10 @@ func (w *world) outageWaitEnds(r *run) time.Duration {
 	case r.waitingAt == never && (r.storeDownAt != never || r.answers == 0):
 		return w.storeWaitEnds(r)
 	}
-	return min(w.storeWaitEnds(r), r.life.from+r.Wait) // a run that was refused once waits as long as that refusal allows
+	return min(w.storeWaitEnds(r), r.life.from+r.Wait) // after a refusal, only --wait is certain to apply
 }
 
-// judgeStoreWait checks how long a run has waited for its store.
+// checkStoreWait checks how long r waited for its store.
 func (w *world) judgeStoreWait(r *run) {
 	if r.storeDownAt != never && r.started() {
 		w.reach("a run outwaits an outage at its start")
@@ -120,7 +121,8 @@ func (w *world) judgeStoreWait(r *run) {
 		return
 	}
 
-	// If its last requests have failed in both ways, either limit may have ended the run.
+	// If the last requests met both an outage and a permanent error, either deadline may have ended
+	// the run.
 	lastRequests := span{r.refusedAt - 2*faultLasts, r.refusedAt + 1}
 	metError := r.wrong.meets(lastRequests)
 	metOutage := !metError || slices.ContainsFunc(r.downAt, lastRequests.has) || slices.ContainsFunc(r.mishaps, lastRequests.meets)
@@ -134,9 +136,9 @@ func (w *world) judgeStoreWait(r *run) {
 	}
 
 	end := max(w.storeWaitEnds(r), w.deadWaitersGone(r))
-	lastTimeouts := 2*requestTimeout + 2*time.Second // for the clock and for the lease
+	lastTimeouts := 2*requestTimeout + 2*time.Second // to read the clock, and to request the lease
 	if r.series != nil {
-		lastTimeouts += requestTimeout // to ask whether its tick has failed
+		lastTimeouts += requestTimeout // to read whether the tick has failed
 	}
 	tooLate := w.awaitsStore(r) && r.waitingAt == never && r.wrong.from == never && r.refusedAt > end+lastTimeouts
 
@@ -148,8 +150,9 @@ func (w *world) judgeStoreWait(r *run) {
 	}
 }
 
-// deadWaitersGone returns until when a run with a run id may have outwaited waiters that have died, or 0. It does so whatever
-// its limits are, and needs no write for it.
+// deadWaitersGone returns the time until which r may have waited for the queue entries of dead
+// waiters to expire, or 0. A run with a run id does so regardless of its wait limits, and without
+// writing to the store.
 func (w *world) deadWaitersGone(r *run) (at time.Duration) {
 	for _, o := range w.rivalsOf(r) {
 		diedInLine := o.waitingAt < r.refusedAt && o.troubled() && !o.started()
@@ -160,8 +163,9 @@ func (w *world) deadWaitersGone(r *run) (at time.Duration) {
 	return at
 }
 
-// metPartialLease reports whether another run may have had only some of its keys or stores while this one asked. That makes
-// nobody skip, so this one may have outwaited it.
+// metPartialLease reports whether another run may have held only some of its keys or stores while r
+// was acquiring. r may then have exceeded its wait limit, because a provisional lease never makes a
+// run skip.
 func (w *world) metPartialLease(r *run) bool {
 	partial := func(o *run) bool {
 		takesSeveral := len(o.keyNames()) > 1 || len(w.plan.Stores) > 1
@@ -170,7 +174,8 @@ func (w *world) metPartialLease(r *run) bool {
 	return r.answers > 0 && slices.ContainsFunc(r.parts(), func(part *run) bool { return slices.ContainsFunc(w.rivalsOf(part), partial) })
 }
 
-// judgeTickOfStart checks the name of a scheduled run. Waiting for the store must not change it.
+// checkTickOfStart checks that a scheduled run belongs to the tick at which it started, even if it
+// then waited for the store.
 func (w *world) judgeTickOfStart(r *run) {
 	if !r.namedByClock || r.RunID == "" {
 		return
@@ -181,7 +186,8 @@ func (w *world) judgeTickOfStart(r *run) {
 	}
 }
 
-// startTicks returns the ticks that a start of the run at that time can have, by each clock that may have named it.
+// startTicks returns the range of ticks that r can belong to if it starts at start, for each store
+// clock that r may have read.
 func (w *world) startTicks(r *run, start time.Duration) (all []span) {
 	c := cadenceOf(r.Schedule)
 	for _, shown := range w.clocksAt(r, start) {
@@ -190,8 +196,8 @@ func (w *world) startTicks(r *run, start time.Duration) (all []span) {
 	return all
 }
 
-// clocksAt returns what the run can take the stores' clocks to have shown at a true time. Only a run that may go on
-// without its main store asks the others.
+// clocksAt returns r's possible estimates of each store's clock at the true time at. Only a run
+// that may continue without its main store reads the other stores' clocks.
 func (w *world) clocksAt(r *run, at time.Duration) (all []span) {
 	stores := w.plan.Stores[:1]
 	if r.troubled() && w.mayGoOn(r) {
@@ -201,7 +207,7 @@ func (w *world) clocksAt(r *run, at time.Duration) (all []span) {
 	for _, s := range stores {
 		slack := s.Blur + w.reaction() + (r.asking().to-at)/500
 		if r.troubled() {
-			slack += requestTimeout + r.mishap.For // an answer may have been slow
+			slack += requestTimeout + r.mishap.For // a response may have been slow
 		}
 
 		shown := s.shows(at)

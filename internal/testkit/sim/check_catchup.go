@@ -9,9 +9,11 @@ import (
 	"github.com/lockrun/lockrun/internal/client/catchup"
 )
 
-// This file judges --catch-up. Whether a run makes up for a tick follows from that tick and from the time of the start.
+// This file checks --catch-up. The checker infers whether a run is catching up from its tick and
+// from the start time of its series.
 
-// owed reports whether a run of a series surely has an earlier tick than the current one.
+// owed reports whether r belongs to a catch-up series and its tick is certainly older than the
+// current tick.
 func (w *world) owed(r *run) bool {
 	if r.series == nil || r.RunID == "" {
 		return false
@@ -22,7 +24,8 @@ func (w *world) owed(r *run) bool {
 	return !slices.ContainsFunc(w.clocksAt(r.first, r.beganAt), mayBeBefore)
 }
 
-// awaitingTick is when a series that was started shortly before its tick may sleep, because it runs no tick before it is due.
+// awaitingTick returns the period in which a series that started shortly before its tick may sleep
+// until the tick is due.
 func (w *world) awaitingTick(r *run) span {
 	t := w.timetableOf(r.Key)
 	tick := cadenceOf(r.Schedule).tickOfStart(t.clock.shows(r.beganAt) + t.slack)
@@ -30,17 +33,19 @@ func (w *world) awaitingTick(r *run) span {
 	return span{r.beganAt, max(r.beganAt, t.around(tick).to)}
 }
 
-// mayRerun reports whether --rerun can apply to the run. In a series it is for the current tick alone.
+// mayRerun reports whether --rerun can apply to r. In a series, --rerun applies only to the current
+// tick.
 func (w *world) mayRerun(r *run) bool { return r.Rerun && !w.owed(r) }
 
-// reruns reports whether --rerun surely applies to the run.
+// reruns reports whether --rerun certainly applies to r.
 func (w *world) reruns(r *run) bool {
 	mayBeLater := func(ticks span) bool { return ticks.to > tickOf(r.RunID) }
 	return r.Rerun && (r.series == nil || !slices.ContainsFunc(w.startTicks(r.first, r.beganAt), mayBeLater))
 }
 
-// mustLeave reports whether the run must not repeat a failure of another. A standby must not, and neither may a run that
-// makes up for a tick. Hosts that catch up together also run the current tick only once, unless --attempts allows more.
+// mustLeave reports whether r is forbidden to retry the run id of failed. Neither a standby nor a
+// run of an owed tick may retry a failure. Hosts that catch up concurrently also run the current
+// tick only once, unless --attempts allows more.
 func (w *world) mustLeave(r, failed *run, rivals []*run) bool {
 	if r.Standby > 0 || w.owed(r) {
 		return true
@@ -50,22 +55,24 @@ func (w *world) mustLeave(r, failed *run, rivals []*run) bool {
 	return together && !w.foundFailed(r, failed, rivals)
 }
 
-// foundFailed reports whether a series may have found its tick failed at its start, with the next attempt yet to come. It then
-// runs the tick again, as the manual says, even if that attempt goes first.
+// foundFailed reports whether r's series may have seen, when it started, that its tick had failed
+// and that next had not yet retried it. According to the manual, the series then reruns the tick
+// even if next runs first.
 func (w *world) foundFailed(r, next *run, rivals []*run) bool {
 	return next.grantedAt > r.beganAt && slices.ContainsFunc(rivals, func(o *run) bool {
 		return o != next && r.sameRun(o) && o.job.conclusive() && o.job.ran.to < r.beganAt+w.reaction()
 	})
 }
 
-// judgeCatchUp checks the tick that a series has chosen for a run. judgeRepeat checks that it has not ended before.
+// checkCatchUp checks the tick that a series chose for r. checkRepeat verifies that the tick had
+// not already finished.
 func (w *world) judgeCatchUp(r *run) {
 	if r.series == nil || r.RunID == "" || (!r.started() && !r.declined()) {
 		return
 	}
 
 	t := w.timetableOf(r.Key)
-	rightBy := func(clock Store) bool { // without the main store, another names the tick
+	rightBy := func(clock Store) bool { // without the main store, another store's clock determines the tick
 		other := *t
 		other.clock = clock
 		return other.wrongTick(r) == ""
@@ -79,10 +86,10 @@ func (w *world) judgeCatchUp(r *run) {
 	}
 }
 
-// wrongTick says why a run of a series should not have started or declined its tick, or returns "".
+// wrongTick returns the reason why r should not have started or declined its tick, or "".
 func (t *timetable) wrongTick(r *run) string {
 	tick, current := tickOf(r.RunID), t.currentTicks(r)
-	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.bid && !t.w.owed(o) }) // after the pause
+	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.bid && !t.w.owed(o) }) // the tick's regular run got a lease after the pause
 
 	switch {
 	case errors.Is(r.refusal, catchup.ErrTooOld):
@@ -118,8 +125,8 @@ func (t *timetable) currentTicks(r *run) span {
 	return all
 }
 
-// mayPredateSchedule reports whether a start between ticks may find that its tick is older than the store's knowledge of
-// the schedule. That never holds for the very first start of a key.
+// mayPredateSchedule reports whether r, started between ticks, may find that tick precedes the
+// store's first record of the schedule. This never applies to the first run of a key.
 func (t *timetable) mayPredateSchedule(r *run, tick time.Duration) bool {
 	betweenTicks := r.beganAt+r.mishap.For > t.around(tick).from+cadenceOf(r.Schedule).every/2
 	ranBefore := slices.ContainsFunc(t.runs, func(o *run) bool { return o != r && o.bid && o.life.from < r.refusedAt })
@@ -128,7 +135,8 @@ func (t *timetable) mayPredateSchedule(r *run, tick time.Duration) bool {
 	return betweenTicks && ranBefore && !known
 }
 
-// surelyInterrupted reports whether a tick has had runs before r, and all of them were killed while their jobs ran.
+// surelyInterrupted reports whether tick had runs before r, all of which were killed while their
+// jobs ran.
 func (t *timetable) surelyInterrupted(tick time.Duration, r *run) bool {
 	mayHaveEnded := func(o *run) bool {
 		killed := o.started() && !o.outage && o.job.outcome == backends.Crashed && o.job.ran.to < r.grantedAt
@@ -137,7 +145,7 @@ func (t *timetable) surelyInterrupted(tick time.Duration, r *run) bool {
 	return t.surelyStarted(tick) && !t.any(tick, mayHaveEnded) && !t.w.mayBeMarked(t.key, nameOf(tick), r.grantedAt)
 }
 
-// judgeOrder looks for an older tick that a run of a series has passed, although it was owed.
+// checkOrder checks that r did not skip an older tick that was still owed.
 func (t *timetable) judgeOrder(r *run) {
 	if t.w.owed(r) {
 		t.w.reach("a tick is caught up")
@@ -147,7 +155,7 @@ func (t *timetable) judgeOrder(r *run) {
 	}
 
 	current := t.currentTicks(r)
-	tooLate := t.around(current.from).from < r.life.to-r.CatchUp // then only --rerun runs a tick
+	tooLate := t.around(current.from).from < r.life.to-r.CatchUp // if so, only --rerun runs a tick
 	withoutMainStore := r.outage || (r.troubled() && t.w.mayGoOn(r))
 	repeatsCrashes := r.Attempts == 0 && r.Slots == 1 && !r.troubled() && len(t.w.plan.Stores) == 1 && !t.w.disturbed(r.life)
 

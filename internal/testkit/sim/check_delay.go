@@ -7,15 +7,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges --lock-delay: after a job that did not end by itself, the key stays held for that long, and no longer.
+// This file checks --lock-delay: after a job is terminated early, its key stays held for the delay
+// and no longer.
 
-// cutShort reports whether the job has ended, but not by itself.
+// cutShort reports whether the job was terminated instead of exiting on its own.
 func (j *job) cutShort() bool {
 	finished := j.outcome == backends.Succeeded || j.outcome == backends.Failed
 	return j.outcome != "" && (!finished || j.signal != "")
 }
 
-// judgeLockDelay looks for a job that was cut short too recently for this one to start.
+// checkLockDelay checks that r did not start within the lock delay of another run's job.
 func (w *world) judgeLockDelay(r *run, rivals []*run) {
 	start := r.job.ran.from
 
@@ -36,28 +37,30 @@ func (w *world) judgeLockDelay(r *run, rivals []*run) {
 	}
 }
 
-// delayBegins returns the earliest time from which the delay of a job that was cut short may count. That is the job's end if
-// its lockrun or guard could tell the stores, and otherwise the last renewal.
+// delayBegins returns the earliest possible start of r's lock delay: the end of the job if lockrun
+// or its guard could report it to the stores, and otherwise the last renewal.
 func (w *world) delayBegins(r *run) time.Duration {
 	end := r.job.ran.to
 
-	// A guard learns of the delay only from the store, where an old host may have dropped it.
+	// A guard reads the lock delay from the store, where an old host may have dropped the field.
 	guardKnew := r.guard.endedBy(r) != never && w.oldWrote(r.Key, span{r.askedAt, r.guard.endedBy(r)}) == ""
 
 	switch {
 	case !r.troubled(), guardKnew:
 		return end
-	case r.troubledAt >= end: // its renewals were punctual
+	case r.troubledAt >= end: // the renewals were on time
 		return end - r.heartbeat() - w.reaction()
 	}
 	return end - r.TTL
 }
 
-// delayedUntil returns when the lock delay that a run or its guard has started must be over, or 0 if there is none.
+// delayedUntil returns the latest end of the lock delay that r or its guard started, or 0 if there
+// is none.
 func (w *world) delayedUntil(r *run) time.Duration {
-	// A script's release learns of the delay only from the store. If an old host has dropped that, the last renewal's stays.
+	// A script's release reads the lock delay from the store. If an old host dropped that field,
+	// the delay set by the last renewal stays in force.
 	forgotten := r.Script && w.oldWrote(r.Key, r.life) != ""
-	unlocked := r.outcome == backends.Lost && w.broken(cmp.Or(r.whole, r), r.life.to) != "" // one key is enough
+	unlocked := r.outcome == backends.Lost && w.broken(cmp.Or(r.whole, r), r.life.to) != "" // unlocking any of its keys counts
 	longest := r.Delay + r.Delay/500 + w.tolerance()                                        // clocks may differ by a thousandth, in either direction
 
 	switch {

@@ -7,9 +7,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges that a finished job stays finished, even if its store was down when it ended.
+// This file checks that a successful job is not rerun, even if its store was down when the job
+// ended.
 
-// judgeFinished looks for a job of the same run id that has ended with 0 before, whether or not a store has heard of that.
+// checkFinished checks that no job with r's run id had already exited 0, whether or not a store
+// recorded that success.
 func (w *world) judgeFinished(r *run, rivals []*run) {
 	for _, o := range rivals {
 		if !r.sameRun(o) || w.mayRerun(r) || o.job.outcome != backends.Succeeded || o.job.ran.to > r.grantedAt {
@@ -18,7 +20,7 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 
 		granting := r.granting(o)
 		limits := slices.Concat(w.markLimits(o, granting), []limit{w.goneBeforeStart(r), limitIf(r.outage || o.outage, onUnavailable)})
-		if o.releasedAt >= granting.from { // once the stores have the report, nothing that has happened to the lease matters
+		if o.releasedAt >= granting.from { // the fate of the lease is irrelevant once the stores have the result
 			limits = slices.Concat(limits, w.leaseLimits(o, granting.from), w.leaseLimits(o, granting.to), []limit{w.silenced(o, r)})
 		}
 
@@ -26,8 +28,9 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 	}
 }
 
-// silenced applies if a run has had no time to report its success before another got the lease. An outage is no reason, since
-// it keeps the other out too. So it takes a fault of the run's own, which has lasted until the store was back.
+// reportPrevented applies if finished had no chance to report its success before next got the
+// lease. An outage does not count, because it also blocks next. The fault must be specific to
+// finished, and must last until the store has recovered.
 func (w *world) silenced(finished, next *run) limit {
 	granting := next.granting(finished)
 	lastChance := span{finished.job.ran.to, granting.to}
@@ -50,9 +53,10 @@ func (w *world) silenced(finished, next *run) limit {
 	return finished.passwordHeldBack(granting)
 }
 
-// judgeLingering checks that a lockrun does not outlive its job for longer than it may report.
+// checkLingering checks that lockrun does not outlive its job by more than the time allowed for
+// reporting the result.
 func (w *world) judgeLingering(r *run) {
-	const lastRequests = time.Minute // to each store, and for cleaning up
+	const lastRequests = time.Minute // requests to each store, and cleanup
 
 	reports := r.longestReport()
 	throttles := func(o Outage) bool {
@@ -67,8 +71,9 @@ func (w *world) judgeLingering(r *run) {
 	}
 }
 
-// judgePileUp counts the lockruns of earlier ticks that each host has at the end of a long outage. One may be left for
-// each job that had started by then: that job's own, or a standby's.
+// checkPileUp checks which lockrun processes of earlier ticks remain at the end of a long outage. A
+// process may remain only if its tick's job had started, in which case it is that job's holder or a
+// standby.
 func (w *world) judgePileUp(o Outage) {
 	end := o.At + o.For
 	if !w.plan.Strict || o.For < time.Hour {
@@ -89,8 +94,9 @@ func (w *world) judgePileUp(o Outage) {
 	}
 }
 
-// judgeEachTick checks that each tick of a recipe has run, or else that the history says why not. With --catch-up it has to
-// run to its end. A recipe's first and last ticks are free of faults, so the store knows of all between.
+// checkEachTick checks that each tick of a recipe either ran or is explained by the history. With
+// --catch-up, each tick must run to completion. A recipe's first and last ticks have no faults, so
+// the store can account for every tick between them.
 func (t *timetable) judgeEachTick(history []backends.Record) {
 	started := slices.DeleteFunc(slices.Clone(t.runs), func(r *run) bool { return !r.started() || r.Schedule == "" })
 	if len(started) == 0 || t.every == 0 {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// covers reports whether a pause or a resume is meant for the key.
+// covers reports whether the pause or resume command c applies to key.
 func (c *command) covers(key string) bool {
 	if c.All {
 		return strings.HasPrefix(key, c.Prefix)
@@ -18,7 +18,7 @@ func (c *command) sameScope(o *command) bool {
 	return c.All == o.All && c.Prefix == o.Prefix && c.Key == o.Key
 }
 
-// lifts reports whether the command, once it takes effect, may end a pause early. Each scope has its own end.
+// lifts reports whether c may end pause early. Pauses with different scopes end independently.
 func (c *command) lifts(pause *command, key string) bool {
 	switch c.Verb {
 	case Resume, Pause:
@@ -29,7 +29,8 @@ func (c *command) lifts(pause *command, key string) bool {
 	return false
 }
 
-// surelyPaused is when a pause must have been in force for the key, whether the store knew that or not.
+// surelyPaused returns the period in which pause was certainly in force for key, even if the store
+// lost it.
 func (w *world) surelyPaused(pause *command, key string) span {
 	if pause.Verb != Pause || !pause.succeeded() || !pause.covers(key) {
 		return span{never, never}
@@ -48,7 +49,7 @@ func (w *world) surelyPaused(pause *command, key string) span {
 	return s
 }
 
-// maybePaused is when a pause can have been in force for the key.
+// maybePaused returns the period in which pause may have been in force for key.
 func (w *world) maybePaused(pause *command, key string) span {
 	if pause.Verb != Pause || !pause.covers(key) {
 		return span{never, never}
@@ -68,7 +69,7 @@ func (w *world) maybePaused(pause *command, key string) span {
 	return s
 }
 
-// judgePauses checks that a run got its lease outside all pauses.
+// checkPauses checks that r did not get its lease during a pause.
 func (w *world) judgePauses(r *run) {
 	granting := span{r.earliestGrant(), r.grantedAt}
 
@@ -84,7 +85,8 @@ func (w *world) judgePauses(r *run) {
 	}
 }
 
-// mustHaveListed reports whether a pause has named the key to the operator, or had to since the main store knew it.
+// mustHaveListed reports whether pause listed key in its output, or should have because the key
+// existed in the main store.
 func (w *world) mustHaveListed(pause *command, key string) bool {
 	return slices.Contains(pause.keys, key) || slices.ContainsFunc(w.runs, func(r *run) bool {
 		since := span{r.life.from, pause.life.to}
@@ -94,7 +96,7 @@ func (w *world) mustHaveListed(pause *command, key string) bool {
 	})
 }
 
-// judgeIdle checks that prune --idle has removed the keys that nobody used. A pause of many keys is no use of them.
+// checkIdle checks that prune --idle removed all unused keys. A bulk pause does not count as a use.
 func (w *world) judgeIdle(prune *command) {
 	if prune.Verb != Prune || prune.For == 0 || !prune.succeeded() || prune.troubled() || w.disturbed(span{0, prune.life.to}) {
 		return
@@ -113,7 +115,7 @@ func (w *world) judgeIdle(prune *command) {
 			used = used || (c != prune && !c.All && c.life.from < lately.to && (c.Key == key || c.Verb == Prune))
 		}
 
-		for _, d := range w.drains { // it writes each key
+		for _, d := range w.drains { // a drain writes to every key
 			used = used || d.effect().meets(prune.life)
 		}
 
@@ -128,7 +130,7 @@ func (w *world) mayBePaused(key string, during span) bool {
 		slices.ContainsFunc(w.commands, func(c *command) bool { return w.maybePaused(c, key).meets(during) })
 }
 
-// liftPauses resumes whatever was paused.
+// liftPauses resumes every pause that may still be in force.
 func (w *world) liftPauses() {
 	for _, c := range slices.Clone(w.commands) {
 		if c.Verb == Pause && w.maybePausedOn(c.host, c, c.Key+c.Prefix).to > now() {

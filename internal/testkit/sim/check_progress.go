@@ -8,18 +8,18 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file judges what has to happen: a run is refused or kept waiting only for a reason.
+// This file checks liveness: a run is refused or kept waiting only for a valid reason.
 
 func gone(fate storeset.Fate) bool { return fate == storeset.Ended || fate == storeset.Crashed }
 
-// holding is when others may have found the key taken by this run.
+// holding returns the period in which other runs may have found the key held by r.
 func (w *world) holding(r *run) span {
 	s := span{r.askedAt, r.life.to}
 	if r.released() {
 		s.to = r.releasedAt
 	}
 
-	unreleased := r.Script && r.outcome == backends.Lost // the script may have had further keys or stores
+	unreleased := r.Script && r.outcome == backends.Lost // the script may still hold additional keys or stores
 
 	switch ended := r.guard.endedBy(r); {
 	case ended != never:
@@ -32,13 +32,13 @@ func (w *world) holding(r *run) span {
 
 	s.to = max(s.to, w.delayedUntil(r))
 
-	if r.bid && (w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "") { // its lease may have come back, or be remembered
+	if r.bid && (w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "") { // its lease may have been restored, or a waiter may remember it
 		s = span{r.life.from, max(s.to, w.lastRestart(r.life.to)+w.deadWaiter()+max(r.TTL, r.Hold, r.Delay)+w.tolerance())}
 	}
 	return s
 }
 
-// lastRestart returns when the last store that lost data was back, or else that time.
+// lastRestart returns the end of the last outage that lost data, or t if that is later.
 func (w *world) lastRestart(t time.Duration) time.Duration {
 	for _, o := range w.outages {
 		if o.Loses > 0 {
@@ -50,7 +50,8 @@ func (w *world) lastRestart(t time.Duration) time.Duration {
 
 func (r *run) mayWait() bool { return r.Wait > 0 || r.Standby > 0 || r.Replace }
 
-// haunting is when the place of a waiter may have been in the way although the waiter did not act on it.
+// staleEntry returns the period in which r's queue entry may have blocked other runs although r was
+// no longer acting on it.
 func (w *world) haunting(r *run) span {
 	if !r.mayWait() || (!r.troubled() && w.lostData(r.life, never) == "") {
 		return span{never, never}
@@ -58,7 +59,7 @@ func (w *world) haunting(r *run) span {
 	return r.life.longer(longestDelay + w.deadWaiter() + w.setBack())
 }
 
-// judgeRefusal looks for the reason of a refusal.
+// checkRefusal checks that r was refused for a valid reason.
 func (w *world) judgeRefusal(r *run, rivals []*run) {
 	switch r.outcome {
 	case backends.Done:
@@ -86,7 +87,8 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 	}
 }
 
-// mayBeStoppedEarly reports whether an operator or a replacer may have asked the run to stop under a lease that it never heard of.
+// mayBeStoppedEarly reports whether an operator or a run with --replace may have sent a stop
+// request for a lease whose grant r never received.
 func (w *world) mayBeStoppedEarly(r *run, rivals []*run) bool {
 	if !r.bid || !r.troubled() {
 		return false
@@ -97,9 +99,9 @@ func (w *world) mayBeStoppedEarly(r *run, rivals []*run) bool {
 	return w.commandedAny(Stop, r, hadLease) || slices.ContainsFunc(rivals, replaces)
 }
 
-// inTheWay reports whether anything may have kept a skipped run from the lease when it last asked.
+// inTheWay reports whether anything may have blocked the last lease request of the skipped run r.
 func (w *world) inTheWay(r *run) bool {
-	age := time.Second + w.reaction() // of the answer by which it went
+	age := time.Second + w.reaction() // of the response that made r give up
 	if r.troubled() {
 		age += longestDelay + faultLasts + r.mishap.For
 	}
@@ -116,11 +118,11 @@ func (w *world) inTheWay(r *run) bool {
 		}
 
 		waits := o.mayWait() && o.asking().longer(w.reaction()).meets(last)
-		glimpsed := r.Old && o.bid && o.asking().longer(w.reaction()).meets(last) // 0.2.0 does not outwait a provisional lease
+		glimpsed := r.Old && o.bid && o.asking().longer(w.reaction()).meets(last) // 0.2.0 does not wait for a provisional lease to end
 		if waits || glimpsed || w.holding(o).meets(last) || w.haunting(o).meets(last) {
 			count++
 			slots = min(slots, o.Slots)
-			remembered := o.bid && w.lostData(r.asking(), last.to) != "" // such a lease stands for all slots
+			remembered := o.bid && w.lostData(r.asking(), last.to) != "" // a lease that r remembers after data loss blocks all slots
 			if sameRun || remembered || count >= slots {
 				return true
 			}
@@ -130,13 +132,14 @@ func (w *world) inTheWay(r *run) bool {
 	return w.mayBePausedFor(r, last)
 }
 
-// mayLeave reports whether the run may be refused at that time, because another has ended its run id without success. That
-// is so for a standby and with --catch-up, unless the other's host was at fault.
+// mayLeave reports whether r may be refused at time at because o, which has the same run id, ended
+// without success. Standbys and catch-up runs do not retry such a job, unless a fault of o's host
+// interrupted it.
 func (r *run) mayLeave(o *run, at time.Duration) bool {
 	return (r.Standby > 0 || r.series != nil) && o.job.ran.to < at && o.job.conclusive()
 }
 
-// judgeWait looks for a time in which a healthy run waited, and nobody had any of its keys.
+// checkWait checks that a run without faults did not keep waiting while all its keys were free.
 func (w *world) judgeWait(r *run) {
 	if r.troubled() {
 		return
@@ -160,12 +163,12 @@ func (w *world) judgeWait(r *run) {
 		busy = append(busy, w.awaitingTick(r))
 	}
 
-	// Those far back in the queue poll less often.
+	// Waiters near the back of the queue poll less often.
 	patience := w.billed(6*time.Second, 16*time.Second) + w.tolerance()
 	if w.mayBeInReserve(r) {
 		patience = reserveDelay + w.tolerance()
 	}
-	if r.series != nil && r.grant.Attempt > 1 { // it may have turned to this tick only once the key was free
+	if r.series != nil && r.grant.Attempt > 1 { // r may have chosen this tick only after the key became free
 		patience += timeToReport
 	}
 
@@ -176,7 +179,7 @@ func (w *world) judgeWait(r *run) {
 	}
 }
 
-// recovers checks that all processes end once the faults are over and the pauses lifted.
+// recovers lifts all pauses after the faults are over, and reports whether every process then ends.
 func (w *world) recovers() bool {
 	busy := func(c *command) bool { return !c.dead }
 	w.run(now()+10*time.Minute, func() bool { return !slices.ContainsFunc(w.commands, busy) })

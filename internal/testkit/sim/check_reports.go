@@ -8,12 +8,13 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file judges what lockruns say about their stores. Other rules rely on that, so it must not go unchecked.
+// This file checks what runs report about their stores, because other checks rely on those reports.
 
-// faultLasts is how long one bad request can keep a process from its store: the timeout, and a pause before the next.
+// faultLasts is how long one failed request can keep a process from reaching its store: the timeout
+// plus the retry delay.
 const faultLasts = requestTimeout + time.Second
 
-// hindrances returns the times at which a report of the run cannot have reached its stores.
+// hindrances returns the periods in which faults may have kept r's report from reaching its stores.
 func (w *world) hindrances(r *run) (all []span) {
 	for _, fault := range r.faults {
 		all = append(all, fault.longer(faultLasts))
@@ -24,7 +25,8 @@ func (w *world) hindrances(r *run) (all []span) {
 	return all
 }
 
-// longestReport is how long the run goes on reporting the end of its job while the store does not answer.
+// longestReport returns how long r keeps trying to report its job's result to an unresponsive
+// store.
 func (r *run) longestReport() time.Duration {
 	if (r.RunID == "" && r.PauseAfter == 0) || r.Script {
 		return requestTimeout
@@ -32,15 +34,16 @@ func (r *run) longestReport() time.Duration {
 	return r.reportLimit()
 }
 
-// reportLimit is how long a run that has a reason to keep trying goes on reporting.
+// reportLimit returns the time limit for reporting the result, for a run that retries the report.
 func (r *run) reportLimit() time.Duration {
 	return min(max(r.Standby, r.CatchUp, r.Wait, 2*time.Minute), day)
 }
 
-// reportTime returns when the run has to go on reporting the end of its job.
+// reportTime returns the period in which r must keep trying to report its job's result.
 func (w *world) reportTime(r *run) span { return span{r.job.ran.to, r.job.ran.to + r.longestReport()} }
 
-// dueAt returns when the stores must have had the report of the run's job, or never if faults have left no time for it.
+// dueAt returns the time by which the stores must have received r's result, or never if faults left
+// no opportunity to report it.
 func (w *world) dueAt(r *run) time.Duration {
 	if !r.started() || r.grant.Token == 0 || r.outcome == backends.Lost || r.job.outcome == backends.Crashed {
 		return never
@@ -55,7 +58,7 @@ func (w *world) dueAt(r *run) time.Duration {
 	return never
 }
 
-// reportedAt returns when the stores have taken the end of the run's job, or must have. Otherwise it returns never.
+// reportedAt returns when the stores received r's result or must have received it, or never.
 func (w *world) reportedAt(r *run) time.Duration {
 	if r.released() || firstOf(w.leaseLimits(r, r.life.to)) != "" {
 		return r.releasedAt
@@ -63,7 +66,8 @@ func (w *world) reportedAt(r *run) time.Duration {
 	return w.dueAt(r)
 }
 
-// judgeReport checks that a run has given up neither its report nor the copy for the record store without need.
+// checkReport checks that r did not needlessly give up on reporting its result, or on copying the
+// result to the record store.
 func (w *world) judgeReport(r *run) {
 	if due := w.dueAt(r); due != never && !r.released() {
 		w.violate(Reports, "%s has not reported the end of its job, although the store could take that by %v", r.name, due)
@@ -83,7 +87,7 @@ func (w *world) judgeReport(r *run) {
 	}
 }
 
-// judgeOutage looks for the fault behind a run's claim that a store is down.
+// checkOutage checks that r treated a store as down only after a real fault.
 func (w *world) judgeOutage(r *run) {
 	switch {
 	case r.outage && !w.mayGoOn(r):
@@ -95,18 +99,20 @@ func (w *world) judgeOutage(r *run) {
 	}
 }
 
-// mayGoOn reports whether the run has --on-unavailable run or fallback. A script has no fallback.
+// mayRunWithoutStore reports whether r has --on-unavailable run or fallback. A script has no
+// fallback.
 func (w *world) mayGoOn(r *run) bool { return r.Anyway || (w.hasFallback() && !r.Script) }
 
 func (w *world) hasFallback() bool {
 	return slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
 }
 
-// judgeCommands checks that an operator's command fails only after a fault. A pause that has failed promises nothing.
+// checkCommands checks that an operator's command fails only after a fault. This check is needed
+// because no guarantee applies to a failed pause.
 func (w *world) judgeCommands() {
 	for _, c := range w.commands {
 		mayRefuse := c.Verb != Pause && c.refused()
-		mayStopHalfWay := (c.Verb == Forget || c.Verb == Done) && len(w.plan.Stores) > 1 // a run may take the key meanwhile
+		mayStopHalfWay := (c.Verb == Forget || c.Verb == Done) && len(w.plan.Stores) > 1 // a run may acquire the key in the meantime
 		if !c.troubled() && !c.succeeded() && !mayRefuse && !mayStopHalfWay {
 			w.violate(TrueOutages, "%s fails without a fault: %v", c.name, c.err)
 		}

@@ -6,21 +6,22 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges standbys in reserve. The first two standbys of a tick or run id wait like any other run. The others
-// have no place in the queue, and may notice an end late.
+// This file checks reserve standbys. The first two standbys of a tick or run id wait like any other
+// run. The rest poll without a queue entry, and may be slow to notice that the job has ended.
 
 const (
 	readyStandbys = 2
 	reserveDelay  = 30 * time.Second
 )
 
-// mayBeInReserve reports whether enough other standbys for the same tick or run id can have been ahead of this one.
+// mayBeInReserve reports whether enough standbys with the same run id may have been ahead of r to
+// make r a reserve standby.
 func (w *world) mayBeInReserve(r *run) bool {
 	if r.Standby == 0 || r.Rerun || r.Old {
 		return false
 	}
 
-	// A fault may cost a run its place, and so may a move to the queue of another store.
+	// A run may lose its queue position through a fault, or by moving to another store's queue.
 	keepsPlace := !r.troubled() && !w.disturbed(r.asking()) && len(w.plan.Stores) == 1
 
 	ahead := 0
@@ -36,7 +37,8 @@ func (w *world) mayBeInReserve(r *run) bool {
 	return ahead >= readyStandbys
 }
 
-// judgeReserve checks how soon a standby without a fault has ended after the success of its tick or run id.
+// checkReserve checks that a reserve standby without faults exits soon after its tick or run id has
+// succeeded.
 func (w *world) judgeReserve(r *run, rivals []*run) {
 	if !w.mayBeInReserve(r) {
 		return

@@ -7,18 +7,21 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges what a run tells its caller: its outcome, its exit code, and the events for its hooks.
+// This file checks what a run reports to its caller: its outcome, its exit code and its hook
+// events.
 
-// exitsOfTheManual has the name of the exit code for each outcome. With any other, the job's own code is passed on.
+// exitsOfTheManual maps an outcome to the name of its documented exit code. For all other outcomes,
+// lockrun exits with the job's code.
 var exitsOfTheManual = map[backends.Outcome]string{
 	"skipped": "skipped", drained: "skipped", "done": "done", "unavailable": "unavailable", "lost": "lost", "stopped": "stopped",
-	interrupted: "interrupted", "not-started": "lost", // here, only a lease that comes too late keeps a job from starting
+	interrupted: "interrupted", "not-started": "lost", // in a simulation, the only cause is a late grant
 }
 
-// problemsOfTheManual are the outcomes that the hook problem hears of.
+// problemsOfTheManual are the outcomes that are documented to fire the problem hook.
 var problemsOfTheManual = []backends.Outcome{"failed", "lost", "unavailable", "not-started"}
 
-// judgeAnswer checks a run that has lived to its end.
+// checkResult checks the outcome, exit code and events of a run that lived long enough to report an
+// outcome.
 func (w *world) judgeAnswer(r *run, rivals []*run) {
 	if r.outcome == "" {
 		return
@@ -37,7 +40,8 @@ func (r *run) killed() bool {
 	return r.harmedAt != never && (r.mishap.Harm == Kill || r.mishap.Harm == KillLockrun)
 }
 
-// judgeOutcome compares the outcome with what became of the job. judgeEnd and judgeReport say when that may be lost instead.
+// checkOutcome compares r's outcome with that of its job. checkEnd and checkReport decide when the
+// outcome may be "lost" instead.
 func (w *world) judgeOutcome(r *run) {
 	if r.started() && r.outcome != r.job.outcome && r.outcome != backends.Lost {
 		w.violate(TrueAnswers, "%s ends as %s, but its job as %s", r.name, r.outcome, r.job.outcome)
@@ -53,7 +57,7 @@ func (w *world) judgeExit(r *run) {
 	switch {
 	case r.outcome == backends.Lost && r.Continues && r.started():
 		want = ""
-	case r.declined() && got == "done": // a start between ticks that owes nothing
+	case r.declined() && got == "done": // started between ticks, with no tick owed
 		return
 	}
 
@@ -69,7 +73,7 @@ func (w *world) judgeExit(r *run) {
 	}
 }
 
-// count returns how often the run has fired an event of its own.
+// count returns how often r fired event for itself, as opposed to for another run's crash.
 func (r *run) count(event string) (n int) {
 	for _, f := range r.events {
 		if string(f.event) == event && f.crash == "" {
@@ -90,16 +94,18 @@ func (w *world) judgeProblem(r *run) {
 	}
 }
 
-// judgeRecovery checks that the event recovered follows a problem, and that the first success after a failure fires it.
+// checkRecovery checks that the recovered event fires only after a problem, and that the first
+// success after a failure fires it.
 func (w *world) judgeRecovery(r *run, rivals []*run) {
 	fired := r.count("recovered")
 	if fired > 0 {
 		w.reach("a job recovers")
 	}
 
-	// A run may have one of its keys, and not yet the others. If that one is unlocked, the history has a problem, and no run has.
+	// If a key is unlocked while a run is still acquiring its other keys, the history shows a
+	// problem although no run reported one.
 	mayBeHarmed := func(o *run) bool {
-		forgotten := w.lostData(o.life, r.life.to) != "" // without its release, it looks like a crash
+		forgotten := w.lostData(o.life, r.life.to) != "" // a run whose release was lost looks like a crash
 		return o.troubled() || w.disturbed(o.life) || forgotten || (o.bid && w.commandedAny(Unlock, o, o.life))
 	}
 	mayHaveGoneWrong := func(o *run) bool {
@@ -115,8 +121,8 @@ func (w *world) judgeRecovery(r *run, rivals []*run) {
 	}
 }
 
-// followsFailure reports whether the run before this one has failed, in a history that nothing has disturbed. It leaves out
-// ticks, since the success of an old one need not end the problem of a newer one.
+// followsFailure reports whether the run before r failed, in a history without faults. It ignores
+// scheduled runs, because the success of an old tick need not resolve the failure of a newer tick.
 func (w *world) followsFailure(r *run, rivals []*run) bool {
 	all := span{0, r.life.to}
 	plain := func(o *run) bool {
@@ -140,7 +146,8 @@ func (w *world) followsFailure(r *run, rivals []*run) bool {
 		return false
 	}
 
-	// The hook follows health, which goes by the store's clock. An unsure one cannot tell which of two close runs was last.
+	// The event follows the job's health, which orders runs by the store's clock. An imprecise
+	// clock cannot order two runs that are close together.
 	apart := r.grantedAt - last.life.to
 	return apart >= 2*w.blur() && apart < historyAge-day
 }

@@ -1,8 +1,9 @@
 package sim
 
-// This file judges the runs that were started during an outage, and have waited for the store's return.
+// This file checks runs that started during an outage and waited for the store to recover.
 
-// outageAtStart returns the outage of the only store in which the run began, and which it must have noticed as one.
+// outageAtStart returns the outage during which r started, if the plan has a single store and r
+// must have noticed the outage.
 func (w *world) outageAtStart(r *run) (_ Outage, found bool) {
 	if len(w.plan.Stores) > 1 || !w.awaitsStore(r) || len(r.mishaps) > 0 {
 		return Outage{}, false
@@ -10,7 +11,7 @@ func (w *world) outageAtStart(r *run) (_ Outage, found bool) {
 
 	for _, o := range w.outages {
 		noticedBy := r.life.from + w.reaction()
-		if o.Silent || o.ReadOnly || len(w.outages) > 1 { // only a timeout shows that
+		if o.Silent || o.ReadOnly || len(w.outages) > 1 { // r may notice the outage only through a timeout
 			noticedBy += faultLasts
 		}
 
@@ -21,7 +22,7 @@ func (w *world) outageAtStart(r *run) (_ Outage, found bool) {
 	return Outage{}, false
 }
 
-// judgeReturn checks what a run does whose store is back.
+// checkOrderAfterOutage checks that runs that waited through an outage start in order of arrival.
 func (w *world) judgeReturn(r *run, rivals []*run) {
 	outage, found := w.outageAtStart(r)
 	if !found || r.Slots > 1 || r.Replace {
@@ -33,13 +34,13 @@ func (w *world) judgeReturn(r *run, rivals []*run) {
 	}
 }
 
-// judgeOrderAfter checks that a run has not passed one of its key that has waited longer for the store.
+// checkOvertaking checks that r did not overtake o, if o had waited longer for the store.
 func (w *world) judgeOrderAfter(outage Outage, r, o *run) {
 	alsoWaited := len(o.mishaps) == 0 && o.Wait > o.asking().length() && outage.At < o.life.from && w.awaitsStore(o)
 	cameFirst := o.life.from+w.tolerance() < r.life.from
 	calm := len(w.outages) == 1 && len(w.clockSteps) == 0 && o.series == nil && o.whole == nil
 
-	// A run whose time to wait is up starts out of turn rather than not at all.
+	// A run whose wait limit has passed starts out of order rather than not at all.
 	hadTime := r.grantedAt < w.storeWaitEnds(r)
 
 	if hadTime && alsoWaited && cameFirst && calm && o.started() && o.grantedAt > r.grantedAt && !r.sameRun(o) && o.needsNoMoreThan(r) {

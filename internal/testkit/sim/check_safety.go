@@ -9,9 +9,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file judges what must never happen.
+// This file checks safety properties.
 
-// judgeRuns checks each run against all that happened around it.
+// checkRuns checks each run against the other runs, the commands and the faults.
 func (w *world) judgeRuns() {
 	for _, r := range w.runs {
 		rivals := w.rivalsOf(r)
@@ -58,7 +58,8 @@ func (w *world) judgeRuns() {
 	w.judgeCommands()
 }
 
-// judgeOverlap looks at the jobs that ran when this one started.
+// checkOverlap checks that r's job was allowed to run concurrently with the jobs that were running
+// when it started.
 func (w *world) judgeOverlap(r *run, rivals []*run) {
 	if r.grant.Slot >= r.Slots {
 		w.violate(NoOverlap, "%s has slot %d of %d", r.name, r.grant.Slot, r.Slots)
@@ -83,7 +84,8 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 		limits = []limit{w.tooFewKnown(r, unexcused)}
 	}
 	if !slices.ContainsFunc(unexcused, r.clashes) && len(unexcused) < r.Slots {
-		for _, o := range unexcused { // only the smaller --slots of another forbids this start, and 0.2.0 drops that
+		// Only another run's smaller --slots forbids this start, and 0.2.0 drops that field.
+		for _, o := range unexcused {
 			limits = append(limits, w.oldWrote(r.Key, span{o.askedAt, start}))
 		}
 	}
@@ -96,7 +98,8 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 	w.violateUnless(limits, NoOverlap, "%s runs beside %s", r.name, append(unexcused, running...)[0].name)
 }
 
-// overlapLimit applies if no store can have kept two jobs apart, both when the second started and when one of them ended.
+// overlapExemption applies if no store could have prevented the overlap of two jobs, both when the
+// second job started and when the overlap ended.
 func (w *world) overlapLimit(second, first *run) limit {
 	return w.overlapLimitIn(w.servers, second, first)
 }
@@ -109,7 +112,8 @@ func (w *world) overlapLimitIn(servers []*server, second, first *run) limit {
 	return apart(servers, second, first, second.job.ran.from, w.overrunLimitIn)
 }
 
-// tooFewKnown applies if each store alone has the leases of so few of these jobs that the run fits beside them.
+// tooFewKnown applies if each store, taken alone, knows of so few of the running jobs' leases that
+// it has a slot for r.
 func (w *world) tooFewKnown(r *run, running []*run) limit {
 	for _, s := range w.servers {
 		unknown := func(o *run) bool { return w.overlapLimitIn([]*server{s}, r, o) != "" }
@@ -120,7 +124,7 @@ func (w *world) tooFewKnown(r *run, running []*run) limit {
 	return cmp.Or(w.lostData(span{0, r.job.ran.from}, never), w.jumped(span{0, r.job.ran.from}))
 }
 
-// fitsBeside reports whether the run may start while these jobs run.
+// fitsWith reports whether r may start while the given jobs are running.
 func (r *run) fitsBeside(running []*run) bool {
 	slots := r.Slots
 	for _, o := range running {
@@ -131,7 +135,7 @@ func (r *run) fitsBeside(running []*run) bool {
 
 func (r *run) clashes(o *run) bool { return o.grant.Slot == r.grant.Slot || r.sameRun(o) }
 
-// judgeNotice checks that a job is stopped in time if its lease has surely ended.
+// checkLostLease checks that r's job was stopped in time if its lease had certainly ended.
 func (w *world) judgeNotice(r *run) {
 	ended := w.surelyEnded(r)
 	if ended == never || !r.job.ran.has(ended) {
@@ -144,7 +148,7 @@ func (w *world) judgeNotice(r *run) {
 	}
 }
 
-// surelyEnded returns when an unlock or a loss of data must have ended the run's lease, or never.
+// surelyEnded returns when an unlock or data loss certainly ended r's lease, or never.
 func (w *world) surelyEnded(r *run) time.Duration {
 	ended := never
 	if r.outage {
@@ -168,7 +172,7 @@ func (w *world) surelyEnded(r *run) time.Duration {
 	return ended
 }
 
-// judgeRepeat looks for an earlier run of the same id that must not be repeated.
+// checkRepeat checks that r does not repeat a run id whose earlier outcome forbids that.
 func (w *world) judgeRepeat(r *run, rivals []*run) {
 	for _, o := range rivals {
 		if !r.sameRun(o) || w.mayRerun(r) || o.grantedAt > r.grantedAt {
@@ -184,7 +188,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
 		case w.mustLeave(r, o, rivals) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
-			if w.plan.Keep > 0 { // without its record, only a field of the mark tells of a failure
+			if w.plan.Keep > 0 { // once the record is deleted, only a field of the run id's state shows the failure
 				limits = append(limits, w.oldWrote(r.Key, span{o.job.ran.to, r.grantedAt}))
 			}
 			w.violateUnless(limits, DoneOnce, "%s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
@@ -194,7 +198,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 
 func (r *run) sameRun(o *run) bool { return r.RunID != "" && o.RunID == r.RunID }
 
-// triedSince reports whether a third run may have had the same id between an earlier one and this.
+// triedSince reports whether a third run may have attempted the same run id between first and r.
 func (r *run) triedSince(first *run, rivals []*run) bool {
 	return slices.ContainsFunc(rivals, func(o *run) bool {
 		return o != first && o.RunID == first.RunID && (o.granted() || o.troubled()) &&
@@ -202,12 +206,12 @@ func (r *run) triedSince(first *run, rivals []*run) bool {
 	})
 }
 
-// judgeToken compares the token with those that were granted before this one can have been.
+// checkToken checks that r's token is higher than every token that was certainly granted earlier.
 func (w *world) judgeToken(r *run, rivals []*run) {
 	earliest := r.earliestGrant()
 
 	for _, o := range rivals {
-		excludes := r.Slots == 1 && !(r.Old && o.Slots > 1) // 0.2.0 looks only at its own slot
+		excludes := r.Slots == 1 && !(r.Old && o.Slots > 1) // 0.2.0 checks only its own slot
 		alone := excludes && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseLimits(r, r.job.ran.from)) == ""
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
 			w.violateUnless([]limit{w.lostToken(o)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
@@ -215,11 +219,13 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 	}
 }
 
-// judgeOrder looks for a waiter that this run has passed. That the waiter started later shows that it could have.
+// checkOrder checks that r did not overtake a waiter. It considers only waiters that started later,
+// which shows that they were able to run.
 func (w *world) judgeOrder(r *run, rivals []*run) {
 	for _, o := range rivals {
 		lead := w.reaction()
-		// The store's clock alone compares tickets of different queues, and dates that of a run which has waited for the store.
+		// Allow for clock error, because only the store's clock orders the tickets of different
+		// queues, and dates the ticket of a run that waited for the store.
 		if o.With != "" || o.whole != nil || r.troubled() {
 			lead += 2 * w.blur()
 		}
@@ -229,7 +235,7 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 		if !cameFirst || !passed || o.troubled() || r.Replace || r.outage || w.queuedElsewhere(o) || w.disturbed(span{o.life.from, r.grantedAt}) {
 			continue
 		}
-		if w.mayBeInReserve(o) { // it has no place
+		if w.mayBeInReserve(o) { // a reserve standby has no queue entry
 			continue
 		}
 		if w.keptSharedKey(r, o) {
@@ -260,7 +266,8 @@ func (w *world) keptSharedKey(r, waiter *run) bool {
 	return slices.ContainsFunc(r.mishaps, provisional.meets)
 }
 
-// queuedAt returns when a run that had no fault, and was not answered at once, must have had its place in the queue.
+// queuedAt returns the time by which r must have joined the queue, assuming that r had no fault and
+// had to wait.
 func (w *world) queuedAt(r *run) time.Duration {
 	if r.Wait > r.asking().length() && len(w.plan.Stores) == 1 && r.series == nil {
 		return min(r.waitingAt, r.life.from+w.reaction())
@@ -268,16 +275,17 @@ func (w *world) queuedAt(r *run) time.Duration {
 	return r.waitingAt
 }
 
-// disturbed reports whether a store was down during that time or shortly before, or its clock was set.
+// disturbed reports whether a store was down, or its clock was stepped, during or shortly before
+// the given period.
 func (w *world) disturbed(during span) bool {
 	return slices.ContainsFunc(w.outages, func(o Outage) bool { return during.meets(span{o.At, o.At + o.For + w.tolerance()}) }) ||
 		slices.ContainsFunc(w.clockSteps, func(c ClockStep) bool { return during.meets(span{c.At, c.At + c.By.Abs()}) })
 }
 
-// judgeEnd checks why a job was stopped.
+// checkEnd checks that r lost its lease or was stopped only for a valid reason.
 func (w *world) judgeEnd(r *run) {
 	lastLease := span{r.job.ran.to - r.TTL - longestDelay, r.life.to}
-	if r.job.outcome == backends.Lost { // one good renewal would have saved it, so the last try must have failed too
+	if r.job.outcome == backends.Lost { // one successful renewal would have saved the job, so the last must have failed
 		lastTry := r.job.ran.to - r.grace() - requestTimeout - renewalPause - w.reaction()
 		lastLease.from = max(lastLease.from, lastTry)
 	}
@@ -298,7 +306,7 @@ func (w *world) judgeEnd(r *run) {
 	}
 }
 
-// judgeStop checks what lockrun stop has told the operator, and how soon the jobs noticed.
+// checkStop checks what lockrun stop reported, and how soon the affected runs noticed the request.
 func (w *world) judgeStop(c *command) {
 	if c.Verb != Stop {
 		return
@@ -307,7 +315,8 @@ func (w *world) judgeStop(c *command) {
 	for _, r := range w.runs {
 		i := slices.IndexFunc(c.stopped, func(s storeset.Stopped) bool { return s.Job.Holder == r.name && r.Key == c.Key })
 		if i >= 0 && gone(c.stopped[i].Fate) && r.job.ran.meets(span{c.life.to + 1, never}) {
-			// A run that never heard of its lease, and has gone on without that store, cannot learn of the request.
+			// A run that never received its grant, and continued without that store, cannot see the
+			// stop request.
 			fellBack := c.stopped[i].Fate == storeset.Crashed && r.outage && r.job.ran.from > c.life.from
 			limits := append(w.overrunLimits(r, c.life.to), limitIf(fellBack, onUnavailable))
 			w.violateUnless(limits, StopsWork, "%s says that the job of %s is gone, but it runs until %v", c.name, r.name, r.job.ran.to)

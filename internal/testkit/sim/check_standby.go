@@ -2,7 +2,8 @@ package sim
 
 import "slices"
 
-// This file judges the standby of a scheduled job without --catch-up. It starts no tick once a newer one has started.
+// This file checks that a standby of a scheduled job without --catch-up does not start its tick
+// once a newer tick has started.
 
 func (r *run) wantsLatestTick() bool { return r.namedByClock && r.Standby > 0 && !r.Rerun }
 
@@ -10,7 +11,7 @@ func (r *run) newerThan(o *run) bool {
 	return r.Schedule == o.Schedule && r.RunID != "" && tickOf(r.RunID) > tickOf(o.RunID)
 }
 
-// judgeOldTick looks for a newer tick whose job had started when a standby asked for its lease.
+// checkOldTick checks that no newer tick's job had started when the standby r requested its lease.
 func (w *world) judgeOldTick(r *run, rivals []*run) {
 	if !r.wantsLatestTick() || r.outage {
 		return
@@ -19,10 +20,10 @@ func (w *world) judgeOldTick(r *run, rivals []*run) {
 	asked := r.earliestGrant()
 
 	for _, o := range rivals {
-		onTime := o.namedByClock || o.series != nil // a backfill may be ahead of its tick
+		onTime := o.namedByClock || o.series != nil // a backfill may run before its tick
 		if onTime && o.newerThan(r) && !o.outage && o.job.ran.from < asked {
 			limits := w.markLimits(o, r.granting(o))
-			limits = append(limits, limitIf(w.setBack() > 0, clockSetBack)) // the newer tick may lie ahead again
+			limits = append(limits, limitIf(w.setBack() > 0, clockSetBack)) // the newer tick may be in the future again
 			w.violateUnless(limits, NoOldTick, "%s starts %s after %s has started %s", r.name, r.RunID, o.name, o.RunID)
 		}
 	}

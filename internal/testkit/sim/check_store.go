@@ -10,12 +10,14 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file judges what the stores have in the end. It asks them as a user would.
+// This file checks the final state of the stores, mostly through the commands that a user would
+// run.
 
-// largestDocument is well above a key's document with all its records and run ids.
+// largestDocument is well above the size of a key's document with all its records and run ids.
 const largestDocument = 16 << 10
 
-// examine waits until all that can expire has, and then tries each key.
+// checkStores waits for all leases and queue entries to expire, then checks each key's history and
+// that the key can still be acquired.
 func (w *world) examine() {
 	quiet := now()
 	for _, r := range w.runs {
@@ -55,7 +57,8 @@ func (w *world) runToEnd(spec Run) *run {
 	return r
 }
 
-// tryDoneRuns asks again for each run id that has succeeded, wherever its mark is by now.
+// tryDoneRuns checks that each successful run id is still done, even if its done-mark has been
+// archived.
 func (w *world) tryDoneRuns(key string) {
 	tried := map[string]bool{"": true}
 
@@ -71,7 +74,8 @@ func (w *world) tryDoneRuns(key string) {
 	}
 }
 
-// judgeHistory compares the history of a key with its runs. Each run of a key has a holder's name of its own.
+// checkHistory compares a key's history with its runs. It matches them by holder name, which is
+// unique among the runs of a key.
 func (w *world) judgeHistory(key string, records []backends.Record) {
 	byHolder := map[string][]backends.Record{}
 	for _, rec := range records {
@@ -116,7 +120,7 @@ func (w *world) judgeRecords(r *run, records []backends.Record) {
 		w.forgot(r.Key, "", span{r.life.from - w.tolerance(), never}),
 		w.pruned(span{r.life.from - w.tolerance(), never}),
 		w.lostRecord(r),
-		limitIf(slices.ContainsFunc(w.runs, func(o *run) bool { return w.lostToken(o) != "" }), dataLoss), // records go by tokens
+		limitIf(slices.ContainsFunc(w.runs, func(o *run) bool { return w.lostToken(o) != "" }), dataLoss), // records are identified by token
 		limitIf(w.crowdedOut(r) || now()-r.life.from > historyAge-time.Hour, retention),
 	}
 
@@ -128,12 +132,13 @@ func (w *world) judgeRecords(r *run, records []backends.Record) {
 	}
 }
 
-// crowdedOut reports whether history_keep may have removed the run's record for those of newer runs.
+// crowdedOut reports whether history_keep may have removed r's record to make room for newer
+// records.
 func (w *world) crowdedOut(r *run) bool {
 	newer := 0
 	for _, o := range w.rivalsOf(r) {
 		switch {
-		case o.troubled() || w.disturbed(o.life): // it may have left several records, and at any later time
+		case o.troubled() || w.disturbed(o.life): // o may have left several records, at any later time
 			newer += w.plan.Keep
 		case o.life.to+w.tolerance() > r.life.from:
 			newer++
@@ -149,7 +154,8 @@ func (w *world) crowdedOut(r *run) bool {
 	return w.plan.Keep > 0 && (newer >= w.plan.Keep || r.troubled())
 }
 
-// isRecord reports whether the record says what became of the run. Without a release, that may be a guess.
+// isRecord reports whether rec correctly describes r's outcome. If r did not release its lease, the
+// store may have had to infer the outcome.
 func (r *run) isRecord(rec backends.Record) bool {
 	switch {
 	case rec.RunID != r.RunID:
@@ -168,13 +174,14 @@ func (r *run) isRecord(rec backends.Record) bool {
 	return slices.Contains([]backends.Outcome{r.job.outcome, backends.Lost, backends.Crashed}, rec.Outcome)
 }
 
-// isTrace reports whether a request can have left the record whose answer the run never got, or did not live to act on.
+// isTrace reports whether rec may be the side effect of a request whose response r never received,
+// or did not live to act on.
 func (w *world) isTrace(r *run, rec backends.Record) bool {
 	unsure := r.troubled() || w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "" || w.commanded(Unlock, r.Key, r.life)
 	return unsure && (rec.Outcome.Refusal() || rec.Outcome == backends.Crashed || rec.Outcome == backends.Unlocked)
 }
 
-// judgeSize checks that forget and prune leave at most one small document of each key.
+// checkSize checks that forgetting all keys leaves at most one small document per key.
 func (w *world) judgeSize() {
 	w.pass(2*time.Minute + w.setBack())
 
@@ -187,12 +194,12 @@ func (w *world) judgeSize() {
 	for _, s := range w.servers {
 		size, documents := 0, 0
 		for name, it := range s.items {
-			if strings.HasPrefix(name, "p/") { // the last pauses of many keys belong to none
+			if strings.HasPrefix(name, "p/") { // the pause rules belong to no key
 				continue
 			}
 
 			size += len(it.Data)
-			if s.Removes || len(it.Data) > 1 { // the manual says why empty ones may stay
+			if s.Removes || len(it.Data) > 1 { // without conditional deletes, empty documents may remain
 				documents++
 			}
 		}
@@ -203,7 +210,7 @@ func (w *world) judgeSize() {
 	}
 }
 
-// written hears of each change in a store.
+// written is called after each write to a store.
 func (w *world) written(s *server, it backends.Item) {
 	if len(it.Data) > largestDocument {
 		w.violate(Bounded, "%s in %s has %d bytes", it.Name, s.name, len(it.Data))
@@ -212,7 +219,8 @@ func (w *world) written(s *server, it backends.Item) {
 	w.observeWrite(s, it)
 }
 
-// noteCopy notes when the record store first has the record of a run. It goes by the write, and not by what the run says.
+// noteCopy records when the record store first received a run's record. It inspects the write
+// itself instead of trusting the run's report.
 func (p *process) noteCopy(s *server, name string, data []byte) {
 	if s.Role == storeset.Record && strings.HasPrefix(name, "k/") && bytes.Contains(data, []byte(`"holder":"`+p.name+`"`)) {
 		p.copiedAt = min(p.copiedAt, now())

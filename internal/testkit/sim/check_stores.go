@@ -9,23 +9,25 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file says what a run can know of another if a job has several stores, and some of them are down.
+// This file determines what one run can know about another if a job has several stores and some of
+// them are down.
 
-// reached reports whether nothing has kept the process from this server.
+// reached reports whether p uses s, and no fault kept p from reaching it.
 func (p *process) reached(s *server) bool {
 	harmed := p.troubled() && p.mishap.Harm != "" && p.mishap.Harm != Cut
 	return !p.missed[s] && !harmed && slices.Contains(p.w.serversOf(p.host), s)
 }
 
-// consulted reports whether the run must have had this server's consent.
+// consulted reports whether r must have had the consent of s to start.
 func (r *run) consulted(s *server) bool {
-	if r.Script && s.Role == storeset.Fallback { // acquire has none
+	if r.Script && s.Role == storeset.Fallback { // lockrun acquire has no fallback
 		return false
 	}
 	return r.reached(s) || (s.Role == 0 && !r.outage && slices.Contains(r.w.serversOf(r.host), s))
 }
 
-// apart applies if none of these stores can have kept two jobs apart at that time. One that has both leases intact is enough.
+// apart applies if none of servers could have kept the jobs of a and b apart at time at. One server
+// with both leases intact is enough to keep them apart.
 func apart(servers []*server, a, b *run, at time.Duration, applies limitIn) limit {
 	excuse := onUnavailable
 	for _, s := range servers {
@@ -41,12 +43,13 @@ func apart(servers []*server, a, b *run, at time.Duration, applies limitIn) limi
 	return excuse
 }
 
-// toldOf returns the stores that r has consulted, and that must have been told how an earlier run ended.
+// informedStores returns the stores that r consulted and that must have received the result of
+// earlier.
 func (w *world) toldOf(earlier, r *run) []*server {
 	wasTold := func(s *server) bool {
 		if s.Role == storeset.Record {
 			looked := r.askedAt - w.reaction()
-			if r.troubled() && r.grant.Token != 0 { // the request for its lease may have been repeated
+			if r.troubled() && r.grant.Token != 0 { // r may have retried its lease request
 				looked -= requestTimeout
 			}
 			looked = max(looked, r.life.from)
@@ -54,7 +57,8 @@ func (w *world) toldOf(earlier, r *run) []*server {
 			return earlier.copiedAt < looked && r.reached(s) && earlier.outcome == backends.Succeeded
 		}
 
-		// A report that came under the lease came before the next grant. Any other may have been late.
+		// A report made under the lease precedes the next grant. Any other report may have arrived
+		// too late.
 		underLease := earlier.released() && !earlier.troubled() && firstOf(w.leaseLimits(earlier, earlier.releasedAt)) == ""
 		inTime := underLease || w.reportedAt(earlier) < r.askedAt
 		return inTime && earlier.consulted(s) && r.consulted(s)
@@ -63,8 +67,8 @@ func (w *world) toldOf(earlier, r *run) []*server {
 	return slices.DeleteFunc(slices.Clone(w.servers), func(s *server) bool { return !wasTold(s) })
 }
 
-// missedPause applies if the run had to do without all stores that the operator has reached. A fallback hears of a
-// pause of many keys only for those that were known.
+// missedPause applies if r could consult none of the stores that the pause command reached. A
+// fallback store receives a bulk pause only for keys that already existed.
 func (w *world) missedPause(pause *command, r *run) limit {
 	return limitIf(!slices.ContainsFunc(w.servers, func(s *server) bool {
 		unknown := s.Role == storeset.Fallback && pause.All &&
@@ -73,14 +77,15 @@ func (w *world) missedPause(pause *command, r *run) limit {
 	}), onUnavailable)
 }
 
-// resumedFor reports whether a resume has reached all stores of the host that have the pause.
+// resumedFor reports whether resume reached all of host's stores that have the pause.
 func (w *world) resumedFor(host string, pause, resume *command) bool {
 	return !slices.ContainsFunc(w.serversOf(host), func(s *server) bool {
 		return slices.Contains(w.serversOf(pause.host), s) && !resume.reached(s)
 	})
 }
 
-// judgeMemory checks that a waiter starts nothing while the lease that it saw may last, whatever became of the store.
+// checkSeenLease checks that a waiter does not start while a lease that it has seen may still be
+// valid, whatever happened to the store.
 func (w *world) judgeMemory(r *run, rivals []*run) {
 	fault := r.troubledAt
 	for _, o := range w.outages {
@@ -103,7 +108,8 @@ func (w *world) judgeMemory(r *run, rivals []*run) {
 	}
 }
 
-// mayChangeQueue reports whether a third run may have made a waiter move to the queue of another of its keys.
+// mayChangeQueue reports whether a third run may have made the waiter r move to the queue of
+// another of its keys.
 func (w *world) mayChangeQueue(r, holder *run) bool {
 	inTheWay := func(o *run) bool {
 		return o.process != holder.process && o.life.meets(span{r.waitingAt, r.job.ran.from})
@@ -114,7 +120,7 @@ func (w *world) mayChangeQueue(r, holder *run) bool {
 	})
 }
 
-// judgeReplacement checks that a replacer stops only a run that was there before it.
+// checkReplacement checks that by, which stopped r, has --replace and is the newer of the two runs.
 func (w *world) judgeReplacement(r, by *run) {
 	limits := []limit{w.lostData(by.life, r.stoppedAt), w.oldWrote(r.Key, span{by.life.from, r.stoppedAt})}
 
@@ -124,13 +130,14 @@ func (w *world) judgeReplacement(r, by *run) {
 	case r.outage || by.outage || w.disturbed(span{by.life.from, r.grantedAt}): // they may have met in different stores
 	case r.Replace && r.Key == by.Key && by.waitingAt+w.tolerance() < r.life.from:
 		w.violateUnless(limits, NewestWins, "%s stops %s, which is newer", by.name, r.name)
-	case by.With != "": // it may have been waiting for a further key, and has left its own to others meanwhile
+	case by.With != "": // while by waited for an additional key, others could take its own key
 	case !by.troubled() && !r.troubled() && by.waitingAt+w.reaction() < r.askedAt && len(w.plan.Stores) == 1 && !r.Replace:
 		w.violateUnless(limits, NewestWins, "%s is started only to be stopped by %s", r.name, by.name)
 	}
 }
 
-// judgeDroppedRun checks that a run with a name is not skipped for something that ends by itself, and will not do its work.
+// checkDroppedRun checks that a run with a run id is not skipped because of a temporary blocker
+// that will not do the run's work.
 func (w *world) judgeDroppedRun(r *run) {
 	if r.RunID == "" || r.troubled() || r.Replace || w.mayBePausedFor(r, r.life) {
 		return
@@ -156,7 +163,8 @@ func (w *world) judgeDroppedRun(r *run) {
 	w.violate(TrueRefusals, "%s gives up %q, although nobody is doing it: %v", r.name, r.RunID, r.refusal)
 }
 
-// queuedElsewhere reports whether a waiter may have stood in the queue of another store than the main one. Each has its own.
+// queuedElsewhere reports whether r may have waited in the queue of a store other than the main
+// store. Each store has its own queue.
 func (w *world) queuedElsewhere(r *run) bool {
 	mayHoldOneStore := func(o *run) bool { return o.troubled() || o.Slots > 1 || o.Hold+o.Delay > 0 }
 	forKey := func(part *run) bool { return slices.ContainsFunc(w.rivalsOf(part), mayHoldOneStore) }
@@ -164,7 +172,8 @@ func (w *world) queuedElsewhere(r *run) bool {
 	return len(w.plan.Stores) > 1 && (w.mayBePausedFor(r, r.life) || slices.ContainsFunc(cmp.Or(r.whole, r).parts(), forKey))
 }
 
-// maybePausedOn is maybePaused for one host. Its own stores keep a pause that was resumed from another.
+// maybePausedOn is maybePaused for one host. A host's local stores keep a pause that was resumed
+// from another host.
 func (w *world) maybePausedOn(host string, pause *command, key string) span {
 	s := w.maybePaused(pause, key)
 	if s.from == never || len(w.plan.Stores) == 1 {
@@ -193,7 +202,8 @@ func (w *world) mayBePausedFor(r *run, during span) bool {
 	})
 }
 
-// strandedIn applies if a pause of many keys may have taken an old host's key in the fallback for a local job's.
+// strandedIn applies if a bulk pause may have mistaken an old host's key in the fallback store for
+// the key of a local job.
 func (w *world) strandedIn(s *server) limit {
 	strands := func(c *command) bool {
 		unrecorded := func(r *run) bool { return r.Old && (r.troubled() || r.life.meets(c.life)) }

@@ -7,18 +7,19 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file judges what became of each tick. Ticks are times of the main store's clock, counted from the epoch.
+// This file checks the fate of each tick: run, paused, skipped or missed. Ticks are times on the
+// main store's clock, measured from the epoch.
 
-// timetable is what the judge knows about the ticks of one key.
+// timetable holds what the checker knows about the ticks of one key.
 type timetable struct {
 	w       *world
 	key     string
 	runs    []*run
-	clock   Store         // whose clock names the ticks
-	cadence               // zero unless the key has had one schedule all the time
-	slack   time.Duration // how far a store may be wrong about the moment of a tick
+	clock   Store         // the store whose clock defines the ticks
+	cadence               // zero unless the key always had the same schedule
+	slack   time.Duration // the maximum error in a store's timing of a tick
 
-	// No tick before begins counts, and each after begun does. These are true times.
+	// The store tracks no tick before begins, and every tick after begun. Both are true times.
 	begins, begun time.Duration
 }
 
@@ -58,7 +59,7 @@ func tickOf(id string) time.Duration {
 
 func nameOf(tick time.Duration) string { return epoch.Add(tick).Format(time.RFC3339) }
 
-// around returns the true time at which the store's clock has shown a tick.
+// around returns the range of true times in which the store's clock reached tick.
 func (t *timetable) around(tick time.Duration) span {
 	s := t.clock
 	at := tick - s.Offset
@@ -67,7 +68,8 @@ func (t *timetable) around(tick time.Duration) span {
 	return span{at - t.slack, at + t.slack}
 }
 
-// lastTicks returns the ticks from the key's first run until a true time, but of very many only the last.
+// lastTicks returns the ticks between the key's first run and the true time until, newest first and
+// at most 1,000.
 func (t *timetable) lastTicks(until time.Duration) (ticks []time.Duration) {
 	if t.every == 0 || t.begun == never {
 		return nil
@@ -80,8 +82,9 @@ func (t *timetable) lastTicks(until time.Duration) (ticks []time.Duration) {
 	return ticks
 }
 
-// reaches reports whether a tick can be touched by something that has made the store forget the key at that time. The next
-// scheduled run tells the store the schedule again. A run may be named after the tick that follows its start.
+// affects reports whether tick may be affected if the store forgot the key at forgotAt. The effect
+// lasts until the next scheduled run records the schedule again, plus one interval because a run
+// may belong to the tick just after its start.
 func (t *timetable) reaches(forgotAt, tick time.Duration) bool {
 	return !slices.ContainsFunc(t.runs, func(r *run) bool {
 		tells := r.Schedule != "" && r.granted() && !r.outage && r.earliestGrant() > forgotAt
@@ -89,7 +92,7 @@ func (t *timetable) reaches(forgotAt, tick time.Duration) bool {
 	})
 }
 
-// lostData applies if the main store may have lost what it knew of the tick, or a pause.
+// lostData applies if the main store may have lost a pause, or its information about tick.
 func (t *timetable) lostData(tick time.Duration) limit {
 	return limitIf(slices.ContainsFunc(t.w.undone, func(u undone) bool {
 		pauses := slices.ContainsFunc(t.w.commands, func(c *command) bool { return c.process == u.by && c.Verb == Pause })
@@ -97,7 +100,7 @@ func (t *timetable) lostData(tick time.Duration) limit {
 	}), dataLoss)
 }
 
-// limits are the reasons why the main store may not know what has happened to the key at a tick.
+// exemptions returns the reasons why the main store may not know what happened to the key at tick.
 func (t *timetable) limits(tick time.Duration) []limit {
 	forgets := func(c *command) bool {
 		named := c.Key == t.key && (c.RunID == "" || c.RunID == nameOf(tick))
@@ -123,7 +126,8 @@ func (t *timetable) surelyStarted(tick time.Duration) bool {
 	return t.any(tick, func(r *run) bool { return r.started() && !r.outage })
 }
 
-// maybeStarted reports whether a run of the tick may have had a lease before a time, or an operator has marked it.
+// maybeStarted reports whether a run of tick may have had a lease, or an operator may have marked
+// tick as done, before the given time.
 func (t *timetable) maybeStarted(tick, before time.Duration) bool {
 	mayHaveRun := func(r *run) bool { return r.life.from < before && (r.granted() || r.bid) }
 	return t.any(tick, mayHaveRun) || t.w.mayBeMarked(t.key, nameOf(tick), before)
@@ -137,7 +141,8 @@ func (t *timetable) surelyPaused(tick time.Duration) bool {
 	})
 }
 
-// metFirstRun reports whether a pause of all keys came while the key's very first run was asking. It has not found the key.
+// metFirstRun reports whether a bulk pause was issued while the key's first run was acquiring, in
+// which case the pause did not find the key.
 func (t *timetable) metFirstRun(pause *command) bool {
 	knownBefore := func(r *run) bool { return !r.outage && r.grantedAt < pause.life.from }
 	wasAsking := func(r *run) bool { return r.bid && r.asking().meets(pause.life) }
@@ -145,7 +150,7 @@ func (t *timetable) metFirstRun(pause *command) bool {
 	return pause.All && !slices.ContainsFunc(t.runs, knownBefore) && slices.ContainsFunc(t.runs, wasAsking)
 }
 
-// maybePaused includes the time in which the tick's own start may have met a pause.
+// maybePaused reports whether the key may have been paused at tick, or during any run of that tick.
 func (t *timetable) maybePaused(tick time.Duration) bool {
 	return t.w.mayBePaused(t.key, t.around(tick)) || t.any(tick, func(r *run) bool { return t.w.mayBePausedFor(r, r.life) })
 }
@@ -155,7 +160,8 @@ func (t *timetable) surelySkipped(tick time.Duration) bool {
 	return slices.ContainsFunc(t.runs, func(r *run) bool {
 		undisturbed := !r.outage && firstOf(t.w.leaseLimits(r, at.to)) == ""
 
-		// Without its release, the store knows of a run only until its last renewal.
+		// If a run did not release its lease, the store knows of the run only up to its last
+		// renewal.
 		storeKnew := r.released() || !r.troubledDuring(span{at.from - r.TTL, at.to})
 
 		return r.Slots == 1 && r.job.ran.has(at.from) && r.job.ran.has(at.to) && undisturbed && storeKnew
@@ -172,7 +178,8 @@ func (t *timetable) maybeSkipped(tick time.Duration) bool {
 	return slices.ContainsFunc(t.runs, held) || t.any(tick, refused)
 }
 
-// judgeFates checks that the gaps in the history are the ticks that have no other fate. judgeHistory has the runs.
+// checkFates checks that the history's gaps contain exactly the ticks that have no other fate.
+// checkHistory covers the records of runs.
 func (w *world) judgeFates(key string) {
 	t := w.timetableOf(key)
 	if t.begins == never {
@@ -205,7 +212,7 @@ func (w *world) judgeFates(key string) {
 	}
 }
 
-// judgeGap looks for a tick in a gap that has another fate.
+// checkGap checks that no tick in gap has another fate.
 func (t *timetable) judgeGap(gap backends.Record) {
 	every, first, last := cadenceOf(gap.Schedule).every, gap.StartedAt.Sub(epoch), gap.EndedAt.Sub(epoch)
 	if gap.RunID != nameOf(first) || gap.Ticks != int((last-first)/every)+1 {
@@ -222,7 +229,7 @@ func (t *timetable) judgeGap(gap backends.Record) {
 		switch {
 		case t.surelyStarted(tick) && t.w.forgot(t.key, nameOf(tick), span{0, never}) == "":
 			fate = "has run"
-		case t.surelyPaused(tick) && t.w.forgot(t.key, "", span{tick, never}) == "": // the pause is forgotten with its key
+		case t.surelyPaused(tick) && t.w.forgot(t.key, "", span{tick, never}) == "": // forgetting a key also forgets its pauses
 			fate = "came during a pause"
 		case t.surelySkipped(tick):
 			fate = "came during a run"
@@ -232,7 +239,7 @@ func (t *timetable) judgeGap(gap backends.Record) {
 			continue
 		}
 
-		// Forgetting, cleaning and old hosts may lose gaps, but must not invent any.
+		// forget, prune and old hosts may lose gaps, but must not invent any.
 		t.w.violateUnless([]limit{t.lostData(tick)}, OneFate, "the tick %s of %q is missed, but %s", nameOf(tick), t.key, fate)
 	}
 }

@@ -16,7 +16,8 @@ const (
 	unresolvedPerKey = 20
 )
 
-// judgeUnresolved compares the unresolved runs that check would list with what happened to the jobs of a key.
+// checkUnresolved compares the unresolved runs that lockrun check would list with what happened to
+// the key's jobs.
 func (w *world) judgeUnresolved(key string) {
 	listed := w.unresolvedIDs(key)
 
@@ -56,7 +57,8 @@ func (w *world) leavesUnresolved(r *run) bool {
 	return starts >= r.Attempts
 }
 
-// judgeListedAsUnresolved checks that a listed run id had an attempt without a normal end, and was not resolved.
+// checkListedAsUnresolved checks that a listed run id had an attempt without a normal end, and was
+// not resolved.
 func (w *world) judgeListedAsUnresolved(key, id string) {
 	lost := w.lostData(span{0, never}, never)
 

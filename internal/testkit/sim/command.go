@@ -12,7 +12,7 @@ import (
 // stopWait is the --wait of lockrun stop.
 const stopWait = 10 * time.Second
 
-// command plays a Command, and keeps what the operator was told.
+// command executes a Command and records its result.
 type command struct {
 	*process
 	Command
@@ -20,8 +20,8 @@ type command struct {
 	answered bool
 	err      error
 	resumed  bool     // there was a pause to end
-	keys     []string // that a pause has named, or a prune has removed
-	broken   []string // the holders whose leases an unlock has ended
+	keys     []string // the keys that pause listed or prune removed
+	broken   []string // the holders whose leases unlock ended
 	stopped  []storeset.Stopped
 	records  []backends.Record
 
@@ -107,12 +107,12 @@ func (c *command) history(set *storeset.Set) (all []backends.Record, _ error) {
 
 func (c *command) succeeded() bool { return c.answered && c.err == nil }
 
-// refused reports whether the command has said that it changed nothing.
+// refused reports whether the command returned a definite refusal, and therefore changed nothing.
 func (c *command) refused() bool {
 	return c.answered && (backends.Positive(c.err) || errors.As(c.err, new(*storeset.InUse)))
 }
 
-// effect is when the command may have changed something.
+// effect returns the period in which the command may have changed a store.
 func (c *command) effect() span {
 	switch {
 	case c.troubled():

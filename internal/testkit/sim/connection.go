@@ -22,7 +22,8 @@ type connection struct {
 	spare   bool // opened for the second attempt of a release
 }
 
-// connect returns a store that has just the optional interfaces which its server offers.
+// connect wraps c in a store that implements exactly the optional interfaces that its server
+// supports.
 func connect(c *connection) backends.Store {
 	p, s := c.p, c.server
 
@@ -77,7 +78,7 @@ func (c *connection) Close() error        { return nil }
 func (c *connection) Billed() bool        { return c.server.Billed }
 func (c *connection) Blur() time.Duration { return c.server.Blur }
 
-// reading is some documents, and the server's clock.
+// reading is a server's response: documents and the server's current time.
 type reading struct {
 	items []backends.Item
 	now   time.Time
@@ -153,7 +154,7 @@ func (c *connection) CreateIf(ctx context.Context, name string, data []byte, oth
 	return got.items[0], got.now, nil
 }
 
-// caption returns what a key's document says about its last change.
+// caption returns a key document's description of its last change, formatted for the trace.
 func caption(data []byte) string {
 	_, rest, found := bytes.Cut(data, []byte(`"did":"`))
 	if !found {
@@ -218,7 +219,7 @@ func (n notifier) Next(ctx context.Context, name, version string) (backends.Item
 	})
 }
 
-// witness stands for the file locks of the embedded store.
+// witness simulates the file locks with which the embedded store detects dead holders.
 type witness struct{ c *connection }
 
 func (w witness) Attend(owner string) string {

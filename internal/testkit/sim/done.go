@@ -9,10 +9,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file draws and judges lockrun done.
+// This file generates and checks lockrun done commands.
 
-// marks lets an operator mark some of the plan's ticks and run ids as done: before their runs, during them, or afterwards. It
-// draws from a generator of its own, so the rest of a plan is the same with and without them.
+// doneMarks adds commands that mark some of the plan's ticks and run ids as done, before, during or
+// after their runs. It uses a separate random source so that it does not affect the rest of the
+// plan.
 func (d *drawing) marks() {
 	random := rand.New(rand.NewPCG(d.plan.Seed, 2))
 
@@ -42,24 +43,26 @@ func (d *drawing) marks() {
 	}
 }
 
-// mayBeMarked reports whether an operator may have marked a run id before that time.
+// mayBeMarked reports whether an operator may have marked runID as done before the given time.
 func (w *world) mayBeMarked(key, runID string, before time.Duration) bool {
 	return slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Done && c.Key == key && c.RunID == runID && c.effect().from < before
 	})
 }
 
-// mayHaveMarkedNewerTick reports whether a later tick than the run's may have been marked when it was refused.
+// mayHaveMarkedNewerTick reports whether a tick later than r's may have been marked as done by the
+// time r was refused.
 func (w *world) mayHaveMarkedNewerTick(r *run) bool {
 	return slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Done && c.Key == r.Key && tickOf(c.RunID) > tickOf(r.RunID) && c.effect().from < r.refusedAt
 	})
 }
 
-// markedLimits are the reasons why the stores may no longer have an operator's mark at that time.
+// manualMarkExemptions returns the reasons why the stores may no longer have c's done-mark at time
+// at.
 func (w *world) markedLimits(c *command, at time.Duration) []limit {
 	made, lost := c.life.from, w.lostWrites(c.process, at)
-	if c.foundDone || len(w.plan.Stores) > 1 { // it may have relied on the write of another
+	if c.foundDone || len(w.plan.Stores) > 1 { // c may have relied on another process's write
 		made, lost = 0, w.lostData(span{0, c.life.to}, at)
 	}
 
@@ -71,7 +74,8 @@ func (w *world) markedLimits(c *command, at time.Duration) []limit {
 	}
 }
 
-// judgeMark checks what lockrun done has answered, and that no run has started the marked run id since.
+// checkMark checks the result of lockrun done, and that no run started the marked run id
+// afterwards.
 func (w *world) judgeMark(c *command) {
 	if c.Verb != Done {
 		return
@@ -92,9 +96,10 @@ func (w *world) judgeMark(c *command) {
 		w.reach("a mark is refused while its run holds the key")
 
 		mayHold := func(r *run) bool {
-			unnamed := r.RunID == "" && r.troubled() // it was killed before it said which tick it had
+			unnamed := r.RunID == "" && r.troubled() // r was killed before it reported its tick
 
-			// Until its job starts, a catch-up may hold one tick and then give it back for an older one.
+			// Until its job starts, a catch-up run may acquire one tick and then release it in
+			// favor of an older tick.
 			undecided := r.series != nil && r.asking().meets(c.life)
 
 			return r.Key == c.Key && (r.RunID == c.RunID || unnamed || undecided) && (w.holding(r).meets(c.life) || (r.bid && r.life.meets(c.life)))
@@ -114,7 +119,7 @@ func (w *world) judgeMark(c *command) {
 	}
 }
 
-// judgeRunBesideMark checks a run with the id that an operator has marked. Its job must have ended before.
+// checkRunAgainstMark checks that r's job ended before c marked its run id as done.
 func (w *world) judgeRunBesideMark(c *command, r *run) {
 	if !r.started() || w.mayRerun(r) {
 		return
@@ -132,7 +137,8 @@ func (w *world) judgeRunBesideMark(c *command, r *run) {
 	}
 }
 
-// judgeMarkRecords checks the rows of an operator in the history: one for a mark, which is no attempt and has no duration.
+// checkMarkRecords checks that lockrun done left one history record, without an attempt number or a
+// duration.
 func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
 	for _, rec := range records {
 		ranNothing := rec.Attempt == 0 && rec.Token == 0 && rec.Duration == nil && rec.ExitCode == nil
@@ -142,7 +148,7 @@ func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
 	}
 
 	changedNothing := c.refused() || c.foundDone
-	onlyStore := len(w.plan.Stores) == 1 // of several, the main one may have had the mark already
+	onlyStore := len(w.plan.Stores) == 1 // with several stores, the main store may already have had the mark
 	since := span{c.life.from - w.tolerance(), never}
 
 	switch {
@@ -155,7 +161,7 @@ func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
 	}
 }
 
-// judgeMarkedTick checks that a tick which the history calls missed has not been marked.
+// checkMarkedTick checks that a tick that the history reports as missed was not marked as done.
 func (t *timetable) judgeMarkedTick(tick time.Duration) {
 	for _, c := range t.w.commands {
 		if c.Verb == Done && c.Key == t.key && c.RunID == nameOf(tick) && c.succeeded() {

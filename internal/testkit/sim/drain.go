@@ -9,16 +9,16 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// drained is how a run ends whose host is drained. Users see a skip, but one that leaves no record.
+// drained is the outcome of a run on a drained host. Users see a skipped run that leaves no record.
 const drained backends.Outcome = "drained"
 
-// drain plays a Drain, and keeps what the operator was told. Times are never until they come.
+// drain executes a Drain and records its result. A time field is never until the event occurs.
 type drain struct {
 	*process
 	Drain
 
-	doneAt time.Duration // the command said that it has worked
-	idleAt time.Duration // and that no job of the holder runs any more
+	doneAt time.Duration // when the command reported success
+	idleAt time.Duration // when it reported that the holder had no running jobs
 }
 
 func (spec Drain) play(w *world) {
@@ -54,7 +54,7 @@ func (d *drain) main(set *storeset.Set) {
 	}
 }
 
-// effect is when the command may have changed something.
+// effect returns the period in which the command may have changed a store.
 func (d *drain) effect() span {
 	if d.troubled() {
 		return d.life.longer(longestDelay)
@@ -62,7 +62,7 @@ func (d *drain) effect() span {
 	return span{d.life.from, min(d.doneAt, d.life.to)}
 }
 
-// surely is when the holder must have been drained.
+// surely returns the period in which the holder was certainly drained.
 func (d *drain) surely() span {
 	if d.Resume {
 		return span{never, never}
@@ -81,7 +81,7 @@ func (d *drain) surely() span {
 	return s
 }
 
-// maybe is when the holder can have been drained in a store of this host.
+// maybe returns the period in which the holder may have been drained in one of host's stores.
 func (d *drain) maybe(host string) span {
 	if d.Resume {
 		return span{never, never}
@@ -102,7 +102,7 @@ func (d *drain) maybe(host string) span {
 	return s
 }
 
-// limits are the reasons why a run may not know of the drain until that time.
+// exemptions returns the reasons why r may not have seen the drain by the given time.
 func (d *drain) limits(r *run, until time.Duration) []limit {
 	shared := func(s *server) bool { return r.consulted(s) && (s.index == 0 || d.reached(s)) }
 
@@ -113,12 +113,13 @@ func (d *drain) limits(r *run, until time.Duration) []limit {
 	}
 }
 
-// judgeDrains checks that a drained host starts nothing, and that no other is refused as drained.
+// checkDrains checks that a drained host starts no job, and that no other host is refused as
+// drained.
 func (w *world) judgeDrains(r *run) {
 	explained := false
 
 	for _, d := range w.drains {
-		if d.Holder == r.Holder && r.outer == nil { // a nested run has the holder of its job
+		if d.Holder == r.Holder && r.outer == nil { // a nested run shares the holder of its enclosing job
 			explained = explained || d.maybe(r.host).meets(r.asking())
 			d.judge(r)
 		}
@@ -156,10 +157,11 @@ func (d *drain) judge(r *run) {
 	}
 }
 
-// drain gives a run a holder's name, and drains that before the run comes, while it waits, or while its job runs.
+// drain gives r a holder name, and drains that holder before r starts, while r waits, or while its
+// job runs.
 func (d *drawing) drain(r *Run) {
 	r.Holder = fmt.Sprint("web", len(d.plan.Steps))
-	r.CatchUp = 0 // the judge tells runs apart by their holders
+	r.CatchUp = 0 // the checker identifies runs by holder, which a series would share
 
 	first := Drain{At: max(0, r.At-500*time.Millisecond+d.upTo(pick(d.Rand, 600*time.Millisecond, 5*time.Second))),
 		Host: pick(d.Rand, r.Host, ""), Holder: r.Holder, Mishap: d.mishap()}

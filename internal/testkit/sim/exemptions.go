@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// This file has the judge's excuses. Each needs a fault or a command of the plan that can have done this very harm, and
-// ends when that can no longer act. See also exemptions_lease.go and exemptions_loss.go.
+// This file defines the exemptions from the rules. An exemption requires a fault or command in the
+// plan that could have caused the specific violation, and ends when that cause can no longer have
+// an effect. See also exemptions_lease.go and exemptions_loss.go.
 
-// limit is an exception that the manual states. "" is none.
+// exemption is a documented limitation that permits a violation. A function that returns an
+// exemption is said to "apply" if the result is not empty.
 type limit string
 
-// Most are under Limits in docs/design.md.
+// Most exemptions are listed under Limits in docs/design.md.
 const (
 	frozenHost       limit = "a frozen host"
 	clockJump        limit = "the store's clock jumps forward"
@@ -30,7 +32,7 @@ const (
 	oldHost          limit = "a host of 0.2.0" // see CHANGELOG.md
 )
 
-// violateUnless reports a violation if none of the limits applies.
+// violateUnless reports a violation unless one of exemptions applies.
 func (w *world) violateUnless(limits []limit, rule Rule, format string, args ...any) {
 	if excuse := firstOf(limits); excuse != "" {
 		w.reach("excused: " + string(excuse))
@@ -40,7 +42,7 @@ func (w *world) violateUnless(limits []limit, rule Rule, format string, args ...
 	w.violate(rule, format, args...)
 }
 
-// firstOf returns the first limit that applies.
+// firstOf returns the first exemption that applies, or "".
 func firstOf(limits []limit) limit {
 	for _, l := range limits {
 		if l != "" {
@@ -57,12 +59,13 @@ func limitIf(applies bool, l limit) limit {
 	return ""
 }
 
-// jumped applies if any store's clock was set forward during that time.
+// jumped applies if any store's clock was set forward during the period.
 func (w *world) jumped(during span) limit {
 	return limitIf(w.setForward(during) > 0, clockJump)
 }
 
-// setForward is how far clocks were set forward during that time. Everything that expires may end so much sooner.
+// setForward returns the sum of all forward clock steps during the period. Anything may expire that
+// much earlier.
 func (w *world) setForward(during span) (sum time.Duration) {
 	for _, c := range w.clockSteps {
 		if during.has(c.At) {
@@ -72,7 +75,7 @@ func (w *world) setForward(during span) (sum time.Duration) {
 	return sum
 }
 
-// setBack is how far clocks were set back in all. Everything that expires may last so much longer.
+// setBack returns the sum of all backward clock steps. Anything may expire that much later.
 func (w *world) setBack() (sum time.Duration) {
 	for _, c := range w.clockSteps {
 		sum += max(0, -c.By)
@@ -80,43 +83,46 @@ func (w *world) setBack() (sum time.Duration) {
 	return sum
 }
 
-// markLimits are the reasons why the stores may not know at some time in during how a run has ended.
+// markExemptions returns the reasons why the stores may not know r's outcome at some time during
+// the period.
 func (w *world) markLimits(r *run, during span) []limit {
 	return []limit{w.markRemoved(r, during.to), w.lostMark(r, during)}
 }
 
-// markRemoved applies if the mark of the run's id may have been removed on purpose until that time.
+// markRemoved applies if forget or the retention limit may have removed the state of r's run id by
+// time at.
 func (w *world) markRemoved(r *run, at time.Duration) limit {
 	return cmp.Or(w.forgot(r.Key, r.RunID, span{r.askedAt, at}), limitIf(at-r.life.from > doneAge-day, retention))
 }
 
-// commanded reports whether a command for the key may have taken effect during that time.
+// commanded reports whether a command with verb and key may have taken effect during the period.
 func (w *world) commanded(verb Verb, key string, during span) bool {
 	return slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == verb && c.Key == key && c.effect().meets(during)
 	})
 }
 
-// commandedAny is commanded for any key of the run.
+// commandedAny is like commanded, for any of r's keys.
 func (w *world) commandedAny(verb Verb, r *run, during span) bool {
 	return slices.ContainsFunc(r.keyNames(), func(key string) bool { return w.commanded(verb, key, during) })
 }
 
-// forgot applies if the key may have been forgotten during that time, or else this run id.
+// forgot applies if lockrun forget may have removed key, or just runID, during the period.
 func (w *world) forgot(key, runID string, during span) limit {
 	return limitIf(slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Forget && c.Key == key && (c.RunID == "" || c.RunID == runID) && c.effect().meets(during)
 	}), forgotten)
 }
 
-// pruned applies if a key without a done-mark may have been removed as idle during that time.
+// pruned applies if prune --idle may have removed a key without a done-mark during the period.
 func (w *world) pruned(during span) limit {
 	return limitIf(slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Prune && c.For > 0 && c.effect().meets(during)
 	}), idleKey)
 }
 
-// oldWrote applies if an old host may have written to the key during that time, and so dropped the note about its queue.
+// oldWrote applies if an old host may have rewritten key's document during the period, which drops
+// newer fields such as the queue's state.
 func (w *world) oldWrote(key string, during span) limit {
 	return limitIf(slices.ContainsFunc(w.runs, func(r *run) bool {
 		return r.Old && r.Key == key && r.life.longer(longestDelay).meets(during)

@@ -8,16 +8,17 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// This file has the excuses for a job without a lease. Whatever ends a lease early, its holder finds that out at the next
-// heartbeat, and stops the job. So the excuse for a job that runs on ends then.
+// This file defines the exemptions for a job that runs without a lease. Whatever ends a lease
+// early, the holder notices at its next heartbeat and stops the job, so the exemption ends at that
+// point.
 
 // earlyEnd is a fault or a command that may have ended a lease.
 type earlyEnd struct {
 	limit limit
-	by    time.Duration // at the latest
+	by    time.Duration // the latest time at which the lease ended
 }
 
-// earlyEnds returns what may have ended the run's lease in one store of the plan, until that time.
+// earlyEnds returns the events up to until that may have ended r's lease in the given store.
 func (w *world) earlyEnds(store int, r *run, until time.Duration) []earlyEnd {
 	ends := slices.Concat(w.unlocks(r, until), w.jumpsPast(store, r, until))
 
@@ -29,7 +30,7 @@ func (w *world) earlyEnds(store int, r *run, until time.Duration) []earlyEnd {
 	return ends
 }
 
-// unlocks returns the commands that may have broken one of the run's leases until that time.
+// unlocks returns the unlock commands up to until that may have ended one of r's leases.
 func (w *world) unlocks(r *run, until time.Duration) (ends []earlyEnd) {
 	for _, c := range w.commands {
 		aimed := c.Verb == Unlock && slices.Contains(r.keyNames(), c.Key) && c.effect().meets(span{r.askedAt, until})
@@ -40,15 +41,17 @@ func (w *world) unlocks(r *run, until time.Duration) (ends []earlyEnd) {
 	return ends
 }
 
-// broken applies if an operator may have unlocked the run's lease until that time.
+// maybeUnlocked applies if an operator may have unlocked r's lease by the given time.
 func (w *world) broken(r *run, until time.Duration) limit {
 	return limitIf(len(w.unlocks(r, until)) > 0, unlocked)
 }
 
-// jumpsPast returns the forward steps of a store's clock that may have ended the run's lease until that time.
+// jumpsPast returns the forward steps of a store's clock, up to until, that may have ended r's
+// lease.
 //
-// Each answer tells a holder the store's time. So it has made up for a step by the time it gets its lease, or else at its
-// next heartbeat. A step does harm only if it skips that heartbeat, or if a fault keeps the holder from seeing it.
+// Every response carries the store's time, so a holder has compensated for a step by the time it
+// gets its lease, or else at its next heartbeat. A step is harmful only if it jumps past that
+// heartbeat, or if a fault keeps the holder from seeing the step.
 func (w *world) jumpsPast(store int, r *run, until time.Duration) (ends []earlyEnd) {
 	written := r.grantedAt - max(w.plan.Stores[0].Latency, time.Millisecond)
 	if len(w.plan.Stores) > 1 {
@@ -70,7 +73,7 @@ func (w *world) jumpsPast(store int, r *run, until time.Duration) (ends []earlyE
 		tooSmallToSee := c.By <= w.tolerance()+100*time.Millisecond && r.troubled()
 
 		switch {
-		case hindered || tooSmallToSee: // the next renewal may still count from the old time
+		case hindered || tooSmallToSee: // the next renewal may still be based on the old time
 			ends = append(ends, earlyEnd{clockJump, seen + r.TTL})
 		case skipsHeartbeat:
 			ends = append(ends, earlyEnd{clockJump, seen})
@@ -79,15 +82,17 @@ func (w *world) jumpsPast(store int, r *run, until time.Duration) (ends []earlyE
 	return ends
 }
 
-// outlives applies if nothing can have stopped the run's job at that time, although its lease may be over.
+// outlives applies if nothing could have stopped r's job by time at, although its lease may have
+// ended.
 func (r *run) outlives(at time.Duration) limit {
-	frozen := r.mishap.Harm == FreezeHost && r.frozen.longer(time.Millisecond).has(at) // its guard kills the job at the thaw
+	frozen := r.mishap.Harm == FreezeHost && r.frozen.longer(time.Millisecond).has(at) // the guard kills the job when the host resumes
 	continues := r.Continues && r.troubledAt+r.TTL/2 < at && r.job.ran.has(at)
 
 	return cmp.Or(limitIf(frozen, frozenHost), limitIf(continues, onLost))
 }
 
-// leaseLimitIn applies if the run may have been without its lease in one store of the plan, at or before that time.
+// leaseExemptionIn applies if r may have been without its lease in the given store at or before
+// time at.
 func (w *world) leaseLimitIn(store int, r *run, at time.Duration) limit {
 	if ends := w.earlyEnds(store, r, at); len(ends) > 0 {
 		return cmp.Or(r.outlives(at), ends[0].limit)
@@ -95,9 +100,10 @@ func (w *world) leaseLimitIn(store int, r *run, at time.Duration) limit {
 	return r.outlives(at)
 }
 
-// overrunLimitIn applies if the run's job may still go on at that time, without its lease in one store of the plan.
+// overrunExemptionIn applies if r's job may still be running at time at without its lease in the
+// given store.
 func (w *world) overrunLimitIn(store int, r *run, at time.Duration) limit {
-	onlyAdvises := w.plan.Stores[store].Role == storeset.Fallback && !r.outage // to lose that lease stops nothing
+	onlyAdvises := w.plan.Stores[store].Role == storeset.Fallback && !r.outage // losing this lease does not stop the job
 
 	for _, end := range w.earlyEnds(store, r, at) {
 		if onlyAdvises || at <= w.stopsBy(r, end.by) {
@@ -107,17 +113,17 @@ func (w *world) overrunLimitIn(store int, r *run, at time.Duration) limit {
 	return r.outlives(at)
 }
 
-// leaseLimits is leaseLimitIn for all stores.
+// leaseExemptions returns leaseExemptionIn for each store that grants leases.
 func (w *world) leaseLimits(r *run, at time.Duration) []limit {
 	return w.inEachStore(w.leaseLimitIn, r, at)
 }
 
-// overrunLimits is overrunLimitIn for all stores.
+// overrunExemptions returns overrunExemptionIn for each store that grants leases.
 func (w *world) overrunLimits(r *run, at time.Duration) []limit {
 	return w.inEachStore(w.overrunLimitIn, r, at)
 }
 
-// limitIn returns what applies to a run in one store of the plan at a time.
+// exemptionFunc returns the exemption that applies to r in the given store at time at.
 type limitIn func(store int, r *run, at time.Duration) limit
 
 func (w *world) inEachStore(applies limitIn, r *run, at time.Duration) (limits []limit) {
@@ -129,8 +135,9 @@ func (w *world) inEachStore(applies limitIn, r *run, at time.Duration) (limits [
 	return limits
 }
 
-// stopsBy returns when the job must be gone whose lease has ended at that time: after the next heartbeat and the grace. Faults
-// may put the heartbeat off, but the job does not get more than the TTL.
+// stopsBy returns the time by which r's job must be dead if its lease ended at ended: the next
+// heartbeat plus the grace period. Faults may delay the heartbeat, but the job never gets more than
+// the TTL.
 func (w *world) stopsBy(r *run, ended time.Duration) time.Duration {
 	r = cmp.Or(r.whole, r)
 	if r.Continues {
@@ -147,8 +154,8 @@ func (w *world) stopsBy(r *run, ended time.Duration) time.Duration {
 	return min(noticed+r.grace(), ended+r.TTL)
 }
 
-// goneBeforeStart applies if the run's lease may have been unlocked or lost between its grant and the start of its job. Another
-// run can then do the same work first.
+// goneBeforeStart applies if r's lease may have been unlocked or lost between the grant and the
+// start of the job, which lets another run do the same work first.
 func (w *world) goneBeforeStart(r *run) limit {
 	start := r.job.ran.from
 	lost := func(u undone) bool { return r.askedAt <= u.lostAt && u.lostAt <= start }

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// This file has the excuse of data loss. It covers only the writes that a server has really undone, and a run's start only
-// until that run has reported its end.
+// This file defines the exemption for data loss. It covers only writes that a server actually
+// rolled back. The loss of a run's start is covered only until that run reports its result.
 
 // undone is a write that a server has lost.
 type undone struct {
@@ -16,13 +16,13 @@ type undone struct {
 	lostAt time.Duration
 }
 
-// isIn reports whether the write was to a document in one of these folders.
+// isIn reports whether the write was to a document in one of dirs.
 func (u undone) isIn(folders ...string) bool {
 	folder, _, _ := strings.Cut(u.before.Name, "/")
 	return slices.Contains(folders, folder)
 }
 
-// The folders that the judge tells apart.
+// The document directories that the checker distinguishes.
 const (
 	ofKeys     = "k"
 	ofRunIDs   = "r"
@@ -32,35 +32,37 @@ const (
 	ofPauses   = "p"
 )
 
-// lostData applies if a store may have lost writes that were made at some time in made, and did so before until. It is
-// for the rules that only ask whether there was such a disturbance.
+// lostData applies if a store may have lost, by time until, writes from the period made. It is for
+// checks that do not depend on which writes were lost.
 func (w *world) lostData(made span, until time.Duration) limit {
 	return limitIf(slices.ContainsFunc(w.outages, func(o Outage) bool {
 		return o.Loses > 0 && o.At <= until && made.meets(span{o.At - o.Loses, o.At})
 	}), dataLoss)
 }
 
-// lostWrites applies if a store has lost a write of the process until that time.
+// lostWrites applies if a store lost one of p's writes by the given time.
 func (w *world) lostWrites(p *process, until time.Duration) limit {
 	return limitIf(slices.ContainsFunc(w.undone, func(u undone) bool { return u.by == p && u.lostAt <= until }), dataLoss)
 }
 
-// lostOf returns the writes of a run and its guard to these folders that a store has lost.
+// lostOf returns the lost writes of r and its guard to documents in dirs.
 func (w *world) lostOf(r *run, folders ...string) []undone {
 	return slices.DeleteFunc(slices.Clone(w.undone), func(u undone) bool {
 		return (u.by != r.process && u.by != r.guard.heir) || !u.isIn(folders...)
 	})
 }
 
-// unknown returns when the store does not know of the run because it has lost this write. A later report makes up for that.
+// unknown returns the period in which the store lacks information about r because it lost u. A
+// later report of r's result ends the period.
 func (u undone) unknown(r *run) span {
-	if u.at >= r.job.ran.to { // it may have been the report
+	if u.at >= r.job.ran.to { // the lost write may have been the report itself
 		return span{u.lostAt, never}
 	}
 	return span{u.lostAt, r.releasedAt}
 }
 
-// lostMarkIn applies if a server may not have known during that time that the run has started, or how it has ended.
+// lostMarkIn applies if, during the period, s may not have known that r had started or how it had
+// ended.
 func (w *world) lostMarkIn(s *server, r *run, during span) limit {
 	hides := func(u undone) bool { return u.in == s && u.unknown(r).meets(during) }
 	if slices.ContainsFunc(w.lostOf(r, ofKeys), hides) {
@@ -74,7 +76,7 @@ func (w *world) lostMark(r *run, during span) limit {
 	return limitIf(slices.ContainsFunc(w.servers, func(s *server) bool { return w.lostMarkIn(s, r, during) != "" }), dataLoss)
 }
 
-// lostRecord applies if the main store has lost the record of the run for good.
+// lostRecord applies if the main store permanently lost r's record.
 func (w *world) lostRecord(r *run) limit {
 	hides := func(u undone) bool { return u.in.index == 0 && u.unknown(r).has(now()) }
 	if slices.ContainsFunc(w.lostOf(r, ofKeys, ofRefusals), hides) {
@@ -83,15 +85,16 @@ func (w *world) lostRecord(r *run) limit {
 	return w.lostCopies(span{r.life.from, never}, ofPages, ofRefusals)
 }
 
-// lostCopies applies if a store has lost a write to these folders during that time, under the hands of its writer. That may have
-// made a copy before the loss, and removed the original after it.
+// lostCopies applies if a store lost a write to dirs during the period, while the writer was still
+// active. The writer may have copied data before the loss, and deleted the original after it.
 func (w *world) lostCopies(during span, folders ...string) limit {
 	return limitIf(slices.ContainsFunc(w.undone, func(u undone) bool {
 		return u.isIn(folders...) && during.has(u.lostAt) && u.by.life.longer(longestDelay).has(u.lostAt)
 	}), dataLoss)
 }
 
-// lostToken applies if the run's token may have been given again. That needs a clock that was set back, too.
+// lostToken applies if r's token may have been issued again, which requires both data loss and a
+// backward clock step.
 func (w *world) lostToken(r *run) limit {
 	lost := len(w.lostOf(r, ofKeys)) > 0 || w.lostCopies(span{r.life.from, never}, ofPauses) != ""
 	return limitIf(lost && w.setBack() > 0, dataLoss)

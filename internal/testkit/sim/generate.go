@@ -13,25 +13,26 @@ import (
 const (
 	day = 24 * time.Hour
 
-	kindsOfPlans = 8 // see Draw
+	kindsOfPlans = 8 // see Generate
 )
 
-// drawing is the making of one plan.
+// generator builds one plan.
 //
-// If each run could have each option and each fault, most runs would fail early, in the same few ways. So a seed first
-// decides how likely each feature is. Most are off, and a few are frequent enough to meet each other.
+// If every run could have every option and fault, most runs would fail early in the same few ways.
+// The generator therefore uses swarm testing: each seed first chooses a probability for each
+// feature. Most features are off, and a few are frequent enough to interact.
 type drawing struct {
 	*rand.Rand
-	odds map[string]int // in percent
+	odds map[string]int // by feature, in percent
 
 	plan  Plan
-	from  time.Duration // when the crowd begins to come
-	busy  time.Duration // and for how long
+	from  time.Duration // the start of the period in which runs arrive
+	busy  time.Duration // the length of that period
 	ticks bool          // run ids look like ticks
-	ids   int           // so many were used before the crowd came
+	ids   int           // the number of run ids used before that period
 }
 
-// Draw returns the plan of a seed.
+// Generate returns the plan for a seed.
 func Draw(seed uint64) Plan {
 	d := &drawing{Rand: rand.New(rand.NewPCG(seed, 1)), odds: map[string]int{}, plan: Plan{Seed: seed}}
 	d.ticks = d.IntN(2) == 0
@@ -67,7 +68,7 @@ func Draw(seed uint64) Plan {
 	return d.plan
 }
 
-// crowd draws runs and commands of any kind.
+// crowd adds a random mix of runs and commands.
 func (d *drawing) crowd() {
 	if d.IntN(3) == 0 {
 		d.past()
@@ -98,7 +99,7 @@ func (d *drawing) crowd() {
 
 func (d *drawing) add(step Step) { d.plan.Steps = append(d.plan.Steps, step) }
 
-// uses decides whether one step has a feature.
+// uses randomly decides whether a step has feature.
 func (d *drawing) uses(feature string) bool {
 	if _, drawn := d.odds[feature]; !drawn {
 		d.odds[feature] = pick(d.Rand, 0, 0, 0, 0, 15, 40, 90)
@@ -108,7 +109,7 @@ func (d *drawing) uses(feature string) bool {
 
 func (d *drawing) either() bool { return d.IntN(2) == 0 }
 
-// upTo returns whole milliseconds, which read well in a plan.
+// upTo returns a random duration of at most most, in whole milliseconds to keep plans readable.
 func (d *drawing) upTo(most time.Duration) time.Duration {
 	return between(d.Rand, time.Millisecond, most).Truncate(time.Millisecond)
 }
@@ -144,7 +145,7 @@ func (d *drawing) store() Store {
 		return Store{Witnesses: true, Removes: true}
 	case 1:
 		s.Billed = true
-	case 2: // it is polled
+	case 2: // waiters have to poll
 	case 3, 4:
 		s.Notifies = true
 	default:
@@ -153,7 +154,7 @@ func (d *drawing) store() Store {
 	return s
 }
 
-// past gives the key so many runs that the crowd meets the archives, or fills them.
+// past adds so many earlier runs that later runs have to read or write the key's archives.
 func (d *drawing) past() {
 	d.ids = pick(d.Rand, 13, 15, 21, 22, 23, 24, 30)
 	scheduled := d.either()
@@ -182,7 +183,7 @@ func (d *drawing) runID(n int) string {
 	return fmt.Sprint("id", n)
 }
 
-// someRunID returns a new id, which others may ask for too, or an old one.
+// someRunID returns either a used run id, or a new run id that other runs may also get.
 func (d *drawing) someRunID() string {
 	if d.ids > 0 && d.IntN(3) == 0 {
 		return d.runID(d.IntN(d.ids))
@@ -207,7 +208,7 @@ func (d *drawing) run() Run {
 	r.Stubborn = d.uses("stubborn")
 	r.Script = d.uses("script")
 	r.Anyway = !r.Script && d.uses("anyway")
-	r.Hooks = r.At%(2*time.Millisecond) == 0 // any half will do
+	r.Hooks = r.At%(2*time.Millisecond) == 0 // an arbitrary half of the runs
 
 	if d.ids > 0 || !d.uses("no run id") {
 		d.name(&r)
@@ -240,7 +241,7 @@ func (d *drawing) run() Run {
 	return r
 }
 
-// name gives a run an id or a tick.
+// name gives r a run id or a schedule.
 func (d *drawing) name(r *Run) {
 	r.Rerun = d.uses("rerun")
 
@@ -332,7 +333,7 @@ func (d *drawing) storeFault() {
 	d.add(o)
 }
 
-// comingAndGoing draws outages for that long, between which the store is back for a moment.
+// flapping adds outages that together span length, with a brief recovery after each.
 func (d *drawing) comingAndGoing(from time.Duration, store int, length time.Duration) {
 	silent := d.either()
 

@@ -2,8 +2,9 @@ package sim
 
 import "time"
 
-// outageUntilDeadline draws an outage that ends just before a job would be stopped, an unreported lease would expire, or a
-// waiting run would give up. The tick's job must still finish exactly once.
+// outageUntilDeadline adds an outage that ends just before a job would be stopped, an unreported
+// lease would expire, or a waiting run would give up. The tick's job must still finish exactly
+// once.
 func (d *drawing) outageUntilDeadline() {
 	d.plan.Strict, d.plan.Sturdy = true, true
 	d.keepStoresOfARecipe()
@@ -12,7 +13,7 @@ func (d *drawing) outageUntilDeadline() {
 	line := Run{Schedule: nightlyAtTwo, TTL: manualTTL, Standby: 2 * time.Hour, Job: 5 * time.Second}
 	tick := cadenceOf(line.Schedule).first + day
 
-	var from, deadline time.Duration // since the tick
+	var from, deadline time.Duration // relative to the tick
 	starts := []time.Duration{0, d.upTo(time.Second)}
 
 	switch d.IntN(3) {

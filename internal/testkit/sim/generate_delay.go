@@ -2,7 +2,8 @@ package sim
 
 import "time"
 
-// crowdOrLockDelay gives a quarter of its seeds to a close call that a crowd meets too rarely.
+// crowdOrLockDelay spends a quarter of its seeds on a lock delay race that crowd generates too
+// rarely.
 func (d *drawing) crowdOrLockDelay() {
 	if d.plan.Seed/kindsOfPlans%4 == 0 {
 		d.waiterAtALockDelay()
@@ -11,8 +12,8 @@ func (d *drawing) crowdOrLockDelay() {
 	}
 }
 
-// waiterAtALockDelay cuts a job with a lock delay short, some renewals after its start. A waiter is there to take the key
-// at the first moment that it can.
+// waiterAtALockDelay interrupts a job with a lock delay a few renewals after its start, while a
+// waiter is ready to take the key as early as possible.
 func (d *drawing) waiterAtALockDelay() {
 	mishap := Mishap{Harm: pick(d.Rand, Kill, KillLockrun, KillLockrun, Term, Cut), After: d.upTo(20 * time.Second), For: time.Minute}
 	delay := pick(d.Rand, d.upTo(5*time.Second), 10*time.Second+d.upTo(20*time.Second))

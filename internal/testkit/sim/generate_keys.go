@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// severalKeys draws runs that name the same three keys in every order, beside runs of one key, old hosts and an operator.
+// severalKeys adds runs that lock the same three keys in any order, along with single-key runs, old
+// hosts and operator commands.
 func (d *drawing) severalKeys() {
 	resources := []string{defaultKey, "web", "cdn"}
 	mixed := d.IntN(4) == 0
@@ -46,7 +47,8 @@ func (d *drawing) severalKeys() {
 	}
 }
 
-// movingWaiter draws a run that has to move from the queue of one key to that of another, where a later run waits already.
+// movingWaiter adds a run that must move from one key's queue to another key's queue, in which a
+// later run is already waiting.
 func (d *drawing) movingWaiter() {
 	at, first := d.moment(), 4*time.Second+d.upTo(4*time.Second)
 

@@ -2,8 +2,8 @@ package sim
 
 import "time"
 
-// maintenance draws a fleet in which pauses of all kinds overlap, and some hosts may be old. Its runs have no run ids,
-// which would keep their keys from being idle.
+// maintenance adds overlapping pauses of all kinds, in a fleet that may include old hosts. The runs
+// have no run ids, because done-marks would keep their keys from becoming idle.
 func (d *drawing) maintenance() {
 	d.busy = pick(d.Rand, time.Second, 10*time.Second, 20*time.Second)
 	mixed := d.either()

@@ -6,10 +6,11 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Some safety rules matter only if several rare things happen in the right order. A crowd would need a million seeds for
-// that. So this file draws such an order on purpose, with random times and stores, and a few bystanders.
+// Some safety rules matter only if several rare events occur in a specific order, which random
+// generation would need a million seeds to find. This file generates such orders deliberately, with
+// random timing, random stores and a few unrelated runs.
 
-// race draws one of the close calls. The seeds take them in turn.
+// race adds one of the races. Successive seeds cycle through them.
 func (d *drawing) race() {
 	races := []func(){d.handoverAtExpiry, d.stepUnderALease, d.overtakenByArchive, d.outageAtTheEnd,
 		d.goingOnWithoutStore, d.failedOwedTick, d.lossUnderAWaiter, d.stopsAndReplacers, d.newcomersAtAHandover,
@@ -21,7 +22,8 @@ func (d *drawing) race() {
 	}
 }
 
-// handoverAtExpiry cuts a holder off after its first renewal. Others come in the last second of its job, and just after.
+// handoverAtExpiry partitions a holder from the store after its first renewal. Other runs arrive in
+// the last second of its job, and just after.
 func (d *drawing) handoverAtExpiry() {
 	d.plan.Stores[0].Blur = pick(d.Rand, d.plan.Stores[0].Blur, time.Second, time.Second)
 	d.add(Run{Job: 20 * time.Second, Stubborn: true, Mishap: Mishap{Harm: Cut, After: 3 * time.Second, For: 30 * time.Second}})
@@ -35,7 +37,8 @@ func (d *drawing) handoverAtExpiry() {
 	d.add(Run{Key: "web", At: time.Second, Wait: time.Minute})
 }
 
-// stepUnderALease sets the clock forward after a holder has read it, and cuts that holder off after its next write.
+// stepUnderALease sets the store's clock forward after a holder has read it, and partitions that
+// holder from the store after its next write.
 func (d *drawing) stepUnderALease() {
 	const ttl = 30 * time.Second
 
@@ -44,7 +47,8 @@ func (d *drawing) stepUnderALease() {
 	d.add(Run{At: d.upTo(ttl), Host: d.host(), Wait: time.Hour})
 }
 
-// overtakenByArchive freezes a run between its read and its write. Meanwhile its run id is done, and the mark is archived.
+// overtakenByArchive freezes a run between its read and its write. In the meantime, another run
+// completes the same run id, and the done-mark is archived.
 func (d *drawing) overtakenByArchive() {
 	d.add(Run{RunID: d.runID(0), Mishap: Mishap{Harm: Freeze, Request: 1 + d.IntN(2), For: 4 * time.Second}})
 
@@ -53,7 +57,8 @@ func (d *drawing) overtakenByArchive() {
 	}
 }
 
-// outageAtTheEnd takes the store away while a job ends, and brings it back within the lease. Another job has to renew its own.
+// outageAtTheEnd ends a job during an outage that is shorter than its lease. A second job must
+// renew its lease across the same outage.
 func (d *drawing) outageAtTheEnd() {
 	line := Run{RunID: d.runID(0), TTL: time.Minute, Standby: pick(d.Rand, 0, time.Hour), Job: 5 * time.Second, Fails: d.uses("fails")}
 	d.add(line)
@@ -68,8 +73,8 @@ func (d *drawing) outageAtTheEnd() {
 	d.longOutageAtTheEnd(5 * time.Minute)
 }
 
-// longOutageAtTheEnd lets a job end in an outage of more than two minutes. Only --wait keeps its host reporting for as long as
-// the other waits.
+// longOutageAtTheEnd ends a job during an outage of more than two minutes. Only --wait makes the
+// holder keep reporting its result for as long as the other host waits.
 func (d *drawing) longOutageAtTheEnd(at time.Duration) {
 	line := Run{At: at, Key: "import", RunID: d.runID(0), TTL: time.Minute, Wait: time.Hour, Job: 5 * time.Second}
 	d.add(line)
@@ -79,7 +84,7 @@ func (d *drawing) longOutageAtTheEnd(at time.Duration) {
 	d.add(line)
 }
 
-// goingOnWithoutStore starts runs with --on-unavailable around the beginning of an outage.
+// runningWithoutStore starts runs with --on-unavailable around the beginning of an outage.
 func (d *drawing) goingOnWithoutStore() {
 	d.plan.Stores = []Store{d.plan.Stores[0], {Role: storeset.Record}}[:1+d.IntN(2)]
 	d.add(Outage{At: 3 * time.Second, For: time.Minute})
@@ -90,16 +95,17 @@ func (d *drawing) goingOnWithoutStore() {
 		d.add(Run{At: at, RunID: d.runID(d.IntN(2)), Anyway: true, Wait: pick(d.Rand, 0, d.upTo(10*time.Second))})
 	}
 
-	// This wait ends during the outage, while the lease that it has seen still lasts.
+	// This waiter's limit passes during the outage, while the lease that it saw is still valid.
 	d.add(Run{Key: "web", TTL: time.Minute, Job: 25 * time.Second})
 	d.add(Run{Key: "web", At: time.Second, Anyway: true, Wait: 5 * time.Second})
 
-	// The second still waits for the main store's answer when the first has done its job without it.
+	// The second run is still waiting for the main store's response when the first run finishes its
+	// job without that store.
 	d.add(Run{At: 40 * time.Second, RunID: d.runID(2), Anyway: true})
 	d.add(Run{At: 41*time.Second + d.upTo(2*time.Second), RunID: d.runID(2), Anyway: true})
 }
 
-// failedOwedTick lets hosts catch up together on ticks that fail.
+// failedOwedTick makes several hosts catch up concurrently on ticks that fail.
 func (d *drawing) failedOwedTick() {
 	d.add(Run{Schedule: everyTenSeconds})
 
@@ -109,7 +115,7 @@ func (d *drawing) failedOwedTick() {
 	}
 }
 
-// lossUnderAWaiter lets the store forget a lease that a waiter has seen.
+// lossUnderAWaiter makes the store lose a lease that a waiter has seen.
 func (d *drawing) lossUnderAWaiter() {
 	d.add(Run{TTL: time.Minute, Job: 30 * time.Second})
 	d.add(Run{At: time.Second, Host: d.host(), Wait: time.Hour})
@@ -118,8 +124,9 @@ func (d *drawing) lossUnderAWaiter() {
 	d.jobsWithoutTheirLeases()
 }
 
-// jobsWithoutTheirLeases draws jobs that run through such a loss, or are unlocked after it. The long ones must make way at their
-// next heartbeat. The short ones end before that, and must not be started again.
+// jobsWithoutTheirLeases adds jobs that run through the data loss of lossUnderAWaiter, or are
+// unlocked after it. The long jobs must stop at their next heartbeat. The short jobs end earlier,
+// and must not be started again.
 func (d *drawing) jobsWithoutTheirLeases() {
 	for _, line := range []Run{{Key: "lost"}, {At: 8 * time.Second, Key: "unlocked"}} {
 		line.TTL, line.Job = 30*time.Second, time.Minute
@@ -139,7 +146,7 @@ func (d *drawing) jobsWithoutTheirLeases() {
 	}
 }
 
-// stopsAndReplacers aims an operator and several replacers at long jobs.
+// stopsAndReplacers targets long jobs with lockrun stop and with several --replace runs.
 func (d *drawing) stopsAndReplacers() {
 	d.add(Run{Job: 40 * time.Second, Stubborn: d.either(), TTL: 30 * time.Second})
 	d.add(Command{At: pick(d.Rand, time.Second, d.upTo(time.Minute)), Verb: Stop})
@@ -149,7 +156,7 @@ func (d *drawing) stopsAndReplacers() {
 	d.add(Run{At: 9*time.Second + d.upTo(20*time.Second), Replace: true, Job: 20 * time.Second})
 }
 
-// newcomersAtAHandover lets runs come just when a job has ended, before its waiters can have noticed.
+// newcomersAtAHandover starts runs just after a job ends, before its waiters can have noticed.
 func (d *drawing) newcomersAtAHandover() {
 	d.add(Run{Job: 5 * time.Second})
 	d.add(Run{At: time.Second, Wait: time.Hour, Job: time.Second})
@@ -160,9 +167,10 @@ func (d *drawing) newcomersAtAHandover() {
 	}
 }
 
-// waitersInAnOutage starts waiters while the only store is down. It may come back empty, and the key may be new.
+// waitersInAnOutage starts waiters while the only store is down. The store may come back empty, and
+// the key may be new.
 func (d *drawing) waitersInAnOutage() {
-	const ttl = 3 * time.Minute // the job ends before a heartbeat can tell it of the loss
+	const ttl = 3 * time.Minute // the job ends before a heartbeat can detect the loss
 
 	d.plan.Stores = d.plan.Stores[:1]
 	if d.either() {
@@ -176,8 +184,8 @@ func (d *drawing) waitersInAnOutage() {
 	d.add(Run{At: 5 * time.Second, Key: "web", TTL: ttl, Wait: 30 * time.Second})
 }
 
-// endWithoutALease lets a job end by itself when its lease is gone: the store has lost it, lockrun alone is frozen, or the job
-// may go on through an outage.
+// endWithoutALease lets a job exit on its own after its lease is gone, because the store lost the
+// lease, lockrun alone was frozen, or --on-lost continue kept the job running through an outage.
 func (d *drawing) endWithoutALease() {
 	line := Run{RunID: d.runID(0), TTL: time.Minute, Standby: time.Hour, Job: 10 * time.Second, Fails: d.uses("fails"), Hooks: true}
 	first := line
@@ -198,7 +206,8 @@ func (d *drawing) endWithoutALease() {
 	d.add(line)
 }
 
-// crashBesideARefusal lets a run die whose slot no later run takes: that has no attempt left, or finds a lower slot free.
+// crashWithUnusedSlot kills runs whose slots no later run takes over, because the later run has no
+// attempt left or finds a lower slot free.
 func (d *drawing) crashBesideARefusal() {
 	death := Mishap{Harm: pick(d.Rand, Kill, KillLockrun), After: 2 * time.Second}
 
@@ -220,8 +229,8 @@ func (d *drawing) crashBesideARefusal() {
 	}
 }
 
-// doubtAboutAFullStore lets a run come for the run id of a dead host, while the store takes no write. That run has to wait for
-// a late report again and again, although nobody is in its way.
+// settlingOnAFullStore starts a run with a dead host's run id while the store rejects writes. The
+// run must repeatedly wait for a late report from the dead host, although nothing holds the key.
 func (d *drawing) doubtAboutAFullStore(at time.Duration) {
 	line := Run{At: at, Key: "web", RunID: d.runID(1), TTL: 10 * time.Second, Job: 10 * time.Second}
 

@@ -7,17 +7,19 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Users paste a line, and do not compose forty options. So this file draws the very lines that lockrun hands out.
+// Users paste documented command lines rather than combine forty options, so this file generates
+// runs with exactly the command lines that lockrun recommends.
 
-// recipe is such a line. TestRecipesAreAsWritten compares it with its source.
+// recipe is a documented command line. TestRecipesAreAsWritten compares each recipe with its
+// source.
 type recipe struct {
-	source string   // a file of the repository
-	marks  []string // the beginning of each line in it that has options of the command
+	source string   // a path in the repository
+	marks  []string // the start of each line in source that has the command's options
 	line   Run
 
-	converts  bool          // the command is lockrun crontab, which writes the line for a job of any schedule
-	secondary time.Duration // all hosts but the first start so much later
-	sturdy    bool          // it promises to lose no run to one ordinary event
+	converts  bool          // lockrun crontab writes the command line, for any schedule
+	secondary time.Duration // the start delay of all hosts but the first
+	sturdy    bool          // documented to lose no run to one ordinary event
 	atBoot    bool          // hosts also start it between ticks
 }
 
@@ -50,8 +52,8 @@ var recipes = []recipe{
 // outagesAtTheEnd are shorter than a lease, longer than a lease, longer than two minutes, and an hour.
 var outagesAtTheEnd = []time.Duration{10 * time.Second, 70 * time.Second, 300 * time.Second, time.Hour}
 
-// recipe draws three hosts with one line, and an outage around the end of its second job. The seeds take each recipe with
-// each outage in turn.
+// recipe adds three hosts that run one recipe, and an outage around the end of the second job.
+// Successive seeds cycle through all combinations of recipe and outage length.
 func (d *drawing) recipe() {
 	turn := int(d.plan.Seed / kindsOfPlans / 2)
 	r, down := recipes[turn%len(recipes)], outagesAtTheEnd[turn/len(recipes)%len(outagesAtTheEnd)]
@@ -68,7 +70,7 @@ func (d *drawing) recipe() {
 		line.Schedule = pick(d.Rand, everyMinute, everyFiveMinutes, nightlyAtTwo)
 	}
 
-	c := cadence{every: day} // a line without a schedule has a run id for each day
+	c := cadence{every: day} // a recipe without a schedule uses the date as its run id
 	if line.Schedule != "" {
 		c = cadenceOf(line.Schedule)
 	}
@@ -76,12 +78,12 @@ func (d *drawing) recipe() {
 	second := c.first + 2*c.every
 	outage := d.outageAround(second+line.Job, down)
 	switch kind := d.IntN(4); {
-	case down == 300*time.Second && line.Standby >= time.Hour && d.either(): // standbys must give up on a lasting error
+	case down == 300*time.Second && line.Standby >= time.Hour && d.either(): // standbys must give up on a persistent error
 		d.add(Outage{At: outage.At, For: down, Says: Certificate})
 	case kind == 0:
 		d.restart(outage)
 	case kind == 1:
-		down = min(down, 5*time.Minute) // such a store is asked each second, which is slow to simulate
+		down = min(down, 5*time.Minute) // clients retry every second, which is slow to simulate
 		outage.For = down
 		d.add(d.complaining(outage))
 	default:
@@ -101,7 +103,8 @@ func (d *drawing) recipe() {
 	}
 }
 
-// keepStoresOfARecipe drops the fallback, which no recipe has, and sets the clocks as NTP would.
+// keepStoresOfARecipe removes the fallback store, which no recipe uses, and synchronizes the
+// stores' clocks as NTP would.
 func (d *drawing) keepStoresOfARecipe() {
 	d.plan.Stores = slices.DeleteFunc(d.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
 	for i := range d.plan.Stores {
@@ -109,17 +112,20 @@ func (d *drawing) keepStoresOfARecipe() {
 	}
 }
 
-// outageAround begins shortly before that time, so that a job which ends then usually still has its lease.
+// outageAround returns an outage that begins shortly before end, so that a job that ends at that
+// time usually still has its lease.
 func (d *drawing) outageAround(end, length time.Duration) Outage {
 	o := Outage{At: end - d.upTo(pick(d.Rand, time.Second, 20*time.Second, 20*time.Second, time.Minute)), For: length}
 	o.Store = pick(d.Rand, 0, 0, d.IntN(len(d.plan.Stores)))
 
-	// A store that refuses at once is asked far more often, which takes a second to simulate for each hour.
+	// Clients retry far more often if a store refuses connections immediately, and each hour of
+	// such an outage takes a second to simulate.
 	o.Silent = d.either() || (length >= time.Hour && d.IntN(4) > 0)
 	return o
 }
 
-// startHosts starts the line on each host. Only at the unlucky tick can a job fail, or a host have a fault of its own.
+// startHosts starts line on each host. Jobs fail and hosts have their own faults only if unlucky is
+// set.
 func (d *drawing) startHosts(r recipe, line Run, tick time.Duration, unlucky bool) {
 	if line.RunID != "" {
 		line.RunID = nameOf(tick)[:len(time.DateOnly)]

@@ -2,9 +2,11 @@ package sim
 
 import "time"
 
-// Only from the third standby of a tick on does one wait in reserve. A crowd rarely has so many, so this file draws them.
+// Only the third and later standbys of a tick wait in reserve. crowd rarely generates that many, so
+// this file adds them deliberately.
 
-// standbys draws n hosts that stand by with one line, at once or one after the other. The first two may have a mishap.
+// standbys adds n standbys that run line, almost simultaneously or one after another. ofFirst
+// supplies the faults of the first two.
 func (d *drawing) standbys(line Run, n int, ofFirst func(arrival time.Duration) Mishap) {
 	apart := pick(d.Rand, time.Millisecond, time.Second)
 
@@ -19,7 +21,8 @@ func (d *drawing) standbys(line Run, n int, ofFirst func(arrival time.Duration) 
 	}
 }
 
-// reservesAtAnEnd lets a job end, or die. The two standbys that are ready may die too, before it or with it.
+// reservesAtAnEnd lets a job exit or be killed while reserve standbys wait. The two queued standbys
+// may also die, before the job or together with it.
 func (d *drawing) reservesAtAnEnd() {
 	end := 10*time.Second + d.upTo(time.Minute)
 	line := Run{RunID: d.runID(0), TTL: 12 * time.Second, Wait: pick(d.Rand, 0, 30*time.Second), Standby: time.Hour,
@@ -30,7 +33,7 @@ func (d *drawing) reservesAtAnEnd() {
 	if harm := pick(d.Rand, "", Kill, KillLockrun, Term); harm != "" {
 		first.Job, first.Mishap = 2*end, Mishap{Harm: harm, After: end}
 	}
-	if d.IntN(4) == 0 { // it is an earlier tick that keeps all of them waiting
+	if d.IntN(4) == 0 { // all standbys wait for the job of an earlier tick
 		first.RunID, line.Wait = d.runID(1), time.Hour
 	}
 	d.add(first)
@@ -44,8 +47,9 @@ func (d *drawing) reservesAtAnEnd() {
 	})
 }
 
-// reservesInAnOutage ends a job in an outage that is longer than its lease, and shorter than a reserve's pause. The two
-// standbys that are ready have died, so a reserve that wakes first after the outage could start at once.
+// reservesInAnOutage ends a job during an outage that is longer than its lease but shorter than a
+// reserve standby's polling interval. The two queued standbys are dead, so the first reserve
+// standby to poll after the outage could start immediately.
 func (d *drawing) reservesInAnOutage() {
 	const begins = time.Minute
 

@@ -2,7 +2,7 @@ package sim
 
 import "time"
 
-// crontab draws three hosts that start one scheduled job, with times at which none does.
+// crontab adds three hosts that run one scheduled job, and leaves some ticks without any run.
 func (d *drawing) crontab() {
 	const every = 10 * time.Second
 
@@ -53,8 +53,8 @@ func (d *drawing) crontab() {
 	}
 }
 
-// crashAfterNextTick draws a run that dies after the next tick's start has come. That start either waits for it with
-// --catch-up, or runs in another slot while a standby waits.
+// crashAfterNextTick adds a run that dies after the next tick's run has started. That next run
+// either waits with --catch-up, or runs in another slot while a standby waits.
 func (d *drawing) crashAfterNextTick(tick time.Duration) {
 	const every = 10 * time.Second
 
@@ -73,7 +73,7 @@ func (d *drawing) crashAfterNextTick(tick time.Duration) {
 	d.add(next)
 }
 
-// start draws one start of a crontab's line.
+// start returns one invocation of a crontab line.
 func (d *drawing) start(line Run, host string, at time.Duration) Run {
 	r := line
 	r.At, r.Host, r.Mishap = at, host, d.mishap()

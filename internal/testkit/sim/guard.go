@@ -7,16 +7,17 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// willTime is how long the guard tries a store that is down.
+// guardRetryTime is how long the guard retries a store that is down.
 const willTime = 5 * time.Second
 
-// guard is what outlives a lockrun that alone was killed.
+// guard simulates the guard process, which survives if only lockrun is killed.
 type guard struct {
-	willed atomic.Bool // it knows the lease to end
-	heir   *process    // nil until it sets about that
+	willed atomic.Bool // the guard knows which lease to end
+	heir   *process    // the process that ends the lease; nil until it starts
 }
 
-// outlive ends the lease of a run whose job is dead. It opens the stores anew, and its network is as bad as the run's.
+// outlive ends r's lease after lockrun was killed and its job is dead. The guard opens its own
+// connections, which are as flaky as r's.
 func (g *guard) outlive(r *run, owner string) {
 	killed := r.mishap.Harm == KillLockrun && r.harmedAt == now()
 	if !killed || !g.willed.Load() || r.Script || r.Old {
@@ -28,11 +29,12 @@ func (g *guard) outlive(r *run, owner string) {
 	g.heir = p
 
 	p.launch(func(set *storeset.Set) {
-		_ = set.Expire(p.ctx, r.Key, owner, willTime, r.keyNames()[1:]...) // or it expires by itself
+		_ = set.Expire(p.ctx, r.Key, owner, willTime, r.keyNames()[1:]...) // on failure, the lease simply expires
 	})
 }
 
-// endedBy returns when the guard must have ended all leases of the run, or never if a fault excuses it.
+// endedBy returns the time by which the guard must have ended all of r's leases, or never if a
+// fault may have prevented that.
 func (g *guard) endedBy(r *run) time.Duration {
 	if g.heir == nil || g.heir.troubled() || !r.granted() || r.troubledAt < r.harmedAt {
 		return never

@@ -9,25 +9,26 @@ import (
 	product "github.com/lockrun/lockrun/internal/client/run"
 )
 
-// job stands for the command, its supervisor and its guard. They enforce the deadlines that the real holder publishes.
+// job simulates the command, its supervisor and its guard, which enforce the deadlines that the
+// real holder code publishes.
 type job struct {
 	r         *run
 	ran       span
 	deadlines holder.Deadlines
 	grace     time.Duration
 
-	outOfReach bool // it belongs to another user, so neither lockrun nor its guard can stop it
+	outOfReach bool // another user owns the job, so neither lockrun nor the guard can stop it
 
-	cause    backends.Outcome // why it was told to stop
+	cause    backends.Outcome // why the job is being stopped
 	signal   string
 	outcome  backends.Outcome
-	finished bool // it has come to its own end
+	finished bool // the job exited on its own
 	ended    chan struct{}
 }
 
 func (j *job) running() bool { return j.ran.has(now()) }
 
-// begin starts the job, unless it would have to be stopped at once.
+// begin starts the job, unless it would have to be stopped immediately.
 func (j *job) begin() {
 	if now() >= j.deadlines.Stop || j.cause == backends.Lost {
 		j.neverBegins()
@@ -46,7 +47,7 @@ func (j *job) begin() {
 	}
 }
 
-// neverBegins ends a job whose lease is too old.
+// neverBegins records that the job did not start because its lease was too old.
 func (j *job) neverBegins() {
 	if j.outcome == "" {
 		j.r.w.reach("a lease is too old to start the job")
@@ -55,7 +56,7 @@ func (j *job) neverBegins() {
 	}
 }
 
-// after schedules an event on the job's host, which may be frozen.
+// after schedules do on the job's host, and defers it while the host is frozen.
 func (j *job) after(d time.Duration, do func()) {
 	j.r.w.after(d, func() {
 		if j.r.mishap.Harm == FreezeHost {
@@ -66,7 +67,8 @@ func (j *job) after(d time.Duration, do func()) {
 	})
 }
 
-// setDeadlines follows a renewal. lockrun sends TERM, and the guard KILL, so that comes even if lockrun alone is frozen.
+// setDeadlines applies the deadlines of a renewal. lockrun sends SIGTERM, but the guard sends
+// SIGKILL, so the job is killed on time even if lockrun alone is frozen.
 func (j *job) setDeadlines(d holder.Deadlines) {
 	j.deadlines = d
 
@@ -86,7 +88,7 @@ func (j *job) setDeadlines(d holder.Deadlines) {
 	})
 }
 
-// stop sends TERM, and KILL after the grace.
+// stop sends SIGTERM, and SIGKILL after the grace period.
 func (j *job) stop(cause backends.Outcome) {
 	if j.outcome != "" || j.cause == backends.Lost {
 		return
@@ -98,7 +100,7 @@ func (j *job) stop(cause backends.Outcome) {
 	}
 }
 
-// forward passes on a TERM that lockrun got.
+// forward forwards a SIGTERM that lockrun received.
 func (j *job) forward() {
 	if j.outcome != "" {
 		return
@@ -125,7 +127,7 @@ func (j *job) kill() {
 	}
 }
 
-// end notes that the job's last process is gone.
+// end records that the job's last process has exited.
 func (j *job) end(finished bool) {
 	if !j.running() {
 		return
@@ -145,7 +147,7 @@ func (j *job) end(finished bool) {
 	close(j.ended)
 }
 
-// die follows the death of lockrun. The guard kills the job at once.
+// die handles the death of lockrun, after which the guard kills the job immediately.
 func (j *job) die() {
 	if j.outcome != "" {
 		return
@@ -160,7 +162,7 @@ func (j *job) die() {
 	}
 }
 
-// exitCode is that of a job that has ended.
+// exitCode returns the exit code of a job that has ended.
 func (j *job) exitCode() int {
 	switch {
 	case !j.finished:
@@ -171,7 +173,7 @@ func (j *job) exitCode() int {
 	return 0
 }
 
-// result is what the supervisor would say of a job that has ended.
+// result returns what the real supervisor would report for a job that has ended.
 func (j *job) result() product.Result {
 	causes := map[backends.Outcome]product.Cause{backends.Lost: product.LeaseLost, backends.Stopped: product.StopAsked}
 	causes[backends.NotStarted] = product.LeaseLost

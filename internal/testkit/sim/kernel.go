@@ -11,11 +11,13 @@ import (
 // epoch is when the clock of a synctest bubble starts.
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// now is the true time, since the start of the simulation.
+// now returns the true time, measured from the start of the simulation. A store's clock may differ
+// from it.
 func now() time.Duration { return time.Since(epoch) }
 
-// kernel carries out events one at a time, each when all goroutines are blocked. Only events touch the world. So it does
-// not matter in which order Go runs the goroutines in between.
+// kernel is the event loop. It runs one event at a time, and only when all goroutines are blocked.
+// Because only events modify the world, the result does not depend on how Go schedules the
+// goroutines in between.
 type kernel struct {
 	mu     sync.Mutex
 	events events
@@ -25,8 +27,8 @@ type kernel struct {
 
 type event struct {
 	at    time.Duration
-	label string // orders those that goroutines post at one instant
-	n     int    // orders the others
+	label string // orders events that goroutines post at the same instant
+	n     int    // orders events with the same time and label
 	do    func()
 }
 
@@ -54,7 +56,8 @@ func (k *kernel) add(e event) {
 	heap.Push(&k.events, e)
 }
 
-// run carries out events until the time has come or done returns true. It reports the latter.
+// run executes events until time until, or until done returns true. It reports whether done
+// returned true.
 func (k *kernel) run(until time.Duration, done func() bool) bool {
 	for {
 		synctest.Wait()
@@ -74,7 +77,8 @@ func (k *kernel) run(until time.Duration, done func() bool) bool {
 	}
 }
 
-// due takes the first event if its time has come. Otherwise it returns that time.
+// due removes and returns the first event if it is due. Otherwise it returns the time of that
+// event.
 func (k *kernel) due() (do func(), next time.Duration) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -98,7 +102,7 @@ func (k *kernel) sleep(d time.Duration) {
 	}
 }
 
-// events is a heap with the next one first.
+// events is a min-heap ordered by execution order.
 type events []event
 
 func (h events) Len() int      { return len(h) }

@@ -9,20 +9,21 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// The judge sees a run with further keys as several runs of one process, one for each key. So the rules about a key apply
-// to each of them. The part for a further key has no run id, no minimum hold and no record.
+// The checker treats a run with additional keys as several runs of one process, one per key, so
+// that the rules for a key apply to each of them. The part for an additional key has no run id,
+// minimum hold or record.
 
-// further returns the keys of With.
+// additionalKeys parses r.With.
 func (r Run) further() (keys []holder.Key) {
 	for word := range strings.FieldsSeq(r.With) {
 		name, count, _ := strings.Cut(word, "=")
-		slots, _ := strconv.Atoi(count) // none means one
+		slots, _ := strconv.Atoi(count) // a missing count means one slot
 		keys = append(keys, holder.Key{Name: name, Slots: max(slots, 1)})
 	}
 	return keys
 }
 
-// parts returns the run itself, and what it was for each further key. It must have ended.
+// parts returns r followed by one run for each additional key. r must have ended.
 func (r *run) parts() []*run {
 	if r.furtherParts != nil || r.With == "" {
 		return append([]*run{r}, r.furtherParts...)
@@ -42,7 +43,7 @@ func (r *run) parts() []*run {
 	return r.parts()
 }
 
-// keyNames returns all keys of the run, or of the run that it is a part of.
+// keyNames returns all keys of r, or of the run that r is a part of.
 func (r *run) keyNames() []string {
 	if r.whole != nil {
 		return r.whole.keyNames()
@@ -50,13 +51,14 @@ func (r *run) keyNames() []string {
 	return append([]string{r.Key}, holder.Names(r.further())...)
 }
 
-// needsNoMoreThan reports whether the run could have started whenever another could.
+// needsNoMoreThan reports whether r could have started whenever o could.
 func (r *run) needsNoMoreThan(o *run) bool {
 	other := func(key string) bool { return !slices.Contains(o.keyNames(), key) }
 	return !slices.ContainsFunc(r.keyNames(), other) && (r.With == "" || !strings.Contains(o.With, "="))
 }
 
-// rivalsOf returns the other runs of the same key, and the parts of those that hold it as a further key.
+// rivalsOf returns the other runs of r's key, including the parts of runs that use it as an
+// additional key.
 func (w *world) rivalsOf(r *run) (rivals []*run) {
 	for _, o := range w.runs {
 		for _, part := range o.parts() {
@@ -68,7 +70,8 @@ func (w *world) rivalsOf(r *run) (rivals []*run) {
 	return rivals
 }
 
-// judgeFurtherKeys checks for each further key of a job what holds for any lease.
+// checkAdditionalKeys checks that r got all its additional keys, and applies the general lease
+// rules to each.
 func (w *world) judgeFurtherKeys(r *run) {
 	if r.grant.Token != 0 && len(r.furtherGrants) != len(r.further()) {
 		w.violate(AllOrNone, "%s starts with %d of its %d further keys", r.name, len(r.furtherGrants), len(r.further()))
@@ -84,7 +87,8 @@ func (w *world) judgeFurtherKeys(r *run) {
 	}
 }
 
-// judgeUsedAttempts checks that a refusal has used no attempt. A run with a fault may have had leases that it never heard of.
+// checkUsedAttempts checks that refusals did not use up attempts. It skips run ids with faults,
+// because a run may have been granted leases without receiving the response.
 func (w *world) judgeUsedAttempts(r *run, rivals []*run) {
 	most := 1
 	for _, o := range append(rivals, r) {
@@ -103,8 +107,8 @@ func (w *world) judgeUsedAttempts(r *run, rivals []*run) {
 	}
 }
 
-// judgeOnlyHeld checks that a further key has no record of the job, which would count for its health. An old host that finds
-// the lease run out does not know that, and records a crash.
+// checkOnlyHeld checks that an additional key has no record of r's job, which would affect that
+// key's health. Old hosts are exempt, because they record a crash for any expired lease.
 func (w *world) judgeOnlyHeld(key string, r *run, records []backends.Record) {
 	for _, rec := range records {
 		limits := []limit{w.oldWrote(key, r.life.longer(never))}

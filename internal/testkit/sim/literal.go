@@ -24,7 +24,8 @@ func (p Plan) String() string {
 	return text + "}}"
 }
 
-// literal writes a part of a plan as Go code, without the fields that are zero. Durations use the tests' s and ms.
+// literal formats part of a plan as Go code, omitting zero fields. Durations use the tests'
+// constants s and ms.
 func literal(part any) string {
 	switch part := part.(type) {
 	case time.Duration:

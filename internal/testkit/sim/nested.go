@@ -9,12 +9,13 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// A job may start a nested run. A pause or a drain that also covers that job does not refuse the nested run, and any other does.
+// A job may start a nested run. A pause or drain blocks the nested run only if it does not also
+// cover the enclosing job.
 
-// stepKey begins with the prefix that pauses are drawn with. So does one of the keys of the other runs.
+// stepKey is the key of nested runs. Like defaultKey, it has the prefix that generated pauses use.
 const stepKey = "db-step"
 
-// startStep starts the nested run of a job that still runs.
+// startStep starts r's nested run if r's job is still running.
 func (r *run) startStep() {
 	if !r.job.running() {
 		return
@@ -24,7 +25,8 @@ func (r *run) startStep() {
 	r.w.startTurn(Run{At: now(), Host: r.Host, Key: r.Step, Holder: r.Holder}, turn{outer: r})
 }
 
-// enclosure stands for what lockrun finds when it looks up the run around a nested one. That never has the nested run's key.
+// enclosure simulates lockrun's lookup of the run that encloses a nested run. The enclosing run
+// never holds the nested run's key.
 type enclosure struct{ outer *run }
 
 func (e enclosure) Runs(context.Context, core.Backend) *backends.EnclosingRun {
@@ -33,14 +35,14 @@ func (e enclosure) Runs(context.Context, core.Backend) *backends.EnclosingRun {
 
 func (enclosure) Blocks(context.Context, core.Backend, holder.Key) bool { return false }
 
-// spares reports whether a pause must let a run start, because it covers the job around that run.
+// spares reports whether the pause c must let r start, because c also covers r's enclosing job.
 func (c *command) spares(r *run) bool { return r.outer != nil && c.covers(r.outer.Key) }
 
-// nest gives a job a nested run, and pauses many keys while the job runs.
+// nest gives r's job a nested run, and adds a bulk pause while the job runs.
 func (d *drawing) nest(r *Run) {
 	r.Step, r.Job = stepKey, max(r.Job, 2*time.Second)
 
-	if r.Holder == "" { // or else it is drained
+	if r.Holder == "" { // otherwise r is already drained
 		d.add(Command{At: r.At + d.upTo(r.Job/2), Verb: Pause, All: true, Prefix: pick(d.Rand, "", "d"), For: d.upTo(10 * time.Second)})
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// longestDelay is how late a request or an answer can be. It is longer than the timeout, so a write can land after its
-// sender has given up.
+// longestDelay is the maximum delay of a request or response. It exceeds the request timeout, so a
+// write can take effect after its sender has given up.
 const longestDelay = 8 * time.Second
 
 var (
@@ -39,7 +39,7 @@ const (
 
 var badFates = []fate{requestLost, requestFails, requestIsLate, requestIsLate, answerLost, answerFails, answerFails, answerIsLate}
 
-// exchange is a request and its answer.
+// exchange is a request and its response.
 type exchange[T any] struct {
 	*connection
 	ctx   context.Context
@@ -47,7 +47,7 @@ type exchange[T any] struct {
 	serve func(reply func(T, error))
 
 	fate      fate
-	nthMishap int // its index among those of the process, unless it is delivered
+	nthMishap int // the index into process.mishaps, unless fate is delivered
 
 	unwatch  func() bool
 	finished bool
@@ -56,11 +56,13 @@ type exchange[T any] struct {
 	err      error
 }
 
-// call sends a request, and waits for its answer or the end of ctx. serve runs when the request arrives.
+// call sends a request, and waits for the response or for ctx to end. serve runs when the request
+// reaches the server.
 func call[T any](ctx context.Context, c *connection, what string, serve func(reply func(T, error))) (T, error) {
 	x := &exchange[T]{connection: c, ctx: ctx, what: what, serve: serve, done: make(chan struct{})}
 
-	// A late report may send one request twice at the same instant. The two are not interchangeable, as their deadlines differ.
+	// A delayed report may send the same request twice at one instant. The label includes the
+	// deadline, because requests with different deadlines are not interchangeable.
 	deadline, _ := ctx.Deadline()
 	c.p.post(c.server.name+" "+what+"\x00"+deadline.Format(time.RFC3339Nano)+fmt.Sprint(c.spare), x.send)
 
@@ -108,8 +110,9 @@ func (x *exchange[T]) send() {
 	p.sent()
 }
 
-// watchContext gives up when the caller's context ends. Equal requests of two goroutines may share one, and Go would wake their
-// watchers in any order. So they are numbered as they are sent.
+// watchContext fails the exchange when the caller's context ends. Identical requests from two
+// goroutines may share a context, and Go runs their callbacks in any order, so the label includes
+// the order of sending.
 func (x *exchange[T]) watchContext() {
 	p := x.p
 	p.calls++
@@ -192,7 +195,7 @@ func (x *exchange[T]) reply(value T, err error) {
 	}
 }
 
-// hang leaves the caller without an answer, until TCP's keep-alive finds the connection dead.
+// hang leaves the caller without a response until TCP keep-alive detects the dead connection.
 func (x *exchange[T]) hang() {
 	x.p.w.after(150*time.Second, func() { x.fail(errReset) })
 }
@@ -204,7 +207,7 @@ func (x *exchange[T]) fail(err error) {
 	x.finish(none, err)
 }
 
-// finish wakes the caller, as soon as its process is awake.
+// finish wakes the caller as soon as its process is not frozen.
 func (x *exchange[T]) finish(value T, err error) {
 	x.p.whenAwake(func() {
 		if x.finished {

@@ -12,11 +12,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// oldConnection makes today's code treat the store as release 388f6f7 does. It sees and writes only the fields of a key
-// that this release knows, and does not see the later kinds of documents. Of the optional interfaces, it gets only the witness.
+// oldConnection makes the current code use the store like release 0.2.0, to simulate an "old host".
+// It reads and writes only the fields of a key's document that 0.2.0 knows, and hides newer kinds
+// of documents. The only optional interface that connect adds to it is backends.Witness.
 type oldConnection struct{ *connection }
 
-// oldFields are the members that 388f6f7 knows, by the name of their object or list. Others within it are kept whole.
+// oldFields lists the JSON fields that 0.2.0 knows, by the name of the enclosing object or array.
+// Objects that are not listed keep all their fields.
 var oldFields = map[string]string{
 	"":       "lockrun did key rev token starts pause pauses slots runs moved log",
 	"pause":  "by reason at until",
@@ -46,7 +48,7 @@ func (c oldConnection) Swap(ctx context.Context, name, version string, data []by
 	return it, now, err
 }
 
-// asOld drops the later fields from the first line of a key's document.
+// asOld removes the fields that 0.2.0 does not know from the first line of a key's document.
 func asOld(name string, data []byte) []byte {
 	if !strings.HasPrefix(name, "k/") || len(data) == 0 {
 		return data
@@ -60,7 +62,7 @@ func asOld(name string, data []byte) []byte {
 	}
 
 	dropLaterFields("", tree)
-	head, _ := json.Marshal(tree) // it was just parsed
+	head, _ := json.Marshal(tree) // cannot fail, because tree was just parsed
 	return append(head, data[in.InputOffset():]...)
 }
 

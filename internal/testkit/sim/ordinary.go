@@ -8,10 +8,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// One ordinary event must not cost a run that the cron of a single host would have finished. This file draws such an event for
-// the recipes that promise it, and judges the result.
+// A single ordinary event, such as a short outage or the loss of a host, must not lose a run that
+// cron on one host would have completed. This file generates such an event for the recipes with
+// that guarantee, and checks the result.
 
-// recipeOrOrdinaryEvent gives every other seed of the recipes to a single event that must not cost a run.
+// recipeOrOrdinaryEvent gives half of its seeds to recipe, and the rest to a single event that must
+// not lose a run.
 func (d *drawing) recipeOrOrdinaryEvent() {
 	switch d.plan.Seed / kindsOfPlans % 6 {
 	case 0, 2, 4:
@@ -23,11 +25,11 @@ func (d *drawing) recipeOrOrdinaryEvent() {
 	}
 }
 
-// ordinaryEvent draws three hosts with a sturdy recipe. The event comes at the second tick, or in the
-// middle of its job.
+// ordinaryEvent adds three hosts that run a sturdy recipe, and one event at the second tick or
+// during that tick's job.
 func (d *drawing) ordinaryEvent() {
 	const long = 5 * time.Minute
-	job := pick(d.Rand, 2*time.Minute, 15*time.Minute) // the second needs renewals after the event
+	job := pick(d.Rand, 2*time.Minute, 15*time.Minute) // the longer job needs renewals after the event
 
 	d.plan.Strict, d.plan.Sturdy = true, true
 	d.keepStoresOfARecipe()
@@ -59,7 +61,7 @@ func (d *drawing) ordinaryEvent() {
 		harm = pick(d.Rand, Kill, Term)
 	}
 
-	for day := pick(d.Rand, 0, 1); day < 3; day++ { // the key may be new at the event
+	for day := pick(d.Rand, 0, 1); day < 3; day++ { // the key may not exist yet when the event occurs
 		for i, host := range []string{"", "b", "c"} {
 			start := line
 			start.At, start.Host = c.first+time.Duration(day)*c.every+time.Duration(i)*d.upTo(500*time.Millisecond), host
@@ -72,8 +74,9 @@ func (d *drawing) ordinaryEvent() {
 	}
 }
 
-// judgeOrdinaryEvent checks that each tick has come to its end once. Only a host's own end may cut a job short. Then another
-// host starts it again, unless the line allows one attempt.
+// checkOrdinaryEvent checks that each tick's job completed exactly once. Only the failure of its
+// own host may interrupt a job, and another host must then restart the job unless the recipe allows
+// only one attempt.
 func (w *world) judgeOrdinaryEvent() {
 	if !w.plan.Sturdy {
 		return
@@ -96,7 +99,7 @@ func (w *world) judgeOrdinaryEvent() {
 			t.lostAttempt++
 		}
 
-		if harmed && r.job.outcome == backends.Succeeded { // the host may have died before it could report that
+		if harmed && r.job.outcome == backends.Succeeded { // the host may have died before reporting the success
 			t.unreported++
 		}
 		ticks[tick] = t

@@ -34,12 +34,14 @@ func (c *connection) rejectPassword() {
 	}
 }
 
-// passwordHeldBack applies if the throttle may have kept a run from reporting its result before another run got the lease.
-// The server must have rejected the attempt that the run makes just before a deadline, or a later attempt.
+// passwordHeldBack applies if the throttle may have kept r from reporting its result before another
+// run got the lease. The server must have rejected the attempt that r makes just before a deadline,
+// or a later attempt.
 func (r *run) passwordHeldBack(granting span) limit {
 	const leadTime = 3 * time.Second
 
-	// The last renewal came at most one heartbeat before the first fault, and a job is stopped no sooner than this after it.
+	// This is the earliest time at which the job can be stopped, because the last renewal was at
+	// most one heartbeat before the first fault.
 	firstDeadline := r.troubledAt - r.heartbeat() + r.TTL - r.grace() - 2*time.Second
 	late := span{max(firstDeadline-leadTime, granting.from-passwordWindow), granting.to}
 
@@ -47,8 +49,8 @@ func (r *run) passwordHeldBack(granting span) limit {
 }
 
 // cutLockoutShort reports whether r was locked out too, and overran its wait limit to get the lease
-// within two minutes of its first rejection. The holder has then had no chance to log in, so
-// passwordHeldBack is no excuse.
+// within two minutes of its first rejection. The holder has then had no chance to authenticate, so
+// the passwordHeldBack exemption must not be used.
 func (w *world) cutLockoutShort(r *run, granting span) bool {
 	if len(r.rejectedAt) == 0 || len(r.mishaps) > 0 || r.Replace {
 		return false

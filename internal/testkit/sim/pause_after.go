@@ -8,11 +8,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// This file draws and judges --pause-after. All runs of failingKey have the same limit, and one slot.
+// This file generates and checks --pause-after. All runs of failingKey have the same limit and one
+// slot.
 
 const failingKey = "failing"
 
-// failures draws runs that often fail or die. They come together and wait for each other, or come one after another.
+// failures adds runs that often fail or are killed. They arrive either together or one after
+// another.
 func (d *drawing) failures() {
 	limit, at := pick(d.Rand, 1, 2, 2, 3), d.moment()
 	apart := pick(d.Rand, time.Millisecond, 2*time.Second, 8*time.Second)
@@ -33,14 +35,14 @@ func (d *drawing) failures() {
 	}
 }
 
-// failuresInTurn draws a job that fails at every other run. It must never pause itself.
+// failuresInTurn adds a job that fails on every other run, and must therefore never pause itself.
 func (d *drawing) failuresInTurn() {
 	for n := range 4 {
 		d.add(Run{At: d.from + time.Duration(n)*3*time.Second, Key: failingKey, PauseAfter: 2, Fails: n%2 == 0, Hooks: true})
 	}
 }
 
-// judgePauseAfter looks at the runs that came before one that has started.
+// checkPauseAfter checks that r did not start after enough consecutive failures to pause its key.
 func (w *world) judgePauseAfter(r *run, rivals []*run) {
 	if r.PauseAfter == 0 || r.outage {
 		return
@@ -72,19 +74,20 @@ func (w *world) judgePauseAfter(r *run, rivals []*run) {
 	}
 }
 
-// mayCount reports whether the store may have taken a run for an unsuccessful one.
+// mayCount reports whether the store may have counted r as a failure.
 func (w *world) mayCount(r *run) bool {
 	harmless := r.outcome == backends.Succeeded || r.outcome == backends.Stopped
 	undisturbed := !r.troubled() && !w.disturbed(span{0, never})
 	return r.bid && !(undisturbed && (harmless || !r.granted()))
 }
 
-// mayFindCrash reports whether an earlier lease of the run's key may have ended without a record. The run's limit applies to that.
+// mayFindCrash reports whether an earlier lease of r's key may have ended without a record. r's
+// --pause-after limit applies to such a crash.
 func (w *world) mayFindCrash(r *run) bool {
 	return slices.ContainsFunc(w.rivalsOf(r), func(o *run) bool { return o.bid && o.troubled() && !o.released() && o.life.from < r.life.to })
 }
 
-// maybeSelfPaused returns the times in which the key may have paused itself.
+// maybeSelfPaused returns the periods in which --pause-after may have paused key.
 func (w *world) maybeSelfPaused(key string) (all []span) {
 	for _, last := range w.runs {
 		if last.Key != key || last.PauseAfter == 0 || !(w.mayCount(last) || w.mayFindCrash(last)) {
@@ -114,7 +117,8 @@ func (w *world) maybeSelfPaused(key string) (all []span) {
 	return all
 }
 
-// countRestarts reports whether a success or a resume has surely come between two runs.
+// countRestarts reports whether a success or a resume certainly reset the failure count between
+// first and last.
 func (w *world) countRestarts(first, last *run) bool {
 	between := span{first.releasedAt, last.askedAt}
 	if !first.released() || !last.granted() || last.troubled() || w.disturbed(span{0, never}) {
@@ -138,8 +142,9 @@ func (w *world) mayHavePausedItself(key string, during span) bool {
 	return slices.ContainsFunc(w.maybeSelfPaused(key), during.meets)
 }
 
-// liftSelfPause resumes a key that may have paused itself. A run comes first, since it may find one crash too many.
-// Each store finds that by itself.
+// liftSelfPause resumes a key that --pause-after may have paused. It starts a run first, because
+// that run may discover a crash that reaches the limit, and repeats this because each store
+// discovers the crash separately.
 func (w *world) liftSelfPause(key string) {
 	if !w.mayHavePausedItself(key, span{now(), never}) {
 		return

@@ -6,57 +6,59 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Plan is all that a simulation depends on. [Draw] makes one from a seed, and a test can write one by hand. The zero
-// value of each field is the plainest choice, so a plan names only what matters.
+// Plan is the complete input of a simulation. [Generate] derives a plan from a seed, and tests can
+// write plans by hand. Each field's zero value is the simplest choice, so a plan needs to set only
+// the fields that matter.
 type Plan struct {
-	Seed   uint64  // decides the delays, and which requests of a flaky process fail
-	Stores []Store // the main store first; none means one plain backend
+	Seed   uint64  // determines the delays, and which requests of a flaky process fail
+	Stores []Store // the main store first; empty means one store without optional features
 	Keep   int     // history_keep
-	Strict bool    // the runs are those of a recipe, so the judge holds their options against lockrun and not against the user
-	Sturdy bool    // the recipe promises to lose no run to one ordinary event, and the plan has only one
+	Strict bool    // the runs follow a recipe, so lockrun is at fault if their options prove insufficient
+	Sturdy bool    // the plan has one ordinary event, which must not lose a run
 	Steps  []Step
 }
 
-// Store says what a store is for, and what it can do.
+// Store describes a store's role and capabilities.
 type Store struct {
-	Role  storeset.Role // 0: a backend
-	Local bool          // each host has its own
+	Role  storeset.Role // 0 means storeset.Backend
+	Local bool          // each host has its own instance
 
-	Watches   bool // it reports changes
-	Notifies  bool // its reports carry the document
-	Pages     bool // it lists a part of a folder
-	Removes   bool // it deletes on a condition
-	Creates   bool // it creates a document on the condition that another is unchanged
+	Watches   bool // implements backends.Watcher
+	Notifies  bool // implements backends.Notifier
+	Pages     bool // implements backends.Pager
+	Removes   bool // supports conditional deletes
+	Creates   bool // can create a document on the condition that another is unchanged
 	Billed    bool
-	Witnesses bool // it knows which holders live, and also watches and pages
-	Piecemeal bool // it reads one document a request
+	Witnesses bool // implements backends.Witness, Watcher and Pager
+	Piecemeal bool // reads one document per request
 
-	Latency time.Duration // one way, at most; 0: a millisecond
-	Blur    time.Duration // each reading of its clock is off by up to so much
-	Offset  time.Duration // its clock is ahead of the hosts' clocks
-	Drift   int           // its clock gains so many parts per million
+	Latency time.Duration // the maximum one-way latency; 0 means 1 ms
+	Blur    time.Duration // the maximum error of a clock reading
+	Offset  time.Duration // how far the store's clock is ahead of the hosts' clocks
+	Drift   int           // how fast the store's clock gains, in parts per million
 }
 
-// Step is something that happens at a time: a [Run], a [Command], a [Drain], a [Program], an [Outage] or a [ClockStep].
+// Step is a timed event in a plan: a [Run], [Command], [Drain], [Program], [Outage] or [ClockStep].
 type Step interface {
 	start() time.Duration
 	play(w *world)
 }
 
-// Run is one lockrun with a job. Most fields are the options of the same names.
+// Run is one invocation of lockrun with a job. Most fields correspond to the options of the same
+// name.
 type Run struct {
 	At   time.Duration
-	Host string // "": a
-	Key  string // "": db
+	Host string // default "a"
+	Key  string // default "db"
 
-	With string // the further keys, like "web heavy=2"
+	With string // additional keys, such as "web heavy=2"
 
-	Holder string // for a Drain; no two runs have the same. "": its number
+	Holder string // a unique name for a Drain to refer to; default "runN"
 
 	RunID      string
-	Schedule   string        // names the run, unless it has a RunID
-	CatchUp    time.Duration // needs a Schedule, and no RunID
-	TTL        time.Duration // 0: 6 s
+	Schedule   string        // determines the run id, unless RunID is set
+	CatchUp    time.Duration // requires a Schedule and no RunID
+	TTL        time.Duration // default 6 s
 	Grace      time.Duration
 	Slots      int
 	Attempts   int
@@ -67,25 +69,25 @@ type Run struct {
 	Standby    time.Duration
 	Rerun      bool
 	Replace    bool
-	Anyway     bool // --on-unavailable run, unless there is a fallback
+	Anyway     bool // --on-unavailable run, unless the plan has a fallback store
 	Continues  bool // --on-lost continue
-	Hooks      bool // it has one for the event recovered too
+	Hooks      bool // also has a hook for the recovered event
 	Script     bool // lockrun acquire --while-pid, and lockrun release
-	Old        bool // it drops the fields that 388f6f7 does not know; it must not wait or replace
+	Old        bool // simulates release 0.2.0; the run must not wait or replace
 
-	Job      time.Duration // how long it takes
-	Fails    bool          // and prints something
-	Step     string        // the key of a nested run that it starts halfway; "": none
-	Stubborn bool          // it ignores TERM
+	Job      time.Duration // the job's duration
+	Fails    bool          // the job prints output and exits with an error
+	Step     string        // the key of a nested run that the job starts halfway through, if any
+	Stubborn bool          // the job ignores SIGTERM
 
 	Snapshots Snapshots
 	Mishap    Mishap
 }
 
-// Verb is what an operator does.
+// Verb is the subcommand that an operator runs.
 type Verb string
 
-// The verbs are lockrun's.
+// Each verb is a lockrun subcommand. Table is history including the missed ticks.
 const (
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
@@ -98,7 +100,7 @@ const (
 	Table   Verb = "history with gaps"
 )
 
-// Command is one command of an operator.
+// Command is a lockrun command that an operator runs.
 type Command struct {
 	At   time.Duration
 	Host string
@@ -107,8 +109,8 @@ type Command struct {
 	Key    string
 	All    bool          // pause or resume all keys that begin with Prefix, instead of Key
 	Prefix string        // with All
-	For    time.Duration // of a pause; --idle of prune
-	RunID  string        // to mark as done; or forget only this
+	For    time.Duration // the duration of a pause, or --idle for prune
+	RunID  string        // the run id to mark as done or to forget
 
 	Mishap Mishap
 }
@@ -116,7 +118,7 @@ type Command struct {
 // Drain is lockrun pause --host, or resume --host.
 type Drain struct {
 	At     time.Duration
-	Host   string // of the operator
+	Host   string // the operator's host
 	Holder string
 	Resume bool
 
@@ -124,47 +126,48 @@ type Drain struct {
 	Mishap    Mishap
 }
 
-// Harm is what can happen to a process.
+// FaultKind is a fault that affects a whole process.
 type Harm string
 
-// Each harm but the first three lasts for a while.
+// Freeze, FreezeHost and Cut last for Mishap.For.
 const (
-	Kill        Harm = "kill"         // with its guard
-	KillLockrun Harm = "kill-lockrun" // the guard ends the lease
+	Kill        Harm = "kill"         // kills lockrun and its guard
+	KillLockrun Harm = "kill-lockrun" // the guard survives and ends the lease
 	Term        Harm = "term"
-	Freeze      Harm = "freeze"      // lockrun alone; its guard and its job go on
-	FreezeHost  Harm = "freeze-host" // all of them
-	Cut         Harm = "cut"         // the main store does not hear it
+	Freeze      Harm = "freeze"      // freezes lockrun, but not its guard or job
+	FreezeHost  Harm = "freeze-host" // freezes lockrun, its guard and its job
+	Cut         Harm = "cut"         // drops all requests to the main store
 )
 
-// Mishap is the bad luck of one process.
+// Mishap describes the faults to inject into one process.
 type Mishap struct {
-	Flaky int // percent of its requests that are lost, late or fail, or whose answers do
+	Flaky int // the percentage of requests or responses that are lost, delayed or fail
 
 	Harm    Harm
-	After   time.Duration // since its start
-	Request int           // instead of After: as it has sent its nth request
+	After   time.Duration // when Harm occurs, relative to the start of the process
+	Request int           // if not 0, Harm instead occurs after this many requests
 	For     time.Duration
 }
 
-// Program is a Go program that has just looked at two new keys. The next run on its host uses its clients.
+// Program is a Go program that has just probed two new keys. The next run on its host reuses its
+// clients.
 type Program struct {
 	At   time.Duration
 	Host string
 }
 
-// Outage stops a store, and starts it again. A store that comes and goes has several.
+// Outage makes a store unavailable for a period. A flapping store has several outages.
 type Outage struct {
 	At       time.Duration
 	Store    int // index into Plan.Stores
 	For      time.Duration
-	Silent   bool          // requests get no answer, instead of an error
-	ReadOnly bool          // it still answers reads, as if its disk were full
-	Says     Complaint     // it is up, but answers with this error
-	Loses    time.Duration // the writes of so long before are undone
+	Silent   bool          // requests get no response instead of an error
+	ReadOnly bool          // reads still work, as if the disk were full
+	Says     Complaint     // the store is up, but returns this error
+	Loses    time.Duration // writes from this long before the outage are rolled back
 }
 
-// ClockStep sets a store's clock.
+// ClockStep sets a store's clock forward or back.
 type ClockStep struct {
 	At    time.Duration
 	Store int

@@ -12,10 +12,11 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// process is one lockrun. Its goroutines run the real code, and reach the world only through post and sync.
+// process is one simulated lockrun process. Its goroutines run the real code, and access the world
+// only through post and sync.
 //
-// Go cannot stop goroutines. So a frozen process is one whose events are held back, and a dead process is one whose
-// requests fail without being sent.
+// Go cannot stop goroutines, so freezing a process defers its events, and killing a process makes
+// its requests fail without being sent.
 type process struct {
 	w      *world
 	name   string
@@ -24,36 +25,37 @@ type process struct {
 	random *rand.Rand
 	old    bool // see oldConnection
 
-	clients   []client // nil until it has opened its stores
+	clients   []client // nil until the process has opened its stores
 	snapshots snapshotWrites
 
-	ctx       context.Context // ends with TERM or death
+	ctx       context.Context // cancelled on SIGTERM or death
 	interrupt context.CancelFunc
 	onTerm    func()
 	onDeath   func()
 
 	life       span
 	dead       bool
-	gone       atomic.Bool // dead, for those who ask outside an event
-	calls      int         // to a store
-	requests   int         // those of them that were sent
-	answers    int         // that a store has given it
+	gone       atomic.Bool // a copy of dead for use outside events
+	calls      int         // calls to a store
+	requests   int         // calls that were sent
+	answers    int         // successful responses
 	frozen     span
 	cutTill    time.Duration
-	troubledAt time.Duration   // when a fault first touched it
-	faults     []span          // each bad request, and its harm
-	mishaps    []span          // those of them that are not due to an outage; a request lasts until it has ended
-	wrong      span            // its latest answers that sounded permanent
-	downAt     []time.Duration // when it has met an outage
-	rejectedAt []time.Duration // when a server has rejected its password
+	troubledAt time.Duration
+	faults     []span          // each failed or delayed request, and the process's Harm
+	mishaps    []span          // faults not caused by an outage; a request's span lasts until it ends
+	wrong      span            // the latest series of permanent errors
+	downAt     []time.Duration // when requests met an outage
+	rejectedAt []time.Duration // when a server rejected the password
 	harmedAt   time.Duration
-	copiedAt   time.Duration    // the record store has its record
-	missed     map[*server]bool // the servers with which it had trouble
-	bid        bool             // it has sent a write that would give it a lease
-	bids       []time.Duration  // at these times
+	copiedAt   time.Duration    // when the record store received the run's record
+	missed     map[*server]bool // the servers with which a request had a fault
+	bid        bool             // the process has sent a write that would grant it a lease
+	bids       []time.Duration  // the times of those writes
 }
 
-// newProcess draws from a generator of its own. So its luck stays the same when other steps are taken out of the plan.
+// newProcess gives each process its own random source, so that its delays and faults stay the same
+// when other steps are removed from the plan.
 func newProcess(w *world, kind, host string, mishap Mishap) *process {
 	var stream uint64
 	for _, p := range w.processes {
@@ -89,7 +91,7 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 	return p
 }
 
-// launch runs main with the stores of the process's host, and lets the process exit after it.
+// launch runs main in a goroutine with the stores of p's host. The process exits when main returns.
 func (p *process) launch(main func(*storeset.Set)) {
 	set := storeset.New()
 	for _, c := range p.openClients() {
@@ -103,7 +105,7 @@ func (p *process) launch(main func(*storeset.Set)) {
 	}()
 }
 
-// post hands an event to the kernel.
+// post schedules do as an event, deferred while p is frozen.
 func (p *process) post(label string, do func()) {
 	p.w.post(p.name+" "+label, func() { p.whenAwake(do) })
 }
@@ -130,7 +132,7 @@ func (p *process) whenAwake(do func()) {
 	do()
 }
 
-// trouble notes that a fault has touched the process.
+// recordFault records and logs a fault that affected p.
 func (p *process) trouble(format string, args ...any) {
 	p.troubledAt = min(p.troubledAt, now())
 	p.faults = append(p.faults, span{now(), now()})

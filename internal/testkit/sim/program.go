@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// client is an open store. It may outlive the process that has opened it.
+// client is an open store, which may outlive the process that opened it.
 type client struct {
 	*connection
 	backend core.Backend
@@ -45,7 +45,7 @@ func (spec Program) play(w *world) {
 	go func() {
 		for _, c := range clients {
 			for _, key := range []string{"order1", "order2"} {
-				_ = holder.Probe(p.ctx, c.backend, backends.Request{Key: key, Slots: 1}, holder.Options{}) // only the look matters
+				_ = holder.Probe(p.ctx, c.backend, backends.Request{Key: key, Slots: 1}, holder.Options{}) // only the effect on the client matters
 			}
 		}
 
@@ -54,7 +54,7 @@ func (spec Program) play(w *world) {
 	}()
 }
 
-// joinProgram gives the process the clients that a Program has left on its host, with all that they remember.
+// joinProgram gives p the clients that a Program left on its host, including their cached state.
 func (p *process) joinProgram() {
 	if p.old {
 		return
@@ -68,5 +68,5 @@ func (p *process) joinProgram() {
 	}
 }
 
-// sinceOpened is when the process may have read a store's clock.
+// sinceOpened returns the period in which p's clients may have read a store's clock.
 func (p *process) sinceOpened() span { return span{p.clients[0].opened, p.life.to} }

@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A simulation that never meets a case proves nothing about it. This file counts the rare ones. Unlike the judge, it
-// knows how documents are named.
+// This file counts rare cases, because a simulation proves nothing about a case that it never
+// reaches. Unlike the checker, this file depends on how documents are named.
 
 var kinds = map[string]string{
 	"a": "a roster", "c": "a request to stop", "h": "a page", "k": "a key", "o": "an output",
@@ -17,7 +17,7 @@ var kinds = map[string]string{
 
 func (w *world) observeWrite(_ *server, it backends.Item) {
 	if now() > w.calmAt {
-		return // the judge's own cleaning
+		return // ignore the checker's own cleanup
 	}
 
 	folder, _, _ := strings.Cut(it.Name, "/")

@@ -7,15 +7,18 @@ import (
 	"time"
 )
 
-// Rule is a promise of the manual.
+// Rule is a guarantee from the manual.
 //
-// The judge knows the plan and the faults, and what users see: when jobs ran, what each lockrun answered, the history, and
-// how big the store is. It reads no document, and shares no code and no constant with the rules that it checks.
+// The checker knows the plan, the faults and what users can observe: when jobs ran, what each run
+// reported, the history and the size of the store. It parses no document, and shares no code or
+// constants with the implementation under test.
 //
-// What a lockrun says is evidence, never an excuse. If it says that a store did not answer, the judge looks for the fault.
+// The checker verifies what a run reports, and never uses it as an exemption. If a run reports that
+// a store was unavailable, there must be a matching fault.
 type Rule string
 
-// The rules that the judge checks. mutants_test.go has a lockrun that breaks each.
+// The rules that the checker enforces. For each rule, mutants_test.go has a mutant that violates
+// it.
 const (
 	NoOverlap        Rule = "jobs do not overlap"
 	Notices          Rule = "a job whose lease is gone is stopped at the next heartbeat"
@@ -60,20 +63,20 @@ func (w *world) violate(rule Rule, format string, args ...any) {
 	w.violations = append(w.violations, Violation{Rule: rule, What: fmt.Sprintf(format, args...)})
 }
 
-// The figures of the manual.
+// These values are from the manual.
 const (
 	requestTimeout = 5 * time.Second // --backend-timeout
-	renewalPause   = 5 * time.Second // after a renewal that has failed, at most
+	renewalPause   = 5 * time.Second // the maximum delay after a failed renewal
 	manualTTL      = time.Minute     // --ttl
-	timeToReport   = 5 * time.Second // how long a repeat may wait for the report of the attempt before
+	timeToReport   = 5 * time.Second // how long a retry may wait for the previous attempt's report
 	historyAge     = 90 * day        // history_days
 	doneAge        = 400 * day       // done_days
 )
 
-// tolerance is how much later than the true time something may expire in the stores.
+// tolerance returns how much later than its nominal time something may expire in the stores.
 func (w *world) tolerance() time.Duration { return 4*w.blur() + w.setBack() + w.reaction() }
 
-// blur is how far a reading of any store's clock may be off.
+// blur returns the maximum error of a reading of any store's clock.
 func (w *world) blur() (most time.Duration) {
 	for _, s := range w.plan.Stores {
 		most = max(most, s.Blur)
@@ -81,7 +84,7 @@ func (w *world) blur() (most time.Duration) {
 	return most
 }
 
-// reaction is enough time for a few requests to each store, one after another.
+// reaction returns enough time for a few sequential requests to each store.
 func (w *world) reaction() (d time.Duration) {
 	for _, s := range w.plan.Stores {
 		d += 24 * max(s.Latency, time.Millisecond)
@@ -89,7 +92,8 @@ func (w *world) reaction() (d time.Duration) {
 	return d
 }
 
-// billed chooses between the figures that the manual gives for free and for billed stores.
+// billed returns yes if any store bills per request, and otherwise no. The manual gives longer
+// times for billed stores.
 func (w *world) billed(no, yes time.Duration) time.Duration {
 	if slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Billed }) {
 		return yes
@@ -97,11 +101,11 @@ func (w *world) billed(no, yes time.Duration) time.Duration {
 	return no
 }
 
-// deadWaiter is how long a dead waiter may hold the queue up.
+// deadWaiter returns how long a dead waiter may block the queue.
 func (w *world) deadWaiter() time.Duration { return w.billed(15*time.Second, 45*time.Second) }
 
-// heartbeat is the time between two renewals of the run's lease.
+// heartbeat returns the interval between renewals of r's lease.
 func (r *run) heartbeat() time.Duration { return r.TTL / 3 }
 
-// grace is the time between TERM and KILL.
+// grace returns the time between SIGTERM and SIGKILL.
 func (r *run) grace() time.Duration { return cmp.Or(r.Grace, min(10*time.Second, r.TTL/6)) }

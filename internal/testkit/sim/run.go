@@ -18,7 +18,8 @@ const (
 	defaultTTL = 6 * time.Second
 )
 
-// run plays a Run with package run, as the command does, and keeps what a user could have seen of it. Times are never until they come.
+// run executes a Run with package run, as the lockrun command does, and records what a user could
+// have observed. A time field is never until the event occurs.
 type run struct {
 	*process
 	Run
@@ -26,31 +27,31 @@ type run struct {
 	job   job
 	guard guard
 
-	namedByClock bool          // it has a schedule, and was given no run id
-	storeDownAt  time.Duration // it said that it waits for the store
+	namedByClock bool          // the run has a schedule and no explicit run id
+	storeDownAt  time.Duration // when it reported that it was waiting for the store
 
-	waitingAt time.Duration // it said that it waits
+	waitingAt time.Duration // when it first reported that it was waiting for the lease
 	refusal   error
 	refusedAt time.Duration
 
-	outage    bool // it went on without a backend
+	outage    bool // it continued without a backend store
 	grant     backends.Grant
-	askedAt   time.Duration // it sent the request that was granted
+	askedAt   time.Duration // when it sent the request that was granted
 	grantedAt time.Duration
 
 	furtherGrants []backends.Grant // as in LOCKRUN_HELD
 	furtherParts  []*run           // see parts
-	whole         *run             // nil unless this is such a part
+	whole         *run             // the run that this is a part of, or nil
 
 	stopReason string
 	stoppedAt  time.Duration
 
-	outcome    backends.Outcome // that it reported
+	outcome    backends.Outcome // as reported by the run
 	exit       product.Exit
-	exitCode   *int // of its job
+	exitCode   *int // the job's exit code
 	events     []fired
-	warnedOf   string        // the holder of the interrupted attempt that it says it starts again
-	releasedAt time.Duration // the store confirmed the release
+	warnedOf   string        // the holder of the interrupted attempt that the run warned about
+	releasedAt time.Duration // when the store confirmed the release
 }
 
 func (spec Run) play(w *world) {
@@ -90,7 +91,7 @@ func (w *world) startTurn(spec Run, t turn) *run {
 	return r
 }
 
-// spec stands for the command line.
+// spec returns the options that the command line would produce.
 func (r *run) spec() product.Spec {
 	s := product.Spec{
 		Key: r.Key, With: r.further(), Slots: r.Slots,
@@ -114,7 +115,7 @@ func (r *run) spec() product.Spec {
 }
 
 func (r *run) main(set *storeset.Set, spec product.Spec) {
-	if r.Script { // acquire has no fallback
+	if r.Script { // lockrun acquire has no fallback
 		set = storeset.New(set.With(storeset.Backend | storeset.Record)...)
 	}
 
@@ -131,10 +132,10 @@ func (r *run) main(set *storeset.Set, spec product.Spec) {
 	r.endTurn(u.run, u.run.Do(u))
 }
 
-// interrupted is the outcome of a run that got TERM before its job could start.
+// interrupted is the outcome of a run that received SIGTERM before its job could start.
 const interrupted backends.Outcome = "interrupted"
 
-// outcomeOf returns the outcome that a user takes from an ending.
+// outcomeOf returns the outcome of e as a user would see it.
 func outcomeOf(e product.Ending) backends.Outcome {
 	switch {
 	case e.Exit == product.Interrupted:
@@ -149,7 +150,8 @@ func (r *run) granted() bool  { return r.grantedAt != never }
 func (r *run) started() bool  { return r.job.ran.from != never }
 func (r *run) released() bool { return r.releasedAt != never }
 
-// earliestGrant is the first moment at which a store can have granted its lease. A request without an answer may have got it.
+// earliestGrant returns the earliest time at which a store can have granted r's lease. After a
+// fault, an earlier request may have succeeded without a response.
 func (r *run) earliestGrant() time.Duration {
 	if r.troubled() {
 		return r.life.from
@@ -157,7 +159,8 @@ func (r *run) earliestGrant() time.Duration {
 	return r.askedAt
 }
 
-// granting is when a store can have granted its lease, if that was after the lease of another run.
+// granting returns the period in which a store can have granted r's lease, given that the grant
+// followed the lease of after.
 func (r *run) granting(after *run) span {
 	s := span{r.askedAt, r.grantedAt}
 	if i := slices.IndexFunc(r.bids, func(at time.Duration) bool { return at >= after.askedAt }); i >= 0 && r.troubled() {
@@ -166,10 +169,10 @@ func (r *run) granting(after *run) span {
 	return s
 }
 
-// asking is the time from its start to its answer.
+// acquiring returns the period from r's start until its grant, refusal or death.
 func (r *run) asking() span { return span{r.life.from, min(r.grantedAt, r.refusedAt, r.life.to)} }
 
-// isDone asks the stores of a run whether its id is done. That costs much less than another run.
+// isDone probes whether r's run id is done, which is much cheaper than simulating another run.
 func (w *world) isDone(r *run) (done bool) {
 	p := newProcess(w, "probe", r.host, Mishap{})
 	p.launch(func(set *storeset.Set) {

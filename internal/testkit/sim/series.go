@@ -10,20 +10,22 @@ import (
 	product "github.com/lockrun/lockrun/internal/client/run"
 )
 
-// turn is the part of a run that belongs to a start with --catch-up, or to a job around it. It is zero for any other run.
+// turn links a run to its catch-up series or to its enclosing job, and is zero for other runs. A
+// series is the sequence of runs that one invocation with --catch-up makes.
 type turn struct {
-	outer *run // whose job has started this one
+	outer *run // the run whose job started this run
 
 	series  *catchup.Series
-	first   *run          // of the series; it may be this one
-	beganAt time.Duration // the series
+	first   *run          // the first run of the series, possibly this run
+	beganAt time.Duration // when the series began
 
 	end    catchup.End
-	closed chan struct{} // its code has returned
+	closed chan struct{} // closed when the run's code has returned
 }
 
-// startSeries runs the real loop of package catchup. Each of its runs is a process of its own, with the same bad luck, so
-// that the judge can tell them apart. The series dies with any of them.
+// startSeries runs the real loop of package catchup. Each run of the series is a separate process
+// with the same faults, so that the checker can distinguish the runs. Killing any of them ends the
+// series.
 func startSeries(w *world, spec Run) {
 	p := newProcess(w, "line", spec.Host, Mishap{})
 
@@ -49,7 +51,7 @@ func startSeries(w *world, spec Run) {
 	}()
 }
 
-// endTurn tells the series how the run has ended, unless it was killed.
+// endTurn passes r's result to its series, unless r was killed.
 func (r *run) endTurn(ended *product.Run, e product.Ending) {
 	if r.series == nil {
 		return
@@ -60,7 +62,7 @@ func (r *run) endTurn(ended *product.Run, e product.Ending) {
 	r.sync(func() { r.end = end })
 }
 
-// declined reports whether the run was refused since its tick is not to be made up for.
+// declined reports whether r was skipped because its tick is too old or not owed.
 func (r *run) declined() bool {
 	return r.outcome == backends.Skipped && (errors.Is(r.refusal, catchup.ErrTooOld) || errors.Is(r.refusal, catchup.ErrNotOwed))
 }

@@ -12,11 +12,12 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// server is the far end of a store. It does exactly what backends.Store asks for, and no more.
+// server is the server side of a simulated store. It provides exactly the guarantees that
+// backends.Store requires.
 type server struct {
 	Store
 	w      *world
-	index  int // in Plan.Stores
+	index  int // into Plan.Stores
 	name   string
 	random *rand.Rand
 
@@ -24,10 +25,10 @@ type server struct {
 	versions int
 	journal  []change
 	watches  []watch
-	stepped  time.Duration // the sum of the steps of its clock
+	stepped  time.Duration // the sum of all clock steps
 	outages  []Outage
 
-	living sync.Map // the proofs of a witness, by owner; processes ask for them without a request
+	living sync.Map // maps owners to processes for witness, which reads it outside events
 }
 
 // change is a write, and what it replaced.
@@ -42,22 +43,21 @@ type watch struct {
 	reply func(backends.Item, error)
 }
 
-// shows returns what the store's clock shows at a true time, unless it was set.
+// shows returns the store's clock reading at the true time t, ignoring clock steps and Blur.
 func (s Store) shows(t time.Duration) time.Duration {
 	return t + s.Offset + t/1e6*time.Duration(s.Drift)
 }
 
-// clock reads the server's clock.
 func (s *server) clock() time.Time {
 	t := s.shows(now()) + s.stepped
 	if s.Blur > 0 {
-		t += pick(s.random, -s.Blur, s.Blur, between(s.random, -s.Blur, s.Blur)) // the extremes are what breaks a rule
+		t += pick(s.random, -s.Blur, s.Blur, between(s.random, -s.Blur, s.Blur)) // extreme values are the most likely to expose bugs
 	}
 
 	return epoch.Add(t)
 }
 
-// outage returns the latest outage that lasts and hits such a request, if there is one.
+// outage returns the latest ongoing outage that affects a read, or a write if writes is set.
 func (s *server) outage(writes bool) (_ Outage, found bool) {
 	for _, o := range slices.Backward(s.outages) {
 		if now() < o.At+o.For && (writes || !o.ReadOnly) {
@@ -161,7 +161,7 @@ func (o Outage) play(w *world) {
 	w.log("fault", "%s", literal(o))
 
 	for _, s := range w.serversAt(o.Store) {
-		o.For = max(o.For, 3*s.Blur) // a restart takes longer than its clock is unsure
+		o.For = max(o.For, 3*s.Blur) // a restart takes longer than the clock's uncertainty
 		s.stop(o)
 	}
 

@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Shrink returns a smaller plan that still breaks the rule. It leaves out steps and stores, and sets fields to zero.
+// Shrink returns a smaller plan that still violates rule. It removes steps and stores, and sets
+// fields to zero.
 func Shrink(t *testing.T, plan Plan, rule Rule) Plan {
 	for shrunk := true; shrunk; {
 		shrunk = false
@@ -31,7 +32,8 @@ func Shrink(t *testing.T, plan Plan, rule Rule) Plan {
 	return plan
 }
 
-// simplifications returns the plans that have one thing less.
+// simplifications returns the plans that result from removing one step or store, or from zeroing
+// one field.
 func simplifications(plan Plan) (all []Plan) {
 	with := func(change func(*Plan)) {
 		p := plan
@@ -67,13 +69,15 @@ func simplifications(plan Plan) (all []Plan) {
 	return all
 }
 
-// isRefusedAtOnce reports whether a step is a run that names its own key again, which lockrun would not start.
+// hasDuplicateKey reports whether step is a run that repeats its own key as an additional key,
+// which lockrun rejects.
 func isRefusedAtOnce(step Step) bool {
 	r, isRun := step.(Run)
 	return isRun && holder.CheckKeys(cmp.Or(r.Key, defaultKey), r.further()) != nil
 }
 
-// withOneZero returns copies of a struct, each with one more field zero. Times, roles and verbs stay.
+// withOneZero returns copies of the struct v, each with one more field set to zero. It never zeroes
+// At, Role or Verb.
 func withOneZero(v reflect.Value) (all []reflect.Value) {
 	for i := range v.NumField() {
 		field := v.Field(i)

@@ -1,20 +1,23 @@
-// Package sim is a deterministic simulator. It runs the real code of package run, and all below it, for several
-// hosts and an operator, over simulated stores and on simulated time. Then it judges what happened by the manual.
+// Package sim is a deterministic simulator. It runs the real code of package run and its
+// dependencies for several hosts and an operator, on simulated stores and simulated time. A checker
+// then compares the results with the guarantees in the manual.
 //
-// A [Plan] says who does what, and which faults occur. [Draw] makes one from a seed, [Play] carries it out, and [Shrink]
-// cuts a failing one down to a test that a person can read.
+// A [Plan] lists the runs, commands and faults. [Generate] derives a plan from a seed, [Play]
+// executes it, and [Shrink] reduces a failing plan to a readable test case.
 //
-// The same plan gives the same trace, byte for byte. Three things see to that:
+// The same plan always produces the same trace, byte for byte, for three reasons:
 //
-//   - Time is that of a testing/synctest bubble.
-//   - Whatever the real code does to the world becomes an event of the kernel, which runs them one at a time.
-//   - The real code's random numbers are a function of the time. Unlike a sequence, that does not depend on which
-//     goroutine asks first.
+//   - The simulation runs on the fake clock of a testing/synctest bubble.
+//   - Every effect of the real code on the world is an event, and the kernel runs one event at a
+//     time.
+//   - The real code's random numbers are a function of the time, so unlike a sequence they do not
+//     depend on the order of goroutines.
 //
-// So the real code must take its random numbers from package jitter, must not hold a mutex during a request, and must
-// not let the order of a map decide what it sends.
+// The real code must therefore get its random numbers from package jitter, must not hold a mutex
+// during a request, and must not let map iteration order affect what it sends.
 //
-// Processes and signals are not real. job.go stands in for the supervisor and the guard, which the torture tests.
+// Processes and signals are not real. job.go models the supervisor and the guard, whose real code
+// the torture test covers.
 package sim
 
 import (
@@ -33,17 +36,17 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// Result is what a simulation has shown.
+// Result is the output of a simulation.
 type Result struct {
 	Trace      string
 	Violations []Violation
-	Outcomes   []string                     // of the plan's runs, in the order of their starts; "killed" if there is none
-	Ticks      map[string][]string          // by key, the ticks of the jobs that were started, in the order of their runs
-	Histories  map[string][]backends.Record // by key, with the gaps
-	Reached    map[string]int               // how often each rare case occurred, and each limit excused something
+	Outcomes   []string                     // of the plan's runs, in start order; "killed" if a run reported none
+	Ticks      map[string][]string          // by key, the ticks whose jobs started, in run order
+	Histories  map[string][]backends.Record // by key, including gaps
+	Reached    map[string]int               // how often each rare case and each exemption occurred
 }
 
-// Violation is a broken promise.
+// Violation describes how a rule was violated.
 type Violation struct {
 	Rule Rule
 	What string
@@ -51,7 +54,8 @@ type Violation struct {
 
 func (v Violation) String() string { return fmt.Sprintf("%s: %s", v.Rule, v.What) }
 
-// Play carries out a plan. It replaces the process's boot clock and its sources of randomness for good.
+// Play executes and checks a plan. It permanently replaces the test process's boot clock and
+// sources of randomness.
 func Play(t *testing.T, plan Plan) (result Result) {
 	simulateHost()
 
@@ -77,7 +81,7 @@ func Play(t *testing.T, plan Plan) (result Result) {
 	return result
 }
 
-// Breaks reports whether the rule was broken.
+// Breaks reports whether rule was violated.
 func (r Result) Breaks(rule Rule) bool {
 	for _, v := range r.Violations {
 		if v.Rule == rule {
@@ -93,7 +97,7 @@ var simulateHost = sync.OnceFunc(func() {
 	rand.Reader = noiseReader{}
 })
 
-// noise is a random number that stays the same within a nanosecond.
+// noise returns a pseudorandom number that depends only on the current time.
 func noise() uint64 { return mathrand.NewPCG(uint64(time.Now().UnixNano()), 0x10c4).Uint64() }
 
 type noiseReader struct{}

@@ -11,8 +11,9 @@ import (
 	product "github.com/lockrun/lockrun/internal/client/run"
 )
 
-// Snapshots says what happens to the snapshot writes of a run with --live-output. Unlike other faults, these are not recorded
-// as trouble, so they excuse nothing: the run must satisfy every rule as if they had not occurred.
+// Snapshots selects what happens to the snapshot writes of a run with --live-output. Unlike other
+// faults, these are not recorded and grant no exemption: the run must satisfy every rule as if they
+// had not occurred.
 type Snapshots string
 
 // The empty value is a run without --live-output.
@@ -57,7 +58,8 @@ type snapshotWrites struct {
 
 func (x *exchange[T]) writesSnapshot() bool { return strings.HasPrefix(x.what, "swap l/") }
 
-// checkSnapshots checks a request as it is sent. A client that serves one request at a time would queue it behind a snapshot.
+// checkSnapshots checks that a request is not sent while a snapshot write could block it, as would
+// happen in a client that handles one request at a time. It also injects the snapshot fault.
 func (x *exchange[T]) checkSnapshots() {
 	p, writes := x.p, &x.p.snapshots
 	blocked := writes.inFlight != nil && backends.Ended(writes.inFlight) == nil

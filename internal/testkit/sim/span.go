@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// never is later than any simulation, and leaves room to add to it.
+// never is later than the end of any simulation, yet small enough to add to without overflow.
 const never = 100 * 365 * 24 * time.Hour
 
-// span is a time from and including from, up to to.
+// span is the half-open time interval [from, to).
 type span struct{ from, to time.Duration }
 
 func (s span) has(t time.Duration) bool { return s.from <= t && t < s.to }
@@ -20,7 +20,7 @@ func (s span) meets(o span) bool {
 func (s span) longer(d time.Duration) span { return span{s.from, s.to + d} }
 func (s span) length() time.Duration       { return s.to - s.from }
 
-// gaps returns the parts of whole that none of the spans touches, in order.
+// gaps returns the parts of whole that no span covers, in order.
 func gaps(whole span, spans []span) (free []span) {
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 

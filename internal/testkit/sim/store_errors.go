@@ -9,19 +9,20 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A store may be up, and still serve nobody. Its error then sounds as if it would last, and yet it ends by itself. This file has
-// those errors, draws them, and judges how long a run waits through one.
+// A store may be up and still reject every request, with an error that looks permanent but later
+// clears. This file defines and generates those errors, and checks how long a run waits for one to
+// clear.
 
-// Complaint is what a store says during an [Outage].
+// StoreError is the kind of error that a store returns during an [Outage].
 type Complaint string
 
-// All but Quota sound permanent.
+// All errors but Quota look permanent to the client.
 const (
-	Login       Complaint = "login"       // its password has changed
-	Rights      Complaint = "rights"      // with ReadOnly, only the right to write is missing
-	Certificate Complaint = "certificate" // it has expired
-	Starting    Complaint = "starting"    // it has not loaded its users, roles and tables yet, and denies any of them
-	Quota       Complaint = "quota"       // it asks for fewer requests
+	Login       Complaint = "login"       // the password has changed
+	Rights      Complaint = "rights"      // permission denied; with ReadOnly, only for writes
+	Certificate Complaint = "certificate" // the certificate has expired
+	Starting    Complaint = "starting"    // users, roles and tables are not loaded yet
+	Quota       Complaint = "quota"       // the store is throttling requests
 )
 
 var (
@@ -34,7 +35,7 @@ var (
 	wrongAnswers = []error{errLogin, errRights, errCertificate, errMissing}
 )
 
-// answer returns the error for one request.
+// err returns the error for one request.
 func (c Complaint) answer(random *rand.Rand) error {
 	switch c {
 	case Login:
@@ -51,26 +52,27 @@ func (c Complaint) answer(random *rand.Rand) error {
 	return errors.New("the plan has an unknown complaint")
 }
 
-// soundsPermanent reports whether the store's answers are errors that are no outage.
+// soundsPermanent reports whether the store returns errors that clients classify as permanent.
 func (o Outage) soundsPermanent() bool { return o.Says != "" && o.Says != Quota }
 
-// complaining returns the outage with some complaint.
+// withStoreError returns o with a random StoreError.
 func (d *drawing) complaining(o Outage) Outage {
 	o.Says, o.Silent = pick(d.Rand, Login, Rights, Rights, Certificate, Quota), false
 	o.ReadOnly = (o.Says == Rights || o.Says == Quota) && d.either()
 	return o
 }
 
-// restart draws an outage after which the store gives wrong answers for a moment.
+// restart adds the outage o, followed by a short period of Starting errors.
 func (d *drawing) restart(o Outage) {
 	d.add(o)
 	d.add(Outage{At: o.At + o.For, Store: o.Store, For: d.upTo(pick(d.Rand, time.Second, 15*time.Second)), Says: Starting})
 }
 
-// errorTime is what the manual gives a store for an error that is no outage.
+// errorTime is how long the manual lets a run wait for a permanent error to clear.
 const errorTime = 2 * time.Minute
 
-// noteWrongAnswer notes such an error. Answers that are less than a reserve's pause apart may be taken for one error.
+// recordPermanentError extends p.errorPeriod, or starts a new period. A run may treat errors as one
+// if they are closer together than a reserve standby's polling interval.
 func (p *process) noteWrongAnswer() {
 	if p.wrong.from == never || now() > p.wrong.to+reserveDelay {
 		p.wrong.from = now()
@@ -78,13 +80,14 @@ func (p *process) noteWrongAnswer() {
 	p.wrong.to = now()
 }
 
-// awaitsError reports whether the run is to wait through such an error even at its first request.
+// awaitsError reports whether r must wait for a permanent error to clear, even if its first request
+// gets the error.
 func (w *world) awaitsError(r *run) bool { return (r.Standby > 0 || r.CatchUp > 0) && !w.mayGoOn(r) }
 
-// errorWaitEnds returns until when a run must have waited whose last requests have met such an error. outageEnds is the same for
-// a store that is down.
+// errorWaitEnds returns the earliest time at which r may give up after a permanent error.
+// outageEnds is the corresponding time for a store that is down.
 func (w *world) errorWaitEnds(r *run, outageEnds time.Duration) time.Duration {
-	sameTry := len(r.keyNames()) > 1 && r.wrong.from-r.troubledAt < w.reaction() // the requests for its keys go out together
+	sameTry := len(r.keyNames()) > 1 && r.wrong.from-r.troubledAt < w.reaction() // the requests for all keys are sent concurrently
 	wasDown := len(w.plan.Stores) == 1 && len(r.mishaps) == 0 && r.troubledAt < r.wrong.from && !sameTry
 	waitsAlready := wasDown || r.waitingAt != never || r.storeDownAt != never
 
@@ -98,8 +101,8 @@ func (w *world) errorWaitEnds(r *run, outageEnds time.Duration) time.Duration {
 	return min(end, r.wrong.from+errorTime)
 }
 
-// judgeLastingError checks that a run gives up if its main store keeps such an error. It may be a mistake, and a person has to
-// hear of that.
+// checkLastingError checks that r gives up if its main store keeps returning a permanent error,
+// because the cause may be a misconfiguration that someone must be alerted to.
 func (w *world) judgeLastingError(r *run) {
 	if w.mayGoOn(r) || len(r.mishaps) > 0 {
 		return
@@ -107,7 +110,7 @@ func (w *world) judgeLastingError(r *run) {
 
 	for _, o := range w.outages {
 		met := max(o.At, r.life.from)
-		due := met + errorTime + reserveDelay + 2*faultLasts // a reserve notices it late
+		due := met + errorTime + reserveDelay + 2*faultLasts // a reserve standby notices the error late
 		lasts := span{met, due}
 
 		hidden := func(other Outage) bool { return other != o && lasts.meets(span{other.At, other.At + other.For}) }

@@ -8,8 +8,9 @@ import (
 	product "github.com/lockrun/lockrun/internal/client/run"
 )
 
-// user is where a simulated run meets package run: it is the job, the listener and the observer. The real code calls it from
-// its own goroutines, so it reaches the world only through post and sync.
+// user connects a simulated run to package run by acting as its job, listener and observer. The
+// real code calls user from its own goroutines, so user accesses the world only through post and
+// sync.
 type user struct {
 	product.Silent
 
@@ -18,11 +19,11 @@ type user struct {
 	shutdown product.ContextShutdown
 }
 
-// fired is an event that a hook has heard of.
+// fired is an event that was delivered to a hook.
 type fired struct {
 	event product.Event
 	at    time.Duration
-	crash string // the holder whose crash this run has found; "" if the event is its own
+	crash string // the holder whose crash the run discovered, or "" for the run's own event
 }
 
 func (u *user) Check() error { return nil }
@@ -67,7 +68,8 @@ func (u *user) Work(started func(), ended func(product.Result)) {
 	ended(result)
 }
 
-// playScript is lockrun acquire --while-pid, the script, and lockrun release. A script that has lost its lease releases nothing.
+// playScript simulates lockrun acquire --while-pid, the script and lockrun release. A script that
+// has lost its lease does not release it.
 func (u *user) playScript() {
 	if err := u.run.Ask(u); err != nil {
 		u.run.Refused(err)
@@ -147,7 +149,8 @@ func (u *user) Granted() {
 func (u *user) Ended(e product.Ending) {
 	r := u.r
 
-	// The judge needs the name even of a run that was killed while it asked, since that may have had a lease.
+	// The checker needs the run id even if the run was killed while acquiring, because the run may
+	// have held a lease.
 	name := u.run.Request.RunID
 	r.post("asked", func() { r.RunID = name })
 
@@ -171,7 +174,8 @@ func (u *user) Ended(e product.Ending) {
 	})
 }
 
-// Wants is true only if the plan says so, because the event recovered costs requests.
+// Wants returns true only if the plan enables hooks, because the recovered event costs extra
+// requests.
 func (u *user) Wants(product.Event) bool { return u.r.Hooks }
 
 func (u *user) Event(event product.Event, _ backends.Record) { u.fire(fired{event: event}) }
@@ -189,7 +193,7 @@ func (u *user) Outcome(_ product.Ending, _ backends.Record, events []product.Eve
 func (u *user) fire(f fired) {
 	r := u.r
 
-	// Events of one instant go by their labels, and this one has to come before "exit".
+	// Simultaneous events are ordered by label, and this label must sort before "exit".
 	r.post("event "+string(f.event)+f.crash, func() {
 		f.at = now()
 		r.events = append(r.events, f)

@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// world is one simulation: the stores, the processes, and all that has happened to them.
+// world holds the state of one simulation: the stores, the processes and everything that has
+// happened to them.
 type world struct {
 	*kernel
 	plan   Plan
@@ -22,9 +23,9 @@ type world struct {
 	runs       []*run
 	drains     []*drain
 	commands   []*command
-	programs   map[string][]client // by host: those of a Program, until a run takes them
+	programs   map[string][]client // by host, the clients of a Program until a run takes them over
 	outages    []Outage
-	undone     []undone // by those of them that lose data
+	undone     []undone // the writes that outages rolled back
 	clockSteps []ClockStep
 
 	trace      strings.Builder
@@ -47,7 +48,7 @@ func newWorld(plan Plan) *world {
 	return w
 }
 
-// faultsEnd returns when a step has done all its harm.
+// faultsEnd returns the time by which all of step's faults are over.
 func faultsEnd(step Step) time.Duration {
 	const flakyFor = 15 * time.Second
 
@@ -65,7 +66,7 @@ func faultsEnd(step Step) time.Duration {
 	return end
 }
 
-// serversOf returns the stores that a host's configuration names.
+// serversOf returns the servers of host's stores, creating them on first use.
 func (w *world) serversOf(host string) (all []*server) {
 	for i, spec := range w.plan.Stores {
 		name := fmt.Sprint("store", i)
@@ -85,7 +86,8 @@ func (w *world) serversOf(host string) (all []*server) {
 	return all
 }
 
-// serversAt returns the servers of one of the plan's stores. Of a local store that is the one of host a.
+// serversAt returns the server of the plan's store at index, if there is one. For a local store, it
+// returns host a's server.
 func (w *world) serversAt(index int) []*server {
 	all := w.serversOf("a")
 	if index >= len(all) {
@@ -102,7 +104,7 @@ func (w *world) log(who, format string, args ...any) {
 
 func (w *world) reach(what string) { w.reached[what]++ }
 
-// play carries out the plan, lets the faults pass, and judges.
+// play executes the plan, waits for the faults to end, and checks the rules.
 func (w *world) play() {
 	w.log("plan", "%s", literal(Plan{Seed: w.plan.Seed, Stores: w.plan.Stores, Keep: w.plan.Keep, Strict: w.plan.Strict, Sturdy: w.plan.Sturdy}))
 	w.pass(w.calmAt)
@@ -117,13 +119,14 @@ func (w *world) play() {
 	for _, p := range w.processes {
 		p.die()
 	}
-	w.pass(time.Hour) // their goroutines have to end
+	w.pass(time.Hour) // let the processes' goroutines exit
 }
 
-// pass lets time pass.
+// pass runs the simulation for d.
 func (w *world) pass(d time.Duration) { w.run(now()+d, func() bool { return false }) }
 
-// settle waits until all processes have ended, and reports whether they did so within the limit.
+// settle runs the simulation until all processes have ended, and reports whether they did so within
+// limit.
 func (w *world) settle(limit time.Duration) bool {
 	return w.run(now()+limit, func() bool { return w.living == 0 })
 }
@@ -143,7 +146,7 @@ func (w *world) keys() (all []string) {
 	return slices.Compact(all)
 }
 
-// hosts returns one host for each set of stores.
+// hosts returns one host for each distinct set of stores.
 func (w *world) hosts() []string {
 	all := []string{"a"}
 	for _, p := range w.processes {

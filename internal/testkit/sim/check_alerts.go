@@ -69,17 +69,17 @@ func (w *world) judgeSecondStart(r *run, rivals []*run) {
 	switch {
 	case !isClear:
 	case r.granted() && repeatsInterrupted && r.warnedOf != last.name:
-		w.violate(SaysWhatHappened, "%s starts %q again after %s was interrupted, and warns of %q", r.name, r.RunID, last.name, r.warnedOf)
+		w.violate(SaysWhatHappened, "%s restarts %q after %s was interrupted, but its warning names %q", r.name, r.RunID, last.name, r.warnedOf)
 	case r.granted() && repeatsInterrupted:
 		w.reach("a second start is told")
 	case r.granted() && r.warnedOf != "" && (last == nil || reportedInTime):
-		w.violate(SaysWhatHappened, "%s warns of %s, but no attempt was interrupted", r.name, r.warnedOf)
+		w.violate(SaysWhatHappened, "%s warns about an attempt by %s, but no attempt was interrupted", r.name, r.warnedOf)
 
 	case r.outcome != backends.Skipped || !repeatsInterrupted || !strings.Contains(r.refusal.Error(), "no attempt left"):
 	case strings.Contains(r.refusal.Error(), "may be half done"):
 		w.reach("a half-done job is told")
 	default:
-		w.violate(SaysWhatHappened, "%s is refused after %s was interrupted, and says only: %v", r.name, last.name, r.refusal)
+		w.violate(SaysWhatHappened, "%s is refused after %s was interrupted, without a warning about half-done work: %v", r.name, last.name, r.refusal)
 	}
 }
 
@@ -110,11 +110,11 @@ func (w *world) judgeCrashes() {
 		switch crashed := r.started() && r.job.outcome == backends.Crashed && !r.outage; {
 		case !isClear:
 		case crashed && told != 1:
-			w.violate(TrueEvents, "the crash of %s fires problem %d times", r.name, told)
+			w.violate(TrueEvents, "the crash of %s fires the problem event %d times", r.name, told)
 		case crashed:
 			w.reach("a crash is told")
 		case told > 0 && !r.troubled():
-			w.violate(TrueEvents, "%s has not crashed, but problem hears that it has", r.name)
+			w.violate(TrueEvents, "%s did not crash, but a problem event reports its crash", r.name)
 		}
 	}
 }
@@ -130,6 +130,6 @@ func (w *world) judgePromptHooks(r *run) {
 	}
 
 	if late := r.events[i].at - r.job.ran.to; late > lastRequests {
-		w.violate(TrueEvents, "the hook of %s hears of the job's end after %v", r.name, late)
+		w.violate(TrueEvents, "the hook of %s fires %v after the job ended", r.name, late)
 	}
 }

@@ -29,9 +29,9 @@ func (w *world) judgeAttempts(r *run, rivals []*run) {
 
 	switch {
 	case r.Attempts > 0 && starts >= r.Attempts && !w.mayRerun(r):
-		w.violateUnless(limits, FewAttempts, "%s is start %d of %q, and allows %d", r.name, starts+1, r.RunID, r.Attempts)
+		w.violateUnless(limits, FewAttempts, "%s is attempt %d of %q, but --attempts is %d", r.name, starts+1, r.RunID, r.Attempts)
 	case r.grant.Attempt <= starts && !w.mayRerun(r):
-		w.violateUnless(limits, FewAttempts, "%s is start %d of %q, but is told %d", r.name, starts+1, r.RunID, r.grant.Attempt)
+		w.violateUnless(limits, FewAttempts, "%s is attempt %d of %q, but its grant has attempt %d", r.name, starts+1, r.RunID, r.grant.Attempt)
 	}
 }
 
@@ -113,7 +113,7 @@ func (w *world) judgeStoreWait(r *run) {
 		w.reach("a run outwaits a wrong answer")
 	}
 	if r.storeDownAt != never && !w.awaitsStore(r) && !w.awaitsError(r) {
-		w.violate(AwaitsStore, "%s waits for the store, although it may not", r.name)
+		w.violate(AwaitsStore, "%s waits for the store, although its options do not allow that", r.name)
 	}
 
 	harmless := r.mishap.Harm == "" || r.mishap.Harm == Cut
@@ -144,9 +144,9 @@ func (w *world) judgeStoreWait(r *run) {
 
 	switch {
 	case r.refusedAt < earliest:
-		w.violate(AwaitsStore, "%s gives up at %v, and not at %v: %v", r.name, r.refusedAt, earliest, r.refusal)
+		w.violate(AwaitsStore, "%s gives up at %v instead of waiting until %v: %v", r.name, r.refusedAt, earliest, r.refusal)
 	case tooLate && !w.metPartialLease(r):
-		w.violate(AwaitsStore, "%s waits for the store until %v, and not %v", r.name, r.refusedAt, end)
+		w.violate(AwaitsStore, "%s waits for the store until %v instead of giving up at %v", r.name, r.refusedAt, end)
 	}
 }
 

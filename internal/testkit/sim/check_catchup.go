@@ -100,12 +100,12 @@ func (t *timetable) wrongTick(r *run) string {
 	case r.declined():
 		t.w.reach("a paused tick is not owed")
 		if !t.maybePaused(tick) && !t.mayPredateSchedule(r, tick) {
-			return "was not paused, and has come since the schedule is known"
+			return "was not paused, and does not predate the schedule"
 		}
 	case tick < current.from-r.CatchUp:
 		return "is too old"
 	case !t.w.mayRerun(r) && t.around(current.to).to < r.beganAt-r.CatchUp-r.mishap.For:
-		return "follows a start that is too late"
+		return "belongs to a series that started too late"
 	case r.job.ran.from < t.around(tick).from:
 		return "is not due yet"
 	case t.w.owed(r) && t.surelyPaused(tick) && !ownStartHadLease:
@@ -166,7 +166,7 @@ func (t *timetable) judgeOrder(r *run) {
 
 		if !t.maybeStarted(tick, r.grantedAt) || (repeatsCrashes && t.surelyInterrupted(tick, r)) {
 			limits := append(t.limits(tick), limitIf(withoutMainStore, onUnavailable))
-			t.w.violateUnless(limits, CatchesUp, "%s runs %s, and passes %s", r.name, r.RunID, nameOf(tick))
+			t.w.violateUnless(limits, CatchesUp, "%s runs %s, but skips the owed tick %s", r.name, r.RunID, nameOf(tick))
 		}
 	}
 }

@@ -32,7 +32,7 @@ func (w *world) judgeLockDelay(r *run, rivals []*run) {
 			frozenAtEnd := o.mishap.Harm == FreezeHost && o.frozen.meets(span{o.job.ran.to - o.TTL, o.job.ran.to})
 
 			limits := []limit{apart(w.servers, r, o, start, w.leaseLimitIn), limitIf(start+skipped >= over, clockJump), limitIf(frozenAtEnd, frozenHost)}
-			w.violateUnless(limits, Delays, "%s starts %v after the job of %s was cut short", r.name, start-o.job.ran.to, o.name)
+			w.violateUnless(limits, Delays, "%s starts only %v after the job of %s was terminated", r.name, start-o.job.ran.to, o.name)
 		}
 	}
 }

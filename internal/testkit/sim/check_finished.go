@@ -24,7 +24,7 @@ func (w *world) judgeFinished(r *run, rivals []*run) {
 			limits = slices.Concat(limits, w.leaseLimits(o, granting.from), w.leaseLimits(o, granting.to), []limit{w.silenced(o, r)})
 		}
 
-		w.violateUnless(limits, StaysFinished, "%s starts %q again, which has ended with 0 in %s", r.name, r.RunID, o.name)
+		w.violateUnless(limits, StaysFinished, "%s restarts %q, although the job of %s exited 0", r.name, r.RunID, o.name)
 	}
 }
 
@@ -67,7 +67,7 @@ func (w *world) judgeLingering(r *run) {
 	}
 
 	if end := r.job.ran.to + reports + lastRequests; r.life.to > end && r.frozen.from == never {
-		w.violate(NoPileUp, "%s is still there at %v, although its job has ended at %v", r.name, end, r.job.ran.to)
+		w.violate(NoPileUp, "%s is still running at %v, although its job ended at %v", r.name, end, r.job.ran.to)
 	}
 }
 
@@ -117,10 +117,10 @@ func (t *timetable) judgeEachTick(history []backends.Record) {
 
 		switch {
 		case last.CatchUp > 0 && !droppedByPause && !t.any(tick, finished):
-			t.w.violateUnless(t.limits(tick), EachTick, "the tick %s was not made up for", nameOf(tick))
+			t.w.violateUnless(t.limits(tick), EachTick, "the tick %s was not caught up", nameOf(tick))
 		case !t.surelyStarted(tick) && !slices.ContainsFunc(history, tells):
 			limits := append(t.limits(tick), limitIf(t.w.plan.Keep > 0, retention))
-			t.w.violateUnless(limits, EachTick, "the tick %s has not run, and the history does not say so", nameOf(tick))
+			t.w.violateUnless(limits, EachTick, "the tick %s did not run, and the history does not report that", nameOf(tick))
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (w *world) judgeIdle(prune *command) {
 		}
 
 		if known && !used && !slices.Contains(prune.keys, key) {
-			w.violate(Bounded, "%s leaves %q, which is idle", prune.name, key)
+			w.violate(Bounded, "%s does not remove the idle key %q", prune.name, key)
 		}
 	}
 }

@@ -68,12 +68,12 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		}
 		mayBeDone := slices.ContainsFunc(rivals, succeeded) || w.mayBeMarked(r.Key, r.RunID, r.refusedAt)
 		if w.reruns(r) || !mayBeDone {
-			w.violate(TrueRefusals, "%s is told that %q is done", r.name, r.RunID)
+			w.violate(TrueRefusals, "%s is wrongly refused because %q is done", r.name, r.RunID)
 		}
 
 	case interrupted:
 		if r.mishap.Harm != Term || r.harmedAt > r.refusedAt {
-			w.violate(TrueRefusals, "%s ends for a signal that nobody has sent", r.name)
+			w.violate(TrueRefusals, "%s ends as interrupted, but received no signal", r.name)
 		}
 
 	case backends.Skipped:
@@ -81,7 +81,7 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 			return
 		}
 		if !slices.ContainsFunc(r.parts(), w.inTheWay) {
-			w.violate(TrueRefusals, "%s is skipped, but nothing is in its way: %v", r.name, r.refusal)
+			w.violate(TrueRefusals, "%s is skipped, but nothing blocks it: %v", r.name, r.refusal)
 		}
 		w.judgeDroppedRun(r)
 	}

@@ -70,12 +70,12 @@ func (w *world) reportedAt(r *run) time.Duration {
 // result to the record store.
 func (w *world) judgeReport(r *run) {
 	if due := w.dueAt(r); due != never && !r.released() {
-		w.violate(Reports, "%s has not reported the end of its job, although the store could take that by %v", r.name, due)
+		w.violate(Reports, "%s did not report its job's result, although the store could have accepted it by %v", r.name, due)
 	}
 
 	endedByItself := r.job.outcome == backends.Succeeded || r.job.outcome == backends.Failed
 	if endedByItself && r.outcome == backends.Lost && !r.Script {
-		w.violateUnless([]limit{w.broken(r, r.life.to)}, Reports, "%s is lost, although its job has ended by itself", r.name)
+		w.violateUnless([]limit{w.broken(r, r.life.to)}, Reports, "%s ends as lost, although its job exited on its own", r.name)
 	}
 
 	record := slices.IndexFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Record })
@@ -83,7 +83,7 @@ func (w *world) judgeReport(r *run) {
 		looksOld := w.plan.Stores[record].Offset > historyAge
 		hasSuccessor := slices.ContainsFunc(w.runs, func(o *run) bool { return o.Key == r.Key && o.grant.Token > r.grant.Token })
 
-		w.violateUnless([]limit{limitIf(looksOld && hasSuccessor, retention)}, Reports, "%s has not told the record store", r.name)
+		w.violateUnless([]limit{limitIf(looksOld && hasSuccessor, retention)}, Reports, "%s did not copy its record to the record store", r.name)
 	}
 }
 
@@ -91,9 +91,9 @@ func (w *world) judgeReport(r *run) {
 func (w *world) judgeOutage(r *run) {
 	switch {
 	case r.outage && !w.mayGoOn(r):
-		w.violate(TrueOutages, "%s goes on without a store, but has no --on-unavailable", r.name)
+		w.violate(TrueOutages, "%s continues without a store, but has no --on-unavailable", r.name)
 	case r.outage && !r.troubledDuring(r.asking()):
-		w.violate(TrueOutages, "%s goes on without a store that has no fault", r.name)
+		w.violate(TrueOutages, "%s continues without a store, although there was no fault", r.name)
 	case r.outcome == backends.Unavailable && !r.troubledDuring(span{r.refusedAt - 2*faultLasts, r.refusedAt}):
 		w.violate(TrueOutages, "%s gives up without a fault: %v", r.name, r.refusal)
 	}

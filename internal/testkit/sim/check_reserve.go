@@ -57,7 +57,7 @@ func (w *world) judgeReserve(r *run, rivals []*run) {
 
 		w.reach("a standby in reserve sees a success")
 		if late := r.asking().to - o.releasedAt; late > reserveDelay+w.tolerance() {
-			w.violateUnless(w.markLimits(o, span{o.releasedAt, r.life.to}), Progress, "%s still stands by %v after the success of %s", r.name, late, o.name)
+			w.violateUnless(w.markLimits(o, span{o.releasedAt, r.life.to}), Progress, "the standby %s still waits %v after the success of %s", r.name, late, o.name)
 		}
 	}
 }

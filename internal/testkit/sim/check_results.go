@@ -90,7 +90,7 @@ func (w *world) judgeProblem(r *run) {
 	}
 
 	if got := r.count("problem"); got != want {
-		w.violate(TrueEvents, "%s ends as %s, and fires problem %d times", r.name, r.outcome, got)
+		w.violate(TrueEvents, "%s ends as %s, and fires the problem event %d times", r.name, r.outcome, got)
 	}
 }
 
@@ -115,9 +115,9 @@ func (w *world) judgeRecovery(r *run, rivals []*run) {
 
 	switch {
 	case fired > 1, fired == 1 && (r.outcome != backends.Succeeded || !hadProblem):
-		w.violate(TrueEvents, "%s ends as %s, and fires recovered %d times", r.name, r.outcome, fired)
+		w.violate(TrueEvents, "%s ends as %s, and fires the recovered event %d times", r.name, r.outcome, fired)
 	case fired == 0 && r.Hooks && r.outcome == backends.Succeeded && w.followsFailure(r, rivals):
-		w.violate(TrueEvents, "%s is the first success after a failure, and does not fire recovered", r.name)
+		w.violate(TrueEvents, "%s is the first success after a failure, but does not fire the recovered event", r.name)
 	}
 }
 

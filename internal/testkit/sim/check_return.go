@@ -44,6 +44,6 @@ func (w *world) judgeOrderAfter(outage Outage, r, o *run) {
 	hadTime := r.grantedAt < w.storeWaitEnds(r)
 
 	if hadTime && alsoWaited && cameFirst && calm && o.started() && o.grantedAt > r.grantedAt && !r.sameRun(o) && o.needsNoMoreThan(r) {
-		w.violate(InOrder, "%s passes %s, which has waited longer for the store", r.name, o.name)
+		w.violate(InOrder, "%s overtakes %s, which has waited longer for the store", r.name, o.name)
 	}
 }

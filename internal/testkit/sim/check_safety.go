@@ -95,7 +95,7 @@ func (w *world) judgeOverlap(r *run, rivals []*run) {
 	forbids := func(o *run) bool { return r.clashes(o) || len(unexcused) >= o.Slots || o.grantedAt < r.askedAt }
 	limits = append(limits, limitIf(r.Old && !slices.ContainsFunc(unexcused, forbids), oldHost))
 
-	w.violateUnless(limits, NoOverlap, "%s runs beside %s", r.name, append(unexcused, running...)[0].name)
+	w.violateUnless(limits, NoOverlap, "%s runs concurrently with %s", r.name, append(unexcused, running...)[0].name)
 }
 
 // overlapExemption applies if no store could have prevented the overlap of two jobs, both when the
@@ -186,7 +186,7 @@ func (w *world) judgeRepeat(r *run, rivals []*run) {
 		switch {
 		case len(told) == 0:
 		case o.outcome == backends.Succeeded:
-			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s has done", r.name, r.RunID, o.name)
+			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s completed", r.name, r.RunID, o.name)
 		case w.mustLeave(r, o, rivals) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
 			if w.plan.Keep > 0 { // once the record is deleted, only a field of the run id's state shows the failure
 				limits = append(limits, w.oldWrote(r.Key, span{o.job.ran.to, r.grantedAt}))
@@ -242,7 +242,7 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 			continue
 		}
 
-		w.violateUnless([]limit{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s passes %s, which was waiting", r.name, o.name)
+		w.violateUnless([]limit{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s overtakes the waiter %s", r.name, o.name)
 	}
 }
 
@@ -302,7 +302,7 @@ func (w *world) judgeEnd(r *run) {
 	case i >= 0:
 		w.judgeReplacement(r, w.runs[i])
 	case !w.commandedAny(Stop, r, span{r.life.from, r.stoppedAt}):
-		w.violate(UndisturbedRun, "%s is stopped %s, but nobody asked for that", r.name, r.stopReason)
+		w.violate(UndisturbedRun, "%s is stopped (%s) without a stop request", r.name, r.stopReason)
 	}
 }
 
@@ -319,7 +319,7 @@ func (w *world) judgeStop(c *command) {
 			// stop request.
 			fellBack := c.stopped[i].Fate == storeset.Crashed && r.outage && r.job.ran.from > c.life.from
 			limits := append(w.overrunLimits(r, c.life.to), limitIf(fellBack, onUnavailable))
-			w.violateUnless(limits, StopsWork, "%s says that the job of %s is gone, but it runs until %v", c.name, r.name, r.job.ran.to)
+			w.violateUnless(limits, StopsWork, "%s reports that the job of %s has ended, but the job runs until %v", c.name, r.name, r.job.ran.to)
 		}
 
 		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from)
@@ -327,7 +327,7 @@ func (w *world) judgeStop(c *command) {
 		notice := max(c.life.from, r.job.ran.from) + w.billed(5*time.Second, 30*time.Second) + w.reaction()
 		if meant && listens && !r.troubled() && !c.troubled() && r.stoppedAt > notice && r.job.ran.has(notice) {
 			limits := append(w.overrunLimits(r, notice), w.lostWrites(c.process, notice))
-			w.violateUnless(limits, StopsWork, "%s does not notice the stop of %s in time", r.name, c.name)
+			w.violateUnless(limits, StopsWork, "%s does not notice the stop request of %s in time", r.name, c.name)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func (w *world) tryDoneRuns(key string) {
 		tried[done.RunID] = true
 
 		if !w.isDone(done) {
-			w.violateUnless(w.markLimits(done, span{now(), now()}), DoneOnce, "%q is no longer done, although %s has done it", done.RunID, done.name)
+			w.violateUnless(w.markLimits(done, span{now(), now()}), DoneOnce, "%q is no longer done, although %s completed it", done.RunID, done.name)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (w *world) judgeHistory(key string, records []backends.Record) {
 	}
 
 	if len(byHolder) > 0 {
-		w.violate(TrueHistory, "%q has records of %d runs that never were", key, len(byHolder))
+		w.violate(TrueHistory, "%q has records of %d runs that never existed", key, len(byHolder))
 	}
 }
 

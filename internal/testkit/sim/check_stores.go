@@ -103,7 +103,7 @@ func (w *world) judgeMemory(r *run, rivals []*run) {
 		if seen && o.job.ran.has(start) && start < fault+o.TTL/2 {
 			limits := []limit{o.outlives(start), w.broken(o, start), limitIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
 			limits = append(limits, limitIf(w.mayChangeQueue(r, o), dataLoss))
-			w.violateUnless(limits, Remembers, "%s starts beside %s, whose lease it has seen", r.name, o.name)
+			w.violateUnless(limits, Remembers, "%s starts while %s is running, despite having seen that lease", r.name, o.name)
 		}
 	}
 }
@@ -126,7 +126,7 @@ func (w *world) judgeReplacement(r, by *run) {
 
 	switch {
 	case !by.Replace:
-		w.violate(UndisturbedRun, "%s is stopped by %s, which does not replace", r.name, by.name)
+		w.violate(UndisturbedRun, "%s is stopped by %s, which has no --replace", r.name, by.name)
 	case r.outage || by.outage || w.disturbed(span{by.life.from, r.grantedAt}): // they may have met in different stores
 	case r.Replace && r.Key == by.Key && by.waitingAt+w.tolerance() < r.life.from:
 		w.violateUnless(limits, NewestWins, "%s stops %s, which is newer", by.name, r.name)
@@ -160,7 +160,7 @@ func (w *world) judgeDroppedRun(r *run) {
 		}
 	}
 
-	w.violate(TrueRefusals, "%s gives up %q, although nobody is doing it: %v", r.name, r.RunID, r.refusal)
+	w.violate(TrueRefusals, "%s skips %q, although no other run is executing it: %v", r.name, r.RunID, r.refusal)
 }
 
 // queuedElsewhere reports whether r may have waited in the queue of a store other than the main

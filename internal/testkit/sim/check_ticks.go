@@ -198,7 +198,7 @@ func (w *world) judgeFates(key string) {
 		t.judgeGap(gap)
 
 		if i > 0 && gap.Schedule == missed[i-1].Schedule && missed[i-1].StartedAt.Sub(gap.EndedAt) <= cadenceOf(gap.Schedule).every {
-			w.violateUnless(t.limits(gap.EndedAt.Sub(epoch)), OneFate, "the gaps of %q from %s and %s are one", key, gap.RunID, missed[i-1].RunID)
+			w.violateUnless(t.limits(gap.EndedAt.Sub(epoch)), OneFate, "the gaps of %q from %s and %s are adjacent, but were not merged", key, gap.RunID, missed[i-1].RunID)
 		}
 	}
 
@@ -207,7 +207,7 @@ func (w *world) judgeFates(key string) {
 			return !epoch.Add(tick).Before(gap.StartedAt) && !epoch.Add(tick).After(gap.EndedAt)
 		}
 		if !slices.ContainsFunc(missed, has) && !t.maybeStarted(tick, never) && !t.maybePaused(tick) && !t.maybeSkipped(tick) {
-			w.violateUnless(t.limits(tick), OneFate, "the tick %s of %q has no fate", nameOf(tick), key)
+			w.violateUnless(t.limits(tick), OneFate, "the tick %s of %q did not run, was not paused or skipped, and is not reported as missed", nameOf(tick), key)
 		}
 	}
 }
@@ -240,6 +240,6 @@ func (t *timetable) judgeGap(gap backends.Record) {
 		}
 
 		// forget, prune and old hosts may lose gaps, but must not invent any.
-		t.w.violateUnless([]limit{t.lostData(tick)}, OneFate, "the tick %s of %q is missed, but %s", nameOf(tick), t.key, fate)
+		t.w.violateUnless([]limit{t.lostData(tick)}, OneFate, "the tick %s of %q is reported as missed, but %s", nameOf(tick), t.key, fate)
 	}
 }

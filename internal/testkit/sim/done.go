@@ -114,7 +114,7 @@ func (w *world) judgeMark(c *command) {
 			return r.Key == c.Key && r.Schedule != "" && (noTime != nil || tickOf(c.RunID)%cadenceOf(r.Schedule).every != 0)
 		}
 		if !slices.ContainsFunc(w.runs, lacksTick) {
-			w.violate(TrueRefusals, "%s is refused, although the job can have the run %q: %v", c.name, c.RunID, c.err)
+			w.violate(TrueRefusals, "%s is refused, although %q is a valid run id for the job: %v", c.name, c.RunID, c.err)
 		}
 	}
 }
@@ -153,7 +153,7 @@ func (w *world) judgeMarkRecords(c *command, records []backends.Record) {
 
 	switch {
 	case len(records) > 1, len(records) == 1 && changedNothing && !c.troubled():
-		w.violate(TrueHistory, "%s has %d records; it has changed nothing: %t", c.name, len(records), changedNothing)
+		w.violate(TrueHistory, "%s has %d records (changed nothing: %t)", c.name, len(records), changedNothing)
 	case len(records) == 0 && c.succeeded() && !changedNothing && onlyStore:
 		limits := []limit{w.forgot(c.Key, "", since), w.pruned(since), w.lostWrites(c.process, never), w.lostCopies(since, ofPages),
 			limitIf(w.plan.Keep > 0 || now()-c.life.from > historyAge-time.Hour, retention)}
@@ -166,7 +166,7 @@ func (t *timetable) judgeMarkedTick(tick time.Duration) {
 	for _, c := range t.w.commands {
 		if c.Verb == Done && c.Key == t.key && c.RunID == nameOf(tick) && c.succeeded() {
 			limits := []limit{t.w.forgot(c.Key, c.RunID, span{c.life.from, never}), t.lostData(tick), t.w.lostWrites(c.process, never)}
-			t.w.violateUnless(limits, OneFate, "the tick %s of %q is missed, but %s has marked it as done", c.RunID, t.key, c.name)
+			t.w.violateUnless(limits, OneFate, "the tick %s of %q is reported as missed, but %s marked it as done", c.RunID, t.key, c.name)
 		}
 	}
 }

@@ -129,7 +129,7 @@ func (w *world) judgeDrains(r *run) {
 		w.reach("a waiter is drained")
 	}
 	if r.outcome == drained && !explained {
-		w.violate(TrueRefusals, "%s is told that it is drained", r.name)
+		w.violate(TrueRefusals, "%s is refused as drained, but its host is not drained", r.name)
 	}
 }
 
@@ -148,12 +148,12 @@ func (d *drain) judge(r *run) {
 	idle := span{d.idleAt, sure.to}
 	if r.started() && sure.has(d.idleAt) && r.job.ran.meets(idle) && sure.has(max(r.grantedAt, d.idleAt)) {
 		limits := slices.Concat(d.limits(r, r.life.to), w.overrunLimits(r, max(d.idleAt, r.job.ran.from)))
-		w.violateUnless(limits, DrainsHold, "%s says that the host is idle, but the job of %s runs", d.name, r.name)
+		w.violateUnless(limits, DrainsHold, "%s reports that the host is idle, but the job of %s is running", d.name, r.name)
 	}
 
 	gone := max(sure.from, r.life.from) + w.deadWaiter() + w.tolerance()
 	if sure.has(gone) && r.asking().has(gone) {
-		w.violateUnless(d.limits(r, gone), DrainsHold, "%s goes on waiting during the drain of %s", r.name, d.name)
+		w.violateUnless(d.limits(r, gone), DrainsHold, "%s keeps waiting during the drain of %s", r.name, d.name)
 	}
 }
 

@@ -74,7 +74,7 @@ func (w *world) rivalsOf(r *run) (rivals []*run) {
 // rules to each.
 func (w *world) judgeFurtherKeys(r *run) {
 	if r.grant.Token != 0 && len(r.furtherGrants) != len(r.further()) {
-		w.violate(AllOrNone, "%s starts with %d of its %d further keys", r.name, len(r.furtherGrants), len(r.further()))
+		w.violate(AllOrNone, "%s starts with %d of its %d additional keys", r.name, len(r.furtherGrants), len(r.further()))
 	}
 
 	for _, part := range r.parts()[1:] {
@@ -103,7 +103,7 @@ func (w *world) judgeUsedAttempts(r *run, rivals []*run) {
 
 	if r.RunID != "" && r.grant.Attempt > most {
 		limits := []limit{w.oldWrote(r.Key, span{0, r.grantedAt}), w.lostData(span{0, r.grantedAt}, r.grantedAt)}
-		w.violateUnless(limits, AllOrNone, "%s has attempt %d of %q, but is at most start %d", r.name, r.grant.Attempt, r.RunID, most)
+		w.violateUnless(limits, AllOrNone, "%s has attempt %d of %q, but there were at most %d starts", r.name, r.grant.Attempt, r.RunID, most)
 	}
 }
 

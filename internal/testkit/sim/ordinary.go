@@ -94,7 +94,7 @@ func (w *world) judgeOrdinaryEvent() {
 		case r.job.outcome == backends.Succeeded && r.started():
 			t.finished++
 		case r.started() && !harmed:
-			w.violate(LosesNoRun, "the job of %s ends as %s, although its host was sound", r.name, r.job.outcome)
+			w.violate(LosesNoRun, "the job of %s ends as %s, although its host had no fault", r.name, r.job.outcome)
 		case harmed && r.bid && r.Attempts == 1:
 			t.lostAttempt++
 		}
@@ -107,7 +107,7 @@ func (w *world) judgeOrdinaryEvent() {
 
 	for _, tick := range slices.Sorted(maps.Keys(ticks)) {
 		if t := ticks[tick]; (t.finished == 0 && t.lostAttempt == 0) || t.finished > 1+t.unreported {
-			w.violate(LosesNoRun, "the job of the tick %s has come to its end %d times", nameOf(tick), t.finished)
+			w.violate(LosesNoRun, "the job of the tick %s completed %d times", nameOf(tick), t.finished)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func Play(t *testing.T, plan Plan) (result Result) {
 		w.play()
 
 		for _, v := range w.violations {
-			w.log("judge", "%v", v)
+			w.log("checker", "%v", v)
 		}
 		result = Result{Trace: w.trace.String(), Violations: w.violations, Reached: w.reached, Histories: w.histories, Ticks: map[string][]string{}}
 

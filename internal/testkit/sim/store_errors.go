@@ -122,7 +122,7 @@ func (w *world) judgeLastingError(r *run) {
 			w.reach("a run waits through a lasting error")
 		}
 		if r.asking().has(due) {
-			w.violate(AwaitsStore, "%s still waits at %v, although its store has said %q since %v", r.name, due, o.Says, met)
+			w.violate(AwaitsStore, "%s still waits at %v, although its store has returned a %q error since %v", r.name, due, o.Says, met)
 		}
 	}
 }

@@ -89,7 +89,7 @@ func (w *world) judgeCatchUp(r *run) {
 // wrongTick returns the reason why r should not have started or declined its tick, or "".
 func (t *timetable) wrongTick(r *run) string {
 	tick, current := tickOf(r.RunID), t.currentTicks(r)
-	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.bid && !t.w.owed(o) }) // the tick's regular run got a lease after the pause
+	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.bid && !t.w.owed(o) }) // the tick's regular run may have got a lease after the pause
 
 	switch {
 	case errors.Is(r.refusal, catchup.ErrTooOld):

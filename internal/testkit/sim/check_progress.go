@@ -38,7 +38,7 @@ func (w *world) holding(r *run) span {
 	return s
 }
 
-// lastRestart returns the end of the last outage that lost data, or t if that is later.
+// lastRestart returns the later of t and the end of the last outage that lost data.
 func (w *world) lastRestart(t time.Duration) time.Duration {
 	for _, o := range w.outages {
 		if o.Loses > 0 {
@@ -68,7 +68,7 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		}
 		mayBeDone := slices.ContainsFunc(rivals, succeeded) || w.mayBeMarked(r.Key, r.RunID, r.refusedAt)
 		if w.reruns(r) || !mayBeDone {
-			w.violate(TrueRefusals, "%s is wrongly refused because %q is done", r.name, r.RunID)
+			w.violate(TrueRefusals, "%s is wrongly refused as already done (run id %q)", r.name, r.RunID)
 		}
 
 	case interrupted:

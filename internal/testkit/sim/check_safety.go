@@ -219,8 +219,8 @@ func (w *world) judgeToken(r *run, rivals []*run) {
 	}
 }
 
-// checkOrder checks that r did not overtake a waiter. It considers only waiters that started later,
-// which shows that they were able to run.
+// checkOrder checks that r did not overtake a waiter. It considers only waiters whose jobs started
+// after r's grant, which shows that they were able to run.
 func (w *world) judgeOrder(r *run, rivals []*run) {
 	for _, o := range rivals {
 		lead := w.reaction()

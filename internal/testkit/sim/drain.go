@@ -12,7 +12,8 @@ import (
 // drained is the outcome of a run on a drained host. Users see a skipped run that leaves no record.
 const drained backends.Outcome = "drained"
 
-// drain executes a Drain and records its result. A time field is never until the event occurs.
+// drain executes a Drain and records its result. Each time field holds the constant never until its
+// event occurs.
 type drain struct {
 	*process
 	Drain

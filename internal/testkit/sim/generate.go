@@ -109,7 +109,7 @@ func (d *drawing) uses(feature string) bool {
 
 func (d *drawing) either() bool { return d.IntN(2) == 0 }
 
-// upTo returns a random duration of at most most, in whole milliseconds to keep plans readable.
+// upTo returns a random duration no longer than most, in whole milliseconds to keep plans readable.
 func (d *drawing) upTo(most time.Duration) time.Duration {
 	return between(d.Rand, time.Millisecond, most).Truncate(time.Millisecond)
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// A job may start a nested run. A pause or drain blocks the nested run only if it does not also
-// cover the enclosing job.
+// A job may start a nested run. A pause or drain that covers the nested run blocks it, unless it
+// also covers the enclosing job.
 
 // stepKey is the key of nested runs. Like defaultKey, it has the prefix that generated pauses use.
 const stepKey = "db-step"

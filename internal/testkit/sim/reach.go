@@ -8,7 +8,7 @@ import (
 )
 
 // This file counts rare cases, because a simulation proves nothing about a case that it never
-// reaches. Unlike the checker, this file depends on how documents are named.
+// reaches. It recognizes the kind of a document by its name.
 
 var kinds = map[string]string{
 	"a": "a roster", "c": "a request to stop", "h": "a page", "k": "a key", "o": "an output",

@@ -10,8 +10,8 @@ import (
 // Rule is a guarantee from the manual.
 //
 // The checker knows the plan, the faults and what users can observe: when jobs ran, what each run
-// reported, the history and the size of the store. It parses no document, and shares no code or
-// constants with the implementation under test.
+// reported, the history and the size of the store. It parses no document, and does not reuse the
+// code or the constants that implement the guarantees.
 //
 // The checker verifies what a run reports, and never uses it as an exemption. If a run reports that
 // a store was unavailable, there must be a matching fault.

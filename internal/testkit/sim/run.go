@@ -19,7 +19,7 @@ const (
 )
 
 // run executes a Run with package run, as the lockrun command does, and records what a user could
-// have observed. A time field is never until the event occurs.
+// have observed. Each time field holds the constant never until its event occurs.
 type run struct {
 	*process
 	Run

@@ -58,8 +58,10 @@ type snapshotWrites struct {
 
 func (x *exchange[T]) writesSnapshot() bool { return strings.HasPrefix(x.what, "swap l/") }
 
-// checkSnapshots checks that a request is not sent while a snapshot write could block it, as would
-// happen in a client that handles one request at a time. It also injects the snapshot fault.
+// checkSnapshots checks that no renewal or second snapshot is sent while a snapshot write is in
+// flight, because a client that handles one request at a time would queue it behind that write. It
+// also checks that snapshots were requested and go to the main store, and injects the snapshot
+// fault.
 func (x *exchange[T]) checkSnapshots() {
 	p, writes := x.p, &x.p.snapshots
 	blocked := writes.inFlight != nil && backends.Ended(writes.inFlight) == nil

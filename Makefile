@@ -184,7 +184,7 @@ vulncheck: ## check for known vulnerabilities (needs vuln.go.dev, so make ci omi
 # subprocess, and the others start no goroutine.
 WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup lease/internal/state internal/cli/crontab internal/testkit/sandbox
 
-# The race detector needs its own build of SQLite, which is five times faster without optimisation.
+# The race detector needs its own build of SQLite, which compiles five times faster unoptimised.
 race: ci-needs ## run all tiers of the packages with concurrent code, under the race detector
 	CGO_CFLAGS=-O0 $(TEST) -race -count=1 -p 3 $(TESTFLAGS) \
 		$(call packages,./internal/testkit/sim ./internal/report/web ./lease $(SLOWEST) ./...,$(WITHOUT_RACE))
@@ -227,7 +227,7 @@ purego: ci-needs # without cgo: the Go SQLite driver, the guard, and the supervi
 	CGO_ENABLED=0 $(GO) vet -tags=$(TAGS),portable ./internal/proc/supervise
 	CGO_ENABLED=0 $(TEST) -count=1 -tags=$(TAGS),portable $(TESTFLAGS) ./internal/proc/supervise
 
-cross: # cross-compile; on Windows the library must build, and the command must fail with a clear error
+cross: # cross-compile; for Windows the library must build, and the command's build must fail with a clear error
 	for to in darwin/arm64 freebsd/amd64 linux/arm64; do \
 		$(MAKE) -s static-pure GOOS=$${to%/*} GOARCH=$${to#*/} OUT=/dev/null; done
 	GOOS=windows $(GO) build ./lease ./lock
@@ -256,7 +256,7 @@ torture: ci-needs ## inject faults on every store, for 5,000 grants each (TORTUR
 mutants: ## check that the torture test detects each mutant
 	scripts/loopback-only $(GO) run ./internal/testkit/torture -mutants $(TORTUREFLAGS)
 
-mutate: ## list the conditions that no test depends on (MUTATEFLAGS='-sample 20 -seed 7 holder guard')
+mutate: ## list the conditions and statements that no test depends on (MUTATEFLAGS='-sample 20 -seed 7 holder guard')
 	scripts/loopback-only $(GO) run ./internal/testkit/mutate $(MUTATEFLAGS)
 
 clean:

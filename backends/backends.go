@@ -1,23 +1,37 @@
-// Package backends is for those who write a store: a system that keeps lockrun's leases. To run a function under a lock, use
-// package lock instead. Its users need only [HeldError] from here.
+// Package backends defines the interface between lockrun and a store, the system that persists its
+// leases, such as PostgreSQL or Redis. To run a function under a lock, use package lock instead,
+// whose callers need only [HeldError] from this package.
 //
-// A [Store] keeps documents and knows nothing about leases; each folder here has one, and memory is the smallest. A new store
-// needs few of this package's names:
+// # Implementing a store
 //
-//   - [Store], [Item] and [ErrConflict] are its contract;
-//   - [OpenFunc], [URL] and [Options] open it;
-//   - [Error] says what has failed, and what a person can do about it;
-//   - [Initer], [Doctor] and [Watcher] are optional.
+// A [Store] provides compare-and-swap on small documents and knows nothing about leases. The
+// subpackages implement Store for each supported system, and package memory is the smallest
+// example. A new store needs only a small part of this package:
 //
-// Most other names belong to a [Backend], which package lease makes of any Store, and which the rest of lockrun uses.
-// Each operation of a Backend ends in one of three ways:
+//   - [Store], [Item] and [ErrConflict] define the contract.
+//   - [OpenFunc], [URL] and [Options] are used to open the store.
+//   - [Error] describes a failure and its remedy.
+//   - [Initer], [Doctor] and [Watcher] are optional interfaces.
 //
-//   - nil: the store did it;
-//   - a refusal: [*HeldError], [*DoneError], [ErrLost] or [ErrNotHeld];
-//   - any other error: nobody knows whether the store did it. The caller may repeat the request with the same owner, unless
-//     [IsPermanent] says that this is useless.
+// # Backends
 //
-// The store's clock decides when a lease ends. A host's clock never does.
+// Most other names relate to [Backend], which package lease implements on top of any Store, and
+// which the rest of lockrun uses. Each Backend operation has one of three results:
+//
+//   - nil: the operation succeeded.
+//   - A refusal ([*HeldError], [*DoneError], [ErrLost] or [ErrNotHeld]): the operation definitely
+//     had no effect on the lease.
+//   - Any other error: the operation may or may not have taken effect. The caller may retry with
+//     the same owner, unless [IsPermanent] reports that the cause must be corrected first.
+//
+// Lease expiry is always decided by the store's clock, never by a host's.
+//
+// # Terms
+//
+// A key is the name of a lock, and a lease is a lock that expires unless it is renewed. A run is
+// one request to execute a job under a lease. A run id names work that should succeed only once,
+// such as a tick, which is a time at which a schedule fires. A done-mark is the store's record that
+// a run id has succeeded.
 package backends
 
 import (
@@ -26,232 +40,296 @@ import (
 	"time"
 )
 
-// Backend keeps leases. All methods are safe for concurrent use, and return soon after ctx has ended.
+// Backend grants and manages leases. All methods are safe for concurrent use, and return promptly
+// once ctx is done.
 type Backend interface {
 	// Name identifies the store in messages and records. It contains no secret.
 	Name() string
 
-	// Acquire asks for a lease once, without waiting. It refuses with *DoneError if the run id has succeeded. It refuses with
-	// *HeldError if no slot is free, the key is paused, or another run has the same run id.
+	// Acquire requests a lease without waiting. It returns *DoneError if the run id has already
+	// succeeded, and *HeldError if no slot is free, the key is paused, or another holder has the
+	// same run id.
 	//
-	// A repeated request finds its own lease while that lasts, and renews it. So the caller can always count from the moment
-	// it sent the request that was answered.
+	// Acquire is idempotent: if r.Owner already has a live lease, that lease is renewed and
+	// returned. The caller can therefore always count the TTL from when it sent the request that
+	// succeeded.
 	Acquire(ctx context.Context, r Request) (Lease, error)
 
-	// Wait returns nil when it is worth repeating the refused request r. It gives r a place in the key's queue.
-	// The place outlasts the call, also one that fails: it ends with a grant, a last refusal, Abandon or Close. Others
-	// pass it if Wait is not called again within a few seconds.
+	// Wait adds the refused request r to the key's queue, and returns nil when r is worth retrying.
+	//
+	// The queue entry outlives the call, even if Wait fails. It is removed by a grant, the refusal
+	// of a request with Last set, Abandon or Close. Other waiters overtake the entry unless Wait is
+	// called again within a few seconds.
 	Wait(ctx context.Context, r Request) error
 
-	// Abandon undoes an Acquire whose answer is unknown or no longer wanted. It leaves no minimum hold, attempt or record.
+	// Abandon undoes an Acquire whose result is unknown or no longer wanted. It leaves behind no
+	// minimum hold, attempt or record.
 	Abandon(ctx context.Context, r Request) error
 
-	// Attach finds a lease by its token, so that another process can renew or release it. It returns ErrLost if there is
-	// none, and *HeldError if the lease is not Loose.
+	// Attach looks up a lease by its fencing token, so that another process can renew or release
+	// it. It returns ErrLost if there is no such lease, and *HeldError if the lease was not
+	// requested with [Request.Loose].
 	Attach(ctx context.Context, key string, token int64) (Lease, error)
 
-	// Status returns one State for each taken slot of the keys, and one for a key that is not held. Without keys it covers
-	// all, in byte order. It does not write.
+	// Status returns a State for each occupied slot of the given keys, and a single State for each
+	// key that is not held. Without keys, it reports every key, in byte order. It does not write to
+	// the store.
 	Status(ctx context.Context, keys ...string) ([]State, error)
 
-	// History returns finished and refused runs, newest first. A lease that ran out appears as crashed. It does not write.
+	// History returns the records of finished and refused runs, newest first. An expired lease
+	// appears as [Crashed]. History does not write to the store.
 	History(ctx context.Context, q Query) ([]Record, error)
 
-	// Record adds a run that had no release. If its token already has a record, that is completed, see [Complete].
-	// A record without a token appears twice if the request is repeated.
+	// Record adds a run that did not end with a release to the history. If a record with the same
+	// token exists, the two are merged by [Complete]. A record without a token is duplicated if the
+	// call is retried.
 	Record(ctx context.Context, r Record) error
 
-	// Break ends the lease or minimum hold with this token, or all of them for token 0. It returns what it ended, or
-	// ErrNotHeld. by becomes the reason in the records.
+	// Break forcibly ends the key's lease or minimum hold with the given token, or all of them if
+	// token is 0. It returns their states, or ErrNotHeld if there were none. The by argument
+	// becomes the reason in their records.
 	Break(ctx context.Context, key string, token int64, by string) ([]State, error)
 
-	// Pause refuses new runs of the key. It replaces an earlier pause of the same kind, and leaves a running job alone.
+	// Pause blocks new runs of the key without affecting a running job. It replaces an earlier
+	// pause of the same kind (see [Pause.Bulk]).
 	Pause(ctx context.Context, key string, p Pause) error
 
-	// Resume ends the pause that was set by name. It returns ErrNotHeld if there is none.
+	// Resume ends the pause that was set on this key individually, or returns ErrNotHeld if there
+	// is none.
 	Resume(ctx context.Context, key string) error
 
-	// Now returns the store's clock.
+	// Now returns the current time on the store's clock.
 	Now(ctx context.Context) (time.Time, error)
 
-	// Close frees connections and files. It releases no lease.
+	// Close closes connections and files. It does not release leases.
 	Close() error
 }
 
-// Lease is one granted lease. Its methods are safe for concurrent use and compare the owner in the same atomic step that
-// changes the record: they never touch a lease of somebody else.
+// Lease is a granted lease. Its methods are safe for concurrent use. They check the owner
+// atomically with each write, so they never modify another run's lease.
 type Lease interface {
-	// Grant returns what was granted. It never changes.
+	// Grant returns the details of the grant, which never change.
 	Grant() Grant
 
-	// Files returns the files that must stay open for the lease to last, if any. The guard keeps copies, so that after
-	// lockrun's death nobody gets the key until the job is dead too.
+	// Files returns any files that must stay open for the lease to remain valid. The guard,
+	// lockrun's watchdog process, keeps them open too, so that if lockrun dies, the key stays
+	// locked until the job is also dead.
 	Files() []*os.File
 
-	// Renew sets the expiry to the store's now plus ttl. ErrLost: the lease is positively gone, expired or somebody
-	// else's, and was not re-created. Any other error: not known, ask again.
+	// Renew sets the expiry to the store's current time plus ttl. It returns ErrLost if the lease
+	// has definitely expired, been removed or passed to another run, and does not recreate the
+	// lease. After any other error the result is unknown, and the caller should retry.
 	Renew(ctx context.Context, ttl time.Duration) error
 
-	// Release frees the slot, writes the record and marks a successful run id as done, all in one step. After ErrLost
-	// nothing has changed. Repeating a release that worked returns nil.
+	// Release atomically frees the slot, records the run and, if the run succeeded, marks its run
+	// id as done. If it returns ErrLost, nothing was changed. Repeating a successful release
+	// returns nil.
 	Release(ctx context.Context, end End) error
 }
 
-// Grant is what the store handed out.
+// Grant describes a lease that the store has granted.
 type Grant struct {
-	Token      int64         // fencing token: positive, below 2^53, greater for each later grant of the key, for ever
-	Slot       int           // 0 to Request.Slots-1
-	Attempt    int           // 1 for the first start of the run id, or without one in this slot since the key's last success
-	AcquiredAt time.Time     // the store's clock, UTC
+	// Token is the fencing token. It is positive, below 2^53, and greater than every earlier token
+	// of the key.
+	Token int64
+
+	// Slot is the number of the granted slot, from 0 to Request.Slots-1.
+	Slot int
+
+	// Attempt counts the starts of the run id, from 1. Without a run id, it counts the starts in
+	// this slot since the key's last success.
+	Attempt int
+
+	AcquiredAt time.Time     // on the store's clock, in UTC
 	TTL        time.Duration // as requested
-	Drift      time.Duration // what the holder has to subtract from TTL before it relies on it, for clocks that differ in rate
-	Takeover   bool          // the lease before this one ran out, or its holder died, without a release
+	Drift      time.Duration // margin for clock drift, which the holder must subtract from TTL
+	Takeover   bool          // the previous lease expired, or its holder died, without a release
 
-	OtherSchedule bool // the key's previous scheduled run had other times than this one
+	OtherSchedule bool // the key's previous scheduled run used a different schedule
 
-	// Uncounted is a tick that may have been missed, but is in no gap: the key ran by another schedule then, or by none.
-	// It is the first such tick since the last run by this schedule, or zero.
+	// Uncounted is the first tick since this schedule's last run that may have been missed but is
+	// not tracked, because the key was being used with another schedule or with none. It is zero if
+	// there is no such tick.
 	Uncounted time.Time
 
-	Failures int    // how many runs of the key in a row had not succeeded
-	LastZone string // of the key's previous run with the same schedule; "" if not known
-	Warning  string // about the store, for the user: one line with a remedy; "" for none
+	Failures int    // consecutive unsuccessful runs of the key before this one
+	LastZone string // time zone of the previous run with the same schedule; "" if unknown
+	Warning  string // one-line warning about the store, with a remedy; "" for none
 }
 
-// Request asks for a lease.
+// Request is a request for a lease.
 type Request struct {
-	Key         string
-	Owner       string        // 128 random bits as 32 hexadecimal digits; one for each run; the lease's identity
-	Holder      string        // shown to people, and names the host in a drain; it never decides whose a lease is
-	Host        string        // where the holder runs; shown, never compared
-	PID         int           // shown, never compared: it proves nothing across containers
-	TTL         time.Duration // positive
-	HoldAtLeast time.Duration // how long after the grant the slot stays taken, even when released or crashed earlier; 0: not
-	RunID       string        // refused with *HeldError while another runs it, with *DoneError once one has succeeded; "" for none
-	Schedule    string        // the cron expression that named the run, for the record; "" for none
-	Slots       int           // how many holders at once, at least 1
-	Waited      time.Duration // how long the caller has waited so far, for the record
+	Key    string
+	Owner  string        // identifies the run and its lease; see [NewOwner]
+	Holder string        // display name, also matched by drains; never proves ownership
+	Host   string        // the holder's host name, for display only
+	PID    int           // for display only, because PIDs are not unique across containers
+	TTL    time.Duration // time to live; must be positive
 
-	Loose  bool // a script's lease: it outlives this process, and anybody who has the token may renew and release it
-	Minded bool // a background heartbeat relies on TTL, so no renewal may ask for less
-	Last   bool // the caller gives up if it is refused, so the refusal goes into the history
+	// HoldAtLeast is the minimum hold: the slot stays occupied for this long after the grant, even
+	// if the run ends or crashes sooner. 0 disables it.
+	HoldAtLeast time.Duration
 
-	Zone      string // the time zone in which Schedule was read; "" without a schedule
-	FirstSlot int    // no lower slot will do. With it, a run gets the same slot from several stores
-	Rerun     bool   // grant it even if the run id is done, or has failed under Standby
-	Standby   bool   // refuse for good if the run id has failed, timed out or was stopped
-	Replace   bool   // ask the holder to stop, and overtake earlier requests that did the same
-	Stoppable bool   // the holder will obey a request to stop; see [Stoppable]
+	// RunID, if not empty, names work that should succeed only once. The request is refused with
+	// *HeldError while another run holds the same id, and with *DoneError once the id has
+	// succeeded.
+	RunID string
 
-	About   string // what the job is, for people; see [CheckAbout]
-	TraceID string // of the run's span, as 32 hexadecimal digits; "" for none
+	Schedule string        // cron expression from which RunID was derived; "" for none
+	Slots    int           // maximum number of concurrent holders, at least 1
+	Waited   time.Duration // how long the caller has waited so far, for the run's record
 
-	// LockDelay is how long the slot stays taken after a job that did not end by itself; see [End]. If nobody reports the end,
-	// it counts from the last renewal.
+	// Loose detaches the lease from this process, as scripts need. The lease outlives the process,
+	// and anyone with the token may renew and release it; see [Backend.Attach].
+	Loose bool
+
+	// Minded means that a background heartbeat relies on TTL, so no renewal may set a shorter TTL.
+	Minded bool
+
+	// Last means that the caller will give up if refused, so the refusal is recorded in the
+	// history.
+	Last bool
+
+	Zone      string // time zone of Schedule; "" without a schedule
+	FirstSlot int    // lowest acceptable slot, used to get the same slot from several stores
+	Rerun     bool   // grant even if the run id is done, or has failed under Standby
+	Standby   bool   // refuse permanently if the run id failed, timed out or was stopped
+	Replace   bool   // request that the holder stop, and overtake earlier Replace requests
+	Stoppable bool   // the holder will honour stop requests; see [Stoppable]
+
+	About   string // human-readable description of the job; see [CheckAbout]
+	TraceID string // trace ID of the run's span, as 32 hexadecimal digits; "" for none
+
+	// LockDelay is how long the slot stays occupied after a job that did not exit on its own; see
+	// [End]. If the run never reports a result, the delay counts from the last renewal.
 	LockDelay time.Duration
 
-	// Attempts refuses the run id for good once it was started so often, unless Rerun is set. 0 sets no limit.
+	// Attempts limits how often the run id may be started. Further requests are refused
+	// permanently, unless Rerun is set. 0 means no limit.
 	Attempts int
 
-	// PauseAfter pauses the key once so many of its runs in a row have not succeeded. 0 sets no limit.
+	// PauseAfter pauses the key after this many consecutive unsuccessful runs. 0 means no limit.
 	PauseAfter int
 
-	// LatestTick says that RunID is the latest tick of Schedule, and no backfill. With Standby, the request is refused for
-	// good once a newer tick has started.
+	// LatestTick means that RunID is the latest tick of Schedule rather than a backfill. With
+	// Standby, the request is refused permanently once a newer tick has started.
 	LatestTick bool
 
-	// Enclosing lists the runs around a nested run, and is nil for any other.
+	// Enclosing lists the runs inside whose jobs this run was started. It is nil unless the run is
+	// nested.
 	Enclosing *EnclosingRun
 
-	// Main is set by a fallback, and stands for the run's main store. Only the drains of that store apply.
+	// Main identifies the run's main store in a request to a fallback store. Only the drains set
+	// for that main store apply; see [PauseScope.Under].
 	Main string
 
-	// Provisional is set while further stores have to grant the lease too. It then lasts only so long, and the refusals that it
-	// causes are Transient, until it is first renewed.
+	// Provisional is set while the run still needs other leases. Until its first renewal, the lease
+	// lasts at most this long, and the refusals that it causes are [HeldError.Transient].
 	Provisional time.Duration
 
-	// A run may hold further keys beside its own, each by a request of its own. Such a lease has no attempt and leaves no record.
-	With   string // the run's further keys, one a line; "" for none
-	Job    string // in the request for a further key: the run's own key
-	Ticket int64  // the number of the place that the run has had in the queue of any of its keys; 0 for none
+	// A run may hold additional keys besides its own, each with a separate request. A lease on an
+	// additional key does not count as an attempt and leaves no record.
+	With   string // the run's additional keys, one per line; "" for none
+	Job    string // the run's own key, if Key is an additional key
+	Ticket int64  // the run's ticket from the queue of any of its keys; 0 for none
 
-	// Caution names the doubts for which the request is refused although the key is free.
+	// Caution lists reasons to refuse the request temporarily even if the key is free.
 	Caution Caution
 
 	// Detached makes the lease outlive this process.
 	//
-	// Deprecated: use Loose.
+	// Deprecated: Use Loose.
 	Detached bool
 
-	// Token is the token to grant, if it is higher than the key's last.
+	// Token is the fencing token to grant, if it is higher than the key's last token.
 	//
-	// Deprecated: leave it to the store.
+	// Deprecated: Let the store choose the token.
 	Token int64
 }
 
-// Caution is what a run doubts because it has heard from the store only for a short time. Only the caller knows how long
-// that is, so it repeats the request without the doubt once that has passed.
+// Caution delays a grant during the settling period after a store outage, when other hosts may not
+// have reconnected yet. Only the caller knows how long the store has been reachable, so the caller
+// clears these flags when the period has passed.
 type Caution struct {
-	Unreported bool // the last attempt of the run id has no known end, and its host may be about to report one
+	// Unreported refuses the request if the run id's last attempt has no result, because that
+	// attempt's host may be about to report it.
+	Unreported bool
 
 	// Empty has no effect.
 	//
-	// Deprecated: a key without a document is free, also after an outage.
+	// Deprecated: A key without a document is free, even after an outage.
 	Empty bool
 
-	Unordered bool // other runs have waited through the outage too, and have yet to take their places in the queue
+	// Unordered refuses the request so that other runs that waited through the outage can rejoin
+	// the queue.
+	Unordered bool
 }
 
-// End says how a run ended.
+// End describes how a run ended.
 //
-// For [Request.LockDelay], a job has ended by itself if it succeeded or failed without a Signal, was not Interrupted, and has
-// no exit code from 129 to 192, which stand for signals.
+// For [Request.LockDelay], a job exited on its own if Outcome is Succeeded or Failed, Signal is
+// empty, Interrupted is false, and ExitCode is not between 129 and 192, the codes that indicate
+// death by a signal.
 type End struct {
 	Outcome  Outcome
-	ExitCode *int          // COMMAND's own; nil if there is none
-	Tries    int           // how often COMMAND was started; 0 if it was not
-	Duration time.Duration // from the start of COMMAND to its end, by the host's clock
-	Reason   string        // for people; "" for none
-	Output   string        // the last bytes that COMMAND printed, if they are to be kept
-	At       *time.Time    // a successful release puts the store's time here, unless nil
-	Signal   string        // like "TERM", if a signal sent to lockrun asked the job to end; "cancellation" for a context
+	ExitCode *int          // the command's exit code; nil if there is none
+	Tries    int           // number of times that the command was started
+	Duration time.Duration // the command's running time, on the host's clock
+	Reason   string        // human-readable explanation; "" for none
+	Output   string        // the end of the command's output, if it is to be stored
+	At       *time.Time    // if not nil, receives the store's time of a successful release
 
-	Interrupted bool // something other than a Signal cut the job short, like a panic. It only starts the lock delay
+	// Signal names the signal that was sent to lockrun to end the job, such as "TERM". It is
+	// "cancellation" if a context was cancelled.
+	Signal string
+
+	// Interrupted means that something other than a signal, such as a panic, cut the job short. Its
+	// only effect is to start the lock delay.
+	Interrupted bool
 }
 
-// Pause is an operator's hold on a key.
+// Pause is an operator's order to block new runs of a key.
 type Pause struct {
 	By     string
 	Reason string
-	For    time.Duration // 0: until resumed
-	Bulk   bool          // one of many keys: it leaves a pause by name as it is; see [BulkResumer]
-	Scope  PauseScope    // with Bulk: of which keys; pauses of different scopes have their own ends
+	For    time.Duration // duration; 0 means until resumed
+
+	// Bulk marks a pause that was set on many keys together. It does not replace a pause that was
+	// set on the key individually; see [BulkResumer].
+	Bulk bool
+
+	// Scope identifies the keys of a Bulk pause. Pauses with different scopes end independently.
+	Scope PauseScope
 }
 
 // Query selects run records.
 type Query struct {
 	Key      string    // "" for all keys
-	Prefix   string    // only keys that begin with it
-	Since    time.Time // only what ended at this moment of the store's clock or later; zero: everything
-	Outcomes []Outcome // only these; nil: all runs and refusals
-	Notes    bool      // without Outcomes: the [Notes] too
-	Limit    int       // at most this many of those that match, the newest; 0: no limit
+	Prefix   string    // only keys with this prefix
+	Since    time.Time // only runs that ended at or after this time on the store's clock
+	Outcomes []Outcome // only these outcomes; nil for all runs and refusals
+	Notes    bool      // if Outcomes is nil, also include the [Notes]
+	Limit    int       // return at most this many of the newest matches; 0 for no limit
 }
 
-// Initer is implemented by backends whose table, topic or chroot has to be created once.
+// Initer is implemented by stores and backends that need one-time setup, such as creating a table,
+// topic or chroot.
 type Initer interface {
-	// Init creates what is missing. It may be repeated, and run by many processes at once.
+	// Init creates whatever is missing. It is idempotent, and many processes may run it
+	// concurrently.
 	Init(ctx context.Context) error
-	// InitPlan is what Init would do, as text for an administrator; it touches nothing.
+	// InitPlan describes for an administrator what Init would do. It changes nothing.
 	InitPlan() string
 }
 
-// Doctor is implemented by backends that can examine themselves.
+// Doctor is implemented by stores and backends that provide diagnostic checks for the doctor
+// command.
 type Doctor interface {
+	// Doctor runs the checks and returns their results.
 	Doctor(ctx context.Context) []Check
 }
 
-// Check is one finding of a Doctor. OK with a remedy is advice.
+// Check is the result of one diagnostic check. A Check that is OK but has a Remedy is advisory.
 type Check struct {
 	Backend string `json:"backend"`
 	Check   string `json:"check"`

@@ -2,18 +2,21 @@ package backends
 
 import "context"
 
-// Claimer is a Backend that can be the fallback of several main stores. It notes which of them a key belongs to, and
-// enforces nothing. A claim ends when the key is forgotten, or when release 0.2.0 writes to it.
+// Claimer is implemented by backends that can be the fallback store of several main stores. It
+// records which main store owns each key, but does not enforce ownership. A claim is lost when the
+// key is forgotten, or when lockrun 0.2.0 writes to the key.
 type Claimer interface {
-	// Claim sets the claim of a key that has none, and returns the one that stands.
+	// Claim sets the key's claim to c unless the key is already claimed, and returns the claim in
+	// effect.
 	Claim(ctx context.Context, key string, c Claim) (Claim, error)
 
-	// Claims returns the claim of each key. It does not write.
+	// Claims returns the claim of each key. It does not write to the store.
 	Claims(ctx context.Context, keys ...string) ([]Claim, error)
 }
 
-// Claim says whose a key of a fallback is. The zero value means that nobody has claimed it.
+// Claim identifies the main store that owns a key in a fallback store. The zero value means that
+// the key is unclaimed.
 type Claim struct {
 	Main string // identifies the main store
-	Key  string // what the key is called there
+	Key  string // the key's name in the main store
 }

@@ -13,9 +13,10 @@ import (
 	"time"
 )
 
-// These names are for programs that were written against release 73b7790. lockrun itself does not use them.
+// These names exist only for programs written against the first release, 73b7790. lockrun itself
+// does not use them.
 
-// Limits in bytes.
+// Maximum lengths in bytes.
 //
 // Deprecated: Use CheckKey, CheckRunID, CheckHolder and CheckReason.
 const (
@@ -25,7 +26,7 @@ const (
 	MaxReason = 1024
 )
 
-// CheckOwner returns a *UsageError unless owner has the form that NewOwner gives it.
+// CheckOwner returns a *UsageError unless owner has the format that NewOwner produces.
 //
 // Deprecated: Use NewOwner.
 func CheckOwner(owner string) error {
@@ -55,9 +56,9 @@ func (r Request) Check() error {
 	return nil
 }
 
-// Check returns an error if the grant does not fit the request.
+// Check returns an error if the grant is inconsistent with the request.
 //
-// Deprecated: Package lease makes the grants of all stores, and they always fit.
+// Deprecated: Package lease creates the grants for all stores, and they are always consistent.
 func (g Grant) Check(r Request) error {
 	switch {
 	case g.Token <= 0 || g.Token >= 1<<53:
@@ -72,24 +73,24 @@ func (g Grant) Check(r Request) error {
 	return nil
 }
 
-// Waiter can wait for a key.
+// Waiter is implemented by backends that can wait for a key.
 //
-// Deprecated: Every Backend can.
+// Deprecated: Every Backend has a Wait method.
 type Waiter interface {
 	Wait(ctx context.Context, r Request) error
 }
 
-// ErrNoWaiter says that a backend cannot wait.
+// ErrNoWaiter means that a backend does not support waiting.
 //
-// Deprecated: Every Backend can.
+// Deprecated: Every Backend supports waiting.
 var ErrNoWaiter = errors.New("the store does not support waiting for a lease")
 
-// WaitOn waits until it is worth repeating r.
+// WaitOn waits until r is worth retrying.
 //
 // Deprecated: Use Backend.Wait.
 func WaitOn(ctx context.Context, b Backend, r Request) error { return b.Wait(ctx, r) }
 
-// Liveness has the files that keep a lease alive.
+// Liveness is implemented by leases that are kept alive by open files.
 //
 // Deprecated: Use Lease.Files.
 type Liveness interface {
@@ -108,23 +109,23 @@ func FilesOf(leases ...Lease) (all []*os.File) {
 	return all
 }
 
-// Limiter is a backend that shortens long leases.
+// Limiter is implemented by backends that have a maximum TTL.
 //
-// Deprecated: None of lockrun's does.
+// Deprecated: None of lockrun's backends implements it.
 type Limiter interface {
 	LongestTTL(ctx context.Context) (time.Duration, error)
 }
 
-// Fixed is a lease that cannot be renewed for another TTL.
+// Fixed is implemented by leases that cannot be renewed with a different TTL.
 //
-// Deprecated: All of lockrun's can.
+// Deprecated: All of lockrun's leases can be renewed with any TTL.
 type Fixed interface {
 	FixedTTL() bool
 }
 
-// AnyFixed reports whether one of the leases has a fixed TTL.
+// AnyFixed reports whether any of the leases has a fixed TTL.
 //
-// Deprecated: None of lockrun's has.
+// Deprecated: None of lockrun's leases has a fixed TTL.
 func AnyFixed(leases ...Lease) bool {
 	return slices.ContainsFunc(leases, func(l Lease) bool {
 		f, ok := l.(Fixed)
@@ -132,7 +133,8 @@ func AnyFixed(leases ...Lease) bool {
 	})
 }
 
-// Historian returns the innermost backend of those that have a method Historian.
+// Historian unwraps b by calling its Historian method repeatedly, and returns the innermost
+// backend.
 //
 // Deprecated: Use b.History.
 func Historian(b Backend) Backend {
@@ -157,7 +159,8 @@ func HasToken(states []State, token int64) bool {
 	return slices.ContainsFunc(states, func(s State) bool { return s.Token == token })
 }
 
-// OfSameRun returns the lease with the key and token of like, or else the only one of its process, or nil.
+// OfSameRun returns the held lease that has the same key and token as like. Failing that, it
+// returns the key's lease held by the same process if there is exactly one, and otherwise nil.
 //
 // Deprecated: Use slices.IndexFunc.
 func OfSameRun(states []State, like State) *State {
@@ -178,7 +181,7 @@ func OfSameRun(states []State, like State) *State {
 	return ofProcess[0]
 }
 
-// GivingBack returns a short context that outlasts ctx.
+// GivingBack returns a context with a short timeout that is not cancelled when ctx is.
 //
 // Deprecated: Use context.WithoutCancel.
 func GivingBack(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
@@ -195,7 +198,8 @@ type Aside chan struct{}
 // Deprecated: See Aside.
 func NewAside() Aside { return make(Aside, 1) }
 
-// Do starts f with a context that outlasts ctx, unless an earlier function still runs.
+// Do starts f in a goroutine, unless an earlier function is still running. The context passed to f
+// is not cancelled when ctx is.
 func (a Aside) Do(ctx context.Context, timeout time.Duration, f func(context.Context)) {
 	select {
 	case a <- struct{}{}:
@@ -211,9 +215,9 @@ func (a Aside) Do(ctx context.Context, timeout time.Duration, f func(context.Con
 	}()
 }
 
-// IsCertificate reports whether the server's certificate was refused.
+// IsCertificate reports whether err is a failure to verify the server's certificate.
 //
-// Deprecated: Use Unreachable, which also says what to do.
+// Deprecated: Use Unreachable, which also provides a remedy.
 func IsCertificate(err error) bool {
 	return errors.As(err, new(*tls.CertificateVerificationError)) || errors.As(err, new(x509.HostnameError)) ||
 		errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError))
@@ -231,16 +235,16 @@ func (u *URL) NoTLS(remedy string) error {
 	return nil
 }
 
-// Follower is a backend that reports records as they are written.
+// Follower is implemented by backends that stream records as they are written.
 //
-// Deprecated: None of lockrun's does. Call Backend.History with Query.Since.
+// Deprecated: None of lockrun's backends implements it. Call Backend.History with Query.Since.
 type Follower interface {
 	Follow(ctx context.Context, q Query, emit func(Record) error) error
 }
 
-// Walker is a backend that passes its history to f, one record at a time.
+// Walker is implemented by backends that pass their history to f, one record at a time.
 //
-// Deprecated: None of lockrun's does. Call Backend.History for each key.
+// Deprecated: None of lockrun's backends implements it. Call Backend.History for each key.
 type Walker interface {
 	Walk(ctx context.Context, q Query, f func(r *Record) error) error
 }

@@ -7,7 +7,8 @@ import (
 	"slices"
 )
 
-// Checked returns the finding for a check that ended with err. fine is the text if err is nil.
+// Checked returns the result of the check named what, which ended with err. If err is nil, fine is
+// used as the description.
 func Checked(s Store, what, fine string, err error) Check {
 	c := Check{Backend: s.Name(), Check: what, OK: err == nil, Cause: fine}
 	if err != nil {
@@ -20,8 +21,8 @@ func Checked(s Store, what, fine string, err error) Check {
 	return c
 }
 
-// CheckWrites checks that documents can be written. It tries a write at the version never, which no document has. So nothing is
-// written, but servers check rights first.
+// CheckWrites checks write permission without writing anything. It attempts a Swap with the version
+// never, which no document may have, and relies on servers checking permissions before versions.
 func CheckWrites(ctx context.Context, s Store, never string) []Check {
 	_, _, err := s.Swap(ctx, "k/~", never, nil)
 	if errors.Is(err, ErrConflict) {
@@ -30,7 +31,8 @@ func CheckWrites(ctx context.Context, s Store, never string) []Check {
 	return []Check{Checked(s, "write", "leases can be acquired", err)}
 }
 
-// ProbeWrites creates, changes and deletes a document, as a run does. The name must be new, and in no folder of package lease.
+// ProbeWrites creates, updates and deletes a document, as a run does. The name must be unused, and
+// outside the directories that package lease uses.
 func ProbeWrites(ctx context.Context, s Store, name string) error {
 	created, _, err := s.Swap(ctx, name, "", []byte("{}"))
 	if err == nil {
@@ -43,7 +45,8 @@ func ProbeWrites(ctx context.Context, s Store, name string) error {
 	return cmp.Or(err, s.Delete(ctx, name))
 }
 
-// CheckServers asks each of n servers on its own, since a cluster hides a dead server until the next one fails.
+// CheckServers checks each of n servers individually by calling ask, because a cluster masks a dead
+// server until another one fails.
 func CheckServers(s Store, n int, ask func(i int) error) Check {
 	errs := make([]error, n)
 	_ = Each(n, func(i int) error { errs[i] = ask(i); return nil })

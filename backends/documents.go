@@ -15,7 +15,8 @@ import (
 
 // Helpers for implementing Store.
 
-// Each calls f for 0 to n-1, up to 32 at once, and returns one of the errors. It is for servers that have no batch requests.
+// Each calls f(i) for i from 0 to n-1, with up to 32 calls running concurrently, and returns one of
+// their errors. It is for servers without batch requests.
 func Each(n int, f func(i int) error) error {
 	errs, slots := make([]error, n), make(chan struct{}, 32)
 	var all sync.WaitGroup
@@ -27,7 +28,7 @@ func Each(n int, f func(i int) error) error {
 	return cmp.Or(errs...)
 }
 
-// LoadEach is Load for stores that can only read one document at a time.
+// LoadEach implements [Store.Load] for stores that can read only one document per request.
 func LoadEach(ctx context.Context, names []string, read func(ctx context.Context, name string) (Item, time.Time, error)) ([]Item, time.Time, error) {
 	items := make([]Item, len(names))
 	first, now, err := read(ctx, names[0])
@@ -42,7 +43,8 @@ func LoadEach(ctx context.Context, names []string, read func(ctx context.Context
 	return items, now, err
 }
 
-// InOrder arranges the documents that were found as Load has to return them.
+// InOrder arranges the found documents in the order of names, with an empty Item for each missing
+// document, as [Store.Load] requires.
 func InOrder(names []string, found []Item) []Item {
 	have := map[string]Item{}
 	for _, it := range found {
@@ -56,7 +58,8 @@ func InOrder(names []string, found []Item) []Item {
 	return items
 }
 
-// Conflict returns the result of a Swap that was refused, for servers that do not send the current document along.
+// Conflict returns the result of a [Store.Swap] whose version did not match. It loads the current
+// document, for servers that do not include it in their response.
 func Conflict(ctx context.Context, s Store, name string) (Item, time.Time, error) {
 	items, now, err := s.Load(ctx, name)
 	if err != nil {
@@ -65,8 +68,8 @@ func Conflict(ctx context.Context, s Store, name string) (Item, time.Time, error
 	return items[0], now, ErrConflict
 }
 
-// ListFrom is [Pager.ListFrom] for any store. One that cannot page lists the whole folder, so use [Batches] to go
-// through all names.
+// ListFrom provides [Pager.ListFrom] for any store. If s is not a Pager, each call lists the whole
+// directory, so use [Batches] to iterate over all names.
 func ListFrom(ctx context.Context, s Store, prefix, after string, limit int) ([]string, error) {
 	if p, ok := s.(Pager); ok {
 		return p.ListFrom(ctx, prefix, after, limit)
@@ -119,13 +122,15 @@ func listSorted(ctx context.Context, s Store, prefix, after string) ([]string, e
 	return names, err
 }
 
-// Stamp puts a line with a random version before data, for servers whose own versions may repeat.
+// Stamp prefixes data with a line containing a random version. It is for servers whose native
+// versions can repeat.
 func Stamp(data []byte) (version string, stamped []byte) {
 	version = rand.Text()
 	return version, slices.Concat([]byte(version), []byte("\n"), data)
 }
 
-// Unstamp undoes Stamp. A foreign value has no such line, and gets a version that Stamp never returns.
+// Unstamp reverses [Stamp]. A value without a version line, such as one written by another program,
+// gets a version that Stamp never returns.
 func Unstamp(stamped []byte) (version string, data []byte) {
 	word, data, found := bytes.Cut(stamped, []byte("\n"))
 	if !found || len(word) == 0 {
@@ -134,17 +139,20 @@ func Unstamp(stamped []byte) (version string, data []byte) {
 	return string(word), data
 }
 
-// Guess stands in for the server's clock if only a write reveals it, and the user may only read.
+// Guess estimates the server's time for read-only clients of servers that reveal their clock only
+// on writes.
 //
-// This host's clock alone would show a held key as free if it is ahead. The time of the last write alone would stand still
-// when the jobs stop, so that lockrun check would never notice. So Guess uses this host's clock, blurred back to that write.
+// The local clock alone would show a held key as free if that clock were ahead. The time of the
+// last write alone would stand still when the jobs stop running, so lockrun check would never
+// notice. Guess therefore uses the local clock, with an uncertainty (see [Blurred]) that reaches
+// back to the last write.
 type Guess struct{ blur atomic.Int64 }
 
-// After returns the likely time, given that of the server's last known write.
+// After returns the estimated current time, given the time of the server's last known write.
 func (g *Guess) After(written time.Time) time.Time {
 	g.blur.Store(int64(max(0, time.Since(written))))
 	return slices.MaxFunc([]time.Time{written, time.Now().UTC()}, time.Time.Compare)
 }
 
-// Blur is how far the last result of After may be ahead.
+// Blur returns how far the last result of After may be ahead of the server's clock.
 func (g *Guess) Blur() time.Duration { return time.Duration(g.blur.Load()) }

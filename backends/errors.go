@@ -11,21 +11,22 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// ErrLost means that the lease is definitely no longer ours: expired, broken, removed, or somebody else's by now.
+// ErrLost means that the caller definitely no longer holds the lease, because it has expired, been
+// broken or removed, or passed to another run.
 var ErrLost = errors.New("the lease is no longer ours")
 
 // ErrNotHeld means that there was definitely nothing to break or to resume.
 var ErrNotHeld = errors.New("not held")
 
-// ErrVersion means that the store has data of an older layout or a newer format. Another release may hold the key there, so
-// it must not be treated as an outage.
+// ErrVersion means that the store contains data in an older layout or a newer format. It must not
+// be treated as an outage, because another version of lockrun may hold the key.
 var ErrVersion = errors.New("the data was written by another version of lockrun")
 
-// ErrLogin means that the server refused user or password.
+// ErrLogin means that the server rejected the user name or password.
 var ErrLogin = errors.New("authentication failed")
 
-// ErrLocal means a mistake on this host, like a missing credentials file. The store may be up, and other hosts may hold the
-// key, so it must not be treated as an outage.
+// ErrLocal indicates a configuration error on this host, such as a missing credentials file. It
+// must not be treated as an outage, because the store may be up and another host may hold the key.
 var ErrLocal = errors.New("this host is not configured correctly for the store")
 
 // HeldError reports that the store refused a lease, usually because another run holds the key or an
@@ -40,9 +41,10 @@ type HeldError struct {
 	// has several slots, that run is the one with the requested run id, or else the one whose slot
 	// will be free first.
 	Holder string
-	Host   string // the holder's host name
-	PID    int    // the holder's process ID
-	Token  int64  // the holder's fencing token, or 0 for a pause
+
+	Host  string // the holder's host name
+	PID   int    // the holder's process ID
+	Token int64  // the holder's fencing token, or 0 for a pause
 
 	Since  time.Time     // when the lease or pause began
 	Until  time.Time     // when it ends unless it is renewed; zero for a pause without a time limit
@@ -84,10 +86,11 @@ type HeldError struct {
 	hiddenCause
 }
 
-// hiddenCause tells lockrun's own code why a run was refused. It adds no exported name.
+// hiddenCause carries the cause of a refusal to lockrun's internal packages without adding to the
+// public API.
 type hiddenCause = refusal.Hidden
 
-// Error names the holder, since when, and until when.
+// Error describes who holds or paused the key, and for what period.
 func (e *HeldError) Error() string {
 	switch {
 	case e.Final:
@@ -110,7 +113,8 @@ func (e *HeldError) Error() string {
 	return s
 }
 
-// IsDrained reports whether err refuses a run because its host is drained.
+// IsDrained reports whether err is a refusal because the requesting host is drained (paused by an
+// operator).
 func IsDrained(err error) bool {
 	held, ok := errors.AsType[*HeldError](err)
 	return ok && held.Drained
@@ -120,9 +124,12 @@ func IsDrained(err error) bool {
 type DoneError struct {
 	Key   string
 	RunID string
-	At    time.Time // the store's clock; for all but the newest ticks of a schedule, the time of the tick
 
-	Schedule, Zone string // of the run that succeeded; "" if it had none, or they are not known
+	// At is the time of the success on the store's clock. For all but the newest ticks of a
+	// schedule, it is the time of the tick instead.
+	At time.Time
+
+	Schedule, Zone string // of the successful run; "" if it had none or they are unknown
 }
 
 // Error names the run and when it succeeded.
@@ -130,16 +137,21 @@ func (e *DoneError) Error() string {
 	return fmt.Sprintf("run %q of %q already succeeded at %s", e.RunID, e.Key, e.At.UTC().Format(time.RFC3339))
 }
 
-// Error is an unknown answer, with what a person needs to act on it. Its text is one line and holds no secret.
+// Error is a store failure, after which it is unknown whether the operation took effect. Its
+// message is a single line without secrets, and includes a remedy if one is known.
 type Error struct {
-	Op        string // what was tried: "take the lease"
-	Backend   string // Backend.Name
-	Err       error  // why it failed
-	Remedy    string // what to do about it; "" if unknown
-	Permanent bool   // it is no outage, but something to correct: a login, a right, a table, a certificate
+	Op      string // the failed operation, such as "release the lease"
+	Backend string // the result of Backend.Name
+	Err     error  // the underlying cause
+	Remedy  string // what the user can do about it; "" if unknown
+
+	// Permanent marks a problem that must be corrected rather than an outage, such as wrong
+	// credentials, a missing permission or table, or an invalid certificate.
+	Permanent bool
 }
 
-// Error gives operation, backend, cause and remedy. An address that the backend's name has is not repeated.
+// Error formats the operation, backend, cause and remedy. It omits an address at the start of the
+// cause if the backend's name already contains that address.
 func (e *Error) Error() string {
 	cause := fmt.Sprint(e.Err)
 	if addr, rest, found := strings.Cut(cause, ": "); found && strings.Contains(strings.Replace(e.Backend, "@", "://", 1)+"/", "://"+addr+"/") {
@@ -155,7 +167,7 @@ func (e *Error) Error() string {
 	return s
 }
 
-// withoutStop removes the full stop from a server's message, since a remedy may follow.
+// trimPeriod removes the final period from a server's message, because a remedy may follow.
 func withoutStop(s string) string {
 	if t, found := strings.CutSuffix(s, "."); found && !strings.HasSuffix(t, ".") {
 		return t
@@ -166,26 +178,28 @@ func withoutStop(s string) string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Permanent returns an *Error that is no outage, but something that somebody has to correct.
+// Permanent returns an *Error for a problem that must be corrected, as opposed to an outage.
 func Permanent(cause, remedy string) error {
 	return &Error{Err: errors.New(cause), Remedy: remedy, Permanent: true}
 }
 
-// IsPermanent reports whether err is something to correct, and no outage. No answer, throttling, and a store that takes no write
-// are outages. It does not say how long the error will last: a server that is starting may deny its own users and tables.
+// IsPermanent reports whether err is a problem that must be corrected rather than an outage.
+// Timeouts, throttling and a store that accepts no writes count as outages. A permanent error can
+// still clear by itself, because a server that is starting up may reject valid users and tables.
 func IsPermanent(err error) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Permanent
 }
 
-// UsageError is a backend URL, or a key, that the user has to correct; nothing was touched.
+// UsageError reports invalid input, such as a malformed backend URL or key. The store was not
+// modified.
 type UsageError struct {
-	What   string // with secrets taken out
+	What   string // the invalid input, with secrets removed
 	Why    string
 	Remedy string
 }
 
-// Error gives what, why and the remedy.
+// Error formats What, Why and Remedy.
 func (e *UsageError) Error() string {
 	s := e.What + ": " + e.Why
 	if e.Remedy != "" {
@@ -194,8 +208,8 @@ func (e *UsageError) Error() string {
 	return s
 }
 
-// Positive reports whether err is a definite refusal, by a store or by a check before it. Any other error means that the answer
-// is unknown.
+// Positive reports whether err is a definite refusal, either by the store or by input validation.
+// After any other error, it is unknown whether the operation took effect.
 func Positive(err error) bool {
 	var held *HeldError
 	var done *DoneError
@@ -203,7 +217,8 @@ func Positive(err error) bool {
 	return errors.As(err, &held) || errors.As(err, &done) || errors.As(err, &usage) || errors.Is(err, ErrLost) || errors.Is(err, ErrNotHeld)
 }
 
-// InWords returns err with another message, on one line. errors.Is and errors.As still find err.
+// InWords wraps err in an error whose message is text, collapsed to one line. errors.Is and
+// errors.As still match err.
 func InWords(text string, err error) error {
 	return &reworded{strings.Join(strings.Fields(text), " "), err}
 }
@@ -216,7 +231,7 @@ type reworded struct {
 func (r *reworded) Error() string { return r.text }
 func (r *reworded) Unwrap() error { return r.err }
 
-// IsHangUp reports whether the other side ended the connection.
+// IsHangUp reports whether err means that the peer closed or reset the connection.
 func IsHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -5,41 +5,57 @@ import (
 	"time"
 )
 
-// Roster is what a store remembers of the hosts of a scheduled job. It sums up the records, and outlasts them.
-// Only the records that are newer can say who has asked since.
+// Roster summarises which hosts request the ticks of a scheduled job. It is built from run records
+// and outlives them. Requests made after Noted appear only in the newer records.
 type Roster struct {
-	Noted time.Time `json:"noted"`          // when the records were last summed up
+	Noted time.Time `json:"noted"`          // when the summary was last updated
 	Began time.Time `json:"began,omitzero"` // see Entry.Began
 
-	Schedule string      `json:"schedule"` // of the newest tick
-	Zone     string      `json:"zone"`
-	Ticks    []time.Time `json:"ticks"`             // the last few that any host asked for, oldest first
-	Punctual time.Time   `json:"punctual,omitzero"` // when a host first asked for a tick at its time
+	Schedule string `json:"schedule"` // schedule of the newest tick
+	Zone     string `json:"zone"`
 
-	Hosts []Attendance `json:"hosts"` // by holder
+	// Ticks are the last few ticks that any host requested, oldest first.
+	Ticks []time.Time `json:"ticks"`
+
+	// Punctual is when a host first requested a tick on time.
+	Punctual time.Time `json:"punctual,omitzero"`
+
+	Hosts []Attendance `json:"hosts"` // sorted by holder
 }
 
-// Attendance is one holder in a Roster.
+// Attendance is one holder's entry in a [Roster].
 type Attendance struct {
-	Holder  string      `json:"holder"`
-	Member  bool        `json:"member,omitempty"` // it takes part in the job
-	Joined  time.Time   `json:"joined,omitzero"`  // since when; zero if an earlier release has noted that
-	Asked   time.Time   `json:"asked,omitzero"`   // when it last asked
-	Ticks   []time.Time `json:"ticks,omitempty"`  // the last few that it asked for, oldest first
-	Retired time.Time   `json:"retired,omitzero"` // what it asked before does not count
+	Holder string `json:"holder"`
+	Member bool   `json:"member,omitempty"` // the host regularly runs the job
+
+	// Joined is when the host became a member. It is zero if an older release recorded the
+	// membership.
+	Joined time.Time `json:"joined,omitzero"`
+
+	// Asked is the time of the host's last request.
+	Asked time.Time `json:"asked,omitzero"`
+
+	// Ticks are the last few ticks that the host requested, oldest first.
+	Ticks []time.Time `json:"ticks,omitempty"`
+
+	// Retired is when the host was removed from the roster. Earlier requests are ignored.
+	Retired time.Time `json:"retired,omitzero"`
 }
 
-// Retirer takes hosts off the rosters.
+// Retirer is implemented by backends that can remove hosts from rosters.
 type Retirer interface {
-	// Retire removes a holder from the roster of a key, or returns ErrNotHeld. It may take part again later.
+	// Retire removes holder from the key's roster, or returns ErrNotHeld if it is not listed. The
+	// holder can rejoin later.
 	Retire(ctx context.Context, key, holder string) error
 }
 
-// Journal keeps what operators did. [Backend.History] returns it as [Notes], within the retention.
+// Journal is the audit log of operator actions. [Backend.History] returns its entries as [Notes]
+// until their retention expires.
 type Journal interface {
-	// RecordAct adds a record with one of the outcomes in [Acts], and dates it. A repetition with the same owner adds nothing.
+	// RecordAct timestamps r and adds it to the audit log. r.Outcome must be one of [Acts]. A retry
+	// with the same owner adds nothing.
 	RecordAct(ctx context.Context, r Record) error
 }
 
-// Acts are the outcomes of what operators do.
+// Acts lists the outcomes of operator actions, which appear in the audit log.
 var Acts = []Outcome{WasPaused, Resumed, Forgotten}

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// Parts of the error codes that the vendors' own clients retry, whatever the status.
+// Substrings of the error codes that the vendors' SDKs retry regardless of the HTTP status.
 var (
 	throttleCodes = []string{"Throttl", "ThroughputExceeded", "LimitExceeded", "TooManyRequests", "SlowDown",
 		"ServerBusy", "PriorRequestNotComplete"}
@@ -22,16 +22,17 @@ var (
 		"TransactionInProgress", "ReplicatedWriteConflict"}
 )
 
-// loginCodes are how AWS and Azure refuse credentials that have expired or were revoked. The others answer 401.
+// loginCodes are the error codes with which AWS and Azure reject expired or revoked credentials.
+// Other vendors return status 401.
 var loginCodes = []string{"ExpiredToken", "InvalidToken", "TokenRefreshRequired", "InvalidAccessKeyId",
 	"SignatureDoesNotMatch", "UnrecognizedClient", "InvalidSignature", "AccessDenied", "AuthenticationFailed"}
 
-// writeRefusals are how servers refuse a write that the user has the right to make. Most come with status 403, so only the code
-// or the message tells them from a missing right.
+// writeRefusals are substrings of errors that reject a write even though the user has permission.
+// Most have status 403, so only the code or message distinguishes them from a missing permission.
 var writeRefusals = []string{
-	"quotaexceeded", "quota exceeded", "exceeded quota", "status unknown for quota", "cap exceeded", // a full quota
-	"write operations are not allowed", "immutable", "retentionpolicynotmet", "underactivehold", "leaseidmissing", // a bucket that is locked
-	"admission webhook", "validatingadmissionpolicy", // a policy of Kubernetes
+	"quotaexceeded", "quota exceeded", "exceeded quota", "status unknown for quota", "cap exceeded", // exhausted quota
+	"write operations are not allowed", "immutable", "retentionpolicynotmet", "underactivehold", "leaseidmissing", // locked bucket
+	"admission webhook", "validatingadmissionpolicy", // Kubernetes admission policy
 }
 
 func (a *Answer) hasCode(parts []string) bool {
@@ -44,7 +45,8 @@ func (a *Answer) hasCode(parts []string) bool {
 }
 
 func (a *Answer) refusesLogin() bool {
-	// Kubernetes takes a client for anonymous if it has no certificate of an authority that the server asks for.
+	// Kubernetes treats a client as anonymous if it has no certificate from a CA that the server
+	// accepts.
 	anonymous := a.Status == http.StatusForbidden && bytes.Contains(a.Body, []byte("system:anonymous"))
 
 	return a.Status == http.StatusUnauthorized || a.hasCode(loginCodes) || anonymous
@@ -75,7 +77,7 @@ func (a *Answer) retryDelay(try int) time.Duration {
 	return time.Duration(seconds)*time.Second + rand.N(min(50*time.Millisecond<<try, time.Second))
 }
 
-// Fail turns an unexpected answer into an error.
+// Fail converts an unexpected response into an *Error.
 func (c *HTTP) Fail(a *Answer) error {
 	var kind error
 	if a.throttled() {
@@ -95,7 +97,7 @@ func (c *HTTP) Fail(a *Answer) error {
 	switch {
 	case strings.Contains(text, "HTTP request to an HTTPS server"):
 		e.Remedy = "use TLS, or correct the port"
-	case a.refusesWrites() && !a.busy(): // Help would take its status for a missing right
+	case a.refusesWrites() && !a.busy(): // Help would misread the status as a missing permission
 		e.Remedy = "raise the quota, or remove the policy or resource lock that blocks the write"
 	case c.Help != nil:
 		e.Remedy = c.Help(a.Status, code)
@@ -112,7 +114,8 @@ func (c *HTTP) loginFile() string {
 	return ""
 }
 
-// Reason is the code and the message of an error, or the beginning of the body if it has none.
+// Reason extracts the code and message from an error response. If there is no message, text is the
+// beginning of the body.
 func (a *Answer) Reason() (code, text string) {
 	body := string(a.Body)
 	if text = field(body, "message", "Message"); text == "" {
@@ -121,7 +124,7 @@ func (a *Answer) Reason() (code, text string) {
 	return field(body, "reason", "__type", "status", "Code"), text
 }
 
-// field returns the first of these fields that the JSON or XML of an error has.
+// field returns the value of the first of the named fields that occurs in a JSON or XML error body.
 func field(body string, names ...string) (value string) {
 	for _, name := range names {
 		if _, rest, found := strings.Cut(body, "<"+name+">"); found {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// proxyError is a failure to connect to an HTTP proxy, or to get a tunnel from it.
+// proxyError is a failure to connect to an HTTP proxy or to open a tunnel through it.
 type proxyError struct {
 	addr string // without the proxy's credentials
 	error

@@ -13,13 +13,15 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// clients trust one set of authorities, since net/http cannot change those of a transport.
+// clients holds the HTTP clients for one set of CA certificates. They are replaced when the
+// certificates change, because net/http cannot update an existing transport.
 type clients struct {
 	requests http.Client
-	streams  http.Client // apart, so that a stream takes no connection away from requests
+	streams  http.Client // separate, so that streams do not count towards the connection limit
 }
 
-// errNewRoots ends a connection before it is made, because the clients have been replaced.
+// errNewRoots aborts a dial after the clients have been replaced. [HTTP.send] then retries with the
+// new clients.
 var errNewRoots = errors.New("the CA certificates have changed")
 
 func (c *HTTP) connect() {
@@ -29,8 +31,9 @@ func (c *HTTP) connect() {
 	c.turns.Unconnected = func(err error) bool { return errors.As(err, new(unconnected)) }
 }
 
-// newClients use HTTP/1.1, which drops a connection when a request on it times out. They take nothing from
-// http.DefaultTransport, which belongs to the program.
+// newClients creates clients that use HTTP/1.1, which drops a connection when a request on it times
+// out. They inherit nothing from http.DefaultTransport, which the importing program may have
+// modified.
 func (c *HTTP) newClients(config *tls.Config) *clients {
 	all := &clients{}
 
@@ -92,7 +95,8 @@ func (c *HTTP) send(r *http.Request, choose func(*clients) *http.Client) (*http.
 	}
 }
 
-// exchange sends one request. It is signed before its turn, since a login may send requests too.
+// exchange sends one request. It signs the request before waiting for a turn, because fetching
+// credentials may require requests too.
 func (c *HTTP) exchange(ctx context.Context, method, url string, header map[string]string, body []byte) (a *Answer, err error) {
 	request, err := c.request(ctx, method, url, header, body)
 	if err != nil {
@@ -130,30 +134,31 @@ func (c *HTTP) request(ctx context.Context, method, url string, header map[strin
 		err = c.Login.Sign(r, body, c.Now())
 	}
 
-	if c.Plain { // after the signature, since some proxies rewrite this header
+	if c.Plain { // set after signing, because some proxies rewrite this header
 		r.Header.Set("Accept-Encoding", "identity")
 	}
 
-	// This header is not sent, since it has no value. It allows net/http to repeat a PUT or POST on a new connection if the
-	// server has closed the idle one.
+	// An empty Idempotency-Key is not sent, but lets net/http retry a PUT or POST on a new
+	// connection if the server has closed the idle connection.
 	r.Header["Idempotency-Key"] = []string{}
 
 	return r, err
 }
 
-// unconnected is the failure of a new connection. A server at its limit refuses it, or closes it without an answer.
+// unconnected wraps the error of a request on a new connection. A server at its connection limit
+// refuses new connections or closes them without responding.
 type unconnected struct{ error }
 
 func (u unconnected) Unwrap() error { return u.error }
 
-// send leaves r as it is, so that it can be sent again.
+// send sends a copy of r, so that r can be sent again.
 func send(client *http.Client, r *http.Request) (*http.Response, error) {
 	var trace requestTrace
 	ctx := trace.context(r.Context())
 
 	r = r.WithContext(ctx)
 	if r.ContentLength > 0 {
-		r.Body, _ = r.GetBody() // bytes in memory
+		r.Body, _ = r.GetBody() // cannot fail: the body is in memory
 	}
 
 	a, err := client.Do(r)

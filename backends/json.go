@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// recordJSON fixes names and order of the fields that history and result files show; they are part of the contract with
-// users. A nil pointer is null: the field does not apply.
+// recordJSON defines the names and order of the fields in history output and result files, which
+// are a stable interface. A field that does not apply is a nil pointer, encoded as null.
 type recordJSON struct {
 	Key       string   `json:"key"`
 	RunID     *string  `json:"run_id"`
@@ -34,11 +34,11 @@ type recordJSON struct {
 	TraceID   *string  `json:"trace_id"`
 	Ticks     *int     `json:"ticks"`
 	Scope     string   `json:"scope,omitempty"`
-	Owner     string   `json:"owner,omitempty"`     // only read: package lease adds it to what it stores
-	LastSeen  *string  `json:"last_seen,omitempty"` // likewise
+	Owner     string   `json:"owner,omitempty"`     // decoded only; package lease writes it
+	LastSeen  *string  `json:"last_seen,omitempty"` // decoded only, like Owner
 }
 
-// stateJSON is the same for status.
+// stateJSON is the equivalent of recordJSON for status output.
 type stateJSON struct {
 	Key        string   `json:"key"`
 	State      string   `json:"state"`
@@ -58,7 +58,8 @@ type stateJSON struct {
 	Job        *string  `json:"job"`
 }
 
-// MarshalJSON writes one line. Times are RFC 3339 in UTC with microseconds, durations seconds.
+// MarshalJSON encodes r on one line. Times are in RFC 3339 format, in UTC with microseconds, and
+// durations are in seconds.
 func (r Record) MarshalJSON() ([]byte, error) {
 	failures := some(r.Failures)
 	if r.Outcome == Succeeded {
@@ -75,7 +76,7 @@ func (r Record) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// UnmarshalJSON reads what MarshalJSON wrote, for stores that keep records as JSON.
+// UnmarshalJSON decodes the output of [Record.MarshalJSON], for stores that keep records as JSON.
 func (r *Record) UnmarshalJSON(b []byte) error {
 	var j recordJSON
 	if err := json.Unmarshal(b, &j); err != nil {
@@ -96,12 +97,12 @@ func (r *Record) UnmarshalJSON(b []byte) error {
 	if r.StartedAt, err = parseStamp(j.StartedAt); err != nil {
 		return err
 	}
-	r.LastSeen, _ = parseStamp(j.LastSeen) // a record is whole without it
+	r.LastSeen, _ = parseStamp(j.LastSeen) // the record is usable without LastSeen
 	r.EndedAt, err = parseStamp(j.EndedAt)
 	return err
 }
 
-// MarshalJSON writes one line, as Record's does.
+// MarshalJSON encodes s on one line, with the same conventions as [Record.MarshalJSON].
 func (s State) MarshalJSON() ([]byte, error) {
 	return json.Marshal(stateJSON{
 		Key: s.Key, State: s.State, Holder: some(s.Holder), Host: some(s.Host), PID: some(s.PID), Token: some(s.Token),
@@ -111,7 +112,7 @@ func (s State) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// some returns nil for a zero value.
+// some returns a pointer to v, or nil if v is the zero value.
 func some[T comparable](v T) *T {
 	var zero T
 	if v == zero {
@@ -128,7 +129,8 @@ func value[T any](p *T) T {
 	return *p
 }
 
-// timeLayout keeps the six digits that every store can keep, so that times of different records compare as text.
+// timeLayout always has six fractional digits, which every store can preserve, so that timestamps
+// can be compared as strings.
 const timeLayout = "2006-01-02T15:04:05.000000Z07:00"
 
 func stamp(t *time.Time) *string {
@@ -154,13 +156,13 @@ func seconds(d *time.Duration) *float64 {
 	return &s
 }
 
-// inSeconds rounds to microseconds. It divides once, since Duration.Seconds adds a fraction to whole seconds, and their
-// sum prints as 3.9737460000000002.
+// inSeconds converts d to seconds, rounded to microseconds. It avoids Duration.Seconds, which adds
+// the fraction separately and yields values like 3.9737460000000002.
 func inSeconds(d time.Duration) float64 {
 	return float64(d.Round(time.Microsecond).Microseconds()) / 1e6
 }
 
-// fromSeconds rounds to microseconds: 0.1 has no exact binary form.
+// fromSeconds rounds to microseconds, because values like 0.1 have no exact binary representation.
 func fromSeconds(s float64) time.Duration {
 	return time.Duration(s * float64(time.Second)).Round(time.Microsecond)
 }

@@ -11,7 +11,8 @@ import (
 
 type renewalKey struct{}
 
-// ForRenewal marks the requests that keep a lease alive. A store sends them before others that wait.
+// ForRenewal returns a context that marks requests as lease renewals, which a store sends ahead of
+// other waiting requests.
 func ForRenewal(ctx context.Context) context.Context {
 	return context.WithValue(ctx, renewalKey{}, true)
 }
@@ -19,35 +20,38 @@ func ForRenewal(ctx context.Context) context.Context {
 // IsRenewal reports whether ctx comes from [ForRenewal].
 func IsRenewal(ctx context.Context) bool { return ctx.Value(renewalKey{}) != nil }
 
-// Turns bounds how many requests a store has under way, and with that its connections. Renewals go first. A quarter of the
-// turns is kept for them, since other requests may hang, for example on a row that somebody has locked.
+// Turns is a concurrency limiter for a store's requests, and therefore for its connections.
+// Renewals (see [ForRenewal]) have priority. A quarter of Limit is reserved for them, because other
+// requests may hang, for example on a locked row.
 //
 // The zero value has no limit.
 type Turns struct {
 	Limit int
 
-	// Unconnected reports whether a request has failed because it needed a new connection, and got none. It may be nil.
+	// Unconnected, if not nil, reports whether a request failed because it could not open a new
+	// connection.
 	Unconnected func(error) bool
 
 	mu      sync.Mutex
 	busy    int
-	granted int // all turns so far
-	lowered int // the limit while the server takes no more connections; 0: it does
+	granted int // total number of turns granted
+	lowered int // reduced limit while the server refuses connections; otherwise 0
 	waiting struct{ renewals, others []*turn }
 }
 
 type turn struct {
 	begun  chan struct{}
 	number int
-	beside int // how many others were under way at its start
+	beside int // number of other turns in progress when this turn began
 }
 
-// loweredFor is how long a store makes do with the connections that it has, before it asks the server for more.
+// loweredFor is how long the limit stays reduced before the store tries to open more connections.
 const loweredFor = 2 * time.Second
 
-// Do calls send when it is its turn. If send gets no connection while other requests have one, it is called again after them.
+// Do calls send as soon as the limit allows. If send fails to connect while other requests are in
+// progress, Do temporarily lowers the limit and calls send again after them.
 func (t *Turns) Do(ctx context.Context, send func() error) error {
-	var refusal error // says more than a time-out after it
+	var refusal error // more informative than a later timeout
 
 	for {
 		mine, err := t.take(ctx)
@@ -86,14 +90,14 @@ func (t *Turns) take(ctx context.Context) (*turn, error) {
 		if i := slices.Index(*queue, mine); i >= 0 {
 			*queue = slices.Delete(*queue, i, i+1)
 		} else {
-			t.busy-- // its turn came at the same moment
+			t.busy-- // the turn was granted just as ctx ended
 		}
 	})
 
 	return nil, ctx.Err()
 }
 
-// use ends the turn even if send panics.
+// use calls send and ends the turn, even if send panics.
 func (t *Turns) use(mine *turn, send func() error) (again bool, err error) {
 	defer t.change(func() {
 		t.busy--
@@ -110,7 +114,7 @@ func (t *Turns) use(mine *turn, send func() error) (again bool, err error) {
 	return err != nil && t.Unconnected != nil && t.Unconnected(err), err
 }
 
-// lower needs mu.
+// lower reduces the limit until loweredFor has passed. The caller must hold mu.
 func (t *Turns) lower(limit int) {
 	if t.lowered == 0 {
 		time.AfterFunc(loweredFor, func() { t.change(func() { t.lowered = 0 }) })
@@ -119,7 +123,7 @@ func (t *Turns) lower(limit int) {
 	t.lowered = min(limit, cmp.Or(t.lowered, limit))
 }
 
-// change calls f under mu, and then begins the turns that have become possible.
+// change calls f with mu held, and then admits as many waiting requests as the limit allows.
 func (t *Turns) change(f func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

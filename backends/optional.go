@@ -5,83 +5,100 @@ import (
 	"time"
 )
 
-// What a Backend or a Lease may offer besides its own methods. Those of package lease offer all of it.
+// Optional interfaces of a Backend or Lease. Package lease implements all of them.
 
-// Prober tells how a request would be answered.
+// Prober is implemented by backends that support a dry run of Acquire.
 type Prober interface {
-	// Probe returns the refusal that Acquire would return now, or nil. It does not write.
+	// Probe returns the refusal that Acquire would currently return, or nil. It does not write to
+	// the store.
 	Probe(ctx context.Context, r Request) error
 }
 
-// Rememberer knows what a waiting run has seen, also while the store is down.
+// Rememberer reports the last lease or pause that blocked a request, even while the store is down.
 type Rememberer interface {
-	// LastSeen returns the lease or pause that was last in the way of r, or nil. Its Left is how long it may outlast the
-	// beginning of an outage. Call it between the run's own requests. It does not use the network.
+	// LastSeen returns the lease or pause that last blocked r, or nil. The result's Left is how
+	// long that lease or pause can last after an outage begins. LastSeen does not use the network,
+	// and must not be called concurrently with the run's other requests.
 	LastSeen(r Request) *HeldError
 }
 
-// Expirer ends the lease of a run that has died.
+// Expirer is implemented by backends that can end the lease of a dead run early.
 type Expirer interface {
-	// Expire ends the owner's lease as if it had run out, and records the run as crashed. A minimum hold stays. The caller
-	// must know that the holder and all its work are dead. If the owner has no lease, it returns nil and does not write.
+	// Expire ends the owner's lease as if it had expired, and records the run as crashed. A minimum
+	// hold remains in effect. The caller must be certain that the holder and all its work are dead.
+	// If the owner has no lease, Expire returns nil without writing.
 	Expire(ctx context.Context, key, owner string) error
 }
 
-// Stopper asks holders to stop their jobs.
+// Stopper is implemented by backends that can send stop requests to holders.
 type Stopper interface {
-	// RequestStop asks the holder of this token to stop, or all holders for token 0. It returns them, also those that are not
-	// Stoppable, or ErrNotHeld if no job runs. Each keeps its lease until it releases it. reason goes into their records.
+	// RequestStop sends a stop request to the holder with the given token, or to all holders if
+	// token is 0. It returns their states, including holders that are not Stoppable, or ErrNotHeld
+	// if no job is running. Each holder keeps its lease until it releases it, and records reason in
+	// the history.
 	RequestStop(ctx context.Context, key string, token int64, reason string) ([]State, error)
 }
 
-// Stoppable is a Lease whose holder can be asked to stop.
+// Stoppable is implemented by leases whose holders can wait for a stop request.
 type Stoppable interface {
-	// AwaitStop returns the reason of a request to stop, or ctx's error. It keeps looking through an outage.
+	// AwaitStop blocks until a stop is requested and returns the reason, or returns ctx's error. It
+	// keeps waiting during an outage.
 	AwaitStop(ctx context.Context) (reason string, err error)
 }
 
-// StopChecker is a Lease that can look once for a request to stop, also after its release.
+// StopChecker is implemented by leases that can check for a stop request without waiting, even
+// after their release.
 type StopChecker interface {
-	// StopRequested reports whether there is or was such a request. It is false if the store does not answer.
+	// StopRequested reports whether a stop has been requested. It returns false if the store is
+	// needed but unreachable.
 	StopRequested(ctx context.Context) bool
 }
 
-// BulkResumer ends the pauses that were set for many keys at once.
+// BulkResumer is implemented by backends that can end pauses that were set with [Pause.Bulk].
 type BulkResumer interface {
-	// ResumeBulk is Resume for a pause with Bulk set. For any other it returns ErrNotHeld.
+	// ResumeBulk ends the key's Bulk pauses, or returns ErrNotHeld if there are none.
 	ResumeBulk(ctx context.Context, key string) error
 }
 
-// Cleaner removes what is no longer wanted. Runs may start meanwhile, and their tokens still rise. Its methods send many
-// requests, each bounded by Options.Timeout, and may be repeated after an error.
+// Cleaner is implemented by backends that can delete data. Runs may start concurrently, and their
+// fencing tokens still increase. Each method sends many requests, each bounded by Options.Timeout,
+// and is safe to retry after an error.
 type Cleaner interface {
-	// Forget removes a key with its history, done-marks and pause. It returns *HeldError if a run holds the key or waits
-	// for it, and ErrNotHeld if the store does not know the key. progress may be nil.
+	// Forget removes a key with its history, done-marks and pause. It returns *HeldError if a run
+	// holds or is waiting for the key, and ErrNotHeld if the key does not exist. progress may be
+	// nil.
 	Forget(ctx context.Context, key string, progress func(Pruned)) error
 
-	// ForgetRun removes one done-mark. It returns *HeldError while that run id runs, and ErrNotHeld if it is not done.
+	// ForgetRun removes the done-mark of runID. It returns *HeldError while that run id is running,
+	// and ErrNotHeld if it has no done-mark.
 	ForgetRun(ctx context.Context, key, runID string) error
 
-	// Prune removes what is past its retention. With an error it returns how far it got.
+	// Prune removes data whose retention has expired. If it fails, it still returns the counts so
+	// far.
 	Prune(ctx context.Context, o PruneOptions) (Pruned, error)
 }
 
-// PruneOptions say what to prune. The functions may be nil, and are called one at a time.
+// PruneOptions configures [Cleaner.Prune]. The callbacks may be nil, and are never called
+// concurrently.
 type PruneOptions struct {
-	Prefix string        // only keys that begin with it
-	Idle   time.Duration // also remove keys unused for so long that have no lease, pause, waiter, done-mark or attempt; 0: none
-	DryRun bool          // count, but change nothing
+	Prefix string // only keys with this prefix
 
-	Only     func(key string) bool // leaves out the keys for which it is false
-	Keep     func(key string) Keep // the settings of one key, instead of Options.Keep
+	// Idle, if not 0, also removes keys that have been unused for this long and have no lease,
+	// pause, waiter, done-mark or attempt.
+	Idle time.Duration
+
+	DryRun bool // count, but change nothing
+
+	Only     func(key string) bool // skips keys for which it returns false
+	Keep     func(key string) Keep // per-key retention, overriding Options.Keep
 	OnIdle   func(key string)      // called for each key that is removed
-	Progress func(Pruned)          // called now and then
+	Progress func(Pruned)          // called periodically
 }
 
-// Pruned counts the work of Prune.
+// Pruned counts what [Cleaner.Prune] has processed.
 type Pruned struct {
-	Keys      int // examined
+	Keys      int // keys examined
 	Idle      int // keys removed
 	Documents int // other documents removed or shortened
-	Skipped   int // keys left alone, because a newer lockrun or another program wrote them
+	Skipped   int // keys skipped because a newer lockrun or another program wrote them
 }

@@ -5,53 +5,57 @@ import "slices"
 // Outcome is how a run ended.
 type Outcome string
 
-// The outcomes of a run; the words are part of the contract with users.
+// The outcomes of a run. Their string values are a stable interface.
 const (
-	Succeeded   Outcome = "succeeded"   // COMMAND exited 0
-	Failed      Outcome = "failed"      // COMMAND exited otherwise
-	Skipped     Outcome = "skipped"     // held by another, or paused
+	Succeeded   Outcome = "succeeded"   // the command exited with status 0
+	Failed      Outcome = "failed"      // the command ended with any other status
+	Skipped     Outcome = "skipped"     // the key was held by another run, or paused
 	Done        Outcome = "done"        // the run id had already succeeded
-	Lost        Outcome = "lost"        // the lease was lost while COMMAND ran
-	TimedOut    Outcome = "timeout"     // --timeout ended COMMAND
-	Unavailable Outcome = "unavailable" // the backend could not answer for certain
-	NotStarted  Outcome = "not-started" // COMMAND could not be executed
+	Lost        Outcome = "lost"        // the lease was lost while the command ran
+	TimedOut    Outcome = "timeout"     // --timeout ended the command
+	Unavailable Outcome = "unavailable" // the store gave no definite response
+	NotStarted  Outcome = "not-started" // the command could not be executed
 	Unlocked    Outcome = "unlocked"    // an operator broke the lease
-	Crashed     Outcome = "crashed"     // nobody reported the end: the holder died, or could not reach the store
-	Stopped     Outcome = "stopped"     // lockrun stop, or a run with --replace, ended COMMAND
+	Crashed     Outcome = "crashed"     // no result: the holder died or could not reach the store
+	Stopped     Outcome = "stopped"     // lockrun stop or --replace ended the command
 )
 
-// The outcomes of records that are no runs; see [Notes].
+// The outcomes of records that do not describe a run; see [Notes].
 const (
-	Missed    Outcome = "missed"    // nobody asked for one or more ticks
+	Missed    Outcome = "missed"    // no host requested one or more ticks
 	WasPaused Outcome = "paused"    // an operator paused the key
 	Resumed   Outcome = "resumed"   // an operator ended a pause
-	Forgotten Outcome = "forgotten" // an operator removed what the store had of the key
+	Forgotten Outcome = "forgotten" // an operator deleted the key's data
 )
 
-// OutcomeKind groups the outcomes that mean the same for the health of a job, and look alike in reports.
+// OutcomeKind groups outcomes that have the same effect on a job's health and are displayed alike
+// in reports.
 type OutcomeKind int
 
-// The kinds of outcomes. The first three are trouble.
+// The kinds of outcomes. The first three indicate a problem; see [Outcome.Bad].
 const (
-	KindFailure OutcomeKind = iota // the command did not do its work
+	KindFailure OutcomeKind = iota // the command failed or timed out
 	KindCutOff                     // the lease ended before the command did
-	KindNoStart                    // the command should have started, and could not
+	KindNoStart                    // the command should have started, but could not
 	KindSuccess
-	KindStop // somebody asked the command to end
-	KindSkip // the command was not to start
-	KindNote // no run at all
+	KindStop // the command was stopped on request
+	KindSkip // the command was deliberately not started
+	KindNote // the record does not describe a run
 )
 
-// Traits is all that follows from an outcome.
+// Traits lists the properties of an outcome.
 type Traits struct {
 	Outcome Outcome
 	Kind    OutcomeKind
 
-	Refusal    bool // the run never had a lease
-	Released   bool // only the holder's own release writes it
-	Conclusive bool // the job itself or an operator ended the run without success, so a standby does not repeat it
+	Refusal  bool // the run never had a lease
+	Released bool // only the holder's own release records this outcome
 
-	Phrase      string // follows the job's name in a sentence
+	// Conclusive means that the job itself or an operator ended the run unsuccessfully, so a
+	// standby does not repeat it.
+	Conclusive bool
+
+	Phrase      string // follows the job's name in a sentence, such as "was skipped"
 	Explanation string // what happened, and what lockrun did about it
 }
 
@@ -89,11 +93,12 @@ var outcomeTable = []Traits{
 		Explanation: "An operator deleted the job's history and the record of which runs had succeeded."},
 }
 
-// Notes are the outcomes of records that say what happened between runs. They count neither as runs nor as refusals, and
-// a [Query] has to ask for them.
+// Notes lists the outcomes of records that describe events between runs. They count as neither runs
+// nor refusals, and a [Query] must select them explicitly.
 var Notes = outcomesWhere(func(t Traits) bool { return t.Kind == KindNote })
 
-// The outcomes of runs that had a lease, of those that were refused one, and both together.
+// Runs lists the outcomes of runs that had a lease, Refusals those of runs that did not, and
+// Outcomes both.
 var (
 	Runs     = outcomesWhere(func(t Traits) bool { return !t.Refusal && t.Kind != KindNote })
 	Refusals = outcomesWhere(func(t Traits) bool { return t.Refusal })
@@ -109,7 +114,8 @@ func outcomesWhere(match func(Traits) bool) (all []Outcome) {
 	return slices.Clip(all)
 }
 
-// Traits returns the outcome's row. An outcome of a later release counts as a failure.
+// Traits returns the outcome's properties. An unknown outcome, such as one from a later release,
+// counts as a failure.
 func (o Outcome) Traits() Traits {
 	for i := range outcomeTable {
 		if outcomeTable[i].Outcome == o {
@@ -122,16 +128,19 @@ func (o Outcome) Traits() Traits {
 // Kind returns the outcome's kind.
 func (o Outcome) Kind() OutcomeKind { return o.Traits().Kind }
 
-// Refusal reports whether the outcome belongs to a run that never had a lease. Refusals are kept apart from runs.
+// Refusal reports whether the outcome belongs to a run that never had a lease. Refusals are stored
+// separately from runs.
 func (o Outcome) Refusal() bool { return o.Traits().Refusal }
 
 // Note reports whether the outcome is one of the [Notes].
 func (o Outcome) Note() bool { return o.Kind() == KindNote }
 
-// Released reports whether only the holder's own release writes this outcome. That is how a repeated release is recognised.
+// Released reports whether only the holder's own release records this outcome. It is used to
+// recognise a retried release.
 func (o Outcome) Released() bool { return o.Traits().Released }
 
-// Bad reports whether a run went wrong. Skips are normal, and a stop is what somebody asked for.
+// Bad reports whether the outcome indicates a problem. Skips are normal and stops are intentional,
+// so neither is bad.
 func (o Outcome) Bad() bool {
 	kind := o.Kind()
 	return kind == KindFailure || kind == KindCutOff || kind == KindNoStart

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// PauseScope says which runs a rule is for: those of many keys, or those of one host. It is stored as it is. A scope that
-// this release does not know covers no run.
+// PauseScope identifies the runs to which a pause rule applies: those of a set of keys, or those of
+// one host. It is stored verbatim. A scope that this release does not recognise matches no run.
 type PauseScope string
 
 const (
@@ -17,7 +17,8 @@ const (
 	mainScope   = "main:"
 )
 
-// PrefixScope is the scope of the keys that begin with prefix, and so of all keys for "".
+// PrefixScope returns the scope of the keys that begin with prefix. An empty prefix matches all
+// keys.
 func PrefixScope(prefix string) PauseScope {
 	if prefix == "" {
 		return allKeys
@@ -25,13 +26,14 @@ func PrefixScope(prefix string) PauseScope {
 	return PauseScope(prefixScope + prefix)
 }
 
-// HostScope is the scope of the runs with this holder. A rule with it drains the host.
+// HostScope returns the scope of the runs with the given [Request.Holder]. A rule with this scope
+// drains the host, so that other hosts run its jobs.
 func HostScope(holder string) PauseScope { return PauseScope(hostScope + holder) }
 
-// Host returns the holder of a scope. ok is false if it is not that of a host.
+// Host returns the holder of a scope created by [HostScope]. ok is false for any other scope.
 func (s PauseScope) Host() (holder string, ok bool) { return strings.CutPrefix(string(s), hostScope) }
 
-// Under narrows the scope of a host to the requests with this [Request.Main].
+// Under restricts a host's scope to requests whose [Request.Main] equals main.
 func (s PauseScope) Under(main string) PauseScope {
 	if main == "" {
 		return s
@@ -39,7 +41,7 @@ func (s PauseScope) Under(main string) PauseScope {
 	return PauseScope(mainScope+main+"/") + s
 }
 
-// Prefix returns how the keys of the scope begin. ok is false if it is not a scope of keys.
+// Prefix returns the prefix of a scope created by [PrefixScope]. ok is false for any other scope.
 func (s PauseScope) Prefix() (prefix string, ok bool) {
 	if s == allKeys {
 		return "", true
@@ -47,45 +49,49 @@ func (s PauseScope) Prefix() (prefix string, ok bool) {
 	return strings.CutPrefix(string(s), prefixScope)
 }
 
-// Covers reports whether the scope has all runs of the key.
+// Covers reports whether the scope includes all runs of the key.
 func (s PauseScope) Covers(key string) bool {
 	prefix, ok := s.Prefix()
 	return ok && strings.HasPrefix(key, prefix)
 }
 
-// EnclosingRun is a run that has its lease in this store, and whose job asks for another lease. A pause leaves a running
-// job alone. So a pause or a drain that covers an enclosing run does not refuse the runs inside it.
+// EnclosingRun is a run that holds a lease in this store and whose job requests another lease.
+// Because a pause must not affect a running job, a pause or drain that covers an enclosing run does
+// not block the runs nested in it.
 type EnclosingRun struct {
 	Key, Holder string
-	Next        *EnclosingRun // a further run around the same job, or nil
+	Next        *EnclosingRun // another enclosing run, or nil
 }
 
-// PauseRule is a pause of all runs in a scope, also of keys that the store has not seen yet.
+// PauseRule pauses all runs in a scope, including runs of keys that do not exist yet.
 type PauseRule struct {
 	Scope      PauseScope
 	By, Reason string
 	Since      time.Time
-	Until      time.Time // zero: until resumed
+	Until      time.Time // zero means until resumed
 }
 
-// RulePauser keeps pauses of many keys as rules. A key is paused while any rule covers it, or a pause of its own.
+// RulePauser is implemented by backends that store pauses of many keys as rules. A key is paused
+// while a rule covers it or while it has a pause of its own.
 //
-// After a change of the rules, the caller lists the keys in the scope, or all for a new drain, and passes each to
-// CopyPauseRules or ResumeScope. Only then do earlier releases, and runs that already wait, know of the change.
+// After changing the rules, the caller must pass each key in the scope (every key, for a new drain)
+// to CopyPauseRules or ResumeScope. Until then, older releases and runs that are already waiting do
+// not see the change.
 type RulePauser interface {
-	// SetPauseRule replaces the rule of this scope, and no other.
+	// SetPauseRule sets or replaces the rule for exactly this scope.
 	SetPauseRule(ctx context.Context, scope PauseScope, p Pause) error
 
-	// EndPauseRule ends the rule of this scope, or returns ErrNotHeld.
+	// EndPauseRule removes the rule for this scope, or returns ErrNotHeld if there is none.
 	EndPauseRule(ctx context.Context, scope PauseScope) error
 
-	// PauseRules returns the rules that are in force, drains too.
+	// PauseRules returns the rules that are in force, including drains.
 	PauseRules(ctx context.Context) ([]PauseRule, error)
 
-	// CopyPauseRules notes in a key what the rules mean for it. It leaves an unknown key unknown.
+	// CopyPauseRules copies the effect of the rules into the key's document. It does not create a
+	// missing key.
 	CopyPauseRules(ctx context.Context, key string) error
 
-	// ResumeScope is CopyPauseRules, and also ends the key's own pauses with Bulk that have this scope or none.
-	// It returns ErrNotHeld if it has ended neither one of those nor a copy.
+	// ResumeScope is like CopyPauseRules, but also ends the key's own Bulk pauses that have this
+	// scope or no scope. It returns ErrNotHeld if it ended neither such a pause nor a copied rule.
 	ResumeScope(ctx context.Context, key string, scope PauseScope) error
 }

@@ -10,43 +10,50 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// Record is one run, finished or refused, or one of the [Notes]. Fields that do not apply are null in JSON.
+// Record is a history entry: a finished run, a refused run, or one of the [Notes]. Fields that do
+// not apply are null in JSON.
 type Record struct {
 	Key       string
 	RunID     string
-	Schedule  string // the cron expression that named the run; "": none did
-	Attempt   int    // 0: none
-	Tries     int    // how often COMMAND was started under this lease; 0: not at all, or not known
+	Schedule  string // see Request.Schedule
+	Attempt   int    // see Grant.Attempt; 0 for none
+	Tries     int    // starts of the command under this lease; 0 if none or unknown
 	Holder    string
 	Host      string
 	PID       int
-	Token     int64 // 0: none
+	Token     int64 // fencing token; 0 for none
 	Slot      *int
 	Outcome   Outcome
 	Reason    string
 	ExitCode  *int
-	StartedAt time.Time // the store's clock, UTC; for a refusal the moment of the refusal
+	StartedAt time.Time // on the store's clock, in UTC; for a refusal, the time of the refusal
 	EndedAt   time.Time
 	Waited    time.Duration
 	Duration  *time.Duration
-	Output    string // the last bytes that COMMAND printed, if they were kept
+	Output    string // the end of the command's output, if it was stored
 	Backend   string
 	Zone      string // see Request.Zone
 	Signal    string // see End.Signal
-	Owner     string // see Request.Owner; "" if an earlier release wrote the record. JSON leaves it out
+	Owner     string // see Request.Owner; "" from older releases; omitted from JSON
 	About     string // see Request.About
-	Failures  int    // runs of the key in a row that did not succeed, this one included; 0: it succeeded, or had no lease
-	TraceID   string // see Request.TraceID
-	Ticks     int    // how many were Missed, from the one in RunID on
 
-	// LastSeen is the last sign of life of a run that has Crashed or was Unlocked, whose EndedAt is only the end of its lease.
-	// It is zero if an earlier release wrote the record. JSON leaves it out.
+	// Failures counts the key's consecutive unsuccessful runs, including this run. It is 0 if the
+	// run succeeded or had no lease.
+	Failures int
+
+	TraceID string // see Request.TraceID
+	Ticks   int    // number of Missed ticks, starting with the tick in RunID
+
+	// LastSeen is when a Crashed or Unlocked run was last known to be alive, whereas its EndedAt is
+	// only the end of its lease. LastSeen is zero in records from older releases, and is omitted
+	// from JSON.
 	LastSeen time.Time
 
-	Scope PauseScope // of one of the [Acts], if it was for many keys or for a host
+	Scope PauseScope // set if one of the [Acts] applied to many keys or to a host
 }
 
-// FailuresAfter returns Failures for a run with this outcome, if the runs before it have left that count.
+// FailuresAfter returns [Record.Failures] for a run with outcome o, given the count before that
+// run.
 func FailuresAfter(before int, o Outcome) int {
 	if o == Succeeded {
 		return 0
@@ -54,32 +61,33 @@ func FailuresAfter(before int, o Outcome) int {
 	return before + 1
 }
 
-// Keep bounds what a store keeps of each key. Stores clean up as part of writing.
+// Keep is the retention policy for each key's history. Old data is removed as a side effect of
+// writes.
 type Keep struct {
-	Runs    int           // finished runs, newest first; and apart from them as many refusals
-	Age     time.Duration // of runs and refusals
-	DoneAge time.Duration // of done-marks
+	Runs    int           // number of newest runs to keep, and separately of refusals
+	Age     time.Duration // maximum age of runs and refusals
+	DoneAge time.Duration // maximum age of done-marks
 }
 
-// DefaultKeep applies unless history_keep, history_days or done_days say otherwise.
+// DefaultKeep is the retention policy unless history_keep, history_days or done_days override it.
 var DefaultKeep = Keep{Runs: 1000, Age: 90 * 24 * time.Hour, DoneAge: 400 * 24 * time.Hour}
 
 // Key states, as Status reports them.
 const (
-	Held   = "held" // also while a minimum hold runs
+	Held   = "held" // includes a minimum hold
 	Free   = "free"
-	Paused = "paused" // and not held
+	Paused = "paused" // paused and not held
 )
 
-// State is the status of one key, or of one slot of it. A pointer is nil if the field does not apply or the store does not know
-// it.
+// State is the status of a key or of one of its slots. A pointer field is nil if it does not apply
+// or its value is unknown.
 type State struct {
 	Key        string
 	State      string
 	Holder     string
 	Host       string
 	PID        int
-	Token      int64 // held: of this lease; else the last one handed out; 0: none yet
+	Token      int64 // the lease's token if held, else the last token granted, or 0
 	Slot       *int
 	AcquiredAt *time.Time
 	RenewedAt  *time.Time
@@ -87,21 +95,21 @@ type State struct {
 	ExpiresIn  *time.Duration
 	RunID      string
 	Attempt    int
-	Reason     string // minimum hold, or the pause, or both: see AlsoPaused
+	Reason     string // describes a minimum hold, a pause or both; see AlsoPaused
 	Waiters    *int
-	Ended      bool        // held only by the minimum hold of a run that is over
-	Overdue    bool        // the holder has missed a heartbeat, and may be dead. JSON leaves it out
-	Pause      *State      // of a key that is held and paused
-	Pauses     []PastPause // the last few that have ended, oldest first
+	Ended      bool        // the run has ended, and only its minimum hold remains
+	Overdue    bool        // the holder missed a heartbeat and may be dead; omitted from JSON
+	Pause      *State      // the pause, if the key is both held and paused
+	Pauses     []PastPause // the last few pauses that have ended, oldest first
 
-	Owner     string   // of the lease; see Request.Owner. JSON leaves it out
-	Schedule  string   // of the holder; see Request.Schedule
+	Owner     string   // see Request.Owner; omitted from JSON
+	Schedule  string   // the holder's Request.Schedule
 	Zone      string   // see Request.Zone
-	About     string   // of the holder, or else of the last run that had one; see Request.About
+	About     string   // the holder's Request.About, or else the most recent one
 	Stoppable bool     // see Request.Stoppable
-	With      []string // the further keys of the holder
-	Job       string   // the key of the job that holds this one as a further key; "" if the lease is the key's own
-	Queue     []Queued // the waiting runs, the next one first
+	With      []string // the holder's additional keys
+	Job       string   // the holder's own key, if Key is held as an additional key
+	Queue     []Queued // the waiting runs, in queue order
 
 	//lint:ignore U1000 package cause reaches it through a promoted method
 	hiddenCause
@@ -109,44 +117,52 @@ type State struct {
 
 // Queued is a run that waits for a key.
 type Queued struct {
-	Holder, Host string // "" if the run is of a release that does not say
+	Holder, Host string // "" if the waiter's version of lockrun does not store them
 	PID          int
 	RunID        string
 	Since        time.Time
 }
 
-// PastPause is when a key was paused, by whom and why.
+// PastPause describes a pause that has ended.
 type PastPause struct {
 	By, Reason string
 	From, To   time.Time
 }
 
-// MinimumHold is the reason given for a slot that is taken only because its minimum hold still runs.
+// MinimumHold is the reason given for a slot that is occupied only because of
+// [Request.HoldAtLeast].
 const MinimumHold = "minimum hold"
 
-// LockDelay is the reason given for a slot that is taken only because its job did not end by itself; see [Request.LockDelay].
+// LockDelay is the reason given for a slot that is occupied only because its job did not exit on
+// its own; see [Request.LockDelay].
 const LockDelay = "lock delay"
 
-// SameRun is the reason given if the holder has the run id that was asked for, so that no other slot helps.
+// SameRun is the reason given if the holder has the requested run id, in which case a free slot
+// does not help.
 const SameRun = "this tick or run id is already running"
 
-// Waiting is the reason given if a slot is free, but a run that came earlier waits for it. That run is named as the holder.
+// Waiting is the reason given if a free slot is reserved for an earlier waiter, which is reported
+// as the holder.
 const Waiting = "it came first and is about to start"
 
-// Remembered is the reason given for a lease that a waiter has seen, and that the store no longer shows.
+// Remembered is the reason given if a waiter is blocked by a lease that it saw earlier but that has
+// disappeared from the store.
 const Remembered = "the store no longer shows this lease, but its job may still run"
 
-// Replaced is the reason given to a request with Replace that a newer one has overtaken.
+// Replaced is the reason given to a [Request.Replace] request that a newer such request has
+// superseded.
 const Replaced = "a newer run replaces this one"
 
-// NotLoose is the reason why Attach refuses a live lease. If somebody else released it, the key would pass on while COMMAND still
-// runs, and the run would count as done however it ends.
+// NotLoose is the reason given when [Backend.Attach] refuses a live lease that is not
+// [Request.Loose]. If another process released that lease, the key could be granted again while the
+// command is still running, and the run would count as done regardless of its result.
 const NotLoose = "it belongs to a running lockrun, which renews and releases it itself"
 
-// SlowHolder ends the reason in the record of a refusal that was [HeldError.Slow].
+// SlowHolder is appended to the reason in a refusal's record if [HeldError.Slow] was set.
 const SlowHolder = ", which is slow"
 
-// Refused is the record of a request that was refused with err, a *HeldError or *DoneError, at the store's time at.
+// Refused returns the record of r having been refused with err, a *HeldError or *DoneError. at is
+// the time on the store's clock.
 func (r Request) Refused(err error, at time.Time) Record {
 	rec := Record{Key: r.Key, RunID: r.RunID, Schedule: r.Schedule, Holder: r.Holder, Host: r.Host, PID: r.PID, Outcome: Skipped,
 		StartedAt: at, EndedAt: at, Waited: r.Waited, Zone: r.Zone, Owner: r.Owner, About: r.About, TraceID: r.TraceID}
@@ -164,7 +180,7 @@ func (r Request) Refused(err error, at time.Time) Record {
 	return rec
 }
 
-// why is Error without the key, which a record of the key need not repeat.
+// why describes the refusal like Error, but omits the key, which the record already contains.
 func (e *HeldError) why() string {
 	if e.Final {
 		return e.Reason
@@ -192,7 +208,8 @@ func (e *HeldError) why() string {
 	return s
 }
 
-// AlsoPaused adds a pause to the reason of a held key. Otherwise a reader would expect the next run to start.
+// AlsoPaused adds the pause p to the Reason of a held key, so that users do not expect the next run
+// to start.
 func (s *State) AlsoPaused(p *HeldError) {
 	why := p.why()
 	if s.Reason != "" {
@@ -201,10 +218,11 @@ func (s *State) AlsoPaused(p *HeldError) {
 	s.Reason = why
 }
 
-// Complete merges a new record into the one that is stored for the same token.
+// Complete merges a new record into the old record with the same token.
 //
-// Only what others wrote about a run can be corrected. crashed was a guess, so the run's own outcome replaces it. unlocked keeps
-// its outcome and reason, and gains the details. What a release wrote stands, so a late or repeated record changes nothing.
+// The new outcome replaces Crashed or Lost, which were recorded without the run's final result. An
+// Unlocked record keeps its outcome and reason, and only gains details. Any other record was
+// written by a release and is final, so a late or duplicate record does not change it.
 func Complete(old, new Record) Record {
 	switch old.Outcome {
 	case Crashed, Lost:
@@ -229,13 +247,13 @@ func Complete(old, new Record) Record {
 	return old
 }
 
-// Matches reports whether q asks for r, ignoring the limit.
+// Matches reports whether q selects r, ignoring q.Limit.
 func (q Query) Matches(r Record) bool {
 	return (q.Key == "" || q.Key == r.Key) && strings.HasPrefix(r.Key, q.Prefix) &&
 		!r.EndedAt.Before(q.Since) && q.AsksFor(r.Outcome)
 }
 
-// AsksFor reports whether q asks for records with this outcome.
+// AsksFor reports whether q selects records with outcome o.
 func (q Query) AsksFor(o Outcome) bool {
 	if q.Outcomes == nil {
 		return q.Notes || !o.Note()
@@ -243,7 +261,8 @@ func (q Query) AsksFor(o Outcome) bool {
 	return slices.Contains(q.Outcomes, o)
 }
 
-// Select returns the records that q asks for, in order and up to its limit. It reuses the slice.
+// Select returns up to q.Limit records that match q, preserving their order. It modifies all in
+// place.
 func (q Query) Select(all []Record) []Record {
 	all = slices.DeleteFunc(all, func(r Record) bool { return !q.Matches(r) })
 	if q.Limit > 0 && len(all) > q.Limit {

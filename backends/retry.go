@@ -10,9 +10,10 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
-// UntilAnswered calls f until its answer is definite, its error is permanent, or ctx ends. f must be safe to repeat.
+// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see [Positive]) or a
+// permanent error, or ctx is done. f must be idempotent.
 func UntilAnswered(ctx context.Context, f func() error) error {
-	var why error // the last try often just times out, so an earlier error explains more
+	var why error // the last try often just times out, so prefer an earlier error
 	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
 		err := f()
 		if err == nil || Positive(err) || IsPermanent(err) {
@@ -27,14 +28,14 @@ func UntilAnswered(ctx context.Context, f func() error) error {
 	}
 }
 
-// Within calls f with a context that ends after d.
+// Within calls f with a context that times out after d.
 func Within[T any](ctx context.Context, d time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := dial.WithTimeout(ctx, d)
 	defer cancel()
 	return f(ctx)
 }
 
-// Sleep waits for d, and reports false if ctx ends first or has already ended.
+// Sleep waits for d and returns true. It returns false if ctx is done first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if ctx.Err() != nil {
 		return false
@@ -49,7 +50,8 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// Ended is like ctx.Err, but also covers the moment when a dialler has timed out at ctx's deadline and ctx has not noticed yet.
+// Ended is like ctx.Err, but returns context.DeadlineExceeded as soon as the deadline has passed. A
+// dial can time out at the deadline just before ctx itself is cancelled.
 func Ended(ctx context.Context) error {
 	if d, ok := ctx.Deadline(); ok && ctx.Err() == nil && !time.Now().Before(d) {
 		return context.DeadlineExceeded
@@ -57,8 +59,8 @@ func Ended(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Backoff doubles from First to Most. Jitter takes up to half off, so that hosts that were refused together do not retry
-// together.
+// Backoff generates exponential delays that double from First up to Most. Jitter shortens each
+// delay by up to half, so that hosts do not retry in lockstep.
 type Backoff struct{ First, Most, cur time.Duration }
 
 // Next returns the next delay.

@@ -9,69 +9,77 @@ import (
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
-// Surveyor reads a store of any size, a few keys at a time. It does not write.
+// Surveyor is implemented by backends that can scan a store of any size, in batches of keys. It
+// does not write to the store.
 //
-// [Options.Timeout] bounds each request, so ctx needs no deadline. A sequence ends after an error.
+// [Options.Timeout] bounds each request, so ctx needs no deadline. An iterator stops after yielding
+// an error.
 type Surveyor interface {
-	// Survey yields the selected keys: named ones in their order, others in byte order.
+	// Survey yields the selected keys in the order of s.Keys, or in byte order if s.Keys is nil.
 	Survey(ctx context.Context, s Selection) iter.Seq2[*Entry, error]
 
-	// Records yields what History returns, newest first. Of s it uses only Skipped and Outputs.
+	// Records yields the same records as [Backend.History], newest first. It uses only the Skipped
+	// and Outputs fields of s.
 	Records(ctx context.Context, q Query, s Selection) iter.Seq2[Record, error]
 }
 
-// Selection says which keys to read, and how much of each.
+// Selection specifies which keys a survey reads, and in how much detail.
 type Selection struct {
-	Keys    []string // nil: all that the store knows
-	Prefix  string   // only keys that begin with it
+	Keys    []string // nil for all keys in the store
+	Prefix  string   // only keys with this prefix
 	Queues  bool     // fill in State.Waiters and State.Queue
 	Outputs bool     // fill in Record.Output, except in Entry.Recent
 
-	// Within fills in Entry.Started, with the ticks in these stretches.
+	// Within selects the ranges of ticks that Entry.Started covers.
 	Within []Stretch
 
-	// Roster chooses the entries that get their Roster, before History is asked. With it, all get their Drains.
+	// Roster reports whether to load an entry's Roster, and is called before History. If Roster is
+	// not nil, every entry's Drains are filled in.
 	Roster func(e *Entry) bool
 
-	// History chooses the Records of an entry. keys is how many are selected. nil reads none.
+	// History returns how many of an entry's Records to read, given the number of selected keys. If
+	// History is nil, none are read.
 	History func(e *Entry, keys int) Depth
 
-	// Skipped hears of each key that is left out because a newer release wrote it. For a named key that is an error.
+	// Skipped is called for each key that is omitted because a newer release wrote it. If such a
+	// key is listed in Keys, the survey fails instead.
 	Skipped func(key string, why error)
 }
 
-// Depth is how far back to read a key's runs and its refusals. nil reads none.
+// Depth specifies how far back to read a key's runs and refusals. A nil time means that none are
+// read.
 type Depth struct {
 	Runs, Refusals *time.Time
-	Limit          int // of each kind; 0: no limit
+	Limit          int // applies separately to runs and refusals; 0 for no limit
 }
 
-// Entry is one key in a survey.
+// Entry is the result of a survey for one key.
 type Entry struct {
 	Key      string
-	Known    bool      // false for a named key that the store has never seen
-	At       time.Time // when it was read, by the store's clock
+	Known    bool      // false if a key in Selection.Keys does not exist
+	At       time.Time // when the key was read, on the store's clock
 	Revision uint64    // changes when a run starts or is recorded
 	Claim    Claim     // see Claimer
 	States   []State   // as Status returns them
 	Recent   []Record  // the last few runs and the last success, however old; newest first
-	Records  []Record  // see Selection.History; newest first. The gaps are not among them, see Missed
+	Records  []Record  // see Selection.History; newest first; excludes missed ticks
 
-	Store   string      // its name
-	Ticks   []Stretch   // those that have come and have not run to their end, oldest first; times are in UTC
+	Store   string      // the store's name
+	Ticks   []Stretch   // past ticks that have not run to completion, oldest first, in UTC
 	Started []time.Time // the ticks that were started, in order; see Selection.Within
 
-	Schedules []SeenSchedule // by which the key runs, or has run lately
+	Schedules []SeenSchedule // the key's current and recent schedules
 
-	Began  time.Time   // when the key was first used, or last forgotten; zero if that is not known
+	Began  time.Time   // when the key was first used or last forgotten; zero if unknown
 	Roster *Roster     // see Selection.Roster; nil for a key without a schedule
-	Drains []PauseRule // of all hosts: the last that have ended, oldest first, and then the others
+	Drains []PauseRule // of all hosts: recently ended drains, oldest first, then current ones
 
 	//lint:ignore U1000 package unresolved reaches it through a promoted method
 	hiddenUnresolved
 }
 
-// hiddenUnresolved holds a key's unresolved runs for lockrun's own reports. It adds no exported name.
+// hiddenUnresolved carries a key's unresolved runs to lockrun's reports without adding to the
+// public API.
 type hiddenUnresolved = unresolved.Hidden
 
 // Running returns the leases whose jobs have not ended.
@@ -90,5 +98,5 @@ func (e *Entry) LastSuccess() *Record {
 	return nil
 }
 
-// NewestFirst orders records by their end.
+// NewestFirst is a comparison function that sorts records by descending end time.
 func NewestFirst(a, b Record) int { return b.EndedAt.Compare(a.EndedAt) }

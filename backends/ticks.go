@@ -6,20 +6,21 @@ import (
 	"time"
 )
 
-// Fate is what has become of a tick that has not run to its end. The other ticks have the outcome of their run.
+// Fate is the state of a tick that has not run to completion. Completed ticks have their run's
+// [Outcome] instead.
 type Fate string
 
-// The fates of such ticks. A later run of the tick may still change each of them.
+// The possible fates. Each can still change if the tick is run later.
 const (
-	TickDue         Fate = "due"         // it has just come, and a host may be about to start it
-	TickRunning     Fate = "running"     // its run has the lease
-	TickInterrupted Fate = "interrupted" // its run crashed, lost its lease, or was ended by a signal sent to its lockrun
-	TickSkipped     Fate = "skipped"     // it came while an earlier run had the key
-	TickPaused      Fate = "paused"      // it came during a pause
-	TickMissed      Fate = "missed"      // the key was free, and nobody started it
+	TickDue         Fate = "due"         // just became due, so a host may be about to start it
+	TickRunning     Fate = "running"     // its run holds the lease
+	TickInterrupted Fate = "interrupted" // its run crashed, lost its lease or was signalled
+	TickSkipped     Fate = "skipped"     // due while an earlier run held the key
+	TickPaused      Fate = "paused"      // due during a pause
+	TickMissed      Fate = "missed"      // the key was free, but no host started the tick
 )
 
-// Stretch is one or more ticks in a row that have the same fate.
+// Stretch is a range of consecutive ticks that have the same fate.
 type Stretch struct {
 	Fate           Fate
 	Schedule, Zone string // see Request
@@ -27,18 +28,19 @@ type Stretch struct {
 	Ticks          int
 }
 
-// SeenSchedule is a schedule by which a key has run.
+// SeenSchedule is a schedule with which a key has been used.
 type SeenSchedule struct {
 	Schedule, Zone string    // see Request
-	Since          time.Time // no tick up to then is owed, since the store did not know the schedule
+	Since          time.Time // when the store first saw the schedule; only later ticks are caught up
 }
 
-// Has reports whether a time is between the first and the last tick, both included.
+// Has reports whether t is between s.First and s.Last, inclusive.
 func (s Stretch) Has(t time.Time) bool { return !t.Before(s.First) && !t.After(s.Last) }
 
-// Missed returns a record of the outcome Missed for each gap in the key's ticks, newest first. It starts with the first
-// tick and ends with the last. Unlike a run, a gap may grow from one survey to the next, and shrink or vanish as its
-// ticks are made up for.
+// Missed returns a record with the outcome Missed for each range of missed ticks, newest first. The
+// record starts at the range's first tick and ends at its last. Unlike the record of a run, it can
+// change between surveys: the range grows as more ticks are missed, and shrinks or disappears as
+// they are caught up.
 func (e *Entry) Missed() (all []Record) {
 	for _, s := range slices.Backward(e.Ticks) {
 		if s.Fate != TickMissed {

@@ -14,12 +14,14 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// TLS returns the configuration that the parameters ca, cert, key and server_name ask for. Without ca it trusts the system's
-// roots, including SSL_CERT_FILE. A file that cannot be read gives a *UsageError. One that holds no certificate may just be
-// being replaced, so it only fails the connections until it does.
+// TLS returns the configuration specified by the URL parameters ca, cert, key and server_name.
+// Without ca, it trusts the system's CA certificates, including SSL_CERT_FILE. An unreadable file
+// causes a *UsageError. A file without a certificate may be in the middle of a rotation, so it only
+// makes connections fail until it is valid.
 //
-// The server's certificate is checked in full, unless the parameter tls asks for less: verify-ca leaves out the name, and
-// skip-verify only encrypts. An authority that is given with ca is always checked.
+// The server's certificate is fully verified by default. With tls=verify-ca the host name is not
+// verified, and with tls=skip-verify the connection is only encrypted. If ca is set, the
+// certificate chain is always verified.
 func (u *URL) TLS() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: u.Param("server_name")}
 	roots, err := u.setRoots(c)
@@ -34,7 +36,7 @@ func (u *URL) TLS() (*tls.Config, error) {
 	return c, err
 }
 
-// verifyAuthority checks a server's certificates as crypto/tls does, except for the name.
+// verifyChain verifies a server's certificate chain as crypto/tls does, but ignores the host name.
 func verifyAuthority(chain []*x509.Certificate, roots authorities) error {
 	pool, err := roots()
 	if err != nil {
@@ -53,7 +55,7 @@ func verifyAuthority(chain []*x509.Certificate, roots authorities) error {
 	return nil
 }
 
-// OptionalTLS is like TLS, but returns nil unless the parameter tls or ca asks for it.
+// OptionalTLS is like [URL.TLS], but returns nil unless the tls or ca parameter enables TLS.
 func (u *URL) OptionalTLS() (*tls.Config, error) {
 	switch u.Param("tls") {
 	case "true", "verify-full", "verify-ca", "skip-verify":
@@ -75,10 +77,11 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 	return nil, nil
 }
 
-// authorities returns those to trust now; nil stands for the system's.
+// rootSource returns the CA certificates that are currently trusted, or nil for the system's.
 type authorities func() (*x509.CertPool, error)
 
-// setRoots has the authorities read again for each connection, since a job may outlast them.
+// setRoots makes c reload the CA certificates for each connection, because they may be rotated
+// while a job runs.
 func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 	file := u.Param("ca")
 	if file == "" {
@@ -98,12 +101,13 @@ func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 	if err != nil {
 		return roots.Current, u.wrong("the CA certificate file cannot be read: "+fileCause(err), "check the path and its permissions")
 	}
-	c.RootCAs, _ = roots.Take(text) // a connection reports the error
+	c.RootCAs, _ = roots.Take(text) // each connection attempt reports the error
 
 	return roots.Current, nil
 }
 
-// systemRoots adds what SSL_CERT_FILE has gained since the start. Go reads that file only once in a process.
+// systemRoots returns the system's CA certificates plus any added to SSL_CERT_FILE since the call,
+// because Go reads that file only once per process.
 func systemRoots() authorities {
 	file := os.Getenv("SSL_CERT_FILE")
 	known := secret.Reread(file)
@@ -128,8 +132,8 @@ func systemRoots() authorities {
 	}
 }
 
-// setCertificate has the client's certificate read again at each login. While its two files are being replaced, the last pair
-// that matched is used.
+// setCertificate makes c reload the client certificate for each handshake. While the certificate
+// and key files are being replaced, the last matching pair is used.
 func (u *URL) setCertificate(c *tls.Config) error {
 	cert, key := u.Param("cert"), cmp.Or(u.Param("key"), u.Param("cert"))
 	switch {
@@ -162,14 +166,14 @@ func (u *URL) setCertificate(c *tls.Config) error {
 		return last.Load(), nil
 	}
 
-	if unusable != nil { // that is this host's mistake, even while the server is down
+	if unusable != nil { // report this local error even if the server is down
 		secret.BeforeConnect(c, func(*tls.Config) error { _, err := current(); return err })
 	}
 
 	c.GetClientCertificate = func(server *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		pair, err := current()
 		if err == nil && server.SupportsCertificate(pair) != nil {
-			return new(tls.Certificate), nil // send none, as crypto/tls would
+			return new(tls.Certificate), nil // send no certificate, as crypto/tls would
 		}
 
 		return pair, err

@@ -16,11 +16,12 @@ import (
 
 const proxyRemedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url)"
 
-// Unreachable describes a network error: the step that failed, the cause and a remedy. addr is the server's address as the user
-// wrote it. An error that has been described already is returned unchanged.
+// Unreachable wraps a network error in an *Error that gives the failed step, the cause and a
+// remedy. addr is the server's address as the user wrote it. A nil error, a refusal or an existing
+// *Error is returned unchanged.
 func Unreachable(ctx context.Context, addr string, err error) error {
 	var known *Error
-	if errors.As(err, &known) && errors.Is(err, ErrLocal) { // a library may have wrapped it
+	if errors.As(err, &known) && errors.Is(err, ErrLocal) { // drop any wrapper that a library added
 		return known
 	}
 	if err == nil || known != nil || Positive(err) {
@@ -59,7 +60,8 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 		return "the request was cancelled", "", false
 	case errors.As(err, &dns):
 		return "DNS lookup of " + dns.Name + " failed: " + dns.Err, "check the host name in the URL and the local DNS settings", false
-	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"): // net/http has no types for these
+	// net/http has no error types for these cases.
+	case strings.Contains(err.Error(), "malformed HTTP"), strings.Contains(err.Error(), "readLoopPeekFail"):
 		return "the server does not speak HTTP", "check host and port, and whether that port needs TLS", false
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused", "check the port, and that the server is running", false
@@ -88,7 +90,7 @@ func whyTimedOut(err error) (why, remedy string) {
 	return "the request did not complete in time", "check the address, and that the server is responsive"
 }
 
-// whyTLSFailed returns empty strings unless err is a TLS error that somebody has to correct.
+// whyTLSFailed describes a TLS configuration error. It returns empty strings for any other error.
 func whyTLSFailed(err error) (why, remedy string) {
 	var certificate *tls.CertificateVerificationError
 	var invalid x509.CertificateInvalidError
@@ -108,7 +110,8 @@ func whyTLSFailed(err error) (why, remedy string) {
 	return "", ""
 }
 
-// refusesTLS reports whether the server has ended the handshake, most likely because of the client's certificate.
+// refusesTLS reports whether the server aborted the TLS handshake, which usually means that it
+// rejected the client certificate.
 func refusesTLS(err error) bool { return strings.Contains(err.Error(), "remote error: tls:") }
 
 // withoutOperation strips the prefix that net and net/http put before the cause.

@@ -15,34 +15,38 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// URL is a parsed backend URL. net/url cannot parse lists of hosts, and silently misreads some passwords; see ParseURL.
+// URL is a parsed backend URL; see [ParseURL]. It is used instead of net/url, which cannot parse
+// lists of hosts and silently misparses some passwords.
 type URL struct {
 	Scheme      string              // lower case: "redis+sentinel"
 	User        string              // decoded
 	Password    string              // decoded; never printed
-	HasPassword bool                // an empty password was given, rather than none
+	HasPassword bool                // the URL contains a password, possibly an empty one
 	Hosts       []string            // as written: "h1:6379", "[::1]:6379"; nil if there is none
 	Path        string              // decoded, with its leading slash; "" if there is none
 	Query       map[string][]string // decoded
 
-	// PasswordFile is where Password was read from, if not from the URL. See CurrentPassword.
+	// PasswordFile is the file from which Password was read, if any. See [URL.CurrentPassword].
 	PasswordFile string
 
 	//lint:ignore U1000 package secret reaches it through a promoted method
 	hiddenOrigin
 }
 
-// hiddenOrigin lets the command read a password in its config file again. It adds no exported name.
+// hiddenOrigin lets the lockrun command reload a password from its config file without adding to
+// the public API.
 type hiddenOrigin = secret.Hidden
 
-// ParseURL takes scheme://[user[:password]@]host[,host...][/path][?name=value&...] apart. It returns a *UsageError that never shows
-// what might be a secret.
+// ParseURL parses a URL of the form
+// scheme://[user[:password]@]host[,host...][/path][?name=value&...]. If raw is invalid, it returns
+// a *UsageError that contains nothing that could be a secret.
 //
-// A password with a special character that is not encoded makes the URL ambiguous: read the wrong way, half of the password would be
-// sent to a name server as a host. Such URLs are refused.
+// ParseURL rejects passwords with unencoded special characters. They make the URL ambiguous, and
+// part of the password could be sent to a DNS server as a host name.
 //
-// Other names of a store become lockrun's: valkey is redis, mariadb is mysql, and jdbc:postgresql and postgresql+psycopg2
-// are postgresql. For these three stores, the login may also be given in the parameters user and password.
+// Scheme aliases are normalised: valkey becomes redis, mariadb becomes mysql, and jdbc:postgresql
+// and postgresql+psycopg2 become postgresql. These three stores also accept credentials in the user
+// and password parameters.
 func ParseURL(raw string) (*URL, error) {
 	if isSQLiteName(raw) {
 		return &URL{Scheme: "sqlite", Path: strings.TrimPrefix(raw, "sqlite:"), Query: url.Values{}}, nil
@@ -85,25 +89,28 @@ func ParseURL(raw string) (*URL, error) {
 		return nil, u.Wrong("the URL contains a second scheme", "only host:port after "+u.Scheme+"://, and add ?tls=true for TLS")
 	}
 
-	if hosts != "" || hasLogin && !u.isDatabase() { // a database may have a socket instead
+	if hosts != "" || hasLogin && !u.isDatabase() { // a database may use a Unix socket instead
 		u.Hosts = strings.Split(hosts, ",")
 	}
 
 	return u, u.checkHosts(hasLogin)
 }
 
-// isSQLiteName reports whether raw is like sqlite:/path, as the history names that store. Nothing in it is encoded.
+// isSQLiteName reports whether raw has the form sqlite:/path, which is how the history names that
+// store. The path is not percent-encoded.
 func isSQLiteName(raw string) bool {
 	oneSlash := strings.HasPrefix(raw, "sqlite:/") && !strings.HasPrefix(raw, "sqlite://")
 	return oneSlash && utf8.ValidString(raw) && !strings.ContainsFunc(raw, isControl) && !strings.Contains(raw, "?")
 }
 
-// isTableARN reports whether raw is a table of DynamoDB as AWS names it, with or without our scheme.
+// isTableARN reports whether raw is the ARN of a DynamoDB table, with or without a dynamodb://
+// prefix.
 func isTableARN(raw string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(raw, "dynamodb://"), "arn:") && strings.Contains(raw, ":dynamodb:")
 }
 
-// noScheme says how to write what is not a URL.
+// noScheme returns the error for a string without a scheme, and suggests the URL that was probably
+// meant.
 func noScheme(raw string) error {
 	remedy := "use scheme://host/path"
 	switch {
@@ -118,7 +125,8 @@ func noScheme(raw string) error {
 	return &UsageError{What: "backend URL", Why: "the URL must begin with a scheme like sqlite:// or redis://", Remedy: remedy}
 }
 
-// usualScheme returns lockrun's name for a scheme. After the name of an SQL database, "+" only names a client library.
+// usualScheme returns the canonical form of a scheme. For SQL databases it drops any "+" suffix,
+// which only names a client library.
 func usualScheme(scheme string) string {
 	scheme = strings.ToLower(scheme)
 
@@ -136,14 +144,16 @@ func usualScheme(scheme string) string {
 
 func (u *URL) isPostgres() bool { return u.Scheme == "postgres" || u.Scheme == "postgresql" }
 
-// isDatabase reports whether other programs have URLs for this store too.
+// isDatabase reports whether the scheme is also used by other programs, whose URL conventions
+// lockrun accepts.
 func (u *URL) isDatabase() bool {
 	return u.isPostgres() || u.Scheme == "mysql" || strings.HasPrefix(u.Scheme, "redis")
 }
 
-// takeLoginParameters moves a login out of Query. As in libpq, it wins over the one before the host, and "+" is no space.
+// takeLoginParameters moves credentials from u.Query to u.User and u.Password. As in libpq, they
+// override the credentials before the host, and "+" does not mean a space.
 func (u *URL) takeLoginParameters(query string) {
-	values, _ := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B")) // decode has checked it
+	values, _ := url.ParseQuery(strings.ReplaceAll(query, "+", "%2B")) // already validated by decode
 
 	u.User = cmp.Or(values.Get("user"), values.Get("username"), u.User)
 	if values.Has("password") {
@@ -155,7 +165,8 @@ func (u *URL) takeLoginParameters(query string) {
 	}
 }
 
-// takeGoAddress reads tcp(host:port) and unix(/socket), as Go programs write them for MySQL. It returns the hosts.
+// takeGoAddress parses the addresses tcp(host:port) and unix(/socket) of Go's MySQL driver. It
+// returns the host list.
 func (u *URL) takeGoAddress(hosts string) string {
 	if strings.LastIndex(hosts, "tcp(") == 0 {
 		return strings.TrimSuffix(hosts[len("tcp("):], ")")
@@ -172,7 +183,8 @@ func (u *URL) takeGoAddress(hosts string) string {
 	return ""
 }
 
-// hasSecondScheme reports whether an address was pasted as etcd and Kafka print it, like etcd://https://host.
+// hasSecondScheme reports whether an etcd or Kafka address was pasted with its own scheme, as in
+// etcd://https://host.
 func (u *URL) hasSecondScheme(hosts string) bool {
 	schemes := []string{"http:", "https:", "plaintext:", "ssl:", "sasl_plaintext:", "sasl_ssl:"}
 	pasted := slices.Contains(schemes, strings.ToLower(hosts)) && strings.HasPrefix(u.Path, "//")
@@ -184,7 +196,7 @@ func validScheme(s string) bool {
 	return s != "" && strings.Trim(strings.ToLower(s), "abcdefghijklmnopqrstuvwxyz0123456789+-.") == ""
 }
 
-// neverRaw reports whether r has to be encoded in every part of a URL.
+// neverRaw reports whether r must be percent-encoded in every part of a URL.
 func neverRaw(r rune) bool { return r == '#' || r == ' ' || r == utf8.RuneError || isControl(r) }
 
 // decode unescapes the parts of a URL. It rejects NUL bytes, since most servers are written in C.
@@ -203,17 +215,18 @@ func (u *URL) decode(login, path, query string) bool {
 	return errors.Join(errs[:]...) == nil && !strings.Contains(all, "\x00") && utf8.ValidString(all)
 }
 
-// checkHosts takes name, name:port, [address] and [address]:port. It does not show a host, which may be a part of a password.
+// checkHosts accepts name, name:port, [address] and [address]:port. Its errors never quote a host,
+// which may be part of a misparsed password.
 func (u *URL) checkHosts(login bool) error {
 	for _, h := range u.Hosts {
 		name, port := h, ""
 		if i := strings.LastIndexByte(h, ':'); i > strings.IndexByte(h, ']') {
 			name, port = h[:i], h[i+1:]
 		}
-		if u.isPostgres() && strings.HasPrefix(strings.ToUpper(name), "%2F") { // the folder of a socket
+		if u.isPostgres() && strings.HasPrefix(strings.ToUpper(name), "%2F") { // a Unix socket directory
 			name = strings.ReplaceAll(name, "%", "")
 		}
-		if u.isPostgres() && name == "" && port != "" { // the host is in a parameter or a variable
+		if u.isPostgres() && name == "" && port != "" { // the host comes from a parameter or the environment
 			name = "host"
 		}
 
@@ -232,7 +245,7 @@ func (u *URL) checkHosts(login bool) error {
 	return nil
 }
 
-// isProject reports whether h is a Google project with a domain, like example.com:project.
+// isProject reports whether h is a domain-scoped Google Cloud project ID, like example.com:project.
 func (u *URL) isProject(h string) bool { return u.Scheme == "firestore" && strings.Contains(h, ".") }
 
 func (u *URL) wrongHost(why string, login bool) error {
@@ -243,7 +256,8 @@ func (u *URL) wrongHost(why string, login bool) error {
 	return u.wrong(why, remedy)
 }
 
-// Only returns a *UsageError that names the first query parameter which is not among known, or is given twice.
+// Only returns a *UsageError if the URL has a query parameter that is repeated or is not listed in
+// known.
 func (u *URL) Only(known ...string) error {
 	for _, name := range slices.Sorted(maps.Keys(u.Query)) {
 		if !slices.Contains(known, name) {
@@ -256,10 +270,10 @@ func (u *URL) Only(known ...string) error {
 	return nil
 }
 
-// Param returns the value of a query parameter, "" if it is not given.
+// Param returns the value of a query parameter, or "" if it is absent.
 func (u *URL) Param(name string) string { return url.Values(u.Query).Get(name) }
 
-// String is the URL without password and without the values of its parameters, for messages.
+// String returns the URL without its password and query, for use in messages.
 func (u *URL) String() string {
 	s := u.Scheme + "://"
 	if u.User != "" && !u.userMayBeSecret() {
@@ -267,22 +281,22 @@ func (u *URL) String() string {
 	}
 
 	path := (&url.URL{Path: u.Path}).EscapedPath()
-	if u.User != "" || u.Hosts != nil { // there, a raw "@" could end a password
+	if u.User != "" || u.Hosts != nil { // a raw "@" could then be read as the end of a password
 		path = strings.ReplaceAll(path, "@", "%40")
 	}
 
 	return s + strings.Join(u.Hosts, ",") + path
 }
 
-// userMayBeSecret reports whether the URL is like scheme://WORD@host, where Redis and NATS mean a password or a token.
-// So may a scheme that lockrun does not know.
+// userMayBeSecret reports whether WORD in scheme://WORD@host may be a password or token. That is
+// the case for Redis and NATS, and is assumed for unknown schemes.
 func (u *URL) userMayBeSecret() bool {
 	alwaysUser := []string{"postgres", "postgresql", "mysql", "kafka", "zookeeper", "etcd"}
 	return u.Password == "" && !slices.Contains(alwaysUser, u.Scheme)
 }
 
-// WithoutSecrets returns raw without its passwords and tokens, for the job's environment. The rest stays as it was written,
-// so it names the same store. If raw cannot be parsed, the result is "".
+// WithoutSecrets returns raw without its passwords and tokens, for use in the job's environment.
+// The rest is preserved, so the result names the same store. It returns "" if raw cannot be parsed.
 func WithoutSecrets(raw string) string {
 	u, err := ParseURL(raw)
 	if err != nil {
@@ -321,7 +335,7 @@ func withoutSecretParameters(query string) string {
 			continue
 		}
 
-		if name == "endpoint" && strings.ContainsAny(value, "@?") { // a URL, with secrets of its own
+		if name == "endpoint" && strings.ContainsAny(value, "@?") { // a nested URL may contain secrets too
 			pair = rawName + "=" + url.QueryEscape(cmp.Or(WithoutSecrets(value), "..."))
 		}
 		kept = append(kept, pair)
@@ -335,7 +349,8 @@ func isSecretParameter(name string) bool {
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
 }
 
-// Redact returns raw without its password and parameters, for messages. If raw cannot be parsed, only the scheme is left.
+// Redact returns raw without its password and query, for use in messages. If raw cannot be parsed,
+// only its scheme is kept.
 func Redact(raw string) string {
 	u, err := ParseURL(raw)
 	if err == nil {
@@ -347,7 +362,7 @@ func Redact(raw string) string {
 	return "..."
 }
 
-// Addrs returns the hosts of the URL, each with its own port or else with this one.
+// Addrs returns the URL's hosts as host:port addresses, using port as the default.
 func (u *URL) Addrs(port string) []string {
 	all := make([]string, len(u.Hosts))
 	for i, h := range u.Hosts {
@@ -360,7 +375,7 @@ func (u *URL) Addrs(port string) []string {
 	return all
 }
 
-// Wrong returns the error for a URL that has to be corrected. example is a good one.
+// Wrong returns a *UsageError that explains why the URL is invalid and suggests example instead.
 func (u *URL) Wrong(why, example string) error { return u.wrong(why, "use "+example) }
 
 func (u *URL) wrong(why, remedy string) error {

@@ -7,8 +7,9 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// CurrentPassword returns the password for a login that begins now. It reads PasswordFile again, so that a running job
-// outlives a rotation. If the file is missing or empty, as it may be while it is replaced, the result is Password.
+// CurrentPassword returns the password to use for a new connection. It rereads PasswordFile, so
+// that a running job survives a password rotation. If the file is missing or empty, as it may be
+// during a rotation, it returns Password.
 func (u *URL) CurrentPassword() string {
 	if u.PasswordFile == "" || u.HasPassword {
 		return u.Password
@@ -17,8 +18,8 @@ func (u *URL) CurrentPassword() string {
 	return cmp.Or(TrimPassword(string(secret.Reread(u.PasswordFile))), u.Password)
 }
 
-// TrimPassword returns the text of a password file without the blank lines and the line break at its end.
-// Spaces on the password's own line belong to it.
+// TrimPassword removes the final line break and any trailing blank lines from the contents of a
+// password file. Spaces on the password's own line are preserved.
 func TrimPassword(text string) string {
 	text = strings.TrimPrefix(text, "\uFEFF") // Notepad's byte order mark
 

@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// PassesSilentServer checks that a run does not wait for servers of the URL that hang. at opens the store at a list of hosts.
-// There are so many that asking one after the other would use up the time.
+// PassesSilentServer checks that a store reaches the server good even if other servers in its URL
+// hang. The function at opens the store with a comma-separated list of hosts. The list has enough
+// hanging servers that trying them sequentially would time out.
 func PassesSilentServer(t *testing.T, good string, at func(hosts string) backends.Store) {
 	t.Helper()
 
@@ -35,7 +36,8 @@ func PassesSilentServer(t *testing.T, good string, at func(hosts string) backend
 	runs.Wait()
 }
 
-// OpenWithPasswordFile is Open for a password that comes from a file. rotate puts another one there.
+// OpenWithPasswordFile is like [Driver.Open], but supplies password through a file. The returned
+// function rotate writes a new password to that file.
 func (d Driver[S]) OpenWithPasswordFile(t *testing.T, url, password string) (s S, rotate func(password string)) {
 	t.Helper()
 

@@ -15,10 +15,12 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// connections is the limit of the stores that a Driver opens, as in package lock.
+// connections is the connection limit of the stores that a Driver opens. Package lock uses the same
+// limit.
 const connections = 10
 
-// SparesConnections tests a store whose server limits its connections. Its requests go through p.
+// SparesConnections checks that a store copes with a server that limits its connections. The store
+// must connect through the proxy p.
 func SparesConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	t.Run("a heartbeat needs no new connection", func(t *testing.T) { testFullServer(t, p, opened(t, open)) })
 	t.Run("a renewal follows a hanging snapshot", func(t *testing.T) { testHangingSnapshot(t, p, opened(t, open)) })
@@ -43,7 +45,8 @@ func testDeadConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	Release(t, Acquire(t, opened(t, open), "dropped"))
 }
 
-// testFullServer renews beside what else a holder does. The watches are so short that some end in the middle of a request.
+// testFullServer renews a lease concurrently with watches and reads, while the server refuses new
+// connections. The watches are so short that some end in the middle of a request.
 func testFullServer(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	l := Acquire(t, s, "full")
 	p.TurnAway()
@@ -70,7 +73,7 @@ func testFullServer(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	}
 }
 
-// testCrowd has goroutines that each write a document and watch another.
+// testCrowd checks that many concurrent writes and watches stay within the connection limit.
 func testCrowd(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	p.Delay(time.Millisecond)
 	defer p.Heal()
@@ -96,7 +99,7 @@ func testCrowd(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	watchers.Wait()
 }
 
-// watch waits for a document to be created, if the store can.
+// watch waits up to limit for a document to be created. It does nothing unless s is a Watcher.
 func watch(ctx context.Context, s backends.Store, name string, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -106,8 +109,10 @@ func watch(ctx context.Context, s backends.Store, name string, limit time.Durati
 	}
 }
 
-// NoticeSuffices checks that a watcher behind p learns the new document without a Load, whose request contains the text load.
-// It has sent so many requests when it begins to listen.
+// NoticeSuffices checks that watcher, a [backends.Notifier] that connects through p, receives a
+// changed document from the notification alone, without a Load. requests is the number of requests
+// that watcher has sent by the time it is listening, and load is text that identifies a Load
+// request.
 func NoticeSuffices(t *testing.T, p *testserver.Proxy, watcher, writer backends.Store, requests int, load string) {
 	old := put(t, writer, "k/noticed", "", "old")
 

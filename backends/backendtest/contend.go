@@ -13,20 +13,24 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// Fight is how long and how hard hosts contend for one key. Zero fields mean the short form.
+// Fight configures the contention test [Contend]. Zero fields select the defaults, which give a
+// short test.
 type Fight struct {
-	For   time.Duration // 2 s, or three times the TTL
-	Hosts int           // 12
-	TTL   time.Duration // 400 ms, or as long as the store needs for 60 exchanges; 5 s if its clock has only whole seconds
+	For   time.Duration // test duration; default 2 s or three TTLs, whichever is longer
+	Hosts int           // number of competing hosts; default 12
 
-	MayStarve bool // it is fine if nobody ever gets the key
+	// TTL defaults to 400 ms or 60 round trips, whichever is longer, and to at least 5 s if the
+	// store's clock has only whole seconds.
+	TTL time.Duration
+
+	MayStarve bool // pass even if no host ever acquires the key
 }
 
-// flaky is a store behind a bad network. Writes are lost, or carried out without an answer, or carried out after their sender
-// has given up.
+// flaky simulates an unreliable network. Some writes are lost, some lose their response, and some
+// are applied after the caller has given up.
 type flaky struct {
 	backends.Store
-	late *sync.WaitGroup // writes that are still on their way
+	late *sync.WaitGroup // delayed writes that are still in flight
 }
 
 var errNetwork = errors.New("the network is gone")
@@ -58,22 +62,24 @@ func blur(s backends.Store) time.Duration {
 	return 0
 }
 
-// truth is what the holders believe. A run has its lease from the answer until ttl after the request was sent.
+// model tracks what the holders believe. A run holds its lease from when it receives the response
+// until one TTL after it sent the request.
 type truth struct {
 	*testing.T
 	Fight
 	mu      sync.Mutex
 	token   int64
 	until   time.Time
-	counter int // each holder reads it, and writes it back plus one
+	counter int // incremented non-atomically by each holder, to detect lost updates
 	writes  int
 	grants  int
 	crashes int
 	done    map[string]bool
 }
 
-// Contend lets many hosts compete for one key over a bad network. Some crash. No update may be lost, no token fall, and no run
-// id succeed twice.
+// Contend makes many simulated hosts compete for one key over an unreliable network, and crashes
+// some of them. It checks that no update is lost, that fencing tokens increase, and that no run id
+// is granted after it has succeeded.
 func Contend(t *testing.T, open Opener, f Fight) {
 	if f.TTL == 0 {
 		f.TTL = max(400*time.Millisecond, 60*exchange(t, open))
@@ -99,7 +105,7 @@ func Contend(t *testing.T, open Opener, f Fight) {
 		})
 	}
 	time.Sleep(f.For)
-	<-Until(t, func() bool { // on a busy machine, all answers so far may have come too late
+	<-Until(t, func() bool { // on a busy machine, every grant so far may have arrived too late
 		now.mu.Lock()
 		defer now.mu.Unlock()
 		return now.grants > 0 || f.MayStarve
@@ -109,7 +115,7 @@ func Contend(t *testing.T, open Opener, f Fight) {
 	now.check(open)
 }
 
-// exchange is how long the store needs for one.
+// roundTripTime measures the average duration of a write.
 func exchange(t *testing.T, open Opener) time.Duration {
 	s := open()
 	defer s.Close()
@@ -121,7 +127,7 @@ func exchange(t *testing.T, open Opener) time.Duration {
 	return time.Since(began) / 5
 }
 
-// check looks at the sums and at the history.
+// check verifies that no update was lost and that no token appears twice in the history.
 func (now *truth) check(open Opener) {
 	b := lease.New(open(), backends.Options{})
 	defer b.Close()
@@ -148,7 +154,7 @@ func (now *truth) check(open Opener) {
 	}
 }
 
-// contend is one run.
+// contend simulates one run.
 func (now *truth) contend(ctx context.Context, b backends.Backend) {
 	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: now.TTL, Slots: 1}
 	if rand.N(3) == 0 {
@@ -176,7 +182,7 @@ func (now *truth) contend(ctx context.Context, b backends.Backend) {
 	}
 }
 
-// acquire asks again while the answer is not known, but not for ever.
+// acquire requests a lease, and retries a few times while the result is unknown.
 func acquire(ctx context.Context, b backends.Backend, r backends.Request) (l backends.Lease, sent time.Time, err error) {
 	for range 4 {
 		sent = time.Now()
@@ -187,7 +193,8 @@ func acquire(ctx context.Context, b backends.Backend, r backends.Request) (l bac
 	return l, sent, err
 }
 
-// granted returns the counter. An answer that came too late is no grant.
+// granted checks and records a grant, and returns the counter. ok is false if the lease expired
+// before the response arrived.
 func (now *truth) granted(token int64, run string, until time.Time) (counter int, ok bool) {
 	now.mu.Lock()
 	defer now.mu.Unlock()
@@ -215,7 +222,7 @@ func (now *truth) renewed(token int64, until time.Time) {
 	}
 }
 
-// wrote returns false if the holder crashes instead, or has lost its lease.
+// wrote stores the counter. It returns false instead if the holder crashes or has lost its lease.
 func (now *truth) wrote(token int64, counter int) bool {
 	now.mu.Lock()
 	defer now.mu.Unlock()
@@ -231,7 +238,7 @@ func (now *truth) wrote(token int64, counter int) bool {
 	return true
 }
 
-// released gives the lease back, half of the time as a success.
+// released releases the lease, randomly as a success or a failure.
 func (now *truth) released(ctx context.Context, l backends.Lease, run string) {
 	end := backends.End{Outcome: backends.Succeeded}
 	if rand.N(2) == 0 {

@@ -1,5 +1,6 @@
-// Package backendtest has what every store has to pass. It tests documents, a fight for one lease, a bad network, and the
-// faults that stores had in the past. Package lease tests the other rules once.
+// Package backendtest is the conformance suite that every [backends.Store] must pass; start with
+// [RunStore]. It covers the document operations, contention for a lease, network faults and
+// regressions. The lease rules that do not depend on the store are tested in package lease.
 package backendtest
 
 import (
@@ -19,16 +20,17 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 )
 
-// Opener opens the same store again, as another host would.
+// Opener opens a new client of the same store, as another host would.
 type Opener func() backends.Store
 
-// patience bounds what is waited for. Only a test that fails waits so long.
+// waitLimit bounds waits for expected events. Only a failing test waits this long.
 const patience = time.Minute
 
-// Promptly is how long a call may outlast its context on a busy machine. Without the context, no store gives up before 10 s.
+// Promptly is how long a call may take to return after its context is done, allowing for a busy
+// machine. A store that ignored the context would take at least 10 s to give up.
 const Promptly = 8 * time.Second
 
-// cases are what every store has to pass.
+// cases lists the tests that every store must pass.
 var cases = map[string]func(t *testing.T, open Opener){
 	"swaps":                     testSwaps,
 	"any name and any data":     testAnyData,
@@ -56,14 +58,16 @@ var cases = map[string]func(t *testing.T, open Opener){
 	"contenders":                func(t *testing.T, open Opener) { Contend(t, open, Fight{}) },
 }
 
-// RunStore runs everything that a store has to pass, but RunNetwork. fresh makes an empty store for each test.
+// RunStore runs the conformance suite, except for [RunNetwork]. fresh must create an empty store
+// for each test.
 func RunStore(t *testing.T, fresh func(t *testing.T) Opener) { run(t, fresh, "") }
 
-// RunDocuments is RunStore without the fight. It is enough for a store that shares its code with another one.
+// RunDocuments is like [RunStore], but omits the [Contend] test. It is sufficient for a store that
+// shares its implementation with another store.
 func RunDocuments(t *testing.T, fresh func(t *testing.T) Opener) { run(t, fresh, "contenders") }
 
 func run(t *testing.T, fresh func(t *testing.T) Opener, except string) {
-	t.Run("Store", func(t *testing.T) { // returns when all are done
+	t.Run("Store", func(t *testing.T) { // blocks until the parallel subtests finish
 		for name, f := range cases {
 			if name == except {
 				continue
@@ -77,8 +81,8 @@ func run(t *testing.T, fresh func(t *testing.T) Opener, except string) {
 	})
 }
 
-// RunSimulated is RunStore in simulated time, for a store without a server. The fight needs real time, since renewals
-// are dated by the boot clock.
+// RunSimulated is like [RunStore], but runs in simulated time, for a store without a server.
+// [Contend] still runs in real time, because renewals are timed with the boot clock.
 func RunSimulated(t *testing.T, fresh func(t *testing.T) Opener) {
 	for name, f := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -106,7 +110,7 @@ func load(t *testing.T, s backends.Store, name string) backends.Item {
 	return items[0]
 }
 
-// put writes a document that nobody else writes.
+// put writes a document, and fails the test on any error, including a conflict.
 func put(t *testing.T, s backends.Store, name, version, data string) backends.Item {
 	t.Helper()
 	is, now, err := s.Swap(t.Context(), name, version, []byte(data))
@@ -153,7 +157,7 @@ func testAnyData(t *testing.T, open Opener) {
 	long := "k/" + strings.Repeat("~C3~B6", 141) // 848 bytes
 	for name, data := range map[string]string{
 		"k/A-b_9~2F": string(every), "k/a-b_9~2F": "in lower case", long: "a long name", long[:len(long)-1] + "7": "its neighbour",
-		"s/k/0123": strings.Repeat(`{"a":"line\n"}`+"\n", 18_000), // a run and what it printed
+		"s/k/0123": strings.Repeat(`{"a":"line\n"}`+"\n", 18_000), // the size of a run with its output
 	} {
 		it := put(t, a, name, "", data)
 		if is := load(t, b, name); !same(is, it) {
@@ -235,12 +239,13 @@ func testVersions(t *testing.T, open Opener) {
 	}
 }
 
-// testWatch avoids the early wake-ups that a Watcher is allowed. PostgreSQL reports a change of the same name in another test's
-// table, and a used connection may still hold the report of the last change.
+// testWatch uses its own document name and a new client for each watch, to avoid the spurious
+// wake-ups that a Watcher is allowed. PostgreSQL reports changes to the same name in another test's
+// table, and a reused connection may still deliver the previous notification.
 func testWatch(t *testing.T, open Opener) {
 	a := opened(t, open)
 	if _, ok := a.(backends.Watcher); !ok {
-		return // waiting runs look again and again
+		return // waiters poll instead
 	}
 	it := put(t, a, "k/watched", "", "1")
 	woken := make(chan error)
@@ -277,7 +282,7 @@ func testWatch(t *testing.T, open Opener) {
 	}
 }
 
-// testContext checks that no call outlasts its context. It may still return an answer.
+// testContext checks that calls return promptly once their context is done. They may still succeed.
 func testContext(t *testing.T, open Opener) {
 	s := opened(t, open)
 	it := put(t, s, "k/unchanged", "", "1")
@@ -298,7 +303,8 @@ func testContext(t *testing.T, open Opener) {
 	}
 }
 
-// testOperator checks that init may be repeated, also by many at once, and that a finding is complete.
+// testOperator checks that Init is safe to repeat, even concurrently, and that Doctor fills in the
+// required fields of each Check.
 func testOperator(t *testing.T, open Opener) {
 	it := put(t, opened(t, open), "k/x", "", "1")
 	var all sync.WaitGroup

@@ -12,15 +12,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Helpers for the faults that each store has to provoke in its own way.
+// Helpers for faults that each store's tests must inject in their own way.
 
-// Whether an error is something to correct, or an outage.
+// Values for the permanent parameter of [Fails] and [Refuses]; see [backends.IsPermanent].
 const (
 	Permanent = true
 	Temporary = false
 )
 
-// Fails checks that err is an unknown answer with a remedy, in one line that matches the pattern.
+// Fails checks that err is a [*backends.Error] with the given permanence, a remedy, and a one-line
+// message that matches the regular expression pattern.
 func Fails(t *testing.T, err error, permanent bool, pattern string) {
 	t.Helper()
 	var e *backends.Error
@@ -31,13 +32,14 @@ func Fails(t *testing.T, err error, permanent bool, pattern string) {
 	t.Log(err) // go test -v lists the messages
 }
 
-// Refuses checks that asking for a lease Fails.
+// Refuses requests a lease from s, and checks the resulting error with [Fails].
 func Refuses(t *testing.T, s backends.Store, permanent bool, pattern string) {
 	t.Helper()
 	Fails(t, Try(Within(t, patience), s, "refused"), permanent, pattern)
 }
 
-// WrongAddresses checks the errors for a wrong host and a wrong port. at opens the store at an address.
+// WrongAddresses checks the errors for a wrong host and a wrong port. The function at opens the
+// store at the given address.
 func WrongAddresses(t *testing.T, at func(addr string) backends.Store) {
 	t.Helper()
 
@@ -49,7 +51,8 @@ func WrongAddresses(t *testing.T, at func(addr string) backends.Store) {
 	Fails(t, err, backends.IsPermanent(err), "; .*(port|address)")
 }
 
-// WrongURLs checks that open refuses each URL with these words. A URL without words must be accepted.
+// WrongURLs checks that open rejects invalid URLs. words maps each URL to a substring of the
+// expected *backends.UsageError, or to "" if the URL must be accepted.
 func WrongURLs(t *testing.T, open func(*backends.URL, backends.Options) (backends.Store, error), words map[string]string) {
 	t.Helper()
 	for raw, want := range words {
@@ -66,7 +69,8 @@ func WrongURLs(t *testing.T, open func(*backends.URL, backends.Options) (backend
 	}
 }
 
-// Foreign checks that another program's value under the name k/foreign is refused and left alone.
+// Foreign checks that a document written by another program causes an error and is left unchanged.
+// The caller must have stored that document as k/foreign.
 func Foreign(t *testing.T, s backends.Store) {
 	t.Helper()
 	before := load(t, s, "k/foreign")
@@ -76,7 +80,8 @@ func Foreign(t *testing.T, s backends.Store) {
 	}
 }
 
-// LosesData checks that a holder learns at its next heartbeat that the server has lost its lease, and that tokens still rise.
+// LosesData calls lose to erase the server's data. It checks that the holder's next renewal detects
+// the lost lease, and that fencing tokens still increase.
 func LosesData(t *testing.T, open Opener, lose func()) {
 	t.Helper()
 	first := Acquire(t, open(), "lost")
@@ -91,14 +96,14 @@ func LosesData(t *testing.T, open Opener, lose func()) {
 	Release(t, second)
 }
 
-// Freezer is a server that can stop answering without closing its connections.
+// Freezer is a server that can stop responding without closing its connections.
 type Freezer interface {
 	Freeze()
 	Thaw()
 }
 
-// Frozen checks that a signal ends each call to a frozen server, whether it is connected yet or not, and that a lease outlives
-// the freeze.
+// Frozen checks that cancelling the context ends each call to a frozen server, whether or not the
+// store has connected yet, and that a lease survives the freeze.
 func Frozen(t *testing.T, open Opener, server Freezer) {
 	t.Helper()
 	held, released := Acquire(t, open(), "frozen"), Acquire(t, open(), "released")
@@ -114,7 +119,8 @@ func Frozen(t *testing.T, open Opener, server Freezer) {
 		}
 	}
 	server.Freeze()
-	ctx, cancel := context.WithCancel(t.Context()) // without a deadline, which is all that some libraries look at
+	// Use no deadline, to catch libraries that honour deadlines but ignore cancellation.
+	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(200*time.Millisecond, cancel)
 	var all sync.WaitGroup
 	for name, call := range hanging {
@@ -130,7 +136,7 @@ func Frozen(t *testing.T, open Opener, server Freezer) {
 	Renew(t, held)
 }
 
-// methods returns a call of each method of s that uses the server.
+// methods returns a function to call each method of s that contacts the server.
 func methods(s backends.Store) map[string]func(context.Context) error {
 	all := map[string]func(context.Context) error{
 		"Load":   func(ctx context.Context) error { _, _, err := s.Load(ctx, "k/none"); return err },
@@ -155,7 +161,9 @@ func methods(s backends.Store) map[string]func(context.Context) error {
 	return all
 }
 
-// Findings checks what doctor has a remedy for. The pattern is matched against lines like "advice servers: cause; remedy".
+// Findings matches the regular expression pattern against the store's failed and advisory Doctor
+// checks. Each check is a line such as "advice servers: cause; remedy" or "failed write: cause;
+// remedy".
 func Findings(t *testing.T, s backends.Store, pattern string) {
 	t.Helper()
 	var lines []string

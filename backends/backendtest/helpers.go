@@ -16,13 +16,14 @@ import (
 // Driver is the Open function of a store of type S.
 type Driver[S backends.Store] func(*backends.URL, backends.Options) (backends.Store, error)
 
-// Open opens a store, and closes it when the test ends. Its timeout is so long that only a context ends a call.
+// Open opens a store, and closes it when the test ends. The store's timeout is an hour, so in
+// practice only a call's context limits it.
 func (d Driver[S]) Open(t *testing.T, url string) S {
 	t.Helper()
 	return d.OpenWith(t, url, backends.Options{Timeout: time.Hour, Connections: connections})
 }
 
-// OpenWith is Open with options.
+// OpenWith is like [Driver.Open], but with the given options.
 func (d Driver[S]) OpenWith(t *testing.T, url string, o backends.Options) S {
 	t.Helper()
 	u, err := backends.ParseURL(url)
@@ -42,7 +43,7 @@ func (d Driver[S]) Opener(t *testing.T, url string) Opener {
 	return func() backends.Store { return d.Open(t, url) }
 }
 
-// Init is Open, followed by what lockrun init does.
+// Init opens a store like [Driver.Open], and initialises it as lockrun init does.
 func (d Driver[S]) Init(t *testing.T, url string) S {
 	t.Helper()
 	s := d.Open(t, url)
@@ -52,14 +53,14 @@ func (d Driver[S]) Init(t *testing.T, url string) S {
 	return s
 }
 
-// Within returns a context that ends after d.
+// Within returns a context that times out after d.
 func Within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// Until returns a context that ends once something has happened.
+// Until returns a context that is cancelled once happened returns true, or after a minute.
 func Until(t *testing.T, happened func() bool) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	go func() {
@@ -70,7 +71,8 @@ func Until(t *testing.T, happened func() bool) context.Context {
 	return ctx
 }
 
-// Await waits until something has happened.
+// Await polls until happened returns true, and fails the test after a minute. what describes the
+// event in the failure message.
 func Await(t *testing.T, what string, happened func() bool) {
 	t.Helper()
 	for ctx := Within(t, patience); !happened(); {
@@ -80,18 +82,19 @@ func Await(t *testing.T, what string, happened func() bool) {
 	}
 }
 
-// Request returns the request of a new run.
+// Request returns a request for key with a new owner.
 func Request(key string) backends.Request {
 	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", TTL: time.Hour, Slots: 1}
 }
 
-// Try asks once for a lease.
+// Try requests a lease without retrying, and returns the error.
 func Try(ctx context.Context, s backends.Store, key string) error {
 	_, err := lease.New(s, backends.Options{}).Acquire(ctx, Request(key))
 	return err
 }
 
-// Acquire takes a lease. It asks again while the answer is unknown, as a run does.
+// Acquire acquires a lease or fails the test. Like a real run, it retries while the result is
+// unknown.
 func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 	t.Helper()
 	ctx, b, r := Within(t, patience), lease.New(s, backends.Options{}), Request(key)
@@ -101,12 +104,12 @@ func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 	return l
 }
 
-// beat renews a lease until the store answers, as a heartbeat does.
+// beat renews a lease like a heartbeat, retrying while the result is unknown.
 func beat(t *testing.T, l backends.Lease) error {
 	return backends.UntilAnswered(Within(t, patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
 }
 
-// Renew checks that a heartbeat finds the lease still held.
+// Renew checks that the lease can still be renewed.
 func Renew(t *testing.T, l backends.Lease) {
 	t.Helper()
 	if err := beat(t, l); err != nil {
@@ -114,7 +117,7 @@ func Renew(t *testing.T, l backends.Lease) {
 	}
 }
 
-// Release ends a run as a success.
+// Release releases the lease with a successful outcome.
 func Release(t *testing.T, l backends.Lease) {
 	t.Helper()
 	if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
@@ -122,7 +125,7 @@ func Release(t *testing.T, l backends.Lease) {
 	}
 }
 
-// Sees checks that lockrun status lists n keys. It asks again while the answer is unknown.
+// Sees checks that lockrun status would list n keys. It retries after temporary errors.
 func Sees(t *testing.T, s backends.Store, n int) {
 	t.Helper()
 	var all []backends.State
@@ -133,7 +136,8 @@ func Sees(t *testing.T, s backends.Store, n int) {
 	}
 }
 
-// Answering starts a server that sends this text on each connection, and returns its address.
+// Answering starts a TCP server that sends text on each connection and never responds again. It
+// returns the server's address.
 func Answering(t *testing.T, text string) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -152,7 +156,8 @@ func Answering(t *testing.T, text string) string {
 	return l.Addr().String()
 }
 
-// AnsweringHTTP starts a server that gives this answer to each request, and returns its address.
+// AnsweringHTTP starts an HTTP server that responds to every request with status and body. It
+// returns the server's address.
 func AnsweringHTTP(t *testing.T, status int, body string) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")

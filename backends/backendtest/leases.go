@@ -10,10 +10,10 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// Each of these cases once failed on some stores and passed on others. Those that need a whole process are in
-// testscripts/servers_test.go.
+// Regression tests for bugs that affected only some stores. Those that need a lockrun process are
+// in testscripts/servers_test.go.
 
-// future is a store as it will be after some time, so that no test has to wait for a lease to run out.
+// skewedStore shifts a store's clock by after, so that tests need not wait for a lease to expire.
 type future struct {
 	backends.Store
 	after time.Duration
@@ -40,7 +40,8 @@ func granted(t *testing.T, b backends.Backend, r backends.Request) backends.Leas
 	return l
 }
 
-// testLateRepetition repeats a request after its lease ran out and another run took up its run id. A slot is still free.
+// testLateRepetition retries a request after its lease has expired and another run has acquired the
+// same run id. The retry must be refused even though a slot is free.
 func testLateRepetition(t *testing.T, open Opener) {
 	s := &future{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{})
@@ -57,7 +58,8 @@ func testLateRepetition(t *testing.T, open Opener) {
 	}
 }
 
-// testLongRun has a run that takes longer than done-marks are kept.
+// testLongRun checks that a run is marked as done even if it lasts longer than the retention of
+// done-marks.
 func testLongRun(t *testing.T, open Opener) {
 	s := &future{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{Keep: backends.Keep{DoneAge: time.Hour}})
@@ -75,7 +77,8 @@ func testLongRun(t *testing.T, open Opener) {
 	}
 }
 
-// testLostDocument checks that the next token is higher, and that the earlier holder finds out at its next renewal.
+// testLostDocument deletes a held key's document. The next token must be higher, and the previous
+// holder's renewal must fail.
 func testLostDocument(t *testing.T, open Opener) {
 	earlier := granted(t, lease.New(opened(t, open), backends.Options{}), Request("k"))
 	s := opened(t, open)
@@ -91,8 +94,8 @@ func testLostDocument(t *testing.T, open Opener) {
 	}
 }
 
-// interrupted is a store whose caller is interrupted while its first write is on the way. The write arrives at once, or
-// when the test calls arrive.
+// interrupted is a store that cancels its caller while the first write is in flight. The write is
+// applied immediately or, if late is set, when the test calls arrive.
 type interrupted struct {
 	backends.Store
 	interrupt func()
@@ -112,7 +115,7 @@ func (s *interrupted) Swap(ctx context.Context, name, version string, data []byt
 	return backends.Item{}, time.Time{}, context.Canceled
 }
 
-// testInterrupted is TERM on a slow network. It must leave no lease behind.
+// testInterrupted simulates SIGTERM during Acquire on a slow network. No lease may be left behind.
 func testInterrupted(t *testing.T, open Opener) {
 	for key, late := range map[string]bool{"early": false, "late": true} {
 		ctx, cancel := context.WithCancel(t.Context())

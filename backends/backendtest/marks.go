@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// testOperatorsMark settles a run whose host has died, as lockrun done does.
+// testOperatorsMark marks a run as done after its host has died, as lockrun done does.
 func testOperatorsMark(t *testing.T, open Opener) {
 	s := &future{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{})
@@ -24,7 +24,7 @@ func testOperatorsMark(t *testing.T, open Opener) {
 	}
 
 	s.after = 2 * payment.TTL
-	for range 2 { // as after a lost answer
+	for range 2 { // retry, as after a lost response
 		if err := core.Of(b).MarkDone(t.Context(), mark); err != nil {
 			t.Fatal(err)
 		}

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// RunNetwork tests a store behind a bad network. Its requests go through p, and one that writes a document contains write.
+// RunNetwork tests a store under network faults. The store must connect through the proxy p, and
+// write is text that identifies a request that writes a document.
 func RunNetwork(t *testing.T, p *testserver.Proxy, write string, fresh func(t *testing.T) Opener) {
 	for name, f := range map[string]func(t *testing.T, p *testserver.Proxy, write string, open Opener){
 		"a server that hangs holds nobody up":        testHanging,
@@ -30,14 +31,15 @@ func RunNetwork(t *testing.T, p *testserver.Proxy, write string, fresh func(t *t
 	SparesConnections(t, p, fresh(t))
 }
 
-// Reconnects is the part of RunNetwork that also fits a store with a protocol of its own.
+// Reconnects runs the subset of [RunNetwork] that also applies to stores with a custom protocol.
 func Reconnects(t *testing.T, p *testserver.Proxy, write string, open Opener) {
 	testLostAnswer(t, p, write, open)
 	testIdle(t, p, write, open)
 	SparesConnections(t, p, open)
 }
 
-// testHanging is CON-01: the server accepts connections and says nothing.
+// testHanging checks that calls honour their deadlines if the server accepts connections but never
+// responds.
 func testHanging(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	used, unused := opened(t, open), opened(t, open)
 	it := put(t, used, "k/x", "", "1")
@@ -59,7 +61,8 @@ func testHanging(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	}
 }
 
-// testGone also tests that no secret and no second line is in the message.
+// testGone checks that a refused connection causes a temporary error with a remedy and a one-line
+// message.
 func testGone(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	s := opened(t, open)
 	p.Refuse()
@@ -70,7 +73,8 @@ func testGone(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	}
 }
 
-// testLostAnswer is CON-02.
+// testLostAnswer checks that a retried Acquire recognises its own lease after the response was
+// lost.
 func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener) {
 	b := lease.New(open(), backends.Options{})
 	defer b.Close()
@@ -95,7 +99,7 @@ func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener
 	}
 }
 
-// testIdle is CON-07.
+// testIdle checks that renewals succeed after the server has closed the idle connections.
 func testIdle(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	l := Acquire(t, opened(t, open), "idle")
 	for range 10 {
@@ -124,7 +128,7 @@ func testExchanges(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	take := func(from backends.Backend) func() error {
 		return func() (err error) { l, err = from.Acquire(t.Context(), Request("k")); return err }
 	}
-	if err := take(a)(); err != nil { // a store may test its server before the first lease of all
+	if err := take(a)(); err != nil { // a store may probe its server before the first lease
 		t.Fatal(err)
 	}
 	release := func() error { return l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}) }
@@ -134,8 +138,10 @@ func testExchanges(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 
 	store := open()
 	defer store.Close()
-	read := 0     // of a key with the pauses of many keys: 2 exchanges if the store reads one document after the other
-	for range 2 { // the first may log in
+	// read is the number of round trips needed to load a key and the pause rules: 2 if the store
+	// reads documents sequentially, and otherwise 1.
+	read := 0
+	for range 2 { // the first Load may also authenticate
 		before := p.Requests()
 		if _, _, err := store.Load(t.Context(), "k/k", "p/all"); err != nil {
 			t.Fatal(err)

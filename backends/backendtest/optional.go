@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
-// testPages has names whose order differs between bytes, a language's collation and a walk through folders.
+// testPages uses names that sort differently in byte order, locale collation and directory
+// traversal order.
 func testPages(t *testing.T, open Opener) {
 	a, b := opened(t, open), opened(t, open)
 	all := []string{"k/A", "k/a", "k/a-b", "k/a_", "k/ab", "k/~2F", "s/K/1", "s/k-/1", "s/k/1", "s/k/10", "s/k/2", "s/k2/1"}
@@ -56,7 +57,7 @@ func testVersionsAlone(t *testing.T, open Opener) {
 		Versions(context.Context, ...string) ([]string, time.Time, error)
 	})
 	if !ok {
-		return // each poll reads all documents
+		return // polls read whole documents instead
 	}
 
 	long, empty := put(t, s, "k/x", "", "some\nlines that are longer than a version"), put(t, s, "k/a", "", "")
@@ -74,7 +75,7 @@ func testRemove(t *testing.T, open Opener) {
 	s := opened(t, open)
 	remover, ok := opened(t, open).(backends.Remover)
 	if !ok {
-		return // a forgotten key keeps a minimal document
+		return // a forgotten key leaves a placeholder document instead
 	}
 	first := put(t, s, "k/x", "", "same")
 	second := put(t, s, "k/x", first.Version, "same")
@@ -105,7 +106,8 @@ func testRemove(t *testing.T, open Opener) {
 	}
 }
 
-// testRemoveRace is forget beside a run that starts. A write that was confirmed must stay.
+// testRemoveRace races Remove against Swap, as when a key is forgotten while a run starts. An
+// acknowledged write must survive.
 func testRemoveRace(t *testing.T, open Opener) {
 	s := opened(t, open)
 	remover, ok := opened(t, open).(backends.Remover)
@@ -131,7 +133,7 @@ func testCreateIf(t *testing.T, open Opener) {
 	s := opened(t, open)
 	creator, ok := opened(t, open).(backends.Creator)
 	if !ok {
-		return // each key is read first
+		return // each key is read before it is created instead
 	}
 
 	absent := backends.Item{Name: "p/other"}
@@ -165,12 +167,13 @@ func testCreateIf(t *testing.T, open Opener) {
 	}
 }
 
-// testNext has a change that fits into any notification, one that does not, and one that was not meant for a waiter.
+// testNext makes three changes: one that fits into any notification, one that is too large, and one
+// that is not marked with notification.Awaited.
 func testNext(t *testing.T, open Opener) {
 	s := opened(t, open)
 	notifier, ok := opened(t, open).(backends.Notifier)
 	if !ok {
-		return // a waiter reads the document after each change
+		return // waiters read the document after each change instead
 	}
 
 	awaited := notification.Awaited(t.Context())
@@ -179,7 +182,7 @@ func testNext(t *testing.T, open Opener) {
 		var writer sync.WaitGroup
 		old := is
 		writer.Go(func() {
-			time.Sleep(50 * time.Millisecond) // it passes either way, but a watch has usually begun by then
+			time.Sleep(50 * time.Millisecond) // let the watch start; the test passes either way
 			is, _, _ = s.Swap(ctx, old.Name, old.Version, bytes.Repeat([]byte("'\\\n"), 1+i%2*3000))
 		})
 

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// testQueue has twenty waiters, and newcomers that try to get in between.
+// testQueue checks that waiters are served in order, and that a newcomer cannot overtake them.
 func testQueue(t *testing.T, open Opener) {
 	waiters := int32(20)
 	if testing.Short() {
@@ -78,7 +78,8 @@ func awaitLease(ctx context.Context, b backends.Backend, r backends.Request) (ba
 	}
 }
 
-// testStop asks when the holder has begun to look, and has renewed its lease meanwhile.
+// testStop requests a stop after the holder has started waiting for stop requests and has renewed
+// its lease.
 func testStop(t *testing.T, open Opener) {
 	if testing.Short() {
 		return
@@ -107,7 +108,8 @@ func testStop(t *testing.T, open Opener) {
 	Release(t, l)
 }
 
-// testForget checks that nothing of a key is left but, at most, its own document.
+// testForget checks that Forget removes all of a key's documents, except possibly its main
+// document.
 func testForget(t *testing.T, open Opener) {
 	s := opened(t, open)
 	past := lease.New(&future{Store: s, after: -time.Minute}, backends.Options{})
@@ -133,7 +135,7 @@ func testForget(t *testing.T, open Opener) {
 		left = append(left, names...)
 	}
 
-	// Without a conditional delete, ranges of ticks are only emptied.
+	// Without a conditional delete, documents with tick ranges are emptied instead of removed.
 	if items, _, err := s.Load(t.Context(), "t/k/00001"); err == nil && string(items[0].Data) == "\n" {
 		left = slices.DeleteFunc(left, func(name string) bool { return name == items[0].Name })
 	}

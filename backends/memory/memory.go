@@ -1,5 +1,6 @@
-// Package memory keeps documents in the memory of one process. It is the smallest store there is, so read it first if you want
-// to write another one. It is only offered to tests, since it keeps runs apart only inside one process.
+// Package memory implements an in-memory store. It is the smallest implementation of
+// [backends.Store], and the best starting point for writing a new one. It is intended only for
+// tests, because it provides mutual exclusion only within one process.
 package memory
 
 import (
@@ -13,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Store may be shared by several backends, each of which stands for a host.
+// Store is an in-memory [backends.Store]. Several backends can share a Store to simulate several
+// hosts.
 type Store struct {
 	now     func() time.Time
 	mu      sync.Mutex
@@ -22,7 +24,7 @@ type Store struct {
 	changed chan struct{} // closed at the next change
 }
 
-// New returns an empty store with this clock. nil stands for time.Now.
+// New returns an empty store that uses now as its clock, or time.Now if now is nil.
 func New(now func() time.Time) *Store {
 	if now == nil {
 		now = time.Now
@@ -30,14 +32,19 @@ func New(now func() time.Time) *Store {
 	return &Store{now: now, items: map[string]backends.Item{}, changed: make(chan struct{})}
 }
 
-// Open returns a new, empty store, whatever the URL says. With it, a program's tests need no server:
+// Open returns a new, empty store and ignores its arguments. It lets a program's tests run without
+// a server:
 //
 //	client, err := lock.Open(memory.Open, "memory://")
 func Open(*backends.URL, backends.Options) (backends.Store, error) { return New(nil), nil }
 
+// Name implements [backends.Store].
 func (s *Store) Name() string { return "memory:" }
+
+// Close does nothing, so the documents remain available to other users of s.
 func (s *Store) Close() error { return nil }
 
+// Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -49,6 +56,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return items, s.now(), ctx.Err()
 }
 
+// Swap implements [backends.Store]. Versions come from a store-wide counter, so they never repeat.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,13 +74,14 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return is, s.now(), nil
 }
 
-// change wakes the watchers.
+// change advances the version counter and wakes the watchers. The caller must hold mu.
 func (s *Store) change() {
 	s.changes++
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
+// List implements [backends.Store].
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -84,6 +93,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, ctx.Err()
 }
 
+// Delete implements [backends.Store].
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -94,7 +104,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	return ctx.Err()
 }
 
-// Watch implements backends.Watcher.
+// Watch implements [backends.Watcher].
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	for {
 		s.mu.Lock()
@@ -111,7 +121,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 	}
 }
 
-// ListFrom implements backends.Pager.
+// ListFrom implements [backends.Pager].
 func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	names, err := s.List(ctx, prefix)
 
@@ -120,7 +130,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 	return names[:min(len(names), limit)], err
 }
 
-// Remove implements backends.Remover.
+// Remove implements [backends.Remover].
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

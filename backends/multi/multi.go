@@ -1,6 +1,6 @@
-// Package multi holds a lease on several backends at once.
+// Package multi combines several backends, so that a lease is held on all of them.
 //
-// Deprecated: Take a lock from each store with package lock.
+// Deprecated: Use package lock to acquire a lock from each store.
 package multi
 
 import (
@@ -13,10 +13,11 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// New returns a backend that grants a lease if all of these do. It reports, pauses and resumes on the first one. Each
-// operation's context bounds it, so the duration is not used.
+// New returns a backend that grants a lease only if all the given backends do. Reports, pauses and
+// resumes use only the first backend. The duration is ignored, because each operation is bounded by
+// its context.
 //
-// Deprecated: Take a lock from each store with package lock.
+// Deprecated: Use package lock to acquire a lock from each store.
 func New(all []backends.Backend, _ time.Duration) backends.Backend {
 	if len(all) == 1 {
 		return all[0]
@@ -31,7 +32,7 @@ func New(all []backends.Backend, _ time.Duration) backends.Backend {
 	return combined{Basics: together, stores: together}
 }
 
-// combined hides the abilities that would reach only the first backend.
+// combined hides the optional interfaces that would reach only the first backend.
 type combined struct {
 	core.Basics
 	stores core.Backend
@@ -51,8 +52,8 @@ func (c combined) Probe(ctx context.Context, r backends.Request) error {
 
 func (c combined) LastSeen(r backends.Request) *backends.HeldError { return c.stores.LastSeen(r) }
 
-// foreign is a backend that a program may have written itself. It gets the abilities that taking a lease needs, and
-// [combined] hides the others.
+// foreign adapts a backend that may be implemented outside lockrun. It implements only the optional
+// methods needed to acquire a lease, and [combined] hides the others.
 type foreign struct {
 	backends.Backend
 	core.Abilities
@@ -122,7 +123,7 @@ func (l foreignLease) StopRequested(ctx context.Context) bool {
 	return ok && checker.StopRequested(ctx)
 }
 
-// Report can only release the lease, and so fails once that has run out.
+// Report can only call Release, so it fails once the lease has expired.
 func (l foreignLease) Report(ctx context.Context, end backends.End, _ time.Duration) (core.Receipt, error) {
 	return core.Receipt{}, l.Release(ctx, end)
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// Open does not use the network. It takes o.Password if the URL has no password.
+// Open returns a backend for the MySQL or MariaDB server in u, without using the network. It uses
+// o.Password if the URL has no password.
 //
 // Deprecated: Pass the store of sqldb.Open to lease.New.
 func Open(_ context.Context, u *backends.URL, o backends.Options) (backends.Backend, error) {

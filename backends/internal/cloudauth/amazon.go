@@ -9,9 +9,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// What a store has to know about AWS without linking its SDK.
+// AWS definitions that stores can use without linking the AWS SDK.
 
-// AWSService is where one of AWS's services is, and the login to it.
+// AWSService holds the endpoint and credentials of an AWS service.
 type AWSService struct {
 	Endpoint  string
 	Region    string
@@ -20,7 +20,7 @@ type AWSService struct {
 	Login     backends.Login
 }
 
-// Partition is a group of regions with domains of its own. The SDK does not export them.
+// Partition is a group of AWS regions with its own DNS domains. The SDK does not export this data.
 type Partition struct{ regions, Name, Domain, DualStack string }
 
 var partitions = []Partition{
@@ -40,7 +40,8 @@ func PartitionOf(region string) Partition {
 	return partitions[i]
 }
 
-// EscapeAWS escapes a path. AWS only leaves letters, digits and -_.~/ as they are.
+// EscapeAWS percent-encodes a path as AWS requires, leaving only letters, digits and -_.~/
+// unescaped.
 func EscapeAWS(path string) string {
 	return strings.NewReplacer("+", "%20", "%2F", "/").Replace(url.QueryEscape(path))
 }

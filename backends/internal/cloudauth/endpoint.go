@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Host returns the host and port of an endpoint, which have no secrets. It returns "" if that is not an HTTP URL.
+// Host returns an endpoint's host and port, which contain no secrets, or "" if the endpoint is not
+// an HTTP or HTTPS URL.
 func Host(endpoint string) string {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" {
@@ -16,13 +17,14 @@ func Host(endpoint string) string {
 	return u.Host
 }
 
-// IsVendor reports whether an endpoint is a service of AWS, Google or Azure, and not an emulator or a clone.
+// IsVendor reports whether an endpoint belongs to AWS, Google or Azure, rather than to an emulator
+// or a compatible server.
 func IsVendor(endpoint string) bool {
 	host := strings.TrimSuffix(Host(endpoint), ":443")
 	within := func(domain string) bool { return strings.HasSuffix(host, "."+domain) }
 
 	if slices.ContainsFunc(partitions, func(p Partition) bool { return within(p.Domain) || within(p.DualStack) }) {
-		// Customers' machines and load balancers have names in these domains too.
+		// Customers' instances and load balancers also have names in these domains.
 		return !strings.Contains(host, ".elb.") && !strings.Contains(host, ".compute")
 	}
 

@@ -12,16 +12,17 @@ import (
 
 const (
 	RenewEarly = 225 * time.Second // how long before their expiry credentials are renewed
-	renewPause = 15 * time.Second  // between renewals, since a source may return the same credentials again
-	retryPause = time.Second       // after a fetch that failed, or that followed a refusal
-	fetchLimit = 30 * time.Second  // for one fetch, unless the request that started it has more time
+	renewPause = 15 * time.Second  // between renewals, which may return the same credentials
+	retryPause = time.Second       // after a fetch that failed or followed a rejection
+	fetchLimit = 30 * time.Second  // per fetch, unless the triggering request has more time
 )
 
-// Source fetches credentials, and returns what signs with them. Both times are by the server's clock. The expiry is
-// zero if none is known.
+// Source fetches credentials and returns a function that signs requests with them. now and expiry
+// are on the server's clock, and expiry is zero if unknown.
 type Source func(ctx context.Context, now time.Time) (sign backends.Sign, expiry time.Time, err error)
 
-// login is a backends.Login. It renews in the background, so that a slow token service delays no heartbeat.
+// login implements backends.Login. It renews credentials in the background, so that a slow token
+// service does not delay heartbeats.
 type login struct {
 	name   string
 	source Source
@@ -32,10 +33,12 @@ type login struct {
 	last   *fetch
 }
 
-// NewLogin returns a login that gets its credentials from source. name is for messages: "the AWS login".
+// NewLogin returns a login that gets its credentials from source. name appears in messages, for
+// example "the AWS login".
 func NewLogin(name string, source Source) backends.Login { return &login{name: name, source: source} }
 
-// WithFile lets the messages of a store name the file that a login comes from. file returns "" if there is none.
+// WithFile wraps l so that authentication errors name the credentials file. file returns that
+// file's path, or "" if there is none.
 func WithFile(l backends.Login, file func() string) backends.Login {
 	return fromFile{Login: l, file: file}
 }
@@ -45,10 +48,10 @@ type fromFile struct {
 	file func() string
 }
 
-// File is what backends.HTTP looks for.
+// File returns the credentials file. backends.HTTP calls it through an optional interface.
 func (f fromFile) File() string { return f.file() }
 
-// fetch is one call of a source. All requests that need it share it.
+// fetch is one call of a Source, shared by all requests that need its result.
 type fetch struct {
 	afterRefusal bool
 	trace        dial.Trace
@@ -58,7 +61,7 @@ type fetch struct {
 	err          error
 }
 
-// recent reports whether f still runs, or has ended within d.
+// recent reports whether f is still running or ended less than d ago.
 func (f *fetch) recent(d time.Duration) bool {
 	return f != nil && (f.ended.IsZero() || time.Since(f.ended) < d)
 }
@@ -78,7 +81,8 @@ func (l *login) Sign(r *http.Request, body []byte, now time.Time) error {
 	return sign(r, body, now)
 }
 
-// renewIfDue returns the fetch to wait for, or nil while the credentials at hand are good.
+// renewIfDue starts a fetch if the credentials are missing or about to expire. It returns the fetch
+// to wait for, or nil if the current credentials are still valid.
 func (l *login) renewIfDue(ctx context.Context, now time.Time) *fetch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -114,7 +118,8 @@ func (l *login) Refresh(ctx context.Context, now time.Time) error {
 	return l.await(ctx, f)
 }
 
-// start begins a fetch that outlives the request, so that the next try finds its result. The caller holds mu.
+// start begins a fetch that outlives the request, so that a retry can use its result. The caller
+// must hold mu.
 func (l *login) start(request context.Context, now time.Time) {
 	limit := fetchLimit
 	if deadline, ok := request.Deadline(); ok {
@@ -164,7 +169,8 @@ func (l *login) tooSlow(ctx context.Context, f *fetch) error {
 	}
 }
 
-// Close waits a moment, so that a stuck credential program is killed before lockrun exits.
+// Close cancels any fetch and waits briefly, so that a stuck credential program is killed before
+// lockrun exits.
 func (l *login) Close() {
 	l.mu.Lock()
 	f := l.last
@@ -180,7 +186,7 @@ func (l *login) Close() {
 	}
 }
 
-// WithHeaders signs requests with those of the headers that have a value.
+// WithHeaders returns a signer that sets the given headers, except those with empty values.
 func WithHeaders(headers map[string]string) backends.Sign {
 	return func(r *http.Request, _ []byte, _ time.Time) error {
 		for name, value := range headers {
@@ -193,7 +199,8 @@ func WithHeaders(headers map[string]string) backends.Sign {
 	}
 }
 
-// ByServerClock converts an expiry that a library has dated by this host's clock.
+// ByServerClock converts expiry from the local clock to the server's clock, whose current time is
+// now.
 func ByServerClock(expiry, now time.Time) time.Time {
 	if expiry.IsZero() {
 		return expiry

@@ -1,5 +1,6 @@
-// Package deleteprobe finds out whether a server honours the condition of a delete. Several emulators and S3 clones
-// accept one and ignore it, and would delete a lease that somebody has just taken.
+// Package deleteprobe tests whether a server honours conditional deletes. Several emulators and
+// S3-compatible servers silently ignore the condition, and would delete a lease that has just been
+// acquired.
 package deleteprobe
 
 import (
@@ -11,12 +12,16 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Remover is a backends.Remover that first tries the server out on a document of its own.
+// Remover is a backends.Remover that probes the server with a scratch document before its first
+// delete.
 type Remover struct {
-	Store  backends.Store
-	Send   func(ctx context.Context, name, version string) error // Remove without the proof
-	Prefix string                                                // of the trial document's name
-	Never  string                                                // a version that no document has
+	Store backends.Store
+
+	// Send performs a conditional delete without probing.
+	Send func(ctx context.Context, name, version string) error
+
+	Prefix string // name prefix of the scratch document
+	Never  string // a version that no document has
 
 	honoured, ignored atomic.Bool
 }
@@ -38,7 +43,7 @@ func (r *Remover) Remove(ctx context.Context, name, version string) error {
 		r.honoured.Store(true)
 	}
 
-	if version == "" { // which would be no condition at all
+	if version == "" { // an empty version would make the delete unconditional
 		version = r.Never
 	}
 
@@ -49,12 +54,12 @@ func (r *Remover) prove(ctx context.Context) (err error) {
 	name := r.Prefix + rand.Text()
 	defer func() {
 		if err != nil {
-			_ = r.Store.Delete(ctx, name) // nobody reads it if it stays
+			_ = r.Store.Delete(ctx, name) // a leftover scratch document is harmless
 		}
 	}()
 
 	trial, _, err := r.Store.Swap(ctx, name, "", []byte("trial"))
-	if err != nil && !errors.Is(err, backends.ErrConflict) { // a repeated request conflicts with itself
+	if err != nil && !errors.Is(err, backends.ErrConflict) { // a retried request conflicts with itself
 		return err
 	}
 
@@ -68,7 +73,7 @@ func (r *Remover) prove(ctx context.Context) (err error) {
 		return unexpected(err)
 	}
 
-	// A run that read the document before its removal must not bring it back.
+	// A write based on the version from before the delete must not recreate the document.
 	_, _, err = r.Store.Swap(ctx, name, trial.Version, []byte("trial"))
 	if !errors.Is(err, backends.ErrConflict) {
 		return unexpected(err)
@@ -77,7 +82,8 @@ func (r *Remover) prove(ctx context.Context) (err error) {
 	return nil
 }
 
-// unexpected tells a definite wrong answer from an unknown one.
+// unexpected maps a definite but wrong result of the probe to errors.ErrUnsupported. It returns an
+// inconclusive error unchanged.
 func unexpected(err error) error {
 	if err == nil || errors.Is(err, backends.ErrConflict) {
 		return errors.ErrUnsupported
@@ -86,7 +92,8 @@ func unexpected(err error) error {
 	return err
 }
 
-// Refused returns the result of a Remove that the server refused. Servers refuse it for a missing document too.
+// Refused returns the result of a Remove whose condition failed. It returns nil if the document is
+// missing, because servers also fail the condition in that case.
 func Refused(ctx context.Context, s backends.Store, name string) error {
 	found, _, err := backends.Conflict(ctx, s, name)
 	if errors.Is(err, backends.ErrConflict) && found.Version == "" {

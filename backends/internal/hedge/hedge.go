@@ -1,4 +1,5 @@
-// Package hedge finds a server of a cluster that answers, without waiting for one that hangs.
+// Package hedge sends hedged requests to the servers of a cluster, so that a hanging server does
+// not block the caller.
 package hedge
 
 import (
@@ -9,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// headStart is how long a server is asked alone. A healthy one answers sooner, so the others see no extra load.
+// headStart is the delay before the next server is tried. A healthy server responds sooner, so the
+// others get no extra load.
 const headStart = 250 * time.Millisecond
 
 type outcome[T any] struct {
@@ -17,10 +19,11 @@ type outcome[T any] struct {
 	err   error
 }
 
-// First calls try for 0 to n-1, and returns the first success. The next try begins when one has failed, or has had its head
-// start. Tries must end with their context, which ends when First returns. Later successes go to discard.
+// First calls try for servers 0 to n-1, and returns the first successful result. It starts the next
+// call when a call fails or headStart has passed. Each call must honour its context, which is
+// cancelled when First returns. Results that arrive later are passed to discard.
 //
-// If all fail, the error is the one that says most.
+// If all calls fail, First returns the most informative error.
 func First[T any](ctx context.Context, n int, try func(context.Context, int) (T, error), discard func(T)) (T, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -65,7 +68,7 @@ func First[T any](ctx context.Context, n int, try func(context.Context, int) (T,
 	return failure.value, failure.err
 }
 
-// weight is how much an error tells its reader.
+// weight ranks errors by how informative they are.
 func weight(err error) int {
 	switch {
 	case err == nil:
@@ -79,7 +82,8 @@ func weight(err error) int {
 	return 2
 }
 
-// Patience is how long to wait for one server, so that time remains for another: half of timeout, or of what ctx has left.
+// AttemptTimeout returns how long to wait for one server, so that time remains to try another. That
+// is half of timeout or half of ctx's remaining time, whichever is less.
 func Patience(ctx context.Context, timeout time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))

@@ -1,4 +1,4 @@
-// Package listing pages through names in byte order, on servers that sort the slash elsewhere.
+// Package listing provides pagination in byte order for servers that sort "/" differently.
 package listing
 
 import (
@@ -7,14 +7,16 @@ import (
 	"strings"
 )
 
-// Pager is a backends.Pager. It takes a page in the server's order, and adds what that order put outside the page.
+// Pager implements backends.Pager. It reads a page in the server's order, and then adds the names
+// that belong on that page in byte order.
 type Pager struct {
-	// Scan reads on from after in the server's order, until it has at least limit names whose bytes are greater.
-	// after is "" or begins with prefix.
+	// Scan lists names in the server's order, starting at after, until it has at least limit names
+	// that are greater than after in byte order. after is "" or begins with prefix.
 	Scan func(ctx context.Context, prefix, after string, limit int) ([]string, error)
 
-	// Misplaced returns the prefixes of names that are greater than after but listed before it, and of those that are
-	// less than last but listed behind it. Each is longer than prefix. last is "" if the scan reached the end.
+	// Misplaced returns the prefixes of the names that Scan may have missed: names greater than
+	// after that the server lists earlier, and names less than last that it lists later. Each
+	// result is longer than prefix. last is "" if the scan reached the end.
 	Misplaced func(ctx context.Context, prefix, after, last string) ([]string, error)
 }
 
@@ -64,7 +66,9 @@ func smallest(names []string, n int) []string {
 	return names[:min(n, len(names))]
 }
 
-// Siblings cuts name at each of the characters at that follows prefix, and puts each of the characters to there.
+// Siblings finds each position in name, after prefix, whose character is in the set at. For each,
+// it returns name up to that position followed by each character in the set to. For example,
+// Siblings("k/", "k/a-b", "-", "/") returns "k/a/".
 func Siblings(prefix, name, at, to string) (prefixes []string) {
 	for i := len(prefix); i < len(name); i++ {
 		if strings.IndexByte(at, name[i]) < 0 {

@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// NameFile adds to a refused login the file that the URL's secret came from, if there is one.
+// NameFile annotates an authentication error with the file, if any, from which the URL's
+// credentials were read.
 func NameFile(u *backends.URL, refusal error) error {
 	file := cmp.Or(u.Param("credentials"), secret.OriginOf(u).File)
 	if !u.HasPassword {
@@ -19,7 +20,7 @@ func NameFile(u *backends.URL, refusal error) error {
 	return From(file, refusal)
 }
 
-// From adds the name of a file to a refused login.
+// From annotates an authentication error with the name of the credentials file.
 func From(file string, refusal error) error {
 	if refusal == nil || file == "" {
 		return refusal

@@ -1,7 +1,8 @@
 // Package logins decides which password a store sends, and when.
 //
-// A run asks a failing store about once a second, on any number of connections. But servers lock an account after a few wrong
-// passwords. So all logins of a store pass one [Gate], which repeats the server's refusal until the password changes.
+// A run retries a failing store about once a second, on any number of connections, but servers lock
+// an account after a few wrong passwords. All of a store's authentication attempts therefore go
+// through one [Gate], which caches a rejection and throttles retries until the password changes.
 package logins
 
 import (
@@ -17,42 +18,45 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// patience is how long a login waits for the result of the one before it, whose connection may be dead.
+// maxLoginWait is how long an attempt waits for the result of the previous attempt, whose
+// connection may be dead.
 const patience = time.Second
 
-// Gate has what the servers of one account have said about its passwords. It is safe for concurrent use.
+// Gate tracks which of an account's passwords the servers have accepted and rejected. It is safe
+// for concurrent use.
 type Gate struct {
 	url *backends.URL
 
 	mu       sync.Mutex
 	refusals map[credentials]*refusal
-	fallback *secret.Login       // was accepted last, or was there at the start; nil once it is refused
+	fallback *secret.Login       // the last accepted or initial login; nil once rejected
 	underWay map[string]*attempt // by server
 }
 
-// credentials are all that a server may judge at a login.
+// credentials holds everything that can affect whether authentication succeeds.
 type credentials struct {
 	secret.Login
-	files [sha256.Size]byte // the client's certificate, and the keys of NATS
+	files [sha256.Size]byte // hash of the client certificate and NATS credentials files
 }
 
-// refusal is what is known about credentials that were refused.
+// refusal holds the last error and the retry throttle for rejected credentials.
 type refusal struct {
 	err      error
 	throttle backoff.Throttle
 }
 
-// attempt is a login that others wait for.
+// attempt is an authentication attempt that other connections wait for.
 type attempt struct {
 	done     chan struct{}
 	accepted bool
 }
 
-// New returns the gate for the login of a URL.
+// New returns the gate for the account in u.
 func New(u *backends.URL) *Gate { return ForServer(u, "") }
 
-// ForServer is New for a store whose servers each have their own users. A store that is opened again from the same URL gets
-// the same gate, so that a second instance does not send a rejected password more often.
+// ForServer is like [New], but for a store whose servers have separate accounts. Reopening a store
+// from the same URL yields the same gate, so that a second instance does not send a rejected
+// password more often.
 func ForServer(u *backends.URL, server string) *Gate {
 	g := &Gate{url: u, refusals: map[credentials]*refusal{}, underWay: map[string]*attempt{}}
 	if u.Password != "" {
@@ -66,7 +70,7 @@ func ForServer(u *backends.URL, server string) *Gate {
 	return g
 }
 
-// Current returns the login of a URL as its files have it now.
+// Current returns the user name and password for u, rereading any file that they came from.
 func Current(u *backends.URL) secret.Login {
 	if read := secret.OriginOf(u).Read; read != nil {
 		if now, found := read(); found {
@@ -77,16 +81,19 @@ func Current(u *backends.URL) secret.Login {
 	return secret.Login{User: u.User, Password: u.CurrentPassword()}
 }
 
-// Do calls send with the current login, unless that was refused a short while ago. send logs in to the server, and returns
-// a backends.ErrLogin if it is refused.
+// Do calls send with the current credentials, unless they were recently rejected. send
+// authenticates with the server, and returns an error that matches backends.ErrLogin if it is
+// rejected.
 //
-// A host may get a new password before the server does. So after a refusal, send is called again with the password that has
-// worked so far. That one is then used until it is refused too.
+// A host may receive a new password before the server does. After a rejection, Do therefore calls
+// send again with the last working password, and keeps using that password until it is rejected
+// too.
 func (g *Gate) Do(ctx context.Context, server string, send func(secret.Login) error) error {
 	return g.DoWith(ctx, server, Current(g.url), send)
 }
 
-// DoWith is Do for a store that has more sources of a password than its URL.
+// DoWith is like [Gate.Do], but takes the current credentials from the caller, for stores with
+// password sources other than the URL.
 func (g *Gate) DoWith(ctx context.Context, server string, current secret.Login, send func(secret.Login) error) (err error) {
 	mine, err := g.takeTurn(ctx, server)
 	if err != nil {
@@ -110,7 +117,8 @@ func (g *Gate) DoWith(ctx context.Context, server string, current secret.Login, 
 		if err == nil {
 			return nil
 		}
-		if first && chosen != wanted { // the old password has stopped working, so the server may have the new one now
+		// The old password has stopped working, so the server may now accept the new password.
+		if first && chosen != wanted {
 			g.advanceSecondTry(wanted)
 		}
 	}
@@ -121,7 +129,7 @@ func (g *Gate) fingerprint() [sha256.Size]byte {
 	return sha256.Sum256(append(certificate, keys...))
 }
 
-// choose returns what to send, or else the refusal to repeat.
+// choose returns the credentials to send or, while retries are throttled, the cached rejection.
 func (g *Gate) choose(ctx context.Context, wanted credentials) (credentials, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -139,7 +147,7 @@ func (g *Gate) choose(ctx context.Context, wanted credentials) (credentials, err
 	return wanted, nil
 }
 
-// note notes the server's answer to what was sent: nil, or a refusal.
+// recordResult records whether the server accepted sent. answer is nil or the rejection.
 func (g *Gate) note(sent credentials, answer error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -172,8 +180,8 @@ func (g *Gate) advanceSecondTry(c credentials) {
 	}
 }
 
-// takeTurn lets one login to a server go first, so that ten new connections do not all send a wrong password. If it is accepted,
-// those that have waited follow together.
+// takeTurn serialises authentication attempts to a server, so that many new connections do not all
+// send a wrong password. Once an attempt succeeds, those waiting for it proceed concurrently.
 func (g *Gate) takeTurn(ctx context.Context, server string) (*attempt, error) {
 	mine := &attempt{done: make(chan struct{})}
 

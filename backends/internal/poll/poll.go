@@ -1,4 +1,5 @@
-// Package poll stands in for a server's notifications on connections that get none.
+// Package poll implements watches by polling, for connections without notifications, and limits the
+// cost of watches.
 package poll
 
 import (
@@ -8,8 +9,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// While calls unchanged until it returns false or fails, or ctx ends. It asks often at first, for a quick handover, and later
-// once a second, since a holder watches for as long as its job runs.
+// While calls unchanged until it returns false or an error, or until ctx is done. It polls
+// frequently at first, for a quick handover, and slows to once a second, because a holder watches
+// for as long as its job runs.
 func While(ctx context.Context, unchanged func() (bool, error)) error {
 	began := time.Now()
 

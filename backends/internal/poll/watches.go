@@ -9,10 +9,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// OwnConnections is how many of a store's connections may be busy with watches.
+// OwnConnections is the number of a store's connections that watches may occupy.
 const OwnConnections = 2
 
-// ForRequests returns how many of backends.Options.Connections remain beside those for watches.
+// ForRequests returns how much of the limit backends.Options.Connections remains after reserving
+// connections for watches. 0 stays 0.
 func ForRequests(connections int) int {
 	if connections == 0 {
 		return 0
@@ -21,22 +22,24 @@ func ForRequests(connections int) int {
 	return max(connections-OwnConnections, 1)
 }
 
-// ErrTooMany means that a watch was not begun. Package lease polls after any error of a watch.
+// ErrTooMany means that a watch was rejected because of Watches.Limit. Package lease then falls
+// back to polling, as after any watch error.
 var ErrTooMany = errors.New("cannot watch the store for changes: the limit on concurrent watches was reached")
 
-// Watches bounds the watches that cost the server a connection or a consumer each. If they keep failing, as on a full
-// server, they are tried less and less often.
+// Watches limits concurrent watches that each cost the server a connection or a consumer. It backs
+// off exponentially if they keep failing, for example on a server at its connection limit.
 type Watches struct {
 	Limit int // 0 means OwnConnections
 
 	mu      sync.Mutex
 	active  int
-	failure error // of the last watch
+	failure error // error of the last failed watch
 	pause   time.Duration
-	quiet   time.Time // no watch begins before
+	quiet   time.Time // no watch starts before this time
 }
 
-// Do calls watch, unless it is better to poll.
+// Do calls watch. If the limit is reached or watches are backing off, it returns an error instead,
+// so that the caller polls.
 func (w *Watches) Do(ctx context.Context, watch func() error) (err error) {
 	if err := w.begin(); err != nil {
 		return err
@@ -80,8 +83,9 @@ func (w *Watches) end(ctx context.Context, err error) {
 	w.pause = min(max(2*w.pause, time.Second), 16*time.Second)
 }
 
-// Look sends a request for a watch, on a connection that renewals need too. It returns when ctx ends, but lets the request
-// go on for up to timeout: a watch ends at any moment, and to cut off a request would break the connection.
+// SendDetached sends a request for a watch on a connection shared with renewals. It returns when
+// ctx is done, but lets the request continue for up to timeout, because a watch can be cancelled at
+// any time and aborting the request would break the connection.
 func Look[T any](ctx context.Context, timeout time.Duration, send func(context.Context) (T, error)) (T, error) {
 	type answer struct {
 		value T
@@ -107,7 +111,7 @@ func Look[T any](ctx context.Context, timeout time.Duration, send func(context.C
 	}
 }
 
-// Load is Look for one document.
+// Load reads one document using [SendDetached].
 func Load(ctx context.Context, timeout time.Duration, s backends.Store, name string) (backends.Item, error) {
 	return Look(ctx, timeout, func(ctx context.Context) (backends.Item, error) {
 		items, _, err := s.Load(ctx, name)

@@ -1,5 +1,6 @@
-// Package scheme keeps a store from opening another store's URL. The command chooses the store by the scheme, but a Go program
-// names both, and would speak the wrong protocol to its server.
+// Package scheme prevents a store from opening another store's URL. The lockrun command selects the
+// store by the URL's scheme, but a Go program passes both, and a mismatch would send the wrong
+// protocol to the server.
 package scheme
 
 import (
@@ -9,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// packages has the package that opens each scheme.
+// packages maps each scheme to the package that opens it.
 var packages = map[string]string{
 	"sqlite": "sqlite", "memory": "memory",
 	"redis": "redis", "rediss": "redis",
@@ -20,8 +21,8 @@ var packages = map[string]string{
 	"kafka": "kafka", "kubernetes": "kubernetes", "zookeeper": "zookeeper",
 }
 
-// Check returns a *backends.UsageError if the URL is for another package than the named one. A scheme that no store has, like
-// valkey, passes: programs may rely on that.
+// Check returns a *backends.UsageError if the URL's scheme belongs to a package other than opener.
+// It accepts schemes that belong to no package, such as valkey, because programs may rely on that.
 func Check(u *backends.URL, opener string) error {
 	base, kind, _ := strings.Cut(u.Scheme, "+")
 

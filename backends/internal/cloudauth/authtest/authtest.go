@@ -1,4 +1,4 @@
-// Package authtest has what the tests of all logins share.
+// Package authtest provides test helpers for the cloudauth packages.
 package authtest
 
 import (
@@ -17,10 +17,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// ServerTime is far from this host's.
+// ServerTime is a server time that differs greatly from the local time.
 var ServerTime = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// Signed returns a request with credentials. It gives up soon only if the server is meant to be silent.
+// Signed returns a request signed by l, and closes l. If silent is true, the token service is
+// expected to hang, so the timeout is short.
 func Signed(t *testing.T, l backends.Login, silent bool) (*http.Request, error) {
 	defer l.Close()
 
@@ -47,7 +48,8 @@ func Signs(t *testing.T, l backends.Login, pattern string) {
 	Matches(t, fmt.Sprint(r.URL, r.Header), pattern)
 }
 
-// Matches also checks that the text is one line, without the tests' secret.
+// Matches checks that text matches pattern, is a single line, and does not contain the tests'
+// secret.
 func Matches(t *testing.T, text, pattern string) {
 	t.Helper()
 	t.Log(text)
@@ -57,7 +59,7 @@ func Matches(t *testing.T, text, pattern string) {
 	}
 }
 
-// Setenv takes words like NAME=value.
+// Setenv sets environment variables from space-separated NAME=value pairs.
 func Setenv(t *testing.T, variables string) {
 	for variable := range strings.FieldsSeq(variables) {
 		name, value, _ := strings.Cut(variable, "=")
@@ -65,14 +67,15 @@ func Setenv(t *testing.T, variables string) {
 	}
 }
 
-// File returns a new file with this text.
+// File writes text to a temporary file and returns its path.
 func File(t *testing.T, text string) string { return Put(t, filepath.Join(t.TempDir(), "file"), text) }
 
-// Answering is a server that says this, whatever it is asked. With status 0 it stays silent.
+// Answering starts a server that responds to every request with status and text. If status is 0, it
+// never responds.
 func Answering(t *testing.T, status int, text string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if status == 0 {
-			_, _ = io.Copy(io.Discard, r.Body) // else nobody notices that the client has gone
+			_, _ = io.Copy(io.Discard, r.Body) // net/http detects a disconnect only after the body is read
 			<-r.Context().Done()
 			return
 		}
@@ -86,7 +89,7 @@ func Answering(t *testing.T, status int, text string) *httptest.Server {
 	return s
 }
 
-// Put writes a file that can be run, and returns its name.
+// Put writes an executable file and returns its path.
 func Put(t *testing.T, file, text string) string {
 	t.Helper()
 	if err := os.WriteFile(file, []byte(text), 0o700); err != nil {
@@ -95,7 +98,8 @@ func Put(t *testing.T, file, text string) string {
 	return file
 }
 
-// SendNow returns the credentials of a request with the default timeout, or its error.
+// SendNow signs a request within the default timeout, and returns its Authorization header or the
+// error message.
 func SendNow(t *testing.T, l backends.Login) string {
 	ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
 	defer cancel()

@@ -1,4 +1,4 @@
-// Package awsauth logs in to AWS.
+// Package awsauth provides AWS authentication.
 package awsauth
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// AWS finds the service "s3" or "dynamodb" from the URL, else the environment, else the profile. It does not use the
-// network.
+// AWS configures the service "s3" or "dynamodb" from the URL, the environment and the AWS profile,
+// in that order of precedence. It does not use the network.
 func AWS(u *backends.URL, service string) (s cloudauth.AWSService, err error) {
 	settings, err := readAWSSettings()
 	if err != nil {
@@ -45,19 +45,19 @@ func AWS(u *backends.URL, service string) (s cloudauth.AWSService, err error) {
 
 	s.TLS, err = u.TLS()
 	if err == nil && s.TLS.RootCAs == nil && settings.bundle != nil {
-		s.TLS.RootCAs, _ = settings.roots() // a request reports the error
+		s.TLS.RootCAs, _ = settings.roots() // each request reports the error
 		secret.Trust(s.TLS, settings.roots)
 	}
 
 	return s, err
 }
 
-// awsSettings are AWS's variables, and the profile that they choose.
+// awsSettings holds the AWS environment variables and the profile that they select.
 type awsSettings struct {
 	env                           config.EnvConfig
 	profile                       config.SharedConfig
 	configFiles, credentialsFiles []string
-	bundle                        *secret.Roots // nil for the system's
+	bundle                        *secret.Roots // CA bundle; nil for the system's
 }
 
 func readAWSSettings() (s awsSettings, err error) {
@@ -66,7 +66,8 @@ func readAWSSettings() (s awsSettings, err error) {
 		return s, cloudauth.Mistake(err.Error(), "correct the environment variable")
 	}
 
-	// A variable that logs in needs no profile. The one that is named may be the job's.
+	// Ignore an unusable profile if the environment provides credentials, because the profile may
+	// be meant for the job.
 	err = s.readProfile()
 	if err != nil && os.Getenv("AWS_ACCESS_KEY_ID") == "" && s.env.WebIdentityTokenFilePath == "" {
 		return s, err
@@ -82,7 +83,7 @@ func readAWSSettings() (s awsSettings, err error) {
 	return s, nil
 }
 
-// roots returns the authorities to trust now, or nil for the system's.
+// roots returns the CA certificates that are currently trusted, or nil for the system's.
 func (s *awsSettings) roots() (*x509.CertPool, error) {
 	if s.bundle == nil {
 		return nil, nil
@@ -117,13 +118,14 @@ func (s *awsSettings) readProfile() (err error) {
 	return cloudauth.Mistake(fmt.Sprintf("the AWS profile %q cannot be used: %v", name, err), "correct "+files)
 }
 
-// endpoint returns the one that is set for a service, or "".
+// endpoint returns the custom endpoint that is configured for service, or "".
 func (s *awsSettings) endpoint(service string) string {
 	ctx := context.Background()
 	inEnv, _, _ := s.env.GetServiceBaseEndpoint(ctx, service)
 	inProfile, _, _ := s.profile.GetServiceBaseEndpoint(ctx, service)
 
-	// The variables count all the same. Hosts on older releases obey them, and must find the same lock.
+	// Honour the environment variables even if configured endpoints are to be ignored, because
+	// older releases honour them and all hosts must use the same store.
 	if aws.ToBool(cmp.Or(s.env.IgnoreConfiguredEndpoints, s.profile.IgnoreConfiguredEndpoints)) {
 		return cmp.Or(inEnv, s.env.BaseEndpoint)
 	}

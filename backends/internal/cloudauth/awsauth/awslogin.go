@@ -31,7 +31,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 )
 
-// awsLogin reads the settings at each fetch, since tools replace the session keys in a profile.
+// awsLogin rereads the settings for each fetch, because tools rotate the session keys in a profile.
 func awsLogin(service, region string) backends.Login {
 	var file atomic.Value
 	file.Store("")
@@ -63,7 +63,7 @@ func (s *awsSettings) fileOf(keys aws.Credentials) string {
 	return ""
 }
 
-// awsSigner expects paths that EscapeAWS has escaped.
+// awsSigner returns a Signature Version 4 signer. Paths must already be escaped with EscapeAWS.
 func awsSigner(keys aws.Credentials, service, region string) backends.Sign {
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 
@@ -77,8 +77,9 @@ func awsSigner(keys aws.Credentials, service, region string) backends.Sign {
 	}
 }
 
-// credentials follows the SDK's chain. The first two links are taken here, since the SDK would fail them for a profile
-// that they do not use.
+// credentials follows the SDK's credential chain. It handles access keys and web identity tokens
+// from the environment itself, because the SDK would fail on an invalid profile even though they do
+// not use it.
 func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Credentials, error) {
 	if id := os.Getenv("AWS_ACCESS_KEY_ID"); id != "" {
 		secret, token := s.env.Credentials.SecretAccessKey, s.env.Credentials.SessionToken
@@ -127,7 +128,7 @@ func (s *awsSettings) defaultChain(ctx context.Context, base aws.Config) (aws.Cr
 		config.WithSharedConfigFiles(s.configFiles),
 		config.WithSharedCredentialsFiles(s.credentialsFiles),
 		config.WithLogger(logging.Nop{}),                // stderr belongs to the job
-		config.WithDefaultsMode(aws.DefaultsModeLegacy), // "auto" would ask the metadata server
+		config.WithDefaultsMode(aws.DefaultsModeLegacy), // "auto" would query the metadata server
 		config.WithEndpointCredentialOptions(func(o *endpointcreds.Options) {
 			o.HTTPClient = base.HTTPClient
 			if file := os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); file != "" {
@@ -148,7 +149,7 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider, remedy stri
 	}
 
 	cause := strings.TrimPrefix(err.Error(), "failed to refresh cached credentials, ")
-	if errors.As(err, new(*os.PathError)) { // a token file
+	if errors.As(err, new(*os.PathError)) { // an unreadable token file
 		return keys, cloudauth.Mistake("AWS authentication failed: "+cause, remedy)
 	}
 
@@ -161,8 +162,9 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider, remedy stri
 	return keys, cloudauth.Failure("AWS authentication failed: "+cause, remedy, refused && !retried)
 }
 
-// processChain returns the provider of a profile whose roles begin with a credential_process, and nil for any other.
-// The SDK would give that program the job's stdin and stderr, and put its output into error messages.
+// processChain returns a provider if the profile's role chain starts with a credential_process, and
+// otherwise nil. It replaces the SDK's provider, which would give that program the job's stdin and
+// stderr, and would quote its output in error messages.
 func processChain(base aws.Config, profile *config.SharedConfig) aws.CredentialsProvider {
 	switch {
 	case profile.Source != nil:
@@ -183,10 +185,11 @@ func processChain(base aws.Config, profile *config.SharedConfig) aws.Credentials
 	})
 }
 
-// credentialProcess is a shell line that prints credentials.
+// credentialProcess is a shell command that prints credentials.
 type credentialProcess string
 
-// script lets a single program replace the shell. Killing only the shell would leave a stuck program behind.
+// script prefixes a simple command with exec, because a timeout would otherwise kill only the shell
+// and leave a stuck program behind.
 func (line credentialProcess) script() string {
 	program, _, _ := strings.Cut(string(line), " ")
 	if _, err := exec.LookPath(program); err != nil || strings.ContainsAny(string(line), ";&|\n") {

@@ -1,4 +1,4 @@
-// Package azureauth logs in to Azure Storage.
+// Package azureauth provides Azure Storage authentication.
 package azureauth
 
 import (
@@ -25,11 +25,12 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// azureVersion is the API version of requests that name none.
+// azureVersion is the API version for requests that do not specify one.
 const azureVersion = "2021-12-02"
 
-// Azure returns the login to a storage account, and where that account is if the environment names a place. Like
-// Azure's own programs, it looks for a connection string, a key or a SAS token, and then for an identity.
+// Azure returns the login for a storage account, and the account's endpoint if the environment
+// specifies it. Like Azure's own tools, it tries a connection string, an account key or a SAS
+// token, and then an Azure identity.
 func Azure(account string) (l backends.Login, endpoint string) {
 	fetch, endpoint := sourceOf(account)
 	return cloudauth.NewLogin("Azure authentication", fetch), endpoint
@@ -67,8 +68,9 @@ func sourceOf(account string) (fetch cloudauth.Source, endpoint string) {
 	return fetch, endpoint
 }
 
-// azureSettings returns the storage variables as the parts of a connection string. It skips those of another account,
-// which are the job's, and names that account.
+// azureSettings returns the AZURE_STORAGE environment variables as connection string fields. It
+// ignores variables for another account, which are meant for the job, and returns that account's
+// name as skipped.
 func azureSettings(account string) (settings map[string]string, skipped string) {
 	settings = map[string]string{}
 	for part := range strings.SplitSeq(os.Getenv("AZURE_STORAGE_CONNECTION_STRING"), ";") {
@@ -94,7 +96,7 @@ func azureSettings(account string) (settings map[string]string, skipped string) 
 	return settings, skipped
 }
 
-// versioned adds the API version, which each request has to name.
+// versioned wraps sign to add the API version header, which every request needs.
 func versioned(sign backends.Sign) backends.Sign {
 	return func(r *http.Request, body []byte, now time.Time) error {
 		r.Header.Set("X-Ms-Version", cmp.Or(r.Header.Get("X-Ms-Version"), azureVersion))
@@ -109,7 +111,7 @@ func accessSignature(text string) backends.Sign {
 	}
 }
 
-// sharedKey signs as Azure's "Authorize with Shared Key" describes it.
+// sharedKey signs requests as specified in Azure's "Authorize with Shared Key".
 func sharedKey(account string, key []byte) backends.Sign {
 	return func(r *http.Request, body []byte, now time.Time) error {
 		h, length := r.Header, ""
@@ -139,16 +141,18 @@ func sharedKey(account string, key []byte) backends.Sign {
 	}
 }
 
-// azureToken asks the library's chain. It builds a new one each time, so that a replaced certificate is read.
+// azureToken gets a token from the SDK's default credential chain. It builds a new chain each time,
+// to pick up a rotated certificate.
 func azureToken(ctx context.Context) (token string, expiry time.Time, err error) {
-	if err := secret.CheckSize(os.Getenv(unreadableFile())); err != nil { // the library reads without a limit
+	if err := secret.CheckSize(os.Getenv(unreadableFile())); err != nil { // the SDK has no size limit
 		return "", expiry, err
 	}
 
-	// Discovery would ask Microsoft about AZURE_AUTHORITY_HOST, which a private cloud cannot do.
+	// Instance discovery would contact Microsoft to validate AZURE_AUTHORITY_HOST, which is
+	// impossible in a private cloud.
 	options := azidentity.DefaultAzureCredentialOptions{DisableInstanceDiscovery: true}
 	options.Transport = &http.Client{Transport: cloudauth.Transport}
-	options.Retry.MaxRetries = -1 // the caller retries, and sooner
+	options.Retry.MaxRetries = -1 // the caller retries, with shorter delays
 
 	chain, err := azidentity.NewDefaultAzureCredential(&options)
 	if err != nil {
@@ -159,7 +163,7 @@ func azureToken(ctx context.Context) (token string, expiry time.Time, err error)
 	return got.Token, got.ExpiresOn, err
 }
 
-// azureFailure shortens the library's report, which has a paragraph for each link of the chain.
+// azureFailure condenses the SDK's error, which has a paragraph for each credential in the chain.
 func azureFailure(err error, skipped string) error {
 	remedy := "set AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY, assign a managed identity to the machine, or run az login"
 	if skipped != "" {
@@ -185,7 +189,7 @@ func azureFailure(err error, skipped string) error {
 		Message     string
 	}
 	body, _ := runtime.Payload(failed.RawResponse)
-	_ = json.Unmarshal(body, &said) // else the status is all that is known
+	_ = json.Unmarshal(body, &said) // on failure, report only the status
 
 	cause := "Azure authentication failed: " + failed.RawResponse.Status + " " + cmp.Or(said.Description, said.Message)
 	if file := cmp.Or(os.Getenv("AZURE_CLIENT_CERTIFICATE_PATH"), os.Getenv("AZURE_FEDERATED_TOKEN_FILE")); file != "" {
@@ -195,7 +199,8 @@ func azureFailure(err error, skipped string) error {
 	return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(failed.RawResponse.StatusCode))
 }
 
-// unreadableFile returns the variable of the library that names a file that cannot be read, or "". Its errors do not tell.
+// unreadableFile returns the name of an SDK environment variable that refers to an unreadable file,
+// or "". The SDK's errors do not identify this case.
 func unreadableFile() string {
 	for _, name := range []string{"AZURE_CLIENT_CERTIFICATE_PATH", "AZURE_FEDERATED_TOKEN_FILE"} {
 		if cloudauth.Unreadable(os.Getenv(name)) {

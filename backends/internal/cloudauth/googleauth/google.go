@@ -1,4 +1,4 @@
-// Package googleauth logs in to Google Cloud.
+// Package googleauth provides Google Cloud authentication.
 package googleauth
 
 import (
@@ -22,9 +22,12 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// Google adds a token for this scope. It is made with the credentials in file. If that is "", it looks for them like Google's
-// own programs: GOOGLE_APPLICATION_CREDENTIALS, then what gcloud auth application-default login wrote, then the metadata server.
-// quotaProject is billed for the requests; "" leaves that to the environment and the credentials.
+// Google returns a login that adds an OAuth token for scope, using the credentials in file. If file
+// is "", it follows Google's own tools and tries GOOGLE_APPLICATION_CREDENTIALS, the file written
+// by "gcloud auth application-default login", and then the metadata server.
+//
+// Requests are billed to quotaProject. If that is "", the environment or the credentials determine
+// the project.
 func Google(file, scope, quotaProject string) backends.Login {
 	fetch := func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
 		account, err := findGoogle(file)
@@ -102,14 +105,15 @@ func (a *googleAccount) token(ctx context.Context, scope string) (*oauth2.Token,
 	return c.TokenSource.Token()
 }
 
-// within ends requests with its context. Google's library sends some without any.
+// contextTransport applies its context to every request, because Google's library sends some
+// requests without a context.
 type within struct{ context.Context }
 
 func (w within) RoundTrip(r *http.Request) (*http.Response, error) {
 	return cloudauth.Transport.RoundTrip(r.WithContext(w))
 }
 
-// failed says in one line why there is no token.
+// failed converts a failure to obtain a token into a one-line error with a remedy.
 func (a *googleAccount) failed(err error) error {
 	var known *backends.Error
 	var refused *oauth2.RetrieveError
@@ -136,13 +140,14 @@ func (a *googleAccount) failed(err error) error {
 		return cloudauth.Mistake("the key in "+a.path+" cannot be used", "get a new key")
 	}
 
-	// The library has only text for a refused federation or impersonation.
+	// The library has no typed error for a rejected federation or impersonation, so parse the
+	// message.
 	var status int
 	_, rest, _ := strings.Cut(err.Error(), "status code ")
 	_, _ = fmt.Sscanf(rest, "%d", &status)
 
 	cause := fmt.Sprintf("cannot obtain a token for the credentials in %s: %v", a.path, err)
-	if strings.Contains(err.Error(), "credential file") { // the token that a federation begins with
+	if strings.Contains(err.Error(), "credential file") { // the federation's source token
 		return cloudauth.Mistake(cause, "check the file named by credential_source in the credentials")
 	}
 	if cloudauth.IsRefusal(status) {
@@ -152,7 +157,8 @@ func (a *googleAccount) failed(err error) error {
 	return cloudauth.Failure(cause, "to test the credentials, run gcloud auth application-default print-access-token as this user", false)
 }
 
-// machineToken asks the metadata server. Google's library would first find out whether there is one, which takes longer than ctx.
+// metadataToken requests a token directly from the metadata server. Google's library would first
+// probe for that server, which can outlast ctx.
 func machineToken(ctx context.Context) (*oauth2.Token, error) {
 	host := cmp.Or(os.Getenv("GCE_METADATA_HOST"), "169.254.169.254")
 	address := "http://" + host + "/computeMetadata/v1/instance/service-accounts/default/token"

@@ -15,13 +15,14 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// kubeconfig is one file of kubectl, or several that were merged.
+// kubeconfig holds the merged contents of one or more kubeconfig files.
 type kubeconfig struct {
 	Current                   string `yaml:"current-context"`
 	Contexts, Clusters, Users []kubeEntry
 }
 
-// kubeEntry is an element of one of those lists. readContext returns one that has all parts.
+// kubeEntry is a context, cluster or user in a kubeconfig. readContext returns an entry with all
+// three filled in.
 type kubeEntry struct {
 	Name    string
 	Context struct{ Cluster, User string }
@@ -59,8 +60,8 @@ type kubeUser struct {
 	AsExtra  map[string][]string `yaml:"as-user-extra"`
 }
 
-// readContext returns a context from a list of files, the current one for "". As in kubectl, some of the files may be
-// missing.
+// readContext returns the named context, or the current context if name is "", from a list of
+// kubeconfig files. As in kubectl, some of the files may be missing.
 func readContext(list, name string) (kubeEntry, error) {
 	var k kubeconfig
 	for _, file := range filepath.SplitList(list) {
@@ -85,9 +86,9 @@ func readContext(list, name string) (kubeEntry, error) {
 	return e, nil
 }
 
-// add appends the entries of a file. Paths in it are relative to its folder.
+// add appends the entries of file, and resolves their paths relative to the file's directory.
 func (k *kubeconfig) add(file string) error {
-	text, err := secret.ReadWithin(file, 64<<20, time.Minute) // it may embed the certificates of thousands of clusters
+	text, err := secret.ReadWithin(file, 64<<20, time.Minute) // it may embed thousands of clusters' certificates
 	if err != nil {
 		return err
 	}
@@ -105,7 +106,7 @@ func (k *kubeconfig) add(file string) error {
 	}
 	for _, e := range more.Users {
 		beside(file, &e.User.TokenFile, &e.User.CertFile, &e.User.KeyFile)
-		if strings.Contains(e.User.Exec.Command, "/") { // else it is looked up in PATH
+		if strings.Contains(e.User.Exec.Command, "/") { // a bare name is looked up in PATH
 			beside(file, &e.User.Exec.Command)
 		}
 		k.Users = append(k.Users, e)
@@ -117,7 +118,7 @@ func (k *kubeconfig) add(file string) error {
 func beside(file string, paths ...*string) {
 	for _, p := range paths {
 		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Dir(file) + "/" + *p // Join would turn ./plugin into a name for PATH
+			*p = filepath.Dir(file) + "/" + *p // Join could reduce ./plugin to a PATH lookup
 		}
 	}
 }
@@ -132,7 +133,7 @@ func first(all []kubeEntry, name string) kubeEntry {
 	return kubeEntry{}
 }
 
-// pemOf returns what a kubeconfig has inline, or else in a file.
+// pemOf decodes the inline base64 data or, if there is none, reads file.
 func pemOf(data, file string) ([]byte, error) {
 	if data != "" || file == "" {
 		return base64.StdEncoding.DecodeString(data)

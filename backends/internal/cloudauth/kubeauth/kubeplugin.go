@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 )
 
-// kubePlugin is a program that prints credentials, as managed clusters use.
+// kubePlugin is an exec credential plugin, as used by managed clusters.
 type kubePlugin struct {
 	APIVersion   string `yaml:"apiVersion"`
 	Command      string
@@ -66,7 +66,7 @@ func (p *kubePlugin) environment(cluster kubeCluster) []string {
 }
 
 func (c *kubeCluster) forPlugin() map[string]any {
-	ca, _ := pemOf(c.CA, c.CAFile) // opening the store has read it already
+	ca, _ := pemOf(c.CA, c.CAFile) // already checked when the store was opened
 	info := map[string]any{
 		"server":                     c.Server,
 		"certificate-authority-data": ca,

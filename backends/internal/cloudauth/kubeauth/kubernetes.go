@@ -1,4 +1,4 @@
-// Package kubeauth finds a Kubernetes cluster, and logs in to it.
+// Package kubeauth provides Kubernetes cluster discovery and authentication.
 package kubeauth
 
 import (
@@ -24,21 +24,26 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// Cluster is a Kubernetes cluster, and the login to it.
+// Cluster holds the address and credentials of a Kubernetes cluster.
 type Cluster struct {
-	Server    string // "https://host:port"
-	Authority string // the start of its CA's SHA-256 fingerprint, or "". From a pod, most clusters have the same address
-	Proxy     *url.URL
-	TLS       *tls.Config
-	Login     backends.Login
-	From      string // where these came from, for messages
-	Warning   string // if another cluster may have been meant
+	Server string // "https://host:port"
+
+	// Authority is a prefix of the CA certificate's SHA-256 fingerprint, or "". It distinguishes
+	// clusters, most of which have the same address when seen from a pod.
+	Authority string
+
+	Proxy   *url.URL
+	TLS     *tls.Config
+	Login   backends.Login
+	From    string // source of the settings, for messages
+	Warning string // set if the user may have meant another cluster
 }
 
-// podAccount is where a pod finds the token of its service account.
+// podAccount is the directory in which a pod's service account is mounted.
 var podAccount = "/var/run/secrets/kubernetes.io/serviceaccount/"
 
-// Kubernetes finds the cluster of the URL's context, else that of this pod, else that of kubectl's current context.
+// Kubernetes returns the cluster named by the URL's context parameter. Without that parameter, it
+// returns this pod's cluster or, outside a pod, the cluster of kubectl's current context.
 func Kubernetes(u *backends.URL) (c Cluster, err error) {
 	var l kubeLogin
 	remedy := "set KUBECONFIG to a file that works with kubectl"
@@ -71,7 +76,7 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 
 	if c.TLS.RootCAs != nil {
 		roots := &secret.Roots{Read: l.authority}
-		c.TLS.RootCAs, _ = roots.Take(ca) // configure has checked it
+		c.TLS.RootCAs, _ = roots.Take(ca) // already validated by configure
 		secret.Trust(c.TLS, roots.Current)
 	}
 
@@ -82,7 +87,8 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 	return c, nil
 }
 
-// configure sets how the server is reached and verified. It returns the authorities.
+// configure sets the server's address, proxy and TLS settings. It returns the CA certificates in
+// PEM format.
 func (c *Cluster) configure(from kubeCluster) ([]byte, error) {
 	ca, err := pemOf(from.CA, from.CAFile)
 	if err != nil {
@@ -109,7 +115,7 @@ func (c *Cluster) configure(from kubeCluster) ([]byte, error) {
 	if from.Proxy != "" {
 		c.Proxy, err = url.Parse(from.Proxy)
 		if err != nil || c.Proxy.Host == "" {
-			return nil, errors.New("proxy-url is not a valid URL") // err would show its password
+			return nil, errors.New("proxy-url is not a valid URL") // err could reveal a password
 		}
 	}
 
@@ -119,11 +125,12 @@ func (c *Cluster) configure(from kubeCluster) ([]byte, error) {
 // kubeLogin is the source of a context's credentials.
 type kubeLogin struct {
 	files       string    // "" in a pod
-	entry       kubeEntry // as it was at the start
+	entry       kubeEntry // as read when the store was opened
 	certificate atomic.Pointer[tls.Certificate]
 }
 
-// current reads the kubeconfig again, since tools replace its tokens. What it says of another server is never taken.
+// current rereads the kubeconfig, because tools rotate its tokens. It returns the original entry if
+// reading fails or the context now refers to another server.
 func (l *kubeLogin) current() kubeEntry {
 	now, err := readContext(l.files, l.entry.Name)
 	if err != nil || now.Cluster.Server != l.entry.Cluster.Server {
@@ -133,7 +140,7 @@ func (l *kubeLogin) current() kubeEntry {
 	return now
 }
 
-// authority returns the cluster's authorities as they are now, or nil.
+// caCertificates returns the cluster's current CA certificates in PEM format, or nil.
 func (l *kubeLogin) authority() []byte {
 	cluster := l.current().Cluster
 	if cluster.CA == "" {
@@ -144,7 +151,8 @@ func (l *kubeLogin) authority() []byte {
 	return text
 }
 
-// file returns the file that has the user's token or certificate, or "" if that is in the kubeconfig or from a plugin.
+// file returns the path of the user's token or certificate, or "" if the credentials are inline or
+// come from a plugin.
 func (u *kubeUser) file() string {
 	if u.Exec.Command != "" {
 		return ""
@@ -201,7 +209,8 @@ func (u *kubeUser) credentials(ctx context.Context, cluster kubeCluster) (got ku
 		}
 	case u.TokenFile != "":
 		got.Token, err = cloudauth.TokenFile(u.TokenFile).GetToken()
-		got.Expiry = time.Now().Add(cloudauth.RenewEarly + time.Minute) // Kubernetes replaces the file every hour
+		// Reread the file after a minute, because Kubernetes rotates the token every hour.
+		got.Expiry = time.Now().Add(cloudauth.RenewEarly + time.Minute)
 	default:
 		got.Token = u.Token
 	}

@@ -82,7 +82,7 @@ type HeldError struct {
 	// also true, and the refusal is not recorded in the history.
 	Drained bool
 
-	//lint:ignore U1000 package cause reaches it through a promoted method
+	//lint:ignore U1000 package refusal reaches it through a promoted method
 	hiddenCause
 }
 

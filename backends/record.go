@@ -111,7 +111,7 @@ type State struct {
 	Job       string   // the holder's own key, if Key is held as an additional key
 	Queue     []Queued // the waiting runs, in queue order
 
-	//lint:ignore U1000 package cause reaches it through a promoted method
+	//lint:ignore U1000 package refusal reaches it through a promoted method
 	hiddenCause
 }
 

@@ -94,8 +94,8 @@ type Backend interface {
 	// pause of the same kind (see [Pause.Bulk]).
 	Pause(ctx context.Context, key string, p Pause) error
 
-	// Resume ends the pause that was set on this key individually, or returns ErrNotHeld if there
-	// is none.
+	// Resume ends the pause that was set on this key individually or, failing that, a [Pause.Bulk]
+	// pause without a scope. It returns ErrNotHeld if there is neither.
 	Resume(ctx context.Context, key string) error
 
 	// Now returns the current time on the store's clock.
@@ -177,7 +177,7 @@ type Request struct {
 
 	Schedule string        // cron expression from which RunID was derived; "" for none
 	Slots    int           // maximum number of concurrent holders, at least 1
-	Waited   time.Duration // how long the caller has waited so far, for the run's record
+	Waited   time.Duration // how long the caller has waited so far
 
 	// Loose detaches the lease from this process, as scripts need. The lease outlives the process,
 	// and anyone with the token may renew and release it; see [Backend.Attach].
@@ -193,7 +193,7 @@ type Request struct {
 	Zone      string // time zone of Schedule; "" without a schedule
 	FirstSlot int    // lowest acceptable slot, used to get the same slot from several stores
 	Rerun     bool   // grant even if the run id is done, or has failed under Standby
-	Standby   bool   // refuse permanently if the run id failed, timed out or was stopped
+	Standby   bool   // refuse as Final if the run id failed, timed out or was stopped
 	Replace   bool   // request that the holder stop, and overtake earlier Replace requests
 	Stoppable bool   // the holder will honour stop requests; see [Stoppable]
 
@@ -204,15 +204,15 @@ type Request struct {
 	// [End]. If the run never reports a result, the delay counts from the last renewal.
 	LockDelay time.Duration
 
-	// Attempts limits how often the run id may be started. Further requests are refused
-	// permanently, unless Rerun is set. 0 means no limit.
+	// Attempts limits how often the run id may be started. Further requests are refused with
+	// [HeldError.Final], unless Rerun is set. 0 means no limit.
 	Attempts int
 
 	// PauseAfter pauses the key after this many consecutive unsuccessful runs. 0 means no limit.
 	PauseAfter int
 
 	// LatestTick means that RunID is the latest tick of Schedule rather than a backfill. With
-	// Standby, the request is refused permanently once a newer tick has started.
+	// Standby, the request is refused with [HeldError.Final] once a newer tick has started.
 	LatestTick bool
 
 	// Enclosing lists the runs inside whose jobs this run was started. It is nil unless the run is
@@ -247,9 +247,10 @@ type Request struct {
 	Token int64
 }
 
-// Caution delays a grant during the settling period after a store outage, when other hosts may not
-// have reconnected yet. Only the caller knows how long the store has been reachable, so the caller
-// clears these flags when the period has passed.
+// Caution delays a grant while the store's contents may be out of date, because after an outage
+// other hosts need a few seconds to reconnect. A caller that has only just reached the store cannot
+// rule out such an outage. Only the caller knows how long the store has been responding, so the
+// caller repeats the request without these flags once this settling period has passed.
 type Caution struct {
 	// Unreported refuses the request if the run id's last attempt has no result, because that
 	// attempt's host may be about to report it.

@@ -21,8 +21,9 @@ func Checked(s Store, what, fine string, err error) Check {
 	return c
 }
 
-// CheckWrites checks write permission without writing anything. It attempts a Swap with the version
-// never, which no document may have, and relies on servers checking permissions before versions.
+// CheckWrites checks write permission without writing anything. The last argument must be a
+// version that no document has. CheckWrites attempts a Swap with that version, and relies on
+// servers checking permissions before versions.
 func CheckWrites(ctx context.Context, s Store, never string) []Check {
 	_, _, err := s.Swap(ctx, "k/~", never, nil)
 	if errors.Is(err, ErrConflict) {

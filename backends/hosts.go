@@ -26,7 +26,7 @@ type Roster struct {
 // Attendance is one holder's entry in a [Roster].
 type Attendance struct {
 	Holder string `json:"holder"`
-	Member bool   `json:"member,omitempty"` // the host regularly runs the job
+	Member bool   `json:"member,omitempty"` // the host has requested several consecutive ticks
 
 	// Joined is when the host became a member. It is zero if an older release recorded the
 	// membership.

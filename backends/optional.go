@@ -49,8 +49,8 @@ type Stoppable interface {
 // StopChecker is implemented by leases that can check for a stop request without waiting, even
 // after their release.
 type StopChecker interface {
-	// StopRequested reports whether a stop has been requested. It returns false if the store is
-	// needed but unreachable.
+	// StopRequested reports whether a stop has been requested. If the store is unreachable, it
+	// returns false unless the lease has already received the request.
 	StopRequested(ctx context.Context) bool
 }
 

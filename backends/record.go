@@ -220,9 +220,10 @@ func (s *State) AlsoPaused(p *HeldError) {
 
 // Complete merges a new record into the old record with the same token.
 //
-// The new outcome replaces Crashed or Lost, which were recorded without the run's final result. An
-// Unlocked record keeps its outcome and reason, and only gains details. Any other record was
-// written by a release and is final, so a late or duplicate record does not change it.
+// The new outcome replaces Crashed or Lost, because no release has confirmed those outcomes:
+// Crashed in particular is only inferred from the lease. An Unlocked record keeps its outcome and
+// reason, and only gains details. Any other record was written by a release and is final, so a late
+// or duplicate record does not change it.
 func Complete(old, new Record) Record {
 	switch old.Outcome {
 	case Crashed, Lost:

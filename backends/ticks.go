@@ -14,7 +14,7 @@ type Fate string
 const (
 	TickDue         Fate = "due"         // just became due, so a host may be about to start it
 	TickRunning     Fate = "running"     // its run holds the lease
-	TickInterrupted Fate = "interrupted" // its run crashed, lost its lease or was signalled
+	TickInterrupted Fate = "interrupted" // its run crashed or lost its lease, or lockrun got a signal
 	TickSkipped     Fate = "skipped"     // due while an earlier run held the key
 	TickPaused      Fate = "paused"      // due during a pause
 	TickMissed      Fate = "missed"      // the key was free, but no host started the tick

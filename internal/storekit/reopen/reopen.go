@@ -5,7 +5,7 @@ package reopen
 import (
 	"errors"
 	"reflect"
-	"strings"
+	"slices"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
@@ -14,13 +14,25 @@ import (
 // Func opens another instance of a store. The caller closes it.
 type Func func() (backends.Store, error)
 
-// Open opens a store, and returns the Func that opens it again. The Func is nil unless the store is one of lockrun's
-// network stores.
+// registered lists the types of the stores that can be reopened. It is written only during package
+// initialisation.
+var registered []reflect.Type
+
+// Register declares that stores of the exact type S can be reopened. Each of lockrun's network
+// stores calls it from an init function, so that a program links only the stores that it imports.
+//
+// backends.OpenFunc does not guarantee that a program's own driver can be called twice, or that
+// closing one of its stores leaves the other usable. A marker method would not exclude such a
+// driver, because a wrapper that embeds a store inherits the store's methods.
+func Register[S backends.Store]() { registered = append(registered, reflect.TypeFor[S]()) }
+
+// Open opens a store, and returns the Func that opens it again. The Func is nil unless the store's
+// type was passed to [Register].
 func Open(driver backends.OpenFunc, u *backends.URL, o backends.Options) (backends.Store, Func, error) {
 	secret.ShareLogins(u)
 
 	store, err := driver(u, o)
-	if err != nil || !isNetworkStore(store) {
+	if err != nil || !slices.Contains(registered, reflect.TypeOf(store)) {
 		return store, nil, err
 	}
 
@@ -32,18 +44,6 @@ func Open(driver backends.OpenFunc, u *backends.URL, o backends.Options) (backen
 		}
 		return again, err
 	}, nil
-}
-
-// isNetworkStore goes by the store's package, because backends.OpenFunc does not guarantee that a program's own driver can
-// be called twice, or that closing one of its stores leaves the other usable.
-func isNetworkStore(store backends.Store) bool {
-	t := reflect.TypeOf(store)
-	if t == nil || t.Kind() != reflect.Pointer {
-		return false
-	}
-
-	name, builtIn := strings.CutPrefix(t.Elem().PkgPath(), reflect.TypeFor[backends.URL]().PkgPath()+"/")
-	return builtIn && name != "sqlite" && name != "memory"
 }
 
 // Enable passes open to b, which must be an unused result of lease.New, and returns b. open may be nil.

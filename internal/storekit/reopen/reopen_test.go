@@ -1,4 +1,4 @@
-package reopen
+package reopen_test
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/etcd"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/storekit/reopen"
 )
 
 func TestOnlyBuiltInNetworkStoresAreReopened(t *testing.T) {
@@ -16,13 +17,17 @@ func TestOnlyBuiltInNetworkStoresAreReopened(t *testing.T) {
 	}
 
 	type wrapper struct{ backends.Store }
+	type embedder struct{ *etcd.Store }
 	for name, driver := range map[string]backends.OpenFunc{
 		"network": etcd.Open,
 		"memory":  memory.Open,
 		"shared":  func(*backends.URL, backends.Options) (backends.Store, error) { return shared, nil },
 		"wrapped": func(*backends.URL, backends.Options) (backends.Store, error) { return &wrapper{shared}, nil },
+		"embedded": func(*backends.URL, backends.Options) (backends.Store, error) {
+			return &embedder{shared.(*etcd.Store)}, nil
+		},
 	} {
-		_, again, err := Open(driver, u, backends.Options{})
+		_, again, err := reopen.Open(driver, u, backends.Options{})
 		if again != nil {
 			_, err = again()
 		}

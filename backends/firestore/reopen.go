@@ -1,0 +1,5 @@
+package firestore
+
+import "github.com/lockrun/lockrun/internal/storekit/reopen"
+
+func init() { reopen.Register[*Store]() }

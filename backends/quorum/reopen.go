@@ -1,0 +1,5 @@
+package quorum
+
+import "github.com/lockrun/lockrun/internal/storekit/reopen"
+
+func init() { reopen.Register[*Store]() }

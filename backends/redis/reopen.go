@@ -1,0 +1,5 @@
+package redis
+
+import "github.com/lockrun/lockrun/internal/storekit/reopen"
+
+func init() { reopen.Register[*Store]() }

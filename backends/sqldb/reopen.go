@@ -1,0 +1,8 @@
+package sqldb
+
+import "github.com/lockrun/lockrun/internal/storekit/reopen"
+
+func init() {
+	reopen.Register[*Store]()
+	reopen.Register[*postgres]()
+}

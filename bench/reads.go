@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	abilities "github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/report/web"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -41,7 +42,7 @@ func idleServe(t tb) (bill string) {
 	defer cancel()
 
 	s := fullKeys(t)
-	open := func() (survey.Source, error) { return lease.New(s, backends.Options{}).(survey.Source), nil }
+	open := func() (survey.Source, error) { return abilities.Of(lease.New(s, backends.Options{})), nil }
 	page := web.New(ctx, web.Options{Open: open, Timeout: patience, Zone: time.UTC})
 
 	for range 3 {

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func (b *backend) Status(ctx context.Context, keys ...string) ([]backends.State, error) {
@@ -15,12 +16,12 @@ func (b *backend) History(ctx context.Context, q backends.Query) ([]backends.Rec
 	return b.reports.Query(ctx, q)
 }
 
-// Survey implements backends.Surveyor.
-func (b *backend) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
-	return b.reports.Survey(ctx, s)
+// Survey implements core.Surveyor.
+func (b *backend) Survey(ctx context.Context, s backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+	return b.reports.Survey(ctx, s, o)
 }
 
-// Records implements backends.Surveyor.
+// Records implements core.Surveyor.
 func (b *backend) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
 	return b.reports.Records(ctx, q, s)
 }

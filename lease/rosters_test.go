@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -181,7 +182,7 @@ func TestAFeedKnowsTheHostsAndWhatWasForgotten(t *testing.T) {
 		feed := survey.Feed{First: survey.Everything, Hosts: true}
 		poll := func(want string) (records []backends.Record) {
 			f.Helper()
-			Must(f.T, feed.Poll(f.Context(), f.b, func(e *backends.Entry, _ []survey.News) {
+			Must(f.T, feed.Poll(f.Context(), core.Of(f.b), func(e *backends.Entry, _ []survey.News) {
 				if records = e.Records; describeHosts(e) != want {
 					f.Errorf("the hosts are %q, want %q", describeHosts(e), want)
 				}

@@ -14,7 +14,7 @@ import (
 )
 
 // Backend is a backends.Backend with all abilities but [backends.Initer], which only some stores need. It differs in the
-// three methods that take a [Request]. The leases that it grants are each a [Lease].
+// methods that take a [Request] or [SurveyOptions]. The leases that it grants are each a [Lease].
 type Backend interface {
 	Acquire(ctx context.Context, r Request) (backends.Lease, error)
 	Wait(ctx context.Context, r Request) error
@@ -52,9 +52,9 @@ type Abilities interface {
 	backends.RulePauser
 	backends.Scoped
 	backends.Stopper
-	backends.Surveyor
 	snapshot.Reader
 	snapshot.Store
+	Surveyor
 	TickKeeper
 
 	// CloseIdleConnections gives a server that allows few connections all of them back, unless a run of this process has a

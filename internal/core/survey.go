@@ -1,14 +1,26 @@
 package core
 
-import "context"
+import (
+	"context"
+	"iter"
 
-// A survey goes through the exported backends.Surveyor, which cannot gain an argument. So this hint travels in the context.
+	"github.com/lockrun/lockrun/backends"
+)
 
-type pollingKey struct{}
+// Surveyor is a backends.Surveyor whose Survey method also takes [SurveyOptions].
+type Surveyor interface {
+	Survey(ctx context.Context, s backends.Selection, o SurveyOptions) iter.Seq2[*backends.Entry, error]
+	Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error]
+}
 
-// Polling returns a context for a survey that will be repeated. The backend may then keep what it reads, and fetch only
-// what has changed the next time.
-func Polling(ctx context.Context) context.Context { return context.WithValue(ctx, pollingKey{}, true) }
+// SurveyOptions are the settings of a survey that only lockrun's own code uses. A new setting
+// belongs here, because a field of backends.Selection can never be removed.
+type SurveyOptions struct {
+	// Polling indicates that the survey will be repeated. The backend may then cache the documents
+	// that it reads, and fetch only the changed ones next time.
+	Polling bool
 
-// IsPolling reports whether ctx comes from [Polling].
-func IsPolling(ctx context.Context) bool { return ctx.Value(pollingKey{}) != nil }
+	// Unresolved also reads each key's unresolved runs, which unresolved.Of then returns. This can
+	// cost an additional request to the store.
+	Unresolved bool
+}

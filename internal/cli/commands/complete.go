@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -97,7 +98,7 @@ func search(c *Call, in func(context.Context, storeset.Report)) {
 }
 
 func (o *offers) addKeys(ctx context.Context, from storeset.Report) {
-	for e, err := range from.Survey(ctx, backends.Selection{Prefix: o.prefix}) {
+	for e, err := range from.Survey(ctx, backends.Selection{Prefix: o.prefix}, core.SurveyOptions{}) {
 		if err != nil || !o.add(e.Key) {
 			return
 		}
@@ -110,7 +111,7 @@ func (o *offers) addHosts(ctx context.Context, from storeset.Report) {
 		o.add(holder)
 	}
 
-	for e, err := range from.Survey(ctx, backends.Selection{Roster: roster.Always, History: roster.Unsummed}) {
+	for e, err := range from.Survey(ctx, backends.Selection{Roster: roster.Always, History: roster.Unsummed}, core.SurveyOptions{}) {
 		if err != nil {
 			return
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -96,7 +97,7 @@ func descriptionsIn(ctx context.Context, c *Call, st config.Store, keys []string
 	defer set.Close()
 
 	abouts := map[string]string{}
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}) {
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}, core.SurveyOptions{}) {
 		if err != nil {
 			return nil
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -46,7 +47,7 @@ func (c *Call) currentPause(ctx context.Context, set *storeset.Set) *backends.Pa
 	defer cancel()
 
 	if len(c.Cfg.Keys) > 0 {
-		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}))
+		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}, core.SurveyOptions{}))
 		if err != nil {
 			return nil
 		}

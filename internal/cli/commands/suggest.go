@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -50,7 +51,7 @@ func unusedKeys(c *Call) []unusedKey {
 		defer set.Close()
 
 		from := storeset.Report{Set: set}
-		for e, err := range from.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}) {
+		for e, err := range from.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}, core.SurveyOptions{}) {
 			if err == nil && !wasUsed(e) {
 				all = append(all, unusedKey{key: e.Key, near: nearestKey(e.Key, keysLike(ctx, from, e.Key))})
 			}
@@ -72,7 +73,7 @@ func keysLike(ctx context.Context, from storeset.Report, key string) (keys []str
 	first := string([]rune(key)[0])
 	for _, prefix := range slices.Compact([]string{first, strings.ToLower(first), ""}) {
 		read := 0
-		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}) {
+		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}, core.SurveyOptions{}) {
 			if read++; err != nil || read > most {
 				break
 			}

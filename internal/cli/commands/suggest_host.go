@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -42,7 +43,7 @@ func hostLike(ctx context.Context, set *storeset.Set, name string) (string, erro
 	known := map[string]bool{}
 
 	all := backends.Selection{Roster: roster.Always, History: roster.Unsummed}
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, all) {
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, all, core.SurveyOptions{}) {
 		if err != nil {
 			return "", err
 		}

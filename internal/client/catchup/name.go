@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui/duration"
@@ -265,7 +266,7 @@ func reader(c *storeset.Acquisition) func(context.Context) (*backends.Entry, err
 	main, sel := storeset.Report{Set: storeset.New(c.Set.Main())}, backends.Selection{Keys: []string{c.Request.Key}}
 
 	return func(ctx context.Context) (*backends.Entry, error) {
-		entries, err := survey.Collect(main.Survey(ctx, sel))
+		entries, err := survey.Collect(main.Survey(ctx, sel, core.SurveyOptions{}))
 		if err != nil {
 			return nil, err
 		}

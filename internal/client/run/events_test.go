@@ -67,9 +67,9 @@ func TestOnlyTheRunThatFailedSaysThatTheKeyHasPausedItself(t *testing.T) {
 // slowSurvey is a store that takes a second to show a key's health.
 type slowSurvey struct{ core.Backend }
 
-func (s slowSurvey) Survey(ctx context.Context, which backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (s slowSurvey) Survey(ctx context.Context, which backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
 	time.Sleep(time.Second)
-	return s.Backend.Survey(ctx, which)
+	return s.Backend.Survey(ctx, which, o)
 }
 
 // After the release, nothing shows any more that the job counted as failed. The alert would stay open.

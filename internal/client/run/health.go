@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
@@ -36,7 +37,7 @@ func (r *Run) startHealthCheck() {
 }
 
 func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
-	entries, err := survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{r.Spec.Key}}))
+	entries, err := survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{r.Spec.Key}}, core.SurveyOptions{}))
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
@@ -47,7 +48,7 @@ func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record
 
 	// Ignore the error: the alert must be sent even without the remaining fields.
 	entries, _ := queryAfterRun(r, func(ctx context.Context) ([]*backends.Entry, error) {
-		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}))
+		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}, core.SurveyOptions{}))
 	})
 
 	for _, e := range entries {

@@ -70,7 +70,7 @@ func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 // entriesOf returns the entry for key from each available store.
 func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entry) {
 	v.Each(Any, func(_ *Member, b core.Backend) error {
-		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
+		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}, core.SurveyOptions{}))
 		all = append(all, entries...)
 		return err
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) error {
@@ -28,7 +29,7 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 // store, under the same key, and must not be paused. If there is such a job, spareLocalJob reserves a different name
 // for key in the fallback store, and the pause is then written under that name.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
-	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}) {
+	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}, core.SurveyOptions{}) {
 		if err != nil {
 			return err
 		}

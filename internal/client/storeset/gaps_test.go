@@ -89,7 +89,7 @@ func TestAGapIsNewsWhenItOpensAndWhenItCloses(t *testing.T) {
 
 		var gaps survey.Gaps
 		news := func() []backends.Record {
-			entries, _ := survey.Collect(b.(backends.Surveyor).Survey(t.Context(), backends.Selection{}))
+			entries, _ := survey.Collect(b.Survey(t.Context(), backends.Selection{}, core.SurveyOptions{}))
 			return gaps.News(entries[0])
 		}
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Report is a merged, read-only view of all stores. Only the main store has to be available.
@@ -48,14 +49,14 @@ func (r Report) clockOf(ctx context.Context, m *Member) (time.Time, error) {
 }
 
 // Survey yields each key once, with its leases, pause and runs merged from all stores.
-func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (r Report) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
 	sel.Skipped = r.Skipped
-	entries := func(s backends.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel) }
+	entries := func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel, o) }
 
 	return func(yield func(*backends.Entry, error) bool) {
 		v := r.Visit(0)
 		others := merger{set: r.Set, named: len(sel.Keys) > 0}
-		others.fillGaps = func(e *backends.Entry, m *Member) error { return fillGaps(ctx, e, m) }
+		others.fillGaps = func(e *backends.Entry, m *Member) error { return fillGaps(ctx, e, m, o) }
 		for _, m := range r.Members[1:] {
 			next, stop := iter.Pull2(read(m, entries))
 			defer stop()
@@ -112,7 +113,7 @@ func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error
 func (r Report) Records(ctx context.Context, q backends.Query, sel backends.Selection) iter.Seq2[backends.Record, error] {
 	sel.Skipped = r.Skipped
 	if len(r.Members) == 1 {
-		return read(r.Main(), func(s backends.Surveyor) iter.Seq2[backends.Record, error] { return s.Records(ctx, q, sel) })
+		return read(r.Main(), func(s core.Surveyor) iter.Seq2[backends.Record, error] { return s.Records(ctx, q, sel) })
 	}
 
 	return func(yield func(backends.Record, error) bool) {
@@ -131,7 +132,7 @@ func (r Report) Records(ctx context.Context, q backends.Query, sel backends.Sele
 }
 
 func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
-	records := func(s backends.Surveyor) iter.Seq2[backends.Record, error] { return s.Records(ctx, q, sel) }
+	records := func(s core.Surveyor) iter.Seq2[backends.Record, error] { return s.Records(ctx, q, sel) }
 
 	all, down := survey.Collect(read(r.Main(), records))
 
@@ -160,7 +161,7 @@ func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.S
 
 // read opens the store m, passes it to the callback, and returns the callback's sequence. If m cannot be opened, the
 // returned sequence yields only that error.
-func read[T any](m *Member, from func(backends.Surveyor) iter.Seq2[T, error]) iter.Seq2[T, error] {
+func read[T any](m *Member, from func(core.Surveyor) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	b, err := m.Open()
 	if err == nil {
 		return from(b)

@@ -24,10 +24,11 @@ const (
 // Feed polls a store for new records, reading only what may have changed. It keeps a small amount of state per key
 // and per recent record.
 type Feed struct {
-	Selection backends.Selection
-	First     func(e *backends.Entry, keys int) backends.Depth // how much to read of a key that is new to the feed
-	Rescan    time.Duration                                    // how often to check an unchanged key for new refusal records
-	Hosts     bool                                             // include the data that roster.Hosts needs in each entry
+	Selection  backends.Selection
+	First      func(e *backends.Entry, keys int) backends.Depth // how much to read of a key that is new to the feed
+	Rescan     time.Duration                                    // how often to check an unchanged key for new refusal records
+	Hosts      bool                                             // include the data that roster.Hosts needs in each entry
+	Unresolved bool                                             // include the unresolved runs in each entry
 
 	polls int
 	keys  map[string]progress
@@ -104,7 +105,7 @@ func ID(r *backends.Record) uint64 {
 }
 
 // Poll calls deliver with each key and its new records. If Poll fails, the next call delivers the records that were missed.
-func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*backends.Entry, []News)) error {
+func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*backends.Entry, []News)) error {
 	if f.keys == nil {
 		f.keys, f.seen = map[string]progress{}, map[uint64]sighting{}
 	}
@@ -117,7 +118,7 @@ func (f *Feed) Poll(ctx context.Context, from backends.Surveyor, deliver func(*b
 	}
 
 	var began time.Time
-	for e, err := range from.Survey(core.Polling(ctx), sel) {
+	for e, err := range from.Survey(ctx, sel, core.SurveyOptions{Polling: true, Unresolved: f.Unresolved}) {
 		if err != nil {
 			return err
 		}

@@ -6,13 +6,13 @@ import (
 	"iter"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
 // Source is the read-only view of a store that reports use.
 type Source interface {
-	backends.Surveyor
+	core.Surveyor
 	snapshot.Reader
 	Name() string
 	Now(ctx context.Context) (time.Time, error)

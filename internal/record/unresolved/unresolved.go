@@ -1,14 +1,11 @@
 // Package unresolved passes a key's unresolved runs from the store to the reports. A tick or run id is unresolved if its last
 // permitted attempt was interrupted, and it has neither succeeded nor been marked as done since.
 //
-// Surveys use the exported types of package backends, whose fields cannot be changed once released. The request therefore
-// travels in the context, and the result in an unexported field of backends.Entry.
+// A survey reads them if core.SurveyOptions.Unresolved is set. It returns them in an unexported
+// field of backends.Entry, because an exported field could never be changed once released.
 package unresolved
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // Run is an unresolved tick or run id.
 type Run struct {
@@ -24,15 +21,6 @@ type Run struct {
 	Attempts  int    // used so far, including later attempts that an operator allowed
 	RunningOn string // the holder of a later attempt that is running now, or ""
 }
-
-type requestKey struct{}
-
-// Request returns a context in which a survey also reads unresolved runs. That can cost a request to the store, so the
-// surveys that a run makes do not use it.
-func Request(ctx context.Context) context.Context { return context.WithValue(ctx, requestKey{}, true) }
-
-// Requested reports whether ctx comes from [Request].
-func Requested(ctx context.Context) bool { return ctx.Value(requestKey{}) != nil }
 
 // Hidden holds the runs inside an exported type.
 type Hidden struct{ runs []Run }

@@ -10,9 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
-	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -35,12 +35,11 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 		sel.History, complaint = rule.depth, rule.complaint
 	}
 
-	ctx = unresolved.Request(ctx)
 	var unresolvedRuns []string
 
 	fleet := roster.Fleet{}
 	outputs := &outputQuoter{from: from, advise: AdviserFor(cfg), room: p.terminal}
-	for e, err := range from.Survey(ctx, sel) {
+	for e, err := range from.Survey(ctx, sel, core.SurveyOptions{Unresolved: true}) {
 		if err != nil {
 			return found, err
 		}

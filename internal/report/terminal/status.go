@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -20,7 +21,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	t := statusTable()
 
 	allHeld := true
-	for e, err := range from.Survey(ctx, backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}) {
+	for e, err := range from.Survey(ctx, backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}, core.SurveyOptions{}) {
 		if err != nil {
 			return false, err
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -25,7 +26,7 @@ type shaky struct {
 	said    []string
 }
 
-func (s *shaky) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (s *shaky) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
 	s.surveys++
 	switch s.surveys {
 	case 2, 3:
@@ -34,7 +35,7 @@ func (s *shaky) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 		s.end()
 	}
 
-	return s.Source.Survey(ctx, sel)
+	return s.Source.Survey(ctx, sel, o)
 }
 
 func (s *shaky) Warn(format string, a ...any)   { s.said = append(s.said, fmt.Sprintf(format, a...)) }
@@ -46,7 +47,7 @@ func watched(t *testing.T, height int) (printed, said string) {
 	defer cancel()
 
 	var out strings.Builder
-	s := &shaky{Source: lease.New(memory.New(nil), backends.Options{}).(survey.Source), end: cancel}
+	s := &shaky{Source: core.Of(lease.New(memory.New(nil), backends.Options{})), end: cancel}
 	p := &Page{Writer: bufio.NewWriter(&out), fd: -1, height: height}
 
 	if err := Watch(ctx, s, &config.Config{Keys: strings.Fields("a b c d e"), Interval: time.Millisecond}, p, s); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -31,7 +32,7 @@ type counter struct {
 func newCounter(t *testing.T, keep int) *counter {
 	c := &counter{t: t, now: morning}
 	c.b = lease.New(memory.New(func() time.Time { return c.now }), backends.Options{Keep: backends.Keep{Runs: keep}})
-	c.reader = newReader(optionsFor(c.b))
+	c.reader = newReader(optionsFor(core.Of(c.b)))
 	return c
 }
 

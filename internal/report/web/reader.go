@@ -10,9 +10,9 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
-	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/internal/report/metrics"
 )
 
@@ -61,7 +61,7 @@ func newReader(o Options) *reader {
 	r.snapshots.timeout = r.timeout
 	r.feed = survey.Feed{
 		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
-		First:     firstDepth, Rescan: scanInterval, Hosts: true,
+		First:     firstDepth, Rescan: scanInterval, Hosts: true, Unresolved: true,
 	}
 	if o.MetricsOnly { // no open page keeps polling, so each scrape can afford to be exact
 		r.feed.Rescan = 0
@@ -147,7 +147,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 
 	jobs, hosts := map[string]*Job{}, roster.Fleet{}
 	r.metrics.Begin()
-	err = r.feed.Poll(unresolved.Request(ctx), r.source, func(e *backends.Entry, news []survey.News) {
+	err = r.feed.Poll(ctx, r.source, func(e *backends.Entry, news []survey.News) {
 		now = e.At
 		r.add(jobs, hosts, e, news)
 	})
@@ -222,7 +222,7 @@ func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 
 	var set metrics.Set
 	sel := backends.Selection{Prefix: o.Prefix, Queues: true, Roster: roster.Always, History: firstDepth}
-	for e, err := range source.Survey(unresolved.Request(ctx), sel) {
+	for e, err := range source.Survey(ctx, sel, core.SurveyOptions{Unresolved: true}) {
 		if err != nil {
 			return err
 		}

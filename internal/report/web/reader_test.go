@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -19,7 +20,7 @@ import (
 // flaky is a store that can stop answering. It counts polls.
 type flaky struct {
 	backends.Backend
-	backends.Surveyor
+	core.Surveyor
 	snapshot.Reader
 	polls atomic.Int32
 	dead  atomic.Bool
@@ -36,7 +37,7 @@ func (m *flaky) Now(ctx context.Context) (time.Time, error) {
 
 func newFlaky() (*flaky, Options) {
 	m := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
-	m.Surveyor = m.Backend.(backends.Surveyor)
+	m.Surveyor = core.Of(m.Backend)
 	m.Reader = m.Backend.(snapshot.Reader)
 	o := optionsFor(m)
 	o.Timeout = 5 * time.Second
@@ -194,7 +195,7 @@ func TestAKeyThatIsGoneLeavesThePage(t *testing.T) {
 		b := lease.New(s, backends.Options{})
 		run(t, b, "retired", backends.Failed)
 
-		h := New(t.Context(), optionsFor(b))
+		h := New(t.Context(), optionsFor(core.Of(b)))
 		wants(t, "the page", get(t, h, "/").Body.String(), "retired needs attention")
 
 		_ = s.Delete(t.Context(), lease.KeyName("retired"))

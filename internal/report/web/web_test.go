@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -30,9 +31,8 @@ func (source) Close() error { return nil }
 
 const nightly = "CRON_TZ=UTC 0 3 * * *"
 
-// optionsFor takes a survey.Source, or a backend that is one.
-func optionsFor(store any) Options {
-	open := func() (survey.Source, error) { return source{store.(survey.Source)}, nil }
+func optionsFor(store survey.Source) Options {
+	open := func() (survey.Source, error) { return source{store}, nil }
 	return Options{Open: open, Timeout: time.Minute, Zone: time.UTC}
 }
 
@@ -165,7 +165,7 @@ func TestPastPausesAreDrawn(t *testing.T) {
 	if err != nil || len(states) != 1 || len(states[0].Pauses) != 3 || states[0].Pauses[0].To.Sub(states[0].Pauses[0].From) != time.Hour {
 		t.Fatalf("%v, %+v", err, states)
 	}
-	page := get(t, New(t.Context(), optionsFor(b)), "/").Body.String()
+	page := get(t, New(t.Context(), optionsFor(core.Of(b))), "/").Body.String()
 	wants(t, "the overview", page, "Paused by maria until", "new API", "Paused by noor until")
 }
 
@@ -191,7 +191,7 @@ func TestTextStaysText(t *testing.T) {
 	if err := b.Pause(t.Context(), "p", backends.Pause{By: evil, Reason: evil}); err != nil {
 		t.Fatal(err)
 	}
-	h := New(t.Context(), optionsFor(b))
+	h := New(t.Context(), optionsFor(core.Of(b)))
 	job := "/job?key=" + url.QueryEscape(evil)
 	for _, path := range []string{"/", "/?by=host", "/?q=" + url.QueryEscape(evil), job, "/" + newestRun(t, get(t, h, job).Body.String())} {
 		w := get(t, h, path)
@@ -297,6 +297,6 @@ func TestASharedKeyNamesTheJobThatHoldsIt(t *testing.T) {
 		}
 	}
 
-	page := html.UnescapeString(text(get(t, New(t.Context(), optionsFor(store)), "/").Body.String()))
+	page := html.UnescapeString(text(get(t, New(t.Context(), optionsFor(core.Of(store))), "/").Body.String()))
 	wants(t, "the overview", page, `Held on web-1 for the job "deploy"`, `Held for the job "deploy", for the job "export"`)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
@@ -94,7 +95,7 @@ func (w *world) unresolvedIDs(key string) (ids []string) {
 	p := newProcess(w, "check", "", Mishap{})
 	p.launch(func(set *storeset.Set) {
 		report := storeset.Report{Set: storeset.New(set.Main())}
-		entries, err := survey.Collect(report.Survey(unresolved.Request(p.ctx), backends.Selection{Keys: []string{key}}))
+		entries, err := survey.Collect(report.Survey(p.ctx, backends.Selection{Keys: []string{key}}, core.SurveyOptions{Unresolved: true}))
 
 		p.sync(func() {
 			if err != nil {

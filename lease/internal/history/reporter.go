@@ -22,7 +22,8 @@ type reporter struct {
 	copies   *storage.Copies // document cache; nil unless the caller is polling
 	refusals []string        // cached names of all refusals, for stores without paginated listing
 
-	expiredToo bool // also read expired records that have not been deleted yet
+	expiredToo     bool // also read expired records that have not been deleted yet
+	withUnresolved bool // also read each key's unresolved runs
 }
 
 // keys returns the selected keys.

@@ -51,18 +51,19 @@ func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.R
 	return all, h.store.Explain("read the history", err)
 }
 
-// Survey implements backends.Surveyor.
-func (h *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
+// Survey implements core.Surveyor.
+func (h *Reports) Survey(ctx context.Context, s backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
 	return sequence(func(emit func(*backends.Entry) error) error {
 		r := h.begin(s, h.store.Timeouts.Request)
-		if core.IsPolling(ctx) {
+		r.withUnresolved = o.Unresolved
+		if o.Polling {
 			r.copies = &h.polled
 		}
 		return h.store.Explain("read the status", r.survey(ctx, emit))
 	})
 }
 
-// Records implements backends.Surveyor.
+// Records implements core.Surveyor.
 func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
 	return sequence(func(emit func(backends.Record) error) error {
 		r := h.begin(s, h.store.Timeouts.Request)

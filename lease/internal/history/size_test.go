@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/history"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -115,7 +116,7 @@ func TestFullHistoriesAreCheapToWatch(t *testing.T) {
 		for range 2 {
 			time.Sleep(time.Minute)
 			m.documents.Store(0)
-			Must(t, feed.Poll(t.Context(), host(m), func(*backends.Entry, []survey.News) {}))
+			Must(t, feed.Poll(t.Context(), core.Of(host(m)), func(*backends.Entry, []survey.News) {}))
 		}
 		if n := m.documents.Load(); n > 70 {
 			t.Errorf("a poll of an idle store read %d documents", n)

@@ -10,13 +10,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readUnresolved adds each key's unresolved runs to entries, if unresolved.Requested(ctx) is true. A run is unresolved
-// if its last permitted attempt was interrupted.
+// readUnresolved adds each key's unresolved runs to entries, if r.withUnresolved is set. A run is
+// unresolved if its last permitted attempt was interrupted.
 //
 // An older version of lockrun may have resolved a run and archived its state without removing it from FinalAttempts in
 // the key's document. readUnresolved therefore looks up the run ids in that list in the archive too.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
-	if !unresolved.Requested(ctx) {
+	if !r.withUnresolved {
 		return nil
 	}
 

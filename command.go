@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +12,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crashrelease"
-	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/client/run"
@@ -21,6 +19,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/input"
 	"github.com/lockrun/lockrun/internal/proc/output"
 	"github.com/lockrun/lockrun/internal/proc/shellline"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
@@ -143,17 +142,14 @@ func (c *command) resultOf(t try) run.Result {
 		Tries: t.number, StartedAt: t.startedAt, Duration: boottime.Now() - t.startedAt,
 		Failed: t.Code != 0, Cause: stopCauses[t.Cause], StopDenied: t.StopDenied, Survivors: !t.Gone,
 		Signal: supervise.SignalName(t.Signal), Signalled: t.Cause == supervise.CauseSignal,
-		KeepsOutput: c.Cfg.KeepOutput > 0, Output: c.output.String(),
+		KeepsOutput: c.Cfg.KeepOutput > 0, Output: c.output.String(), DiskFull: c.output.MetFullDisk(),
 	}
 
 	if t.Ended {
 		result.ExitCode = &t.Code
 	}
 	if result.KeepsOutput {
-		result.OutputFile = crontab.OutputFile(c.Cfg.ShellLine())
-	}
-	if c.output.MetFullDisk() {
-		result.OutputFile = cmp.Or(result.OutputFile, "a full disk")
+		result.OutputFile, result.Redirected = shellscript.OutputFile(c.Cfg.ShellLine())
 	}
 	return result
 }
@@ -221,7 +217,7 @@ func (c *command) job(try int, timeout time.Duration) supervise.Job {
 	}
 	if c.Cfg.KeepOutput > 0 {
 		c.output.Follow = c.Cfg.LiveOutput
-		c.output.Log = crontab.LogPath(c.Cfg.ShellLine(), config.Variable(c.Env, "HOME"))
+		c.output.Log = shellscript.LogPath(c.Cfg.ShellLine(), config.Variable(c.Env, "HOME"))
 		job.Stdout, job.Stderr = c.output.Capture(int(c.Cfg.KeepOutput), c.Out, c.Err, c.UI)
 	}
 

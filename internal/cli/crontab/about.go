@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // maxAbout keeps a description short enough for a table.
@@ -52,11 +54,11 @@ var (
 
 // about says what a job is, for people who see only its key. The store keeps that text, and any argument may be a
 // password. So it has only programs, and words whose place and form show that they are something else.
-func about(s script, vars *variables) string { return unicodeNames.about(s, vars) }
+func about(s shellscript.Script, vars *variables) string { return unicodeNames.about(s, vars) }
 
-func (n namePatterns) about(s script, vars *variables) string {
+func (n namePatterns) about(s shellscript.Script, vars *variables) string {
 	var parts []string
-	for _, c := range s.commands {
+	for _, c := range s.Commands {
 		if part := n.describe(c, vars); part != "" && !slices.Contains(parts, part) {
 			parts = append(parts, part)
 		}
@@ -69,43 +71,27 @@ func (n namePatterns) about(s script, vars *variables) string {
 		}
 	}
 
-	if longer := text + " in " + s.folder; text != "" && n.folder().MatchString(s.folder) && len(longer) <= maxAbout {
+	if longer := text + " in " + s.Folder; text != "" && n.folder().MatchString(s.Folder) && len(longer) <= maxAbout {
 		return longer
 	}
 	return text
 }
 
-// OutputFile says where a shell line sends its output, or returns "" if that is no file. It names only a plain log.
-func OutputFile(line string) string {
-	if len(line) > maxCommand {
-		return ""
-	}
-
-	s := readScript(line, nil)
-	switch file := s.path(s.output); {
-	case s.output == "", strings.HasPrefix(s.output, "/dev/"), strings.HasPrefix(s.output, "/proc/"):
-		return ""
-	case plainPath().MatchString(file) && logName().MatchString(file):
-		return file
-	}
-	return "a file"
-}
-
 // describe returns "" for a command that does not say what the job is.
-func (n namePatterns) describe(c command, vars *variables) string {
-	name := c.name()
-	if c.substituted || slices.Contains(harmless, name) || slices.Contains(launchers, name) || !n.program().MatchString(name) {
+func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
+	name := c.Name()
+	if c.Substituted || slices.Contains(shellscript.Harmless, name) || slices.Contains(shellscript.Launchers, name) || !n.program().MatchString(name) {
 		return ""
 	}
 
 	// The folder tells one run.sh from another, unless all programs live there.
 	kept := []string{name}
-	if folder := path.Dir(c.words[c.at]); n.folder().MatchString(folder) && !strings.HasSuffix(folder, "bin") {
-		kept[0] = c.words[c.at]
+	if folder := path.Dir(c.Words[c.At]); n.folder().MatchString(folder) && !strings.HasSuffix(folder, "bin") {
+		kept[0] = c.Words[c.At]
 	}
 
 	last := name // the program whose first argument comes next, if any
-	for _, arg := range c.args() {
+	for _, arg := range c.Args() {
 		shown := n.showable(arg, last)
 		if shown != "" && !vars.givesAway(arg) && len(strings.Join(kept, " ")+shown) < maxAbout {
 			kept = append(kept, shown)

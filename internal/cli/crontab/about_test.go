@@ -3,6 +3,8 @@ package crontab
 import (
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // The keys are those that release 1.3.0 generates.
@@ -37,7 +39,7 @@ func TestDescriptionOfAnEarlierReleaseIsRecognized(t *testing.T) {
 }
 
 func TestLineWithAnEmptyConditionIsDescribed(t *testing.T) {
-	if got := about(readScript("if; then backup; fi", nil), nil); got != "backup" {
+	if got := about(shellscript.Read("if; then backup; fi", nil), nil); got != "backup" {
 		t.Errorf("got %q", got)
 	}
 }

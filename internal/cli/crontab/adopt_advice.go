@@ -3,6 +3,8 @@ package crontab
 import (
 	"fmt"
 	"slices"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // The advice in this file is given once, by --adopt, and is not repeated by each --apply.
@@ -33,7 +35,7 @@ func uncapturedLogs(plans []*plan) (findings []Finding) {
 		case p.mark.ok, p.settings == nil, p.settings.KeepOutput == 0, !p.writesLog():
 		case !p.settings.LiveOutput:
 			withoutLive = append(withoutLive, p)
-		case !p.script.appendsBoth:
+		case !p.script.AppendsBoth:
 			withLive = append(withLive, p)
 		}
 	}
@@ -44,7 +46,7 @@ func uncapturedLogs(plans []*plan) (findings []Finding) {
 		}
 	}
 
-	if slices.ContainsFunc(withoutLive, func(p *plan) bool { return !p.script.appendsBoth }) {
+	if slices.ContainsFunc(withoutLive, func(p *plan) bool { return !p.script.AppendsBoth }) {
 		advise(withoutLive, notKept, addLive+", and "+rewrite)
 	} else {
 		advise(withoutLive, notKept, addLive)
@@ -58,8 +60,9 @@ func uncapturedLogs(plans []*plan) (findings []Finding) {
 // stdout may be the job's result instead, so it must be appended to or be named like a log.
 func (p *plan) writesLog() bool {
 	s := &p.script
-	isLog := s.redirectsErrors || len(s.appends) > 0 || logName().MatchString(s.output)
-	return isLog && OutputFile(p.forShell(p.Host.Cron)) != ""
+	isLog := s.RedirectsErrors || len(s.Appends) > 0 || shellscript.IsLogName(s.Output)
+	_, redirected := shellscript.OutputFile(p.forShell(p.Host.Cron))
+	return isLog && redirected
 }
 
 // adviseOnce returns one finding for the first job, which lists the lines of the others.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -162,7 +163,7 @@ func (f *filter) entryOf(line int, text string, p *plan) *entry {
 	e.command = strings.TrimRight(e.command, blanks)
 	if len(e.command) <= maxCommand {
 		code, _ := cutInput(e.command)
-		e.about = about(readScript(unescape(code), nil), nil)
+		e.about = about(shellscript.Read(unescape(code), nil), nil)
 	}
 	return e
 }

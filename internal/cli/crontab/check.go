@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -79,7 +80,7 @@ func (f *filter) checkWrapped(j *job) {
 		}
 
 		expr := cmp.Or(call.Schedule, j.vars.get("LOCKRUN_SCHEDULE"))
-		if expr != "" && !strings.Contains(expr, unknown) {
+		if expr != "" && !strings.Contains(expr, shellscript.Unknown) {
 			f.checkSchedule(j, expr, call.Flags["catch-up"] != nil || j.vars.get("LOCKRUN_CATCH_UP") != "")
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -24,7 +25,7 @@ const (
 const few = 50
 
 // maxCommand is the longest command that Debian's cron takes. Other crons cut a longer one off.
-const maxCommand = 998
+const maxCommand = shellscript.MaxLine
 
 // maxExpanded is the longest command with the values of its variables: twice what Linux takes in one argument.
 const maxExpanded = 256 << 10

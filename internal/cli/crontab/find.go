@@ -9,6 +9,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // Line is a line of an installed crontab that runs a job under lockrun.
@@ -46,7 +47,7 @@ func (l Line) Variables() map[string]string { return l.job.vars.all() }
 
 // Literal reports whether the line says what an option has, or that it lacks it, without a variable from elsewhere.
 func (l Line) Literal(option string) bool {
-	return !strings.Contains(strings.Join(l.Flags[option], " "), unknown)
+	return !strings.Contains(strings.Join(l.Flags[option], " "), shellscript.Unknown)
 }
 
 var inFolder = pattern(`^cd\s+[^;&|]+&&\s*`)
@@ -78,7 +79,7 @@ func (f *filter) callsDirectly(j *job) bool {
 
 // Schedule returns the line's --schedule, or "" if it has none that can be read without running it.
 func (l Line) Schedule() string {
-	if expr := l.Flags.Last("schedule"); !strings.Contains(expr, unknown) {
+	if expr := l.Flags.Last("schedule"); !strings.Contains(expr, shellscript.Unknown) {
 		return expr
 	}
 	return ""
@@ -97,7 +98,7 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	before, behind := command[:at], command[at:]
 
 	if inner, _ := f.unwrap(j); inner != nil {
-		behind = withoutErrorLog(behind, readScript(inner.forShell(f.Host.Cron), nil))
+		behind = withoutErrorLog(behind, shellscript.Read(inner.forShell(f.Host.Cron), nil))
 	}
 	changed := before + " " + strings.Join(options, " ") + behind
 
@@ -112,8 +113,8 @@ var errorLogSuffix = pattern(`^ 2(>>\S+)`)
 
 // withoutErrorLog removes the redirection of stderr from the end of a converted line, so that the operator sees lockrun's
 // messages. If the job appends all its output to that log, the log becomes lockrun's stdout, where --live-output can read it.
-func withoutErrorLog(suffix string, job script) string {
-	if job.appendsBoth {
+func withoutErrorLog(suffix string, job shellscript.Script) string {
+	if job.AppendsBoth {
 		return errorLogSuffix().ReplaceAllString(suffix, " $1")
 	}
 	return errorLogSuffix().ReplaceAllString(suffix, "")
@@ -172,7 +173,7 @@ func (f *filter) endOfOptionsInQuotes(line string, args []*syntax.Word) (at int,
 		start, end := int(args[i].Pos().Offset()), int(args[i].End().Offset())
 
 		inQuotes := len(args[i].Parts) == 1 && slices.Contains([]byte(`'"`), line[start])
-		if inQuotes && lineFlag().MatchString(args[i-1].Lit()) {
+		if inQuotes && shellscript.IsLineFlag(args[i-1].Lit()) {
 			at, found = f.endOfOptions(line[start+1:end-1], nil)
 			return start + 1 + at, found
 		}

@@ -12,11 +12,6 @@ import (
 // MaxPrefix leaves room in a key for the name, the hash and a counter.
 const MaxPrefix = 200
 
-var defaultKey = pattern(`[a-z0-9_]-[0-9a-f]{8}(-\d+)?$`)
-
-// IsDefaultKey reports whether a key looks like one that was made from a command.
-func IsDefaultKey(key string) bool { return defaultKey().MatchString(key) }
-
 // keysOf gives each job that is not wrapped a key like backup-1f2e3d4c. Hosts with different releases have to agree on
 // it, so the way it is made must not change. A mark is no part of it.
 func keysOf(jobs []*job) map[*job]string {

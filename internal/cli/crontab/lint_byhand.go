@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -28,9 +29,9 @@ func (f *filter) gapsOf(j *job) (g gaps) {
 
 	for _, call := range j.shell.calls {
 		key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY"))
-		mayBePerHost := key == "" || strings.Contains(key, unknown)
+		mayBePerHost := key == "" || strings.Contains(key, shellscript.Unknown)
 		hasOtherSettings := call.Flags["config"] != nil || j.vars.get("LOCKRUN_CONFIG") != "" || strings.Contains(j.command, "LOCKRUN_")
-		hasUnknownOptions := len(call.Command) > 0 && call.Command[0] == unknown
+		hasUnknownOptions := len(call.Command) > 0 && call.Command[0] == shellscript.Unknown
 		if call.Verb != "run" || mayBePerHost || hasOtherSettings || hasUnknownOptions {
 			continue
 		}
@@ -111,7 +112,7 @@ func (p *plan) markInPlaceOfCall() string {
 	delete(flags, "command")
 	delete(flags, "schedule")
 
-	onlyForLines := flags["run-id"] != nil || flags["rerun"] != nil || strings.Contains(strings.Join(flags.Words(), " "), unknown)
+	onlyForLines := flags["run-id"] != nil || flags["rerun"] != nil || strings.Contains(strings.Join(flags.Words(), " "), shellscript.Unknown)
 	if len(p.shell.calls) > 1 || flags["key"] == nil || onlyForLines {
 		return ""
 	}

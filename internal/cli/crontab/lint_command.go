@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // chores are programs that look after the host on which they run. Some do so only with one of certain arguments.
@@ -28,15 +30,15 @@ var localFolder = pattern(`^/(tmp|var/(tmp|log|cache|crash|lib/php\w*))(/|$)`)
 
 // tendsHost finds a job that each host needs for itself.
 func tendsHost(p *plan, _ *others) string {
-	if slices.ContainsFunc(p.script.writes, func(file string) bool {
+	if slices.ContainsFunc(p.script.Writes, func(file string) bool {
 		return strings.HasPrefix(file, "/proc/sys/") || strings.HasPrefix(file, "/sys/")
 	}) {
 		return "the job changes local kernel settings, but with a lock only one host would run it; " + skipOrOK
 	}
 
-	for _, c := range p.script.commands {
-		if c = inContainer(c); !c.substituted && (isChore(c) || tidies(c, p.script)) {
-			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.name(), skipOrOK)
+	for _, c := range p.script.Commands {
+		if c = inContainer(c); !c.Substituted && (isChore(c) || tidies(c, p.script)) {
+			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.Name(), skipOrOK)
 		}
 	}
 
@@ -53,15 +55,15 @@ func tendsHost(p *plan, _ *others) string {
 const containerChores = "certbot acme.sh dehydrated logrotate freshclam nginx apachectl apache2ctl supervisorctl"
 
 // inContainer returns the chore that a command starts in a container of this host. Otherwise it returns the command.
-func inContainer(c command) command {
-	if !among("docker podman docker-compose", c.name()) || !anyAmong("run exec", c.args()) {
+func inContainer(c shellscript.Command) shellscript.Command {
+	if !among("docker podman docker-compose", c.Name()) || !anyAmong("run exec", c.Args()) {
 		return c
 	}
 
-	args := c.args()
+	args := c.Args()
 	for i, arg := range args {
 		name, _, _ := strings.Cut(path.Base(arg), ":") // an image has a tag
-		inner := command{words: append([]string{name}, args[i+1:]...), substituted: c.substituted}
+		inner := shellscript.Command{Words: append([]string{name}, args[i+1:]...), Substituted: c.Substituted}
 
 		if among(containerChores, name) && isChore(inner) {
 			return inner
@@ -76,65 +78,65 @@ var (
 )
 
 // leavesSign reports whether a job writes a file that something on the same host watches, like a heartbeat.
-func leavesSign(s script) bool {
+func leavesSign(s shellscript.Script) bool {
 	isSign := func(file string) bool {
-		return (volatileFolder().MatchString(file) || signOfLife().MatchString(file)) && !logName().MatchString(file)
+		return (volatileFolder().MatchString(file) || signOfLife().MatchString(file)) && !shellscript.IsLogName(file)
 	}
 
-	for _, c := range s.commands {
-		if c.name() != "touch" || s.runs("rm") { // a file that the job removes again is its own
+	for _, c := range s.Commands {
+		if c.Name() != "touch" || s.Runs("rm") { // a file that the job removes again is its own
 			continue
 		}
-		if slices.ContainsFunc(c.args(), func(arg string) bool { return isSign(s.path(arg)) || localFolder().MatchString(s.path(arg)) }) {
+		if slices.ContainsFunc(c.Args(), func(arg string) bool { return isSign(s.Path(arg)) || localFolder().MatchString(s.Path(arg)) }) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(s.writes, isSign)
+	return slices.ContainsFunc(s.Writes, isSign)
 }
 
-func isChore(c command) bool {
+func isChore(c shellscript.Command) bool {
 	var args []string
-	for _, arg := range c.args() {
+	for _, arg := range c.Args() {
 		name, _, _ := strings.Cut(arg, "=")
 		args = append(args, name)
 	}
 
-	if path.Dir(c.words[c.at]) == "/etc/init.d" {
+	if path.Dir(c.Words[c.At]) == "/etc/init.d" {
 		return true
 	}
 	return slices.ContainsFunc(chores, func(chore struct{ programs, args string }) bool {
-		return among(chore.programs, c.name()) && (chore.args == "" || anyAmong(chore.args, args))
+		return among(chore.programs, c.Name()) && (chore.args == "" || anyAmong(chore.args, args))
 	})
 }
 
 // tidies reports whether a command removes temporary files or logs that the job has not made itself.
-func tidies(c command, s script) bool {
-	if !slices.ContainsFunc(c.args(), localFolder().MatchString) {
+func tidies(c shellscript.Command, s shellscript.Script) bool {
+	if !slices.ContainsFunc(c.Args(), localFolder().MatchString) {
 		return false
 	}
 
-	if c.name() == "find" {
-		return anyAmong("-delete rm /bin/rm gzip", c.args()) || s.runs("xargs")
+	if c.Name() == "find" {
+		return anyAmong("-delete rm /bin/rm gzip", c.Args()) || s.Runs("xargs")
 	}
-	return among("rm truncate", c.name()) && !slices.ContainsFunc(s.commands, func(other command) bool {
-		return !among("rm truncate", other.name()) && !other.substituted
+	return among("rm truncate", c.Name()) && !slices.ContainsFunc(s.Commands, func(other shellscript.Command) bool {
+		return !among("rm truncate", other.Name()) && !other.Substituted
 	})
 }
 
 // tendsLog reports whether a line does nothing but empty, move or compress what is in /var/log.
-func tendsLog(s script) bool {
-	files := slices.Clone(s.writes)
+func tendsLog(s shellscript.Script) bool {
+	files := slices.Clone(s.Writes)
 
-	for _, c := range s.commands {
+	for _, c := range s.Commands {
 		switch {
-		case c.substituted:
-		case among("cp mv gzip bzip2 xz zstd", c.name()):
-			files = append(files, c.args()...)
-		case !among(": true cd echo printf cat tail", c.name()):
+		case c.Substituted:
+		case among("cp mv gzip bzip2 xz zstd", c.Name()):
+			files = append(files, c.Args()...)
+		case !among(": true cd echo printf cat tail", c.Name()):
 			return false
 		}
 	}
-	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(s.path(file), "/var/log/") })
+	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(s.Path(file), "/var/log/") })
 }
 
 // picksHost finds a job that asks where it runs. Any host may get the tick, and the others then leave it alone.
@@ -143,39 +145,39 @@ func picksHost(p *plan, _ *others) string {
 	s := p.script
 
 	switch {
-	case s.runs("pgrep pidof ps"):
+	case s.Runs("pgrep", "pidof", "ps"):
 		return "the job searches the local process list and may mistake lockrun for the process that it is looking for; " +
 			"also, with a lock only one host would run the job; " + skipOrOK
-	case s.namesHost:
+	case s.NamesHost:
 		return "the job uses the local host name, " + effect + skipOrOK
-	case slices.ContainsFunc(s.commands, func(c command) bool { return testsFlagFile(c, s) }):
+	case slices.ContainsFunc(s.Commands, func(c shellscript.Command) bool { return testsFlagFile(c, s) }):
 		return "the job tests for a local file, " + effect + `remove the test, or add "# lockrun: skip" to run the job on every host`
 	}
 	return ""
 }
 
-func isTest(c command) bool { return among("test [", c.name()) }
+func isTest(c shellscript.Command) bool { return among("test [", c.Name()) }
 
 // testsFlagFile reports whether c tests for a file that the job does not use otherwise.
-func testsFlagFile(c command, s script) bool {
-	args := c.args()
+func testsFlagFile(c shellscript.Command, s shellscript.Script) bool {
+	args := c.Args()
 	i := slices.IndexFunc(args, func(arg string) bool { return among("-f -e", arg) })
 	if !isTest(c) || i < 0 || i+1 == len(args) || args[i+1] == "/run/systemd/system" {
 		return false
 	}
 
-	file := s.path(args[i+1])
-	uses := func(other command) bool {
-		return !isTest(other) && slices.ContainsFunc(other.words, func(word string) bool { return s.path(word) == file })
+	file := s.Path(args[i+1])
+	uses := func(other shellscript.Command) bool {
+		return !isTest(other) && slices.ContainsFunc(other.Words, func(word string) bool { return s.Path(word) == file })
 	}
-	return !settingsFile().MatchString(file) && !slices.Contains(s.reads, file) && !slices.ContainsFunc(s.commands, uses)
+	return !settingsFile().MatchString(file) && !slices.Contains(s.Reads, file) && !slices.ContainsFunc(s.Commands, uses)
 }
 
 var settingsFile = pattern(`(^|/)\.env[^/]*$|\.env$|profile$|(^|/)\.\w+rc$|^/etc/(default|sysconfig)/`)
 
 // discardedErrors finds a call of lockrun whose own errors are thrown away.
 func discardedErrors(p *plan, _ *others) string {
-	if p.script.mute && !p.observed() {
+	if p.script.Mute && !p.observed() {
 		return "lockrun's errors go to /dev/null, so a store outage would go unnoticed; move the redirection into -c '...'"
 	}
 	return ""

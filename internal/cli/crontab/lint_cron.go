@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -24,7 +25,7 @@ var commandStart = pattern(`^(cd |\[ |test -|if |command -v |[({]|\. |[A-Z_]+=\S
 func userColumn(p *plan, _ *others) string {
 	h := p.Host
 	if p.System {
-		isProgram := h.hasProgram(p.user) || slices.Contains(launchers, p.user) || slices.Contains(shells, p.user)
+		isProgram := h.hasProgram(p.user) || slices.Contains(shellscript.Launchers, p.user) || slices.Contains(shellscript.Shells, p.user)
 		if isProgram && !h.hasAccount(p.user) && !among(serviceAccounts, p.user) {
 			return fmt.Sprintf("%s is a program, not a user on this host; add a user name before the command, or omit --system", p.user)
 		}
@@ -33,7 +34,7 @@ func userColumn(p *plan, _ *others) string {
 
 	first, rest := cutFields(p.command, 1)
 	next, _ := cutFields(rest, 1)
-	launches := slices.Contains(launchers, first) || slices.Contains(shells, first) || slices.Contains(harmless, first)
+	launches := slices.Contains(shellscript.Launchers, first) || slices.Contains(shellscript.Shells, first) || slices.Contains(shellscript.Harmless, first)
 	if !userName().MatchString(first) || launches || among("if while until for", first) {
 		return ""
 	}
@@ -41,7 +42,7 @@ func userColumn(p *plan, _ *others) string {
 	info, err := os.Stat(next)
 	isFolder := err == nil && info.IsDir() || strings.HasSuffix(next, "/")
 	isPath := strings.Contains(next, "/") && strings.IndexAny(next, "/~.$") == 0 && !isFolder
-	startsCommand := commandStart().MatchString(rest) || isPath || slices.Contains(launchers, next) || h.hasProgram(next)
+	startsCommand := commandStart().MatchString(rest) || isPath || slices.Contains(shellscript.Launchers, next) || h.hasProgram(next)
 
 	isUser := startsCommand && (among(serviceAccounts, first) || h.hasAccount(first))
 	if (isUser || strings.HasPrefix(rest, "cd ")) && !h.hasProgram(first) {
@@ -61,9 +62,9 @@ func percentSign(p *plan, _ *others) string {
 		return ""
 	}
 
-	before := readScript(unescape(p.command), nil)
-	readsInput := before.runs("mail mailx sendmail mutt cat tee wall write logger psql mysql sqlite3 ftp sftp nc")
-	isText := before.unreadable || strings.TrimSpace(p.input) == "%" || beforeFormat().MatchString(p.command) ||
+	before := shellscript.Read(unescape(p.command), nil)
+	readsInput := before.Runs("mail", "mailx", "sendmail", "mutt", "cat", "tee", "wall", "write", "logger", "psql", "mysql", "sqlite3", "ftp", "sftp", "nc")
+	isText := before.Unreadable || strings.TrimSpace(p.input) == "%" || beforeFormat().MatchString(p.command) ||
 		shellSyntax().MatchString(p.input) && !readsInput
 
 	switch literal := p.Host.Cron.literal(); {
@@ -148,7 +149,7 @@ func randomDelay(p *plan, _ *others) string {
 // foreignShell finds a SHELL that would get the call of lockrun, and may not understand its quotes.
 func foreignShell(p *plan, _ *others) string {
 	name := path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))
-	if slices.Contains(shells, name) || among("ash mksh fish csh tcsh", name) {
+	if slices.Contains(shellscript.Shells, name) || among("ash mksh fish csh tcsh", name) {
 		return ""
 	}
 	return fmt.Sprintf("SHELL is %s, which may not understand the generated line's quoting; "+

@@ -9,11 +9,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // named reports whether somebody has chosen the key.
-func (p *plan) named() bool { return p.mark.flags["key"] != nil || !IsDefaultKey(p.key()) }
+func (p *plan) named() bool { return p.mark.flags["key"] != nil || !config.IsDefaultKey(p.key()) }
 
 var releaseFolder = pattern(`/(releases|revisions|deploys|builds)/[\w.-]*\d|[/_-]20\d{6,12}(/|\s+&&)|/nix/store/|/[0-9a-f]{40}/`)
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -55,12 +56,12 @@ func index(plans []*plan) *others {
 			o.byHeldKey.add(further.Name, p)
 		}
 
-		for _, file := range p.script.appends {
+		for _, file := range p.script.Appends {
 			o.byOutput.add(file, p)
 		}
 		for _, file := range outputs(p.script) {
 			o.byOutput.add(file, p)
-			if folder := path.Dir(file); path.Ext(file) != ".log" && !among(". / ~ /tmp "+unknown, folder) {
+			if folder := path.Dir(file); path.Ext(file) != ".log" && !among(". / ~ /tmp "+shellscript.Unknown, folder) {
 				o.byOutputFolder.add(folder, p)
 			}
 		}
@@ -69,18 +70,18 @@ func index(plans []*plan) *others {
 }
 
 // lockFile returns the file with which a line keeps others on its host out, or "".
-func lockFile(s script) string {
-	for _, c := range s.commands {
-		at := slices.IndexFunc(c.words[:c.at+1], func(word string) bool {
+func lockFile(s shellscript.Script) string {
+	for _, c := range s.Commands {
+		at := slices.IndexFunc(c.Words[:c.At+1], func(word string) bool {
 			return among("flock lockf setlock lckdo with-lock-ex", path.Base(word))
 		})
 		if at < 0 {
 			continue
 		}
 
-		for _, word := range c.words[at+1:] {
+		for _, word := range c.Words[at+1:] {
 			if strings.IndexAny(word, "-0123456789") != 0 {
-				return s.path(word)
+				return s.Path(word)
 			}
 		}
 	}
@@ -88,18 +89,18 @@ func lockFile(s script) string {
 }
 
 // outputs returns the files that a line fills anew.
-func outputs(s script) []string {
-	files := slices.Clone(s.writes)
+func outputs(s shellscript.Script) []string {
+	files := slices.Clone(s.Writes)
 
-	for _, c := range s.commands {
+	for _, c := range s.Commands {
 		flags := map[string]string{
 			"curl": "-o --output", "wget": "-O", "pg_dump": "-f --file", "pg_dumpall": "-f --file", "mysqldump": "-r --result-file",
 			"tar": "cf czf cjf cJf -cf -czf -cjf -cJf czvf -czvf",
-		}[c.name()]
+		}[c.Name()]
 
-		for i, arg := range c.args() {
-			if among(flags, c.words[c.at+i]) && arg != "-" && !strings.HasPrefix(arg, "/dev/") {
-				files = append(files, s.path(arg))
+		for i, arg := range c.Args() {
+			if among(flags, c.Words[c.At+i]) && arg != "-" && !strings.HasPrefix(arg, "/dev/") {
+				files = append(files, s.Path(arg))
 			}
 		}
 	}
@@ -170,13 +171,13 @@ func unprefixedKey(p *plan, o *others) string {
 
 // sharedData finds a job that uses what another has written, perhaps on another host.
 func sharedData(p *plan, o *others) string {
-	own := slices.Concat(outputs(p.script), p.script.appends)
+	own := slices.Concat(outputs(p.script), p.script.Appends)
 
-	files := slices.Clone(p.script.reads)
-	for _, c := range p.script.commands {
-		for _, arg := range c.args() {
-			if strings.ContainsAny(arg, "/.") && !among("cd mkdir . source", c.name()) {
-				files = append(files, p.script.path(arg))
+	files := slices.Clone(p.script.Reads)
+	for _, c := range p.script.Commands {
+		for _, arg := range c.Args() {
+			if strings.ContainsAny(arg, "/.") && !among("cd mkdir . source", c.Name()) {
+				files = append(files, p.script.Path(arg))
 			}
 		}
 	}
@@ -193,7 +194,7 @@ func sharedData(p *plan, o *others) string {
 		}
 
 		makesIt := slices.ContainsFunc(own, func(made string) bool { return made == file || path.Dir(made) == folder })
-		if writer != nil && !makesIt && file != unknown {
+		if writer != nil && !makesIt && file != shellscript.Unknown {
 			return fmt.Sprintf(`line %d writes %s, which this job uses, but the jobs may run on different hosts; `+
 				`combine the two jobs into one, or add "# lockrun: ok" if the file is on shared storage`,
 				writer.line, ui.Quoted(file))

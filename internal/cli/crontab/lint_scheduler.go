@@ -3,6 +3,8 @@ package crontab
 import (
 	"slices"
 	"strings"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // schedulerCommand matches the schedulers of Laravel, Symfony's schedule bundle, Crunz, Yii, CakePHP, CodeIgniter and Magento,
@@ -27,7 +29,7 @@ func frameworkScheduler(p *plan, _ *others) string {
 }
 
 func (p *plan) startsScheduler() bool {
-	return slices.ContainsFunc(p.script.commands, func(c command) bool {
-		return !among(helpers, c.name()) && schedulerCommand().MatchString(strings.Join(c.words, " "))
+	return slices.ContainsFunc(p.script.Commands, func(c shellscript.Command) bool {
+		return !among(helpers, c.Name()) && schedulerCommand().MatchString(strings.Join(c.Words, " "))
 	})
 }

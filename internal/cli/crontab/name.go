@@ -4,6 +4,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 const (
@@ -24,11 +26,11 @@ var (
 
 // readableName returns a short key for a job, like send_invoices, or "". It has no more of the command than its
 // description has, and so no secret.
-func readableName(s script, vars *variables) string {
+func readableName(s shellscript.Script, vars *variables) string {
 	const longest = 32
 
 	var words []string
-	for _, c := range s.commands {
+	for _, c := range s.Commands {
 		described := strings.Fields(asciiNames.describe(c, vars))
 		if len(described) > 0 && (words == nil || among(helpers, words[0])) {
 			words = described
@@ -36,7 +38,7 @@ func readableName(s script, vars *variables) string {
 	}
 
 	name := ""
-	for _, part := range nameParts(words, s.folder) {
+	for _, part := range nameParts(words, s.Folder) {
 		part = strings.Trim(notInName().ReplaceAllString(strings.ToLower(part), "-"), "-")
 		if longer := strings.Trim(name+"-"+part, "-"); name == "" || len(longer) <= longest {
 			name = longer

@@ -4,6 +4,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 var nestings = []string{
@@ -50,8 +52,8 @@ func TestNestingTakesLittleStack(t *testing.T) {
 	inVariable(strings.Repeat("(", 100_000))
 
 	for _, open := range nestings {
-		deep := strings.Repeat(open, maxValues)
+		deep := strings.Repeat(open, shellscript.MaxValues)
 		Wrap("@daily "+deep[:maxCommand], options)
-		inVariable(deep[:maxValues])
+		inVariable(deep[:shellscript.MaxValues])
 	}
 }

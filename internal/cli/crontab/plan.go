@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // shortWait lets a run wait for the last one, if that ends a moment late. It is shorter than any interval of cron, and
@@ -25,7 +26,7 @@ type plan struct {
 	flags    config.Flags  // of its line, but for those that a new line gets unasked
 	settings *config.Input // with its variables and the config files; nil for a skipped job, or one wrapped by hand
 	refusal  error         // why lockrun would reject them
-	script   script
+	script   shellscript.Script
 }
 
 func (f *filter) plan(jobs []*job) (plans []*plan) {
@@ -50,7 +51,7 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 			continue
 		}
 
-		p.script = readScript(p.forShell(f.Host.Cron), j.vars)
+		p.script = shellscript.Read(p.forShell(f.Host.Cron), j.vars.get)
 		if p.locked != nil {
 			p.gaps = f.gapsOf(j)
 		}

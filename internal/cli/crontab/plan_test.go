@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // flagsOfLine returns what stands between lockrun and the schedule of the last line, but for the store.
@@ -162,7 +164,7 @@ func TestAbout(t *testing.T) {
 		"wget -qO- https://ping.example/hunter":                 "wget ping.example",
 	} {
 		vars := assignmentsIn([]string{"WORD=hunter", "API_TOKEN=ecre"}).last()
-		if got := about(readScript(command, vars), vars); got != want {
+		if got := about(shellscript.Read(command, vars.get), vars); got != want {
 			t.Errorf("%s: got %q, want %q", command, got, want)
 		}
 	}

@@ -10,22 +10,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/lockrun/lockrun/internal/config"
-)
-
-// unknown stands for a part of a word that is not known until the line runs.
-const unknown = "$..."
-
-var (
-	shells = []string{"sh", "bash", "dash", "ksh", "zsh"}
-
-	// launchers start the program that matters.
-	launchers = []string{
-		"env", "exec", "nice", "ionice", "nohup", "setsid", "time", "timeout", "flock", "sudo", "chronic",
-		"python", "python3", "perl", "php", "ruby", "node",
-	}
-
-	// harmless commands may run on every host.
-	harmless = []string{"cd", ".", "source", "set", "umask", "ulimit", "test", "[", "sleep", "true", ":", "exit"}
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // shellLine is what a line of shell does inside and outside lockrun. It serves names and findings; quoting does not
@@ -40,19 +25,15 @@ type shellLine struct {
 
 func (s shellLine) wrapped() bool { return len(s.calls) > 0 }
 
-// maxValues is how many bytes of variables are read for one line. They may be parsed in turn, as the line of sh -c.
-const maxValues = 4 << 10
-
 type shellReader struct {
 	shellLine
 	verbs   config.Verbs
-	vars    *variables
-	spent   int    // of maxValues
+	expand  shellscript.Expander
 	lockrun string // its path, which may end in another name
 }
 
 func readShell(line string, vars *variables, lockrun string, verbs config.Verbs) shellLine {
-	r := &shellReader{vars: vars, lockrun: lockrun, verbs: verbs}
+	r := &shellReader{expand: shellscript.Expander{Variable: vars.get}, lockrun: lockrun, verbs: verbs}
 	r.read(line)
 	return r.shellLine
 }
@@ -74,10 +55,10 @@ func (r *shellReader) read(line string) {
 func (r *shellReader) visit(node syntax.Node) bool {
 	switch n := node.(type) {
 	case *syntax.CallExpr:
-		r.command(r.words(n.Args))
+		r.command(r.expand.Words(n.Args))
 
 	case *syntax.Redirect:
-		target := r.text(n.Word.Parts)
+		target := r.expand.Text(n.Word.Parts)
 		empties := n.Op == syntax.RdrOut || n.Op == syntax.RdrAll || n.Op == syntax.ClbOut
 		if empties && !strings.HasPrefix(target, "/dev/") && !strings.HasPrefix(target, "/proc/") {
 			r.truncates = target
@@ -99,7 +80,7 @@ func (r *shellReader) command(words []string) {
 	if len(words) == 0 {
 		return
 	}
-	at := programIn(words)
+	at := shellscript.ProgramIn(words)
 
 	for i, word := range words {
 		if path.Base(word) != "lockrun" && word != r.lockrun {
@@ -124,83 +105,11 @@ func (r *shellReader) command(words []string) {
 		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, verbs: r.verbs} // no variables: one may name itself
 		inner.read(words[at])
 		r.shellLine = inner.shellLine
-	case !slices.Contains(harmless, name):
+	case !slices.Contains(shellscript.Harmless, name):
 		r.outside = append(r.outside, name)
 	}
 }
 
-// programIn returns the index of the program, behind launchers and their arguments.
-func programIn(words []string) int {
-	launcher, lockFile := 0, false
-
-	for i, word := range words {
-		first, _, _ := strings.Cut(word, " ")
-
-		switch name := path.Base(first); {
-		case word == first && (slices.Contains(launchers, name) || slices.Contains(shells, name)):
-			launcher, lockFile = i, name == "flock"
-		case word == first && strings.Contains(word, "="):
-		case i == 0:
-			return 0
-		case strings.IndexAny(word, "-0123456789") == 0:
-		case words[i-1] == "-u" && path.Base(words[launcher]) == "sudo":
-		case lockFile:
-			lockFile = false
-		case word != first && !strings.HasSuffix(words[i-1], "c"): // code, or a variable's value
-			return launcher
-		default:
-			return i
-		}
-	}
-	return launcher
-}
-
 func wordsOf(args []*syntax.Word, vars *variables) []string {
-	return (&shellReader{vars: vars}).words(args)
-}
-
-// words expands the crontab's own variables, so that "$LOCKRUN --key k" is understood.
-func (r *shellReader) words(args []*syntax.Word) (words []string) {
-	for _, arg := range args {
-		text := r.text(arg.Parts)
-
-		if _, unquoted := arg.Parts[0].(*syntax.ParamExp); unquoted {
-			words = append(words, strings.Fields(text)...)
-		} else {
-			words = append(words, text)
-		}
-	}
-	return words
-}
-
-var shellEscapes = strings.NewReplacer(`\\`, `\`, `\`, ``)
-
-func (r *shellReader) text(parts []syntax.WordPart) (text string) {
-	for _, part := range parts {
-		switch p := part.(type) {
-		case *syntax.Lit:
-			text += shellEscapes.Replace(p.Value)
-		case *syntax.SglQuoted:
-			text += p.Value
-		case *syntax.DblQuoted:
-			text += r.text(p.Parts)
-		case *syntax.ParamExp:
-			text += r.value(p.Param.Value)
-		default:
-			text += unknown
-		}
-	}
-	return text
-}
-
-// value returns a variable's value, as far as it is known and fits into maxValues.
-func (r *shellReader) value(name string) string {
-	value := r.vars.get(name)
-	if left := maxValues - r.spent; len(value) > left {
-		r.spent = maxValues
-		return value[:left] + unknown
-	}
-
-	r.spent += len(value)
-	return cmp.Or(value, unknown)
+	return (&shellscript.Expander{Variable: vars.get}).Words(args)
 }

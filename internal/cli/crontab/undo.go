@@ -10,6 +10,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -74,7 +75,7 @@ func (f *filter) unwrap(j *job) (*job, config.Flags) {
 
 	f.readCommand(&inner)
 	if operator == ">>" {
-		if s := readScript(inner.forShell(f.Host.Cron), j.vars); s.log != log || !s.appendsBoth {
+		if s := shellscript.Read(inner.forShell(f.Host.Cron), j.vars.get); s.Log != log || !s.AppendsBoth {
 			return nil, nil // the user added this redirection, and the job depends on it
 		}
 	}

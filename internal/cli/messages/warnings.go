@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/schedule"
@@ -191,7 +191,7 @@ func changedLineWarning(req backends.Request, history []backends.Record) string 
 // otherTimesWarning is for hosts that start one job at different times, as with a random minute for each. Different jobs
 // may share a key on purpose, but not one that was made from the command, nor the description.
 func otherTimesWarning(req backends.Request, other backends.Record, since []backends.Record) string {
-	sameJob := crontab.IsDefaultKey(req.Key) || (req.About != "" && req.About == other.About)
+	sameJob := config.IsDefaultKey(req.Key) || (req.About != "" && req.About == other.About)
 	changed := slices.ContainsFunc(since, func(r backends.Record) bool { return r.Holder == other.Holder })
 	if !sameJob || changed {
 		return ""

@@ -72,7 +72,9 @@ type Result struct {
 
 	KeepsOutput bool
 	Output      string // the tail of the job's output
-	OutputFile  string // the file to which the job's output was redirected; "" if unknown
+	Redirected  bool   // the job's command line redirects its output to a file
+	OutputFile  string // the name of that file; "" if unknown
+	DiskFull    bool   // the job's output was written to a full disk
 }
 
 // StartError explains why a job cannot be started. Job.Check may return it.

@@ -53,9 +53,22 @@ func (r *Run) endOf(e Ending) backends.End {
 
 	end.Output = job.Output
 	if job.KeepsOutput && job.Tries > 0 && job.Output == "" {
-		end.Reason = reason.WithNoOutput(end.Reason, job.OutputFile)
+		end.Reason = reason.WithNoOutput(end.Reason, outputDestination(job))
 	}
 	return end
+}
+
+// outputDestination describes where the job's output went, or returns "" if that is unknown.
+func outputDestination(job Result) string {
+	switch {
+	case job.OutputFile != "":
+		return job.OutputFile
+	case job.Redirected:
+		return reason.UnnamedFile
+	case job.DiskFull:
+		return reason.FullDisk
+	}
+	return ""
 }
 
 // Record returns the record of a run that has ended.

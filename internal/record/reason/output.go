@@ -7,18 +7,24 @@ const (
 	outputGoesTo   = ", since its output goes to "
 )
 
-// WithNoOutput appends a note that a run with --keep-output produced no output to keep. file is the
-// file to which the output was redirected, or "".
-func WithNoOutput(reason, file string) string {
+// These phrases describe a destination of a job's output that has no known file name.
+const (
+	UnnamedFile = "a file"
+	FullDisk    = "a full disk"
+)
+
+// WithNoOutput adds to the reason of a run with --keep-output that there was no output to keep.
+// destination is a file name, [UnnamedFile], [FullDisk], or "" if unknown.
+func WithNoOutput(reason, destination string) string {
 	note := printedNothing
-	if file != "" {
-		note += outputGoesTo + file
+	if destination != "" {
+		note += outputGoesTo + destination
 	}
 	return strings.TrimPrefix(reason+"; "+note, "; ")
 }
 
 // CutNoOutput reverses [WithNoOutput], and reports whether reason contained its note.
-func CutNoOutput(reason string) (before, file string, found bool) {
+func CutNoOutput(reason string) (before, destination string, found bool) {
 	before, rest, found := strings.Cut(reason, printedNothing)
 	return strings.TrimSuffix(before, "; "), strings.TrimPrefix(rest, outputGoesTo), found
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
@@ -96,7 +95,7 @@ func byKey(key, about, complaint string) []string {
 }
 
 // KnownByAbout reports whether people know a job by its description, because its key is a hash.
-func KnownByAbout(key, about string) bool { return about != "" && crontab.IsDefaultKey(key) }
+func KnownByAbout(key, about string) bool { return about != "" && config.IsDefaultKey(key) }
 
 // failureAndHosts reads the records that tell which hosts have asked lately. It also reads the runs back to the one that
 // has failed, because only Entry.Records have the output. The skips show if that run has no attempt left, or why a job is late.

@@ -1,4 +1,4 @@
-package crontab
+package shellscript
 
 import (
 	"slices"
@@ -9,7 +9,7 @@ import (
 // The methods in this file follow exit codes through a line. They need its commands, so they come after the walk.
 
 // decide returns the commands whose exit code may be that of the statements.
-func (r *scriptReader) decide(statements ...*syntax.Stmt) []command {
+func (r *scriptReader) decide(statements ...*syntax.Stmt) []Command {
 	if len(statements) == 0 {
 		return nil
 	}
@@ -18,7 +18,7 @@ func (r *scriptReader) decide(statements ...*syntax.Stmt) []command {
 	case *syntax.CallExpr:
 		return r.decidersOf[c]
 	case *syntax.TestClause:
-		return []command{r.test(c)}
+		return []Command{r.test(c)}
 	case *syntax.Subshell:
 		return r.decide(c.Stmts...)
 	case *syntax.Block:
@@ -35,12 +35,12 @@ func (r *scriptReader) decide(statements ...*syntax.Stmt) []command {
 func (r *scriptReader) findPipes() {
 	for _, joint := range r.joints {
 		if from, to := r.decide(joint.X), r.decide(joint.Y); len(from) > 0 && len(to) > 0 {
-			r.pipes = append(r.pipes, pipe{from: from[len(from)-1], to: to[0]})
+			r.Pipes = append(r.Pipes, Pipe{From: from[len(from)-1], To: to[0]})
 		}
 	}
 
 	if r.pipefail {
-		r.pipes = nil
+		r.Pipes = nil
 	}
 }
 
@@ -60,13 +60,13 @@ func (r *scriptReader) findGuards(statements []*syntax.Stmt) {
 			negated := len(c.Cond) > 0 && r.isNegated(c.Cond[len(c.Cond)-1]) // the parser accepts "if; then"
 			onlyWork := !negated && isLast && (c.Else == nil || r.succeeds(c.Else.Then, true))
 			if onlyWork || (negated && r.succeeds(c.Then, false)) {
-				r.guards = append(r.guards, r.decide(c.Cond...)...)
+				r.Guards = append(r.Guards, r.decide(c.Cond...)...)
 			}
 
 		case *syntax.BinaryCmd:
 			negated, leaves := r.isNegated(c.X), r.succeeds([]*syntax.Stmt{c.Y}, isLast)
 			if (c.Op == syntax.OrStmt && (leaves || (negated && isLast))) || (c.Op == syntax.AndStmt && negated && leaves) {
-				r.guards = append(r.guards, r.decide(c.X)...)
+				r.Guards = append(r.Guards, r.decide(c.X)...)
 			}
 		}
 	}
@@ -74,7 +74,7 @@ func (r *scriptReader) findGuards(statements []*syntax.Stmt) {
 
 func (r *scriptReader) isNegated(test *syntax.Stmt) bool {
 	commands := r.decide(test)
-	return test.Negated || (len(commands) == 1 && slices.Contains(commands[0].args(), "!"))
+	return test.Negated || (len(commands) == 1 && slices.Contains(commands[0].Args(), "!"))
 }
 
 // succeeds reports whether statements end the line with 0. They may do that by being its last.
@@ -85,8 +85,8 @@ func (r *scriptReader) succeeds(statements []*syntax.Stmt, areLast bool) bool {
 	}
 
 	c := commands[0]
-	if c.name() == "exit" {
-		return slices.Equal(c.args(), []string{"0"})
+	if c.Name() == "exit" {
+		return slices.Equal(c.Args(), []string{"0"})
 	}
-	return areLast && among("true : echo logger", c.name())
+	return areLast && slices.Contains([]string{"true", ":", "echo", "logger"}, c.Name())
 }

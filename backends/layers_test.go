@@ -34,7 +34,63 @@ func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
 	}
 }
 
-// Internal packages may speak of records and states, but they know no store. verbs has the command that migrates one.
+// internalLayers lists the top-level directories of internal/ from the lowest layer to the highest,
+// with the other directories that each may import. testkit may import any of them.
+var internalLayers = []struct{ dir, imports string }{
+	{"sys", ""},
+	{"ui", ""},
+	{"schedule", ""},
+	{"record", ""},
+	{"storekit", ""},
+	{"layout0", ""},
+	{"core", "sys schedule record storekit"},
+	{"client", "sys ui schedule record storekit core"},
+	{"config", "sys ui schedule storekit client"},
+	{"drivers", "storekit core client config"},
+	{"proc", "sys ui config"},
+	{"report", "sys ui schedule record storekit core client config proc"},
+	{"cli", "sys ui schedule record storekit layout0 core client config proc report"},
+}
+
+// internalDir returns the top-level directory of internal/ that contains a package.
+func internalDir(importPath string) (dir string, isInternal bool) {
+	rest, isInternal := strings.CutPrefix(importPath, module+"/internal/")
+	dir, _, _ = strings.Cut(rest, "/")
+	return dir, isInternal
+}
+
+func TestInternalPackagesImportOnlyLowerLayers(t *testing.T) {
+	allowed := map[string][]string{}
+	for _, layer := range internalLayers {
+		imports := strings.Fields(layer.imports)
+		for _, dir := range imports {
+			if _, lower := allowed[dir]; !lower {
+				t.Errorf("internalLayers lets %s import %s, which is not a lower layer", layer.dir, dir)
+			}
+		}
+		allowed[layer.dir] = append(imports, layer.dir)
+	}
+
+	for _, line := range goList(t, `{{.ImportPath}}:{{join .Imports ","}}`, module+"/internal/...") {
+		name, imports, _ := strings.Cut(line, ":")
+		dir, _ := internalDir(name)
+		if dir == "testkit" {
+			continue
+		}
+		if allowed[dir] == nil {
+			t.Errorf("%s has no layer; move it, or add %s to internalLayers", name, dir)
+			continue
+		}
+
+		for dep := range strings.SplitSeq(imports, ",") {
+			if other, isInternal := internalDir(dep); isInternal && !slices.Contains(allowed[dir], other) {
+				t.Errorf("%s imports %s, but %s may not import %s", name, dep, dir, other)
+			}
+		}
+	}
+}
+
+// Internal packages do not depend on a store. Only cli/commands, which migrates stores, uses lease.
 func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/internal/...") {
 		name, deps, _ := strings.Cut(line, ":")

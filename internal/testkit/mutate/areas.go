@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
-// area is code that decides something, and the tests that should need each part of it.
+// area is a set of source files to mutate, with the test suites that should kill their mutants.
 type area struct {
 	name   string
-	files  string // a pattern, from the root of the repository
+	files  string // a glob pattern, relative to the repository root
 	suites []suite
 }
 
-// suite is some tests of one package.
+// suite selects tests from the packages that match pkg.
 type suite struct {
 	pkg string
 
-	// flags, if there are any, choose tests that are run together. Otherwise each test that runs with -short is on its own.
+	// flags selects tests that run together in one process. If flags is empty, each test runs
+	// separately, with -short.
 	flags string
 }
 
@@ -34,12 +35,13 @@ var (
 	}
 )
 
-// scripts returns the end-to-end tests with these names. Each run of them builds lockrun first, so they are run together.
+// scripts returns a suite of the named end-to-end tests. They run together, because their test
+// binary builds lockrun every time it starts.
 func scripts(names ...string) []suite {
 	return []suite{{pkg: "./testscripts", flags: "-test.run ^TestScripts$/^(" + strings.Join(names, "|") + ")$"}}
 }
 
-// guardArea has code that kills processes.
+// guardArea names the area whose code kills processes, so that its tests must be isolated.
 const guardArea = "guard"
 
 var areas = []area{
@@ -62,7 +64,7 @@ var areas = []area{
 			"unavailable", "unlock"))},
 }
 
-// areasNamed returns all areas if there are no names.
+// areasNamed returns the areas with the given names, or all areas if names is empty.
 func areasNamed(names []string) (chosen []area, _ error) {
 	var known []string
 	for _, a := range areas {
@@ -80,11 +82,11 @@ func areasNamed(names []string) (chosen []area, _ error) {
 	return chosen, nil
 }
 
-// sources returns the area's files that are compiled on this system, without its tests.
+// sources returns the area's non-test files that are compiled on this system.
 func (a area) sources() ([]string, error) {
 	paths, _ := filepath.Glob(a.files) // the patterns are valid
 	paths = slices.DeleteFunc(paths, func(path string) bool {
-		compiled, _ := build.Default.MatchFile(filepath.Split("./" + path)) // one that cannot be read is not compiled
+		compiled, _ := build.Default.MatchFile(filepath.Split("./" + path)) // an unreadable file is skipped
 		return !compiled || strings.HasSuffix(path, "_test.go")
 	})
 

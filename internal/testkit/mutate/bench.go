@@ -9,21 +9,23 @@ import (
 	"strings"
 )
 
-// bench is a folder with the mutated sources, the compiled tests, and two files through which mutants are controlled.
-// Variables would not do: the guard and the scripts start lockrun with an environment of their own.
+// workspace is a temporary directory with the mutated sources, the test binaries, and two files
+// that control the mutants. Environment variables would not work, because the guard and the test
+// scripts start lockrun with their own environment.
 type bench struct {
 	dir     string
-	overlay string // for go build
-	chosen  string // the number of the mutant that is made; 0 for none
-	reached string // while none is, it gets the numbers of those that would have made a difference
+	overlay string // file for go build -overlay
+	chosen  string // file with the number of the active mutant, or 0 for none
+	reached string // file that collects the mutants that would affect an unmutated run
 
-	enclosure []string // the command under which each test runs; nil unless an area needs it
+	enclosure []string // command that wraps each test; nil unless isolate was called
 
-	binaries map[string]string // by the folder of their package
+	binaries map[string]string // by package directory
 	suites   map[suite][]*test
 }
 
-// switches is added to each mutated package. It does without package os, as the guard does.
+// switches is the template of a file that is added to each mutated package. It avoids package os,
+// as the guard does.
 const switches = `package %s
 
 import ("sync/atomic"; "syscall")
@@ -74,7 +76,8 @@ func newBench() (*bench, error) {
 	}, nil
 }
 
-// enclose lets each test see and signal only its own processes. A broken guard may take any process for its job's, and kill it.
+// isolate makes each test run in its own PID namespace, because a mutated guard may mistake any
+// process for part of its job, and kill it.
 func (b *bench) enclose() error {
 	b.enclosure = []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "setsid"}
 
@@ -84,12 +87,13 @@ func (b *bench) enclose() error {
 	return nil
 }
 
-// choose makes one mutant in all processes that start from now on.
+// choose activates a mutant in all processes that start from now on. The number 0 selects none.
 func (b *bench) choose(number int) error {
 	return os.WriteFile(b.chosen, []byte(strconv.Itoa(number)), 0o600)
 }
 
-// writeOverlay writes the overlay and the sources that it names. It returns the mutants by the names of their areas.
+// writeOverlay writes the mutated sources and the overlay file that refers to them. It returns the
+// mutants by area name.
 func (b *bench) writeOverlay(areas []area) (map[string][]mutant, error) {
 	var r rewriter
 	mutants, sources := map[string][]mutant{}, map[string]string{}
@@ -125,6 +129,6 @@ func (b *bench) writeOverlay(areas []area) (map[string][]mutant, error) {
 		}
 	}
 
-	text, _ := json.Marshal(map[string]any{"Replace": replace}) // it has only texts
+	text, _ := json.Marshal(map[string]any{"Replace": replace}) // marshalling strings cannot fail
 	return mutants, os.WriteFile(b.overlay, text, 0o600)
 }

@@ -1,9 +1,10 @@
-// Mutate shows which clauses and statements no test needs.
+// Command mutate is a mutation tester. It finds conditions and statements that no test depends on.
 //
 //	go run ./internal/testkit/mutate [-sample N [-seed S]] [-only FILE] [AREA...]
 //
-// A mutant forces one condition to true or false, or removes one call or assignment. All of them are compiled at once, and
-// a file selects one. Each meets only the tests that reach it, until one fails. A line is printed for each.
+// A mutant forces one condition to true or false, or removes one call or assignment. All mutants
+// are compiled into the same binaries, and a file selects the active mutant. The tests that reach a
+// mutant run until one of them fails, which "kills" the mutant. One line is printed per mutant.
 //
 // areas.go lists the code that is mutated, and its tests.
 package main
@@ -81,7 +82,8 @@ func run(names []string) error {
 	return nil
 }
 
-// sampleOf returns n mutants in their order, or all for 0. Their names decide, so an edit elsewhere hardly changes a sample.
+// sampleOf returns n mutants in their original order, or all mutants if n is 0. It selects them by
+// a hash of seed and name, so that unrelated edits barely change the sample.
 func sampleOf(all []mutant, n, seed int) []mutant {
 	some := slices.Clone(all)
 	if n <= 0 || n >= len(all) {
@@ -94,7 +96,7 @@ func sampleOf(all []mutant, n, seed int) []mutant {
 	return slices.SortedFunc(slices.Values(some[:n]), func(a, b mutant) int { return cmp.Compare(a.number, b.number) })
 }
 
-// selection returns which mutants are to be tried.
+// selection returns a filter that implements -only.
 func selection() (func(mutant) bool, error) {
 	if *only == "" {
 		return func(mutant) bool { return true }, nil
@@ -107,8 +109,8 @@ func selection() (func(mutant) bool, error) {
 	return func(m mutant) bool { return had(m, "SURVIVED") || !had(m, "killed") }, err
 }
 
-// try returns the verdict on the mutant that is chosen. It begins with the tests that are quick, or have killed others in
-// the same function.
+// try runs the tests that reach m, which must be the active mutant, and returns the verdict. It
+// starts with tests that are fast or have killed other mutants in the same function.
 func try(m mutant, tests []*test) string {
 	function, _, _ := strings.Cut(m.name, ":")
 	rank := func(t *test) time.Duration { return t.cost / time.Duration(1+4*t.kills[function]) }

@@ -10,14 +10,15 @@ import (
 	"strings"
 )
 
-// mutant is one fault. Its name has no line number, so that it outlasts edits elsewhere in the file.
+// mutant is one deliberate change to the code. Its name has no line number, so that it stays the
+// same when other parts of the file are edited.
 type mutant struct {
-	number int    // from 1
+	number int    // starts at 1
 	place  string // FILE:LINE
-	name   string // FUNCTION: CODE -> what becomes of it
+	name   string // FUNCTION: CODE -> EFFECT
 }
 
-// rewriter puts all mutants of a file into it at once, each behind a switch.
+// rewriter inserts all mutants into a source file, each behind a run-time switch.
 type rewriter struct {
 	files    *token.FileSet
 	source   string
@@ -31,7 +32,8 @@ type insert struct {
 	text   string
 }
 
-// rewrite returns the package's name and the new source, and adds to r.mutants.
+// rewrite returns the file's package name and its mutated source, and appends the new mutants to
+// r.mutants.
 func (r *rewriter) rewrite(path, source string) (pkg, mutated string, err error) {
 	r.files, r.source, r.inserts = token.NewFileSet(), source, nil
 	file, err := parser.ParseFile(r.files, path, source, 0)
@@ -81,7 +83,7 @@ func isLogical(e ast.Expr) bool {
 	return ok && (b.Op == token.LAND || b.Op == token.LOR)
 }
 
-// condition lets a branch be taken never, or always.
+// condition adds two mutants per branch condition, which force it to false and to true.
 func (r *rewriter) condition(all ...ast.Expr) {
 	for _, e := range all {
 		r.clause(e, false)
@@ -89,14 +91,16 @@ func (r *rewriter) condition(all ...ast.Expr) {
 	}
 }
 
-// clause forces a value on e. One that has several parts is left to the mutants of those.
+// clause adds a mutant that forces the value of e. It skips && and || expressions, whose operands
+// get their own mutants.
 func (r *rewriter) clause(e ast.Expr, to bool) {
 	if !isLogical(e) {
 		r.wrap(e, fmt.Sprint(to), fmt.Sprintf("mutantForce(%d, %t, ", len(r.mutants)+1, to), ")")
 	}
 }
 
-// statements removes each call and each assignment that declares nothing.
+// statements adds a mutant that removes each call, increment, decrement and assignment, except for
+// := declarations.
 func (r *rewriter) statements(list []ast.Stmt) {
 	for _, s := range list {
 		assign, isAssign := s.(*ast.AssignStmt)
@@ -118,5 +122,5 @@ func (r *rewriter) wrap(n ast.Node, effect, before, after string) {
 		name:   fmt.Sprintf("%s: %s -> %s", r.function, code, effect),
 	})
 	r.inserts = append(r.inserts, insert{offset: from.Offset, text: before})
-	r.inserts = slices.Insert(r.inserts, 0, insert{offset: to.Offset, text: after}) // an inner one closes first
+	r.inserts = slices.Insert(r.inserts, 0, insert{offset: to.Offset, text: after}) // inner wrappers close first
 }

@@ -11,20 +11,21 @@ import (
 	"time"
 )
 
-// test is one run of a compiled package: usually of one test function.
+// test is one invocation of a test binary, usually for a single test function.
 type test struct {
 	name         string
 	command      []string
-	enclosure    []string // see bench
+	enclosure    []string // see workspace.isolation
 	dir, overlay string
 
-	cost    time.Duration  // of the processor, without a mutant
-	took    time.Duration  // by the clock
-	reaches map[int]bool   // the mutants that it can tell from the original
-	kills   map[string]int // by function
+	cost    time.Duration  // measured without a mutant
+	took    time.Duration  // measured without a mutant
+	reaches map[int]bool   // numbers of the mutants that would change the test's execution
+	kills   map[string]int // number of mutants killed, by function name
 }
 
-// testsOf returns the tests of an area. Those that several areas share are compiled and measured once.
+// testsOf returns the tests of an area. A suite that several areas share is compiled and measured
+// only once.
 func (b *bench) testsOf(a area) (all []*test, err error) {
 	for _, s := range a.suites {
 		if b.suites[s] == nil {
@@ -63,7 +64,8 @@ func (b *bench) prepare(s suite) (tests []*test, err error) {
 	return tests, nil
 }
 
-// runsOf compiles the tests of a package, and returns the one run that the flags choose, or else one for each test.
+// runsOf compiles the test binary of the package in dir. It returns a single invocation with flags,
+// or one invocation per test function if flags is empty.
 func (b *bench) runsOf(dir, flags string) (runs []*test, _ error) {
 	program := b.binaries[dir]
 	if program == "" {
@@ -97,7 +99,7 @@ func output(name string, args ...string) ([]string, error) {
 	return strings.FieldsFunc(string(out), func(c rune) bool { return c == '\n' }), err
 }
 
-// measure runs a test without a mutant.
+// measure runs t without a mutant, and records its duration and the mutants that it reaches.
 func (b *bench) measure(t *test) error {
 	if err := b.choose(0); err != nil {
 		return err
@@ -119,20 +121,22 @@ func (b *bench) measure(t *test) error {
 	return err
 }
 
-// fails reports whether the test notices the mutant that is chosen.
+// fails reports whether the test fails with the active mutant.
 func (t *test) fails() bool {
 	return t.limitedTo(3*t.cost, 20*time.Second+5*t.took).Run() != nil
 }
 
-// limitedTo returns the test's command. It ends an endless loop by the processor time that it uses, and leaves much more
-// time for waiting. So a busy machine kills no mutant.
+// limitedTo returns the test's command with two time limits. cpuTime stops infinite loops. wallTime
+// should be much longer, so that a busy machine does not make a mutant appear to be killed.
 func (t *test) limitedTo(processor, clock time.Duration) *exec.Cmd {
-	limited := fmt.Sprintf(`ulimit -t %d; "$@"; exit $?`, processor/time.Second+1) // the shell stays, to reap orphans
+	// Do not exec the test, because the shell must reap orphans.
+	limited := fmt.Sprintf(`ulimit -t %d; "$@"; exit $?`, processor/time.Second+1)
 	argv := slices.Concat(t.enclosure, []string{"sh", "-c", limited, "sh"}, t.command,
 		[]string{"-test.failfast", "-test.timeout", clock.String()})
 
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = t.dir
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "OVERLAY="+t.overlay) // the scripts call make build
+	// The end-to-end tests pass OVERLAY to make build.
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "OVERLAY="+t.overlay)
 	return cmd
 }

@@ -6,7 +6,7 @@ var arm64Cases = []testCase{
 	{"scripts/smoke passes on an emulated kernel", smokeOnARM},
 }
 
-// armInit is process 1 of the emulated machine. Emulation is slow, so SQLite gets more time than usual.
+// armInit is PID 1 of the emulated machine. It raises the store timeout, because emulation is slow.
 const armInit = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
 mount -t proc proc /proc

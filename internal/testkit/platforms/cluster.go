@@ -18,7 +18,8 @@ import (
 
 const kubernetesPart = "kubernetes-1.34"
 
-// One certificate is the authority, serves the API and the kubelet, and signs the tokens of accounts.
+// One self-signed certificate is both the CA and the server certificate of the API server and the
+// kubelet. Its key also signs service account tokens.
 const (
 	certificateFile = scratchDir + "/tls.crt"
 	keyFile         = scratchDir + "/tls.key"
@@ -32,7 +33,8 @@ clusters: [{name: it, cluster: {server: "https://` + nodeAddress + `", certifica
 users: [{name: it, user: {token: admin}}]
 `
 
-// A sandbox may lack the right to lower a process's OOM score.
+// containerdConfig sets restrict_oom_score_adj, because the sandbox may lack the capability to
+// lower a process's OOM score.
 const containerdConfig = `version = 2
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "` + pauseImage + `"
@@ -44,7 +46,8 @@ cni = {bin_dir = "/usr/lib/cni", conf_dir = "` + scratchDir + `/cni"}
 const networkConfig = `{"cniVersion": "1.0.0", "name": "pods", "plugins": [
 	{"type": "bridge", "bridge": "cni0", "isDefaultGateway": true, "ipam": {"type": "host-local", "subnet": "10.88.0.0/22"}}]}`
 
-// With protectKernelDefaults, the kubelet only reads the kernel's settings.
+// kubeletConfig sets protectKernelDefaults, so that the kubelet checks kernel settings but does not
+// change them.
 const kubeletConfig = `apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 containerRuntimeEndpoint: unix:///run/containerd/containerd.sock
@@ -67,7 +70,7 @@ resolvConf: ""
 
 var apiClient *http.Client
 
-// startCluster starts Kubernetes on one node.
+// startCluster starts a single-node Kubernetes cluster.
 func startCluster() {
 	if !hasCgroupV1() {
 		fail("the sandbox's kubelet needs cgroup v1; boot with systemd.unified_cgroup_hierarchy=0, or leave it out with -on")
@@ -128,7 +131,8 @@ func makeCertificate() *x509.CertPool {
 	return pool
 }
 
-// get returns the API server's answer, or "" if there is none yet. It costs far less than a start of kubectl.
+// get returns the body of the API server's response, or "" if the request fails. It is much cheaper
+// than running kubectl.
 func get(path string) string {
 	request, err := http.NewRequest(http.MethodGet, "https://"+nodeAddress+path, nil)
 	check(err)
@@ -147,7 +151,8 @@ func get(path string) string {
 	return string(body)
 }
 
-// getObject returns the zero value for an object that is not there.
+// getObject fetches and decodes an API object. It returns the zero value if the request fails, for
+// example because the object does not exist.
 func getObject[T any](format string, a ...any) (value T) {
 	if text := get(fmt.Sprintf(format, a...)); text != "" {
 		check(json.Unmarshal([]byte(text), &value))
@@ -155,7 +160,7 @@ func getObject[T any](format string, a ...any) (value T) {
 	return value
 }
 
-// object is what the cases read of a node, a Job or a pod.
+// object holds the fields of a node, Job or pod that the cases need.
 type object struct {
 	Metadata struct{ Name string }
 	Spec     struct{ Taints []struct{} }
@@ -171,7 +176,7 @@ type object struct {
 	}
 }
 
-// is reports whether the object has a condition, like Ready.
+// is reports whether a condition of the object, such as Ready, is true.
 func (o object) is(condition string) bool {
 	for _, c := range o.Status.Conditions {
 		if c.Type == condition {

@@ -9,7 +9,8 @@ import (
 
 const supercronicPart = "supercronic-v0.2.48"
 
-// cron starts a cron daemon on a host that is off. Its crontab is what a shell line prints there.
+// cron powers on h and starts a cron daemon there. The shell command printCrontab runs on h, and
+// its output becomes the crontab.
 type cron func(h *host, printCrontab string)
 
 var (
@@ -24,7 +25,7 @@ func cronUnit(unit string) cron {
 	}
 }
 
-// supercronic is process 1, as in a container.
+// supercronic starts supercronic as PID 1, as in a container.
 func supercronic(h *host, printCrontab string) {
 	h.install(cacheDir+"/"+supercronicPart+"/supercronic", "supercronic")
 	h.powerOn("sh", "-ec", printCrontab+" >/root/crontab; exec /usr/local/bin/supercronic /root/crontab")
@@ -71,10 +72,12 @@ func convertedCrontab(t *trial, start cron) {
 	}
 }
 
-// complaint is what supercronic logs for a line that exits with an error, and what the others log for one that prints something.
+// complaint matches what supercronic logs when a job fails, and what the other crons log when a job
+// prints output.
 var complaint = regexp.MustCompile(`level=error|No MTA installed|CMDOUT`)
 
-// wantEachTickOnce lets the jobs succeed until both hosts have started two ticks. It returns the last job.
+// wantEachTickOnce makes every job succeed until two ticks have fired on both hosts, and checks
+// that no tick runs twice. It returns the last job.
 func wantEachTickOnce(t *trial, hosts []*host) (last *job) {
 	ran := map[string]bool{}
 	bothUp := time.Now()
@@ -109,14 +112,15 @@ func killedLine(t *trial, start cron) {
 	h.sh("kill -9 " + pid).must()
 	j.awaitEnd()
 
-	// The next tick may have the key by the time that anybody looks.
+	// Also accept a new job, because the next tick may acquire the key between two polls.
 	awaitWithin(3*time.Minute, "the key is free, long before its TTL", func() bool { return t.hasNewJob() || t.isFree(j.Key) })
 }
 
-// fillTmp leaves no room where Debian's cron keeps the output of a job.
+// fillTmp fills /tmp, where Debian's cron buffers a job's output.
 const fillTmp = "mount -t tmpfs -o size=4k none /tmp && head -c 4096 /dev/zero >/tmp/filler"
 
-// printingJobs are scripts for bash. Each puts its result into the file $1 as its last step, which may come after its exit.
+// printingJobs are bash scripts that print output. Each ends by writing its result to the file $1,
+// possibly from a background process after the script has exited.
 var printingJobs = map[string]string{
 	"chat":   `echo starting; sleep 1; echo finishing; echo finished >$1`,
 	"dump":   `seq 100000; echo $? >$1`,
@@ -124,7 +128,8 @@ var printingJobs = map[string]string{
 	"filter": `exec > >(sleep 1; sed 's/^/stamp /' | tee $1.log; wc -l <$1.log >$1); seq 31`,
 }
 
-// sameJobs runs each of those jobs in a plain line and with the README's recipe, and compares. prepare is a shell line.
+// sameJobs runs each of printingJobs both without lockrun and with the README's crontab options,
+// and compares the results. The shell command prepare runs before the crontab is installed.
 func sameJobs(t *trial, start cron, prepare string) {
 	h := t.newHost("a")
 

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// crontabCases are for a cron that reads /etc/cron.d. dryRun is the command with which it checks a file.
+// crontabCases returns the cases for a cron that reads /etc/cron.d. dryRun is that cron's command
+// for checking the syntax of a crontab.
 func crontabCases(start cron, dryRun string) []testCase {
 	return []testCase{
 		{"retry gives a job what cron gives it", func(t *trial) { retryLikeCron(t, start) }},
@@ -18,7 +19,8 @@ func crontabCases(start cron, dryRun string) []testCase {
 
 var busyBoxCases = []testCase{{"retry gives a job what cron gives it", retryLikeBusyBox}}
 
-// observe is a job that notes what it was given, in a file for its key and its tick.
+// observe is a job that records its environment, user, working directory and umask in a file named
+// after its key and tick.
 const observe = `#!/bin/sh
 { env | grep -v -e ^LOCKRUN_ -e ^_= -e ^SHLVL= | sort; id; pwd; umask; } >/tmp/$$
 mv /tmp/$$ "/tmp/seen/$LOCKRUN_KEY@$LOCKRUN_RUN_ID"
@@ -32,7 +34,7 @@ func (t *trial) newObservedHost() *host {
 
 const prepareObserver = "install /root/observe /usr/local/bin && install -d -m 777 /tmp/seen && "
 
-// firstTick waits until cron has run the job of a key.
+// firstTick waits until a run of key has succeeded, and returns the earliest successful tick.
 func (h *host) firstTick(key string) (tick string) {
 	await("cron runs "+key, func() bool {
 		done := regexp.MustCompile(`"run_id":"([^"]+)"`).FindAllStringSubmatch(h.t.history(key, "succeeded"), -1)
@@ -44,7 +46,8 @@ func (h *host) firstTick(key string) (tick string) {
 	return tick
 }
 
-// wantRetryLikeCron repeats a tick of a job that observes. caller stands in front of the command.
+// wantRetryLikeCron reruns a tick of the observe job with lockrun retry, and checks that the job
+// records the same as under cron. callerEnv holds variable assignments for the retry command.
 func (h *host) wantRetryLikeCron(caller, key string) {
 	tick := h.firstTick(key)
 	seen := "/tmp/seen/" + key + "@" + tick
@@ -54,7 +57,8 @@ func (h *host) wantRetryLikeCron(caller, key string) {
 	h.sh("diff /tmp/by-cron " + seen).must()
 }
 
-// wantNoRepetition retries a tick that has succeeded.
+// wantNoRepetition retries a tick that has succeeded, and checks that lockrun exits with code and
+// does not run the job again.
 func (h *host) wantNoRepetition(key string, code int) {
 	tick := h.firstTick(key)
 	h.sh("rm /tmp/seen/" + key + "@" + tick).must()
@@ -97,7 +101,8 @@ func retryLikeCron(t *trial, start cron) {
 	}
 }
 
-// retryLikeBusyBox has the daemon as process 1. Only it has the variable that names the store of one line.
+// retryLikeBusyBox runs BusyBox's crond as PID 1. The store of the job "storeless" is set only in
+// crond's environment.
 func retryLikeBusyBox(t *trial) {
 	h := t.newObservedHost()
 	h.link("/usr/bin/busybox", "/usr/local/bin/crond")
@@ -127,14 +132,16 @@ func refusedLines(t *trial, dryRun string) {
 	}
 }
 
-// backup notes its application, its tick and its arguments. It fails while its folder has the file "broken".
+// backup is a job that appends its tick and arguments to a file in its application's directory. It
+// fails while that directory contains the file "broken".
 const backup = `#!/bin/sh
 cd "${0%/bin/*}"
 test ! -e broken || exit 3
 echo "$LOCKRUN_RUN_ID" "$@" >>ran
 `
 
-// twoApplications follows the README for the user shop, and the manual for /etc/cron.d/wiki. Both have a job named backup.
+// twoApplications adopts the crontab of the user shop as the README describes, and /etc/cron.d/wiki
+// as the manual describes. Both have a job named backup.
 func twoApplications(t *trial, start cron) {
 	const asShop = "cd /home/shop && runuser -u shop -- "
 

@@ -8,23 +8,27 @@ import (
 	"time"
 )
 
-// These cases show that one ordinary event costs no run that plain cron would have finished. Each has a fleet of its own.
+// The event cases check that a single ordinary fault never loses a run that plain cron would have
+// completed. Each case has its own fleet.
 
 const (
 	jobTime    = 2 * time.Minute
 	outageTime = 5 * time.Minute
 
-	// beforeTick is how long before the tick an event of the store begins.
+	// beforeTick is how long before the tick a store event begins.
 	beforeTick = 10 * time.Second
 
-	// midJob leaves the job more work than the default TTL would allow. Even an event of a minute lasts beyond its end.
+	// midJob is how long after the job's start a mid-job event begins. With the default TTL,
+	// lockrun would stop the job before it finished the remaining work. Even a one-minute event
+	// outlasts the job.
 	midJob = 65 * time.Second
 
-	// settleTime is how long after the tick all lines must have ended. A takeover needs the recipe's TTL, and then the job's time.
+	// settleTime is how long after the tick all cron jobs must have exited. It allows for a
+	// takeover, which takes the recipe's TTL plus jobTime.
 	settleTime = 16 * time.Minute
 )
 
-// event hits either the store, or the hosts that run the jobs.
+// event is a fault of either the store or the hosts that run the jobs.
 type event struct {
 	name    string
 	ofStore func(*fleet)
@@ -109,10 +113,11 @@ func eventCaseName(e event, when moment, store eventStore) string {
 	return fmt.Sprintf("%s: %s, %s", store.name, e.name, when)
 }
 
-// results has a cell of the table for the name of each case.
+// results maps each case's name to its cell in eventTable.
 var results sync.Map
 
-// eventTable has the minutes from the tick to the last start of a job, and the number of mails from all hosts.
+// eventTable returns a Markdown table that shows, for each case, the minutes from the tick to the
+// last start of a job, and the number of mails from all hosts.
 func eventTable() string {
 	table := "| event | when | PostgreSQL | Redis |\n|---|---|---|---|\n"
 
@@ -129,7 +134,8 @@ func eventTable() string {
 	return table
 }
 
-// meet lets a fleet meet an event, and returns how the jobs have fared.
+// runEvent subjects a new fleet to e, checks the outcome of its jobs, and returns the case's cell
+// for eventTable.
 func meet(t *trial, e event, when moment, store eventStore) string {
 	f := startFleet(t, store.start(t))
 
@@ -173,7 +179,8 @@ func (f *fleet) hitStore(hit func(*fleet), when moment, w *work) {
 	hit(f)
 }
 
-// hitHosts hits the report's host and the payment's, which may be the same. At the tick, that is as soon as both have started.
+// hitHosts applies hit to the hosts that run the report and the payment, which may be the same
+// host. For atTheTick, it does so as soon as both jobs have started.
 func (f *fleet) hitHosts(hit func(*host), when moment, w *work) {
 	w.awaitBoth()
 	if when == inMidJob {
@@ -192,10 +199,11 @@ func (f *fleet) hitHosts(hit func(*host), when moment, w *work) {
 	hitting.Wait()
 }
 
-// awaitQuiet waits until every line has ended, and cron has sent its mail. No job can start after that.
+// awaitQuiet waits until every cron job has exited and cron has sent its mail. No job can start
+// after that.
 func (f *fleet) awaitQuiet() {
 	for _, h := range f.hostsThatAreOn() {
-		for read("/proc/"+h.pid+"/task/"+h.pid+"/children") != "" { // cron has a child for each line
+		for read("/proc/"+h.pid+"/task/"+h.pid+"/children") != "" { // cron has one child per running job
 			if time.Since(f.tick) > settleTime {
 				fail("%s after the tick, a line still runs on %s", settleTime, h.name)
 			}

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// fleet is three hosts with Debian's cron, and the README's recipe for two daily jobs: a report and a payment.
+// fleet is three hosts with Debian's cron. They run two daily jobs, a report and a payment, with
+// the README's crontab recipe.
 type fleet struct {
 	server *server
 	hosts  []*host
@@ -16,7 +17,7 @@ type fleet struct {
 	tick   time.Time
 }
 
-// The two jobs differ in their argument.
+// Both jobs run the same program, and are distinguished by these arguments.
 const (
 	report  = "report"
 	payment = "payment"
@@ -28,7 +29,8 @@ const (
 	endOfMail    = "-- end of mail\n"
 )
 
-// leadTime is how long before the tick the hosts must have their crontab, so that an event can begin before it.
+// leadTime is how long before the tick the crontabs must be installed, so that an event can begin
+// before the tick.
 const leadTime = 15 * time.Second
 
 func startFleet(t *trial, s *server) *fleet {
@@ -40,7 +42,7 @@ func startFleet(t *trial, s *server) *fleet {
 	f.hosts[0].sh("lockrun init -b prod --backend-timeout 1m").must()
 	t.logs = append(t.logs, f.mail, f.history)
 
-	for time.Until(f.tick) < leadTime { // again, if the machine is so busy that it took too long
+	for time.Until(f.tick) < leadTime { // repeat if the setup took too long on a busy machine
 		f.tick = time.Now().Add(3 * leadTime).Truncate(time.Minute).Add(time.Minute)
 		f.applyRecipe()
 		f.runYesterdaysReport()
@@ -48,7 +50,8 @@ func startFleet(t *trial, s *server) *fleet {
 	return f
 }
 
-// startCronHost starts cron as process 1, because a trial has too many hosts for systemd.
+// startCronHost starts cron as PID 1, because the fleets have too many hosts to run systemd on
+// each.
 func startCronHost(t *trial, name, store string) *host {
 	h := t.newHost(name)
 	h.put("/etc/lockrun/config.toml", fmt.Sprintf("[backends.prod]\nurl = %q\npassword_file = %q\n", store, passwordFile))
@@ -63,7 +66,8 @@ func startCronHost(t *trial, name, store string) *host {
 	return h
 }
 
-// applyRecipe adopts a plain crontab with the README's line, gives the payment its option, and applies that on each host.
+// applyRecipe adopts a plain crontab with the README's command, adds --attempts 1 to the payment,
+// and installs the result on every host.
 func (f *fleet) applyRecipe() {
 	adopt := regexp.MustCompile(`lockrun crontab --adopt [^>\n]*`).FindString(read(repoDir + "/README.md"))
 
@@ -81,7 +85,8 @@ func (f *fleet) applyRecipe() {
 	}
 }
 
-// runYesterdaysReport gives one key a past, while the other is new to the store. lockrun treats the two differently.
+// runYesterdaysReport gives the report's key a history, while the payment's key stays new to the
+// store. lockrun handles the two cases differently.
 func (f *fleet) runYesterdaysReport() {
 	key := regexp.MustCompile(`--key (\S+).* ` + report + `\b`).FindStringSubmatch(f.hosts[0].sh("crontab -l | grep -v '^#'").must())
 	if key == nil {
@@ -94,12 +99,13 @@ func (f *fleet) runYesterdaysReport() {
 
 func (f *fleet) times() string { return f.tick.UTC().Format("4 15 * * *") }
 
-// liveFile returns where a file of a host that is on lies in the sandbox.
+// liveFile returns the path in the sandbox of a file on a running host.
 func (h *host) liveFile(path string) string { return "/proc/" + h.pid + "/root" + path }
 
 func (h *host) runsLockrun() bool { return h.sh("pgrep -x lockrun").code == 0 }
 
-// shutDown does what init does: it sends TERM to all processes, and gives them time before it switches the host off.
+// shutDown imitates init: it sends SIGTERM to all processes, and gives lockrun time to exit before
+// it powers the host off.
 func (h *host) shutDown() {
 	const initsPatience = 90 * time.Second
 
@@ -119,7 +125,7 @@ func (f *fleet) hostsThatAreOn() (on []*host) {
 	return on
 }
 
-// mail returns all that the hosts' crons have sent, without the headers.
+// mail returns the bodies of all mails that cron has sent on any host.
 func (f *fleet) mail() (text string) {
 	for _, h := range f.hosts {
 		for mail := range strings.SplitAfterSeq(read(h.file(mailbox)), endOfMail) {

@@ -2,7 +2,8 @@ package main
 
 import "strings"
 
-// gVisor is the kernel of many sandboxes. Unlike that of Linux, its /proc lists threads as children.
+// gvisorCases test gVisor, the kernel of many container sandboxes. Unlike Linux, it includes
+// threads in /proc's lists of child processes.
 var gvisorCases = []testCase{
 	{"scripts/smoke passes", smokeUnderGVisor},
 	{"after kill -9, the guard kills the job's children, and ends", shellUnderGVisor(killedUnderGVisor)},
@@ -12,7 +13,7 @@ var gvisorCases = []testCase{
 	{"as process 1, a success prints nothing", silenceUnderGVisor},
 }
 
-// shellHelpers come before each script. A wait fails after a minute.
+// shellHelpers is prepended to each script. Its await function fails after a minute.
 const shellHelpers = `set -e
 cd /tmp
 export LOCKRUN_BACKEND=sqlite:///tmp/lockrun.db LOCKRUN_BACKEND_TIMEOUT=1m
@@ -31,7 +32,8 @@ kill -9 $!
 await dead child
 await guardless`
 
-// The stray is newer than the guard's last scan, has left the job's group, and has no variable of the job.
+// strayUnderGVisor starts a process that the guard cannot attribute to the job: it is newer than
+// the guard's last scan, has left the job's process group, and has an empty environment.
 const strayUnderGVisor = `
 lockrun --key k --ttl 10m -c 'sleep 3; (env -i setsid sh -c "echo \$\$ >stray; exec sleep 1000" &); until test -s stray; do :; done; kill -9 $PPID' || true
 sleep 10
@@ -45,7 +47,7 @@ export LOCKRUN_TTL=10m LOCKRUN_GRACE=2m
 timeout -s KILL 60 lockrun --key k --descendants kill -c 'sleep 1000 &'
 timeout -s KILL 60 lockrun --key k --timeout 1s -- sleep 1000 || test $? = 124`
 
-// underGVisor runs a command as process 1 of a sandbox of gVisor, on a new host.
+// underGVisor runs command as PID 1 of a gVisor sandbox on a new host.
 func underGVisor(t *trial, command string, files map[string]string) result {
 	h := t.newHost("a")
 	for path, text := range files {

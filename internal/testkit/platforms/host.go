@@ -17,7 +17,8 @@ func hostsFrom(suite string) func() {
 	return func() { hostBase = filepath.Join(cacheDir, suite) }
 }
 
-// maskedUnits would reach for the kernel, the disks or a console, which a host shares with the machine.
+// maskedUnits would access the kernel, the disks or a console, which a host shares with the real
+// machine.
 var maskedUnits = strings.Fields(`systemd-sysctl.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount
 	systemd-modules-load.service systemd-pstore.service systemd-remount-fs.service systemd-journald-audit.socket
 	sys-kernel-debug.mount sys-kernel-tracing.mount sys-kernel-config.mount dev-hugepages.mount sys-fs-fuse-connections.mount
@@ -25,16 +26,17 @@ var maskedUnits = strings.Fields(`systemd-sysctl.service systemd-binfmt.service 
 
 const unitDir = "/etc/systemd/system/"
 
-// host is a machine of a trial. It has lockrun, the jobs, the units of the examples, and the trial's store as [backends.prod].
+// host is a container that simulates one machine of a trial. It has lockrun, the job programs and
+// the examples' units, and defines the trial's store as [backends.prod].
 type host struct {
 	t         *trial
 	name, dir string
 
 	unshare *exec.Cmd
-	pid     string // of its process 1, as the sandbox sees it
+	pid     string // the host's PID 1, in the sandbox's PID namespace
 }
 
-// newHost returns a host that is still off.
+// newHost returns a host that is not yet powered on.
 func (t *trial) newHost(name string) *host {
 	h := &host{t: t, name: t.id + "-" + name}
 	h.dir = filepath.Join(scratchDir, h.name)
@@ -62,12 +64,14 @@ func (t *trial) newHost(name string) *host {
 	return h
 }
 
-// file returns where a file of a host that is off lies in the sandbox.
+// file returns the path in the sandbox of a file in the host's overlay. To change a file while the
+// host is running, use liveFile.
 func (h *host) file(path string) string { return filepath.Join(h.dir, "upper", path) }
 
 func (h *host) put(path, text string) { write(h.file(path), text) }
 
-// copying guards the copies of programs that all hosts link to. A copy for each host would take gigabytes of memory.
+// copying guards the shared copies of programs, to which all hosts have hard links. A copy per host
+// would take gigabytes of memory.
 var copying sync.Mutex
 
 func (h *host) install(program, name string) {
@@ -88,7 +92,7 @@ func (h *host) link(target, path string) {
 	check(os.Symlink(target, h.file(path)))
 }
 
-// enable does for a unit of the examples what systemctl enable would.
+// enable does the equivalent of systemctl enable for one of the examples' units.
 func (h *host) enable(unit string) *host {
 	target := regexp.MustCompile(`(?m)^WantedBy=(.*)`).FindStringSubmatch(read(h.file(unitDir + unit)))[1]
 	h.link("../"+unit, unitDir+target+".wants/"+unit)
@@ -96,7 +100,7 @@ func (h *host) enable(unit string) *host {
 	return h
 }
 
-// boot starts systemd as process 1.
+// boot starts systemd as PID 1, and waits for multi-user.target.
 func (h *host) boot() *host {
 	h.powerOn("/lib/systemd/systemd")
 	h.t.logs = append(h.t.logs, func() string { return h.name + ":\n" + h.sh("journalctl -q -n 25").output })
@@ -105,7 +109,7 @@ func (h *host) boot() *host {
 	return h
 }
 
-// powerOn starts a program as process 1.
+// powerOn starts the host with argv as PID 1.
 func (h *host) powerOn(argv ...string) {
 	group := filepath.Join(cgroupDir, h.name)
 	check(os.Mkdir(group, 0o755))
@@ -128,26 +132,26 @@ func (h *host) powerOn(argv ...string) {
 	})
 }
 
-// console returns what process 1 has printed.
+// console returns the output of the host's PID 1.
 func (h *host) console() string { return read(filepath.Join(h.dir, "console")) }
 
-// crash kills all processes of the host at once.
+// crash kills all processes of the host immediately.
 func (h *host) crash() {
-	_ = h.unshare.Process.Kill() // it may have crashed before
+	_ = h.unshare.Process.Kill() // the host may already be off
 	_ = h.unshare.Wait()
 }
 
-// sh runs a line as the host's root.
+// sh runs a shell command as root on the host.
 func (h *host) sh(line string) result {
 	return try("nsenter", "--all", "--target", h.pid, "/usr/bin/env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", "sh", "-c", line)
 }
 
-// show returns a property of a unit.
+// show returns a property of a systemd unit.
 func (h *host) show(unit, property string) string {
 	return strings.TrimSpace(h.sh("systemctl show --value -p " + property + " " + unit).output)
 }
 
-// awaitEnd waits until a unit that has started has ended, and returns systemd's verdict.
+// awaitEnd waits for a started unit to stop, and returns its Result property.
 func (h *host) awaitEnd(unit string) string {
 	await(unit+" ends on "+h.name, func() bool {
 		state := h.show(unit, "ActiveState")

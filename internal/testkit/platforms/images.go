@@ -12,17 +12,17 @@ import (
 
 const pauseImage = "registry.example/pause:1"
 
-// image is made here from a few programs, so nothing is pulled.
+// image is a container image that is built locally from a few programs, so that nothing is pulled.
 type image struct {
 	name  string
-	files map[string]string // where each comes from, by its path in the image
+	files map[string]string // source files, by path in the image
 
 	User       string
 	Env        []string
 	Entrypoint []string
 }
 
-// importImages gives containerd the images that the examples name.
+// importImages builds the images that the examples refer to, and imports them into containerd.
 func importImages() {
 	const lockrun, job = programsDir + "/lockrun", programsDir + "/platforms"
 
@@ -30,11 +30,11 @@ func importImages() {
 		{name: pauseImage, files: map[string]string{"sleep": "/bin/busybox"}, User: "65535", Entrypoint: []string{"/sleep", "2147483647"}},
 		{name: "registry.example/platform/lockrun:1.0", files: map[string]string{"usr/bin/lockrun": lockrun}, User: installerUser()},
 
-		// A stranger's image has no lockrun, no time zones and no list of users.
+		// A third-party image, which has no lockrun, time zone database or /etc/passwd.
 		{name: "vendor.example/reports:4.2", files: map[string]string{"app/report": job, "app/sleep": "/bin/busybox"},
 			User: "1000", Env: []string{"PATH=/app"}},
 	}
-	for _, name := range []string{"order-reconcile", "order-relay"} { // as examples/kubernetes/Dockerfile makes them
+	for _, name := range []string{"order-reconcile", "order-relay"} { // as built by examples/kubernetes/Dockerfile
 		images = append(images, image{
 			name: "registry.example/" + name + ":1.0", files: map[string]string{"usr/local/bin/lockrun": lockrun, "usr/local/bin/" + name: job},
 			User: "65532", Env: []string{"PATH=/usr/local/bin"}, Entrypoint: []string{"lockrun"},
@@ -48,7 +48,7 @@ func importImages() {
 	}
 }
 
-// installerUser returns the user that lockrun's Dockerfile names, or "" for root.
+// installerUser returns the USER of lockrun's Dockerfile, or "" for root.
 func installerUser() string {
 	line := regexp.MustCompile(`(?m)^USER (.*)`).FindStringSubmatch(example("../packaging/Dockerfile"))
 	if line == nil {

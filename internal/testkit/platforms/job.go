@@ -12,36 +12,38 @@ import (
 	"time"
 )
 
-// jobNames are the programs that the examples run. Under one of these names, this program plays that job: it connects to the
-// witness, stays connected as long as it lives, and does what it is told.
+// jobNames are the programs that the examples run. When invoked under one of these names, this
+// program acts as the job: it connects to the witness, stays connected until it exits, and executes
+// the witness's commands.
 var jobNames = []string{"order-reconcile", "order-relay", "report"}
 
 const witnessAddress = nodeAddress + ":7000"
 
-// greeting is the first thing that a job says.
+// greeting is the first message that a job sends to the witness.
 type greeting struct {
-	Place string // its namespace in a cluster, or else its host
-	Host  string // in a cluster, its pod
+	Place string // the Kubernetes namespace, or else the host name
+	Host  string // in Kubernetes, the pod's name
 	Args  []string
 	UID   int
 
 	Key, RunID, Attempt string
 }
 
-// What the witness may tell a job. A number is an exit code.
+// Commands that the witness sends to a job. A number makes the job exit with that code.
 const (
 	orderAnswer = "answer"
-	orderHang   = "hang"    // stop feeding systemd's watchdog
-	orderLead   = "mainpid" // tell systemd that this is the unit's main process, as HAProxy does
+	orderHang   = "hang"    // stop notifying systemd's watchdog
+	orderLead   = "mainpid" // send MAINPID= to become the unit's main process, as HAProxy does
 )
 
-// What a job tells the witness later.
+// Messages that a job sends after its greeting.
 const (
 	saidAlive    = "alive"
-	saidShutDown = "shut down" // it got TERM, and had the time to clean up
+	saidShutDown = "shut down" // the job received SIGTERM and finished its cleanup
 )
 
-// cleanUpTime is long enough for a successor that starts too early to be seen.
+// cleanUpTime is how long a job runs after SIGTERM. It is long enough for the witness to detect a
+// successor that starts too early.
 const cleanUpTime = 2 * time.Second
 
 func jobMain() int {
@@ -86,7 +88,7 @@ func jobMain() int {
 			case orderLead:
 				notifySystemd(fmt.Sprint("MAINPID=", os.Getpid()))
 			default:
-				code, _ := strconv.Atoi(order) // the witness sends nothing else
+				code, _ := strconv.Atoi(order) // all other commands are numbers
 				return code
 			}
 		}
@@ -94,7 +96,7 @@ func jobMain() int {
 }
 
 func ownGreeting() greeting {
-	host, _ := os.Hostname() // without it, the witness finds no trial, and the case fails
+	host, _ := os.Hostname() // on error, the witness finds no trial and the test fails
 
 	place := host
 	if namespace, err := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace"); err == nil {
@@ -107,7 +109,8 @@ func ownGreeting() greeting {
 	}
 }
 
-// watchdogTicks decides as sd_watchdog_enabled(3) does. It returns nil if the watchdog is not meant for this process.
+// watchdogTicks returns a ticker for watchdog notifications, or nil if the watchdog is not enabled
+// for this process. It follows the rules of sd_watchdog_enabled(3).
 func watchdogTicks() <-chan time.Time {
 	watched := os.Getenv("WATCHDOG_PID")
 	forAnother := watched != "" && watched != strconv.Itoa(os.Getpid())
@@ -118,7 +121,7 @@ func watchdogTicks() <-chan time.Time {
 	return time.Tick(2 * time.Second)
 }
 
-// notifySystemd does nothing outside a unit of Type=notify, like sd_notify(3).
+// notifySystemd imitates sd_notify(3), and does nothing unless NOTIFY_SOCKET is set.
 func notifySystemd(message string) {
 	if conn, err := net.Dial("unixgram", os.Getenv("NOTIFY_SOCKET")); err == nil {
 		fmt.Fprint(conn, message)

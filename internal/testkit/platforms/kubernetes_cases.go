@@ -56,7 +56,8 @@ func deletedJobPod(t *trial) {
 	t.wantNoNewJob()
 }
 
-// startDeployment returns when one pod serves, and the other waits.
+// startDeployment applies deployment.yaml, and returns once one pod runs the service and the other
+// is waiting.
 func startDeployment(t *trial) (*namespace, *job) {
 	n := t.newNamespace("shop")
 	n.apply(example("kubernetes/role.yaml"), example("kubernetes/deployment.yaml"))
@@ -119,7 +120,8 @@ func servesThePage(t *trial) {
 	})
 }
 
-// twoClusters has two namespaces play the clusters. Their CronJob starts each minute, so that nobody has to wait for 06:00.
+// twoClusters simulates two clusters with two namespaces. It changes their CronJob to run every
+// minute instead of at 06:00.
 func twoClusters(t *trial) {
 	clusters := []*namespace{t.newNamespace("eu"), t.newNamespace("us")}
 	for _, n := range clusters {
@@ -164,7 +166,7 @@ func killedJobContainer(t *trial) {
 func shards(t *trial) {
 	n := startWrapped(t, inJobSpec("completionMode: Indexed", "completions: 3", "parallelism: 3")...)
 
-	// They all run at once.
+	// All three shards must run concurrently.
 	var keys []string
 	for _, j := range []*job{t.nextJob(), t.nextJob(), t.nextJob()} {
 		keys = append(keys, j.Key)
@@ -176,7 +178,7 @@ func shards(t *trial) {
 	n.awaitCompletion("first")
 }
 
-// quotaManifest has room for the job alone.
+// quotaManifest allows only the resources of the job's own container.
 const quotaManifest = `apiVersion: v1
 kind: ResourceQuota
 metadata: {name: tight}

@@ -1,13 +1,14 @@
-// Command platforms runs the examples, as they are shipped, on the platforms that they are written for.
+// Command platforms runs the unmodified examples on their target platforms.
 //
-//	make platforms                                                # all of them, side by side
-//	make platforms PLATFORMSFLAGS='-on kubernetes -run killed'    # some cases of one
-//	make platforms PLATFORMSFLAGS=-list                           # their names
+//	make platforms                                              # all platforms
+//	make platforms PLATFORMSFLAGS='-on kubernetes -run killed'  # some cases of one platform
+//	make platforms PLATFORMSFLAGS=-list                         # list the cases
 //
-// It needs root on Debian for amd64. It downloads the platforms into a cache, and installs only HAProxy and nftables on the host.
-// Each platform then runs in namespaces of its own, with a throw-away root and no way out of its network. README.md has the details.
+// It needs root on Debian for amd64. It downloads the platforms into a cache, and installs only
+// HAProxy and nftables on the host. Each platform runs in a sandbox with private namespaces, a
+// temporary root file system and an isolated network. See README.md for details.
 //
-// The exit code is 0 if all cases pass, 1 if one fails, and 2 if nothing could be tried.
+// The exit code is 0 if all cases pass, 1 if any case fails, and 2 if the cases could not be run.
 package main
 
 import (
@@ -27,11 +28,11 @@ import (
 	"time"
 )
 
-// platform is something that starts jobs.
+// platform is an environment that starts jobs, such as Kubernetes or cron, with its test cases.
 type platform struct {
 	name  string
-	parts []string // what the script install has to download for it, besides the sandbox's root
-	start func()   // inside the sandbox, before the first case
+	parts []string // what the install script must download, besides the sandbox's root
+	start func()   // called inside the sandbox, before the first case
 	cases []testCase
 
 	summary func() string // printed after the last case; may be nil
@@ -55,7 +56,6 @@ var platforms = []platform{
 	{name: "arm64", parts: []string{"arm64"}, start: func() {}, cases: arm64Cases},
 }
 
-// options are the command line.
 type options struct {
 	on, run, cache, inside string
 	list                   bool
@@ -67,7 +67,7 @@ func main() {
 	}
 
 	var o options
-	userCache, _ := os.UserCacheDir() // without one, -cache is needed
+	userCache, _ := os.UserCacheDir() // on error, the user must pass -cache
 	flag.StringVar(&o.on, "on", "", "the platforms, separated by commas (default all)")
 	flag.StringVar(&o.run, "run", "", "only the cases whose names match this regular expression")
 	flag.StringVar(&o.cache, "cache", filepath.Join(userCache, "lockrun-platforms"), "the folder for downloads")
@@ -119,12 +119,12 @@ func (o options) named() []string {
 	return strings.FieldsFunc(cmp.Or(o.inside, o.on), func(r rune) bool { return r == ',' })
 }
 
-// names reports whether the flags ask for a platform.
+// selects reports whether the flags select platform.
 func (o options) names(platform string) bool {
 	return len(o.named()) == 0 || slices.Contains(o.named(), platform)
 }
 
-// choose returns the platforms that the flags ask for, each with only the cases that they ask for.
+// choose returns the selected platforms, each with only the cases that match -run.
 func (o options) choose() (chosen []platform, err error) {
 	wanted, err := regexp.Compile(o.run)
 	if err != nil {
@@ -147,8 +147,8 @@ func (o options) choose() (chosen []platform, err error) {
 	return chosen, nil
 }
 
-// runAll runs the platforms side by side, because their cases mostly wait for a tick or for a lease to run out. The stores come
-// after them, since their servers need the cores.
+// runAll runs the platforms concurrently, because their cases mostly wait for a tick or for a lease
+// to expire. The stores platform runs afterwards, because its servers need the CPU.
 func (o options) runAll(chosen []platform, withStores bool) (passed bool, err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()

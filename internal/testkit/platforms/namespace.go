@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// namespace belongs to one trial. It admits only restricted pods, and has the component's Secret for the trial's store.
+// namespace is a Kubernetes namespace of one trial. It admits only restricted pods, and has the
+// Secret that points the Kustomize component to the trial's store.
 type namespace struct {
 	name string
 	dir  string // a copy of examples/kubernetes
@@ -42,13 +43,14 @@ func (n *namespace) apply(manifests ...string) {
 	n.kubectl("apply", "-f", write(n.dir+"/applied.yaml", strings.Join(manifests, "---\n"))).must()
 }
 
-// applyWrapped applies a kustomization of the examples. edits are pairs of old and new text in the CronJob that they wrap.
+// applyWrapped applies one of the examples' kustomizations. edits are pairs of old and new text in
+// the wrapped CronJob.
 func (n *namespace) applyWrapped(kustomization string, edits ...string) {
 	write(n.dir+"/wrapped/cronjob.yaml", example("kubernetes/wrapped/cronjob.yaml", edits...))
 	n.kubectl("apply", "-k", filepath.Join(n.dir, kustomization)).must()
 }
 
-// start makes a Job of a CronJob now.
+// start creates a Job from a CronJob, without waiting for its schedule.
 func (n *namespace) start(cronJob, job string) {
 	n.kubectl("create", "job", "--from=cronjob/"+cronJob, job).must()
 }
@@ -74,12 +76,12 @@ func (n *namespace) pod(name string) object {
 	return getObject[object]("/api/v1/namespaces/%s/pods/%s", n.name, name)
 }
 
-// pods returns those that match a label selector.
+// pods returns the pods that match a label selector.
 func (n *namespace) pods(selector string) []object {
 	return getObject[struct{ Items []object }]("/api/v1/namespaces/%s/pods?labelSelector=%s", n.name, selector).Items
 }
 
-// log returns what the pods that match a label selector have printed.
+// log returns the logs of the pods that match a label selector.
 func (n *namespace) log(selector string) (text string) {
 	for _, pod := range n.pods(selector) {
 		text += get("/api/v1/namespaces/" + n.name + "/pods/" + pod.Metadata.Name + "/log")
@@ -87,7 +89,7 @@ func (n *namespace) log(selector string) (text string) {
 	return text
 }
 
-// killContainer kills all processes of a pod's container at once, as the kernel does if it runs out of memory.
+// killContainer sends SIGKILL to all processes of a pod's container, to simulate an OOM kill.
 func (n *namespace) killContainer(pod string) {
 	var id string
 	await("the API server knows the container", func() bool {

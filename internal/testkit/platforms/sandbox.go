@@ -15,23 +15,24 @@ import (
 	"time"
 )
 
-// What a sandbox has besides Debian. The script enter mounts them.
+// Directories that the enter script adds to the sandbox's Debian root.
 const (
 	cacheDir    = "/run/platforms/cache"    // read-only
 	repoDir     = "/run/platforms/repo"     // read-only
-	programsDir = "/run/platforms/programs" // read-only: lockrun, lockrun-arm64 and this program, as platforms
+	programsDir = "/run/platforms/programs" // read-only: lockrun, lockrun-arm64 and platforms
 	scratchDir  = "/run/platforms/scratch"
-	cgroupDir   = "/run/platforms/cgroup" // the sandbox's own cgroup, version 2
+	cgroupDir   = "/run/platforms/cgroup" // the sandbox's own cgroup (v2)
 
-	// nodeAddress is on the sandbox's loopback. Unlike 127.0.0.1, pods reach it too. It is also the address of the Service
-	// "kubernetes", so the cluster needs no kube-proxy.
+	// nodeAddress is on the sandbox's loopback interface, but unlike 127.0.0.1, it is reachable
+	// from pods. It is also the address of the Service "kubernetes", so that the cluster needs no
+	// kube-proxy.
 	nodeAddress = "10.96.0.1"
 )
 
-// sandbox starts platforms in namespaces of their own.
+// sandbox runs each platform in private Linux namespaces.
 type sandbox struct {
 	cache, repo string
-	dir         string // temporary: the programs, and a mount point
+	dir         string // temporary directory for the programs and a mount point
 }
 
 // prepareSandbox downloads and builds what the platforms need.
@@ -84,7 +85,7 @@ func (s sandbox) preparations(chosen []platform) (commands [][]string) {
 	return commands
 }
 
-// visibly prepares a command that prints to our own streams.
+// attachedCommand returns a command that writes to this process's stdout and stderr.
 func visibly(ctx context.Context, argv ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
@@ -94,11 +95,12 @@ func visibly(ctx context.Context, argv ...string) *exec.Cmd {
 
 func (s sandbox) remove() {
 	if s.dir != "" {
-		_ = os.RemoveAll(s.dir) // it is in the temporary folder
+		_ = os.RemoveAll(s.dir) // a leftover temporary directory is harmless
 	}
 }
 
-// run runs the cases of one platform. Its processes and mounts end with its first process.
+// run runs the cases of one platform in new namespaces. All their processes and mounts disappear
+// when their PID 1 exits.
 func (s sandbox) run(ctx context.Context, name, cases string) error {
 	groups, err := makeCgroups(fmt.Sprintf("lockrun-%s-%d", name, os.Getpid()))
 	defer removeCgroups(groups)
@@ -143,7 +145,7 @@ func makeCgroups(name string) (groups []string, err error) {
 		}
 		groups = append(groups, group)
 
-		if hierarchy == "cpuset" { // a new one has no processors
+		if hierarchy == "cpuset" { // a new cpuset has no CPUs or memory nodes
 			err = errors.Join(inherit(group, "cpuset.cpus"), inherit(group, "cpuset.mems"))
 		}
 		if err != nil {
@@ -166,7 +168,8 @@ func inherit(group, setting string) error {
 	return os.WriteFile(filepath.Join(group, setting), value, 0)
 }
 
-// removeCgroups waits for the kernel to finish off their processes.
+// removeCgroups removes groups and their descendants. It retries for up to a minute, because the
+// kernel may still be killing their processes.
 func removeCgroups(groups []string) {
 	deadline := time.Now().Add(time.Minute)
 
@@ -190,7 +193,7 @@ func removeCgroup(group string) error {
 
 	for _, entry := range entries {
 		if entry.IsDir() {
-			_ = removeCgroup(filepath.Join(group, entry.Name())) // then the parent fails too
+			_ = removeCgroup(filepath.Join(group, entry.Name())) // if this fails, so does the Rmdir below
 		}
 	}
 	return syscall.Rmdir(group)

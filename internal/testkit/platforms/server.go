@@ -10,7 +10,8 @@ import (
 	"syscall"
 )
 
-// server is a store that belongs to one trial, so that the trial may break it. It keeps its data across a restart.
+// server is a store server that is private to one trial, so that the trial can inject faults. It
+// keeps its data across restarts.
 type server struct {
 	url string // without the password
 
@@ -20,12 +21,13 @@ type server struct {
 	process *exec.Cmd
 
 	refuseWrites, takeWrites func()
-	setPassword              func(password string) // it also ends the connections that have the old one
+	setPassword              func(password string) // also closes existing connections
 }
 
 const firstPassword = "first"
 
-// lastPort gives each server a port of its own. The hosts share the sandbox's loopback.
+// lastPort gives each server a unique port, because all hosts share the sandbox's loopback
+// interface.
 var lastPort atomic.Int32
 
 func (t *trial) newServer() (s *server, port string) {
@@ -47,13 +49,13 @@ func (s *server) start() {
 	await(s.url+" answers", s.answers)
 }
 
-// stop sends INT, because after TERM PostgreSQL would wait for its clients.
+// stop sends SIGINT, because after SIGTERM PostgreSQL would wait for its clients to disconnect.
 func (s *server) stop() {
-	_ = s.process.Process.Signal(syscall.SIGINT) // it may be stopped already
+	_ = s.process.Process.Signal(syscall.SIGINT) // the server may already have stopped
 	_ = s.process.Wait()
 }
 
-// startOwnRedis has the settings that the manual asks for.
+// startOwnRedis starts Redis with appendonly and noeviction, as the manual recommends.
 func startOwnRedis(t *trial) *server {
 	s, port := t.newServer()
 	check(os.Mkdir(s.dir, 0o755))
@@ -87,7 +89,7 @@ func asPostgres(program string, args ...string) []string {
 	return append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "env", "-C", "/", programs[0]}, args...)
 }
 
-// emptyPostgres is a data folder to copy, because initdb takes seconds.
+// emptyPostgres returns a data directory that each server copies, because initdb takes seconds.
 var emptyPostgres = sync.OnceValue(func() string {
 	dir := filepath.Join(scratchDir, "empty-postgres")
 	try("install", "-d", "-o", "postgres", dir).must()
@@ -96,7 +98,8 @@ var emptyPostgres = sync.OnceValue(func() string {
 	return dir
 })
 
-// fullDisk fails each write with the error of a full disk. A disk that is really full would soon stop the server.
+// fullDisk is SQL that makes every write fail with disk_full. Really filling the disk would soon
+// stop the server.
 const fullDisk = `
 CREATE FUNCTION full_disk() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE disk_full; END';
 CREATE TRIGGER full_disk BEFORE INSERT OR UPDATE ON locks FOR EACH ROW EXECUTE FUNCTION full_disk()`

@@ -7,13 +7,13 @@ import (
 	"os/exec"
 )
 
-// storesName is the platform that is a program of its own, in the folder stores. It needs the servers of make test, which no
-// sandbox has.
+// storesName names the platform that is a separate program, in the stores directory. It cannot run
+// in a sandbox, because it needs the servers that make test installs.
 const storesName = "stores"
 
 var storesCommand = []string{"go", "run", "./internal/testkit/platforms/stores"}
 
-// storeCases returns a line for each of its cases that matches a pattern.
+// storeCases lists the cases of the stores platform that match pattern, one per line.
 func storeCases(pattern string) (string, error) {
 	cmd := exec.Command(storesCommand[0], append(storesCommand[1:], "-list", "-run", pattern)...)
 	cmd.Stderr = os.Stderr
@@ -26,7 +26,7 @@ func storeCases(pattern string) (string, error) {
 	return string(lines), nil
 }
 
-// runStores gives the program its own network and mounts.
+// runStores runs the stores platform in private network and mount namespaces.
 func runStores(ctx context.Context, pattern string) error {
 	if err := visibly(ctx, "scripts/install-test-needs", storesName).Run(); err != nil {
 		return fmt.Errorf("cannot install the programs for %s: %w", storesName, err)

@@ -22,15 +22,16 @@ const (
 	reconcileUnit = "order-reconcile.service"
 	relayUnit     = "order-relay.service"
 
-	// quickly is less than what is left of the relay's lease at any time: its TTL of 30 s, less a heartbeat. So what happens
-	// this quickly has not waited for the lease to run out.
+	// handoverLimit is less than the minimum remaining time of the relay's lease, which is its TTL
+	// of 30 s minus one heartbeat. A handover within this limit cannot have waited for the lease to
+	// expire.
 	quickly = 19 * time.Second
 )
 
 func timerRunsOnce(t *trial) {
 	hosts := []*host{t.newHost("a").enable("order-reconcile.timer").boot(), t.newHost("b").enable("order-reconcile.timer").boot()}
 
-	// A tick may have passed while only one host was up.
+	// Ignore ticks that fired before both hosts had booted.
 	booted := time.Now()
 	j := t.nextJob()
 	for tickOf(j).Before(booted) {
@@ -85,7 +86,8 @@ func killedUnit(t *trial) {
 	awaitWithin(time.Minute, "the key is free, long before its TTL of 3 minutes", func() bool { return t.isFree(j.Key) })
 }
 
-// startRelays returns the active host with its job, and the standby once it waits.
+// startRelays starts the relay service on two hosts, and returns once the second host is waiting as
+// the standby.
 func startRelays(t *trial) (active *host, j *job, standby *host) {
 	active = t.newHost("a").enable(relayUnit).boot()
 	j = t.nextJob()
@@ -148,7 +150,8 @@ func deadHost(t *trial) {
 	wantText(t.history(j.Key, "crashed"), active.name)
 }
 
-// standbyBoots shows what the unit's comment says about both types.
+// standbyBoots verifies the comment in order-relay.service: a waiting standby keeps the system
+// "starting" with Type=notify, but not with Type=exec.
 func standbyBoots(t *trial) {
 	_, j, standby := startRelays(t)
 	wantText(standby.sh("systemctl is-system-running").output, "starting")

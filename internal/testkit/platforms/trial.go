@@ -12,10 +12,11 @@ import (
 	"time"
 )
 
-// patience is how long anything may take. The longest wait is for a timer that fires every five minutes.
+// waitLimit is the default limit for every wait. The longest wait is for a timer that fires every
+// five minutes.
 const patience = 8 * time.Minute
 
-// failure ends a case, or the start of a platform, as a panic.
+// failure is the panic value that aborts a case or the startup of a platform.
 type failure struct{ error }
 
 func fail(format string, a ...any) { panic(failure{fmt.Errorf(format, a...)}) }
@@ -26,7 +27,7 @@ func check(err error) {
 	}
 }
 
-// attempt returns the failure that has ended f.
+// catchFailure calls f, and returns the error if f panics with a failure.
 func attempt(f func()) (err error) {
 	defer func() {
 		switch cause := recover().(type) {
@@ -51,7 +52,7 @@ type trial struct {
 	cleanups []func()
 }
 
-// runCases starts a platform inside its sandbox, and runs its cases side by side.
+// runCases starts a platform inside its sandbox, and runs its cases concurrently.
 func runCases(p platform) (passed bool, err error) {
 	if self, _ := os.Executable(); filepath.Dir(self) != programsDir {
 		return false, errors.New("-inside is for the sandbox, because it starts a platform wherever it runs")
@@ -96,13 +97,13 @@ func (t *trial) run(platform string, c testCase) error {
 	if err != nil {
 		verdict, details = "FAIL", indented(err.Error())
 		for _, log := range t.logs {
-			_ = attempt(func() { details += indented(log()) }) // a dead host has none
+			_ = attempt(func() { details += indented(log()) }) // a dead host has no log
 		}
 	}
 	fmt.Printf("%-4s %-12s %s (%s)\n%s", verdict, platform, c.name, time.Since(began).Round(time.Second), details)
 
 	for _, cleanup := range t.cleanups {
-		_ = attempt(cleanup) // it only saves the other cases some work
+		_ = attempt(cleanup) // cleanup only frees resources for the other cases
 	}
 	return err
 }
@@ -119,19 +120,20 @@ func startRedis() {
 // store returns the URL of a store that only this trial uses.
 func (t *trial) store() string { return "redis://" + nodeAddress + ":6379?prefix=" + t.id + ":" }
 
-// lockrun runs an operator's command on the trial's store.
+// lockrun runs a subcommand on the trial's store.
 func (t *trial) lockrun(verb string, args ...string) result {
 	return try(append([]string{"lockrun", verb, "-b", t.store(), "--backend-timeout", "1m"}, args...)...)
 }
 
 func (t *trial) isFree(key string) bool { return t.lockrun("status", key).code == 1 }
 
-// history has one line of JSON for each run of the key with one of these outcomes, the newest first.
+// history returns one line of JSON for each run of key that has one of the comma-separated
+// outcomes, newest first.
 func (t *trial) history(key, outcomes string) string {
 	return t.lockrun("history", "--json", "--outcome", outcomes, key).must()
 }
 
-// await waits for what has to happen.
+// await polls until happened returns true, and fails the case after waitLimit.
 func await(what string, happened func() bool) { awaitWithin(patience, what, happened) }
 
 func awaitWithin(limit time.Duration, what string, happened func() bool) {
@@ -151,11 +153,10 @@ func wantText(text, part string) {
 	}
 }
 
-// result is how a command has ended.
 type result struct {
 	argv   []string
 	code   int
-	output string // of both streams
+	output string // stdout and stderr
 }
 
 func try(argv ...string) result {
@@ -171,7 +172,7 @@ func try(argv ...string) result {
 	return result{argv: argv, code: cmd.ProcessState.ExitCode(), output: string(output)}
 }
 
-// must returns the output of a command that has to succeed.
+// must returns the command's output, and fails the case if the command failed.
 func (r result) must() string {
 	if r.code != 0 {
 		fail("%s exited %d:\n%s", strings.Join(r.argv, " "), r.code, r.output)
@@ -179,7 +180,7 @@ func (r result) must() string {
 	return r.output
 }
 
-// startDaemon starts a program that ends with the sandbox.
+// startDaemon starts a program that runs until the sandbox exits.
 func startDaemon(argv ...string) {
 	log, err := os.Create(filepath.Join(scratchDir, argv[0]+".log"))
 	check(err)
@@ -199,7 +200,7 @@ func read(path string) string {
 	return string(text)
 }
 
-// write makes the file's folder too, and returns the path.
+// write writes a file, creating its directory if necessary, and returns path.
 func write(path, text string) string {
 	check(os.MkdirAll(filepath.Dir(path), 0o755))
 	check(os.WriteFile(path, []byte(text), 0o644))
@@ -207,7 +208,8 @@ func write(path, text string) string {
 	return path
 }
 
-// example returns a file of the folder examples. edits are pairs of a text that has to be in it, and its replacement.
+// example returns the contents of a file in the examples directory. edits are pairs of old and new
+// text, and each old text must occur in the file.
 func example(name string, edits ...string) string {
 	text := read(filepath.Join(repoDir, "examples", name))
 	for i := 0; i < len(edits); i += 2 {

@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// witness sees the jobs of one trial start and end. It does not ask lockrun: a job runs while its connection is open.
+// witness monitors the jobs of one trial independently of lockrun. A job counts as running while
+// its connection to the witness is open.
 type witness struct {
 	started chan *job
 
@@ -19,19 +20,19 @@ type witness struct {
 	overlapped error
 }
 
-// job is one start of a job.
+// job is the witness's view of one job process.
 type job struct {
 	greeting
 	conn net.Conn
 
 	answers  chan struct{}
 	ended    chan struct{}
-	shutDown bool // valid once it has ended
+	shutDown bool // the job finished its cleanup; valid once ended is closed
 }
 
 func newWitness() *witness { return &witness{started: make(chan *job, 100)} }
 
-// listenForJobs gives each job that connects to the witness of its trial.
+// listenForJobs accepts connections from jobs, and passes each job to the witness of its trial.
 func listenForJobs(trials map[string]*trial) {
 	listener, err := net.Listen("tcp", witnessAddress)
 	check(err)
@@ -59,7 +60,7 @@ func listenForJobs(trials map[string]*trial) {
 	}()
 }
 
-// add notes an overlap if an earlier job of the same key still answers.
+// add registers j, and records an overlap if an earlier job with the same key is still alive.
 func (w *witness) add(j *job) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -94,7 +95,7 @@ func (w *witness) nextJobWithin(limit time.Duration) *job {
 	}
 }
 
-// hasNewJob reports whether nextJob would return at once.
+// hasNewJob reports whether nextJob would return immediately.
 func (w *witness) hasNewJob() bool { return len(w.started) > 0 }
 
 func (w *witness) wantNoNewJob() {
@@ -116,10 +117,11 @@ func (j *job) listen(lines *bufio.Scanner) {
 	}
 }
 
-// tell ignores errors, because the job may have ended.
+// send sends a command to the job. It ignores errors, because the job may have exited.
 func (j *job) tell(order string) { fmt.Fprintln(j.conn, order) }
 
-// lives also returns only when the job has carried out all earlier orders.
+// isAlive pings the job, and reports whether it is still running. When it returns, the job has
+// executed all earlier commands.
 func (j *job) lives() bool {
 	j.tell(orderAnswer)
 
@@ -146,7 +148,8 @@ func (j *job) awaitEnd() {
 	}
 }
 
-// awaitShutdown wants the job to end by TERM, and not by KILL.
+// awaitShutdown waits for the job to exit, and checks that it shut down on SIGTERM instead of being
+// killed.
 func (j *job) awaitShutdown() {
 	j.awaitEnd()
 	if !j.shutDown {

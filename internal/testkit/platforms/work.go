@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// work lets each job that starts work for its time, and notes what becomes of it.
+// work lets each job run for jobTime, and records whether it finished or was interrupted.
 type work struct {
 	tick time.Time
 
@@ -19,7 +19,7 @@ type work struct {
 type start struct {
 	*job
 	at   time.Time
-	fate string // "" while it runs
+	fate string // finished or interrupted; "" while the job runs
 }
 
 const (
@@ -55,7 +55,7 @@ func (w *work) finish(s *start) {
 	s.tell("0")
 }
 
-// all returns the starts so far, the oldest first.
+// all returns the job starts so far, oldest first.
 func (w *work) all() (starts []start) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -74,7 +74,7 @@ func (w *work) awaitBoth() {
 	await("both jobs start", func() bool { return len(w.startsOf(report)) > 0 && len(w.startsOf(payment)) > 0 })
 }
 
-// want checks the fate of each start of a job.
+// want checks that the named job started once per element of fates, with those outcomes.
 func (w *work) want(name string, fates ...string) {
 	var got []string
 	for _, s := range w.startsOf(name) {

@@ -25,7 +25,7 @@ func stageS3(h *host, k kind) event {
 	f := startFront(h, testserver.StartCloud(h, "s3").Addr(), vendor{
 		unavailable: inXML(503, "ServiceUnavailable"),
 		wrongKey:    inXML(403, "InvalidAccessKeyId"),
-		noWrites:    inXML(403, "QuotaExceeded"), // of Ceph; AWS has no quota
+		noWrites:    inXML(403, "QuotaExceeded"), // Ceph's error; AWS has no quota
 		isWrite:     notGet,
 	})
 	h.use("s3://jobs?endpoint=" + f.URL)
@@ -101,7 +101,8 @@ func googleKeys(f *front) (put func(key string)) {
 	}
 }
 
-// stageAzure logs in as a workload identity, whose token is in a file. An account's key is in a variable, and cannot change.
+// stageAzure authenticates with a workload identity, whose token is in a file. An account key could
+// not be rotated during a run, because it is passed in an environment variable.
 func stageAzure(h *host, k kind) event {
 	signature := accountSignature()
 	f := startFront(h, testserver.StartCloud(h, "azblob").Addr(), vendor{
@@ -128,11 +129,12 @@ func stageAzure(h *host, k kind) event {
 	return f.event(k, func(key string) { h.write("token", key) })
 }
 
-// accountSignature is a SAS that may do everything in the emulator's account.
+// accountSignature returns a shared access signature (SAS) with full access to the emulator's
+// blobs.
 func accountSignature() string {
 	const rights, expiry, version = "rwdlac", "2099-01-01T00:00:00Z", "2019-12-12"
 
-	key, _ := base64.StdEncoding.DecodeString(testserver.AzureKey) // it is a constant
+	key, _ := base64.StdEncoding.DecodeString(testserver.AzureKey) // the key is a valid constant
 	mac := hmac.New(sha256.New, key)
 	fmt.Fprintf(mac, "devstoreaccount1\n%s\nb\nsco\n\n%s\n\n\n%s\n", rights, expiry, version)
 

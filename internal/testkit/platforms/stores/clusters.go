@@ -39,7 +39,7 @@ func stageEtcd(h *host, k kind) event {
 		h.must(err)
 	}
 
-	if k == password || k == restart { // a restart forgets the tokens
+	if k == password || k == restart { // a restart invalidates authentication tokens
 		ask("auth/user/add", object{"name": "root", "password": oldSecret})
 		ask("auth/role/add", object{"name": "root"})
 		ask("auth/user/grant", object{"user": "root", "role": "root"})
@@ -64,7 +64,8 @@ func stageEtcd(h *host, k kind) event {
 	}[k]
 }
 
-// freeze is a policy that refuses each write of lockrun's Leases. A quota would only refuse new ones.
+// freeze is an admission policy that rejects every write of lockrun's Leases. A quota would only
+// reject new Leases.
 const freeze = `
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -82,7 +83,8 @@ metadata: {name: freeze}
 spec: {policyName: freeze, validationActions: [Deny]}
 `
 
-// stageKubernetes uses an account with a Role, which a server that is starting does not know yet.
+// stageKubernetes uses a service account with a Role, to cover the moment after a restart when the
+// API server has not yet loaded its Roles.
 func stageKubernetes(h *host, k kind) event {
 	api := testserver.StartKubernetes(h)
 	api.Kubectl("create", "serviceaccount", "job")
@@ -168,14 +170,16 @@ func stageZooKeeper(h *host, k kind) event {
 	}
 
 	return map[kind]event{
-		restart:     {begin: z.Kill, end: z.Restart},
-		password:    {begin: func() { administer(handOver, handOver) }, end: h.takeNewPassword}, // twice, for nodes made meanwhile
+		restart: {begin: z.Kill, end: z.Restart},
+		// Set the ACL twice, to cover nodes that are created during the first pass.
+		password:    {begin: func() { administer(handOver, handOver) }, end: h.takeNewPassword},
 		certificate: h.newAuthority(z.Restart),
 		writes:      {begin: func() { administer("setquota -B 1 /jobs") }, end: func() { administer("delquota /jobs") }},
 	}[k]
 }
 
-// stageKafka stops the broker cleanly. After kill -9, it would wait for its own session to end.
+// stageKafka stops the broker cleanly, because after SIGKILL the restarted broker would wait for
+// its old session to expire.
 func stageKafka(h *host, k kind) event {
 	certs, query := h.certify(k)
 	b := testserver.StartKafka(h, testserver.KafkaConfig{TLS: certs, ByName: h.byName, Users: map[string]string{"job": oldSecret}})

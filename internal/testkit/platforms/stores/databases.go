@@ -52,7 +52,7 @@ func stageMariaDB(h *host, k kind) event {
 	}[k]
 }
 
-// stageRedis has the password in the URL of the config file.
+// stageRedis puts the password in the config file's URL instead of a password file.
 func stageRedis(h *host, k kind) event {
 	certs, query := h.certify(k)
 	user := []string{"--user", "job", "on", ">" + oldSecret, "~*", "&*", "+@all"}
@@ -75,7 +75,7 @@ func stageRedis(h *host, k kind) event {
 	}[k]
 }
 
-// stageSQLite fills a small file system.
+// stageSQLite puts the database on a small tmpfs, which the event fills.
 func stageSQLite(h *host, _ kind) event {
 	disk := h.path("disk")
 	h.must(os.Mkdir(disk, 0o755))

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// answer is an error as a vendor documents it.
+// errorResponse is an HTTP error in the format that a vendor documents.
 type answer struct {
 	status int
 	body   string
@@ -25,27 +25,29 @@ func (a answer) send(w http.ResponseWriter) {
 	fmt.Fprint(w, a.body)
 }
 
-// vendor is how a cloud service refuses a request.
+// vendor describes how a cloud service rejects requests.
 type vendor struct {
 	unavailable, wrongKey, noWrites answer
 
 	isWrite func(*http.Request) bool
-	admit   func(*http.Request) // gives a request the login that the emulator wants; may be nil
+	admit   func(*http.Request) // adds the credentials that the emulator expects; may be nil
 }
 
-// front is a mock before an emulator, which checks no key, has no TLS, and forgets its data in a restart.
+// faultProxy is a reverse proxy that simulates the faults of a cloud service. The emulator behind
+// it cannot do that, because it checks no credentials, has no TLS, and loses its data on restart.
 type front struct {
 	*httptest.Server
 	vendor
 	host *host
 
-	key                  atomic.Value // the one that is valid
+	key                  atomic.Value // the currently valid key
 	down, starting, full atomic.Bool
 }
 
 var silent = log.New(io.Discard, "", 0)
 
-// startFront speaks TLS. The host trusts it through SSL_CERT_FILE.
+// startFaultProxy starts a TLS proxy in front of emulator, and makes h trust its certificate
+// through SSL_CERT_FILE.
 func startFront(h *host, emulator string, v vendor) *front {
 	f := &front{vendor: v, host: h}
 	f.key.Store(oldSecret)
@@ -75,7 +77,7 @@ func startFront(h *host, emulator string, v vendor) *front {
 func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case f.down.Load():
-		panic(http.ErrAbortHandler) // it closes the connection
+		panic(http.ErrAbortHandler) // closes the connection
 	case f.starting.Load():
 		f.unavailable.send(w)
 	case !f.accepts(r.Header.Get("Authorization")):
@@ -92,10 +94,10 @@ func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// accepts reports whether a header or a token names the key that is valid.
+// accepts reports whether credential, a header or a token, contains the valid key.
 func (f *front) accepts(login string) bool { return strings.Contains(login, f.key.Load().(string)) }
 
-// event returns an event of the service. putKey writes a key into the host's credentials.
+// event returns the simulated event of kind k. putKey writes a key to the host's credentials file.
 func (f *front) event(k kind, putKey func(string)) event {
 	putKey(oldSecret)
 
@@ -114,7 +116,8 @@ func (f *front) event(k kind, putKey func(string)) event {
 	}[k]
 }
 
-// serveTokens is the token service of Google and of Microsoft. It gives a token for the key that is valid.
+// serveTokens mocks the OAuth token endpoints of Google and Microsoft. It issues a token only for
+// the valid key.
 func (f *front) serveTokens(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 

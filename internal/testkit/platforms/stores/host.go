@@ -13,24 +13,26 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// patience is how long anything may take.
+// waitLimit is the maximum time to wait for a process to exit.
 const patience = 5 * time.Minute
 
-// The passwords, keys and tokens of all stores, before and after they are changed.
+// The passwords, keys and tokens of all stores, before and after rotation.
 const (
 	oldSecret = "first"
 	newSecret = "second"
 )
 
-// host has the files and the variables that the runs of one cell share. Only one goroutine uses it.
+// host holds the files and environment variables that the runs of one cell share. It is not safe
+// for concurrent use.
 type host struct {
 	testserver.TB
 	dir       string
 	env       []string
 	processes []*process
-	byName    bool // runs reach the store by its host name, which only a route resolves
+	byName    bool // runs use the store's host name, which only a route can resolve
 
-	// The certificates of the server, and the host's copy. Both are nil unless the event changes them.
+	// served is the server's certificate, and trusted is the host's copy. Both are nil unless the
+	// cell uses TLS.
 	served, trusted *testserver.Certs
 }
 
@@ -54,19 +56,19 @@ func (h *host) must(err error) {
 
 func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
 
-// write returns the path of the file.
+// write writes a file in the host's directory, and returns its path.
 func (h *host) write(name, text string) string {
 	h.must(os.WriteFile(h.path(name), []byte(text), 0o600))
 	return h.path(name)
 }
 
-// read returns "" if the file does not exist yet.
+// read returns the contents of a file in the host's directory, or "" if it does not exist yet.
 func (h *host) read(name string) string {
 	text, _ := os.ReadFile(h.path(name))
 	return string(text)
 }
 
-// named returns url as the runs should use it.
+// named replaces the loopback address in url with the store's host name, if byName is set.
 func (h *host) named(url string) string {
 	if !h.byName {
 		return url
@@ -74,10 +76,10 @@ func (h *host) named(url string) string {
 	return strings.ReplaceAll(url, "127.0.0.1", testserver.HostName)
 }
 
-// use names the store in the config file.
+// use writes a config file that selects the store at url.
 func (h *host) use(url string) { h.configure(url, "") }
 
-// useWithPassword is use for a store with a login.
+// useWithPassword is like use, but also configures a password file.
 func (h *host) useWithPassword(url string) {
 	h.configure(url, fmt.Sprintf("password_file = %q\n", h.write("password", oldSecret)))
 }
@@ -88,7 +90,8 @@ func (h *host) configure(url, more string) {
 
 func (h *host) takeNewPassword() { h.write("password", newSecret) }
 
-// certify makes the certificates if the event is about them, and returns the server's and the host's parameters for a URL.
+// setUpTLS creates certificates if k is the certificate event. It returns the server's certificate,
+// and the URL query that selects the host's copy.
 func (h *host) certify(k kind) (served *testserver.Certs, query string) {
 	if k != certificate {
 		return nil, ""
@@ -100,7 +103,9 @@ func (h *host) certify(k kind) (served *testserver.Certs, query string) {
 	return h.served, "?" + h.trusted.Query()
 }
 
-// newAuthority gives the server a certificate of another authority, before the host has that and its new client certificate.
+// rotateCA returns an event that switches the server to a certificate from a new CA. The host
+// receives the new CA and client certificate only when the event ends. load makes the server use
+// its new files.
 func (h *host) newAuthority(load func()) event {
 	return event{
 		begin: func() { h.served.ReplaceWith(h, testserver.NewCerts(h)); load() },
@@ -120,7 +125,7 @@ func (h *host) await(what string, happened func() bool) {
 	}
 }
 
-// process is one lockrun.
+// process is one lockrun process.
 type process struct {
 	host   *host
 	name   string
@@ -144,20 +149,20 @@ func (h *host) start(name string, cmd *exec.Cmd) *process {
 	go func() {
 		defer close(p.ended)
 
-		_ = p.cmd.Wait() // the exit code is looked at
+		_ = p.cmd.Wait() // callers check the exit code
 		p.took = time.Since(began)
 	}()
 
 	h.processes = append(h.processes, p)
 	h.Cleanup(func() {
-		_ = p.cmd.Process.Signal(syscall.SIGKILL) // its guard stops the job
+		_ = p.cmd.Process.Signal(syscall.SIGKILL) // lockrun's guard then kills the job
 		<-p.ended
 	})
 
 	return p
 }
 
-// wait returns the exit code.
+// wait waits for the process to exit, and returns its exit code.
 func (p *process) wait() int {
 	select {
 	case <-p.ended:
@@ -168,7 +173,8 @@ func (p *process) wait() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// transcript is what the processes have said. They must have ended.
+// transcript returns the exit code and output of each of the host's processes, which must all have
+// exited.
 func (h *host) transcript() string {
 	var text strings.Builder
 	for _, p := range h.processes {

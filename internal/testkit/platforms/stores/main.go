@@ -1,10 +1,12 @@
-// Command stores lets jobs meet the ordinary events of a store, on each of the fourteen, and prints a table of the results.
+// Command stores injects ordinary faults into each of the fourteen stores while jobs use them, and
+// prints a table of the results.
 //
 //	make platforms PLATFORMSFLAGS='-on stores'
 //	make platforms PLATFORMSFLAGS='-on stores -run Kafka:.password'
 //
-// It uses the servers of make test, and one of its own for each cell. A store that is not installed is left out, and its cells
-// say so. The exit code is 0 if all other cells pass, 1 if one fails, and 2 if nothing could be tried.
+// Each cell of the table starts its own instance of a server that make test has installed. Stores
+// that are not installed are skipped. The exit code is 0 if all other cells pass, 1 if any cell
+// fails, and 2 if the cells could not be run.
 package main
 
 import (
@@ -22,7 +24,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// kind is a column of the table.
+// kind is a type of fault, and a column of the result table.
 type kind string
 
 const (
@@ -36,19 +38,19 @@ const (
 
 var kinds = []kind{restart, password, certificate, writes, network, switchover}
 
-// store is a row of the table.
+// store is a store under test, and a row of the result table.
 type store struct {
 	name string
 
-	// stage starts a server, sets the host up for it, and returns the event.
+	// stage starts a server, configures h to use it, and returns the event of kind k.
 	stage func(h *host, k kind) event
 
 	// pair starts a primary and a replica. If it is nil, the store has no switchover case.
 	pair func(testserver.TB) testserver.Pair
 
 	shuffles bool            // the client tries a host's addresses in random order
-	mocked   bool            // the events come from a mock in front of an emulator
-	lacks    map[kind]string // why an event cannot happen
+	mocked   bool            // a faultProxy simulates the events
+	lacks    map[kind]string // the kinds that do not apply, with the reason
 }
 
 var stores = []store{
@@ -68,7 +70,7 @@ var stores = []store{
 	{name: "SQLite", stage: stageSQLite, lacks: map[kind]string{restart: "no server", password: "no login", certificate: "no network", network: "no network"}},
 }
 
-// cell is one event on one store.
+// cell is one test case: one kind of fault on one store.
 type cell struct {
 	store
 	kind
@@ -156,7 +158,7 @@ func installLockrun() error {
 	return os.Symlink(path, lockrunPath())
 }
 
-// choose returns all cells, column by column, and those to play.
+// choose returns all cells in column order, and the cells that -run selects.
 func choose() (all, chosen []*cell, err error) {
 	wanted, err := regexp.Compile(*pattern)
 	if err != nil {
@@ -192,7 +194,7 @@ func (c *cell) playRounds(h *host) {
 	}
 }
 
-// play fills in the result, and prints a line.
+// play runs the cell, sets c.result, and prints the verdict.
 func (c *cell) play() error {
 	began := time.Now()
 	var h *host

@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// fault is a failure of the network path. None of them is ever repaired: the end of its event only opens another way to the
-// store, which lockrun has to find.
+// fault is a failure of the network path. It is never repaired: the end of its event only opens
+// another path to the store, which lockrun must find.
 type fault struct {
 	name    string
 	stage   func(*scenario) event

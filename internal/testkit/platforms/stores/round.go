@@ -6,21 +6,23 @@ import (
 )
 
 const (
-	// ttl outlasts the slowest event, a restart of Kubernetes or Kafka on a busy machine.
+	// ttl exceeds the slowest event, which is a restart of Kubernetes or Kafka on a busy machine.
 	ttl = time.Minute
 
-	// eventTime is how long an event lasts after a run has failed by it. That is longer than one request may take.
+	// eventTime is how long an event lasts once it has taken effect. It exceeds the default timeout
+	// of a store request.
 	eventTime = 7 * time.Second
 )
 
-// event is something that happens to a store, and is over a little later.
+// event is a temporary fault of a store.
 type event struct{ begin, end func() }
 
-// job is the same line on two hosts. It notes its start and its end, and works until it is told to finish.
+// job is one command line that two simulated hosts run. Its script logs its start and its end, and
+// runs until finish is called.
 type job struct {
 	*host
 	key     string
-	waiting string // the option with which its runs wait
+	waiting string // --standby or --wait
 	runs    []*process
 }
 
@@ -41,7 +43,8 @@ func (j *job) log() string { return j.read(j.key + ".log") }
 
 func (j *job) finish() { j.write(j.key+".finish", "") }
 
-// wantOnce waits for both hosts. Neither may have given up, and a later run must find the job done.
+// wantOnce waits for both hosts, and checks that the job ran exactly once. The other host and a
+// later run must both find the job done.
 func (j *job) wantOnce() {
 	one, two := j.runs[0].wait(), j.runs[1].wait()
 	later := j.spawn(j.key+" later", j.line("--standby", "4m")...).wait()
@@ -52,11 +55,14 @@ func (j *job) wantOnce() {
 	}
 }
 
-// playRound lets three jobs meet one event: at the tick, in mid-job, and as the job ends.
+// playRound subjects three jobs to one event: one job is due, one is running, and one ends during
+// the event.
 func playRound(h *host, e event, k kind, n int) {
 	newJob := func(moment string) *job { return &job{host: h, key: fmt.Sprint(moment, "-", n), waiting: "--standby"} }
 	atTick, midJob, atEnd := newJob("tick"), newJob("mid-job"), newJob("end")
-	if k == writes { // a standby would also outlast an error that is not taken for an outage
+	if k == writes {
+		// Use --wait, because a standby would keep waiting even if lockrun did not recognise the
+		// error as an outage.
 		atTick.waiting = "--wait"
 	}
 
@@ -78,7 +84,7 @@ func playRound(h *host, e event, k kind, n int) {
 
 	e.end()
 
-	time.Sleep(time.Until(hit.Add(ttl))) // only a lease that was renewed since then has lasted so long
+	time.Sleep(time.Until(hit.Add(ttl))) // midJob survives this only if its lease is renewed
 	midJob.finish()
 
 	for _, j := range []*job{atTick, midJob, atEnd} {
@@ -86,7 +92,8 @@ func playRound(h *host, e event, k kind, n int) {
 	}
 }
 
-// awaitFailure proves that the event has begun. Servers take a moment to apply a quota, or to forget a token.
+// awaitFailure waits until the event makes a run fail, because servers take a moment to apply a
+// quota or invalidate a token.
 func (h *host) awaitFailure() {
 	h.await("the event fails a run", func() bool {
 		const unavailable = 69

@@ -36,7 +36,7 @@ var routes atomic.Int32
 // calls would keep restarting each other for minutes.
 var firewall sync.Mutex
 
-// The firewall marks each connection when it is opened.
+// routeRules marks each new connection, so that dropConnections can match it.
 const routeRules = `table ip TABLE {
 	chain marks { type filter hook output priority -160; ip daddr SUBNET ct state new meta l4proto tcp ct mark set MARK; }
 	chain faults { type filter hook input priority 0; }

@@ -12,11 +12,11 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// scenario is one job that meets one fault of the network path. Its runs use the default timeouts.
+// scenario subjects one job to one network fault. Its runs use the default timeouts.
 type scenario struct {
 	*host
 	faulty, healthy *route
-	fault           event // its end may be nil
+	fault           event // fault.end may be nil
 	key             string
 
 	dependsOnAddressOrder bool // the fault only affects a run that tries the first address first
@@ -28,7 +28,7 @@ type moment struct {
 	play func(*scenario)
 }
 
-// withRecipe returns the moments of the README's crontab recipe, followed by more.
+// withRecipe returns the moments that apply to the README's crontab recipe, followed by more.
 func withRecipe(more ...moment) []moment {
 	return append([]moment{
 		{"at the tick", (*scenario).atTick},
@@ -37,7 +37,7 @@ func withRecipe(more ...moment) []moment {
 	}, more...)
 }
 
-// The moments of a plain line, which has no tick and does not wait.
+// The moments that apply to a plain command line, which has no schedule and does not wait.
 var (
 	plainStart = moment{"as a plain line starts", (*scenario).atPlainStart}
 	plainEnd   = moment{"as a plain line ends", (*scenario).atPlainEnd}
@@ -147,7 +147,7 @@ func (s *scenario) atPlainStart() {
 
 func (s *scenario) atPlainEnd() {
 	holder := s.startJob(s.faulty, s.plainLine())
-	time.Sleep(eventTime) // let the watch for stop connect, and any cached lookup expire
+	time.Sleep(eventTime) // let the watch for stop requests connect, and cached DNS results expire
 
 	s.fault.begin()
 	s.endFaultAfter(0)

@@ -91,7 +91,7 @@ func (a area) sources() ([]string, error) {
 	})
 
 	if len(paths) == 0 {
-		return nil, fmt.Errorf("no file matches %s; run this in the root of the repository", a.files)
+		return nil, fmt.Errorf("no file matches %s; run this command from the repository root", a.files)
 	}
 	return paths, nil
 }

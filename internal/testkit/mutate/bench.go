@@ -82,7 +82,7 @@ func (b *bench) enclose() error {
 	b.enclosure = []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "setsid"}
 
 	if _, err := output(b.enclosure[0], append(b.enclosure[1:], "true")...); err != nil {
-		return fmt.Errorf("a broken guard may kill any process, and no PID namespace can be made for it (%w); run as root, or name other areas", err)
+		return fmt.Errorf("cannot create a PID namespace (%w), which is required because a mutated guard may kill any process; run as root, or select other areas", err)
 	}
 	return nil
 }

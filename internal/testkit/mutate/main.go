@@ -22,10 +22,10 @@ import (
 )
 
 var (
-	sample = flag.Int("sample", 0, "try only so many mutants of each area")
-	seed   = flag.Int("seed", 1, "chooses the sample")
-	only   = flag.String("only", "", "a file with earlier output; the mutants that were killed there are not tried")
-	budget = flag.Duration("budget", time.Minute, "leave out the tests that would take a mutant beyond this processor time")
+	sample = flag.Int("sample", 0, "number of mutants to sample from each area (default all)")
+	seed   = flag.Int("seed", 1, "random seed for -sample")
+	only   = flag.String("only", "", "file with the output of an earlier run; skip the mutants that it lists as killed")
+	budget = flag.Duration("budget", time.Minute, "CPU time per mutant; tests that would exceed it are skipped")
 )
 
 func main() {
@@ -131,5 +131,5 @@ func try(m mutant, tests []*test) string {
 			ran++
 		}
 	}
-	return fmt.Sprintf("SURVIVED %d tests, %d left out", ran, left)
+	return fmt.Sprintf("SURVIVED %d tests, %d skipped", ran, left)
 }

@@ -73,7 +73,7 @@ var apiClient *http.Client
 // startCluster starts a single-node Kubernetes cluster.
 func startCluster() {
 	if !hasCgroupV1() {
-		fail("the sandbox's kubelet needs cgroup v1; boot with systemd.unified_cgroup_hierarchy=0, or leave it out with -on")
+		fail("the sandbox's kubelet needs cgroup v1; boot with systemd.unified_cgroup_hierarchy=0, or select other platforms with -on")
 	}
 
 	config := write(scratchDir+"/kubeconfig", kubeconfig)
@@ -93,7 +93,7 @@ func startCluster() {
 
 	write(scratchDir+"/cni/10-pods.conflist", networkConfig)
 	startDaemon("containerd", "--config", write(scratchDir+"/containerd.toml", containerdConfig))
-	await("containerd answers", func() bool { return try("ctr", "version").code == 0 })
+	await("containerd is ready", func() bool { return try("ctr", "version").code == 0 })
 	importImages()
 
 	await("the API server is ready", func() bool { return get("/readyz") == "ok" })

@@ -37,9 +37,9 @@ func cronCases(start cron) []testCase {
 	return []testCase{
 		{"examples/jobs.cron runs each tick once on two hosts", func(t *trial) { exampleCrontab(t, start) }},
 		{"a converted crontab runs each tick once on two hosts", func(t *trial) { convertedCrontab(t, start) }},
-		{"after kill -9 of a line's lockrun, the guard frees the key", func(t *trial) { killedLine(t, start) }},
-		{"the job is the same job with the recipe", func(t *trial) { sameJobs(t, start, "true") }},
-		{"the job is the same job with a full /tmp", func(t *trial) { sameJobs(t, start, fillTmp) }},
+		{"after kill -9 of a cron job's lockrun, the guard frees the key", func(t *trial) { killedLine(t, start) }},
+		{"a job behaves the same with and without lockrun", func(t *trial) { sameJobs(t, start, "true") }},
+		{"a job behaves the same when /tmp is full", func(t *trial) { sameJobs(t, start, fillTmp) }},
 	}
 }
 
@@ -98,7 +98,7 @@ func wantEachTickOnce(t *trial, hosts []*host) (last *job) {
 
 	for _, h := range hosts {
 		if log := h.console() + h.sh("journalctl -q").output; complaint.MatchString(log) {
-			fail("cron complains on %s: %s", h.name, complaint.FindString(log))
+			fail("cron logged an error or job output on %s: %s", h.name, complaint.FindString(log))
 		}
 	}
 	return last
@@ -147,12 +147,12 @@ func sameJobs(t *trial, start cron, prepare string) {
 
 	for name := range printingJobs {
 		var results []string
-		awaitWithin(3*time.Minute, name+" finishes in both lines", func() bool {
+		awaitWithin(3*time.Minute, name+" finishes both with and without lockrun", func() bool {
 			results = strings.Fields(h.sh(fmt.Sprintf("cat /root/%s.plain /root/%[1]s.wrapped 2>/dev/null", name)).output)
 			return len(results) == 2
 		})
 		if results[0] != results[1] {
-			fail("%s has the result %s, but without lockrun %s", name, results[1], results[0])
+			fail("%s: the result is %s with lockrun, but %s without", name, results[1], results[0])
 		}
 
 		await(name+" is recorded as a success", func() bool { return t.history("shop/"+name, "succeeded") != "" })

@@ -11,13 +11,13 @@ import (
 // for checking the syntax of a crontab.
 func crontabCases(start cron, dryRun string) []testCase {
 	return []testCase{
-		{"retry gives a job what cron gives it", func(t *trial) { retryLikeCron(t, start) }},
-		{"lockrun refuses the lines that cron refuses", func(t *trial) { refusedLines(t, dryRun) }},
+		{"retry runs a job in the same environment as cron", func(t *trial) { retryLikeCron(t, start) }},
+		{"lockrun rejects the same lines as cron", func(t *trial) { refusedLines(t, dryRun) }},
 		{"two applications are adopted, edited and retried on one store", func(t *trial) { twoApplications(t, start) }},
 	}
 }
 
-var busyBoxCases = []testCase{{"retry gives a job what cron gives it", retryLikeBusyBox}}
+var busyBoxCases = []testCase{{"retry runs a job in the same environment as cron", retryLikeBusyBox}}
 
 // observe is a job that records its environment, user, working directory and umask in a file named
 // after its key and tick.
@@ -65,7 +65,7 @@ func (h *host) wantNoRepetition(key string, code int) {
 
 	for _, options := range []string{"", "-b prod"} {
 		if r := h.sh("lockrun retry " + key + " --run-id " + tick + " " + options); r.code != code {
-			fail("retry %s exits %d instead of %d:\n%s", options, r.code, code, r.output)
+			fail("retry %s exited %d, want %d:\n%s", options, r.code, code, r.output)
 		}
 	}
 	h.sh("test ! -e /tmp/seen/" + key + "@" + tick).must()
@@ -97,7 +97,7 @@ func retryLikeCron(t *trial, start cron) {
 
 	cronReads := t.history("dotted", "succeeded") != ""
 	if r := h.sh("lockrun retry dotted --rerun"); (r.code == 0) != cronReads {
-		fail("cron reads a name with a dot: %t; retry exits %d:\n%s", cronReads, r.code, r.output)
+		fail("cron reads file names that contain a dot: %t, but retry exited %d:\n%s", cronReads, r.code, r.output)
 	}
 }
 
@@ -127,7 +127,7 @@ func refusedLines(t *trial, dryRun string) {
 
 		ofCron, ofLockrun := h.sh(dryRun+" /root/line"), h.sh("lockrun crontab -b prod /root/line")
 		if (ofCron.code != 0) != strings.Contains(ofLockrun.output, "does not accept") {
-			fail("%.40s\ncron says: %s\nlockrun says: %.300s", line, ofCron.output, ofLockrun.output)
+			fail("%.40s\ncron printed: %s\nlockrun printed: %.300s", line, ofCron.output, ofLockrun.output)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func twoApplications(t *trial, start cron) {
 
 	change := func(line, listed, other string) {
 		if said := h.sh(line).must(); !strings.Contains(said, listed) || strings.Contains(said, other) || strings.Contains(said, "warning") {
-			fail("%s says:\n%s", line, said)
+			fail("unexpected output from %s:\n%s", line, said)
 		}
 	}
 	change(asShop+"sh -ec '"+recipe[0]+"'", "shop/backup  gets a lock", "wiki")
@@ -166,7 +166,7 @@ func twoApplications(t *trial, start cron) {
 	ran := func(application string) []string {
 		return strings.Split(strings.TrimSpace(h.sh("cat /srv/"+application+"/ran").output), "\n")
 	}
-	await("both run one tick", func() bool {
+	await("both applications have run the same tick", func() bool {
 		return slices.ContainsFunc(ran("shop"), func(tick string) bool { return strings.HasSuffix(tick, "Z") && slices.Contains(ran("wiki"), tick) })
 	})
 
@@ -188,18 +188,18 @@ func twoApplications(t *trial, start cron) {
 
 	report := h.sh("lockrun check -b prod")
 	if report.code != 1 || strings.Contains(report.output, "shop") {
-		fail("check exits %d:\n%s", report.code, report.output)
+		fail("check exited %d, want 1 and no mention of shop:\n%s", report.code, report.output)
 	}
 
 	h.sh("rm /srv/wiki/broken && lockrun retry -b prod wiki/backup --run-id " + tick).must()
 	if r := h.sh(asShop + "lockrun retry -b prod shop/backup --run-id " + tick); r.code != 76 {
-		fail("the shop's retry exits %d:\n%s", r.code, r.output)
+		fail("the shop's retry exited %d, want 76:\n%s", r.code, r.output)
 	}
 
 	for application, argument := range map[string]string{"shop": " --full", "wiki": " --quick"} {
 		runs := slices.DeleteFunc(ran(application), func(run string) bool { return !strings.HasPrefix(run, tick) })
 		if !slices.Equal(runs, []string{tick + argument}) {
-			fail("%s has run %s as %q", application, tick, runs)
+			fail("%s: unexpected runs of tick %s: %q", application, tick, runs)
 		}
 	}
 }

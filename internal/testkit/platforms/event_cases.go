@@ -36,10 +36,10 @@ type event struct {
 }
 
 var events = []event{
-	{name: "the store is away for five minutes", ofStore: storeIsAway},
-	{name: "it takes no write for five minutes", ofStore: storeIsFull},
-	{name: "it comes and goes for five minutes", ofStore: storeComesAndGoes},
-	{name: "its password changes a minute early", ofStore: passwordChanges},
+	{name: "the store is down for five minutes", ofStore: storeIsAway},
+	{name: "the store rejects writes for five minutes", ofStore: storeIsFull},
+	{name: "the store flaps for five minutes", ofStore: storeComesAndGoes},
+	{name: "the hosts receive a new password a minute late", ofStore: passwordChanges},
 	{name: "the job's host shuts down", ofHost: (*host).shutDown},
 	{name: "the job's host dies", ofHost: (*host).crash},
 }
@@ -48,7 +48,7 @@ type moment string
 
 const (
 	atTheTick moment = "at the tick"
-	inMidJob  moment = "in mid-job"
+	inMidJob  moment = "mid-job"
 )
 
 var moments = []moment{atTheTick, inMidJob}
@@ -125,7 +125,7 @@ func eventTable() string {
 		for _, when := range moments {
 			table += fmt.Sprintf("| %s | %s |", e.name, when)
 			for _, store := range eventStores {
-				cell, _ := results.LoadOrStore(eventCaseName(e, when, store), "not tried")
+				cell, _ := results.LoadOrStore(eventCaseName(e, when, store), "not run")
 				table += fmt.Sprintf(" %s |", cell)
 			}
 			table += "\n"
@@ -205,7 +205,7 @@ func (f *fleet) awaitQuiet() {
 	for _, h := range f.hostsThatAreOn() {
 		for read("/proc/"+h.pid+"/task/"+h.pid+"/children") != "" { // cron has one child per running job
 			if time.Since(f.tick) > settleTime {
-				fail("%s after the tick, a line still runs on %s", settleTime, h.name)
+				fail("%s after the tick, a cron job is still running on %s", settleTime, h.name)
 			}
 			time.Sleep(5 * time.Second)
 		}
@@ -234,12 +234,12 @@ func wantOnlyTheReportAgain(f *fleet, w *work) {
 func (f *fleet) wantSuccesses(want int) {
 	history := f.hostsThatAreOn()[0].sh("lockrun history -b prod --json --outcome succeeded").must()
 	if got := strings.Count(history, `"run_id":"`+f.tick.UTC().Format(time.RFC3339)); got != want {
-		fail("the history of the tick has %d successes, and not %d", got, want)
+		fail("the history of the tick has %d successes, want %d", got, want)
 	}
 }
 
 func (f *fleet) wantMails(words string, want int) {
 	if got := strings.Count(f.mail(), words); got != want {
-		fail("cron's mails say %q %d times, and not %d", words, got, want)
+		fail("cron's mails contain %q %d times, want %d", words, got, want)
 	}
 }

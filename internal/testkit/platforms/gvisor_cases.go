@@ -6,18 +6,18 @@ import "strings"
 // threads in /proc's lists of child processes.
 var gvisorCases = []testCase{
 	{"scripts/smoke passes", smokeUnderGVisor},
-	{"after kill -9, the guard kills the job's children, and ends", shellUnderGVisor(killedUnderGVisor)},
-	{"after kill -9, the key stays held beside a stray", shellUnderGVisor(strayUnderGVisor)},
+	{"after kill -9, the guard kills the job's children and exits", shellUnderGVisor(killedUnderGVisor)},
+	{"after kill -9, the key stays held while a stray process is alive", shellUnderGVisor(strayUnderGVisor)},
 	{"--descendants wait ends with the job", shellUnderGVisor(waitUnderGVisor)},
-	{"--timeout and --descendants kill do not take the whole grace", shellUnderGVisor(graceUnderGVisor)},
-	{"as process 1, a success prints nothing", silenceUnderGVisor},
+	{"--timeout and --descendants kill do not wait out the grace period", shellUnderGVisor(graceUnderGVisor)},
+	{"as PID 1, a successful run prints nothing", silenceUnderGVisor},
 }
 
 // shellHelpers is prepended to each script. Its await function fails after a minute.
 const shellHelpers = `set -e
 cd /tmp
 export LOCKRUN_BACKEND=sqlite:///tmp/lockrun.db LOCKRUN_BACKEND_TIMEOUT=1m
-await() { n=0; until "$@"; do test $((n += 1)) -lt 120 || { echo "never came true: $*"; exit 1; }; sleep 0.5; done; }
+await() { n=0; until "$@"; do test $((n += 1)) -lt 120 || { echo "timed out waiting for: $*"; exit 1; }; sleep 0.5; done; }
 dead() { ! grep -qs '^State:.[^Z]' "/proc/$(cat "$1")/status"; }
 guardless() { ! pgrep -r R,S,D,T -f '^job-guard' >/dev/null; }
 `
@@ -71,6 +71,6 @@ func smokeUnderGVisor(t *trial) {
 
 func silenceUnderGVisor(t *trial) {
 	if output := underGVisor(t, "lockrun -b sqlite:///tmp/lockrun.db --backend-timeout 1m --key k -- true", nil).must(); strings.Contains(output, "lockrun:") {
-		fail("lockrun has printed:\n%s", output)
+		fail("unexpected output from lockrun:\n%s", output)
 	}
 }

@@ -125,7 +125,7 @@ func (h *host) powerOn(argv ...string) {
 	h.t.cleanups = append(h.t.cleanups, h.crash)
 	h.t.logs = append(h.t.logs, h.console)
 
-	await(h.name+" has its root", func() bool {
+	await(h.name+" has mounted its root file system", func() bool {
 		h.pid = strings.TrimSpace(read(fmt.Sprintf("/proc/%d/task/%[1]d/children", h.unshare.Process.Pid)))
 		_, err := os.Stat("/proc/" + h.pid + "/root/run/booted")
 		return err == nil
@@ -153,7 +153,7 @@ func (h *host) show(unit, property string) string {
 
 // awaitEnd waits for a started unit to stop, and returns its Result property.
 func (h *host) awaitEnd(unit string) string {
-	await(unit+" ends on "+h.name, func() bool {
+	await(unit+" stops on "+h.name, func() bool {
 		state := h.show(unit, "ActiveState")
 		ended := state == "inactive" || state == "failed"
 		return ended && h.show(unit, "Job") == ""

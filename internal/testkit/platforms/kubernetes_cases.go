@@ -13,9 +13,9 @@ var kubernetesCases = []testCase{
 	{"component: the controller's ticks run once in two clusters", twoClusters},
 	{"component: the retry after a killed container does the work", killedJobContainer},
 	{"component: each shard of an indexed Job runs", shards},
-	{"component: a quota admits the pod, and no user id is fixed", underQuota},
+	{"component: a quota admits the pod, and no user ID is hard-coded", underQuota},
 	{"component: a native sidecar lets a done tick complete", nativeSidecar},
-	{"component: a pod that skips says why", skipSaysWhy},
+	{"component: a pod that skips logs the reason", skipSaysWhy},
 }
 
 const wrappedCronJob = "sales-report"
@@ -45,7 +45,7 @@ func deletedJobPod(t *trial) {
 
 	second := t.nextJob()
 	if second.RunID != first.RunID || second.Attempt != "2" {
-		fail("after %+v came %+v", first.greeting, second.greeting)
+		fail("job %+v was followed by %+v, want attempt 2 of the same run id", first.greeting, second.greeting)
 	}
 	second.exit(0)
 	n.awaitCompletion("first")
@@ -63,7 +63,7 @@ func startDeployment(t *trial) (*namespace, *job) {
 	n.apply(example("kubernetes/role.yaml"), example("kubernetes/deployment.yaml"))
 
 	j := t.nextJob()
-	await("the standby says that it waits", func() bool { return strings.Contains(n.log("app=order-relay"), "waiting") })
+	await("the standby logs that it is waiting", func() bool { return strings.Contains(n.log("app=order-relay"), "waiting") })
 	n.awaitOnlyReady(j.Host)
 
 	return n, j
@@ -91,7 +91,7 @@ func killedServiceContainer(t *trial) {
 	n.killContainer(j.Host)
 
 	sawItWait := false
-	await("the lease runs out", func() bool {
+	await("the lease expires", func() bool {
 		c := n.pod(j.Host).Status.ContainerStatuses[0]
 		if t.hasNewJob() {
 			return true
@@ -99,14 +99,14 @@ func killedServiceContainer(t *trial) {
 
 		restarted := c.RestartCount > 0 && c.State.Running != nil
 		if restarted && c.Ready {
-			fail("the pod is Ready without its program")
+			fail("the pod is Ready although its program is not running")
 		}
 		sawItWait = sawItWait || restarted
 		return false
 	})
 
 	if !sawItWait {
-		fail("the container did not restart before the lease ran out, so this shows nothing")
+		fail("the container did not restart before the lease expired, so the test is inconclusive")
 	}
 	n.awaitOnlyReady(t.nextJob().Host)
 }
@@ -133,7 +133,7 @@ func twoClusters(t *trial) {
 		if t.hasNewJob() {
 			j := t.nextJob()
 			if ran[j.RunID] || j.Key != wrappedCronJob || !slices.Equal(j.Args, []string{"--yesterday"}) {
-				fail("after the ticks %v came %+v", ran, j.greeting)
+				fail("after the ticks %v, an unexpected job started: %+v", ran, j.greeting)
 			}
 			ran[j.RunID] = true
 			j.exit(0)
@@ -191,7 +191,7 @@ func underQuota(t *trial) {
 
 	n.applyWrapped("wrapped", append(inContainer("resources: {limits: {cpu: 200m, memory: 256Mi}}"), "runAsUser: 1000", "")...)
 	if built := n.kubectl("get", "cronjob", wrappedCronJob, "-o", "yaml").must(); strings.Contains(built, "runAsUser") {
-		fail("the pod chooses a user id, which OpenShift would refuse")
+		fail("the pod sets runAsUser, which OpenShift would reject")
 	}
 	n.start(wrappedCronJob, "first")
 

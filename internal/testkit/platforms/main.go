@@ -68,11 +68,11 @@ func main() {
 
 	var o options
 	userCache, _ := os.UserCacheDir() // on error, the user must pass -cache
-	flag.StringVar(&o.on, "on", "", "the platforms, separated by commas (default all)")
-	flag.StringVar(&o.run, "run", "", "only the cases whose names match this regular expression")
-	flag.StringVar(&o.cache, "cache", filepath.Join(userCache, "lockrun-platforms"), "the folder for downloads")
-	flag.BoolVar(&o.list, "list", false, "print the platforms and their cases")
-	flag.StringVar(&o.inside, "inside", "", "run the cases of this platform here; the sandbox sets it")
+	flag.StringVar(&o.on, "on", "", "comma-separated platforms to test (default all)")
+	flag.StringVar(&o.run, "run", "", "run only the cases whose names match this regular expression")
+	flag.StringVar(&o.cache, "cache", filepath.Join(userCache, "lockrun-platforms"), "directory for downloads")
+	flag.BoolVar(&o.list, "list", false, "list the platforms and their cases")
+	flag.StringVar(&o.inside, "inside", "", "internal: run this platform's cases inside the sandbox")
 	flag.Parse()
 
 	passed, err := o.carryOut()
@@ -133,7 +133,7 @@ func (o options) choose() (chosen []platform, err error) {
 
 	for _, name := range o.named() {
 		if name != storesName && !slices.ContainsFunc(platforms, func(p platform) bool { return p.name == name }) {
-			return nil, fmt.Errorf("there is no platform %q; see -list", name)
+			return nil, fmt.Errorf("unknown platform %q; see -list", name)
 		}
 	}
 

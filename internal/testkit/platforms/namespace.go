@@ -92,7 +92,7 @@ func (n *namespace) log(selector string) (text string) {
 // killContainer sends SIGKILL to all processes of a pod's container, to simulate an OOM kill.
 func (n *namespace) killContainer(pod string) {
 	var id string
-	await("the API server knows the container", func() bool {
+	await("the pod's status has a container ID", func() bool {
 		for _, c := range n.pod(pod).Status.ContainerStatuses {
 			id = strings.TrimPrefix(c.ContainerID, "containerd://")
 		}

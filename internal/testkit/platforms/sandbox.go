@@ -38,10 +38,10 @@ type sandbox struct {
 // prepareSandbox downloads and builds what the platforms need.
 func prepareSandbox(ctx context.Context, cache string, chosen []platform) (box sandbox, err error) {
 	if _, err := os.Stat("internal/testkit/platforms/enter"); err != nil {
-		return box, errors.New("run this at the top of the repository")
+		return box, errors.New("run this command from the repository root")
 	}
 	if os.Getuid() != 0 || runtime.GOOS+"/"+runtime.GOARCH != "linux/amd64" {
-		return box, errors.New("it needs root on linux/amd64, to make namespaces and cgroups")
+		return box, errors.New("root on linux/amd64 is required, to create namespaces and cgroups")
 	}
 
 	if len(chosen) == 0 {
@@ -105,7 +105,7 @@ func (s sandbox) run(ctx context.Context, name, cases string) error {
 	groups, err := makeCgroups(fmt.Sprintf("lockrun-%s-%d", name, os.Getpid()))
 	defer removeCgroups(groups)
 	if err != nil {
-		return fmt.Errorf("%s: cannot make its cgroups: %w", name, err)
+		return fmt.Errorf("%s: cannot create cgroups: %w", name, err)
 	}
 
 	const joinGroups = `for group in $CGROUPS; do echo 0 >"$group/cgroup.procs"; done; exec "$@"`
@@ -115,7 +115,7 @@ func (s sandbox) run(ctx context.Context, name, cases string) error {
 	cmd.Env = append(os.Environ(), "CGROUPS="+strings.Join(groups, " "))
 
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s has failed (%w)", name, err)
+		return fmt.Errorf("%s failed: %w", name, err)
 	}
 	return nil
 }

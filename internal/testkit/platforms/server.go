@@ -46,7 +46,7 @@ func (s *server) start() {
 	s.process.Stdout, s.process.Stderr = log, log
 	check(s.process.Start())
 
-	await(s.url+" answers", s.answers)
+	await(s.url+" is ready", s.answers)
 }
 
 // stop sends SIGINT, because after SIGTERM PostgreSQL would wait for its clients to disconnect.
@@ -83,7 +83,7 @@ func startOwnRedis(t *trial) *server {
 func asPostgres(program string, args ...string) []string {
 	programs, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // the pattern is valid
 	if len(programs) == 0 {
-		fail("the cache has no PostgreSQL; delete its folder bookworm")
+		fail("the cache has no PostgreSQL; delete its bookworm directory and run again")
 	}
 
 	return append([]string{"setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "env", "-C", "/", programs[0]}, args...)

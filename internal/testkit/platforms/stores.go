@@ -35,7 +35,7 @@ func runStores(ctx context.Context, pattern string) error {
 	argv := append([]string{"unshare", "--mount", "scripts/loopback-only"}, storesCommand...)
 
 	if err := visibly(ctx, append(argv, "-run", pattern)...).Run(); err != nil {
-		return fmt.Errorf("%s has failed (%w)", storesName, err)
+		return fmt.Errorf("%s failed: %w", storesName, err)
 	}
 	return nil
 }

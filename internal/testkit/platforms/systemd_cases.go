@@ -15,7 +15,7 @@ var systemdCases = []testCase{
 	{"a service that hangs hands over", hangingService},
 	{"the standby takes over from a dead host", deadHost},
 	{"a standby of Type=exec finishes booting", standbyBoots},
-	{"the units for catching up and for the page work", otherUnits},
+	{"the catch-up and web page units work", otherUnits},
 }
 
 const (
@@ -40,7 +40,7 @@ func timerRunsOnce(t *trial) {
 	}
 
 	if tickOf(j).After(time.Now()) || j.UID == 0 {
-		fail("the job runs as a coming tick, or as root: %+v", j.greeting)
+		fail("the job runs for a future tick, or as root: %+v", j.greeting)
 	}
 	j.exit(0)
 
@@ -116,7 +116,7 @@ func stoppedService(t *trial, sendsMainPID bool) {
 	lockrun := active.show(relayUnit, "MainPID")
 	if sendsMainPID {
 		j.tell(orderLead)
-		await("systemd follows the program", func() bool { return active.show(relayUnit, "MainPID") != lockrun })
+		await("systemd has changed the unit's MainPID", func() bool { return active.show(relayUnit, "MainPID") != lockrun })
 	}
 
 	active.sh("systemctl stop " + relayUnit).must()
@@ -162,7 +162,7 @@ func standbyBoots(t *trial) {
 
 	wantText(h.sh("systemctl is-system-running --wait").output, "running")
 	if h.sh("lockrun status -b prod --mine "+j.Key).code != 1 {
-		fail("status --mine does not say no on the standby")
+		fail("status --mine did not exit 1 on the standby")
 	}
 }
 
@@ -172,7 +172,7 @@ func otherUnits(t *trial) {
 	h.sh("systemctl start daily-report.service").must()
 	wantText(h.sh("cat /var/lib/daily-report/report-*.txt").must(), "the report for 20")
 
-	await("the page knows the job", func() bool {
+	await("the metrics include the job", func() bool {
 		return strings.Contains(try("busybox", "wget", "-qO-", "http://127.0.0.1:9170/metrics").output, `key="daily-report"`)
 	})
 }

@@ -55,7 +55,7 @@ type trial struct {
 // runCases starts a platform inside its sandbox, and runs its cases concurrently.
 func runCases(p platform) (passed bool, err error) {
 	if self, _ := os.Executable(); filepath.Dir(self) != programsDir {
-		return false, errors.New("-inside is for the sandbox, because it starts a platform wherever it runs")
+		return false, errors.New("-inside is only allowed in the sandbox, because it starts a platform without isolating it")
 	}
 
 	trials := map[string]*trial{}
@@ -70,7 +70,7 @@ func runCases(p platform) (passed bool, err error) {
 		p.start()
 	})
 	if err != nil {
-		return false, fmt.Errorf("%s does not start: %w\n%s", p.name, err, daemonLogs())
+		return false, fmt.Errorf("%s failed to start: %w\n%s", p.name, err, daemonLogs())
 	}
 
 	failures := make([]error, len(p.cases))
@@ -114,7 +114,7 @@ func indented(text string) string {
 
 func startRedis() {
 	startDaemon("redis-server", "--bind", nodeAddress, "--protected-mode", "no", "--save", "", "--dir", scratchDir)
-	await("Redis answers", func() bool { return try("redis-cli", "-h", nodeAddress, "ping").output == "PONG\n" })
+	await("Redis is ready", func() bool { return try("redis-cli", "-h", nodeAddress, "ping").output == "PONG\n" })
 }
 
 // store returns the URL of a store that only this trial uses.
@@ -141,7 +141,7 @@ func awaitWithin(limit time.Duration, what string, happened func() bool) {
 
 	for !happened() {
 		if time.Now().After(deadline) {
-			fail("not within %s: %s", limit, what)
+			fail("timed out after %s waiting until %s", limit, what)
 		}
 		time.Sleep(500 * time.Millisecond)
 	}
@@ -149,7 +149,7 @@ func awaitWithin(limit time.Duration, what string, happened func() bool) {
 
 func wantText(text, part string) {
 	if !strings.Contains(text, part) {
-		fail("%q is missing in:\n%s", part, text)
+		fail("%q not found in:\n%s", part, text)
 	}
 }
 

@@ -67,7 +67,7 @@ func (w *witness) add(j *job) {
 
 	for _, earlier := range w.jobs {
 		if earlier.Key == j.Key && earlier.lives() {
-			w.overlapped = fmt.Errorf("%q started on %s while it ran on %s", j.Key, j.Host, earlier.Host)
+			w.overlapped = fmt.Errorf("%q started on %s while it was still running on %s", j.Key, j.Host, earlier.Host)
 		}
 	}
 
@@ -100,7 +100,7 @@ func (w *witness) hasNewJob() bool { return len(w.started) > 0 }
 
 func (w *witness) wantNoNewJob() {
 	if w.hasNewJob() {
-		fail("a job has started that should not: %+v", w.nextJob().greeting)
+		fail("an unexpected job started: %+v", w.nextJob().greeting)
 	}
 }
 
@@ -144,7 +144,7 @@ func (j *job) awaitEnd() {
 	select {
 	case <-j.ended:
 	case <-time.After(patience):
-		fail("the job on %s does not end", j.Host)
+		fail("the job on %s did not exit", j.Host)
 	}
 }
 

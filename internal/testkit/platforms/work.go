@@ -82,7 +82,7 @@ func (w *work) want(name string, fates ...string) {
 	}
 
 	if !slices.Equal(got, fates) {
-		fail("the starts of the %s were %v, and not %v", name, got, fates)
+		fail("the outcomes of the %s were %v, want %v", name, got, fates)
 	}
 }
 

@@ -114,13 +114,13 @@ func (h *host) newAuthority(load func()) event {
 }
 
 func (h *host) initStore() {
-	h.await("lockrun init works", func() bool { return h.spawn("init", "init", "--backend-timeout", "30s").wait() == 0 })
+	h.await("lockrun init succeeds", func() bool { return h.spawn("init", "init", "--backend-timeout", "30s").wait() == 0 })
 }
 
 func (h *host) await(what string, happened func() bool) {
 	for deadline := time.Now().Add(ttl); !happened(); time.Sleep(500 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			h.Fatalf("not within %s: %s", ttl, what)
+			h.Fatalf("timed out after %s waiting until %s", ttl, what)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func (p *process) wait() int {
 	select {
 	case <-p.ended:
 	case <-time.After(patience):
-		p.host.Fatalf("%s has not ended within %s", p.name, patience)
+		p.host.Fatalf("%s did not exit within %s", p.name, patience)
 	}
 
 	return p.cmd.ProcessState.ExitCode()

@@ -31,7 +31,7 @@ const (
 	restart     kind = "restart"
 	password    kind = "password or key"
 	certificate kind = "certificate"
-	writes      kind = "refused writes"
+	writes      kind = "rejected writes"
 	network     kind = "network faults"
 	switchover  kind = "switchover"
 )
@@ -67,7 +67,7 @@ var stores = []store{
 	{name: "Azure Blob", stage: stageAzure, mocked: true},
 	{name: "DynamoDB", stage: stageDynamoDB, mocked: true},
 	{name: "Firestore", stage: stageFirestore, mocked: true},
-	{name: "SQLite", stage: stageSQLite, lacks: map[kind]string{restart: "no server", password: "no login", certificate: "no network", network: "no network"}},
+	{name: "SQLite", stage: stageSQLite, lacks: map[kind]string{restart: "no server", password: "no authentication", certificate: "no network", network: "no network"}},
 }
 
 // cell is one test case: one kind of fault on one store.
@@ -80,13 +80,13 @@ type cell struct {
 func (c *cell) String() string { return fmt.Sprintf("%s: %s", c.name, c.kind) }
 
 var (
-	pattern   = flag.String("run", "", "only the cells whose names match this regular expression")
-	scenarios = flag.String("scenario", "", "only the network and switchover scenarios whose names match this regular expression")
+	pattern   = flag.String("run", "", "run only the cells whose names match this regular expression")
+	scenarios = flag.String("scenario", "", "run only the network and switchover scenarios whose names match this regular expression")
 	list      = flag.Bool("list", false, "print the names of the cells")
-	atOnce    = flag.Int("parallel", 6, "how many cells are played side by side")
-	restarts  = flag.Int("restarts", 3, "how often each server is restarted, since its wrong answers last only a moment")
-	program   = flag.String("lockrun", "", "the program to try, like an earlier release (default a build of this tree)")
-	verbose   = flag.Bool("v", false, "print what lockrun has said")
+	atOnce    = flag.Int("parallel", 6, "number of cells to run concurrently")
+	restarts  = flag.Int("restarts", 3, "number of restarts per server; a starting server returns misleading errors only briefly")
+	program   = flag.String("lockrun", "", "lockrun binary to test, such as an earlier release (default: build this tree)")
+	verbose   = flag.Bool("v", false, "print lockrun's output, even for cells that pass")
 )
 
 func main() {
@@ -167,7 +167,7 @@ func choose() (all, chosen []*cell, err error) {
 
 	for _, k := range kinds {
 		for _, s := range stores {
-			c := &cell{store: s, kind: k, result: "– not tried"}
+			c := &cell{store: s, kind: k, result: "– not run"}
 			all = append(all, c)
 
 			if why := s.lacks[k]; why != "" {

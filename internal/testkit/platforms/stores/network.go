@@ -86,7 +86,7 @@ func playSwitchover(h *host, st store) {
 }
 
 func initThrough(r *route) {
-	r.host.await("lockrun init works", func() bool { return r.spawn("init", "lockrun init --backend-timeout 30s").wait() == 0 })
+	r.host.await("lockrun init succeeds", func() bool { return r.spawn("init", "lockrun init --backend-timeout 30s").wait() == 0 })
 }
 
 // playScenarios runs each fault at each of its moments, concurrently, and then calls verify for the scenario.

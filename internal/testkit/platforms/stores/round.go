@@ -51,7 +51,7 @@ func (j *job) wantOnce() {
 
 	const done = 76
 	if j.log() != "start\nend\n" || min(one, two) != 0 || max(one, two) != done || later != done {
-		j.Fatalf("%s has noted %q; its hosts exited %d and %d, and a later run %d", j.key, j.log(), one, two, later)
+		j.Fatalf("%s logged %q; its hosts exited %d and %d, and a later run %d", j.key, j.log(), one, two, later)
 	}
 }
 
@@ -79,7 +79,7 @@ func playRound(h *host, e event, k kind, n int) {
 	atTick.start()
 	time.Sleep(eventTime)
 	if atTick.log() != "" {
-		h.Fatalf("the event has not kept %s from starting", atTick.key)
+		h.Fatalf("the event did not prevent %s from starting", atTick.key)
 	}
 
 	e.end()
@@ -95,7 +95,7 @@ func playRound(h *host, e event, k kind, n int) {
 // awaitFailure waits until the event makes a run fail, because servers take a moment to apply a
 // quota or invalidate a token.
 func (h *host) awaitFailure() {
-	h.await("the event fails a run", func() bool {
+	h.await("the event makes a run fail", func() bool {
 		const unavailable = 69
 		return h.spawn("probe", "--key", "probe", "--ttl", "5s", "--backend-timeout", "3s", "--", "true").wait() == unavailable
 	})

@@ -16,7 +16,9 @@ type bench struct {
 	dir     string
 	overlay string // file for go build -overlay
 	chosen  string // file with the number of the active mutant, or 0 for none
-	reached string // file that collects the mutants that would affect an unmutated run
+	// reached is the file in which an unmutated run records the numbers of the mutants that would
+	// have changed its execution.
+	reached string
 
 	enclosure []string // command that wraps each test; nil unless isolate was called
 

@@ -99,8 +99,8 @@ func (r *rewriter) clause(e ast.Expr, to bool) {
 	}
 }
 
-// statements adds a mutant that removes each call, increment, decrement and assignment, except for
-// := declarations.
+// statements adds one mutant per call, increment, decrement or assignment in list, which removes
+// that statement. It skips := declarations.
 func (r *rewriter) statements(list []ast.Stmt) {
 	for _, s := range list {
 		assign, isAssign := s.(*ast.AssignStmt)

@@ -120,8 +120,8 @@ func (j *job) listen(lines *bufio.Scanner) {
 // send sends a command to the job. It ignores errors, because the job may have exited.
 func (j *job) tell(order string) { fmt.Fprintln(j.conn, order) }
 
-// isAlive pings the job, and reports whether it is still running. When it returns, the job has
-// executed all earlier commands.
+// isAlive pings the job, and reports whether it is still running. A reply also proves that the job
+// has executed all earlier commands. A job that does not reply within waitLimit counts as running.
 func (j *job) lives() bool {
 	j.tell(orderAnswer)
 

@@ -8,13 +8,14 @@ import (
 	"time"
 )
 
-// The README's first command, and the line that installs the program.
+// These patterns match the README's first command and its installation command.
 var (
 	firstCommand = regexp.MustCompile(`(?m)^go run \. .*$`)
 	installLine  = regexp.MustCompile(`(?m)^(.* && )sudo (make install)$`)
 )
 
-// measureBuild follows the README in a new clone, with a build cache of its own that is empty. The modules are there already.
+// measureBuild times the README's commands in a fresh clone with an empty build cache. The module
+// cache is shared, so downloads are not included.
 func measureBuild(b *bench) {
 	b.header("from a cold cache", "both", "the first alone", "ratio", "goal")
 
@@ -36,7 +37,8 @@ func measureBuild(b *bench) {
 	})
 }
 
-// timeInClone runs a line as a newcomer's shell would, without the flags that make has given this program.
+// timeInClone times a shell command in the clone. It clears the flags inherited from make, which a
+// new user's shell would not have.
 func timeInClone(t tb, dir, line string) time.Duration {
 	cmd := exec.Command("sh", "-c", line)
 	cmd.Dir = dir + "/clone"
@@ -49,7 +51,6 @@ func timeInClone(t tb, dir, line string) time.Duration {
 	return time.Since(began)
 }
 
-// measureSize prints the size of the binary.
 func measureSize(b *bench) {
 	b.header("build", "size")
 

@@ -12,7 +12,7 @@ import (
 // skipped is lockrun's exit code if the key is held.
 const skipped = 75
 
-// processGoals are about what lockrun costs its host.
+// processGoals prints the rows for the host resources that lockrun uses.
 func (b *bench) processGoals() {
 	b.row("processes that a skip starts", func(t tb) string {
 		n := processesOfASkip(t, b.lockrun)
@@ -34,7 +34,7 @@ func (b *bench) processGoals() {
 
 func wholeRun(t tb, wrap wrapper) sampler { return timed(t, wrap.around("/bin/true"), 1, 0) }
 
-// processesOfASkip counts the programs that are executed after lockrun itself.
+// processesOfASkip counts the programs that a skipped run executes, excluding lockrun itself.
 func processesOfASkip(t tb, program string) int {
 	need(t, "strace")
 	wrap := lockrunOn(t, program, storeURL(t, "SQLite"))
@@ -50,7 +50,8 @@ func processesOfASkip(t tb, program string) int {
 	return strings.Count(string(calls), "execve(") - 1
 }
 
-// pageFaults returns the median of some runs. Unlike their time, it does not depend on how busy the machine is.
+// pageFaults returns the median number of page faults per run. Unlike elapsed time, this count does
+// not depend on the machine's load.
 func pageFaults(t tb, runs int, wrap wrapper) int64 {
 	run := wholeRun(t, wrap)
 
@@ -61,12 +62,12 @@ func pageFaults(t tb, runs int, wrap wrapper) int64 {
 	return median(counts)
 }
 
-// processorTime samples what a run uses, instead of how long it takes.
+// processorTime returns a sampler that measures run's CPU time instead of its elapsed time.
 func processorTime(t tb, run sampler) sampler {
 	return func() time.Duration { return usageOf(t, run).time }
 }
 
-// besideIdle takes each sample while so many other processes sleep.
+// withIdleProcesses returns a sampler that calls sample while n other processes sleep.
 func besideIdle(t tb, n int, sample sampler) sampler {
 	idle := newCommand(t, []string{"/bin/sleep", "600"})
 
@@ -74,18 +75,19 @@ func besideIdle(t tb, n int, sample sampler) sampler {
 		idle.start(n)
 		defer idle.kill()
 
-		time.Sleep(200 * time.Millisecond) // until the last has started
+		time.Sleep(200 * time.Millisecond) // let all of them start
 		return sample()
 	}
 }
 
-// usage is what processes have cost.
+// usage is the CPU time and page faults of a set of processes.
 type usage struct {
 	time   time.Duration
 	faults int64
 }
 
-// usageOf counts a run with all its processes. This program adopts the helpers that outlive lockrun, so that they count too.
+// usageOf returns the resource usage of all processes of one run. It makes this program a
+// subreaper, so that helpers that outlive lockrun are included.
 func usageOf(t tb, run sampler) usage {
 	must(t, adoptOrphans(1))
 	defer adoptOrphans(0)
@@ -98,7 +100,8 @@ func usageOf(t tb, run sampler) usage {
 	return usage{time: after.time - before.time, faults: after.faults - before.faults}
 }
 
-// usageOfChildren reaps all that have ended, and returns their sum so far.
+// usageOfChildren reaps all exited children, and returns the total usage of every child reaped so
+// far.
 func usageOfChildren(t tb) usage {
 	for pid := 1; pid > 0; {
 		pid, _ = syscall.Wait4(-1, nil, syscall.WNOHANG, nil)

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// measureDisk measures how fast the stores grow that keep every version of a document.
+// measureDisk measures the disk growth of the stores that keep old versions of each document.
 func measureDisk(b *bench) {
 	b.header("disk space", "a run", "a heartbeat")
 

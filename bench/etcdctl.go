@@ -9,10 +9,10 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// contender is a tool that waits for its lock, on a server of its own.
+// contender is a locking tool that is configured to wait for the lock, and has its own server.
 type contender struct {
 	wrap   wrapper
-	queued func() int // counts its waiters
+	queued func() int // returns the number of waiters
 }
 
 func lockrunAt(t tb, program, store string, delay time.Duration) contender {
@@ -33,7 +33,7 @@ func etcdctlAt(t tb, delay time.Duration) contender {
 
 	return contender{wrap: etcdctlOn(t, afar(t, s.Addr(), delay)), queued: func() int {
 		keys := output(t, "etcdctl", "--endpoints", s.Addr(), "get", "--prefix", "--keys-only", key)
-		return strings.Count(keys, key) - 1 // the holder has one too
+		return strings.Count(keys, key) - 1 // exclude the holder's key
 	}}
 }
 
@@ -42,10 +42,10 @@ func etcdctlOn(t tb, addr string) wrapper {
 	return wrapper{"etcdctl", "--endpoints", addr, "lock", "--ttl", fmt.Sprint(ttl.Seconds()), key, "--"}
 }
 
-// scenario prepares a measurement of a tool.
+// scenario sets up a measurement of one contender.
 type scenario func(tb, contender) sampler
 
-// againstEtcdctl prints a row in which lockrun and etcdctl lock take turns.
+// againstEtcdctl prints a row that compares lockrun with etcdctl lock in scenario s.
 func (b *bench) againstEtcdctl(what, store string, delay time.Duration, samples int, s scenario, limit float64) {
 	b.row(fmt.Sprintf("%s on %s %s, against `etcdctl lock`", what, store, over(delay)), func(t tb) string {
 		return race(samples, s(t, lockrunAt(t, b.lockrun, store, delay)), s(t, etcdctlAt(t, delay)), limit)
@@ -81,7 +81,8 @@ func aHandover(delay time.Duration) scenario {
 	return func(t tb, c contender) sampler { return relay(t, c.wrap, delay) }
 }
 
-// aQueue lines up waiters behind a job, and times from its end until they have all run.
+// aQueue queues n waiters behind a job, and measures the time from that job's end until all waiters
+// have exited.
 func aQueue(n int, job ...string) scenario {
 	return func(t tb, c contender) sampler {
 		return func() time.Duration {

@@ -8,26 +8,27 @@ import (
 	"time"
 )
 
-// The stores that wake a waiter, and those that it polls.
+// Stores either notify a waiter when the lock is released, or must be polled.
 var (
 	notifyingStores = []string{"SQLite", "Redis", "Redis Sentinel", "Redis Cluster", "Redis quorum", "PostgreSQL", "etcd",
 		"ZooKeeper", "Kafka", "NATS", "Kubernetes"}
 	polledStores = []string{"MariaDB", "MySQL", "DynamoDB", "Firestore", "S3", "Google Cloud Storage", "Azure Blob Storage"}
 )
 
-// longestPoll is how often a waiter looks at a store that bills nothing. It slows down to that within slowsDown.
+// longestPoll is a waiter's longest polling interval on a store that does not charge per request.
+// The interval grows to that value within pollRampUp.
 const (
 	longestPoll = 250 * time.Millisecond
 	slowsDown   = 2500 * time.Millisecond
 )
 
-// passing is how long a key takes to pass on.
+// transferTimes holds how long a store takes to pass a lock to the next waiter.
 type passing struct {
 	handover, failover time.Duration
-	note               string // instead of them
+	note               string // replaces the times if the measurement failed or was skipped
 }
 
-// passingOn measures a store once, since two tables need it.
+// transferTimesOf measures a store and caches the result, because two tables use it.
 func (b *bench) passingOn(store string) passing {
 	p, known := b.passings[store]
 	if !known {
@@ -41,10 +42,11 @@ func (b *bench) passingOn(store string) passing {
 	return p
 }
 
-// passOn returns the median of some handovers, and the slowest of as many failovers. Each has a key of its own.
+// measureTransfers returns the median of b.rounds handovers, and the slowest of b.rounds failovers.
+// Each sample uses a separate key.
 func (b *bench) passOn(t tb, store string) (handover, failover time.Duration) {
 	url := storeURL(t, store)
-	inTurns(b.runs/30+1, wholeRun(t, lockrunOn(t, b.lockrun, url))) // a server on a JVM is slow at first
+	inTurns(b.runs/30+1, wholeRun(t, lockrunOn(t, b.lockrun, url))) // warm up servers that run on a JVM
 
 	var holders, waiters []*holding
 	for n := range 2 * b.rounds {
@@ -75,7 +77,8 @@ func (b *bench) passOn(t tb, store string) (handover, failover time.Duration) {
 	return median(handovers), failover
 }
 
-// failOver kills lockrun alone, and times until the next job starts.
+// failOver kills first's lockrun process, but not its job or guard, and returns the time until the
+// next job starts.
 func failOver(t tb, first, next *holding) time.Duration {
 	const limit = 6 * time.Second
 
@@ -118,7 +121,7 @@ func (b *bench) slowestFailover(kind string, stores []string, aim string, limit 
 	b.print(name, show(slowest), "", "", goal(aim, complete && measured > 0 && slowest < limit))
 }
 
-// measureStores prints the handover and the failover of each store.
+// measureStores prints the handover and failover times of each store.
 func measureStores(b *bench) {
 	b.header("store", "handover", "failover")
 

@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// These times outlast a lease.
+// Both durations exceed the TTL.
 const (
 	freezeFor = ttl + 3*time.Second
 	watchFor  = freezeFor + 5*time.Second
 )
 
-// measureFaults shows what becomes of a running job. The cases mostly wait, so all run at once, each with its own server.
+// measureFaults shows how each fault affects a running job. The cases spend most of their time
+// sleeping, so they run concurrently, each with its own server.
 func measureFaults(b *bench) {
 	b.header("tool", fmt.Sprint("server frozen for ", freezeFor), "tool killed (`kill -9`)")
 	peers := b.peers()
@@ -52,7 +53,7 @@ func killTool(t tb, tool tool) string {
 	return w.challenge(t, tool.wrap, watchFor)
 }
 
-// watch follows a job after a fault. All durations count from the fault.
+// watch observes a job after a fault. All durations are relative to the fault.
 type watch struct {
 	job   int
 	fault time.Time
@@ -73,7 +74,8 @@ func (w *watch) until(end time.Duration) {
 	}
 }
 
-// challenge lets a second run wait for the lock, and describes the outcome.
+// challenge starts a second run that waits for the lock, and describes what happened to the first
+// job.
 func (w *watch) challenge(t tb, wrap wrapper, end time.Duration) string {
 	second := newHolder(t, wrap)
 	second.start(1)

@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// These copy each document of the key %[1]s for the numbers from 1 to %[2]d, which they append to the key.
+// These statements copy the documents of key %[1]s to new keys, whose names have the suffixes 1 to
+// %[2]d.
 const (
 	sqliteCopy = `INSERT INTO lockrun1
 SELECT replace(name, '%[1]s', '%[1]s' || value), version, CAST(replace(data, '%[1]s', '%[1]s' || value) AS BLOB)
@@ -27,14 +28,15 @@ SELECT convert_to(replace(convert_from(name, 'UTF8'), '%[1]s', '%[1]s' || n), 'U
 FROM lockrun, generate_series(1, %[2]d) n WHERE name LIKE '_/%[1]s%%'`
 )
 
-// filledStore starts a store in which each of so many keys has run once, and returns its URL. Real runs would take too
-// long, so one key runs in memory, and its documents are copied in bulk.
+// filledStore starts a store with the given number of keys, each of which has run once, and returns
+// its URL. Real runs would take too long, so it runs one key on a memory store and copies that
+// key's documents in bulk.
 func (b *bench) filledStore(t tb, name string, keys int) string {
 	original := memory.New(nil)
 	contest(t, original, 0)
 	url := b.copiedStore(t, name, allDocuments(t, original), keys)
 
-	// The copies bypass lockrun, so check that it finds the last one among the others.
+	// The copies were written without lockrun, so verify that lockrun can read the last key.
 	history := output(t, b.lockrun, "history", "-b", url, "--json", "-n", "9999", "--prefix", fmt.Sprint(key, keys-1))
 	if found := strings.Count(history, "\n"); found != 1 {
 		t.Fatalf("lockrun finds %d records of a key, want 1", found)
@@ -43,7 +45,8 @@ func (b *bench) filledStore(t tb, name string, keys int) string {
 	return url
 }
 
-// copiedStore starts a store in which each of so many keys has these documents, and returns its URL.
+// copiedStore starts a store with the given number of keys, each with a copy of documents, and
+// returns its URL.
 func (b *bench) copiedStore(t tb, name string, documents []backends.Item, keys int) string {
 	url := storeURL(t, name)
 	output(t, b.lockrun, "init", "--backend", url)
@@ -66,7 +69,7 @@ func (b *bench) copiedStore(t tb, name string, documents []backends.Item, keys i
 	case "Redis":
 		copyInRedis(t, url, documents, copies)
 	}
-	syscall.Sync() // or the disk would be busy during the measurement
+	syscall.Sync() // keep writeback from disturbing the measurement
 
 	return url
 }
@@ -93,13 +96,14 @@ func copyInRedis(t tb, url string, documents []backends.Item, copies int) {
 	}
 }
 
-// numbered returns a document of the key as that of a key with a number appended.
+// numbered returns a copy of d in which n is appended to every occurrence of the key.
 func numbered(d backends.Item, n int) (name string, data []byte) {
 	other := fmt.Sprint(key, n)
 	return strings.ReplaceAll(d.Name, key, other), []byte(strings.ReplaceAll(string(d.Data), key, other))
 }
 
-// contest runs the key once, while other hosts are refused.
+// runWithRefusals records one successful run of the key, during which the given number of other
+// requests are refused.
 func contest(t tb, store backends.Store, refused int) {
 	ctx, host := context.Background(), lease.New(store, backends.Options{})
 	l, err := host.Acquire(ctx, request(key))

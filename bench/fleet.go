@@ -17,10 +17,10 @@ import (
 // yearly is a schedule whose tick does not change during a measurement.
 const yearly = "CRON_TZ=UTC 0 0 1 1 *"
 
-// standingBy are the options that lockrun crontab writes.
+// standbyOptions are the options that lockrun crontab generates.
 var standingBy = []string{"--schedule", yearly, "--wait", "30s", "--standby", "1h"}
 
-// measureFleet prints what many hosts cost a store.
+// measureFleet prints the load that many hosts put on a store.
 func measureFleet(b *bench) {
 	b.header("case", "measured", "goal")
 
@@ -39,19 +39,21 @@ func measureFleet(b *bench) {
 	}
 }
 
-// behindWire returns the URL of a store behind a proxy that counts.
+// behindProxy starts a proxy that counts the traffic to the store at direct, and returns a URL that
+// connects through the proxy.
 func behindWire(t tb, direct string) (string, *wire) {
 	w := startWire(t, hostOf(t, direct), 0)
 	return strings.Replace(direct, hostOf(t, direct), w.addr, 1), w
 }
 
-// fleet is a running job, and processes that stand by for it behind a wire.
+// fleet is a running job and its standbys, which connect through proxy.
 type fleet struct {
 	first, others *holding
 	wire          *wire
 }
 
-// startFleet starts all standbys at once, and returns when they have had so long to settle.
+// startFleet starts a job and all its standbys, and then waits for the settle time so that they
+// reach a steady state.
 func (b *bench) startFleet(t tb, direct string, settle time.Duration) fleet {
 	url, w := behindWire(t, direct)
 	f := fleet{first: hold(t, lockrunOn(t, b.lockrun, direct, standingBy...)), wire: w}
@@ -68,7 +70,8 @@ func (b *bench) startFleet(t tb, direct string, settle time.Duration) fleet {
 	return f
 }
 
-// standbysOnSQL prints two rows about one fleet. The server has its default limit of connections.
+// standbysOnSQL prints a fleet's peak connection count and its failover time. The server has its
+// default connection limit.
 func (b *bench) standbysOnSQL(store string) {
 	var failover time.Duration
 
@@ -92,7 +95,8 @@ func (b *bench) standbysOnSQL(store string) {
 	}
 }
 
-// waitingBytes is the mean of all standbys, with the two that watch the key. It counts both directions.
+// waitingBytes measures the mean traffic per standby and minute, in both directions. The mean
+// includes the two standbys that watch the key instead of polling it.
 func (b *bench) waitingBytes(t tb) string {
 	const during = 30 * time.Second
 
@@ -109,7 +113,8 @@ func (b *bench) waitingBytes(t tb) string {
 	return cells(kilobytes(each), goal("under 50 KB", each < 50_000))
 }
 
-// runTicks runs a key's job at seven hourly ticks of the year before last, which fills its document as usual.
+// runTicks records successful runs of seven hourly ticks two years ago, so that the key's document
+// has a realistic size.
 func runTicks(t tb, store backends.Store, key string) {
 	ctx, host := context.Background(), lease.New(store, backends.Options{})
 
@@ -136,7 +141,8 @@ func (b *bench) arrivalRatio(t tb, standby bool) string {
 	return cells(figures, goal("at most 2", many <= 2*few))
 }
 
-// arrivalBytes returns what Redis sends to a process until that has joined so many waiting hosts. Those are goroutines.
+// arrivalBytes returns how many bytes Redis sends to a new process while it joins a queue of the
+// given number of hosts. The hosts in the queue are simulated by goroutines.
 func (b *bench) arrivalBytes(t tb, hosts int, standby bool) int64 {
 	direct := storeURL(t, "Redis")
 	options, o := []string{"--ttl", "1h", "--wait", "1h"}, holder.Options{Wait: time.Hour}
@@ -159,7 +165,7 @@ func (b *bench) arrivalBytes(t tb, hosts int, standby bool) int64 {
 
 		crowd.Go(func() {
 			defer host.Close()
-			_, _ = holder.Acquire(ctx, host, r, o) // it waits until it is cancelled
+			_, _ = holder.Acquire(ctx, host, r, o) // blocks until ctx is cancelled
 		})
 		time.Sleep(5 * time.Millisecond)
 	}
@@ -177,7 +183,8 @@ func (b *bench) arrivalBytes(t tb, hosts int, standby bool) int64 {
 	return median(samples)
 }
 
-// silentHosts lets many hosts ask for three ticks, and only one for three more.
+// silentHosts checks how many hosts lockrun reports as silent after all hosts have requested three
+// ticks, and only one host has requested the next three.
 func (b *bench) silentHosts(t tb) string {
 	url := storeURL(t, "Redis")
 	ctx, host := context.Background(), lease.New(openStore(t, url), backends.Options{})
@@ -194,7 +201,7 @@ func (b *bench) silentHosts(t tb) string {
 		}
 	}
 
-	printed, _ := exec.Command(b.lockrun, "hosts", "--backend", url, "--json").Output() // its exit code says that some are silent
+	printed, _ := exec.Command(b.lockrun, "hosts", "--backend", url, "--json").Output() // exits nonzero if hosts are silent
 	silent := strings.Count(string(printed), `"state":"silent"`)
 	return cells(fmt.Sprint(silent), goal("all", silent == b.roster-1))
 }

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// measureGoals prints each case for which lockrun has a goal, and some in which it loses to a peer.
+// measureGoals prints every case that has a performance goal, and some cases in which another tool
+// is faster.
 func measureGoals(b *bench) {
 	b.header("case", "lockrun", "the other", "ratio", "goal")
 
@@ -15,10 +16,10 @@ func measureGoals(b *bench) {
 	b.libraryGoals()
 }
 
-// noGoal is the limit of a row that only compares.
+// noGoal is the limit for a row that shows a comparison without a goal.
 const noGoal = 0
 
-// goal is the last cell of a row.
+// goal formats the last cell of a row, and marks it if the goal was not met.
 func goal(text string, met bool) string {
 	if !met {
 		return text + ": **missed**"
@@ -26,7 +27,8 @@ func goal(text string, met bool) string {
 	return text
 }
 
-// atMost returns the cells for a ratio and its limit. It judges the ratio as it is printed.
+// atMost returns the cells for the ratio a/b and its upper limit. It compares the ratio as printed,
+// rounded to two decimals.
 func atMost[T time.Duration | float64](a, b T, limit float64) string {
 	if limit == noGoal {
 		return cells(ratio(a, b), "")
@@ -34,13 +36,14 @@ func atMost[T time.Duration | float64](a, b T, limit float64) string {
 	return cells(ratio(a, b), goal(fmt.Sprint("at most ", limit), float64(a)/float64(b) < limit+0.005))
 }
 
-// race returns the cells for the medians of n samples each, and the limit of their ratio.
+// compareCells takes n samples from each side, and returns the cells for both medians, their ratio
+// and its limit.
 func race(n int, ours, theirs sampler, limit float64) string {
 	m := inTurns(n, ours, theirs)
 	return cells(show(m[0]), show(m[1]), atMost(m[0], m[1], limit))
 }
 
-// over names a network.
+// networkLabel describes a one-way network delay for a row's name.
 func over(delay time.Duration) string {
 	if delay == 0 {
 		return "over loopback"

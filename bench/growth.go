@@ -29,14 +29,14 @@ func measureGrowth(b *bench) {
 	b.row("last week of two years", func(t tb) string { return store.simulate(t, span) })
 }
 
-// simulatedStore has a clock that the simulation sets, and counts requests.
+// simulatedStore is a memory store that has a simulated clock and counts requests.
 type simulatedStore struct {
 	*memory.Store
 	now      time.Time
 	requests atomic.Int64
 }
 
-// simulate returns the cells of a row.
+// simulate runs the given number of ticks, and returns the cells of a row.
 func (s *simulatedStore) simulate(t tb, ticks int) string {
 	ctx, hosts := context.Background(), lease.New(s, backends.Options{})
 	random := rand.New(rand.NewPCG(1, 0))

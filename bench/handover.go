@@ -5,14 +5,15 @@ import (
 	"time"
 )
 
-// settle is how long a waiter gets to join the queue. It varies, so that it cannot match a polling interval.
+// settle returns how long to give a waiter to join the queue. The time is randomized so that it
+// cannot synchronize with a polling interval.
 func settle(delay time.Duration) time.Duration {
 	const roundTrips = 15
 	return 200*time.Millisecond + roundTrips*2*delay + rand.N(100*time.Millisecond)
 }
 
-// relay passes a lock from each process to the next. It times from the end of one job to the start of the next. The lock
-// stays taken until the end of t.
+// handoverSampler returns a sampler that passes a lock to a new process, and measures the time from
+// the end of one job to the start of the next. The lock remains held until t is cleaned up.
 func relay(t tb, wrap wrapper, delay time.Duration) sampler {
 	first, next := hold(t, wrap), newHolder(t, wrap)
 
@@ -39,7 +40,8 @@ func handOver(first, next *holding) time.Duration {
 	return took
 }
 
-// lineUp starts n waiters behind a job. It returns once they are all queued, and have had time to come to rest.
+// lineUp starts a job and n waiters. It returns once all waiters are queued and have had time to
+// become idle.
 func lineUp(t tb, c contender, n int, job ...string) (first *holding, waiters *command) {
 	first = hold(t, c.wrap)
 	waiters = newCommand(t, c.wrap.around(job...))

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// largeStores are those that are measured with a key for each order.
+// largeStores are the stores that are measured with very many keys.
 var largeStores = []string{"SQLite", "Redis", "PostgreSQL"}
 
 // measureManyKeys compares a run on a large store with one on a new store, and times the commands that read every key.
@@ -36,8 +36,10 @@ func measureManyKeys(b *bench) {
 	}
 }
 
-// readAll runs a command until it has read the store: serve until its first metrics, and the others to their end.
-// It polls the process's peak memory, since what wait4 reports includes this program's own.
+// readAll runs a command that reads the whole store, and returns its duration and peak memory.
+// serve is stopped once it returns metrics; other commands run to completion.
+//
+// The peak is polled from /proc, because the value from wait4 includes this program's own memory.
 func readAll(t tb, argv []string) (took time.Duration, megabytes int) {
 	serving := argv[1] == "serve"
 	if serving {
@@ -63,7 +65,7 @@ func readAll(t tb, argv []string) (took time.Duration, megabytes int) {
 
 var pageAddress = regexp.MustCompile(`http://[0-9.:]+/`)
 
-// scrape reports whether serve has metrics.
+// scrape reports whether serve's endpoint returns job metrics yet.
 func scrape(serve *command) bool {
 	said, _ := os.ReadFile(serve.stderr.Name())
 	answer, err := http.Get(string(pageAddress.Find(said)) + "metrics")
@@ -76,7 +78,7 @@ func scrape(serve *command) bool {
 	return strings.Contains(string(text), "lockrun_runs_total")
 }
 
-// peakMegabytes returns 0 for a process that has ended.
+// peakMegabytes returns the peak RSS of a process, or 0 if the process has exited.
 func peakMegabytes(pid int) int {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, text, _ := strings.Cut(string(status), "VmHWM:")

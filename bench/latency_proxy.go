@@ -9,15 +9,16 @@ import (
 	"time"
 )
 
-// wire is a proxy on loopback that stands for a network. Unlike testserver.Proxy it also delays the TCP handshake, and a
-// message in several pieces is delayed only once.
+// latencyProxy is a TCP proxy that simulates network latency and counts traffic. Unlike
+// testserver.Proxy, it also delays the TCP handshake, and delays a message only once even if the
+// message arrives in several reads.
 type wire struct {
 	addr  string
-	delay time.Duration // each way
-	trips atomic.Int64  // how often a client has begun to speak
+	delay time.Duration // in each direction
+	trips atomic.Int64  // round trips; consecutive writes by a client count once
 
-	open            atomic.Int64 // connections
-	asked, answered atomic.Int64 // bytes from the clients, and from the server
+	open            atomic.Int64 // current number of connections
+	asked, answered atomic.Int64 // total bytes sent by each side
 }
 
 func startWire(t tb, server string, delay time.Duration) *wire {
@@ -35,7 +36,8 @@ func startWire(t tb, server string, delay time.Duration) *wire {
 	return w
 }
 
-// afar returns the address of a server behind a delay. Without a delay there is no proxy.
+// withLatency returns an address that reaches server with the given one-way delay. If delay is 0,
+// it starts no proxy.
 func afar(t tb, server string, delay time.Duration) string {
 	if delay == 0 {
 		return server
@@ -43,7 +45,7 @@ func afar(t tb, server string, delay time.Duration) string {
 	return startWire(t, server, delay).addr
 }
 
-// distantStore starts a store, and returns its URL behind a delay.
+// storeWithLatency starts a store, and returns a URL that reaches it with the given one-way delay.
 func distantStore(t tb, name string, delay time.Duration) string {
 	direct := storeURL(t, name)
 	return strings.Replace(direct, hostOf(t, direct), afar(t, hostOf(t, direct), delay), 1)
@@ -83,7 +85,8 @@ func (w *wire) connect(client net.Conn, addr string) {
 
 func (w *wire) bytes() int64 { return w.asked.Load() + w.answered.Load() }
 
-// awaitSilence returns how many bytes the server has sent, once those are more than before and have stopped growing.
+// awaitSilence waits until serverBytes exceeds before and has stopped growing, and returns its
+// value.
 func (w *wire) awaitSilence(before int64) int64 {
 	last := before
 	for began := time.Now(); time.Since(began) < patience; {
@@ -98,7 +101,8 @@ func (w *wire) awaitSilence(before int64) int64 {
 	return last
 }
 
-// carry passes on what one side sends, but nothing that it could not have sent before the handshake.
+// forward copies data in one direction, with the proxy's delay. Data that arrives before
+// handshakeEnd is treated as if it had been sent at that time.
 func (w *wire) carry(from, to net.Conn, shaken time.Time, heard func(bytes int)) {
 	type piece struct {
 		data []byte
@@ -111,7 +115,7 @@ func (w *wire) carry(from, to net.Conn, shaken time.Time, heard func(bytes int))
 		defer to.Close()
 		for p := range underway {
 			time.Sleep(time.Until(p.due))
-			_, _ = to.Write(p.data) // the other direction notices a hang-up
+			_, _ = to.Write(p.data) // the opposite direction detects a closed connection
 		}
 	}()
 

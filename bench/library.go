@@ -18,10 +18,10 @@ import (
 	"github.com/lockrun/lockrun/lock"
 )
 
-// locker takes the lock of a key, and releases it.
+// locker acquires the lock for key, and releases it.
 type locker func(ctx context.Context, key string) error
 
-// libraryGoals compare package lock with the least that a program could use instead. Each run has a new key.
+// libraryGoals compares package lock with the most minimal alternatives. Each run uses a new key.
 func (b *bench) libraryGoals() {
 	onRedis := func(goroutines int, delay time.Duration, limit float64) {
 		name := fmt.Sprintf("package `lock` on Redis %s, %d at a time, against bsm/redislock", over(delay), goroutines)
@@ -41,7 +41,7 @@ func (b *bench) libraryGoals() {
 	})
 }
 
-// rates returns the cells for the runs a second of two lockers. A single error fails the row.
+// rates returns the cells that compare the runs per second of two lockers. Any error fails the row.
 func (b *bench) rates(t tb, goroutines int, ours, theirs locker, least float64) string {
 	m := inTurns(b.handovers, timePerRun(t, goroutines, ours), timePerRun(t, goroutines, theirs))
 	rate := func(d time.Duration) string { return fmt.Sprintf("%.0f/s", 1/d.Seconds()) }
@@ -54,10 +54,11 @@ func (b *bench) rates(t tb, goroutines int, ours, theirs locker, least float64) 
 	return cells(rate(m[0]), rate(m[1]), ratio(m[1], m[0]), goal(fmt.Sprint("at least ", least, ", no error"), met))
 }
 
-// orders numbers the keys.
+// keyCounter gives each run a new key, and so also counts the runs.
 var orders atomic.Int64
 
-// timePerRun keeps goroutines busy for a while, and divides the time by their runs.
+// timePerRun returns a sampler that calls run from several goroutines for half a second, and
+// divides the elapsed time by the number of calls.
 func timePerRun(t tb, goroutines int, run locker) sampler {
 	const while = 500 * time.Millisecond
 
@@ -105,7 +106,8 @@ func redisLock(t tb, url string) locker {
 	}
 }
 
-// rowLock inserts a row and deletes it, with prepared statements and as many connections as package lock has.
+// rowLock locks by inserting a row and unlocks by deleting it. It uses prepared statements, and the
+// same number of connections as package lock.
 func rowLock(t tb, url string) locker {
 	pool := make(chan *pgx.Conn, 10)
 	for range cap(pool) {

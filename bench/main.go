@@ -20,32 +20,33 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// tb is the scope of a measurement. As in a test, Fatalf ends it, and whatever it started is cleaned up.
+// tb is the scope of one measurement. As in a test, Fatalf aborts the measurement, and its cleanup
+// functions always run.
 type tb = testserver.TB
 
-// bench is one run of this program.
+// bench holds the options and state of one invocation.
 type bench struct {
 	lockrun string
-	match   *regexp.Regexp // the rows to measure
+	match   *regexp.Regexp // selects the rows to measure
 	sizes
 	out    io.Writer
 	failed atomic.Bool
 
-	passings map[string]passing // by store
+	passings map[string]passing // cached by store name
 }
 
 type sizes struct {
-	runs      int // of each command that is timed
-	rounds    int // of each measurement with contenders
+	runs      int // samples of each timed command
+	rounds    int // samples of each measurement with contention
 	handovers int
 	pairs     int // samples of each side in a slow comparison that must detect a difference of a few percent
 	queue     int // processes that wait for one key
-	keys      int // of a large store
+	keys      int // keys in a large store
 
-	standbys int // processes that stand by for one job
-	hosts    int // that wait when another arrives
-	roster   int // hosts that take part in one job
-	jobs     int // that serve polls
+	standbys int // standby processes of one job
+	hosts    int // hosts already in the queue when another arrives
+	roster   int // hosts that run one job
+	jobs     int // jobs that serve polls
 }
 
 var (
@@ -103,7 +104,8 @@ func main() {
 	}))
 }
 
-// run updates each table as soon as it is measured, so that an interruption loses only one.
+// run measures the named tables. With update, it saves each table immediately, so that an
+// interruption loses at most one.
 func (b *bench) run(names []string, update bool) error {
 	if i := slices.IndexFunc(names, func(name string) bool { return parts[name] == nil }); i >= 0 {
 		return fmt.Errorf("unknown table %q; choose from %s,%s", names[i], usualParts, slowParts)

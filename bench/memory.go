@@ -9,17 +9,18 @@ import (
 	"time"
 )
 
-// memoryOfHolder returns the anonymous memory of a tool and its helpers beside a sleeping job, in megabytes.
+// memoryOfHolder returns the anonymous memory, in megabytes, that a tool and its helper processes
+// use while a job runs.
 func memoryOfHolder(t tb, wrap wrapper) float64 {
 	h := hold(t, wrap)
-	time.Sleep(1200 * time.Millisecond) // by then lockrun watches for a request to stop
+	time.Sleep(1200 * time.Millisecond) // let lockrun start watching for stop requests
 
 	return anonymous(t, family(h.group, h.job))
 }
 
 func megabytes(n float64) string { return fmt.Sprintf("%.1fMB", n) }
 
-// family returns a process and its descendants, except for the job.
+// processTree returns pid and its descendants, excluding the job.
 func family(pid, job int) []int {
 	all := []int{pid}
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))

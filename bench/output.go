@@ -13,18 +13,19 @@ import (
 const (
 	gigabyte = 1_000_000_000
 
-	// In copyingRelease, --keep-output copied everything through a pipe, and did nothing for what a job leaves behind.
+	// copyingRelease is the baseline. Its --keep-output copied all output through a pipe, and had
+	// no support for processes that outlive the job.
 	copyingRelease = "1.2.0"
 )
 
-// destinations are the places that a job can print to, each with its line for newPrinter.
+// destinations lists the targets of a job's output, each with the shell command for newPrinter.
 var destinations = []struct{ name, line string }{
 	{"a file", `"$@" >"$0/out"`},
 	{"a pipe", `set -o pipefail; "$@" | cat >/dev/null`},
 	{"`/dev/null`", `"$@" >/dev/null`},
 }
 
-// measureOutput prints what --keep-output costs a job that prints much.
+// measureOutput prints the cost of --keep-output for a job with a lot of output.
 func measureOutput(b *bench) {
 	b.header("with `--keep-output 16KB`", "lockrun", "the other", "ratio", "goal")
 
@@ -53,14 +54,16 @@ func earlierProgram(t tb) string {
 	return programOf(t, releases.All[at])
 }
 
-// printer is a job that prints zeros under lockrun, and then notes the state of that process.
+// printer is a job that prints zero bytes, and then saves the /proc status file of its parent,
+// lockrun.
 type printer struct {
 	t   tb
 	dir string
 	run sampler
 }
 
-// newPrinter takes a line of bash that runs "$@", and has a folder in $0.
+// newPrinter returns a printer of size bytes. line is a bash command that runs lockrun as "$@", and
+// can use the temporary directory in $0.
 func newPrinter(t tb, program, line string, size int, options ...string) printer {
 	dir := tempDir(t)
 	job := fmt.Sprintf(`head -c %d /dev/zero && cat /proc/$PPID/status >"$0/status"`, size)
@@ -71,12 +74,12 @@ func newPrinter(t tb, program, line string, size int, options ...string) printer
 }
 
 func (p printer) print() time.Duration {
-	defer os.Remove(p.dir + "/out") // or the disk would write it during the next sample
+	defer os.Remove(p.dir + "/out") // avoid writeback during the next sample
 
 	return p.run()
 }
 
-// peak runs the job, and returns the largest resident size of its lockrun, in megabytes.
+// peak runs the job, and returns lockrun's peak RSS in megabytes.
 func (p printer) peak() float64 {
 	p.print()
 

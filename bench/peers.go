@@ -10,10 +10,10 @@ import (
 // ttl is the same for every tool. It is the default of etcdctl lock.
 const ttl = 10 * time.Second
 
-// tool is a lock that is ready for use.
+// tool is a locking program whose server, if any, is running.
 type tool struct {
 	wrap   wrapper // waits for the lock, then runs a job
-	server server  // nil if it has none
+	server server  // nil if the tool has no server
 }
 
 type peer struct {
@@ -54,7 +54,7 @@ func etcdctl(t tb) tool {
 	return tool{wrap: etcdctlOn(t, s.Addr()), server: s}
 }
 
-// comparePeers measures each tool on its own.
+// comparePeers measures the run time and memory of each tool without contention.
 func comparePeers(b *bench) {
 	b.header("tool", "a run", "memory beside a job")
 

@@ -12,9 +12,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// pollBytes compares a poll with the first, which reads the document of each job and no older history. It counts both directions.
+// pollBytes compares the traffic of an incremental poll with that of the first poll, which reads
+// each job's document but no older history. It counts both directions.
 //
-// The poll is the dearest that serve makes: it also looks for new refusals, and reads the lists of hosts.
+// It measures serve's most expensive kind of poll, which also checks for new refusals and reads the
+// host rosters.
 func (b *bench) pollBytes(t tb, store string) string {
 	original := memory.New(func() time.Time { return time.Now().Add(-time.Hour) })
 	runTicks(t, original, key)

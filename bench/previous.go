@@ -7,11 +7,12 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// worse is how much more than the previous release today's lockrun may cost.
+// regressionLimit is the highest acceptable cost ratio between the current build and the previous
+// release.
 const worse = 1.05
 
-// comparePrevious lets today's lockrun and the newest release take turns. Unlike a figure from an earlier run, that does not
-// depend on the machine.
+// comparePrevious measures the current build and the latest release alternately. Unlike a
+// comparison with saved figures, the ratio does not depend on the machine's speed.
 func comparePrevious(b *bench) {
 	b.header("case", "today", "release "+releases.Latest().Version, "ratio", "goal")
 
@@ -28,7 +29,7 @@ func comparePrevious(b *bench) {
 		return timed(t, wrap.around("/bin/true"), 1, skipped)
 	})
 
-	// With this delay, one more round trip would show.
+	// This delay is long enough to reveal one extra round trip.
 	const far = 20 * time.Millisecond
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
@@ -48,14 +49,16 @@ func comparePrevious(b *bench) {
 	})
 }
 
-// againstPrevious prints a row. prepare gives each program a store of its own.
+// againstPrevious prints a row that compares the current build with the latest release. prepare
+// must give each program its own store.
 func (b *bench) againstPrevious(name string, samples int, prepare func(t tb, program string) sampler) {
 	b.row(name, func(t tb) string {
 		return race(samples, prepare(t, b.lockrun), prepare(t, programOf(t, releases.Latest())), worse)
 	})
 }
 
-// programOf returns the program of a release. Like today's, it is measured as an installed copy.
+// programOf returns the path of a release's binary. It installs a copy, because make bench also
+// measures the current build as an installed copy.
 func programOf(t tb, r releases.Release) string {
 	built, err := r.Built()
 	must(t, err)

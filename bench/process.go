@@ -11,11 +11,12 @@ import (
 	"time"
 )
 
-// patience is how long a command may take before it counts as hanging.
+// commandTimeout is how long a command may take before it is considered hung.
 const patience = 30 * time.Second
 
-// tempDir is not below /tmp, which may be in memory and would flatter SQLite. Tests measure nothing, and stay out of the
-// user's home.
+// tempDir creates a temporary directory in the user's cache, because /tmp may be a tmpfs, which
+// would make SQLite look faster than it is. Tests measure nothing, so they use /tmp and leave the
+// home directory alone.
 func tempDir(t tb) string {
 	cache, err := os.UserCacheDir()
 	if testing.Testing() {
@@ -50,15 +51,15 @@ func output(t tb, argv ...string) string {
 	return string(out)
 }
 
-// command starts copies of a program in one process group. It avoids os/exec, whose overhead would be added to both sides
-// of a ratio and make it look better.
+// command starts copies of a program in one process group. It avoids os/exec, whose overhead would
+// be added to both sides of a ratio and bring the ratio closer to 1.
 type command struct {
 	t                     tb
 	path                  string
 	argv, env             []string
 	stdin, stdout, stderr *os.File
 	group                 int   // the pid of the first copy
-	pids                  []int // of all copies
+	pids                  []int // the pids of all copies
 	running               int
 }
 
@@ -86,7 +87,8 @@ func (c *command) start(copies int) {
 	}
 }
 
-// wait waits until this many copies have exited. It checks their code, because a command that fails looks fast.
+// wait waits until the given number of copies have exited. It checks their exit codes, because a
+// command that fails early would look fast.
 func (c *command) wait(copies, code int) {
 	group := c.group
 	defer time.AfterFunc(patience, func() { _ = syscall.Kill(-group, syscall.SIGKILL) }).Stop()
@@ -120,7 +122,8 @@ func (c *command) fail(what string) {
 	c.t.Fatalf("%q %s: %s", c.argv, what, stderr)
 }
 
-// timed returns a sampler that starts copies of a command at once, and waits until all have exited with code.
+// timed returns a sampler that runs copies of a command concurrently, and waits until all have
+// exited with code.
 func timed(t tb, argv []string, copies, code int) func() time.Duration {
 	c := newCommand(t, argv)
 	return func() time.Duration {
@@ -131,11 +134,12 @@ func timed(t tb, argv []string, copies, code int) func() time.Duration {
 	}
 }
 
-// holding is a tool with a job that prints its pid, and then sleeps until finish is called or this program ends.
+// holding runs a tool with a job that prints its pid, and then blocks until finish is called or
+// this program exits.
 type holding struct {
 	*command
 	printed *os.File
-	gate    *os.File // a named pipe, because not every tool passes stdin on
+	gate    *os.File // the job blocks on this pipe, since not every tool forwards stdin
 	job     int
 }
 
@@ -151,7 +155,7 @@ func newHolder(t tb, wrap wrapper) *holding {
 	return h
 }
 
-// hold returns once the job runs.
+// hold starts a job under the lock, and returns once the job is running.
 func hold(t tb, wrap wrapper) *holding {
 	h := newHolder(t, wrap)
 	h.start(1)
@@ -175,7 +179,8 @@ func (h *holding) startsWithin(d time.Duration) bool {
 
 func (h *holding) finish() { fmt.Fprintln(h.gate) }
 
-// dismiss lets a job end by itself. If its lockrun were killed, the guard would go on working during the next measurement.
+// dismiss lets the job exit normally. If lockrun were killed instead, its guard would still be
+// running during the next measurement.
 func (h *holding) dismiss() {
 	h.gate.Close()
 	for began := time.Now(); h.running > 0 && alive(h.group) && time.Since(began) < time.Second; {
@@ -183,7 +188,7 @@ func (h *holding) dismiss() {
 	}
 }
 
-// alive counts a zombie as dead.
+// alive reports whether the process exists and is not a zombie.
 func alive(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return err == nil && !strings.Contains(string(stat), ") Z ")

@@ -16,10 +16,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// runsPerKey is how many records lockrun keeps of a key by default.
+// runsPerKey is the number of records that lockrun keeps per key by default.
 const runsPerKey = 1000
 
-// measureReads counts what reports read of 20 keys with full histories.
+// measureReads counts the requests and document reads of reporting commands on 20 keys with full
+// histories.
 func measureReads(b *bench) {
 	b.header("20 keys with full histories", "requests", "documents read")
 
@@ -36,7 +37,7 @@ func measureReads(b *bench) {
 	b.row("idle `serve`, one scrape a minute", idleServe)
 }
 
-// idleServe returns what the last of a few scrapes costs.
+// idleServe scrapes an idle server three times, and returns the cost of the last scrape.
 func idleServe(t tb) (bill string) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -46,7 +47,7 @@ func idleServe(t tb) (bill string) {
 	page := web.New(ctx, web.Options{Open: open, Timeout: patience, Zone: time.UTC})
 
 	for range 3 {
-		time.Sleep(11 * time.Second) // until the page's last reading is stale
+		time.Sleep(11 * time.Second) // let the server's cached data expire
 		s.minutes.Add(1)
 
 		w := httptest.NewRecorder()
@@ -81,15 +82,15 @@ func fullKeys(t tb) *billedStore {
 	return s
 }
 
-// billedStore counts as the dearest stores do. Each document is a request, as on S3. Each listed name is a document
-// read, as on Firestore.
+// billedStore counts usage as the most expensive stores bill it: one request per document, as on
+// S3, and one document read per listed name, as on Firestore.
 type billedStore struct {
 	*memory.Store
-	minutes             atomic.Int64 // that its clock is ahead
+	minutes             atomic.Int64 // how far the store's clock is ahead
 	requests, documents atomic.Int64
 }
 
-// bill returns the counts since the last one.
+// bill returns the cells for both counters, and resets the counters.
 func (s *billedStore) bill() string {
 	return cells(fmt.Sprint(s.requests.Swap(0)), fmt.Sprint(s.documents.Swap(0)))
 }

@@ -16,12 +16,13 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// wrapper is a command line that runs a job under a lock, without the job.
+// wrapper is the start of a command line that runs a job under a lock. The job's arguments follow
+// it.
 type wrapper []string
 
 func (w wrapper) around(job ...string) []string { return slices.Concat([]string(w), job) }
 
-// key is the name of every lock here. Each measurement has its own server.
+// key is the default lock name. Measurements can share it because each has its own server.
 const key = "benchkey"
 
 // lockrunOn initializes a store, and returns the command line that runs a job on it.
@@ -40,7 +41,7 @@ type server interface {
 	Thaw()
 }
 
-// startStore starts an empty store. The server is nil if there is no single one.
+// startStore starts an empty store. s is nil unless the store consists of exactly one server.
 func startStore(t tb, name string) (url string, s server) {
 	switch name {
 	case "SQLite":
@@ -87,7 +88,7 @@ func startStore(t tb, name string) (url string, s server) {
 	return startEmulator(t, emulated[name])
 }
 
-// emulated are the URLs of the other cloud stores.
+// emulated holds the URL templates of the cloud stores that startEmulator supports.
 var emulated = map[string]string{
 	"DynamoDB":             "dynamodb://bench?endpoint=http://$ADDR",
 	"S3":                   "s3://bench?endpoint=http://$ADDR",
@@ -108,7 +109,8 @@ func startEmulator(t tb, url string) (string, server) {
 
 var ofLogins = regexp.MustCompile(`^(AWS_|AZURE_|IDENTITY_|GCE_|CLOUDSDK_|KUBECONFIG=)`)
 
-// loginVariables lead to the emulators, and keep lockrun away from any real cloud. See testserver.WithoutClouds.
+// credentialVariables returns the environment variables that point lockrun at the emulators, and
+// away from any real cloud service. See testserver.WithoutClouds.
 func loginVariables() []string {
 	return slices.DeleteFunc(os.Environ(), func(variable string) bool { return !ofLogins.MatchString(variable) })
 }
@@ -125,7 +127,7 @@ var drivers = map[string]func(*backends.URL, backends.Options) (backends.Store, 
 	"kafka": kafka.Open,
 }
 
-// openStore opens a store in this process. It connects at the first request.
+// openStore opens a store in this process. The store connects on its first request.
 func openStore(t tb, url string) backends.Store {
 	u, err := backends.ParseURL(url)
 	must(t, err)

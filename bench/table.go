@@ -25,10 +25,11 @@ func (b *bench) row(name string, measure func(tb) string) {
 
 func (b *bench) print(row ...string) { fmt.Fprintln(b.out, cells(row...)) }
 
-// failed stands in the place of a row's figures.
+// failed replaces the figures of a row whose measurement failed.
 const failed = "**failed**"
 
-// try returns what measure returns, or a note in its place. One missing or broken tool must not cost the other results.
+// try returns the result of measure, or a placeholder if it fails or is skipped, so that one
+// missing or broken tool does not abort the other measurements.
 func (b *bench) try(name string, measure func(tb) string) (text string) {
 	err := testserver.Run(func(t tb) { text = measure(t) })
 	if err == nil {
@@ -52,10 +53,11 @@ func cells(all ...string) string { return strings.Join(all, " | ") }
 
 func median[T cmp.Ordered](all []T) T { return slices.Sorted(slices.Values(all))[len(all)/2] }
 
-// sampler does something once, and returns how long it took.
+// sampler performs an operation once, and returns how long it took.
 type sampler = func() time.Duration
 
-// inTurns takes n samples of each measurement and returns their medians. Rotating the order spreads noise evenly.
+// interleave takes n samples from each sampler and returns the medians. It rotates the order to
+// spread noise evenly.
 func inTurns(n int, samplers ...sampler) (medians []time.Duration) {
 	samples := make([][]time.Duration, len(samplers))
 	for i := range n {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// measureTrips counts the round trips of a run that has no rival.
+// measureTrips counts the round trips of an uncontended run.
 func measureTrips(b *bench) {
 	b.header("round trips", "first run of a key", "usual run", "the same with a pause of other keys")
 

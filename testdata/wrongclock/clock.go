@@ -1,9 +1,11 @@
 package main
 
-// Tests add this file to lockrun with overlay.json, to get a host whose wall clock is off by $WRONG_CLOCK.
+// Tests add this file to lockrun with overlay.json, to simulate a host whose wall clock is off by
+// $WRONG_CLOCK.
 //
-// libfaketime has no effect on Go, and time namespaces leave the wall clock alone. So this replaces the function that Go's runtime
-// calls to read a clock. It works on Linux.
+// libfaketime has no effect on Go programs, and time namespaces do not cover the wall clock, so
+// this file replaces the vDSO function that the Go runtime calls to read a clock. It works only on
+// Linux.
 
 /*
 #include <time.h>

@@ -1,4 +1,4 @@
-// Package backdate lets a test write the runs of earlier days into a real store.
+// Package backdate lets a test write records with past timestamps to a real store.
 package backdate
 
 import (
@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Store is a store whose clock is behind.
+// Store wraps a store, and subtracts Behind from the times that Load and Swap report.
 type Store struct {
 	backends.Store
 	Behind time.Duration

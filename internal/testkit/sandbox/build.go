@@ -6,16 +6,17 @@ import (
 	"os/exec"
 )
 
-// NoSystemFile is what a lockrun of the tests reads instead of /etc/lockrun/config.toml, where the host may name its real
-// store, hooks and pings.
+// NoSystemFile replaces /etc/lockrun/config.toml in test builds, because that file may configure
+// the host's real store, hooks and pings.
 const NoSystemFile = "/nonexistent/lockrun/config.toml"
 
 const linkFlags = "-s -w -X github.com/lockrun/lockrun/internal/config.SystemFile=" + NoSystemFile
 
-// Build builds the lockrun in the folder source. overlay is "", or names files to replace; see go help build.
+// Build compiles the lockrun in the directory source, and writes the binary to the path to. overlay
+// is empty or a file for go build's -overlay flag.
 //
-// It needs only Go, and reuses what go run and go test have compiled. With AS_RELEASED=true, it has the compiler and the flags
-// of make build instead.
+// Build needs only Go, and shares the build cache with go run and go test. With AS_RELEASED=true,
+// it uses the compiler and flags of make build instead.
 func Build(source, to, overlay string) error {
 	cmd := exec.Command("go", "build", "-buildvcs=false", "-overlay="+overlay, "-ldflags="+linkFlags, "-o", to, ".")
 	if os.Getenv("AS_RELEASED") == "true" {

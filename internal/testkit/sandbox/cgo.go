@@ -2,7 +2,7 @@
 
 package sandbox
 
-// WithC says whether [Build] has a C compiler.
+// WithC reports whether cgo is available to [Build].
 const WithC = true
 
 // WrongClock is the overlay that lets $WRONG_CLOCK shift lockrun's wall clock.

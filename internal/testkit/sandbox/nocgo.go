@@ -2,8 +2,8 @@
 
 package sandbox
 
-// WithC says whether [Build] has a C compiler.
+// WithC reports whether cgo is available to [Build].
 const WithC = false
 
-// WrongClock is "", because the overlay that shifts lockrun's wall clock is written in C.
+// WrongClock is empty, because the overlay that shifts lockrun's wall clock requires cgo.
 const WrongClock = ""

@@ -1,11 +1,13 @@
-// Package sandbox keeps tests that start lockrun away from what belongs to the person who runs them.
+// Package sandbox isolates tests that start lockrun from the developer's configuration and
+// programs.
 //
-// lockrun obeys variables and config files, and starts whatever it is told to. So such a test gets a lockrun that does not
-// read the host's config file ([Build]), a PATH with only the programs that tests mean to start ([Path]), and none of
-// the caller's settings ([Run]). The test itself must still give lockrun a home and a store: root's default store is the
-// host's own, whatever HOME says.
+// lockrun reads environment variables and config files, and executes the commands that they name.
+// Tests therefore use a binary that ignores the system config file ([Build]), a PATH with only
+// approved programs ([Path]), and an environment without the caller's settings ([Run]). Each test
+// must still set its own home directory and store, because root's default store is the system-wide
+// one regardless of HOME.
 //
-// In CI, scripts/canary fails any test that gets past this.
+// In CI, scripts/canary fails any test that escapes this isolation.
 package sandbox
 
 import (
@@ -20,8 +22,9 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// programs are all that a job or a script of a test finds on its PATH. Add no program that changes the host or the user's
-// account by itself, like crontab, sendmail or systemctl: a test that needs one writes a stand-in.
+// programs lists everything on the PATH of a test's jobs and scripts. Do not add a program that
+// modifies the host or the user's account by default, such as crontab, sendmail or systemctl. A
+// test that needs such a program must write a stub.
 const programs = `
 	[ awk base64 basename cat chgrp chmod chown chroot cksum cmp comm cp cut date dd diff dirname du echo env expr false
 	find getconf getent grep gzip head hostname id install kill ln ls md5sum mkdir mkfifo mktemp mv nice nohup od paste
@@ -35,13 +38,14 @@ const programs = `
 	act ansible-playbook curl git kubectl logger make node perl promtool python3 redis-cli redis-server socat sqlite3
 	systemd-analyze systemd-notify`
 
-// folder has the programs of Path.
+// pathDir contains symlinks to the approved programs.
 var folder string
 
 // settings matches the variables that would change what lockrun does, or where it writes.
 var settings = regexp.MustCompile(`^(LOCKRUN_|XDG_(CONFIG|STATE|DATA)_HOME$|OTEL_|TRACEPARENT$|PG[A-Z]+$|MYSQL_|SENDMAIL$|GOGC$)`)
 
-// Run runs the tests of a package without the caller's settings and cloud logins. Call it from TestMain with m.Run.
+// Run runs a package's tests without the caller's settings and cloud credentials. Call it from
+// TestMain with m.Run.
 func Run(tests func() int) (code int) {
 	for _, variable := range os.Environ() {
 		if name, _, _ := strings.Cut(variable, "="); settings.MatchString(name) {
@@ -68,7 +72,7 @@ func linkPrograms() (err error) {
 		return err
 	}
 
-	failures := []error{os.Chmod(folder, 0o755)} // tests also become other users
+	failures := []error{os.Chmod(folder, 0o755)} // some tests run as other users
 	for name := range strings.FieldsSeq(programs) {
 		if path, err := exec.LookPath(name); err == nil {
 			failures = append(failures, os.Symlink(path, filepath.Join(folder, name)))

@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// timeout is only reached by a test that fails.
+// timeout is long enough that only a failing test reaches it.
 const timeout = time.Minute
 
 // run holds a lease.

@@ -10,13 +10,13 @@ import (
 	"testing"
 )
 
-// announced has the reasons that this process has named.
+// announced is the set of skip reasons that this process has already printed.
 var announced sync.Map
 
-// AnnounceSkip tells the person who runs go test why tests are skipped, once for each reason.
+// AnnounceSkip prints why tests are being skipped, once per reason.
 //
-// Without -v, go test drops all that a passing package prints, so a skipped store would look like a tested one. That is why this
-// writes to the stderr of the go command itself.
+// Without -v, go test discards the output of a passing package, so a skipped store would appear to
+// have been tested. AnnounceSkip therefore writes directly to the go command's stderr.
 func AnnounceSkip(why string) {
 	if !testing.Testing() || testing.Verbose() {
 		return
@@ -25,7 +25,7 @@ func AnnounceSkip(why string) {
 		return
 	}
 
-	// A pipe whose reader has left would block the open.
+	// Without O_NONBLOCK, opening a pipe that has no reader would block.
 	stderr, err := os.OpenFile(stderrOfGo(), os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return
@@ -35,8 +35,8 @@ func AnnounceSkip(why string) {
 	fmt.Fprintf(stderr, "skip\t%s\t%s\n", strings.TrimSuffix(filepath.Base(os.Args[0]), ".test"), why)
 }
 
-// stderrOfGo returns the path of the pipe or terminal on which the go command reports, or "". A file will not do, because go
-// would write over what is added to it.
+// stderrOfGo returns the path of the parent go command's stderr, or "" if it is unavailable.
+// Regular files are excluded, because go would overwrite the text written here.
 func stderrOfGo() string {
 	parent := fmt.Sprint("/proc/", os.Getppid())
 	if program, _ := os.Readlink(parent + "/exe"); filepath.Base(program) != "go" {

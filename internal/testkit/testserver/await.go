@@ -8,10 +8,11 @@ import (
 	"time"
 )
 
-// patience limits every wait for a server. It is long, so that only a broken server reaches it, and not a busy machine.
+// waitTimeout limits every wait for a server. It is long enough that a busy machine does not reach
+// it unless the server is broken.
 const patience = 3 * time.Minute
 
-// await calls check until it returns nil. After patience, it fails the test with the last error.
+// await calls check until it returns nil. After waitTimeout, it fails the test with the last error.
 func await(t TB, what string, check func() error) {
 	t.Helper()
 	if err := poll(check); err != nil {
@@ -19,8 +20,8 @@ func await(t TB, what string, check func() error) {
 	}
 }
 
-// poll is like await, but returns the error. It asks less often as time passes, since each check takes processor time from a
-// server that is starting.
+// poll is like await, but returns the error. The interval grows over time, because each check takes
+// CPU time from a server that is starting.
 func poll(check func() error) error {
 	for began := time.Now(); ; time.Sleep(min(5*time.Millisecond+time.Since(began)/20, 100*time.Millisecond)) {
 		if err := check(); err == nil || time.Since(began) > patience {

@@ -19,10 +19,11 @@ import (
 // HostName is the name of a server in tests that run their own name server.
 const HostName = "store.test"
 
-// Certs is a self-signed certificate for localhost, 127.0.0.1 and HostName. It serves as server certificate, client certificate and CA.
+// Certs is a self-signed certificate for localhost, 127.0.0.1 and HostName. It serves as server
+// certificate, client certificate and CA.
 type Certs struct{ File, KeyFile string }
 
-// NewCerts makes a certificate. Two of them do not trust each other.
+// NewCerts generates a certificate. Each certificate is its own CA, so no two trust each other.
 func NewCerts(t TB) *Certs {
 	t.Helper()
 	dir := newFolder(t)
@@ -57,7 +58,7 @@ func writePEM(file, kind string, der []byte) error {
 	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o644)
 }
 
-// both returns one file with the key and the certificate, as Java expects.
+// bundle writes the key and the certificate to one file, as Java expects, and returns its path.
 func (c *Certs) both() string {
 	key, _ := os.ReadFile(c.KeyFile)
 	cert, _ := os.ReadFile(c.File)
@@ -71,7 +72,7 @@ func (c *Certs) Query() string {
 	return url.Values{"ca": {c.File}, "cert": {c.File}, "key": {c.KeyFile}}.Encode()
 }
 
-// ReplaceWith overwrites the files of c, as a tool that renews certificates does.
+// ReplaceWith overwrites c's files with those of other, to simulate certificate rotation.
 func (c *Certs) ReplaceWith(t TB, other *Certs) {
 	t.Helper()
 
@@ -85,5 +86,5 @@ func (c *Certs) ReplaceWith(t TB, other *Certs) {
 		}
 	}
 
-	c.both() // for a server in Java
+	c.both() // update the file that Java servers read
 }

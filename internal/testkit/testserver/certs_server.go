@@ -7,13 +7,14 @@ import (
 	"os"
 )
 
-// Empty empties the files of c, as they are for a moment while they are being replaced.
+// Empty truncates c's files, to simulate the moment during a rotation when they are empty.
 func (c *Certs) Empty(t TB) {
 	t.Helper()
 	c.ReplaceWith(t, &Certs{File: os.DevNull, KeyFile: os.DevNull})
 }
 
-// ServerOnly returns the file of a certificate that c has signed and that no client may use. It has the same key as c.
+// ServerOnly returns the path of a certificate that is signed by c and valid only for server
+// authentication. It has the same key as c.
 func (c *Certs) ServerOnly(t TB) string {
 	t.Helper()
 

@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// Cloud is an emulator of a cloud service. These were chosen because their conditional writes are atomic. Several popular ones let
-// two contenders win.
+// Cloud is an emulator of a cloud service. The emulators were chosen because their conditional
+// writes are atomic; several popular alternatives let two concurrent writes succeed.
 type Cloud struct{ *Process }
 
-// standIns are the command lines of the emulators. $DIR, $DATA, $ADDR and $PORT are expanded.
+// emulatorCommands maps URL schemes to command lines. $DIR, $DATA, $ADDR and $PORT are expanded.
 var standIns = map[string]string{
 	"s3": "$DIR/gofakes3 -backend mem -host $ADDR -quiet",
 	"gs": "$DIR/fake-gcs-server -backend memory -scheme http -host 127.0.0.1 -port $PORT -public-host $ADDR -log-level error",
@@ -62,15 +62,16 @@ func StartSeaweedFS(t TB) *Cloud {
 
 		port := freePort(t)
 		c.argv = append(c.argv, fmt.Sprintf("-%s.port.grpc=%d", part, port))
-		t.Cleanup(func() { os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", part, port)) }) // no flag moves it
+		t.Cleanup(func() { os.Remove(fmt.Sprintf("/tmp/seaweedfs-%s-grpc-%d.sock", part, port)) }) // the path is not configurable
 	}
 
 	run(c.Process)
 	return c
 }
 
-// WithoutClouds runs the tests of a package apart from this user's logins and this machine's metadata server. No host
-// name resolves meanwhile. Call it from TestMain with m.Run.
+// WithoutClouds runs a package's tests without access to the user's cloud credentials or the
+// machine's metadata server. It also disables DNS queries in this process. Call it from TestMain
+// with m.Run.
 func WithoutClouds(run func() int) int {
 	ofClouds := regexp.MustCompile(`^(AWS_|AZURE_|MSI_|IMDS_|IDENTITY_|GOOGLE_|KUBE)|_EMULATOR_HOST$|(?i:_proxy)$`)
 	for _, variable := range os.Environ() {
@@ -90,7 +91,7 @@ func WithoutClouds(run func() int) int {
 		"GCE_METADATA_HOST":                 metadata.Listener.Addr().String(),
 		"IDENTITY_ENDPOINT":                 metadata.URL,
 		"IDENTITY_HEADER":                   "none",
-		"AZURE_TOKEN_CREDENTIALS":           "prod", // which leaves out this user's az
+		"AZURE_TOKEN_CREDENTIALS":           "prod", // excludes the user's Azure CLI credentials
 		"AWS_CONFIG_FILE":                   os.DevNull,
 		"AWS_SHARED_CREDENTIALS_FILE":       os.DevNull,
 		"CLOUDSDK_CONFIG":                   os.DevNull,

@@ -13,7 +13,8 @@ type Cluster struct {
 	t     TB
 }
 
-// StartCluster starts three masters with one replica each, and waits until the cluster is healthy. It takes no password.
+// StartCluster starts three masters with one replica each, and waits until the cluster is healthy.
+// config.Password is not supported.
 func StartCluster(t TB, config RedisConfig) *Cluster {
 	t.Helper()
 	Need(t, "redis-server", "redis-cli")
@@ -86,7 +87,8 @@ func (c *Cluster) NewMasterOf(key string, old *Redis) (master *Redis) {
 	return master
 }
 
-// masterBy asks one node, which either serves the key or names the one that does.
+// masterBy returns the master of key according to r, which either serves the key or replies with a
+// redirection.
 func (c *Cluster) masterBy(r *Redis, key string) *Redis {
 	_, err := r.Do("EXISTS", key)
 	if err == nil {
@@ -107,7 +109,7 @@ func (c *Cluster) Failover(key string) *Redis {
 				return nil
 			}
 			if info, _ := r.Info("replication"); info["master_port"] == fmt.Sprint(old.port) && time.Since(asked) > failoverAgain {
-				_, _ = r.Do("CLUSTER", "FAILOVER") // Redis gives it up silently after 5 s
+				_, _ = r.Do("CLUSTER", "FAILOVER") // Redis silently abandons it after 5 s
 				asked = time.Now()
 			}
 		}

@@ -8,9 +8,9 @@ import (
 	"sync"
 )
 
-// download is a program that Debian does not have.
+// download describes how to install a program that Debian does not package.
 type download struct {
-	folder  string // in the cache; it changes with the version
+	folder  string // subdirectory of the cache; includes the version
 	install func(dir string) error
 }
 
@@ -26,8 +26,9 @@ var downloads = map[string]download{
 	"weed":     condaForge("seaweedfs=4.18"),
 }
 
-// Download installs those of the programs that are not in the cache yet, so that the tests need no network. Some wait for the
-// network and some for the compiler, so all are installed at once.
+// Download installs the named programs unless they are already cached, so that the tests need no
+// network. It installs them concurrently, because some are limited by the network and others by the
+// compiler.
 func Download(names ...string) error {
 	failures := make([]error, len(names))
 
@@ -57,7 +58,7 @@ func downloadOne(name string) error {
 	return err
 }
 
-// fetched returns the folder of one of the downloads.
+// fetched returns the directory of a downloaded program, or calls [Missing] if it is not installed.
 func fetched(t TB, name string) string {
 	t.Helper()
 	notShort(t, name)
@@ -88,10 +89,10 @@ func goInstall(version string, compilerFlags ...string) download {
 	}}
 }
 
-// micromamba runs once at a time, because all its runs share one cache.
+// micromamba serializes invocations of micromamba, which share one package cache.
 var micromamba sync.Mutex
 
-// condaForge installs a package into the subfolder env.
+// condaForge installs a conda-forge package into the subdirectory env.
 func condaForge(spec string) download {
 	return download{strings.ReplaceAll(spec, "=", "-"), func(dir string) error {
 		micromamba.Lock()

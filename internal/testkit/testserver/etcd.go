@@ -8,7 +8,7 @@ import (
 // Etcd is one etcd server, alone or in a cluster.
 type Etcd struct {
 	*Process
-	certs *Certs // nil: without TLS
+	certs *Certs // nil without TLS
 }
 
 // StartEtcd starts one server.
@@ -45,7 +45,7 @@ func StartEtcds(t TB, n int, certs *Certs, flags ...string) []*Etcd {
 	return all
 }
 
-// URL is its address with http:// or https://.
+// URL returns the server's HTTP or HTTPS client URL.
 func (e *Etcd) URL() string {
 	if e.certs != nil {
 		return "https://" + e.Addr()

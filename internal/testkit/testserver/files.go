@@ -13,11 +13,11 @@ import (
 	"syscall"
 )
 
-// freePort reserves a TCP port until the test ends. It binds the UDP port of the same number, so that other test processes see the
-// reservation.
+// freePort reserves a TCP port until the test ends. It binds the UDP port with the same number, so
+// that other test processes see the reservation.
 //
-// The port is below the ephemeral range, so that no outgoing connection takes it while its server restarts. So is port+10000,
-// which Redis Cluster also uses.
+// The port is below the ephemeral range, so that no outgoing connection can take it while its
+// server restarts. The same holds for port+10000, which Redis Cluster also uses.
 func freePort(t TB) int {
 	t.Helper()
 	for range 1000 {
@@ -26,7 +26,9 @@ func freePort(t TB) int {
 		if err != nil {
 			continue
 		}
-		if listens(port) != nil { // a trial listener could live on in a child that is being forked
+		// Probe by connecting instead of listening, because a child that is being forked
+		// concurrently could inherit the listener and keep the port busy.
+		if listens(port) != nil {
 			t.Cleanup(func() { mine.Close() })
 			return port
 		}
@@ -43,8 +45,8 @@ func addr(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
 const folderPrefix = "lockrun-server-"
 
-// newFolder creates a folder that is removed when the test ends. t.TempDir will not do: other users cannot enter it, and its path
-// is too long for a Unix socket.
+// newDir creates a directory that is removed when the test ends. t.TempDir is unsuitable, because
+// other users cannot enter it and its path is too long for a Unix socket.
 func newFolder(t TB) string {
 	t.Helper()
 	sweep()
@@ -59,14 +61,15 @@ func newFolder(t TB) string {
 	return dir
 }
 
-// withHome returns this process's environment for a program that is to keep its settings and caches in dir, and not in the
-// user's home.
+// withHome returns this process's environment, modified so that a program keeps its settings and
+// caches in dir instead of the user's home.
 func withHome(dir string) []string {
 	env := slices.DeleteFunc(os.Environ(), func(variable string) bool { return strings.HasPrefix(variable, "XDG_") })
 	return append(env, "HOME="+dir)
 }
 
-// sweep removes the folders of killed test processes, since each can hold tens of megabytes.
+// sweep removes the directories left by killed test processes, since each can hold tens of
+// megabytes.
 var sweep = sync.OnceFunc(func() {
 	all, _ := filepath.Glob(filepath.Join(os.TempDir(), folderPrefix+"*"))
 	for _, dir := range all {
@@ -78,7 +81,8 @@ var sweep = sync.OnceFunc(func() {
 	}
 })
 
-// cached returns a folder in the user's cache, and builds it on first use. Concurrent processes wait for the one that builds.
+// cached returns a directory in the user's cache, and calls build to fill it on first use. Other
+// processes wait until the build has finished.
 func cached(name string, build func(dir string) error) (string, error) {
 	root, err := os.UserCacheDir()
 	if err != nil {
@@ -112,7 +116,8 @@ func cached(name string, build func(dir string) error) (string, error) {
 	return dir, os.Rename(next, dir)
 }
 
-// template caches the files of an empty database. fill runs in a temporary folder, because user cannot enter root's cache.
+// template caches the files of an empty database. fill runs in a temporary directory, because user
+// cannot enter root's cache.
 func template(name, user string, fill func(dir string) error) (string, error) {
 	return cached(name, func(next string) error {
 		tmp, err := os.MkdirTemp("", "lockrun-template-")

@@ -9,7 +9,7 @@ import (
 // Firestore is Google's emulator. It keeps its data in memory, so a restart loses it.
 type Firestore struct{ *Process }
 
-// StartFirestore starts one emulator. Any project and any database exist in it.
+// StartFirestore starts one emulator, which accepts any project and database name.
 func StartFirestore(t TB) *Firestore {
 	t.Helper()
 	const jar = "cloud-firestore-emulator.jar"

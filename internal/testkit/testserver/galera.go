@@ -43,7 +43,7 @@ func StartGalera(t TB, config MariaDBConfig) *Galera {
 	}
 	first.begin(false)
 	first.awaitReady()
-	first.argv = first.argv[:len(first.argv)-1] // after a restart it must join the others, not start a new cluster
+	first.argv = first.argv[:len(first.argv)-1] // drop --wsrep-new-cluster, so that a restart rejoins
 	for _, m := range g.Nodes[1:] {
 		run(m.Process)
 	}

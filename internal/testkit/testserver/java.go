@@ -11,8 +11,9 @@ func jvm(args ...string) []string {
 	return append([]string{find("java"), "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"}, args...)
 }
 
-// classArchive returns the JVM's option for an archive of a server's classes, which halves the processor time of its start.
-// To make the archive, start is called once with another option.
+// classArchive returns the JVM option that loads a server's class data sharing archive, which
+// halves the CPU time of its startup. If the archive is not cached, classArchive calls start with
+// the option that creates it.
 func classArchive(t TB, name string, start func(option string) *Process) string {
 	t.Helper()
 	dir, err := cached(name+"/archive-"+runtime.GOARCH, func(dir string) error {

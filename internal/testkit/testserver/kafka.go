@@ -14,7 +14,7 @@ import (
 
 const kafkaVersion = "4.1.1"
 
-// kafkaPOM asks Maven for the broker and a logger that prints.
+// kafkaPOM is a Maven project that depends on the broker and a console logger.
 const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>lockrun</groupId><artifactId>testserver</artifactId><version>1</version><packaging>pom</packaging>
@@ -25,21 +25,22 @@ const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `
 
-// KafkaConfig configures brokers. The zero value means no login, no TLS and no automatic topics.
+// KafkaConfig configures brokers. The zero value disables authentication, TLS and automatic topic
+// creation.
 type KafkaConfig struct {
-	TLS        *Certs            // clients speak TLS
-	Users      map[string]string // clients log in as one of these: name, password. A name that ends in 256 has no SCRAM-SHA-512
-	ACL        bool              // with Users: deny whatever KafkaCluster.Allow has not allowed
+	TLS        *Certs            // require TLS for clients
+	Users      map[string]string // SASL passwords by user; names ending in 256 lack SCRAM-SHA-512
+	ACL        bool              // with Users: deny everything not granted by KafkaCluster.Allow
 	AutoCreate bool              // create topics on first use
 	Proxied    bool              // clients reach each broker through its Proxy
 	ByName     bool              // brokers advertise HostName instead of their IP address
 }
 
-// Kafka is one node, both broker and controller. This package and the other brokers use a second listener without login, TLS or
-// proxy.
+// Kafka is one node that acts as both broker and controller. This package and the other brokers
+// connect to a second listener, without authentication, TLS or proxy.
 type Kafka struct {
 	*Process
-	Proxy *Proxy // in front of it, with KafkaConfig.Proxied
+	Proxy *Proxy // set if KafkaConfig.Proxied is true
 
 	id      int
 	inner   string // address for the harness and the other brokers
@@ -60,7 +61,7 @@ func StartKafka(t TB, config KafkaConfig) *Kafka {
 	return StartKafkaCluster(t, 1, config).Nodes[0]
 }
 
-// StartKafkaCluster starts n brokers and waits until they all know each other.
+// StartKafkaCluster starts n brokers, and waits until each lists all of them.
 func StartKafkaCluster(t TB, n int, config KafkaConfig) *KafkaCluster {
 	t.Helper()
 	Need(t, "java")
@@ -72,8 +73,8 @@ func StartKafkaCluster(t TB, n int, config KafkaConfig) *KafkaCluster {
 	return newKafkaCluster(t, n, config, kafkaJava(home, archive))
 }
 
-// kafkaJava returns the JVM command line for Kafka's programs. It lists each jar, because the archive only fits this exact class
-// path.
+// kafkaJava returns the JVM command line for Kafka's programs. It lists each jar, because the class
+// archive is valid only for this exact class path.
 func kafkaJava(home, archive string) []string {
 	jars, _ := filepath.Glob(filepath.Join(home, "lib", "*.jar"))
 	return jvm("-Djava.awt.headless=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", archive, "-cp", strings.Join(jars, ":"))
@@ -94,7 +95,7 @@ func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaClust
 		}
 		conf := filepath.Join(b.dir, "server.properties")
 		b.argv = append(slices.Clone(java), "kafka.Kafka", conf)
-		b.fill = func() error { // format the folder by hand, to save starting a JVM
+		b.fill = func() error { // format the data directory directly, to avoid starting a JVM
 			meta := fmt.Sprintf("version=1\ncluster.id=lockrun-test-clusterwA\nnode.id=%d\ndirectory.id=lockrun-test-broker-%[1]dA\n", b.id)
 			return errors.Join(os.WriteFile(conf, []byte(b.properties()), 0o644),
 				os.WriteFile(filepath.Join(b.data(), "meta.properties"), []byte(meta), 0o644),
@@ -179,7 +180,7 @@ initial.broker.registration.timeout.ms=%d
 	return text + b.config.secure()
 }
 
-// secure returns the properties for login, TLS and ACLs.
+// secure returns the properties for authentication, TLS and ACLs.
 func (c *KafkaConfig) secure() (text string) {
 	if c.TLS != nil {
 		text += "listener.name.client.ssl.keystore.type=PEM\nlistener.name.client.ssl.keystore.location=" + c.TLS.both() + "\n"
@@ -230,7 +231,7 @@ func (c *KafkaCluster) URL(topic string) string {
 	return u.String()
 }
 
-// fetchKafka takes the broker from Maven Central.
+// fetchKafka downloads the broker from Maven Central.
 func fetchKafka(dir string) error {
 	pom := filepath.Join(dir, "pom.xml")
 	return errors.Join(os.WriteFile(pom, []byte(kafkaPOM), 0o644), runAs("", "mvn", "-q", "-B", "-f", pom, "dependency:copy-dependencies",

@@ -16,7 +16,7 @@ import (
 	"github.com/segmentio/kafka-go"
 )
 
-// ask calls f with a new connection to the broker's inner address.
+// withConn calls f with a new connection to the broker's internal listener.
 func (b *Kafka) ask(f func(c *kafka.Conn) error) error {
 	c, err := kafka.DialContext(context.Background(), "tcp", b.inner)
 	if err != nil {
@@ -27,7 +27,7 @@ func (b *Kafka) ask(f func(c *kafka.Conn) error) error {
 	return f(c)
 }
 
-// sees returns nil if the broker knows at least n brokers, including itself.
+// checkBrokers returns nil if the broker lists at least n brokers, including itself.
 func (b *Kafka) sees(n int) error {
 	return b.ask(func(c *kafka.Conn) error {
 		all, err := c.Brokers()
@@ -38,7 +38,8 @@ func (b *Kafka) sees(n int) error {
 	})
 }
 
-// partitions returns a topic's partitions, if any. It asks for all topics, because asking for one could create it.
+// partitions returns a topic's partitions, if any. It requests the metadata of all topics, because
+// a request for one topic could create that topic.
 func (b *Kafka) partitions(topic string) (all []kafka.Partition, err error) {
 	err = b.ask(func(c *kafka.Conn) error {
 		all, err = c.ReadPartitions()
@@ -125,7 +126,7 @@ func (c *KafkaCluster) HasTopic(topic string) bool {
 	return len(all) > 0
 }
 
-// SetTopic changes a topic's configuration. It takes effect a moment later.
+// SetTopic changes a topic's configuration. The change takes effect asynchronously.
 func (c *KafkaCluster) SetTopic(topic, name, value string) {
 	c.t.Helper()
 	c.change("setting "+name, 44, 0, 8, int32(1), int8(2), topic, int32(1), name, int8(0), value, int8(0))
@@ -144,7 +145,8 @@ func (c *KafkaCluster) Allow(user, topic string, operation int8) {
 	acl := []any{int8(2), topic, int8(3), "User:" + user, "*", operation, int8(3)}
 	c.change("allowing "+user+" something", 30, 1, 8, append([]any{int32(1)}, acl...)...)
 	await(c.t, "the broker to list the ACL", func() error {
-		// Offset 10 of DescribeAcls has the number of matches, which send takes for an error code.
+		// Offset 10 of the DescribeAcls response holds the number of matches, which send returns as
+		// if it were an error code.
 		if err := c.any().send(29, 1, 10, acl...); err != kafka.Error(1) {
 			return cmp.Or(err, errors.New("there is none"))
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/segmentio/kafka-go"
 )
 
-// SetPassword changes a user's password for SCRAM-SHA-512. Connections that have logged in stay open.
+// SetPassword changes a user's SCRAM-SHA-512 password. Authenticated connections stay open.
 func (b *Kafka) SetPassword(user, password string) {
 	b.t.Helper()
 	const salt, iterations = "salt", 4096

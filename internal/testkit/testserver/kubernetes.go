@@ -7,17 +7,18 @@ import (
 	"os/exec"
 )
 
-// Kubernetes is the real API server, with an etcd of its own and without nodes.
+// Kubernetes is a real API server with its own etcd and no nodes.
 type Kubernetes struct {
 	*Process
-	Certs *Certs // as a client certificate, it logs in the user "client"
+	Certs *Certs // also the client certificate of the user "client"
 	Etcd  *Etcd
 }
 
-// AdminUser is a kubeconfig user with all rights.
+// AdminUser is a kubeconfig user with all permissions.
 const AdminUser = `{"token": "admin"}`
 
-// StartKubernetes starts an API server. The given users have no rights yet, and each one's token is its name.
+// StartKubernetes starts an API server. The given users have no permissions yet, and each user's
+// token is its name.
 func StartKubernetes(t TB, users ...string) *Kubernetes {
 	t.Helper()
 	Need(t, "kube-apiserver", "kubectl")
@@ -38,7 +39,7 @@ func StartKubernetes(t TB, users ...string) *Kubernetes {
 				return err // polling with kubectl would slow the server's start
 			}
 			_, err := k.kubectl("get", "--raw", "/readyz")
-			if err == nil { // the server creates it in the background
+			if err == nil { // the default namespace is created asynchronously
 				_, err = k.kubectl("get", "--raw", "/api/v1/namespaces/default")
 			}
 			return err
@@ -48,7 +49,7 @@ func StartKubernetes(t TB, users ...string) *Kubernetes {
 	return k
 }
 
-// RestartEmpty restarts the API server and its etcd, which has the data.
+// RestartEmpty restarts the API server with an empty etcd.
 func (k *Kubernetes) RestartEmpty() {
 	k.t.Helper()
 	k.Kill()
@@ -70,10 +71,11 @@ func (k *Kubernetes) Account(name string) (user string) {
 	if err := json.Unmarshal([]byte(out), &r); err != nil {
 		k.t.Fatalf("the token of %s is %s", name, out)
 	}
-	return string(r.Status) // it has the field token
+	return string(r.Status) // its "token" field makes it a valid user entry
 }
 
-// AwaitRights waits until a user may read leases. A new role binding takes effect a moment later.
+// AwaitRights waits until user has permission to read leases, because role bindings take effect
+// asynchronously.
 func (k *Kubernetes) AwaitRights(user string) {
 	k.t.Helper()
 	await(k.t, "the rights of "+user, func() error { _, err := k.kubectl("get", "leases", "--as", user); return err })

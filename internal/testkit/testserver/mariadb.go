@@ -31,8 +31,8 @@ type MariaDB struct {
 	db *sql.DB
 }
 
-// innodbOptions shrink the files that every start copies from 114 MB to 24. A server must run with the options that its files were
-// created with.
+// innodbOptions shrink the data files, which are copied at every start, from 114 MB to 24 MB. A
+// server must run with the options that its files were created with.
 var innodbOptions = []string{"--innodb-log-file-size=8M", "--innodb-data-file-path=ibdata1:5M:autoextend",
 	"--innodb-autoextend-increment=1", "--innodb-buffer-pool-size=64M"}
 
@@ -85,7 +85,7 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 	m.fill = func() error { return os.CopyFS(m.data(), os.DirFS(data)) }
 	c := mysql.NewConfig()
 	c.User, c.Net, c.Addr, c.DBName, c.Timeout, c.ReadTimeout = "root", "unix", m.Socket(), Database, 5*time.Second, patience
-	c.Logger = &mysql.NopLogger{} // it would print that a killed server went away
+	c.Logger = &mysql.NopLogger{} // do not log connection errors after a server is killed
 	connector, err := mysql.NewConnector(c)
 	if err != nil {
 		t.Fatalf("%v", err)
@@ -96,7 +96,7 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 	return m
 }
 
-// words turns the output of --version into a file name.
+// versionName turns the output of --version into a file name.
 func words(version string) string {
 	return strings.Join(strings.FieldsFunc(version, func(r rune) bool { return r < '0' || r > 'z' }), "-")
 }
@@ -107,7 +107,7 @@ func (m *MariaDB) Socket() string { return filepath.Join(m.dir, "s") }
 // URL returns the backend URL of this server, as root.
 func (m *MariaDB) URL() string { return m.URLFor("root", "") }
 
-// URLFor is URL for another user.
+// URLFor returns the backend URL of this server for the given user.
 func (m *MariaDB) URLFor(user, password string) string {
 	return databaseURL("mysql", m.Addr(), user, password)
 }

@@ -8,7 +8,8 @@ import (
 
 const mysqlVersion = "8.4"
 
-// mysqlRoot also lets root log in over TCP, since the server does not resolve 127.0.0.1 to localhost.
+// mysqlRoot creates the database and lets root connect over TCP. That needs a separate account,
+// because the server does not resolve 127.0.0.1 to localhost.
 const mysqlRoot = `CREATE DATABASE ` + Database + `;
 CREATE USER 'root'@'127.0.0.1';
 GRANT ALL ON *.* TO 'root'@'127.0.0.1' WITH GRANT OPTION;
@@ -35,7 +36,7 @@ func StartMySQL(t TB, config MariaDBConfig) *MariaDB {
 	}
 	m := newDatabase(t, config, "", data, argv)
 
-	// Without that file, the server draws a UUID of its own. Replication needs that.
+	// Remove auto.cnf so that each server generates its own UUID, as replication requires.
 	copyData := m.fill
 	m.fill = func() error { return errors.Join(copyData(), os.Remove(filepath.Join(m.data(), "auto.cnf"))) }
 

@@ -60,7 +60,7 @@ func StartNATSLeaf(t TB, domain string) (hub, leaf *NATS) {
 	return hub, leaf
 }
 
-// Reload replaces a text in the configuration, and asks the server to read it again.
+// Reload replaces text in the configuration file, and sends SIGHUP to make the server reload it.
 func (s *NATS) Reload(old, with string) {
 	s.t.Helper()
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// folders are searched after PATH, for daemons, libraries and jars.
+// extraDirs are searched after PATH, for daemons, libraries and jars.
 var folders = []string{"/usr/sbin", "/usr/local/sbin", "/usr/local/bin",
 	"/usr/lib/galera", "/usr/lib64/galera-4", "/usr/lib/x86_64-linux-gnu/faketime", "/usr/lib/aarch64-linux-gnu/faketime", "/usr/lib/faketime", "/usr/share/java",
 	"/usr/lib/google-cloud-sdk/platform/cloud-firestore-emulator"}

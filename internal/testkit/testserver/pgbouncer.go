@@ -2,7 +2,7 @@ package testserver
 
 import "fmt"
 
-// PgBouncer is a pooler in transaction mode. All its clients share one session of the server.
+// PgBouncer is a connection pooler in transaction mode. All its clients share one server session.
 type PgBouncer struct{ *Process }
 
 // StartPgBouncer starts a pooler in front of a server.

@@ -15,7 +15,7 @@ import (
 // PostgresConfig configures a server. Over TCP, every user but postgres needs a password.
 type PostgresConfig struct {
 	TLS    *Certs    // offer TLS
-	Access string    // lines of pg_hba.conf that come first: "hostssl all all all scram-sha-256"
+	Access string    // lines to prepend to pg_hba.conf: "hostssl all all all scram-sha-256"
 	Args   []string  // more options, as on postgres' command line: "-c", "timezone=Asia/Kolkata"
 	Of     *Postgres // if set, start as a read-only replica of this server
 }
@@ -39,15 +39,15 @@ func StartPostgres(t TB, config PostgresConfig) *Postgres {
 	p.fill = func() error { return p.copy(config) }
 	p.ready = func() error { _, err := p.ask("postgres", "SELECT 1"); return err }
 	run(p.Process)
-	t.Cleanup(func() { p.each(syscall.SIGCONT) }) // a frozen process would not notice that the server ends
+	t.Cleanup(func() { p.each(syscall.SIGCONT) }) // frozen children would not notice the server's exit
 	if config.Of == nil {
 		p.create()
 	}
 	return p
 }
 
-// CopyKey gives the server the key of a certificate for its next start, and returns the copy. PostgreSQL rejects a key that
-// others can read.
+// CopyKey copies c's private key for the server's next start, and returns the path of the copy.
+// PostgreSQL rejects a key file that other users can read.
 func (p *Postgres) CopyKey(c *Certs) string {
 	p.t.Helper()
 
@@ -59,7 +59,7 @@ func (p *Postgres) CopyKey(c *Certs) string {
 	return p.write("server.key", string(text))
 }
 
-// copy fills the data folder from an empty template, or from the primary.
+// copy fills the data directory from an empty template, or from the primary.
 func (p *Postgres) copy(config PostgresConfig) error {
 	if config.Of != nil {
 		err := errors.Join(own(p.dir, "postgres"), os.Chmod(p.data(), 0o700))
@@ -89,7 +89,7 @@ func (p *Postgres) Socket() string { return filepath.Join(p.dir, fmt.Sprint(".s.
 // URL returns the backend URL of this server, as postgres.
 func (p *Postgres) URL() string { return p.URLFor("postgres", "") }
 
-// URLFor is URL for another user.
+// URLFor returns the backend URL of this server for the given user.
 func (p *Postgres) URLFor(user, password string) string {
 	return databaseURL("postgres", p.Addr(), user, password)
 }
@@ -124,7 +124,7 @@ func (p *Postgres) RestartEmpty() {
 // Promote turns a replica into a primary.
 func (p *Postgres) Promote() { p.Exec("SELECT pg_promote(true, 60)") }
 
-// Freeze stops the server and its per-connection processes.
+// Freeze suspends the server and its per-connection processes.
 func (p *Postgres) Freeze() {
 	p.t.Helper()
 	p.Process.Freeze()
@@ -134,7 +134,7 @@ func (p *Postgres) Freeze() {
 	}
 }
 
-// Thaw ends Freeze.
+// Thaw resumes the processes that Freeze suspended.
 func (p *Postgres) Thaw() {
 	p.t.Helper()
 	p.each(syscall.SIGCONT)
@@ -147,7 +147,7 @@ func (p *Postgres) each(s syscall.Signal) {
 	}
 }
 
-// ask uses the Unix socket, which bypasses any Proxy.
+// query executes SQL over the Unix socket, which bypasses any Proxy.
 func (p *Postgres) ask(database, text string) ([]*pgconn.Result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

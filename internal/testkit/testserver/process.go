@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Process is one server, with its own port and folder. Its methods fail the test on an error.
+// Process is one server, with its own port and directory. Its methods fail the test on an error.
 type Process struct {
 	program
 	t    TB
@@ -32,12 +32,12 @@ type Process struct {
 type program struct {
 	argv  []string
 	env   []string     // added to this process's environment
-	user  string       // the user to run as if we are root, which some servers refuse
-	fill  func() error // optional: populates the data folder
+	user  string       // the user to switch to from root, since some servers refuse to run as root
+	fill  func() error // optional: populates the data directory
 	ready func() error // optional: checks readiness; by default, accepting a connection is enough
 }
 
-// prepare reserves a port and a folder. The caller then fills in the program.
+// prepare reserves a port and a directory. The caller then fills in the program.
 func prepare(t TB, name string) *Process {
 	t.Helper()
 	p := &Process{t: t, port: freePort(t), dir: newFolder(t)}
@@ -46,7 +46,8 @@ func prepare(t TB, name string) *Process {
 	return p
 }
 
-// run starts all servers before it waits for any, because a cluster only answers once a majority is up.
+// run starts all servers before it waits for any, because a cluster responds only once a majority
+// is up.
 func run(servers ...*Process) {
 	for _, p := range servers {
 		p.t.Helper()
@@ -57,7 +58,7 @@ func run(servers ...*Process) {
 	}
 }
 
-// begin starts the program, with an empty store if fresh.
+// begin starts the program. If fresh is true, it first resets the data directory.
 func (p *Process) begin(fresh bool) {
 	p.t.Helper()
 	var err error
@@ -74,7 +75,7 @@ func (p *Process) begin(fresh bool) {
 
 func (p *Process) data() string { return filepath.Join(p.dir, "data") }
 
-// write creates a file in the server's folder, and returns its path.
+// write creates a file in the server's directory, and returns its path.
 func (p *Process) write(name, text string) string {
 	p.t.Helper()
 	file := filepath.Join(p.dir, name)
@@ -84,7 +85,7 @@ func (p *Process) write(name, text string) string {
 	return file
 }
 
-// renew resets the data folder.
+// resetData recreates the data directory with its initial contents.
 func (p *Process) renew() error {
 	err := errors.Join(os.RemoveAll(p.data()), os.Mkdir(p.data(), 0o755))
 	if err == nil && p.fill != nil {
@@ -168,14 +169,14 @@ func (p *Process) running() bool {
 	}
 }
 
-// Freeze suspends the server. The kernel still accepts connections, but nothing answers.
+// Freeze suspends the server. The kernel still accepts connections, but requests get no response.
 func (p *Process) Freeze() {
 	p.t.Helper()
 	p.signal(syscall.SIGSTOP)
 	await(p.t, p.name+" to freeze", func() error { return stopped(p.cmd.Process.Pid) })
 }
 
-// Thaw resumes a frozen server, which then answers the queued requests.
+// Thaw resumes a frozen server, which then processes the queued requests.
 func (p *Process) Thaw() {
 	p.t.Helper()
 	p.signal(syscall.SIGCONT)
@@ -200,7 +201,9 @@ func (p *Process) Kill() {
 
 func (p *Process) end() {
 	if p.running() {
-		children := p.children() // PostgreSQL's have their own process groups, and would stay frozen forever
+		// PostgreSQL's children have their own process groups, and would otherwise stay frozen
+		// forever.
+		children := p.children()
 		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 		<-p.ended
 		for _, pid := range children {
@@ -252,13 +255,13 @@ func (p *Process) restart(fresh bool) {
 	p.awaitReady()
 }
 
-// Log is what the server has printed since its first start.
+// Log returns the server's output since its first start.
 func (p *Process) Log() string {
 	b, _ := os.ReadFile(filepath.Join(p.dir, "log"))
 	return string(b)
 }
 
-// cleanup kills the server, since nobody needs its data.
+// cleanup kills the server instead of shutting it down, because its data is no longer needed.
 func (p *Process) cleanup() {
 	p.Kill()
 	if p.t.Failed() {

@@ -4,7 +4,8 @@ package testserver
 
 import "syscall"
 
-// attributes gives a server its own process group. On these systems it survives if this process is killed.
+// attributes gives a server its own process group. On these systems, the server survives if this
+// process is killed.
 func attributes(user *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Credential: user}
 }

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// PrometheusConfig says what to scrape and which rules to evaluate.
+// PrometheusConfig specifies the targets to scrape and the rules to evaluate.
 type PrometheusConfig struct {
 	Targets map[string]string // job name to host:port, whose /metrics is scraped five times a second
-	Rules   []string          // files of rules, evaluated as often
+	Rules   []string          // rule files, evaluated five times a second
 	Text    string            // a configuration file without intervals, in place of Targets and Rules
 }
 
@@ -51,7 +51,7 @@ func (c PrometheusConfig) text() string {
 // Sample is one series of a query's result, at one moment.
 type Sample struct {
 	Metric map[string]string
-	Value  [2]any // seconds, and the value as text
+	Value  [2]any // Unix time in seconds, and the value as a string
 }
 
 // Query evaluates a PromQL expression at the current time.

@@ -20,12 +20,12 @@ type Proxy struct {
 	port     int
 
 	mu       sync.Mutex
-	listener net.Listener // nil while refusing
+	listener net.Listener // nil while connections are refused
 	links    map[*link]bool
 	faults   []*fault
-	mute     bool          // nothing passes
-	full     bool          // new connections are closed
-	delay    time.Duration // of whatever passes
+	mute     bool          // discard all traffic
+	full     bool          // close new connections
+	delay    time.Duration // applied to all forwarded data
 	accepted int
 	requests int
 }
@@ -34,19 +34,19 @@ type Proxy struct {
 type link struct {
 	client *net.TCPConn
 	server net.Conn
-	dead   bool   // nothing passes any more
-	losing *fault // the server's answers are lost until the next request
+	dead   bool   // discard all traffic
+	losing *fault // if set, discard replies until the next request
 }
 
-// fault is one request or reply to lose.
+// fault is a pending instruction to drop one request or reply.
 type fault struct {
 	match []byte // the request must contain this
-	reply bool   // lose the reply, else the request
+	reply bool   // drop the reply instead of the request
 	after After
 	done  bool
 }
 
-// After says what happens to a connection on which something was lost.
+// After specifies what happens to a connection after a request or reply is dropped.
 type After int
 
 const (
@@ -86,7 +86,8 @@ func (p *Proxy) LoseReply(match string, after After) func() bool {
 	return p.arm(&fault{match: []byte(match), reply: true, after: after})
 }
 
-// LoseRequest loses the next request that contains match, so that the server never sees it.
+// LoseRequest drops the next request that contains match, so that the server never receives it. The
+// returned function reports whether a request has been dropped.
 func (p *Proxy) LoseRequest(match string, after After) func() bool {
 	return p.arm(&fault{match: []byte(match), after: after})
 }
@@ -109,10 +110,11 @@ func (p *Proxy) DropExisting() {
 	})
 }
 
-// TurnAway closes each new connection until Heal, as a server at its limit does. The others go on working.
+// TurnAway closes each new connection until Heal is called, like a server at its connection limit.
+// Existing connections keep working.
 func (p *Proxy) TurnAway() { p.set(func() { p.full = true }) }
 
-// Delay holds back whatever arrives from either side for d, so that a round trip takes 2d longer.
+// Delay delays the traffic in each direction by d, so that a round trip takes 2d longer.
 func (p *Proxy) Delay(d time.Duration) { p.set(func() { p.delay = d }) }
 
 // Reset ends all connections with a TCP reset. New ones are accepted.
@@ -145,7 +147,7 @@ func (p *Proxy) Refuse() {
 	p.HangUp()
 }
 
-// Heal removes all faults, including those that have not struck yet.
+// Heal removes all faults, including those that have not been triggered yet.
 func (p *Proxy) Heal() {
 	p.t.Helper()
 	p.mu.Lock()
@@ -154,7 +156,8 @@ func (p *Proxy) Heal() {
 	if p.listener != nil {
 		return
 	}
-	var l net.Listener // a child that is being forked may still have the last one
+	// Retry, because a child that is being forked may still hold the previous listener.
+	var l net.Listener
 	await(p.t, "the port of a proxy", func() (err error) { l, err = net.Listen("tcp", p.Addr()); return err })
 	p.listener = l
 	go func() {
@@ -201,7 +204,7 @@ func (l *link) close() {
 	l.server.Close()
 }
 
-// pump forwards what passes allows, until either side closes.
+// pump forwards the data for which passes returns true, until either side closes the connection.
 func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte) bool) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -219,7 +222,7 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 	}
 }
 
-// request reports whether the server gets what the client sent.
+// request reports whether to forward b from the client to the server.
 func (l *link) request(p *Proxy, b []byte) bool {
 	p.requests++
 	if l.losing != nil && l.losing.done {
@@ -239,7 +242,7 @@ func (l *link) request(p *Proxy, b []byte) bool {
 	return false
 }
 
-// reply reports whether the client gets what the server sent.
+// reply reports whether to forward data from the server to the client.
 func (l *link) reply(p *Proxy, _ []byte) bool {
 	if l.losing != nil {
 		l.lose(l.losing)

@@ -16,7 +16,7 @@ import (
 
 // RedisConfig configures a server. The zero value means no persistence and no password.
 type RedisConfig struct {
-	Password string   // of the default user; "" for none
+	Password string   // the default user's password; "" for none
 	Persist  bool     // sync every write, so that Restart loses nothing
 	TLS      *Certs   // require TLS and a client certificate
 	Args     []string // more options, as on redis-server's command line: "--maxmemory", "4mb"
@@ -47,7 +47,7 @@ func StartRedis(t TB, config RedisConfig) *Redis {
 	if p := config.Password; p != "" {
 		r.argv = append(r.argv, "--requirepass", p, "--masterauth", p)
 	}
-	r.ready = func() error { _, err := r.Do("PING"); return err } // it is refused while the server loads its data
+	r.ready = func() error { _, err := r.Do("PING"); return err } // fails while the data is loading
 	run(r.Process)
 	return r
 }
@@ -57,7 +57,7 @@ func (r *Redis) socket() string { return filepath.Join(r.dir, "socket") }
 // URL returns the backend URL with the password. It does not work with TLS.
 func (r *Redis) URL() string { return redisURL("redis", "", r) }
 
-// redisURL names servers that share a password.
+// redisURL returns a backend URL for servers that have the same password.
 func redisURL(scheme, path string, servers ...*Redis) string {
 	u := &url.URL{Scheme: scheme, Host: hosts(servers), Path: path}
 	if p := servers[0].password; p != "" {
@@ -111,7 +111,7 @@ func (r *Redis) Info(section string) (map[string]string, error) {
 	return info, err
 }
 
-// online waits until n replicas of a master are in sync.
+// awaitReplicas waits until n replicas of a master are in sync.
 func online(master *Redis, n int) {
 	await(master.t, "replication", func() error {
 		info, err := master.Info("replication")

@@ -10,25 +10,27 @@ import (
 )
 
 const (
-	masterName = "lk" // what the sentinels call the servers that they watch
+	masterName = "lk" // the name under which the sentinels monitor the master
 	replicas   = 2
 )
 
-// SentinelConfig is how servers under sentinels are started.
+// SentinelConfig configures a Redis Sentinel deployment.
 type SentinelConfig struct {
-	Redis    RedisConfig // of each server
-	Password string      // that the sentinels ask for; "" for none
+	Redis    RedisConfig // applies to each Redis server
+	Password string      // the sentinels' own password; "" for none
 }
 
-// Sentinels is a master with two replicas, watched by three sentinels that call it failed after a second of silence.
+// Sentinels is a master with two replicas, monitored by three sentinels. They consider the master
+// down after one second without a response.
 type Sentinels struct {
-	Servers   []*Redis // the first one is the master at first
+	Servers   []*Redis // Servers[0] is the initial master
 	Sentinels []*Redis
 	t         TB
 }
 
-// StartSentinels starts the servers, waits until they replicate, and then the sentinels: sentinels that come first may
-// learn of the replicas 10 s later. It returns when each sentinel knows of all.
+// StartSentinels starts the servers and the sentinels, and returns once each sentinel has
+// discovered all of them. It waits for replication before starting the sentinels, which could
+// otherwise take 10 s to discover the replicas.
 func StartSentinels(t TB, config SentinelConfig) *Sentinels {
 	t.Helper()
 	Need(t, "redis-server", "redis-sentinel")
@@ -47,8 +49,9 @@ func StartSentinels(t TB, config SentinelConfig) *Sentinels {
 		r.fill = func() error { return os.WriteFile(file, []byte(s.conf(r, config)), 0o644) }
 		r.ready = func() error { _, err := r.Do("PING"); return err }
 		run(r.Process)
-		// Redis 7 can shorten its periods. With a ping period of 100 ms every second failover failed at first, because a replica's
-		// INFO must not be older than five pings.
+		// Shorten the sentinel's timers, which Redis 7 allows. Do not lower ping-period to 100 ms:
+		// half of all failovers would fail on the first attempt, because a replica's INFO must be
+		// no older than five ping periods.
 		_, _ = r.Do("SENTINEL", "DEBUG", "info-period", "500", "publish-period", "200", "ping-period", "300", "ask-period", "100",
 			"election-timeout", "1000", "min-link-reconnect-period", "500")
 		s.Sentinels = append(s.Sentinels, r)
@@ -57,7 +60,7 @@ func StartSentinels(t TB, config SentinelConfig) *Sentinels {
 	return s
 }
 
-// conf is a sentinel's configuration file, which it writes into as well.
+// conf returns a sentinel's initial configuration. The sentinel later rewrites the file.
 func (s *Sentinels) conf(r *Redis, config SentinelConfig) string {
 	lines := []string{"bind 127.0.0.1", "dir " + r.data(), "protected-mode no", fmt.Sprint("port ", r.port), "unixsocket " + r.socket(),
 		fmt.Sprintf("sentinel monitor %s 127.0.0.1 %d 2", masterName, s.Servers[0].port)}
@@ -73,7 +76,8 @@ func (s *Sentinels) conf(r *Redis, config SentinelConfig) string {
 	return strings.Join(lines, "\n") + "\n"
 }
 
-// Settled returns the master once both replicas follow it and every sentinel knows all of them.
+// Settled waits until both replicas are online and every sentinel has discovered the whole
+// deployment, and returns the master.
 func (s *Sentinels) Settled() (master *Redis) {
 	s.t.Helper()
 	await(s.t, "the sentinels knowing all", func() (err error) {
@@ -98,14 +102,15 @@ func (s *Sentinels) follow(master *Redis) error {
 	return nil
 }
 
-// URL is how lockrun is told of the sentinels. It does not name their own password.
+// URL returns the backend URL. It includes the servers' password, but not the sentinels' password.
 func (s *Sentinels) URL() string {
 	all := append([]*Redis{{s.Sentinels[0].Process, s.Servers[0].password}}, s.Sentinels[1:]...)
 	return redisURL("redis+sentinel", "/"+masterName, all...)
 }
 
-// Replaced waits until the sentinels name another master than old. On a busy machine they may take longer than a test can
-// wait, since a failover that did not succeed is not tried again at once: then it returns false.
+// Replaced waits until the sentinels agree on a master other than old. It returns false on a
+// timeout, which can happen on a busy machine because the sentinels do not retry a failed failover
+// immediately.
 func (s *Sentinels) Replaced(old *Redis) bool {
 	return poll(func() error { _, err := s.named(old); return err }) == nil
 }
@@ -136,12 +141,13 @@ func (s *Sentinels) named(old *Redis) (master *Redis, err error) {
 	return master, err
 }
 
-// failoverAgain is after how long a failover that was begun is taken for given up: on a busy machine a replica may not follow
-// in time (failover-timeout), and nobody tells who asked for it. Another is refused for twice that time.
+// failoverRetryDelay is how long to wait before requesting a failover again. On a busy machine, a
+// replica can miss failover-timeout, and the failover is then aborted without notifying the client.
+// The sentinels reject another attempt for twice failover-timeout.
 const failoverAgain = 10 * time.Second
 
-// Failover makes the sentinels put a replica in the master's place and returns the new master. The old one becomes a
-// replica, which ends its connections.
+// Failover makes the sentinels promote a replica, and returns the new master. The old master
+// becomes a replica, which closes its client connections.
 func (s *Sentinels) Failover() (master *Redis) {
 	s.t.Helper()
 	old := s.Settled()

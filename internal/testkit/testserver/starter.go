@@ -13,10 +13,11 @@ import (
 	"syscall"
 )
 
-// startAs starts a command that dies with this process. If we are root, it runs as the named user.
+// startAs starts a command that dies with this process. If this process is root, the command runs
+// as the named user.
 //
-// The kernel sends Pdeathsig when the parent thread exits, not the process (golang/go#27505). So one thread that never exits
-// starts all commands.
+// The kernel sends Pdeathsig when the parent thread exits, not the process (golang/go#27505), so
+// all commands are started from one thread that never exits.
 func startAs(name string, cmd *exec.Cmd) error {
 	who, err := credential(name)
 	if err != nil {
@@ -70,7 +71,7 @@ func credential(name string) (*syscall.Credential, error) {
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, nil
 }
 
-// own changes the owner of dir recursively.
+// chownAll changes the owner of dir recursively. It does nothing unless this process is root.
 func own(dir, name string) error {
 	who, err := credential(name)
 	if err != nil || who == nil {

@@ -16,7 +16,7 @@ type TB interface {
 	Cleanup(func())
 }
 
-// ErrSkipped is wrapped by the error of a [Run] that lacked a program.
+// ErrSkipped is wrapped by the error that [Run] returns after a call to Skipf.
 var ErrSkipped = errors.New("skipped")
 
 // Run calls f like a test, and then its cleanups. It returns the message of Fatalf or Skipf as an error. Calls may be nested.

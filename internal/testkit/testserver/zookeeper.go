@@ -15,14 +15,14 @@ import (
 // ZooKeeperConfig configures a server.
 type ZooKeeperConfig struct {
 	TLS         *Certs // require TLS and a client certificate
-	RequireSASL bool   // close the sessions of all other clients
+	RequireSASL bool   // close the sessions of clients that do not use SASL
 }
 
 // ZooKeeper is one ZooKeeper server, alone or in an ensemble.
 type ZooKeeper struct {
 	*Process
 	config ZooKeeperConfig
-	plain  int // the port without TLS, on which the four-letter words are answered
+	plain  int // the port without TLS, which serves the four-letter commands
 }
 
 // StartZooKeeper starts one server, which takes about two seconds.
@@ -100,7 +100,8 @@ func (z *ZooKeeper) configuration() string {
 	return text
 }
 
-// URL returns the backend URL of this server. Each test takes a chroot of its own, like "/test1".
+// URL returns the backend URL of this server. Each test should use its own chroot, such as
+// "/test1".
 func (z *ZooKeeper) URL(chroot string) string {
 	return (&Ensemble{Servers: []*ZooKeeper{z}}).URL(chroot)
 }

@@ -12,7 +12,7 @@ func (z *ZooKeeper) DeleteAll(path string) error {
 	return runAs("", append(z.shell(), "deleteall", path)...)
 }
 
-// Administer types commands into ZooKeeper's own shell, which goes on after one that is refused.
+// Administer runs commands in ZooKeeper's shell, which continues after a command is rejected.
 func (z *ZooKeeper) Administer(commands ...string) {
 	z.t.Helper()
 

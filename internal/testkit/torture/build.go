@@ -9,10 +9,10 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// builder makes the programs that take part.
+// builder builds lockrun and the test job.
 type builder struct {
-	source string // folder of lockrun's main package
-	dir    string // where programs go
+	source string // directory of lockrun's main package
+	dir    string // output directory
 }
 
 // buildLockrun builds lockrun with the files of the overlay.
@@ -21,22 +21,22 @@ func (b *builder) buildLockrun(overlay string) (string, error) {
 	return to, sandbox.Build(b.source, to, overlay)
 }
 
-// buildJob builds the job. It is a program of its own because it has to start quickly.
+// buildJob builds the test job, which is a separate small program so that it starts quickly.
 func (b *builder) buildJob() (string, error) {
 	to := filepath.Join(b.dir, "job")
 	return to, b.run("go", "build", "-o", to, "./internal/testkit/torture/job")
 }
 
-// release is an earlier lockrun. The zero value stands for today's.
+// release is an earlier version of lockrun. The zero value means the current build.
 type release struct {
 	program string
 	commit  string
-	basic   bool // it lacks the features for a fleet
-	hasty   bool // it repeats an attempt without waiting for a late report
-	wary    bool // it may skip a new key after an outage
+	basic   bool // lacks the features of releases.Release.Fleet
+	hasty   bool // may repeat a run id without waiting for a late result report
+	wary    bool // may skip a job with an unused key after an outage
 }
 
-// earlierReleases returns those that can share a store with today's lockrun.
+// earlierReleases returns the releases that can share a store with the current build.
 func earlierReleases() (all []release, err error) {
 	for _, r := range releases.Sharing() {
 		built, err := r.Built()

@@ -27,10 +27,12 @@ const (
 	ruleFailover = "the guard ends the lease"
 )
 
-// killBound is how soon a tree has to be dead once nothing keeps it from being killed; the contract says a second.
+// killBound is how long a job's processes may survive once lockrun or its guard should have killed
+// them.
 const killBound = time.Second
 
-// checker judges a game by what its jobs printed and what was done to them. It believes no lockrun and no store.
+// checker verifies a trial against the jobs' own reports and the log of injected faults, so that it
+// does not have to trust lockrun or the store.
 type checker struct {
 	runs    []run
 	windows []window
@@ -41,12 +43,12 @@ type checker struct {
 	history      []shown
 	wholeHistory bool
 
-	spoiled map[int]bool // runs that are part of an overlap
+	spoiled map[int]bool // numbers of the runs involved in an overlap
 	excused map[string]int
 	found   []violation
 }
 
-// judge applies the checker to what there is so far.
+// check runs the checker on a copy of everything that the trial has recorded so far.
 func (g *game) judge() *checker {
 	g.mu.Lock()
 	k := &checker{windows: slices.Clone(g.windows), late: slices.Clone(g.late), slack: g.slack, now: boottime.Now()}
@@ -94,7 +96,8 @@ func (k *checker) check() {
 		}
 	}
 	for _, rs := range places {
-		if key := rs[0].key; key != severalStores && key != withFallback && !strings.HasPrefix(key, failover) { // their tokens come from different stores
+		// Skip the keys whose tokens can come from different stores.
+		if key := rs[0].key; key != severalStores && key != withFallback && !strings.HasPrefix(key, failover) {
 			k.tokens(rs)
 		}
 		k.updates(rs)
@@ -105,7 +108,7 @@ func (k *checker) check() {
 	k.compareHistory()
 }
 
-// alone judges a run by itself.
+// checkRun checks the overlaps that r's job reported, and the rules that apply to a single run.
 func (k *checker) alone(r *run) {
 	if r.job != nil {
 		for _, m := range r.job.met {
@@ -116,7 +119,7 @@ func (k *checker) alone(r *run) {
 			k.meet(&k.runs[m.other-1], r, cmp.Or(m.until, r.job.seen))
 		}
 	}
-	if r.code == 64 || r.code == 70 || r.code == 99 { // wrong options, a fault of lockrun's own, a fault of the job's
+	if r.code == 64 || r.code == 70 || r.code == 99 { // usage error, internal error, job's error
 		k.wrong(ruleWorks, "", r)
 	}
 	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !r.older.wary {
@@ -136,7 +139,7 @@ func (k *checker) alone(r *run) {
 	}
 }
 
-// meet judges one overlap.
+// checkOverlap reports an overlap that lasted until the given time, unless it is exempt.
 func (k *checker) meet(older, newer *run, until time.Duration) {
 	k.spoiled[older.n], k.spoiled[newer.n] = true, true
 	if why := k.excuse(older, newer, until); why != "" {
@@ -153,13 +156,20 @@ func (k *checker) meet(older, newer *run, until time.Duration) {
 	k.wrong(ruleOverlap, what, older, newer)
 }
 
-// excuse returns why the contract allows an overlap, or "".
+// exemption returns the reason why lockrun's guarantees allow an overlap, or "" if they do not. An
+// overlap is allowed in these cases:
 //
-// Nobody can help a tree that was frozen as a whole, together with its guard, until it goes on. A store that forgets, or is
-// made to, tells a holder at its next beat; a frozen lockrun has none, so its guard goes by the lease. And a machine that
-// does not let a guard run for longer than the margin between KILL and the end of a lease is, for that long, one that is frozen.
+//   - lockrun, its guard and the job were all frozen, so nothing could kill the job until they
+//     resumed.
+//   - The fallback store was unavailable, and lockrun warned that runs might overlap.
+//   - The store lost the lease. The holder notices at its next renewal, but if lockrun is frozen,
+//     the guard kills the job only when the lease would have expired.
+//   - The machine stalled for longer than the margin between SIGKILL and the lease's expiry, which
+//     has the same effect as freezing the guard.
 func (k *checker) excuse(older, newer *run, until time.Duration) string {
-	until = min(until, cmp.Or(older.gone, until)) // the newer one may have been stopped itself, and have seen the older one's end late
+	// The newer job may have been frozen itself, and so have been late to notice the older job's
+	// exit.
+	until = min(until, cmp.Or(older.gone, until))
 	for _, r := range []*run{older, newer} {
 		if r.act.kind == freezeTree && r.act.from <= newer.job.start && until <= cmp.Or(r.act.to, k.now)+killBound+k.slack {
 			return freezeTree
@@ -174,7 +184,8 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 		told = older.ttl
 	}
 
-	// A store that is split in two may serve both to the end. One that has only lost an entry must tell one of them.
+	// During a split brain, both runs can finish without an error. If only one key's entry was
+	// deleted (w.key is set), at least one run must notice that it lost its lease.
 	neitherTold := older.confirmed() != "" && !older.warnedOfLoss() && newer.confirmed() != ""
 	unnoticed := neitherTold && newer.job.start < until && k.spoiled[newer.n]
 	for _, w := range k.windows {
@@ -187,14 +198,14 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 			return w.fault
 		}
 	}
-	margin := min(max(older.ttl/20, 20*time.Millisecond), time.Second) // see docs/design.md
+	margin := min(max(older.ttl/20, 20*time.Millisecond), time.Second) // as in holder.Timing
 	if late := k.lateAround(newer.job.start); late > margin && until-newer.job.start <= 2*late {
 		return "the machine was late"
 	}
 	return ""
 }
 
-// lateAround is how late the machine was at most within a second.
+// longestStallAround returns the machine's longest stall within one second of at.
 func (k *checker) lateAround(at time.Duration) (most time.Duration) {
 	for _, d := range k.late {
 		if d.at >= at-time.Second && d.at-d.by <= at+time.Second {
@@ -204,8 +215,9 @@ func (k *checker) lateAround(at time.Duration) (most time.Duration) {
 	return most
 }
 
-// tokens rise from grant to grant, and so, as nobody overlaps, from start to start. A run whose lease the store forgot may begin its job
-// only after that of a later grant.
+// checkTokens checks that tokens increase in the order in which the jobs started, which is normally
+// the order of the grants. The exemptions for overlaps apply here too, because a run whose lease
+// the store has lost can start its job after the job of a later grant.
 func (k *checker) tokens(rs []*run) {
 	slices.SortFunc(rs, func(a, b *run) int { return cmp.Compare(a.job.start, b.job.start) })
 	most := rs[0]
@@ -218,7 +230,8 @@ func (k *checker) tokens(rs []*run) {
 	}
 }
 
-// updates: each job adds one to a counter, so what is written rises, unless two did it at once.
+// checkUpdates checks for lost updates. Each job increments a shared counter, so the written values
+// must increase unless two jobs overlapped.
 func (k *checker) updates(rs []*run) {
 	rs = slices.DeleteFunc(slices.Clone(rs), func(r *run) bool { return r.job.wrote == 0 })
 	slices.SortFunc(rs, func(a, b *run) int { return cmp.Compare(a.job.wroteAt, b.job.wroteAt) })
@@ -229,13 +242,14 @@ func (k *checker) updates(rs []*run) {
 	}
 }
 
-// repeats: no job starts after its run id has succeeded, and no standby after it has failed.
+// checkRepeats checks the runs of one run id: no job may start after a success, and no standby may
+// start after a failure.
 func (k *checker) repeats(rs []*run) {
 	for _, first := range rs {
 		for _, r := range rs {
 			switch outcome := first.confirmed(); {
 			case outcome == "" || r.job == nil || r.job.start <= first.job.start || k.forgotten(first, r):
-			case r.older.hasty && strings.Contains(first.stderr, "has run twice"): // its report came late, and says so
+			case r.older.hasty && strings.Contains(first.stderr, "has run twice"): // first's result was reported late
 			case outcome == backends.Succeeded:
 				k.wrong(ruleOnce, "it ran again", first, r)
 			case r.key == "standby" && first.act.kind != storm && !k.lostSince(first, true):

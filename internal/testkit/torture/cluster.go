@@ -9,32 +9,32 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// arena is a store to contend for, and what can go wrong with it.
+// cluster is the store under test, with the faults that can be injected into it.
 type arena struct {
 	g      *game
-	url    string // as lockrun is told
+	url    string // the backend URL that lockrun uses
 	faults []fault
-	heals  []func()               // end whatever fault is going on
-	cuts   []func() (mend func()) // together they keep everybody from the store
+	heals  []func()               // each ends any fault in progress
+	cuts   []func() (mend func()) // calling all of them makes the store unavailable
 }
 
-// fault is one thing that can go wrong with a store. do makes it happen and ends it again.
+// fault is one kind of store failure. do injects the fault and then ends it.
 type fault struct {
 	name    string
-	forgets bool // the store may lose what it had acknowledged
-	oneKey  bool // it hits only the key of the blow
+	forgets bool // the store may lose acknowledged writes
+	oneKey  bool // affects only injection.key
 	do      func(b *blow)
 }
 
-// blow is one time that a fault happens.
+// injection holds the parameters of one occurrence of a fault.
 type blow struct {
 	*rand.Rand
-	length time.Duration // of what has an end
-	key    string        // one of those that are contended for
-	wait   func()        // lets the fault last
+	length time.Duration // duration of a temporary fault
+	key    string        // one of the contended keys
+	wait   func()        // sleeps for length, or until the trial ends
 }
 
-// server is a program that can be stopped.
+// server is a server process that can be frozen, killed and restarted.
 type server interface {
 	Addr() string
 	Freeze()
@@ -44,8 +44,8 @@ type server interface {
 	Running() bool
 }
 
-// behind puts a proxy in front of each server, and lets all of them fail, one at a time. Those that keep nothing on disk forget all when
-// they are killed.
+// addProxies puts a proxy in front of each server, and adds the faults of each server and its
+// proxy. losesData indicates that killing a server can lose acknowledged writes.
 func behind[S server](a *arena, t testserver.TB, forgets bool, servers ...S) *arena {
 	t.Helper()
 	for _, s := range servers {
@@ -56,7 +56,7 @@ func behind[S server](a *arena, t testserver.TB, forgets bool, servers ...S) *ar
 	return a
 }
 
-// attack adds the faults of one of n servers and of the network in front of it.
+// addFaults adds the faults of s, which is one of n servers, and of its proxy p.
 func (a *arena) attack(p *testserver.Proxy, s server, forgets bool, n int) {
 	a.heals = append(a.heals, func() { p.Heal(); revive(s) })
 	a.cuts = append(a.cuts, func() func() {
@@ -88,7 +88,7 @@ func (a *arena) attack(p *testserver.Proxy, s server, forgets bool, n int) {
 	}
 }
 
-// outage keeps everybody from the store for a while.
+// outage makes the store unavailable to all clients for the given time.
 func (a *arena) outage(length time.Duration) {
 	for _, cut := range a.cuts {
 		mend := cut()
@@ -98,7 +98,8 @@ func (a *arena) outage(length time.Duration) {
 	time.Sleep(length)
 }
 
-// lose loses some of what passes, with its connection or without.
+// lose drops the next 1 to 10 requests or replies, depending on how. Each drop also closes the
+// connection with a probability of one half.
 func lose(b *blow, how func(string, testserver.After) func() bool) {
 	for range 1 + b.IntN(10) {
 		how("", testserver.After(b.IntN(2)))
@@ -106,7 +107,7 @@ func lose(b *blow, how func(string, testserver.After) func() bool) {
 	b.wait()
 }
 
-// revive starts a server that was killed and lets a frozen one go on.
+// revive restarts s if it was killed, and otherwise thaws it.
 func revive(s server) {
 	if s.Running() {
 		s.Thaw()

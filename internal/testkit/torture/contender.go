@@ -19,46 +19,48 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// run is one contender from its start to its end, as the harness and its job saw it. The game's lock guards it.
+// run records one lockrun invocation, as observed by the harness and the job. It is guarded by
+// trial.mu. All times are on the boot clock.
 type run struct {
 	plan
 	n      int
-	began  time.Duration // on the boot clock, before lockrun was started
-	ended  time.Duration // when it was reaped; 0: it is still there
-	gone   time.Duration // when nothing of its tree was left; 0: not yet
-	code   int           // its exit code, 128+N if signal N ended it
+	began  time.Duration // just before lockrun was started
+	ended  time.Duration // when lockrun was reaped; 0 until then
+	gone   time.Duration // when the last process of its tree exited; 0 until then
+	code   int           // exit code, or 128+N if killed by signal N
 	stderr string
-	act    act   // what was done to it
-	job    *life // nil: the job was not started
+	act    act   // the fault that was injected, if any
+	job    *life // nil if the job did not start
 
-	stopped time.Duration // when lockrun stop said that the job was gone; 0: it did not
+	stopped time.Duration // when lockrun stop reported that the job had exited, or 0
 }
 
-// act is something that was done to a run, for as long as it lasted.
+// appliedFault records a fault that was injected into a run, and when it began and ended.
 type act struct {
 	kind     string
-	from, to time.Duration // to is 0 while it lasts
+	from, to time.Duration // to is 0 while the fault lasts
 }
 
-// life is what a job told.
+// jobReport holds what a job has reported on its stdout.
 type life struct {
 	pid     int
 	token   int64
 	slot    string
 	start   time.Duration
-	seen    time.Duration // the last sign of life
-	wrote   int64         // the counter as it left it; 0: nothing
+	seen    time.Duration // time of the job's latest progress report
+	wrote   int64         // the counter value that the job wrote, or 0
 	wroteAt time.Duration
 	met     []meeting
 }
 
-// meeting is an overlap that the kernel testified to.
+// overlap records that a job found one of its claim files locked by another job.
 type meeting struct {
-	other int           // the run that was there
-	until time.Duration // when it was gone; 0: it outlived us, or is still there
+	other int           // number of the run that held the file lock
+	until time.Duration // when the file lock became free; 0 if the job never saw that
 }
 
-// contend starts one lockrun, harms it as planned and waits until nothing of it is left.
+// contend starts one lockrun, injects the planned fault, and waits until all its processes have
+// exited.
 func (g *game) contend(p plan) {
 	g.prepareFailover(&p)
 
@@ -71,7 +73,7 @@ func (g *game) contend(p plan) {
 		panic(err)
 	}
 	defer read.Close()
-	stderr, err := os.CreateTemp(g.dir, "stderr-") // a pipe would be kept open by what lingers
+	stderr, err := os.CreateTemp(g.dir, "stderr-") // leftover processes would keep a pipe open
 	if err != nil {
 		panic(err)
 	}
@@ -93,7 +95,7 @@ func (g *game) contend(p plan) {
 
 	longest := p.wait + 2*p.ttl + p.harm.length + p.harm.after + 3*g.timeout + g.slack + 30*time.Second
 	if slices.Contains(p.options, "--standby") {
-		longest += 2 * time.Minute // so long it goes on reporting its end
+		longest += 2 * time.Minute // such a run may retry its result report for this long
 	}
 
 	hung := time.AfterFunc(longest, func() {
@@ -109,7 +111,7 @@ func (g *game) contend(p plan) {
 
 	g.mu.Lock()
 	r.ended = boottime.Now()
-	if p.harm.kind == failover { // that harm lasts until the successor has ended
+	if p.harm.kind == failover { // the injection above also waited for the successor
 		r.ended = reaped
 	}
 	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
@@ -120,7 +122,7 @@ func (g *game) contend(p plan) {
 	r.stderr = string(bytes.TrimSpace(said))
 	g.mu.Unlock()
 	_ = os.Remove(stderr.Name())
-	pause(gone, killBound+g.slack) // what lives on is found by the checker
+	pause(gone, killBound+g.slack) // the checker reports any process that survives longer
 }
 
 func (g *game) program(r *run) string {
@@ -144,7 +146,9 @@ func (g *game) args(r *run) []string {
 	if r.key == severalStores {
 		args = append(args, "-b", fmt.Sprintf("sqlite://%s/host-%d.db", g.dir, r.host), "-b", g.arena.url)
 	}
-	if r.key == withFallback { // half of them name another main store, and only a record store is shared across those
+	// Half of these runs use a different main store (see below), so the fallback must also be a
+	// --record store, which is shared regardless of the main store.
+	if r.key == withFallback {
 		fallback := "sqlite://" + g.dir + "/fallback.db"
 		args = append(args, "--on-unavailable", "fallback", "--fallback", fallback, "--record", fallback)
 	}
@@ -165,13 +169,15 @@ func (g *game) args(r *run) []string {
 	return append(args, g.job, fmt.Sprint(r.n), r.work.String(), r.mode, fmt.Sprint(r.slots))
 }
 
-// environ is what all contenders get: the store, and nothing that the caller's environment says to lockrun.
+// environ returns the environment for lockrun, which selects the store under test and omits the
+// caller's lockrun settings.
 func (g *game) environ() []string {
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "LOCKRUN_") || strings.HasPrefix(kv, "XDG_") })
 	return append(env, "LOCKRUN_BACKEND="+g.arena.url, "XDG_CONFIG_HOME="+g.dir, "LOCKRUN_HISTORY_KEEP=100000")
 }
 
-// listen reads what a job prints until its whole tree is gone. began receives the job's process id, once.
+// readReports reads a job's reports until all processes of the run have exited. It sends the job's
+// pid to began when the job starts.
 func (g *game) listen(r *run, from io.Reader, began chan<- int) {
 	for lines := bufio.NewScanner(from); lines.Scan(); {
 		g.mu.Lock()
@@ -186,7 +192,8 @@ func (g *game) listen(r *run, from io.Reader, began chan<- int) {
 	r.gone = boottime.Now()
 }
 
-// hear takes in one line, see the folder job. It reports whether that was the first.
+// parseLine records one line of the job's output, and reports whether it was the start line. The
+// format is described in job/main.go.
 func (r *run) hear(line string) (first bool) {
 	kind, rest, _ := strings.Cut(line, " ")
 	if kind == "S" {
@@ -219,7 +226,8 @@ func (r *run) hear(line string) (first bool) {
 	return false
 }
 
-// harm does to a run what was planned, once its job has begun. A storm does not wait for that.
+// injectRunFault injects r's planned fault. It waits for the job to start, except for a signal
+// storm.
 func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan struct{}) {
 	h := r.plan.harm
 	if h.kind == "" {
@@ -229,7 +237,7 @@ func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan 
 	if h.kind != storm {
 		select {
 		case pid := <-began:
-			job, _ = os.FindProcess(pid) // a pidfd: it means this process, whatever becomes of the number
+			job, _ = os.FindProcess(pid) // uses a pidfd, so pid reuse is harmless
 		case <-ended:
 			return
 		}
@@ -250,8 +258,8 @@ func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan 
 		strike(h, ended, lockrun, job)
 	case killGuard:
 		strike(h, ended, g.guards(lockrun.Pid)...)
-	case freezeTree: // as a paused container is: nobody is left who could do anything
-		_ = lockrun.Signal(syscall.SIGSTOP) // so that it starts nothing more
+	case freezeTree: // like a paused container: no process can kill the job
+		_ = lockrun.Signal(syscall.SIGSTOP) // first, so that it starts no more helpers
 		strike(h, ended, append(g.guards(lockrun.Pid), lockrun, job)...)
 	case failover:
 		g.failOver(r, lockrun)
@@ -271,7 +279,7 @@ func (g *game) harm(r *run, lockrun *os.Process, began <-chan int, ended <-chan 
 }
 
 func (g *game) askToStop(r *run) {
-	if r.job.token == 0 { // it has fallen back
+	if r.job.token == 0 { // the run is using the fallback store
 		return
 	}
 
@@ -282,7 +290,8 @@ func (g *game) askToStop(r *run) {
 	}
 }
 
-// strike kills processes, or stops them for a while. Those that are gone need nothing.
+// killOrFreeze kills the processes or suspends them temporarily, depending on the kind of fault. It
+// ignores errors, because a process may already have exited.
 func strike(h harm, ended <-chan struct{}, all ...*os.Process) {
 	if strings.HasPrefix(h.kind, "kill") {
 		for _, p := range all {
@@ -299,7 +308,7 @@ func strike(h harm, ended <-chan struct{}, all ...*os.Process) {
 	}
 }
 
-// guards are the children of a lockrun that execute it as well.
+// guards returns those children of the given lockrun process that are running a lockrun binary.
 func (g *game) guards(of int) (all []*os.Process) {
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", of))
 	for _, list := range lists {

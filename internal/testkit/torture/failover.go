@@ -11,24 +11,24 @@ import (
 	"time"
 )
 
-// In a failover, a lockrun is killed while a second run waits for its key. The TTL is too long to wait for, so only the guard
-// can let the second start.
+// In a failover, lockrun is killed while a second run waits for the same key. The wait is much
+// shorter than the TTL, so the second job can start only if the guard releases the lease.
 
 const (
-	failover = "failover" // the kind of harm, and the beginning of each such key
+	failover = "failover" // the kind of fault, and the prefix of its keys
 
 	failoverTTL  = time.Minute
 	failoverWait = 8 * time.Second
 )
 
-// The settings in which a guard has to find the lease.
+// The configurations in which the guard must find and release the lease.
 const (
 	oneStore       = "one store"
 	ownStoreFirst  = "several stores"
 	asFallback     = "the store is the fallback"
 	silentFallback = "a store is down"
 	changedConfig  = "the config has changed"
-	besideStray    = "a stray lives on" // the job kills lockrun itself, and the guard has to wait
+	besideStray    = "a stray lives on" // the job kills lockrun; the guard must wait for an escaped process
 )
 
 // newFailover returns the plan of the run that is killed.
@@ -42,7 +42,7 @@ func newFailover(worker, n int, r *rand.Rand) plan {
 	}
 }
 
-// prepareFailover makes what the setting needs.
+// prepareFailover sets the options, and creates the files, that p.setting requires.
 func (g *game) prepareFailover(p *plan) {
 	switch own := "sqlite://" + filepath.Join(g.dir, p.key+".db"); p.setting {
 	case ownStoreFirst:
@@ -67,7 +67,8 @@ func (g *game) configure(key, url string) string {
 	return path
 }
 
-// listenSilently returns a store that takes connections and never answers.
+// listenSilently returns a listener that simulates an unresponsive store: connections succeed, but
+// get no response.
 func (g *game) listenSilently() net.Listener {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -78,7 +79,8 @@ func (g *game) listenSilently() net.Listener {
 	return l
 }
 
-// failOver kills a run, and returns when its successor has ended.
+// failOver kills r's lockrun while a successor waits for the key, and returns when the successor
+// has exited.
 func (g *game) failOver(r *run, lockrun *os.Process) {
 	next := plan{key: r.key, host: r.host, options: r.options, follows: r.n,
 		slots: 1, ttl: failoverTTL, wait: failoverWait, mode: "plain", work: 20 * time.Millisecond}
@@ -94,7 +96,9 @@ func (g *game) failOver(r *run, lockrun *os.Process) {
 	g.contend(next)
 }
 
-// succession judges a run that has waited for a killed one.
+// checkFailover reports a successor that was skipped after its predecessor was killed. A concurrent
+// store fault or another run's stray process excuses the skip, because either can prevent the guard
+// from releasing the lease.
 func (k *checker) succession(next *run) {
 	killed := &k.runs[next.follows-1]
 	if next.code != 75 || killed.code != 137 {

@@ -10,16 +10,18 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// shown is a record as lockrun history has printed it.
+// historyRecord is a record that lockrun history printed, with the time at which that command was
+// started.
 type shown struct {
 	backends.Record
 	askedAt time.Duration
 }
 
-// holder is the name under which the history knows a run.
+// holder returns the --holder name that identifies r in the history.
 func (r *run) holder() string { return fmt.Sprint("run-", r.n) }
 
-// confirmed returns the outcome of a job whose release the store has confirmed, or "".
+// confirmed returns the job's outcome if the store confirmed the release of its lease, and ""
+// otherwise.
 func (r *run) confirmed() backends.Outcome {
 	gaveUp := func(line string) bool {
 		return strings.Contains(line, "cannot release") && !stillReporting(line)
@@ -31,13 +33,15 @@ func (r *run) confirmed() backends.Outcome {
 	return map[int]backends.Outcome{0: backends.Succeeded, jobFailure: backends.Failed, 80: backends.Stopped, 124: backends.TimedOut}[r.code]
 }
 
-// warnedOfLoss reports whether lockrun has said that the job outlived its lease. The exit code is the job's own then.
+// warnedOfLoss reports whether lockrun warned that the job outlived its lease. The exit code does
+// not show this, because lockrun then returns the job's own code.
 func (r *run) warnedOfLoss() bool { return strings.Contains(r.stderr, "its lease was gone by then") }
 
-// reportedLate reports whether a run's lease may have been over before the store heard of its end.
+// reportedLate reports whether r's lease may have expired before the store received its result.
 //
-// A job that ends in time has more than a quarter of its lease left. If the release then takes longer than that, but arrives
-// within the timeout, lockrun has nothing to say.
+// A job that exits in time has more than a quarter of its lease left. If the release takes longer
+// than that but completes within the request timeout, lockrun prints no warning, so the timing must
+// be checked too.
 func (r *run) reportedLate() bool {
 	saidSo := r.warnedOfLoss() || stillReporting(r.stderr)
 	slowRelease := r.job != nil && r.ended-r.job.seen > r.ttl/4
@@ -45,7 +49,7 @@ func (r *run) reportedLate() bool {
 	return saidSo || slowRelease
 }
 
-// compareHistory holds what lockrun history has said against what the jobs really did.
+// compareHistory compares the output of lockrun history with what the jobs actually did.
 func (k *checker) compareHistory() {
 	records := map[string][]shown{}
 	for _, record := range k.history {
@@ -80,7 +84,8 @@ func (k *checker) compareRecords(r *run, records []shown) {
 	}
 }
 
-// lostSince reports whether the store may have lost what a run has written. With cleaning, an operator's commands count too.
+// lostSince reports whether a fault may have made the store lose r's writes. If cleaning is true,
+// forget and prune count as such faults.
 func (k *checker) lostSince(r *run, cleaning bool) bool {
 	return slices.ContainsFunc(k.windows, func(w window) bool {
 		return (w.forgets || cleaning && w.dropsHistory) && w.hits(r.key) && r.began <= cmp.Or(w.to, k.now)+k.slack

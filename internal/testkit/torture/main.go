@@ -1,17 +1,20 @@
-// Command torture attacks lockrun on real stores, and proves by what its jobs saw that no promise was broken.
+// Command torture runs lockrun against real stores while injecting faults, and checks from the
+// jobs' own observations that no guarantee was violated.
 //
-//	go run ./internal/testkit/torture                                  # every store, 5,000 grants each; some minutes for each of them
-//	go run ./internal/testkit/torture -on sqlite,redis -grants 500     # short
-//	go run ./internal/testkit/torture -on mariadb -seed 7              # the schedule of an earlier run again
-//	go run ./internal/testkit/torture -mixed                           # beside hosts that run earlier releases
-//	go run ./internal/testkit/torture -mutants                         # broken lockruns, each of which has to be found out
+//	go run ./internal/testkit/torture                               # every store, 5,000 grants each
+//	go run ./internal/testkit/torture -on sqlite,redis -grants 500  # a short test
+//	go run ./internal/testkit/torture -on mariadb -seed 7           # repeat an earlier schedule
+//	go run ./internal/testkit/torture -mixed                        # include earlier releases
+//	go run ./internal/testkit/torture -mutants                      # check that bugs are detected
 //
-// Contenders are real lockrun processes. The jobs that they guard claim a file lock that the kernel gives to one at a time, write
-// a counter in a way that loses updates if two do it at once, and print their tokens. Meanwhile the processes are killed, stopped
-// and frozen, and the stores lose connections, replies, time and data. The clocks of the contenders are hours apart.
-// An operator stops jobs, forgets keys and prunes them. check.go and history.go have the rules for the verdict.
+// Each store takes several minutes. Real lockrun processes compete for keys. Their jobs take a
+// kernel file lock to detect overlaps, increment a counter non-atomically to detect lost updates,
+// and print their fencing tokens. Meanwhile, the harness kills and freezes processes, cuts
+// connections, drops and delays replies, and deletes data. The simulated hosts' clocks are hours
+// apart, and a simulated operator runs stop, forget and prune. The rules are in check.go and
+// history.go.
 //
-// The exit code is 0 if nothing was found, 1 if something was, and 2 if the attack itself failed.
+// The exit code is 0 if no violation was found, 1 if one was, and 2 if the harness itself failed.
 package main
 
 import (
@@ -27,7 +30,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// options are the command line.
+// options holds the command-line options.
 type options struct {
 	config
 	builder
@@ -99,7 +102,7 @@ func (o *options) run() (code int, err error) {
 	return code, nil
 }
 
-// perform plays one game outside a test.
+// runStandalone runs one trial outside of go test.
 func perform(game func(testserver.TB) *report) (r *report, err error) {
 	err = testserver.Run(func(t testserver.TB) { r = game(t) })
 	return r, err

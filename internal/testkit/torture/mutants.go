@@ -14,22 +14,23 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// mutant is a lockrun with one safety rule taken out. It is made by an overlay over the source files, so that the product
-// holds nothing of it. If the text to replace is not found exactly once, the mutant is out of date, which is an error.
+// mutant is a build of lockrun with one safety rule removed. It is built with an overlay, so the
+// product's source contains no hooks for it. The text that an edit replaces must occur exactly
+// once; otherwise the mutant is out of date, which is an error.
 type mutant struct {
 	name  string
-	store string // where it is tortured
-	fault string // the only faults of the store that it needs; "none": none
-	key   string // the only one that it needs; "": all
+	store string // the store to test it on
+	fault string // value for -fault; "none" matches no store fault
+	key   string // value for -key; "" uses all keys
 	edits []edit
-	rules []string // of which one has to be found broken
+	rules []string // the mutant is detected if any of these is violated
 
-	leisure time.Duration // of the operator, if it matters
+	leisure time.Duration // overrides config.operatorDelay if nonzero
 }
 
 type edit struct{ file, from, to string }
 
-// findMutants builds and tortures each, and fails if one is not found out.
+// testMutants builds and tests each selected mutant. code is 1 if any of them goes undetected.
 func (o *options) findMutants() (code int, err error) {
 	for _, m := range mutants {
 		if !strings.Contains(m.name, o.mutant) || o.on != "" && !strings.Contains(o.on, m.store) {
@@ -46,7 +47,7 @@ func (o *options) findMutants() (code int, err error) {
 
 var errFound = errors.New("found out")
 
-// play builds a mutant and tortures it until it is found out.
+// runTrial builds the mutant, and tests it until it is detected or the trial reaches a limit.
 func (m *mutant) play(t testserver.TB, c config, b builder) *report {
 	dir, err := os.MkdirTemp(b.dir, "mutant-")
 	if err != nil {
@@ -61,14 +62,14 @@ func (m *mutant) play(t testserver.TB, c config, b builder) *report {
 		t.Fatalf("%v", err)
 	}
 	c.only, c.harmed, c.rules, c.crowded, c.atMost = m.fault, 50, m.rules, m.rules[0] == ruleOverlap, 4*time.Minute
-	c.timeout = 700 * time.Millisecond // so that faults are noticed that do not last
+	c.timeout = 700 * time.Millisecond // short, so that brief faults cause errors
 	c.key, c.failovers = m.key, 0
 	c.leisure = cmp.Or(m.leisure, c.leisure)
 	i := slices.IndexFunc(stores, func(s store) bool { return s.name == m.store })
 	return play(t, c, stores[i])
 }
 
-// found returns nil if a mutant was found out, by one of its rules.
+// checkDetected returns nil if r contains a violation of one of the mutant's rules.
 func (m *mutant) found(r *report) error {
 	if r == nil || !slices.ContainsFunc(r.violations, func(v violation) bool { return slices.Contains(m.rules, v.rule) }) {
 		return fmt.Errorf("NOT FOUND OUT: %v", r)
@@ -76,7 +77,8 @@ func (m *mutant) found(r *report) error {
 	return nil
 }
 
-// overlay writes the changed files, and the list that go build wants.
+// overlay writes the mutated source files to dir, and returns the path of a file for go build's
+// -overlay flag.
 func (m *mutant) overlay(source, dir string) (string, error) {
 	source, err := filepath.Abs(source)
 	if err != nil {

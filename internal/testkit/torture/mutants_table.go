@@ -2,7 +2,7 @@ package main
 
 import "time"
 
-// mutants are the mistakes that a lock of this kind is known for.
+// mutants lists typical bugs of a distributed lock.
 var mutants = []mutant{
 	{name: "no deadline", store: "sqlite", fault: "none", rules: []string{ruleOverlap}, edits: []edit{
 		{"heartbeat.go", `h.deadline.Set(d.Stop, d.Kill)`, ``},

@@ -13,7 +13,9 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// operate does what an operator may do at any time, also during a fault. None of it excuses an overlap or a falling token.
+// operate runs random operator commands until the trial ends, even during faults. One command in
+// six is forget, one is prune, and the rest read the history. None of them excuses an overlap or a
+// decreasing token.
 func (g *game) operate(r *rand.Rand) {
 	for g.rest(between(r, 0, g.leisure)) {
 		key := g.someKey(r)
@@ -24,12 +26,13 @@ func (g *game) operate(r *rand.Rand) {
 		case 1:
 			g.during(window{fault: "prune", key: key, dropsHistory: true}, func() { g.order("prune", "--idle", "1ms", "--prefix", key) })
 		default:
-			g.readHistory(key, "-n", "10") // a wrong answer may not last
+			g.readHistory(key, "-n", "10") // read often, because a wrong record may be transient
 		}
 	}
 }
 
-// order runs a command that may be refused, or meet a fault.
+// runCommand runs a lockrun subcommand. It tolerates a refusal (exit code 1) and an unavailable
+// store (69), and reports any other failure as a violation.
 func (g *game) order(args ...string) (stdout []byte, ok bool) {
 	cmd := g.command(append(args, "--backend-timeout", g.timeout.String())...)
 	stdout, err := cmd.Output()
@@ -40,7 +43,8 @@ func (g *game) order(args ...string) (stdout []byte, ok bool) {
 	return stdout, err == nil
 }
 
-// readHistory keeps what lockrun history says for the checker, and reports whether it has answered.
+// readHistory saves the output of lockrun history for the checker, and reports whether the command
+// succeeded.
 func (g *game) readHistory(args ...string) bool {
 	askedAt := boottime.Now()
 	out, ok := g.order(append([]string{"history", "--json"}, args...)...)
@@ -58,7 +62,7 @@ func (g *game) readHistory(args ...string) bool {
 	return ok
 }
 
-// commonFaults are those that need to know nothing about the store.
+// commonFaults returns the faults that do not depend on the kind of store.
 func (g *game) commonFaults(open backends.OpenFunc) []fault {
 	faults := []fault{{name: "one entry deleted", forgets: true, oneKey: true, do: func(b *blow) { g.deleteEntry(open, b) }}}
 	if len(g.arena.cuts) > 0 {
@@ -68,7 +72,8 @@ func (g *game) commonFaults(open backends.OpenFunc) []fault {
 	return faults
 }
 
-// deleteEntry deletes the document of a key, or a place in its queue, behind lockrun's back. It may fail like any request.
+// deleteEntry deletes a key's document, or one of its queue entries, directly in the store. It
+// ignores failed requests.
 func (g *game) deleteEntry(open backends.OpenFunc, b *blow) {
 	u, err := backends.ParseURL(g.arena.url)
 	if err != nil {
@@ -88,7 +93,8 @@ func (g *game) deleteEntry(open backends.OpenFunc, b *blow) {
 	_ = store.Delete(ctx, names[b.IntN(len(names))])
 }
 
-// releaseIntoOutage lets a job succeed while the store is down, and then asks for its run id again.
+// releaseIntoOutage lets a job succeed while the store is down, and then starts another run with
+// the same run id.
 func (g *game) releaseIntoOutage(b *blow) {
 	p := plan{key: fmt.Sprint("outage-", b.Uint64()), runID: "once", slots: 1, ttl: 2 * time.Minute, mode: "plain", work: 300 * time.Millisecond}
 	again := p

@@ -8,37 +8,38 @@ import (
 	"time"
 )
 
-// plan is everything about one run that is decided beforehand, from the seed, the worker and the number of the run alone.
-// So the same seed asks for the same again, whatever the machine does meanwhile.
+// plan holds the parameters of one run. They depend only on the seed, the worker and the run's
+// number, so the same seed produces the same plans regardless of timing.
 type plan struct {
 	host    int
 	older   release
 	options []string
 	key     string
-	with    []string // further keys
+	with    []string // additional keys
 	slots   int
 	runID   string
 	ttl     time.Duration
 	wait    time.Duration
-	timeout time.Duration // of the job; 0: none
+	timeout time.Duration // --timeout; 0 for none
 	work    time.Duration
-	clock   time.Duration // how far the clock of its host is off
-	mode    string        // of the job
+	clock   time.Duration // offset of the host's clock
+	mode    string        // the job's MODE argument; see job/main.go
 	harm    harm
-	setting string // of a failover
-	follows int    // the run whose successor it is in a failover
+	setting string // the configuration of a failover run
+	follows int    // in a failover's successor, the number of the killed run
 
 	liveOutput bool
 }
 
-// harm is what is done to one run.
+// runFault is a fault to inject into one run.
 type harm struct {
-	kind   string        // "" for nothing
-	after  time.Duration // since the beginning of the job
-	length time.Duration // of what has an end
+	kind   string        // "" for none
+	after  time.Duration // delay after the job starts
+	length time.Duration // duration of a temporary fault
 }
 
-// harms are what can be done to a run, with how often in a hundred harmed runs.
+// runFaultWeights gives each kind's percentage of the runs that get a fault. The weights must add
+// up to 100.
 var harms = map[string]int{
 	killRun: 14, stopRun: 18, killJob: 10, stopJob: 6, killBoth: 10, stopBoth: 10, freezeTree: 8, storm: 10, killGuard: 6, askToStop: 8,
 }
@@ -58,8 +59,8 @@ const (
 	outageAtRelease = "outage at a release"
 )
 
-// shared are the keys that runs contend for. The rest is lonely: each is asked for by one run only, so that whoever is
-// told that somebody else holds it has been told a lie.
+// shared lists the keys that runs compete for. Their shares add up to 94%. Each remaining run gets
+// a "lonely" key that no other run requests, so skipping that run is always a bug.
 var shared = []sharedKey{
 	{key: "hot-a", slots: 1, share: 10},
 	{key: "hot-b", slots: 1, share: 10},
@@ -77,29 +78,32 @@ var shared = []sharedKey{
 type sharedKey struct {
 	key    string
 	slots  int
-	share  int // of a hundred runs
+	share  int // percentage of runs that use the key
 	runIDs bool
-	fleet  bool // a basic release does not keep its promise
+	fleet  bool // needs the features of releases.Release.Fleet
 }
 
-// severalStores is the key for which each host names a store of its own first.
+// severalStores is the key whose runs use two stores: a SQLite file per host, and then the store
+// under test.
 const severalStores = "several-stores"
 
-// overlappingSets stands for four keys, of which each run names one to three, in any order. An earlier release names one.
+// overlappingSets stands for the four keysOfSets, of which each run requests one to three in random
+// order. An earlier release requests only one.
 const overlappingSets = "overlapping-sets"
 
 var keysOfSets = []string{overlappingSets, "set-b", "set-c", "set-d"}
 
-// withFallback is the key whose runs are all on one host. Half of them cannot reach the store.
+// withFallback is the key whose runs share a SQLite fallback, as if they were all on one host. Half
+// of them cannot reach their main store.
 const withFallback = "with-fallback"
 
-// jobFailure is the exit code of a job in the mode failing.
+// jobFailure is the job's exit code in the "failing" mode.
 const jobFailure = 3
 
-// perID is how many runs of each worker ask for the same run id.
+// perID is the number of consecutive runs of a worker that map to the same run id.
 const perID = 4
 
-// newPlan decides about run n of a worker.
+// newPlan generates the plan for a worker's nth run.
 func (c *config) newPlan(worker, n int) plan {
 	r := rand.New(rand.NewPCG(c.seed, uint64(worker+1)<<32|uint64(n)))
 	if c.key == failover || c.key == "" && r.IntN(100) < c.failovers {
@@ -109,26 +113,33 @@ func (c *config) newPlan(worker, n int) plan {
 	p := plan{key: fmt.Sprintf("lonely-%d-%d", worker, n), slots: 1, ttl: c.ttls[r.IntN(len(c.ttls))], mode: "plain"}
 	p.clock = time.Duration(worker%3-1) * c.skew
 	p.host = worker
-	if len(c.older) > 0 && worker%3 == 1 { // those whose clock is right, which is all that a release can have
+	// Only the hosts without clock skew run earlier releases, because those are built without the
+	// WRONG_CLOCK overlay.
+	if len(c.older) > 0 && worker%3 == 1 {
 		p.older = c.older[n%len(c.older)]
 	}
 	if key, ok := c.pickKey(r); ok {
 		p.contendFor(key, n, r)
 	}
 
+	// Two runs in three wait for a held key; the others skip their job.
 	if r.IntN(3) > 0 {
 		p.wait = between(r, 50*time.Millisecond, 3*time.Second)
 	}
+	// Most jobs are short. One in six lasts up to two TTLs, so that it may need renewals.
 	p.work = between(r, 0, 40*time.Millisecond)
 	if r.IntN(6) == 0 {
 		p.work = between(r, 0, 2*p.ttl)
 	}
-	if c.crowded { // somebody is to be there when another comes back late
+	// Make jobs and waits longer, so that another run is likely to hold the key when a delayed run
+	// resumes.
+	if c.crowded {
 		p.work, p.wait = max(p.work, between(r, 0, p.ttl)), max(p.wait, p.ttl)
 	}
-	if r.IntN(30) == 0 {
+	if r.IntN(30) == 0 { // this job exceeds its --timeout
 		p.timeout, p.work = between(r, 10*time.Millisecond, 100*time.Millisecond), 20*time.Second
 	}
+	// 5% of the jobs ignore SIGTERM, 5% leave a process behind, and 15% fail.
 	switch r.IntN(20) {
 	case 0:
 		p.mode = "stubborn"
@@ -148,11 +159,12 @@ func (c *config) newPlan(worker, n int) plan {
 	return p
 }
 
-// pickKey returns false for a lonely run.
+// pickKey picks a shared key according to the shares, or returns false if the run should use a
+// lonely key.
 func (c *config) pickKey(r *rand.Rand) (sharedKey, bool) {
 	at := r.IntN(100)
 	if c.crowded {
-		at /= 2
+		at /= 2 // only the keys that make up the first 50%
 	}
 
 	for _, s := range shared {
@@ -201,10 +213,11 @@ func (p *plan) pickSet(r *rand.Rand) {
 	}
 }
 
-// isHitBy reports whether a fault has hit any of the run's keys.
+// isHitBy reports whether w affects any of the run's keys.
 func (p *plan) isHitBy(w window) bool { return w.hits(p.key) || slices.ContainsFunc(p.with, w.hits) }
 
 func (p *plan) beHarmed(r *rand.Rand) {
+	// A freeze lasts between 0.1 and 2.5 TTLs, so some leases survive it and others expire.
 	at := r.IntN(100)
 	for _, kind := range sorted(harms) {
 		if at -= harms[kind]; at < 0 {
@@ -212,10 +225,11 @@ func (p *plan) beHarmed(r *rand.Rand) {
 			break
 		}
 	}
+	// Half of the faults occur within 20 ms of the job's start, and the rest within one TTL.
 	if r.IntN(2) == 0 {
 		p.harm.after = between(r, 0, p.ttl)
 	}
-	p.work = max(p.work, p.harm.after+p.ttl/4) // or it is over by then
+	p.work = max(p.work, p.harm.after+p.ttl/4) // the job must outlast the injection
 	if kind := p.harm.kind; kind == stopRun || kind == stopBoth || kind == freezeTree {
 		p.work = max(p.work, p.harm.after+p.harm.length)
 	}
@@ -224,7 +238,7 @@ func (p *plan) beHarmed(r *rand.Rand) {
 	}
 }
 
-// between is a duration of at least from and less than to.
+// between returns a random duration in [from, to).
 func between(r *rand.Rand, from, to time.Duration) time.Duration {
 	return from + time.Duration(r.Int64N(int64(max(to-from, 1))))
 }

@@ -30,7 +30,8 @@ type store struct {
 	build func(t testserver.TB, g *game) *arena
 }
 
-// stores are the backends that can be tortured. The function starts what is needed, or skips.
+// stores lists the stores that can be tested. Each build function starts the servers, or skips the
+// trial if they are not installed.
 var stores = []store{
 	{"sqlite", sqlite.Open, sqliteArena},
 	{"redis", redis.Open, func(t testserver.TB, g *game) *arena {
@@ -54,10 +55,11 @@ var stores = []store{
 	{"kafka", kafka.Open, kafkaArena},
 	{"zookeeper", zookeeper.Open, func(t testserver.TB, g *game) *arena {
 		e := testserver.StartEnsemble(t, voters, testserver.ZooKeeperConfig{})
-		// A server that crashes while it follows a new leader may lose what was committed: ZOOKEEPER-4646.
+		// A server that crashes while it follows a new leader can lose committed writes
+		// (ZOOKEEPER-4646).
 		a := behind(&arena{url: e.URL("/torture")}, t, true, e.Servers...)
 		a.faults = append(a.faults, fault{name: "one node deleted", forgets: true, oneKey: true, do: func(b *blow) {
-			_ = e.Servers[0].DeleteAll("/torture/k/" + b.key) // it fails if the key is written meanwhile
+			_ = e.Servers[0].DeleteAll("/torture/k/" + b.key) // fails if the key is written concurrently
 		}})
 		return a
 	}},
@@ -76,16 +78,16 @@ var stores = []store{
 	{"dynamodb", dynamo.Open, cloudArena("dynamodb://torture?endpoint=http://$ADDR")},
 	{"kubernetes", kubernetes.Open, kubernetesArena},
 	{"nats", nats.Open, func(t testserver.TB, g *game) *arena {
-		g.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // a cluster needs up to nine seconds to find a new leader
+		g.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // an election takes up to 9 s
 		servers := testserver.StartNATSCluster(t, voters)
 		return behind(&arena{url: "nats://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
 }
 
-// voters is how many servers a store has that decides by majority.
+// voters is the number of servers in a store that uses majority voting.
 const voters = 3
 
-// wholeSeconds makes leases longer for a store whose clock has no fractions.
+// wholeSeconds selects longer TTLs, for a store whose clock has a resolution of one second.
 func (g *game) wholeSeconds() { g.ttls = []time.Duration{5 * time.Second, 8 * time.Second} }
 
 func addrs[S server](servers []S) string {
@@ -96,7 +98,7 @@ func addrs[S server](servers []S) string {
 	return strings.Join(all, ",")
 }
 
-// cloudArena is the stand-in for a service of a cloud.
+// cloudEmulator returns a build function that starts the emulator for url's scheme.
 func cloudArena(url string) func(t testserver.TB, g *game) *arena {
 	return func(t testserver.TB, g *game) *arena {
 		g.wholeSeconds()
@@ -110,7 +112,9 @@ func cloudArena(url string) func(t testserver.TB, g *game) *arena {
 }
 
 func kafkaArena(t testserver.TB, g *game) *arena {
-	c := testserver.StartKafkaCluster(t, voters, testserver.KafkaConfig{Proxied: true}) // clients are sent on to its proxies
+	// Clients connect to the addresses that the brokers advertise, so the brokers must advertise
+	// their proxies.
+	c := testserver.StartKafkaCluster(t, voters, testserver.KafkaConfig{Proxied: true})
 	a := &arena{url: c.URL("torture")}
 	for _, b := range c.Nodes {
 		a.attack(b.Proxy, b, false, len(c.Nodes))
@@ -129,8 +133,8 @@ func kubernetesArena(t testserver.TB, g *game) *arena {
 	return a
 }
 
-// masters are the faults of Redis servers that replace each other. What a failover loses is what a master acknowledges before its
-// replicas have it.
+// masterFaults returns the faults of replicated Redis. A failover loses the writes that the master
+// has acknowledged but not yet replicated.
 func masters(master func(key string) *testserver.Redis, failover func(key string), replaced func(key string, old *testserver.Redis)) []fault {
 	return []fault{
 		{name: "failover", forgets: true, do: func(b *blow) { failover(b.key) }},
@@ -162,7 +166,7 @@ func clusterArena(t testserver.TB, g *game) *arena {
 }
 
 func sqliteArena(t testserver.TB, g *game) *arena {
-	g.skew = 0 // there is only one host
+	g.skew = 0 // all users of a SQLite file share one clock
 	db := filepath.Join(g.dir, "lockrun.db")
 	lock := func() func() { return lockStore(db) }
 
@@ -179,14 +183,14 @@ func sqliteArena(t testserver.TB, g *game) *arena {
 	}}
 }
 
-// Where SQLite keeps the lock of the one who writes, in the file beside a database in WAL mode (wal.c, WAL_WRITE_LOCK).
+// walWriteLock is the offset of SQLite's write lock in the -shm file (WAL_WRITE_LOCK in wal.c).
 const walWriteLock = 120
 
-// lockStore keeps everybody from writing, as a program with a transaction open does.
+// lockStore blocks all writers, as a program with an open write transaction would.
 func lockStore(db string) (unlock func()) {
 	f, err := os.OpenFile(db+"-shm", os.O_RDWR, 0)
 	if err != nil {
-		return func() {} // nobody has opened the store yet
+		return func() {} // the database has not been opened yet
 	}
 
 	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK, Start: walWriteLock, Len: 1})

@@ -18,77 +18,77 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// config is what a game is played with.
+// config holds the parameters of a trial.
 type config struct {
-	lockrun   string    // programs, as absolute paths
-	older     []release // which a third of the hosts run in turn
+	lockrun   string    // absolute path of the binary
+	older     []release // releases that a third of the hosts run in rotation
 	job       string
 	seed      uint64
-	grants    int           // jobs to start before the game ends
-	atMost    time.Duration // how long it may last
+	grants    int           // the trial ends after this many jobs have started
+	atMost    time.Duration // time limit of the trial
 	workers   int
 	longJobs  int // additional workers; see contendWithLongJobs
-	harmed    int // of a hundred runs
-	failovers int // likewise
+	harmed    int // percentage of runs that get a runFault
+	failovers int // percentage of runs that test a failover
 	ttls      []time.Duration
 	timeout   time.Duration // --backend-timeout
-	slack     time.Duration // what a busy machine may add to any bound
-	skew      time.Duration // a third of the hosts have a clock that is this far ahead, and a third one that is behind
-	rules     []string      // the game ends when one of them is found broken; none: it goes on
-	only      string        // faults of the store whose name holds this; "": all
-	crowded   bool          // more of the runs contend for the first few keys
-	key       string        // all runs contend for this one; "": no
-	leisure   time.Duration // the longest time between two commands of the operator
+	slack     time.Duration // added to time bounds to allow for a busy machine
+	skew      time.Duration // a third of the clocks are this far ahead, and a third behind
+	rules     []string      // if set, the trial ends once any of these is violated
+	only      string        // inject only store faults whose name contains this
+	crowded   bool          // increase contention by using fewer keys and longer jobs
+	key       string        // if set, all runs use this key
+	leisure   time.Duration // maximum delay between operator commands
 }
 
-// game is one store under torture.
+// trial is the test of one store.
 type game struct {
 	config
 	t      testserver.TB
 	arena  *arena
-	dir    string        // of the claims and counters of jobs
-	silent net.Listener  // a store that is down
-	stop   chan struct{} // closed at the end
+	dir    string        // holds the jobs' claim and counter files
+	silent net.Listener  // simulates an unresponsive store
+	stop   chan struct{} // closed when the trial ends
 
-	mu      sync.Mutex // guards all below, and the runs
+	mu      sync.Mutex // guards the fields below, and the contents of each run
 	runs    []*run
 	granted int
 	windows []window
 	late    []delay
-	done    map[string]int // to runs and to the store
-	found   []violation    // while playing
+	done    map[string]int // number of injected faults by name
+	found   []violation    // violations found outside the checker
 
-	history      []shown // all that lockrun history has shown
-	wholeHistory bool    // it includes a complete reading after the last run
+	history      []shown // every record that lockrun history has printed
+	wholeHistory bool    // history includes a complete read after the last run
 }
 
-// window is a time in which something was wrong with the store.
+// window is the period during which a store fault or an operator command was in progress.
 type window struct {
 	fault    string
-	from, to time.Duration // to is 0 while it lasts
-	forgets  bool          // the store may have forgotten what it had acknowledged
-	key      string        // the only one that it concerns; "": all
+	from, to time.Duration // to is 0 while the fault lasts
+	forgets  bool          // the store may have lost acknowledged writes
+	key      string        // the affected key; "" for all keys
 
-	dropsHistory, dropsMarks bool // an operator has asked for that
+	dropsHistory, dropsMarks bool // the operator deleted records or done-marks
 }
 
 func (w window) hits(key string) bool { return w.key == "" || w.key == key }
 
-// delay records that this machine was too busy to run what was due.
+// stall records that a timer fired late because the machine was overloaded.
 type delay struct{ at, by time.Duration }
 
-// violation is a promise that was broken.
+// violation describes a broken rule.
 type violation struct{ rule, what string }
 
-// report is what a game came to.
+// report is the result of a trial.
 type report struct {
 	seed       uint64
 	took       time.Duration
 	runs       int
 	granted    int
 	done       map[string]int
-	codes      map[string]int // how many runs had this exit code
-	excused    map[string]int // overlaps that the contract allows for, by their cause
+	codes      map[string]int // number of runs by exit code
+	excused    map[string]int // number of allowed overlaps by cause
 	violations []violation
 }
 
@@ -101,13 +101,13 @@ func (r *report) String() string {
 		}
 		text += "\n"
 	}
-	for _, v := range r.violations[:min(len(r.violations), 20)] { // there may be hundreds with one cause
+	for _, v := range r.violations[:min(len(r.violations), 20)] { // one bug can cause hundreds
 		text += fmt.Sprintf("  VIOLATED %s: %s\n", v.rule, v.what)
 	}
 	return text
 }
 
-// play tortures one store.
+// runTrial tests one store.
 func play(t testserver.TB, c config, s store) *report {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "lockrun-torture-")
@@ -129,7 +129,7 @@ func play(t testserver.TB, c config, s store) *report {
 	g.calm()
 	g.sweep()
 	k := g.judge()
-	g.mu.Lock() // somebody may have survived the sweep
+	g.mu.Lock() // a surviving process may still be sending reports
 	defer g.mu.Unlock()
 	r.took, r.runs, r.granted, r.done, r.excused = boottime.Now()-began, len(g.runs), g.granted, g.done, k.excused
 	r.violations = slices.Concat(g.found, k.found)
@@ -139,7 +139,7 @@ func play(t testserver.TB, c config, s store) *report {
 	return r
 }
 
-// attack lets workers contend and faults happen, until there have been enough grants.
+// runWorkload runs the workers and the operator, and injects store faults, until the trial ends.
 func (g *game) attack() {
 	var all sync.WaitGroup
 	for w := range g.workers {
@@ -155,7 +155,8 @@ func (g *game) attack() {
 	over := make(chan struct{})
 	all.Go(func() { g.watch(over) })
 	all.Go(func() { g.operate(rand.New(rand.NewPCG(g.seed, 1<<62))) })
-	// A server that cannot be brought to fail ends this function, and the others are not to go on without it.
+	// If injecting a fault fails, Fatalf unwinds this function, and the deferred calls stop the
+	// other goroutines.
 	defer all.Wait()
 	defer close(over)
 	for n := uint64(0); g.goesOn(); n++ {
@@ -165,10 +166,10 @@ func (g *game) attack() {
 
 func (g *game) goesOn() bool { return g.rest(0) }
 
-// rest waits, and reports whether the game goes on.
+// sleep waits for d, and returns false if the trial ends first.
 func (g *game) rest(d time.Duration) bool { return pause(g.stop, d) }
 
-// pause waits, and reports whether it did so to the end.
+// sleepUnless waits for d, and returns false if done is closed first.
 func pause(done <-chan struct{}, d time.Duration) bool {
 	select {
 	case <-done:
@@ -183,7 +184,8 @@ func pause(done <-chan struct{}, d time.Duration) bool {
 	}
 }
 
-// watch ends the game, and notes when the machine is late.
+// monitor records the machine's stalls. It ends the trial when over is closed, a limit is reached,
+// or one of config.rules is violated.
 func (g *game) watch(over <-chan struct{}) {
 	defer close(g.stop)
 	const every = 10 * time.Millisecond
@@ -207,7 +209,8 @@ func (g *game) watch(over <-chan struct{}) {
 	}
 }
 
-// fault does one thing to the store, after a while.
+// injectStoreFault waits for a random time, and then injects one random store fault. A fault lasts
+// up to twice the longest TTL, so some leases survive it and others expire.
 func (g *game) fault(r *rand.Rand) {
 	all := slices.DeleteFunc(slices.Clone(g.arena.faults), func(f fault) bool { return !strings.Contains(f.name, g.only) })
 	if !g.rest(between(r, 200*time.Millisecond, 2500*time.Millisecond)) || len(all) == 0 {
@@ -225,7 +228,7 @@ func (g *game) fault(r *rand.Rand) {
 
 func (g *game) someKey(r *rand.Rand) string { return cmp.Or(g.key, shared[r.IntN(len(shared))].key) }
 
-// during notes from when to when do was at work.
+// recordWindow calls do, and records w with the start and end times of the call.
 func (g *game) during(w window, do func()) {
 	g.mu.Lock()
 	w.from = boottime.Now()
@@ -241,7 +244,8 @@ func (g *game) during(w window, do func()) {
 	g.windows[i].to = boottime.Now()
 }
 
-// calm ends all faults, checks that each key can be had, and reads the history.
+// healAndVerify ends all faults, checks that the busiest keys can still be acquired, and reads the
+// complete history.
 func (g *game) calm() {
 	for _, heal := range g.arena.heals {
 		heal()
@@ -265,7 +269,7 @@ func (g *game) violated(rule, what string) {
 	g.found = append(g.found, violation{rule, what})
 }
 
-// ask runs one command of lockrun against the store.
+// combinedOutput runs lockrun against the store, and returns its stdout and stderr.
 func (g *game) ask(args ...string) ([]byte, error) { return g.command(args...).CombinedOutput() }
 
 func (g *game) command(args ...string) *exec.Cmd {
@@ -274,9 +278,9 @@ func (g *game) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// init creates what a store needs once. Servers that have just been started are slow.
+// init runs lockrun init, with a long timeout because newly started servers are slow.
 func (g *game) init(url string) {
-	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) { // servers may still elect a leader
+	for began := time.Now(); ; time.Sleep(200 * time.Millisecond) { // retry during a leader election
 		out, err := g.ask("init", "--backend", url, "--backend-timeout", "60s")
 		if err == nil {
 			return
@@ -287,7 +291,8 @@ func (g *game) init(url string) {
 	}
 }
 
-// sweep ends what a broken lockrun has left: jobs are in the game's folder.
+// killLeftovers kills any processes that a faulty lockrun has left behind. It recognises them by
+// their working directory.
 func (g *game) sweep() {
 	dirs, _ := filepath.Glob("/proc/[0-9]*/cwd")
 	for _, name := range dirs {

@@ -11,8 +11,9 @@ import (
 //go:embed testdata/fill.go
 var fillSource []byte
 
-// FillLayout0 writes a history with the oldest release's code, faster than its program could. The keys are job-0 and so
-// on. Each of their run ids, from 0 on, succeeds once and is refused once.
+// FillLayout0 fills a store with history by calling the oldest release's packages, which is faster
+// than running its binary. The keys are job-0, job-1 and so on. On each key, every run id from 0 to
+// runs-1 succeeds once and is refused once.
 func FillLayout0(url string, keys, runs int) error {
 	source, err := All[0].source()
 	if err != nil {

@@ -1,6 +1,8 @@
-// Package releases lists lockrun's releases, and builds them from the git history for tests and measurements.
+// Package releases lists lockrun's releases, and builds them from the git history for tests and
+// benchmarks.
 //
-// Call it from a folder of the repository. Sources and programs are kept in the user's cache folder.
+// The working directory must be inside the repository. Sources and binaries are kept in the user's
+// cache directory.
 package releases
 
 import (
@@ -16,17 +18,17 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// Release is a commit that people use.
+// Release describes a published version of lockrun and its features.
 type Release struct {
 	Version string
 	Commit  string
-	Layout  int  // of what it stores; hosts can share a store if theirs is the same
-	Fleet   bool // it has the queue, ranges of ticks, stop, --standby and crontab
-	Ledger  bool // it has the ledger of ticks, shared pauses and hosts
-	Keys    bool // it has --with, --lock-delay, --pause-after, late reports and crontab --adopt
-	Ends    bool // it counts a job that ends without its lease, warns of a second start, and has crontab --to
+	Layout  int  // storage format; releases with the same layout can share a store
+	Fleet   bool // has the queue, tick ranges, stop, --standby and crontab
+	Ledger  bool // has the tick ledger, shared pauses and hosts
+	Keys    bool // has --with, --lock-delay, --pause-after, late reports and crontab --adopt
+	Ends    bool // records jobs that end without a lease, warns of reruns, has crontab --to
 
-	systemFile string // the variable with the path of the host's config file
+	systemFile string // the Go variable that holds the path of the system config file
 }
 
 const (
@@ -34,7 +36,7 @@ const (
 	inCLI    = "github.com/lockrun/lockrun/internal/cli/config.SystemFile"
 )
 
-// All has the releases, oldest first. Add each new one here.
+// All lists the releases, oldest first. Add each new release here.
 var All = []Release{
 	{Version: "0.1.0", Commit: "73b7790", Layout: 0, systemFile: "main.systemConfig"},
 	{Version: "0.2.0", Commit: "388f6f7", Layout: 1, systemFile: inConfig},
@@ -49,12 +51,12 @@ var All = []Release{
 // Latest returns the newest release.
 func Latest() Release { return All[len(All)-1] }
 
-// Sharing returns the releases that can share a store with today's lockrun.
+// Sharing returns the releases that can share a store with the current version.
 func Sharing() []Release {
 	return slices.DeleteFunc(slices.Clone(All), func(r Release) bool { return r.Layout != Latest().Layout })
 }
 
-// Fleets returns the releases that have the features for a fleet.
+// Fleets returns the releases that have the features of [Release.Fleet].
 func Fleets() []Release {
 	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Fleet })
 }
@@ -69,22 +71,24 @@ func WithKeys() []Release {
 	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Keys })
 }
 
-// WithEnds returns the releases that count a job that ends without its lease, and have the other features of 1.2.0.
+// WithEnds returns the releases that record the result of a job that ends without its lease, and
+// have the other features of 1.2.0.
 func WithEnds() []Release {
 	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Ends })
 }
 
 // Built is a release that is ready to run.
 type Built struct {
-	Source  string // a folder with its files
-	Program string // as its own Makefile builds it, except that it does not read the host's config file
+	Source  string // the source directory
+	Program string // the binary, built by its own Makefile but ignoring the system config file
 }
 
-// programPath has a folder that changes with the way in which the programs are built. The file must be called lockrun, or the
-// lines that it converts would not be recognised.
+// programPath is the binary's path in a release's cache directory. Change the directory name
+// whenever the build method changes. The file must be named lockrun, or the crontab lines that it
+// converts would not be recognised.
 const programPath = "sandboxed/lockrun"
 
-// Built returns what Build has left in the cache.
+// Built returns the cached result of [Release.Build], or an error if there is none.
 func (r Release) Built() (Built, error) {
 	program, err := r.Cached(programPath, func(string) error {
 		return errors.New("the earlier releases are missing here: run make ci-needs")
@@ -97,7 +101,8 @@ func (r Release) Built() (Built, error) {
 	return Built{Source: source, Program: program}, err
 }
 
-// Build downloads the release's modules, and builds it. Nothing else here uses the network.
+// Build downloads the release's modules, and builds it. No other function in this package uses the
+// network.
 func (r Release) Build() error {
 	source, err := r.source()
 	if err != nil {
@@ -119,7 +124,7 @@ func (r Release) Build() error {
 	return err
 }
 
-// source returns a folder with the release's files.
+// source returns a directory with the release's source code, extracting it from git on first use.
 func (r Release) source() (string, error) {
 	return r.Cached("source", func(to string) error {
 		top, err := run("", "git", "rev-parse", "--show-toplevel")
@@ -145,7 +150,8 @@ func (r Release) source() (string, error) {
 	})
 }
 
-// Cached returns the path of a file or folder that belongs to the release. If it is missing, one process at a time calls create.
+// Cached returns the path of a file or directory in the release's cache. If the path does not
+// exist, Cached calls create, under a file lock that excludes other processes.
 func (r Release) Cached(name string, create func(path string) error) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {

@@ -1,4 +1,5 @@
-// Download installs programs that the tests need and Debian does not have. Its arguments are their names in downloads.go.
+// Download installs test dependencies that Debian does not package. Its arguments are names from
+// testserver/downloads.go.
 package main
 
 import (

@@ -1,2 +1,3 @@
-// Package seccomp lets a test start a process whose kernel refuses some system calls, as on AWS Lambda or in an emulator.
+// Package seccomp lets a test start a process in which some system calls fail, as they do on AWS
+// Lambda or in an emulator.
 package seccomp

@@ -17,26 +17,27 @@ type Refusal struct {
 }
 
 var (
-	// Prctl is refused on AWS Lambda.
+	// Prctl rejects every prctl call, as AWS Lambda does.
 	Prctl = Refusal{Call: unix.SYS_PRCTL, Errno: unix.EPERM}
 
-	// Subreaper is unknown to older versions of QEMU and gVisor.
+	// Subreaper rejects PR_SET_CHILD_SUBREAPER, as older versions of QEMU and gVisor do.
 	Subreaper = Refusal{Call: unix.SYS_PRCTL, With: map[int]uint32{0: unix.PR_SET_CHILD_SUBREAPER}, Errno: unix.EINVAL}
 
-	// DeathSignal leaves the subreaper alone.
+	// DeathSignal rejects PR_SET_PDEATHSIG, but no other prctl call.
 	DeathSignal = Refusal{Call: unix.SYS_PRCTL, With: map[int]uint32{0: unix.PR_SET_PDEATHSIG}, Errno: unix.EINVAL}
 
-	// BootClock is the clock that counts suspend.
+	// BootClock rejects CLOCK_BOOTTIME, the clock that includes time spent in suspend.
 	BootClock = Refusal{Call: unix.SYS_CLOCK_GETTIME, With: map[int]uint32{0: unix.CLOCK_BOOTTIME}, Errno: unix.EINVAL}
 
-	// FileLocks are the locks that belong to an open file. Without them, Linux is like macOS and FreeBSD.
+	// FileLocks rejects open file description (OFD) locks, to simulate macOS and FreeBSD.
 	FileLocks = []Refusal{
 		{Call: unix.SYS_FCNTL, With: map[int]uint32{1: unix.F_OFD_GETLK}, Errno: unix.EINVAL},
 		{Call: unix.SYS_FCNTL, With: map[int]uint32{1: unix.F_OFD_SETLK}, Errno: unix.EINVAL},
 	}
 )
 
-// Do calls start on a thread with a filter, which the processes that it starts inherit. The thread ends afterwards.
+// Do calls start on a dedicated thread with a seccomp filter, which child processes inherit. The
+// thread exits afterwards.
 func Do(refusals []Refusal, start func() error) error {
 	done := make(chan error)
 	go func() {
@@ -64,7 +65,8 @@ func install(code []unix.SockFilter) error {
 	return nil
 }
 
-// filter compares words of struct seccomp_data, as a little-endian machine has them.
+// filter builds a BPF program that compares 32-bit words of struct seccomp_data. It assumes a
+// little-endian machine.
 func filter(refusals []Refusal) (code []unix.SockFilter) {
 	const callOffset, argumentsOffset, argumentSize = 0, 16, 8
 

@@ -1,27 +1,29 @@
 //go:build unix
 
-// Command job is what lockrun guards under torture: it does work that any overlap spoils, and tells on stdout what it sees,
-// a line at a time, so that what it told before it was killed is known.
+// Command job is the workload of the torture test. It performs a read-modify-write that any overlap
+// corrupts, and reports its observations on stdout. Output is unbuffered, so that no report is lost
+// when the job is killed.
 //
 //	job RUN WORK MODE SLOTS
 //
-// RUN is the number by which the harness knows this run, WORK is how long it takes. SLOTS is how many it has asked for;
-// with 1 it must be alone. The modes:
+// RUN is the harness's number for this run, and WORK is the job's duration. SLOTS is the run's
+// --slots value; if it is 1, no job may run in any other slot. MODE is one of:
 //
-//	plain
+//	plain      succeeds
 //	failing    exits 3
-//	stubborn   ignores the signals that ask for an end
-//	linger     leaves a process in a session of its own that ignores them
-//	script     has such a process as an ordinary child, for as long as it works
-//	stray      starts one that has nothing of the job left but its claims, and lives for a second; then kills lockrun
+//	stubborn   ignores termination signals
+//	linger     leaves behind a process, in a new session, that ignores termination signals
+//	script     runs such a process as an ordinary child until the work is done
+//	stray      starts a process that has a new session and an empty environment, and holds
+//	           the claims for one second; then kills lockrun
 //
-// The lines, with instants in nanoseconds of the boot clock:
+// The output lines are as follows, with times in nanoseconds on the boot clock:
 //
-//	S instant pid token slot   it has begun
-//	O run                      another run, this one, is alive beside it: the kernel says so, by a lock
-//	o instant run              the other is gone
-//	B instant                  still alive
-//	W instant value            the counter as it was left
+//	S time pid token slot   the job has started
+//	O run                   an overlap: the given run holds one of this job's claims
+//	o time run              the given run has released the claim
+//	B time                  the job is still alive
+//	W time value            the job has written this value to the counter
 package main
 
 import (
@@ -74,9 +76,10 @@ func main() {
 		defer os.Exit(3)
 	}
 	if mode == "stray" {
-		time.Sleep(200 * time.Millisecond) // the successor is waiting by then
+		time.Sleep(200 * time.Millisecond) // give the successor time to start waiting
 	}
-	if mode == "linger" || mode == "script" || mode == "stray" { // this process shares the claims, and so keeps them for as long as it lives
+	// The child inherits the claim files, and so holds their locks until it exits.
+	if mode == "linger" || mode == "script" || mode == "stray" {
 		cmd := exec.Command("/proc/self/exe")
 		cmd.Stdout, cmd.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: mode != "script"}
 		if mode == "stray" {
@@ -118,23 +121,25 @@ func end(child *exec.Cmd) {
 
 func ignoreEnds() { signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) }
 
-// count adds one to a number in a file, and works between reading and writing it. So an update is lost if another does the same meanwhile.
+// count increments the number in a file, and calls work between the read and the write. An update
+// is therefore lost if two jobs overlap.
 func count(name string, work func()) {
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o644)
 	check(err)
 	var n int64
-	_, _ = fmt.Fscan(f, &n) // there is nothing at first
+	_, _ = fmt.Fscan(f, &n) // a new file is empty, which counts as 0
 	work()
 	_, err = f.WriteAt(fmt.Appendf(nil, "%-20d", n+1), 0)
 	check(err)
 	say("W", n+1)
 }
 
-// claim is a file that the kernel lets one job at a time have, together with its descendants. It is free exactly when all
-// of them are gone, however they ended, and no clock is asked.
+// claim is a file that a job locks with flock, and shares with its descendants. The kernel releases
+// the lock exactly when all of them have exited, for whatever reason, so detecting an overlap does
+// not depend on any clock.
 type claim struct {
 	*os.File
-	other string // the run that has it; "": we do
+	other string // number of the other run that holds the lock, or ""
 }
 
 func newClaim(name string) *claim {
@@ -159,7 +164,8 @@ func (c *claim) take() bool {
 	return true
 }
 
-// say writes one line with the time by one write(2), so that lines of a tree are not mixed.
+// report prints a timestamped line with a single write(2), so that lines from different processes
+// do not interleave.
 func say(kind string, args ...any) {
 	_, _ = os.Stdout.Write(fmt.Appendln(nil, append([]any{kind, int64(boottime.Now())}, args...)...))
 }

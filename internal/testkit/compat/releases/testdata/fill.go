@@ -1,4 +1,4 @@
-// Fill writes a long history with the packages of release 73b7790: fill URL KEYS RUNS
+// Fill writes a long history using the packages of release 0.1.0. Usage: fill URL KEYS RUNS
 package main
 
 import (

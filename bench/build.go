@@ -17,14 +17,14 @@ var (
 // measureBuild times the README's commands in a fresh clone with an empty build cache. The module
 // cache is shared, so downloads are not included.
 func measureBuild(b *bench) {
-	b.header("from a cold cache", "both", "the first alone", "ratio", "goal")
+	b.header("from a cold cache", "both commands", "first command only", "ratio", "goal")
 
 	b.row("the README's first command, and then its install", func(t tb) string {
 		readme, err := os.ReadFile("README.md")
 		must(t, err)
 		first, install := firstCommand.Find(readme), installLine.FindSubmatch(readme)
 		if first == nil || install == nil {
-			t.Fatalf("README.md has no first command, or no line that installs")
+			t.Fatalf("README.md has no first command, or no installation command")
 		}
 
 		dir := tempDir(t)

@@ -24,7 +24,7 @@ func (b *bench) processGoals() {
 		return cells(fmt.Sprint(n), "", "", goal("at most 1850", n <= 1850))
 	})
 
-	b.row("processor time of a 1.5 s job beside 300 idle processes, against none", func(t tb) string {
+	b.row("CPU time of a 1.5 s job with 300 idle processes on the host, against none", func(t tb) string {
 		run := timed(t, lockrunOn(t, b.lockrun, storeURL(t, "SQLite")).around("/bin/sleep", "1.5"), 1, 0)
 		alone := processorTime(t, run)
 

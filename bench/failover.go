@@ -90,7 +90,7 @@ func failOver(t tb, first, next *holding) time.Duration {
 	took := time.Since(began)
 
 	if alive(first.job) {
-		next.fail("started beside the old job")
+		next.fail("started while the old job was still running")
 	}
 	return took
 }

@@ -64,7 +64,7 @@ func (b *bench) startFleet(t tb, direct string, settle time.Duration) fleet {
 
 	for _, pid := range f.others.pids {
 		if !alive(pid) {
-			f.others.fail("did not stand by")
+			f.others.fail("exited instead of waiting as a standby")
 		}
 	}
 	return f
@@ -75,7 +75,7 @@ func (b *bench) startFleet(t tb, direct string, settle time.Duration) fleet {
 func (b *bench) standbysOnSQL(store string) {
 	var failover time.Duration
 
-	b.row(fmt.Sprintf("most connections of %d standbys to %s", b.standbys, store), func(t tb) string {
+	b.row(fmt.Sprintf("peak connections of %d standbys to %s", b.standbys, store), func(t tb) string {
 		url := storeURL(t, store)
 		f := b.startFleet(t, url, 12*time.Second)
 

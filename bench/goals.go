@@ -8,7 +8,7 @@ import (
 // measureGoals prints every case that has a performance goal, and some cases in which another tool
 // is faster.
 func measureGoals(b *bench) {
-	b.header("case", "lockrun", "the other", "ratio", "goal")
+	b.header("case", "lockrun", "baseline", "ratio", "goal")
 
 	b.failoverGoals()
 	b.etcdctlGoals()

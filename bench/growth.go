@@ -23,7 +23,7 @@ func measureGrowth(b *bench) {
 	store := &simulatedStore{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 	store.Store = memory.New(func() time.Time { return store.now })
 
-	b.header("a job a minute on three hosts", "most documents", "most bytes", "requests per tick")
+	b.header("a job a minute on three hosts", "peak documents", "peak size", "requests per tick")
 	b.row("first week", func(t tb) string { return store.simulate(t, span) })
 	b.row("in between", func(t tb) string { return store.simulate(t, ticks-2*span) })
 	b.row("last week of two years", func(t tb) string { return store.simulate(t, span) })

@@ -17,7 +17,7 @@ var largeStores = []string{"SQLite", "Redis", "PostgreSQL"}
 
 // measureManyKeys compares a run on a large store with one on a new store, and times the commands that read every key.
 func measureManyKeys(b *bench) {
-	b.header(fmt.Sprint(b.keys, " keys"), "a run, against a new store", "`status`", "`serve --group`", "most memory")
+	b.header(fmt.Sprint(b.keys, " keys"), "a run, against a new store", "`status`", "`serve --group`", "peak memory")
 
 	for _, store := range largeStores {
 		b.row(store, func(t tb) string {

@@ -25,7 +25,7 @@ const (
 // measureLiveOutput prints what --live-output costs in time and memory.
 func measureLiveOutput(b *bench) {
 	const far = 20 * time.Millisecond
-	b.header("with `--live-output`", "lockrun", "the other", "ratio", "goal")
+	b.header("with `--live-output`", "lockrun", "baseline", "ratio", "goal")
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
 		b.row("a handover on "+store+" "+over(far)+", against no option", func(t tb) string {

@@ -91,7 +91,7 @@ func main() {
 	flag.StringVar(&b.lockrun, "lockrun", "./lockrun", "the `program` to measure")
 	flag.BoolFunc("quick", "use small counts, to check that everything works", func(string) error { b.sizes = quick; return nil })
 	flag.TextVar(b.match, "match", b.match, "measure only the rows that match this `regexp`")
-	only := flag.String("only", usualParts, "the `tables` to print; there are also "+slowParts)
+	only := flag.String("only", usualParts, "the `tables` to print; also available: "+slowParts)
 	update := flag.Bool("update", false, "also write the tables into bench/results.md")
 	flag.Parse()
 

@@ -27,7 +27,7 @@ var destinations = []struct{ name, line string }{
 
 // measureOutput prints the cost of --keep-output for a job with a lot of output.
 func measureOutput(b *bench) {
-	b.header("with `--keep-output 16KB`", "lockrun", "the other", "ratio", "goal")
+	b.header("with `--keep-output 16KB`", "lockrun", "baseline", "ratio", "goal")
 
 	for _, to := range destinations {
 		b.row("1 GB into "+to.name+", against "+copyingRelease, func(t tb) string {

@@ -56,7 +56,7 @@ func etcdctl(t tb) tool {
 
 // comparePeers measures the run time and memory of each tool without contention.
 func comparePeers(b *bench) {
-	b.header("tool", "a run", "memory beside a job")
+	b.header("tool", "a run", "memory while a job runs")
 
 	for _, p := range b.peers() {
 		b.row(p.name, func(t tb) string {

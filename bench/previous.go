@@ -14,7 +14,7 @@ const worse = 1.05
 // comparePrevious measures the current build and the latest release alternately. Unlike a
 // comparison with saved figures, the ratio does not depend on the machine's speed.
 func comparePrevious(b *bench) {
-	b.header("case", "today", "release "+releases.Latest().Version, "ratio", "goal")
+	b.header("case", "current build", "release "+releases.Latest().Version, "ratio", "goal")
 
 	for _, store := range []string{"SQLite", "Redis", "PostgreSQL", "etcd"} {
 		b.againstPrevious("a run on "+store, b.runs, func(t tb, program string) sampler {
@@ -41,7 +41,7 @@ func comparePrevious(b *bench) {
 		})
 	}
 
-	b.row("memory beside a job", func(t tb) string {
+	b.row("memory while a job runs", func(t tb) string {
 		memory := func(program string) float64 { return memoryOfHolder(t, lockrunOn(t, program, storeURL(t, "Redis"))) }
 		ours, theirs := memory(b.lockrun), memory(programOf(t, releases.Latest()))
 

@@ -53,7 +53,7 @@ func idleServe(t tb) (bill string) {
 		w := httptest.NewRecorder()
 		page.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 		if w.Code != http.StatusOK || s.requests.Load() == 0 {
-			t.Fatalf("/metrics answered %d after %d requests", w.Code, s.requests.Load())
+			t.Fatalf("/metrics returned status %d after %d requests", w.Code, s.requests.Load())
 		}
 		bill = s.bill()
 	}

@@ -7,7 +7,7 @@ import (
 
 // measureTrips counts the round trips of an uncontended run.
 func measureTrips(b *bench) {
-	b.header("round trips", "first run of a key", "usual run", "the same with a pause of other keys")
+	b.header("round trips", "first run of a key", "later runs", "later runs, with other keys paused")
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
 		b.row(store, func(t tb) string {

@@ -56,7 +56,7 @@ func Run(tests func() int) (code int) {
 	err := linkPrograms()
 	defer os.RemoveAll(folder)
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "cannot make the PATH of the tests:", err)
+		fmt.Fprintln(os.Stderr, "cannot create the tests' PATH directory:", err)
 		return 1
 	}
 

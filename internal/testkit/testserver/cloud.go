@@ -101,7 +101,7 @@ func WithoutClouds(run func() int) int {
 	}
 
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
-		return nil, errors.New("tests ask no name server")
+		return nil, errors.New("DNS is disabled in tests")
 	}}
 
 	return run()

@@ -78,7 +78,7 @@ func (c *Cluster) NewMasterOf(key string, old *Redis) (master *Redis) {
 		for _, r := range c.running() {
 			says := c.masterBy(r, key)
 			if says == nil || says == old || !says.Running() || master != nil && says != master {
-				return errors.New("the nodes do not agree about a new one")
+				return errors.New("the nodes do not agree on a new master")
 			}
 			master = says
 		}

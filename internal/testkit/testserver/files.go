@@ -55,7 +55,7 @@ func newFolder(t TB) string {
 		err = os.Chmod(dir, 0o755)
 	}
 	if err != nil {
-		t.Fatalf("cannot make a folder for a server: %v", err)
+		t.Fatalf("cannot create a directory for a server: %v", err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir

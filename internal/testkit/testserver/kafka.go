@@ -106,7 +106,7 @@ func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaClust
 	}
 	run(processes...)
 	for _, b := range c.Nodes {
-		await(t, "a cluster of Kafka", func() error { return b.sees(n) })
+		await(t, "the Kafka brokers to join the cluster", func() error { return b.sees(n) })
 	}
 	return c
 }

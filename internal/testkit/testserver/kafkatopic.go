@@ -32,7 +32,7 @@ func (b *Kafka) sees(n int) error {
 	return b.ask(func(c *kafka.Conn) error {
 		all, err := c.Brokers()
 		if err == nil && (len(all) < n || !slices.ContainsFunc(all, func(o kafka.Broker) bool { return o.ID == b.id })) {
-			err = fmt.Errorf("it knows the brokers %v", all)
+			err = fmt.Errorf("the broker lists only %v", all)
 		}
 		return err
 	})
@@ -57,7 +57,7 @@ func (c *KafkaCluster) any() *Kafka {
 			return b
 		}
 	}
-	c.t.Fatalf("no broker runs")
+	c.t.Fatalf("no broker is running")
 	return nil
 }
 
@@ -121,7 +121,7 @@ func (c *KafkaCluster) HasTopic(topic string) bool {
 	c.t.Helper()
 	all, err := c.any().partitions(topic)
 	if err != nil {
-		c.t.Fatalf("asking for the topic %s: %v", topic, err)
+		c.t.Fatalf("looking up the topic %s: %v", topic, err)
 	}
 	return len(all) > 0
 }
@@ -143,12 +143,12 @@ const (
 func (c *KafkaCluster) Allow(user, topic string, operation int8) {
 	c.t.Helper()
 	acl := []any{int8(2), topic, int8(3), "User:" + user, "*", operation, int8(3)}
-	c.change("allowing "+user+" something", 30, 1, 8, append([]any{int32(1)}, acl...)...)
+	c.change("creating an ACL for "+user, 30, 1, 8, append([]any{int32(1)}, acl...)...)
 	await(c.t, "the broker to list the ACL", func() error {
 		// Offset 10 of the DescribeAcls response holds the number of matches, which send returns as
 		// if it were an error code.
 		if err := c.any().send(29, 1, 10, acl...); err != kafka.Error(1) {
-			return cmp.Or(err, errors.New("there is none"))
+			return cmp.Or(err, errors.New("the ACL is not listed"))
 		}
 		return nil
 	})
@@ -188,7 +188,7 @@ func (c *KafkaCluster) Cut(topic string) {
 	c.t.Helper()
 	err := c.Leader(topic).send(21, 0, 8+2+len(topic)+4+4+8, int32(1), topic, int32(1), int32(0), int64(-1), kafkaPatience)
 	if err != nil {
-		c.t.Fatalf("cutting the topic %s: %v", topic, err)
+		c.t.Fatalf("deleting the records of the topic %s: %v", topic, err)
 	}
 }
 

@@ -78,7 +78,7 @@ func (k *Kubernetes) Account(name string) (user string) {
 // asynchronously.
 func (k *Kubernetes) AwaitRights(user string) {
 	k.t.Helper()
-	await(k.t, "the rights of "+user, func() error { _, err := k.kubectl("get", "leases", "--as", user); return err })
+	await(k.t, "the permissions of "+user, func() error { _, err := k.kubectl("get", "leases", "--as", user); return err })
 }
 
 // Config writes a kubeconfig file for the API at url. user is the JSON of its user entry.

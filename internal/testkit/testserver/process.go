@@ -124,7 +124,7 @@ func (p *Process) awaitReady() {
 		case inUse.MatchString(log):
 			return errors.Join(errors.New("its address is in use"), p.start())
 		default:
-			p.t.Fatalf("%s ended while starting; its log:\n%s", p.name, log)
+			p.t.Fatalf("%s exited during startup; its log:\n%s", p.name, log)
 			return nil
 		}
 	})

@@ -80,7 +80,7 @@ func (s *Sentinels) conf(r *Redis, config SentinelConfig) string {
 // deployment, and returns the master.
 func (s *Sentinels) Settled() (master *Redis) {
 	s.t.Helper()
-	await(s.t, "the sentinels knowing all", func() (err error) {
+	await(s.t, "the sentinels to discover all servers", func() (err error) {
 		if master, err = s.named(nil); err != nil {
 			return err
 		}
@@ -123,16 +123,16 @@ func (s *Sentinels) named(old *Redis) (master *Redis, err error) {
 		reply, err := r.Do("SENTINEL", "GET-MASTER-ADDR-BY-NAME", masterName)
 		a, _ := reply.([]any)
 		if len(a) != 2 {
-			return nil, fmt.Errorf("%s names %v, %w", r.name, reply, err)
+			return nil, fmt.Errorf("%s reports the master %v: %w", r.name, reply, err)
 		}
 		named := byPort(s.Servers, fmt.Sprint(a[1]))
 		if named == nil || named == old || master != nil && named != master {
-			return nil, fmt.Errorf("the sentinels do not agree about a new one: %v", a)
+			return nil, fmt.Errorf("the sentinels do not agree on a new master: %v", a)
 		}
 		master = named
 	}
 	if master == nil {
-		return nil, errors.New("no sentinel runs")
+		return nil, errors.New("no sentinel is running")
 	}
 	info, err := master.Info("replication")
 	if err == nil && info["role"] != "master" {

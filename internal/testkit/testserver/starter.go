@@ -64,7 +64,7 @@ func credential(name string) (*syscall.Credential, error) {
 	}
 	u, err := user.Lookup(name)
 	if err != nil {
-		return nil, fmt.Errorf("the server does not run as root, and its own user is missing: %w", err)
+		return nil, fmt.Errorf("the server cannot run as root, and its system user does not exist: %w", err)
 	}
 	uid, _ := strconv.Atoi(u.Uid)
 	gid, _ := strconv.Atoi(u.Gid)

@@ -60,7 +60,7 @@ func StartEnsemble(t TB, n int, config ZooKeeperConfig) *Ensemble {
 		if n == 1 { // a member of an ensemble only serves once a majority is up
 			z.ready = func() error {
 				if z.Mode() == "" {
-					return errors.New("it does not serve yet")
+					return errors.New("the server is not serving yet")
 				}
 				return listens(z.port)
 			}

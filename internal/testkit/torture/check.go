@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	ruleOverlap  = "no two holders at once"
-	ruleToken    = "tokens rise"
+	ruleOverlap  = "jobs do not overlap"
+	ruleToken    = "fencing tokens increase"
 	ruleUpdate   = "no update is lost"
-	ruleOnce     = "one success a run id"
-	ruleSkip     = "a skip has a holder"
-	ruleGone     = "no process is left over"
-	ruleWorks    = "lockrun and its job can do their work"
-	ruleHistory  = "the history is true"
-	ruleRelease  = "a success outlasts an outage"
-	ruleStop     = "stop returns when the job is gone"
-	ruleStandby  = "a standby repeats no failure"
-	ruleFailover = "the guard ends the lease"
+	ruleOnce     = "a run id succeeds at most once"
+	ruleSkip     = "a job is skipped only if its key is held"
+	ruleGone     = "no process outlives lockrun"
+	ruleWorks    = "no command fails unexpectedly"
+	ruleHistory  = "the history is accurate"
+	ruleRelease  = "a success is recorded despite an outage"
+	ruleStop     = "stop returns only after the job has exited"
+	ruleStandby  = "a standby does not repeat a failure"
+	ruleFailover = "the guard releases the lease"
 )
 
 // killBound is how long a job's processes may survive once lockrun or its guard should have killed
@@ -70,11 +70,11 @@ func (g *game) judge() *checker {
 
 func (k *checker) wrong(rule, what string, rs ...*run) {
 	for _, r := range rs {
-		what += fmt.Sprintf("; run %d of %s on %s with a TTL of %v", r.n, cmp.Or(r.older.commit, "today's lockrun"), r.key, r.ttl)
+		what += fmt.Sprintf("; run %d of %s on %s with a TTL of %v", r.n, cmp.Or(r.older.commit, "the current build"), r.key, r.ttl)
 		if r.job != nil {
 			what += fmt.Sprintf(", token %d, slot %s, from %v to %v", r.job.token, r.job.slot, r.job.start, r.job.seen)
 		}
-		what += fmt.Sprintf(", exit code %d, harmed by %q, said %q", r.code, r.act.kind, r.stderr)
+		what += fmt.Sprintf(", exit code %d, fault %q, stderr %q", r.code, r.act.kind, r.stderr)
 	}
 	k.found = append(k.found, violation{rule, what})
 }
@@ -123,7 +123,7 @@ func (k *checker) alone(r *run) {
 		k.wrong(ruleWorks, "", r)
 	}
 	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !r.older.wary {
-		k.wrong(ruleSkip, "nobody else asked for this key", r)
+		k.wrong(ruleSkip, "no other run requested this key", r)
 	}
 	if r.follows != 0 {
 		k.succession(r)
@@ -132,10 +132,10 @@ func (k *checker) alone(r *run) {
 		k.wrong(ruleRelease, "", r)
 	}
 	if r.stopped > 0 && r.job.seen > r.stopped && !k.lostSince(r, false) {
-		k.wrong(ruleStop, fmt.Sprint("the job lived on for ", r.job.seen-r.stopped), r)
+		k.wrong(ruleStop, fmt.Sprint("the job kept running for ", r.job.seen-r.stopped), r)
 	}
 	if gone := cmp.Or(r.gone, k.now); r.ended > 0 && gone > r.ended+killBound+k.slack {
-		k.wrong(ruleGone, fmt.Sprintf("something was alive for %v after lockrun's end", gone-r.ended), r)
+		k.wrong(ruleGone, fmt.Sprintf("a process was alive for %v after lockrun exited", gone-r.ended), r)
 	}
 }
 
@@ -147,7 +147,7 @@ func (k *checker) meet(older, newer *run, until time.Duration) {
 		return
 	}
 
-	what := fmt.Sprintf("for %v; the machine was late by %v", until-newer.job.start, k.lateAround(newer.job.start))
+	what := fmt.Sprintf("for %v; the machine stalled for %v", until-newer.job.start, k.lateAround(newer.job.start))
 	for _, w := range k.windows {
 		if older.isHitBy(w) && w.from <= until && older.began <= cmp.Or(w.to, k.now) {
 			what += fmt.Sprintf("; %s from %v to %v", w.fault, w.from, w.to)
@@ -175,7 +175,7 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 			return freezeTree
 		}
 		if strings.Contains(r.stderr, ", so a run that falls back ") {
-			return "the fallback did not answer"
+			return "the fallback was unavailable"
 		}
 	}
 
@@ -200,7 +200,7 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 	}
 	margin := min(max(older.ttl/20, 20*time.Millisecond), time.Second) // as in holder.Timing
 	if late := k.lateAround(newer.job.start); late > margin && until-newer.job.start <= 2*late {
-		return "the machine was late"
+		return "the machine stalled"
 	}
 	return ""
 }
@@ -225,7 +225,7 @@ func (k *checker) tokens(rs []*run) {
 		if r.job.token > most.job.token {
 			most = r
 		} else if k.excuse(most, r, r.job.start) == "" && k.excuse(r, most, r.job.seen) == "" {
-			k.wrong(ruleToken, "a token did not rise", most, r)
+			k.wrong(ruleToken, "a token did not increase", most, r)
 		}
 	}
 }
@@ -251,9 +251,9 @@ func (k *checker) repeats(rs []*run) {
 			case outcome == "" || r.job == nil || r.job.start <= first.job.start || k.forgotten(first, r):
 			case r.older.hasty && strings.Contains(first.stderr, "has run twice"): // first's result was reported late
 			case outcome == backends.Succeeded:
-				k.wrong(ruleOnce, "it ran again", first, r)
+				k.wrong(ruleOnce, "the job ran again", first, r)
 			case r.key == "standby" && first.act.kind != storm && !k.lostSince(first, true):
-				k.wrong(ruleStandby, fmt.Sprint("it ran again after the outcome ", outcome), first, r)
+				k.wrong(ruleStandby, fmt.Sprint("the job ran again after the outcome ", outcome), first, r)
 			}
 		}
 	}

@@ -100,7 +100,7 @@ func (g *game) contend(p plan) {
 
 	hung := time.AfterFunc(longest, func() {
 		said, _ := os.ReadFile(stderr.Name())
-		g.violated("lockrun comes to an end", fmt.Sprintf("%+v, said %q", r.plan, said))
+		g.violated("lockrun terminates", fmt.Sprintf("%+v, stderr %q", r.plan, said))
 		_ = cmd.Process.Kill()
 	})
 	_ = cmd.Wait()

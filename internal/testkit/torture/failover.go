@@ -28,7 +28,7 @@ const (
 	asFallback     = "the store is the fallback"
 	silentFallback = "a store is down"
 	changedConfig  = "the config has changed"
-	besideStray    = "a stray lives on" // the job kills lockrun; the guard must wait for an escaped process
+	besideStray    = "a stray process survives" // the job kills lockrun; the guard must wait for an escaped process
 )
 
 // newFailover returns the plan of the run that is killed.

@@ -72,10 +72,10 @@ func (k *checker) compareRecords(r *run, records []shown) {
 
 		switch {
 		case record.Outcome == backends.Succeeded && (r.job == nil || r.job.wrote == 0 || r.mode == "failing"):
-			k.wrong(ruleHistory, "it is recorded as a success, which the job was not", r)
+			k.wrong(ruleHistory, "the run is recorded as a success, but the job did not succeed", r)
 		case awaitsReport:
 		case outcome != "" && record.Token == r.job.token && record.Outcome != outcome && !k.lostSince(r, false):
-			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s at %v, and lockrun ended at %v", outcome, record.Outcome, record.askedAt, r.ended), r)
+			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s at %v, and lockrun exited at %v", outcome, record.Outcome, record.askedAt, r.ended), r)
 		}
 	}
 

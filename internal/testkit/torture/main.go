@@ -43,17 +43,17 @@ type options struct {
 func main() {
 	o := &options{config: config{harmed: 20, longJobs: 2, failovers: 2, timeout: 2 * time.Second, slack: 2 * time.Second, leisure: time.Second,
 		ttls: []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}}}
-	flag.StringVar(&o.on, "on", "", "stores to torture, with commas; \"\": all")
-	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1_000_000)+1, "what all schedules follow from")
-	flag.StringVar(&o.key, "key", "", "let all runs contend for this key of plan.go, like overlapping-sets; \"\": a mix")
-	flag.IntVar(&o.grants, "grants", 5000, "jobs to start on each store")
-	flag.DurationVar(&o.atMost, "for", time.Hour, "how long each store may take")
-	flag.IntVar(&o.workers, "workers", 8, "contenders at a time")
-	flag.StringVar(&o.only, "fault", "", "only those faults of the store whose name holds this; \"none\": none")
-	flag.StringVar(&o.source, "source", ".", "where lockrun's source is")
-	flag.BoolVar(&o.mixed, "mixed", false, "let a third of the hosts run earlier releases")
-	flag.BoolVar(&o.mutants, "mutants", false, "build lockruns that are broken on purpose, and find them out")
-	flag.StringVar(&o.mutant, "mutant", "", "only those mutants whose name holds this")
+	flag.StringVar(&o.on, "on", "", "comma-separated stores to test (default all)")
+	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1_000_000)+1, "random seed for the runs and faults")
+	flag.StringVar(&o.key, "key", "", "use only this key from plan.go, such as overlapping-sets (default a mix)")
+	flag.IntVar(&o.grants, "grants", 5000, "number of jobs to start on each store")
+	flag.DurationVar(&o.atMost, "for", time.Hour, "time limit for each store")
+	flag.IntVar(&o.workers, "workers", 8, "number of concurrent runs")
+	flag.StringVar(&o.only, "fault", "", "inject only the store faults whose name contains this text; \"none\" disables them")
+	flag.StringVar(&o.source, "source", ".", "directory of lockrun's source code")
+	flag.BoolVar(&o.mixed, "mixed", false, "run earlier releases on a third of the hosts")
+	flag.BoolVar(&o.mutants, "mutants", false, "build lockrun with deliberate bugs, and check that each is detected")
+	flag.StringVar(&o.mutant, "mutant", "", "test only the mutants whose name contains this text")
 	flag.Parse()
 	code, err := o.run()
 	if err != nil {
@@ -90,7 +90,7 @@ func (o *options) run() (code int, err error) {
 		}
 		r, err := perform(func(t testserver.TB) *report { return play(t, o.config, s) })
 		if err != nil {
-			fmt.Printf("\n%s: the attack itself FAILED: %v\n", s.name, err)
+			fmt.Printf("\n%s: the harness itself FAILED: %v\n", s.name, err)
 			code = 2
 			continue
 		}

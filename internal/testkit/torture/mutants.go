@@ -45,7 +45,7 @@ func (o *options) findMutants() (code int, err error) {
 	return code, nil
 }
 
-var errFound = errors.New("found out")
+var errFound = errors.New("detected")
 
 // runTrial builds the mutant, and tests it until it is detected or the trial reaches a limit.
 func (m *mutant) play(t testserver.TB, c config, b builder) *report {
@@ -72,7 +72,7 @@ func (m *mutant) play(t testserver.TB, c config, b builder) *report {
 // checkDetected returns nil if r contains a violation of one of the mutant's rules.
 func (m *mutant) found(r *report) error {
 	if r == nil || !slices.ContainsFunc(r.violations, func(v violation) bool { return slices.Contains(m.rules, v.rule) }) {
-		return fmt.Errorf("NOT FOUND OUT: %v", r)
+		return fmt.Errorf("NOT DETECTED: %v", r)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func (m *mutant) overlay(source, dir string) (string, error) {
 			text = string(b)
 		}
 		if n := strings.Count(text, e.from); n != 1 {
-			return "", fmt.Errorf("%s: the mutant is out of date, its text is there %d times: %q", e.file, n, e.from)
+			return "", fmt.Errorf("%s: the mutant is out of date, because its text occurs %d times: %q", e.file, n, e.from)
 		}
 		changed[file] = strings.Replace(text, e.from, e.to, 1)
 	}

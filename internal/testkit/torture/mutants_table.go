@@ -25,7 +25,7 @@ var mutants = []mutant{
 	{name: "a guard that kills nothing", store: "sqlite", fault: "none", rules: []string{ruleOverlap, ruleGone}, edits: []edit{
 		{"internal/proc/guard/guard.go", `w.job.stopAndKill()`, `syscall.Exit(0)`},
 	}},
-	{name: "a guard that ends the lease beside a stray", store: "redis", fault: "none", key: failover, rules: []string{ruleOverlap}, edits: []edit{
+	{name: "a guard that releases the lease despite a stray process", store: "redis", fault: "none", key: failover, rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/proc/guard/guard.go", `!w.proveJobGone()`, `false`},
 	}},
 	{name: "a guard that forgets the fallback", store: "redis", fault: "none", key: failover, rules: []string{ruleFailover}, edits: []edit{
@@ -47,7 +47,7 @@ var mutants = []mutant{
 	{name: "stores grant different slots", store: "sqlite", fault: "none", key: severalStores, rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/client/holder/stores.go", `i > 0 && slot != r.FirstSlot`, `false`},
 	}},
-	{name: "each job has further keys of its own", store: "redis", fault: "none", key: overlappingSets, rules: []string{ruleOverlap}, edits: []edit{
+	{name: "additional keys are not shared between jobs", store: "redis", fault: "none", key: overlappingSets, rules: []string{ruleOverlap}, edits: []edit{
 		{"internal/client/holder/additional.go", `Key: f.key.Name, Slots: f.key.Slots,`, `Key: f.key.Name + r.Key, Slots: f.key.Slots,`},
 	}},
 	{name: "the fallback is not held too", store: "sqlite", fault: "none", key: withFallback, rules: []string{ruleOverlap}, edits: []edit{

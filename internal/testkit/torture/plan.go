@@ -46,13 +46,13 @@ var harms = map[string]int{
 
 const (
 	killRun    = "kill -9 lockrun"
-	stopRun    = "stop lockrun"
+	stopRun    = "send SIGSTOP to lockrun"
 	killJob    = "kill -9 job"
-	stopJob    = "stop job"
+	stopJob    = "send SIGSTOP to job"
 	killBoth   = "kill -9 both"
-	stopBoth   = "stop both"
+	stopBoth   = "send SIGSTOP to both"
 	freezeTree = "freeze whole tree"
-	storm      = "storm of signals"
+	storm      = "signal storm"
 	killGuard  = "kill -9 guard"
 	askToStop  = "lockrun stop"
 

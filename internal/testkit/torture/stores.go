@@ -144,7 +144,7 @@ func masters(master func(key string) *testserver.Redis, failover func(key string
 			replaced(b.key, old)
 			old.Restart()
 		}},
-		{name: "master frozen for a moment", do: func(b *blow) {
+		{name: "master frozen briefly", do: func(b *blow) {
 			m := master(b.key)
 			m.Freeze()
 			time.Sleep(b.length / 10)
@@ -171,12 +171,12 @@ func sqliteArena(t testserver.TB, g *game) *arena {
 	lock := func() func() { return lockStore(db) }
 
 	return &arena{url: "sqlite://" + db, cuts: []func() func(){lock}, faults: []fault{
-		{name: "store deleted by hand", forgets: true, do: func(*blow) {
+		{name: "store files deleted", forgets: true, do: func(*blow) {
 			for _, suffix := range []string{"", "-wal", "-shm"} {
 				_ = os.Remove(db + suffix)
 			}
 		}},
-		{name: "store locked by another", do: func(b *blow) {
+		{name: "store locked by another process", do: func(b *blow) {
 			defer lock()()
 			b.wait()
 		}},

@@ -93,9 +93,9 @@ type report struct {
 }
 
 func (r *report) String() string {
-	text := fmt.Sprintf("%d runs, %d grants in %v, seed %d, %d broken promises\n", r.runs, r.granted, r.took.Round(time.Second), r.seed, len(r.violations))
+	text := fmt.Sprintf("%d runs, %d grants in %v, seed %d, %d violations\n", r.runs, r.granted, r.took.Round(time.Second), r.seed, len(r.violations))
 	for i, counts := range []map[string]int{r.done, r.codes, r.excused} {
-		text += "  " + []string{"done to runs and to the store", "exit codes", "overlaps that are allowed for"}[i] + ":"
+		text += "  " + []string{"injected faults", "exit codes", "allowed overlaps"}[i] + ":"
 		for _, name := range sorted(counts) {
 			text += fmt.Sprintf(" %s %d;", name, counts[name])
 		}
@@ -252,14 +252,14 @@ func (g *game) calm() {
 	}
 	for _, s := range shared[:4] {
 		if out, err := g.ask("--key", s.key, "--slots", fmt.Sprint(s.slots), "--ttl", "5s", "--wait", "1m", "--", "true"); err != nil {
-			g.violated("keys can be had afterwards", fmt.Sprintf("%s: %v, %s", s.key, err, out))
+			g.violated("keys can be acquired after the faults end", fmt.Sprintf("%s: %v, %s", s.key, err, out))
 		}
 	}
 
 	g.timeout = time.Minute
 	g.wholeHistory = g.readHistory()
 	if !g.wholeHistory {
-		g.violated(ruleHistory, "it cannot be read afterwards")
+		g.violated(ruleHistory, "the history cannot be read after the faults end")
 	}
 }
 

@@ -98,7 +98,7 @@ func (a *arena) outage(length time.Duration) {
 	time.Sleep(length)
 }
 
-// lose drops the next 1 to 10 requests or replies, depending on how. Each drop also closes the
+// lose drops the next 1 to 10 requests or replies by calling drop. Each loss also closes the
 // connection with a probability of one half.
 func lose(b *blow, how func(string, testserver.After) func() bool) {
 	for range 1 + b.IntN(10) {

@@ -70,8 +70,8 @@ func (b *bench) startFleet(t tb, direct string, settle time.Duration) fleet {
 	return f
 }
 
-// standbysOnSQL prints a fleet's peak connection count and its failover time. The server has its
-// default connection limit.
+// standbysOnSQL prints a fleet's peak connection count and its failover time. The server has
+// testserver's connection limit: 200 on PostgreSQL and 300 on MariaDB.
 func (b *bench) standbysOnSQL(store string) {
 	var failover time.Duration
 

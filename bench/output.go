@@ -54,8 +54,8 @@ func earlierProgram(t tb) string {
 	return programOf(t, releases.All[at])
 }
 
-// printer is a job that prints zero bytes, and then saves the /proc status file of its parent,
-// lockrun.
+// printer is a job that prints a stream of NUL bytes, and then saves the /proc status file of its
+// parent, lockrun.
 type printer struct {
 	t   tb
 	dir string

@@ -80,7 +80,7 @@ type sharedKey struct {
 	slots  int
 	share  int // percentage of runs that use the key
 	runIDs bool
-	fleet  bool // needs the features of releases.Release.Fleet
+	fleet  bool // releases without Release.Fleet would violate this key's rules
 }
 
 // severalStores is the key whose runs use two stores: a SQLite file per host, and then the store

@@ -209,8 +209,9 @@ func (g *game) watch(over <-chan struct{}) {
 	}
 }
 
-// injectStoreFault waits for a random time, and then injects one random store fault. A fault lasts
-// up to twice the longest TTL, so some leases survive it and others expire.
+// injectStoreFault waits for a random time, and then injects one random store fault.
+// injection.length is up to twice the longest TTL, so some leases survive the fault and others
+// expire.
 func (g *game) fault(r *rand.Rand) {
 	all := slices.DeleteFunc(slices.Clone(g.arena.faults), func(f fault) bool { return !strings.Contains(f.name, g.only) })
 	if !g.rest(between(r, 200*time.Millisecond, 2500*time.Millisecond)) || len(all) == 0 {

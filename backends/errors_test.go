@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// Servers and libraries end what they say with a full stop, after which a remedy is to follow.
+// Errors from servers and libraries often end with a period, which must be removed so that a remedy
+// can follow.
 func TestErrorsAreNotSentences(t *testing.T) {
 	for _, c := range []struct{ cause, remedy, want string }{
 		{"user is disabled.", "check the user name and password", "cannot take the lease on b: user is disabled; check the user name and password"},
@@ -56,7 +57,7 @@ func TestWhatAnErrorIs(t *testing.T) {
 	}
 }
 
-// A dialler gives up at the context's deadline, a moment before the context itself says so.
+// A dial can time out at the context's deadline just before ctx.Err reports the timeout.
 func TestAContextHasEndedAtItsDeadline(t *testing.T) {
 	past := lateContext{context.Background(), time.Now().Add(-time.Millisecond)}
 	if err := Ended(past); err != context.DeadlineExceeded {
@@ -73,7 +74,7 @@ func TestAContextHasEndedAtItsDeadline(t *testing.T) {
 	}
 }
 
-// lateContext has a deadline that its timer does not know of.
+// lateContext reports a deadline, but is not cancelled when the deadline passes.
 type lateContext struct {
 	context.Context
 	at time.Time

@@ -41,7 +41,8 @@ func TestHTTPReadsItsAuthoritiesAgain(t *testing.T) {
 		}
 
 		authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-		for _, text := range [][]byte{authority, nil} { // the last good one counts while the file is replaced
+		// The last valid CA certificate stays in use while the file is being replaced.
+		for _, text := range [][]byte{authority, nil} {
 			put(text)
 			server.CloseClientConnections()
 

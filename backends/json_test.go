@@ -53,7 +53,8 @@ func TestRecordJSONIsNullWhereNothingApplies(t *testing.T) {
 	}
 }
 
-// Whole seconds and a fraction, each exact to the last bit, make a sum that is not.
+// Duration.Seconds adds the whole seconds and the fraction as floats, which yields values like
+// 3.9737460000000002.
 func TestSecondsAreRoundedToMicroseconds(t *testing.T) {
 	d := 3973746123 * time.Nanosecond
 	got, err := json.Marshal(Record{Waited: d, Duration: &d})

@@ -15,7 +15,7 @@ import (
 
 const module = "github.com/lockrun/lockrun"
 
-// goList returns the lines of go list with this format.
+// goList runs go list with format, and splits the output at white space.
 func goList(t *testing.T, format string, patterns ...string) []string {
 	t.Helper()
 	out, err := exec.Command("go", append([]string{"list", "-f", format}, patterns...)...).Output()
@@ -25,7 +25,8 @@ func goList(t *testing.T, format string, patterns ...string) []string {
 	return strings.Fields(string(out))
 }
 
-// The arrows of the design point one way: main to drivers to the contract to the standard library.
+// Dependencies point one way: from main to the drivers, to package backends, to the standard
+// library.
 func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
 	for _, dep := range goList(t, `{{if not .Standard}}{{.ImportPath}}{{end}}`, "-deps", module+"/backends") {
 		if !slices.Contains([]string{"/backends", "/internal/storekit/backoff", "/internal/record/refusal", "/internal/storekit/dial", "/internal/storekit/jitter", "/internal/record/reason", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
@@ -90,11 +91,13 @@ func TestInternalPackagesImportOnlyLowerLayers(t *testing.T) {
 	}
 }
 
-// Internal packages do not depend on a store. Only cli/commands, which migrates stores, uses lease.
+// Internal packages may use the types of package backends, but must not depend on a store. Only
+// package commands may depend on package lease, which the migrate command needs.
 func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/internal/...") {
 		name, deps, _ := strings.Cut(line, ":")
-		if strings.HasPrefix(name, module+"/internal/testkit/") || name == module+"/internal/drivers" { // those test the stores, or list them
+		// These packages test the stores or register them.
+		if strings.HasPrefix(name, module+"/internal/testkit/") || name == module+"/internal/drivers" {
 			continue
 		}
 		for dep := range strings.SplitSeq(deps, ",") {
@@ -105,7 +108,8 @@ func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 	}
 }
 
-// A driver knows the contract and one client library, never another driver, the suite or main.
+// A driver may depend on package backends and its client library, but not on another driver, the
+// conformance suite or main.
 func TestDriversDoNotKnowEachOther(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/backends/...") {
 		name, deps, _ := strings.Cut(line, ":")
@@ -127,20 +131,21 @@ func TestDriversDoNotKnowEachOther(t *testing.T) {
 	}
 }
 
-// A program that imports one store links no other vendor's login.
+// A program that imports one store must not link another vendor's authentication library.
 func TestEachStoreLinksOnlyItsOwnLogin(t *testing.T) {
 	users := map[string][]string{
 		"github.com/aws/":             {"objects", "objects/s3", "dynamo"},
 		"github.com/Azure":            {"objects", "objects/azblob"},
 		"golang.org/x/oauth2":         {"objects", "objects/gcs", "firestore"},
-		"github.com/bsm/redislock":    {}, // only the benchmark compares with it
+		"github.com/bsm/redislock":    {}, // only the benchmarks use it
 		"go.yaml.in/":                 {"kubernetes"},
 		"github.com/segmentio/kafka-": {"kafka", "backendtest"},
 	}
 
 	for _, line := range goList(t, `{{.ImportPath}}:,{{join .Deps ","}}`, module+"/backends/...", module+"/lock") {
 		name, deps, _ := strings.Cut(line, ":")
-		if strings.HasPrefix(name, module+"/backends/internal/") { // the logins themselves
+		// Skip the authentication packages themselves.
+		if strings.HasPrefix(name, module+"/backends/internal/") {
 			continue
 		}
 
@@ -152,7 +157,8 @@ func TestEachStoreLinksOnlyItsOwnLogin(t *testing.T) {
 	}
 }
 
-// The packages of lease, and which of the others each may import. leasetest is only for tests.
+// leaseLayers maps each package under lease to the others that it may import. leasetest is only for
+// tests.
 var leaseLayers = map[string][]string{
 	"state":     {},
 	"storage":   {"state"},
@@ -182,7 +188,7 @@ func TestTheArrowsInLeasePointOneWay(t *testing.T) {
 	}
 }
 
-// sourceOf parses the packages that match a pattern, without their tests. It returns the files by their paths.
+// sourceOf parses the non-test files of the packages that match pattern, and returns them by path.
 func sourceOf(t *testing.T, pattern string) map[string]*ast.File {
 	t.Helper()
 
@@ -198,7 +204,7 @@ func sourceOf(t *testing.T, pattern string) map[string]*ast.File {
 	return files
 }
 
-// A rule gets the time as an argument, and can do nothing but return a result.
+// The lease rules in package state are pure functions, which receive the time as an argument.
 func TestTheRulesArePure(t *testing.T) {
 	imports := regexp.MustCompile(`^"(context|os|net|sync|syscall|math/rand|crypto/rand|.*/boottime|.*/jitter)(/.*)?"$`)
 	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|backends\.(Sleep|Each|NewOwner))$`)
@@ -222,7 +228,7 @@ func TestTheRulesArePure(t *testing.T) {
 	}
 }
 
-// Whoever checks a decision about safety must not need the precedence of operators to read it.
+// Safety-critical conditions must be readable without knowing the precedence of && and ||.
 func TestSafetyCodeBracketsAndWithinOr(t *testing.T) {
 	isAnd := func(e ast.Expr) bool {
 		binary, ok := e.(*ast.BinaryExpr)

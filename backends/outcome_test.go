@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Without a row, an outcome would silently count as a failure.
+// An outcome without a row in the table of traits would silently count as a failure.
 func TestEachOutcomeHasARow(t *testing.T) {
 	var declared []backends.Outcome
 	for _, file := range sourceOf(t, module+"/backends") {

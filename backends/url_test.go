@@ -190,7 +190,8 @@ func TestWithoutSecrets(t *testing.T) {
 	}
 }
 
-// A URL is refused in one line, or names the same place when its secrets are taken out.
+// A URL is either rejected with a one-line error, or still refers to the same store after its
+// secrets are removed.
 func FuzzParseURL(f *testing.F) {
 	for _, raw := range []string{"a://[::1]:2", "x://%00", "mysql://u@tcp(h:1)/db", "postgres://%2Frun:1/db", "redis://:p@/?socket=/s"} {
 		f.Add(raw)

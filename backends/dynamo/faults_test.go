@@ -43,7 +43,7 @@ func testFaults(t *testing.T, server *testserver.Cloud) {
 	backendtest.LosesData(t, reopen, func() { server.RestartEmpty(); create() })
 }
 
-// These are answers of the real service, which no stand-in gives.
+// The real service returns these errors, but the emulator does not.
 func TestRefusals(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	for code, want := range map[string]string{"AccessDenied": "allow dynamodb:", "UnrecognizedClient": "check the credentials", "InvalidSignature": "check the secret key"} {

@@ -21,7 +21,8 @@ const (
 	denied = `{"__type":"com.amazon.coral.service#AccessDeniedException","Message":"not authorized on resource: ` + arn + `"}`
 )
 
-// service returns the URL of a table with states that the emulator lacks. Actions without an answer succeed.
+// fakeService returns the URL of a table on a fake server, for states that the emulator lacks.
+// responses maps an action to its response body. All other actions succeed.
 func service(t *testing.T, answers map[string]string, seen func(body string)) string {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 

@@ -78,7 +78,8 @@ func TestDoctorWarnsBeforeTheQuota(t *testing.T) {
 	}
 }
 
-// From the change of a watched document to the end of the next write there is one request, and no new connection.
+// testHandover checks that, once a watched document has changed, the waiter needs one request and
+// no new connection to write it.
 func testHandover(t *testing.T, server *testserver.Etcd) {
 	proxy := testserver.StartProxy(t, server.Addr())
 	holder, waiter := driver.Open(t, "etcd://"+server.Addr()), driver.Open(t, "etcd://"+proxy.Addr())
@@ -87,7 +88,8 @@ func testHandover(t *testing.T, server *testserver.Etcd) {
 	idle := 0
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{PutIdleConn: func(error) {
 		idle++
-		if idle != 2 { // the read behind the watch is the second one
+		// The second request to finish is the read that follows the start of the watch.
+		if idle != 2 {
 			return
 		}
 

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// enableLogins makes the user root, and the user reader who may only read.
+// enableLogins creates the users root, reader (read-only) and writer, and turns on authentication.
 func enableLogins(t *testing.T, server *testserver.Etcd) {
 	enableLoginsWith(t, new(backends.HTTP), server)
 }
@@ -39,7 +39,8 @@ func enableLoginsWith(t *testing.T, client *backends.HTTP, server *testserver.Et
 	}
 }
 
-// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Each misconfiguration or fault is reported promptly, in one line with a remedy, and is never
+// mistaken for a held lease.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
@@ -59,7 +60,8 @@ func TestErrors(t *testing.T) {
 	at := func(rest string) backends.Store { return driver.Open(t, "etcd://"+rest) }
 	backendtest.WrongAddresses(t, at)
 	err := backendtest.Try(t.Context(), at(secure.Addr()), "k")
-	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // some versions answer, others hang up
+	// Some etcd versions respond, and others close the connection.
+	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS")
 	backendtest.Refuses(t, at(plain.Addr()+files), backendtest.Temporary, "whether the port .* TLS")
 	backendtest.Refuses(t, at(secure.Addr()+"/lockrun?ca="+certs.File), backendtest.Permanent, "check the cert and key")
 	backendtest.Refuses(t, at(closed.Addr()), backendtest.Permanent, "check the user name and password")
@@ -92,7 +94,7 @@ func TestOtherHTTPServers(t *testing.T) {
 	}
 }
 
-// A cluster goes on when a member dies or freezes, and stops without most of its members.
+// Renewals continue when one member dies or freezes, and fail without a majority.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	servers := testserver.StartEtcds(t, 3, nil)

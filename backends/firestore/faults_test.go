@@ -42,7 +42,8 @@ func TestIncompleteAnswers(t *testing.T) {
 	}
 }
 
-// What Google refuses is reported with its remedy. The answers are the service's, which no emulator gives.
+// Each error from Google is reported with a remedy. The responses are those of the real service,
+// which no emulator returns.
 func TestRefusals(t *testing.T) {
 	tokens := backendtest.AnsweringHTTP(t, 200, `{"access_token":"t","expires_in":3600}`)
 	file := filepath.Join(t.TempDir(), "credentials.json")

@@ -26,7 +26,7 @@ func TestStore(t *testing.T) {
 	t.Run("Pages", func(t *testing.T) { testPages(t, driver.Open(t, "firestore://p/pages?emulator="+e.Addr())) })
 }
 
-// testPages has names that Firestore lists in another order.
+// testPages lists names that Firestore does not sort in byte order.
 func testPages(t *testing.T, s *firestore.Store) {
 	backendtest.Findings(t, s, "^$")
 

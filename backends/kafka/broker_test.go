@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// readFrame returns one request or answer, with its length.
+// readFrame returns one request or response, including its length prefix.
 func readFrame(c net.Conn) []byte {
 	var size uint32
 	if binary.Read(c, binary.BigEndian, &size) != nil {
@@ -34,7 +34,7 @@ func kindOf(request []byte) protocol.ApiKey {
 	return protocol.ApiKey(binary.BigEndian.Uint16(request[4:]))
 }
 
-// relay is one connection through a proxy that knows where requests end.
+// relay is one connection through a proxy that forwards whole requests.
 type relay struct{ client, broker net.Conn }
 
 func (r relay) forward(request []byte) []byte {
@@ -42,7 +42,8 @@ func (r relay) forward(request []byte) []byte {
 	return readFrame(r.broker)
 }
 
-// startRelay returns the address of a proxy that answers each request with serve.
+// startRelay starts a proxy that calls serve for the response to each request, and returns its
+// address.
 func startRelay(t *testing.T, k *testserver.Kafka, serve func(r relay, request []byte) []byte) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -128,7 +129,8 @@ func testHangingBroker(t *testing.T, k *testserver.Kafka) {
 	})
 }
 
-// testJobUser has a user with Read and Write, and a password for SCRAM-SHA-256 alone.
+// testJobUser tests a user that has only the Read and Write permissions, and credentials only for
+// SCRAM-SHA-256.
 func testJobUser(t *testing.T, k *testserver.Kafka) {
 	k.Cluster().Allow("job256", "locks", testserver.AllowRead)
 	k.Cluster().Allow("job256", "locks", testserver.AllowWrite)

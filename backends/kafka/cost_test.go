@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// meter counts the records that are read. Its first answers about old records are empty, as those of tiered storage may be.
+// meter counts the records that are read. The first m.empty fetches of old records return nothing,
+// as can happen with tiered storage.
 type meter struct {
 	log
 	read, empty int

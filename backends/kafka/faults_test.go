@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// put writes a document that nobody else writes.
+// put writes a document that has no concurrent writer, and returns the new version.
 func put(t *testing.T, s backends.Store, name, version string) string {
 	t.Helper()
 	is, _, err := s.Swap(backendtest.Within(t, time.Minute), name, version, []byte("1"))
@@ -52,7 +52,8 @@ func testWrongTopics(t *testing.T, k *testserver.Kafka) {
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, "kafka://"+addr+"/good") })
 }
 
-// Compaction that is turned on under a job refuses new runs, and leaves that job its lease.
+// If compaction is turned on while a job is running, new runs are rejected, but the job keeps its
+// lease.
 func testLateCompaction(t *testing.T, k *testserver.Kafka) {
 	s := driver.Init(t, k.URL("late"))
 	held := backendtest.Acquire(t, s, "k")
@@ -83,7 +84,7 @@ func testLateCompaction(t *testing.T, k *testserver.Kafka) {
 	backendtest.Release(t, held)
 }
 
-// A program that writes to Kafka with kafka-go can take leases there too.
+// A program that uses kafka-go for its own messages can also acquire leases in Kafka.
 func testOwnWriter(t *testing.T, k *testserver.Kafka) {
 	backendtest.Acquire(t, driver.Init(t, k.URL("leases")), "k")
 	k.Cluster().CreateTopic("orders", nil)
@@ -110,7 +111,9 @@ func TestLogins(t *testing.T) {
 	bob := strings.Replace(ann, "ann:1%20%25%2F@", "bob:2@", 1)
 	s := driver.Init(t, ann)
 	version := put(t, s, "k/x", "")
-	s.clock = time.Now().Add(-time.Hour) // either nothing has run for an hour, or the readers' clocks are ahead
+	// Backdate the next record. A reader cannot tell whether the topic has been idle for an hour or
+	// its own clock is ahead.
+	s.clock = time.Now().Add(-time.Hour)
 	version = put(t, s, "k/x", version)
 	for _, m := range []string{"plain", "scram-sha-256", "scram-sha-512"} {
 		r := driver.OpenWith(t, bob+"&sasl="+m, backends.Options{ReadOnly: true})
@@ -127,7 +130,8 @@ func TestLogins(t *testing.T) {
 	refuses(t, strings.Replace(bob, "bob:2@", "", 1), backendtest.Temporary, "a user with a password")
 	plain, _, _ := strings.Cut(ann, "?")
 	err := backendtest.Try(t.Context(), driver.Open(t, plain), "k")
-	backendtest.Fails(t, err, backends.IsPermanent(err), "tls=true") // the broker sends an alert, or just hangs up
+	// The broker either sends a TLS alert or closes the connection.
+	backendtest.Fails(t, err, backends.IsPermanent(err), "tls=true")
 }
 
 func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
@@ -141,7 +145,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	k.Proxy.HangUp()
 	version = put(t, s, "k/x", version)
 
-	s.clock = time.Now().AddDate(0, 0, -300) // so this is written in winter, and read in autumn
+	s.clock = time.Now().AddDate(0, 0, -300) // backdates the next record
 	version = put(t, s, "k/x", version)
 	for range 2 {
 		items, _, err := s.Load(t.Context(), "k/x")
@@ -158,7 +162,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	}
 
 	k.Cluster().Cut(s.topic)
-	s.looked = time.Time{} // as if some time had passed
+	s.looked = time.Time{} // as if the cached end of the log were old
 	if is, _, err := s.Swap(t.Context(), "k/x", version, nil); !errors.Is(err, backends.ErrConflict) || is.Version != "" {
 		t.Errorf("after all records were deleted, Swap = %+v, %v", is, err)
 	}
@@ -176,7 +180,7 @@ func TestWrongURLs(t *testing.T) {
 		"kafka://h/t?partitions=0": "from 1 to 1000", "kafka://h/t?client_id=a+b": "contains a space"})
 }
 
-// A healthy broker cannot be made to give these answers.
+// A healthy broker cannot be made to return these errors.
 func TestErrorCodes(t *testing.T) {
 	for c, want := range map[code]string{outOfRange: "lost records", noLeader: "has no leader", 6: "no longer the partition's leader", 7: "did not respond in time",
 		56: "cannot use its disk", 999: "error 999; check the broker's log", errEmpty: "incomplete"} {
@@ -190,7 +194,8 @@ func TestErrorCodes(t *testing.T) {
 func TestFailover(t *testing.T) {
 	t.Parallel()
 	c := testserver.StartKafkaCluster(t, 3, testserver.KafkaConfig{})
-	s := driver.OpenWith(t, topic(t, c)().Name(), backends.Options{}) // the default timeout gets past a frozen leader
+	// Use the default timeout, so that a request to a frozen leader is retried in time.
+	s := driver.OpenWith(t, topic(t, c)().Name(), backends.Options{})
 	name := s.topic
 	version := put(t, s, "k/x", "")
 	held := backendtest.Acquire(t, s, "k")
@@ -208,5 +213,6 @@ func TestFailover(t *testing.T) {
 		_, _, err := s.Swap(backendtest.Within(t, 2*time.Second), "k/"+rand.Text(), "", nil)
 		return strings.Contains(fmt.Sprint(err), "fewer replicas")
 	})
-	backendtest.Findings(t, s, "^advice servers: .*"+old.Addr()+".*\nfailed topic: [12] of 3") // a busy follower drops out too
+	// A busy follower can also drop out of the in-sync replicas.
+	backendtest.Findings(t, s, "^advice servers: .*"+old.Addr()+".*\nfailed topic: [12] of 3")
 }

@@ -10,7 +10,7 @@ import (
 
 var driver = backendtest.Driver[*Store](Open)
 
-// topic makes one, and returns how to open it.
+// topic creates a topic and returns an Opener for it.
 func topic(t *testing.T, c *testserver.KafkaCluster) backendtest.Opener {
 	url := c.URL(rand.Text())
 	driver.Init(t, url)

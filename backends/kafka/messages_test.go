@@ -6,7 +6,8 @@ import (
 	xdg "github.com/xdg-go/scram"
 )
 
-// scramServer hashes the password as it is, as Kafka's ScramFormatter does. forge may change its answers.
+// scramServer returns the server side of a SCRAM exchange. Like Kafka's ScramFormatter, it hashes
+// the password without SASLprep. forge may alter the responses.
 func scramServer(password string, iterations int, forge func(string) string) func([]byte) ([]byte, error) {
 	server, _ := xdg.SHA256.NewServer(func(user string) (xdg.StoredCredentials, error) {
 		client, err := xdg.SHA256.NewClientUnprepped(user, password, "")

@@ -22,18 +22,19 @@ import (
 
 var orders = flag.Uint64("orders", 6, "how many random orders of requests to simulate")
 
-// partition is a log in memory. While somebody uses it others do as well, requests arrive late or twice, and answers are lost.
+// partition is an in-memory log. Unless noFaults is set, it interleaves the requests of other
+// stores, delays and duplicates writes, and loses responses.
 type partition struct {
 	*rand.Rand
 	t       *testing.T
 	start   int64
-	records []*record // as they are read, one a batch
-	late    []*record // requests that are still on their way
+	records []*record // as decoded, one per batch
+	late    []*record // writes that are still in flight
 	stores  []*Store
-	acting  []*Store // those that are in the middle of a call
+	acting  []*Store // stores with a call in progress
 	depth   int
 	calm    bool
-	ahead   time.Duration // the broker's clock, compared with this host's
+	ahead   time.Duration // the broker's clock minus this host's
 }
 
 func (p *partition) append(r *record) {
@@ -42,7 +43,8 @@ func (p *partition) append(r *record) {
 	if _, err := set.WriteTo(&b); err != nil {
 		p.t.Fatal(err)
 	}
-	binary.BigEndian.PutUint64(b.Bytes()[4:], uint64(p.start)+uint64(len(p.records))) // after the length, as a broker does
+	// Set the base offset, which follows the length, as a broker does.
+	binary.BigEndian.PutUint64(b.Bytes()[4:], uint64(p.start)+uint64(len(p.records)))
 	set = protocol.RecordSet{}
 	if _, err := set.ReadFrom(&b); err != nil {
 		p.t.Fatal(err)
@@ -87,7 +89,8 @@ func (p *partition) exchange(_ context.Context, write *record, read ...span) (a 
 	return a, nil
 }
 
-// others is what happens before a request arrives.
+// interleave may append a delayed write or unrelated records, or run another store's operation,
+// before a request arrives.
 func (p *partition) others() {
 	if len(p.late) > 0 && p.IntN(10) == 0 {
 		p.append(p.late[0])
@@ -111,7 +114,8 @@ func (p *partition) open() *Store {
 	return s
 }
 
-// act lets one of the stores that are not busy do something.
+// randomOperation picks a store at random and, unless it has a call in progress, makes it load and
+// then write or delete a document.
 func (p *partition) act() {
 	s := p.stores[p.IntN(len(p.stores))]
 	if slices.Contains(p.acting, s) {
@@ -138,7 +142,8 @@ func (p *partition) act() {
 	}
 }
 
-// replay reads the whole log, by the rules alone.
+// replay applies the conflict rules to the whole log without using the index. It calls each for
+// every change that takes effect, and returns the last such change of each name.
 func (p *partition) replay(each func(before, r *record)) map[string]*record {
 	docs := map[string]*record{}
 	for _, r := range p.records {
@@ -153,7 +158,7 @@ func (p *partition) replay(each func(before, r *record)) map[string]*record {
 	return docs
 }
 
-// history has the changes of a name that count, each with what it replaced.
+// history returns the changes of name that took effect, each as its old and new version.
 func (p *partition) history(name string) (all []string) {
 	p.replay(func(before, r *record) {
 		if r.name == name {
@@ -163,7 +168,7 @@ func (p *partition) history(name string) (all []string) {
 	return all
 }
 
-// check compares what a store says with the whole log.
+// check compares the listings and documents that s returns with a replay of the whole log.
 func (p *partition) check(s *Store) {
 	p.calm = true
 	defer func() { p.calm = false }()
@@ -195,7 +200,9 @@ func (p *partition) check(s *Store) {
 	}
 }
 
-// cut takes away the oldest records, and a few more: a change is judged by those that came while it was written.
+// cut deletes at least the n oldest records. It deletes more until no remaining change depends on a
+// deleted record, because a change's effect depends on the records appended since its writer's
+// read.
 func (p *partition) cut(n int) {
 	for slices.ContainsFunc(p.records[n:], func(r *record) bool { return r.name != "" && r.Read < p.start+int64(n) }) {
 		n++
@@ -217,11 +224,11 @@ func TestAnyOrder(t *testing.T) {
 				p.check(p.stores[p.IntN(5)])
 			case seed%3 == 1 && p.IntN(100) == 0: // a failover loses the last records
 				n := len(p.records) - p.IntN(min(len(p.records), 30)+1)
-				if p.IntN(4) == 0 { // or somebody makes the topic anew
+				if p.IntN(4) == 0 { // or the topic is recreated
 					n = 0
 				}
 				p.records = p.records[:n:n]
-			case seed%3 == 2 && p.IntN(100) == 0: // the oldest ones are too old
+			case seed%3 == 2 && p.IntN(100) == 0: // retention deletes the oldest records
 				p.cut(p.IntN(len(p.records) + 1))
 			}
 		}
@@ -231,7 +238,7 @@ func TestAnyOrder(t *testing.T) {
 	}
 }
 
-// Users who may only read take the time from the last change.
+// A user without write permission estimates the time from the timestamp of the last change.
 func TestFirstChangeHasTheLeadersTime(t *testing.T) {
 	p := &partition{t: t, calm: true, ahead: -5 * time.Hour}
 	put(t, p.open(), "k/x", "")

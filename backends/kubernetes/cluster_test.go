@@ -53,7 +53,7 @@ func testQuota(t *testing.T, server *testserver.Kubernetes) {
 	s := fresh(t)().(*Store)
 	held := backendtest.Acquire(t, s, "k")
 
-	// No controller counts the objects here, so the test writes the status.
+	// The test server runs no quota controller, so the test writes the quota's status.
 	quotas := server.URL() + "/api/v1/namespaces/" + s.namespace + "/resourcequotas"
 	hard := object{resource: "1000"}
 	quota := object{"metadata": object{"name": "few"}, "spec": object{"hard": hard}}

@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// The network is tested without TLS, where a proxy can tell requests apart.
+// testNetwork disables TLS so that the proxy can recognise individual requests.
 func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 	u, err := url.Parse(server.URL())
 	if err != nil {
@@ -35,7 +35,7 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 	backendtest.RunNetwork(t, p, "renewTime", fresh)
 }
 
-// The Role of the examples is enough, and kubectl shows who has a key.
+// The example Role grants enough permissions, and kubectl shows a key's holder.
 func testRole(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("apply", "-f", "../../examples/kubernetes/role.yaml", "-f", "../../examples/kubernetes/cronjob.yaml")
 	server.AwaitRights("system:serviceaccount:default:order-reconcile")
@@ -53,7 +53,7 @@ func testRole(t *testing.T, server *testserver.Kubernetes) {
 	snapshottest.Lifecycle(t, s, "k.1")
 }
 
-// The longest output that lockrun keeps fits into an object even if it is noise.
+// The longest output that lockrun stores fits into one object, even if it is incompressible.
 func testLargest(t *testing.T) {
 	noise := make([]byte, 64<<10)
 	_, _ = rand.Read(noise)
@@ -63,7 +63,8 @@ func testLargest(t *testing.T) {
 	}
 }
 
-// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Each misconfiguration or fault is reported promptly, in one line with a remedy, and is never
+// mistaken for a held lease.
 func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	t.Run("role", func(t *testing.T) { testRole(t, server); testLargest(t) })
 	server.Kubectl("create", "role", "reader", "--verb=get,list", "--resource=leases")
@@ -80,7 +81,8 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	backendtest.Refuses(t, s, backendtest.Permanent, "anonymous.*"+renewed.File+".*get a new token or certificate")
 
 	renewed.ReplaceWith(t, server.Certs)
-	for ctx := backendtest.Within(t, time.Minute); s.Delete(ctx, "k/none") != nil; { // a login is fetched once a second
+	// Credentials are reloaded at most once a second.
+	for ctx := backendtest.Within(t, time.Minute); s.Delete(ctx, "k/none") != nil; {
 		if !backends.Sleep(ctx, 100*time.Millisecond) {
 			t.Fatal("the new certificate is not used")
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// outside is a host with this kubeconfig file.
+// useKubeconfig simulates a host outside the cluster whose kubeconfig file is config.
 func outside(t *testing.T, config string) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("KUBECONFIG", config)
@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
 
 var driver = backendtest.Driver[*Store](Open)
 
-// fresh makes an empty namespace for each test.
+// fresh creates an empty namespace and returns an Opener for it.
 func fresh(t *testing.T) backendtest.Opener {
 	s, name := driver.Open(t, "kubernetes://default"), strings.ToLower(rand.Text())
 	if _, err := s.Ask(t.Context(), "POST", s.cluster.Server+"/api/v1/namespaces", nil, object{"metadata": object{"name": name}}, new(any)); err != nil {

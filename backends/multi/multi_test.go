@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// own is a program's own wrapper, which has only the methods of backends.Backend.
+// wrapper stands for a user's own wrapper, which has only the methods of backends.Backend.
 type own struct{ backends.Backend }
 
 func TestBackendsWithoutOptionalMethodsCanBeCombined(t *testing.T) {

@@ -17,10 +17,12 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// initialised opens a store whose bucket exists. A cluster may need some seconds for that.
+// initialised opens a store and creates its bucket. It retries, because a new cluster may take
+// several seconds to become ready.
 func initialised(t *testing.T, url string) *Store {
 	t.Helper()
-	s := driver.OpenWith(t, url, backends.Options{}) // the default timeout gets past a frozen server
+	// Use the default timeout, so that a request to a frozen server is retried in time.
+	s := driver.OpenWith(t, url, backends.Options{})
 	ctx := backendtest.Within(t, time.Minute)
 	if err := backends.UntilAnswered(ctx, func() error { return s.Init(backendtest.Within(t, 5*time.Second)) }); err != nil {
 		t.Fatal(err)
@@ -28,7 +30,8 @@ func initialised(t *testing.T, url string) *Store {
 	return s
 }
 
-// users are those of a server. The nkey's seed is in testdata. A job has the rights that the documentation names.
+// users configures a server's users. The nkey's seed is in testdata, and the user job has the
+// permissions that the manual lists.
 const users = `authorization { users: [
 	{user: root, password: right}
 	{nkey: UDXU4RCSJNZOIQHZNWXHXORDPRTGNJAHAHFRGZNEEJCPQTT2M7NLCNF4}
@@ -37,7 +40,8 @@ const users = `authorization { users: [
 	{user: reader, password: right, permissions: {subscribe: "_INBOX.>", publish: ["$JS.API.STREAM.INFO.KV_b", "$JS.API.STREAM.MSG.GET.KV_b"]}}
 ] }`
 
-// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Each misconfiguration or fault is reported promptly, in one line with a remedy, and is never
+// mistaken for a held lease.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
@@ -74,7 +78,8 @@ func TestErrors(t *testing.T) {
 	backendtest.Refuses(t, at(plain.Addr()+"/b"+files), backendtest.Permanent, "does not speak TLS")
 	backendtest.Refuses(t, driver.Open(t, "tls://"+plain.Addr()+"/b"), backendtest.Permanent, "does not speak TLS")
 	err = backendtest.Try(t.Context(), at(secure.Addr()+"/b?ca="+certs.File), "k")
-	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS") // the server's alert races with its hanging up
+	// The server's TLS alert races with the closing of the connection.
+	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS")
 	backendtest.Refuses(t, at(secure.Addr()+"/b"), backendtest.Permanent, "ca=FILE")
 	backendtest.Refuses(t, at(closed.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
 	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
@@ -96,13 +101,14 @@ func testServerFaults(t *testing.T, server *testserver.NATS) {
 	backendtest.Foreign(t, at("b"))
 	backendtest.Frozen(t, func() backends.Store { return at("b") }, server)
 
-	// Message numbers may repeat, and the first holder must not overwrite the second one's lease.
+	// Sequence numbers may repeat in a recreated bucket, but the first holder must not overwrite
+	// the second holder's lease.
 	recreate := func() backends.Store { return initialised(t, "nats://"+server.Addr()+"/b") }
 	backendtest.LosesData(t, recreate, server.RestartEmpty)
 	backendtest.LosesData(t, recreate, func() { send("$JS.API.STREAM.DELETE.KV_b", "") })
 }
 
-// testOldServer answers in the place of JetStream, without the time, as servers before 2.10 do.
+// testOldServer fakes JetStream responses without a timestamp, like those of servers before 2.10.
 func testOldServer(t *testing.T, server *testserver.NATS) {
 	s := driver.Open(t, "nats://"+server.Addr()+"/b")
 	l, err := s.connect(t.Context())
@@ -115,14 +121,15 @@ func testOldServer(t *testing.T, server *testserver.NATS) {
 	backendtest.Refuses(t, s, backendtest.Permanent, "use NATS 2.10 or later")
 }
 
-// A connection that was cut while it was idle goes unnoticed, and a lease whose grant was lost on the way is our own.
+// The store reconnects silently after an idle connection is closed, and recognises its own lease
+// after a lost response.
 func TestNetwork(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartProxy(t, testserver.StartNATS(t).Addr())
 	backendtest.Reconnects(t, p, "PUB $KV", func() backends.Store { return initialised(t, "nats://"+p.Addr()+"/b") })
 }
 
-// A cluster goes on when the leader of the stream dies or freezes, and stops without most of its servers.
+// Renewals continue when the stream's leader dies or freezes, and fail without a majority.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	servers := testserver.StartNATSCluster(t, 3)
@@ -154,8 +161,9 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// awaitAdviceOfDeadServer asks doctor until that is all it finds. The dead server may have led the cluster too, and not only the
-// stream. Until a second election is over, doctor's request for a consumer then gets no answer.
+// awaitAdviceOfDeadServer polls Doctor until the dead server is its only finding. If that server
+// also led the cluster, Doctor's request for a consumer gets no response until a second election
+// has finished.
 func awaitAdviceOfDeadServer(t *testing.T, s *Store) {
 	t.Helper()
 

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// administer sends a request as somebody with NATS's own tools would.
+// administer sends a request as an administrator would with the NATS tools.
 func administer(t *testing.T, s *Store, subject, text string) {
 	t.Helper()
 
@@ -81,7 +81,8 @@ func TestLeafNode(t *testing.T) {
 	}
 }
 
-// Doctor warns before a limit is reached, fails at it, and deleting makes room again.
+// Doctor warns before a size limit is reached and fails at the limit. Deleting a document frees
+// space.
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartNATS(t, `accounts {
@@ -98,7 +99,7 @@ func TestLimits(t *testing.T) {
 		}
 		backendtest.Findings(t, s, "^advice size: the "+limited+" uses 88% of its 1.0 MiB")
 
-		for size := 1 << 17; size > 0; size /= 2 { // fill it to the last bytes
+		for size := 1 << 17; size > 0; size /= 2 { // fill the remaining space
 			_, _, _ = s.Swap(t.Context(), fmt.Sprint("o/", size), "", make([]byte, size))
 		}
 		backendtest.Findings(t, s, "^failed write: ")
@@ -167,7 +168,7 @@ func testPurgeWakes(t *testing.T, server *testserver.NATS) {
 	}
 }
 
-// A run that watches again and again uses one consumer. One that gets none keeps its connection.
+// Repeated watches reuse one consumer. A store that cannot create a consumer keeps its connection.
 func testFewConsumers(t *testing.T, server *testserver.NATS) {
 	p := testserver.StartProxy(t, server.Addr())
 	first := driver.Open(t, "nats://"+server.Addr()+"/few")

@@ -13,13 +13,13 @@ import (
 	"github.com/lockrun/lockrun/backends/quorum"
 )
 
-// of opens the stores of the hosts a, b and c as one.
+// openQuorum returns an Opener for a quorum of the stores named a, b and c.
 func of(t *testing.T, stores map[string]backends.Store) backendtest.Opener {
 	open := quorum.Of(func(u *backends.URL, _ backends.Options) (backends.Store, error) { return stores[u.Hosts[0]], nil })
 	return backendtest.Driver[backends.Store](open).Opener(t, "mem+quorum://a,b,c")
 }
 
-// distant is a store whose answers take time, so that a simulated clock moves.
+// delayedStore delays each Load so that the simulated clock advances.
 type distant struct{ *memory.Store }
 
 func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
@@ -27,7 +27,7 @@ func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, ti
 	return s.Store.Load(ctx, names...)
 }
 
-// In real time, a busy machine would make Delete miss the slowest store.
+// The test uses simulated time, because on a busy machine Delete could miss the slowest store.
 func TestQuorum(t *testing.T) {
 	backendtest.RunSimulated(t, func(t *testing.T) backendtest.Opener {
 		stores := map[string]backends.Store{"a": distant{memory.New(nil)}, "b": distant{memory.New(nil)}, "c": distant{memory.New(nil)}}
@@ -35,10 +35,10 @@ func TestQuorum(t *testing.T) {
 	})
 }
 
-// ahead is a clock that is wrong by so much.
+// ahead returns a clock that is ahead by d.
 func ahead(d time.Duration) func() time.Time { return func() time.Time { return time.Now().Add(d) } }
 
-// sick is a store that does not always answer, or too late.
+// flakyStore fails or delays Load at random.
 type sick struct{ *memory.Store }
 
 func (s sick) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
@@ -51,7 +51,8 @@ func (s sick) Load(ctx context.Context, names ...string) ([]backends.Item, time.
 	return s.Store.Load(ctx, names...)
 }
 
-// No two hosts ever have the lease, however wrong the clocks are and whichever stores answer.
+// Two hosts never hold the lease concurrently, however wrong the clocks are and whichever stores
+// respond.
 func TestClocksDiffer(t *testing.T) {
 	for name, offsets := range map[string][3]time.Duration{
 		"one is mad": {0, 0, time.Hour}, "one is late": {-time.Hour, 0, 0}, "all differ": {0, 300 * time.Millisecond, 700 * time.Millisecond},

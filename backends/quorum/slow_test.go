@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 )
 
-// slow is a store that takes some time to get a request. One that is cancelled before then is lost.
+// slow is a store that receives requests after a delay. A request that is cancelled during the
+// delay is lost.
 type slow struct {
 	*memory.Store
 	delay atomic.Int64
@@ -46,7 +47,7 @@ func (s *slow) Delete(ctx context.Context, names ...string) error {
 	return s.Store.Delete(ctx, names...)
 }
 
-// trio returns three stores, of which b's clock is ahead by so much, and their quorum.
+// trio returns three stores and an Opener for their quorum. The clock of b is ahead by skew.
 func trio(t *testing.T, skew time.Duration) (a, b, c *slow, open backendtest.Opener) {
 	a, b, c = &slow{Store: memory.New(nil)}, &slow{Store: memory.New(ahead(skew))}, &slow{Store: memory.New(nil)}
 	return a, b, c, of(t, map[string]backends.Store{"a": a, "b": b, "c": c})
@@ -70,7 +71,8 @@ func TestWrongClockBesideASlowStore(t *testing.T) {
 	}
 }
 
-// c lags when the lease is taken, b loses it, and a is slow when a rival asks.
+// Store c lags when the lease is acquired, b then loses the lease's document, and a is slow when a
+// rival requests the lease.
 func TestOneStoreForgetsBesideASlowOne(t *testing.T) {
 	for name, story := range map[string]struct {
 		usedBefore bool

@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// Requests in one pipeline share neither their answers, nor a refusal, nor the end of a context.
+// Requests that share a pipeline get their own responses, and are not affected by each other's
+// errors or cancellation.
 func TestGoroutinesSharePipelines(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -57,6 +58,6 @@ func TestANoticeSavesTheRead(t *testing.T) {
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	p := testserver.StartProxy(t, server.Addr())
 
-	const untilItListens = 2 // SUBSCRIBE, and a look
+	const untilItListens = 2 // SUBSCRIBE and a read
 	backendtest.NoticeSuffices(t, p, driver.Open(t, "redis://"+p.Addr()), driver.Open(t, server.URL()), untilItListens, "PERSIST")
 }

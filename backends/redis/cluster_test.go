@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// Pages are whole, whether their names are spread over the tags or crowd in one.
+// testClusterPages checks that pages are complete, whether their names are spread over many hash
+// tags or share one.
 func testClusterPages(t *testing.T, s backends.Store) {
 	var want []string
 	for i := range 100 {
@@ -37,7 +38,8 @@ func testClusterPages(t *testing.T, s backends.Store) {
 	}
 }
 
-// Leases work at each step of a slot's move. The braces in the prefix put all documents into that slot.
+// Leases work at each step of a slot migration. The hash tag in the prefix puts all documents into
+// the migrating slot.
 func testMovingSlot(t *testing.T, c *testserver.Cluster) {
 	const prefix = "{moving}"
 	open := driver.Opener(t, c.URL()+"?prefix="+prefix)

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// The rights that the manuals of earlier releases list.
+// The ACL rules that the manuals of earlier releases list.
 const (
 	rightsOfLayout0 = `~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel +sadd
 		+smembers +lpush +lrange +lindex +ltrim +rpop +zadd +zrem +zcard +zscore +zrange +zrevrange +zrangebyscore
@@ -21,7 +21,7 @@ const (
 		+zrangebylex +publish +subscribe +unsubscribe +multi +exec +select +wait +info`
 )
 
-// addUser returns the URL of a new user.
+// addUser creates a user with the given ACL rules, and returns a URL with its credentials.
 func addUser(server *testserver.Redis, name, rules string) string {
 	server.Must(strings.Fields("ACL SETUSER " + name + " on >pw " + rules)...)
 	return "redis://" + name + ":pw@" + server.Addr()

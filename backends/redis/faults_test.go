@@ -21,7 +21,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// CON-01 and CON-05
+// Each connection, TLS or configuration error is reported with its cause and a remedy, and is never
+// mistaken for a held lease.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
@@ -53,12 +54,13 @@ func TestErrors(t *testing.T) {
 	backendtest.Refuses(t, at(plain.Addr()), backendtest.Temporary, "NOREPLICAS.*too few")
 }
 
-// answering starts a server that gives this answer to the first commands.
+// answering starts a server that sends the same reply to the first six commands, and returns its
+// address.
 func answering(t *testing.T, answer string) string {
 	return backendtest.Answering(t, strings.Repeat(answer+"\r\n", 6))
 }
 
-// These states of a server are too brief to catch, or need another host.
+// These server states are too brief to reproduce, or require a second host.
 func TestRareAnswers(t *testing.T) {
 	at := func(answer string) backends.Store { return driver.Open(t, "redis://"+answering(t, answer)) }
 	backendtest.Refuses(t, at("+OK"), backendtest.Permanent, "not a Redis server")
@@ -76,7 +78,8 @@ func TestWrongURLs(t *testing.T) {
 		"redis://a?wait_replicas=x": "not a number", "redis+sentinel://a/m?sentinel_password_file=/none": "cannot be read"})
 }
 
-// A signal also ends the phases that come before the first command.
+// Cancellation also interrupts the phases before the first command, such as the TLS handshake and
+// authentication.
 func TestInterrupted(t *testing.T) {
 	silent := backendtest.Answering(t, "")
 	for _, s := range []backends.Store{driver.Open(t, "redis://:pw@"+silent), driver.Open(t, "rediss://"+silent), driver.Open(t, "redis+sentinel://"+silent+"/lk"),
@@ -94,7 +97,7 @@ func openQuorum(t *testing.T, hosts ...string) backends.Store {
 	return backendtest.Driver[backends.Store](quorum.Of(redis.Open)).Open(t, "redis+quorum://"+strings.Join(hosts, ","))
 }
 
-// CON-02 and CON-07: a lost answer, and connections that were closed while they idled.
+// The store recovers from a lost response and from closed idle connections, and detects lost data.
 func TestBadNetwork(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -104,12 +107,12 @@ func TestBadNetwork(t *testing.T) {
 	backendtest.LosesData(t, open, server.RestartEmpty)
 }
 
-// FOV-05: a server that is full, or cannot save.
+// A server that is out of memory or cannot save to disk causes a temporary error.
 func TestFullServer(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	s := driver.Open(t, server.URL())
-	server.Must("CONFIG", "SET", "maxmemory", "500kb") // less than an empty server takes
+	server.Must("CONFIG", "SET", "maxmemory", "500kb") // less than an empty server uses
 	backendtest.Refuses(t, s, backendtest.Temporary, "OOM.*raise maxmemory")
 	server.Must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
 	backendtest.Findings(t, s, "^failed eviction: .*allkeys-lru; set maxmemory-policy noeviction")
@@ -133,7 +136,6 @@ func awaitWaiters(t *testing.T, b backends.Backend, n int) {
 	})
 }
 
-// A waiting run keeps its connections.
 func TestWaitersReuseConnections(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -161,7 +163,8 @@ func TestWaitersReuseConnections(t *testing.T) {
 	backendtest.Release(t, l)
 	all.Wait()
 	stats, _ := server.Info("stats")
-	// Each has one for requests, and one that listens, which it replaces every 5 s.
+	// Each waiter has one connection for requests, and one for its subscription, which it replaces
+	// every 5 s.
 	most := 160 + 50*int(time.Since(began)/(5*time.Second))
 	if n, _ := strconv.Atoi(stats["total_connections_received"]); n > most {
 		t.Errorf("50 waiters made %d connections", n)
@@ -179,7 +182,8 @@ func agree(servers []*testserver.Redis) bool {
 	return len(documents) == 1 && !documents[""]
 }
 
-// FOV-01: the lease outlives a failover that closes no connection, and one by a kill.
+// A lease survives a manual failover, which closes no connection, and a failover after the master
+// is killed.
 func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
 	s := testserver.StartSentinels(t, testserver.SentinelConfig{Redis: testserver.RedisConfig{Password: "pw"}, Password: "other"})
@@ -202,7 +206,7 @@ func TestSentinelFailover(t *testing.T) {
 	backendtest.Refuses(t, driver.Open(t, s.URL()+"x?sentinel_password_file="+file), backendtest.Permanent, "check the master's name")
 }
 
-// A cluster: keys on all servers, and a failover.
+// Leases spread over a cluster's nodes survive a failover.
 func TestCluster(t *testing.T) {
 	t.Parallel()
 	c := testserver.StartCluster(t, testserver.RedisConfig{})
@@ -229,7 +233,8 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// FOV-03: a majority of three servers.
+// A lease on three servers survives the loss of any one of them, but cannot be renewed without a
+// majority.
 func TestQuorum(t *testing.T) {
 	t.Parallel()
 	q := testserver.StartQuorum(t, 3, testserver.RedisConfig{})
@@ -243,7 +248,7 @@ func TestQuorum(t *testing.T) {
 	}
 	backendtest.Refuses(t, s, backendtest.Permanent, "not written through a quorum URL")
 	l := backendtest.Acquire(t, s, "k")
-	reachAll := func() { // one heartbeat may leave the slowest server out
+	reachAll := func() { // one renewal may miss the slowest server
 		backendtest.Await(t, "all servers to have the lease", func() bool { backendtest.Renew(t, l); return agree(q.Servers) })
 	}
 	for _, r := range q.Servers {
@@ -251,7 +256,7 @@ func TestQuorum(t *testing.T) {
 		r.RestartEmpty()
 	}
 	reachAll()
-	q.Servers[0].Freeze() // waiting for it would take an hour
+	q.Servers[0].Freeze() // waiting for this server would take an hour
 	backendtest.Release(t, backendtest.Acquire(t, openQuorum(t, hosts...), "k2"))
 	q.Servers[0].Kill()
 	q.Servers[1].Kill()
@@ -271,7 +276,7 @@ func addDocumentedUsers(t *testing.T, server *testserver.Redis) {
 	}
 }
 
-// The rights that the documentation lists are enough, and a reader needs no right to write.
+// The permissions that the manual lists are sufficient, and a reader needs no write permission.
 func TestRights(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -322,7 +327,7 @@ func testRightsOfATeam(t *testing.T, team backends.Backend) {
 	}
 }
 
-// Somebody deletes the index, or a key's document, and nothing else.
+// The store copes with the manual deletion of only the index of names, or of only a key's document.
 func TestDeletedEntries(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -340,7 +345,8 @@ func TestDeletedEntries(t *testing.T) {
 	backendtest.LosesData(t, open, func() { server.Must("DEL", "lockrun:k/lost") })
 }
 
-// One connection serves one watch after another, is replaced when it breaks, and ends with the store.
+// Consecutive watches share one connection, which is replaced if it breaks and closed with the
+// store.
 func TestWatchesShareAConnection(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})

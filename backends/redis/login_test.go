@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// works checks that a lease can be taken at each URL.
+// checkAcquire checks that a lease can be acquired at each URL.
 func works(t *testing.T, urls ...string) {
 	t.Helper()
 

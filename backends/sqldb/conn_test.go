@@ -7,7 +7,8 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 )
 
-// firstOnly is a proxy that answers only the first statement of a request, which returns no rows.
+// firstOnly simulates a proxy that runs only the first statement of a request, which returns no
+// rows.
 type firstOnly struct{}
 
 func (firstOnly) ask(context.Context, string) ([][][]byte, error) { return nil, nil }

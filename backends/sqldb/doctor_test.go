@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// awaitReplicas waits until doctor finds this of the replicas, and has advice or not.
+// awaitReplicas waits until Doctor's check of the replicas reports cause, with a remedy if and only
+// if advises is true.
 func awaitReplicas(t *testing.T, s backends.Store, cause string, advises bool) {
 	t.Helper()
 
@@ -25,7 +26,7 @@ func awaitReplicas(t *testing.T, s backends.Store, cause string, advises bool) {
 	})
 }
 
-// The user has no more rights than a job needs.
+// The user has only the privileges that a job needs.
 func TestDoctorSeesAReplicaOfPostgres(t *testing.T) {
 	t.Parallel()
 	primary := testserver.StartPostgres(t, testserver.PostgresConfig{})

@@ -16,15 +16,15 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// database is a server of either kind.
+// database is a MariaDB or PostgreSQL server, with the statements that differ between them.
 type database struct {
 	url, addr, socket string
 	exec              func(statement string)
 	server            backendtest.Freezer
 
-	password        string // changes the clerk's
-	cut             string // ends lockrun's connections
-	level, readOnly string // what new connections begin with
+	password        string // changes the password of the user clerk
+	cut             string // terminates lockrun's connections
+	level, readOnly string // set the defaults for new connections
 }
 
 // The users "clerk" and "reader" have the password "secret".
@@ -101,7 +101,7 @@ func swap(t *testing.T, s backends.Store, name, version string) error {
 	return err
 }
 
-// CON-01, CON-05, KEY-02: what is wrong is said in one line, with what to do.
+// Each error is reported in one line, with its cause and a remedy.
 func (d *database) testErrors(t *testing.T) {
 	table := made(t, d.url)
 	at := func(addr string) string { return strings.Replace(table, d.addr, addr, 1) }
@@ -136,10 +136,10 @@ func (d *database) testErrors(t *testing.T) {
 	}
 }
 
-// CON-01
 func (d *database) testFrozen(t *testing.T) { backendtest.Frozen(t, fresh(t, d.url), d.server) }
 
-// CON-02, CON-07: a lost answer is asked for again, and an idle connection that was cut is nobody's concern.
+// A request is retried if its connection closes before the response, and a closed idle connection
+// causes no error.
 func (d *database) testLostAnswers(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
 	table := made(t, d.url)
@@ -171,7 +171,8 @@ func (d *database) testLostAnswers(t *testing.T) {
 	}
 }
 
-// The design counts on one exchange a method, also for the first one of a process.
+// Each method must take one round trip. The first call of a process needs an extra one only to log
+// in.
 func (d *database) testExchanges(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
 	s := driver.Open(t, strings.Replace(made(t, d.url), d.addr, p.Addr(), 1))
@@ -185,7 +186,8 @@ func (d *database) testExchanges(t *testing.T) {
 	}
 }
 
-// CNC-01, CNC-03: thirty hosts make the table at one instant, and then ask for one lease, at each isolation level.
+// At each isolation level, thirty hosts concurrently create the table and request the same lease.
+// Exactly one must get it.
 func (d *database) testCrowd(t *testing.T) {
 	for _, level := range []string{"READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
 		d.exec(fmt.Sprintf(d.level, level))
@@ -217,7 +219,8 @@ func (d *database) testLostData(t *testing.T) {
 	backendtest.LosesData(t, driver.Opener(t, table), func() { d.exec("DELETE FROM " + tableOf(table)) })
 }
 
-// FOV-04: a server that is read-only is no loss, and is looked for again.
+// A read-only server causes a temporary error, and each request reconnects in case there is a new
+// primary.
 func (d *database) testReadOnly(t *testing.T) {
 	table := made(t, d.url)
 	p := testserver.StartProxy(t, d.addr)
@@ -272,7 +275,7 @@ func TestPostgresPromotion(t *testing.T) {
 	}
 }
 
-// Nobody is told of a change by hand, so a waiter looks as well.
+// A manual change sends no notification, so a watcher must also poll.
 func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
 	table := made(t, p.URL())
 	s := driver.Open(t, table)
@@ -288,7 +291,8 @@ func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
 	}
 }
 
-// CLK-02, CLK-03: neither time zones nor the hour that comes twice in autumn make a difference.
+// The store's clock is not affected by the server's time zone, or by the repeated hour when
+// daylight saving time ends.
 func TestMariaDBClock(t *testing.T) {
 	t.Parallel()
 	fold := time.Date(2024, 10, 27, 0, 59, 59, 0, time.UTC)
@@ -304,7 +308,7 @@ func TestMariaDBClock(t *testing.T) {
 	}
 }
 
-// Three nodes behave as one, however late their data are.
+// Three nodes behave like one server, despite replication lag.
 func TestGalera(t *testing.T) {
 	t.Parallel()
 	g := testserver.StartGalera(t, testserver.MariaDBConfig{})
@@ -327,6 +331,6 @@ func TestGalera(t *testing.T) {
 	held := backendtest.Acquire(t, all[2], "held") // on the first node
 	g.Nodes[1].Kill()
 	backendtest.Renew(t, held)
-	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // as a node does that has lost the others
+	g.Nodes[0].Exec("SET GLOBAL wsrep_reject_queries = ALL") // simulates a node that has lost its quorum
 	backendtest.Refuses(t, all[2], backendtest.Temporary, "cluster nodes that are down")
 }

@@ -12,7 +12,8 @@ type quietConn struct{}
 func (quietConn) ask(context.Context, string) ([][][]byte, error) { return nil, nil }
 func (quietConn) close()                                          {}
 
-// The listener begins its next round at once, and each round takes a round trip before it can be interrupted.
+// A request must get the connection even though the listener immediately tries to borrow it again,
+// and then cannot be interrupted for a round trip.
 func TestARequestGetsTheConnectionThatItHasRecalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const roundTrip = 40 * time.Millisecond

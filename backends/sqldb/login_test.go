@@ -35,7 +35,7 @@ func TestWaitingForANewPasswordLocksNoAccount(t *testing.T) {
 	rotate("second")
 	backendtest.Renew(t, held)
 
-	rotate("third") // now the host is first
+	rotate("third") // this time the file changes before the server does
 	server.Exec("KILL USER job")
 	backendtest.Renew(t, held)
 

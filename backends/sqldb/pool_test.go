@@ -26,7 +26,7 @@ func (d *database) testConnections(t *testing.T) {
 func TestPostgresAtItsLimit(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{
-		Access: "host all all all trust", Args: []string{"-c", "max_connections=100"}}) // as shipped
+		Access: "host all all all trust", Args: []string{"-c", "max_connections=100"}}) // PostgreSQL's default
 	p.Exec("CREATE ROLE clerk LOGIN; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO clerk")
 	asClerk := func(t *testing.T) string { return strings.Replace(made(t, p.URL()), "postgres@", "clerk@", 1) }
 
@@ -35,7 +35,8 @@ func TestPostgresAtItsLimit(t *testing.T) {
 	t.Run("one client", func(t *testing.T) { testOneClient(t, p, made(t, p.URL())) })
 }
 
-// Each job has a store of its own, as in a process of its own. All that have started renew beside their watch for a stop.
+// Each job has its own store, as it would in its own process. Every job that has started must be
+// able to renew its lease while it watches for a stop request.
 func testHundredJobs(t *testing.T, url string) {
 	var running []backends.Lease
 	for i := range 100 {
@@ -64,7 +65,7 @@ func testHundredJobs(t *testing.T, url string) {
 	}
 }
 
-// Requests that hang on a row leave a connection for the renewal of another key.
+// Requests that are blocked on a row lock leave a connection free for the renewal of another key.
 func testLockedRow(t *testing.T, p *testserver.Postgres, url string) {
 	s := driver.Open(t, url)
 	held := backendtest.Acquire(t, s, "k")
@@ -99,7 +100,7 @@ func testLockedRow(t *testing.T, p *testserver.Postgres, url string) {
 	}
 }
 
-// More goroutines hold a lease than the server has connections.
+// One client holds more leases concurrently than the server allows connections.
 func testOneClient(t *testing.T, server *testserver.Postgres, url string) {
 	p := testserver.StartProxy(t, server.Addr())
 	client, err := lock.Open(sqldb.Open, strings.Replace(url, server.Addr(), p.Addr(), 1))

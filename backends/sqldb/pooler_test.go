@@ -15,7 +15,7 @@ import (
 
 const advisoryLocks = "SELECT string_agg(objid::text, ' ') FROM pg_locks WHERE locktype = 'advisory'"
 
-// lockrun works behind PgBouncer, and leaves the session that it shares with an application as it was.
+// lockrun works behind PgBouncer, and does not alter a session that it shares with an application.
 func TestPgBouncer(t *testing.T) {
 	t.Parallel()
 	bouncer := testserver.StartPgBouncer(t, testserver.StartPostgres(t, testserver.PostgresConfig{}))
@@ -70,7 +70,7 @@ func TestPgBouncer(t *testing.T) {
 	backendtest.Refuses(t, driver.Open(t, wrong), backendtest.Permanent, "check the user name and password")
 }
 
-// Without a pooler, a watcher asks to be notified.
+// Without a pooler, a watcher listens for notifications.
 func testWatchListens(t *testing.T, p *testserver.Postgres) {
 	s := driver.Open(t, made(t, p.URL()))
 	before := p.Value(advisoryLocks)
@@ -85,7 +85,8 @@ func testWatchListens(t *testing.T, p *testserver.Postgres) {
 	}
 }
 
-// Supabase's pooler refuses logins with XX000, which elsewhere means that a transaction should be repeated.
+// Supabase's pooler rejects logins with SQLSTATE XX000, which in other contexts means that the
+// transaction should be retried.
 func TestRefusedLoginsAreNotRepeatedAtOnce(t *testing.T) {
 	t.Parallel()
 

@@ -30,7 +30,7 @@ func TestMySQL(t *testing.T) {
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener { return fresh(t, m.URL()) })
 }
 
-// The server's defaults are the least convenient ones.
+// The server is configured with the defaults that are most likely to break the store.
 func TestPostgres(t *testing.T) {
 	t.Parallel()
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{Args: []string{"-c", "default_transaction_isolation=serializable", "-c", "timezone=Asia/Kolkata",
@@ -38,7 +38,7 @@ func TestPostgres(t *testing.T) {
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener { return fresh(t, p.URL()) })
 	testBusyConnection(t, p.URL())
 
-	const untilItListens = 4 // the login, two requests to listen, and a look
+	const untilItListens = 4 // the login, two requests to listen, and a read
 	url, proxy := made(t, p.URL()+"?sslmode=disable"), testserver.StartProxy(t, p.Addr())
 	watcher := driver.Open(t, strings.Replace(url, p.Addr(), proxy.Addr(), 1))
 	backendtest.NoticeSuffices(t, proxy, watcher, driver.Open(t, url), untilItListens, "1 = 0")
@@ -46,7 +46,7 @@ func TestPostgres(t *testing.T) {
 
 var tables atomic.Int32
 
-// newTable is the URL of a table that does not exist yet.
+// newTable returns the URL of a table that does not exist yet.
 func newTable(raw string) string {
 	sign := "?"
 	if strings.Contains(raw, "?") {
@@ -59,7 +59,7 @@ func fresh(t *testing.T, raw string) backendtest.Opener {
 	return driver.Opener(t, made(t, raw))
 }
 
-// made is the URL of a new table.
+// createTable creates a new table and returns its URL.
 func made(t *testing.T, raw string) string {
 	t.Helper()
 	raw = newTable(raw)
@@ -67,7 +67,8 @@ func made(t *testing.T, raw string) string {
 	return raw
 }
 
-// A busy connection prepares its writes, unless it goes through a pooler. Their results are the same.
+// A busy connection switches to prepared statements for writes, unless it goes through a pooler.
+// The results must be the same either way.
 func testBusyConnection(t *testing.T, raw string) {
 	raw = made(t, raw)
 	s, rival := driver.Open(t, raw), driver.Open(t, raw)

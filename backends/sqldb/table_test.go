@@ -22,7 +22,7 @@ func testMySQLTables(t *testing.T, m *testserver.MariaDB) {
 	}
 }
 
-// Two roles have a schema each, which comes first in their search paths.
+// Each of two roles has its own schema, which comes first in that role's search path.
 func testSchemas(t *testing.T, p *testserver.Postgres) {
 	for _, role := range []string{"billing", "shop"} {
 		p.Exec(fmt.Sprintf("CREATE ROLE %s SUPERUSER LOGIN PASSWORD 'pw'; CREATE SCHEMA AUTHORIZATION %[1]s", role))
@@ -56,7 +56,8 @@ func testSchemas(t *testing.T, p *testserver.Postgres) {
 	}
 }
 
-// doctor sees everything but the disk, leaves nothing behind, and notices what only a real write shows.
+// With a job's privileges, Doctor completes all its checks, leaves no documents behind, and detects
+// a fault that only a real write reveals.
 func (d *database) testDoctor(t *testing.T) {
 	table := made(t, d.url)
 	s := driver.OpenWith(t, d.as(table, "clerk"), backends.Options{ReadOnly: true})

@@ -71,7 +71,8 @@ func TestVariablesDoNotMoveACompleteURL(t *testing.T) {
 	}
 }
 
-// connects checks that a URL works, or if want is given, that it is refused for good with these words.
+// connects checks that the URL raw works or, if want is not empty, that it fails with a permanent
+// error containing want.
 func connects(t *testing.T, raw, want string) {
 	t.Helper()
 
@@ -111,7 +112,8 @@ func TestMySQLTLS(t *testing.T) {
 	connects(t, "mysql://root@unix("+m.Socket()+")/lockrun", "")
 }
 
-// The user postgres may connect with or without TLS, strict only with it, and client only with a certificate.
+// The user postgres may connect with or without TLS, the user strict only with TLS, and the user
+// client only with a certificate.
 func TestPostgresLogins(t *testing.T) {
 	certs, other := testserver.NewCerts(t), testserver.NewCerts(t)
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{
@@ -186,7 +188,7 @@ func TestPostgresLogins(t *testing.T) {
 	})
 }
 
-// A lease outlives a new password, followed by a lost connection.
+// A lease survives a password rotation followed by a lost connection.
 func (d *database) testRotation(t *testing.T) {
 	proxy := testserver.StartProxy(t, d.addr)
 	u, _ := backends.ParseURL(strings.Replace(made(t, d.url), d.addr, proxy.Addr(), 1))

@@ -39,7 +39,7 @@ func acquire(t *testing.T, b backends.Backend, key string) backends.Lease {
 	return l
 }
 
-// sql runs statements by a connection of its own.
+// sql runs statements on a new connection, which stays open until the test ends.
 func sql(t *testing.T, path string, texts ...string) *conn {
 	t.Helper()
 	c, err := open(path, "mode=rwc")
@@ -55,7 +55,7 @@ func sql(t *testing.T, path string, texts ...string) *conn {
 	return c
 }
 
-// CNC-03
+// Thirty processes start concurrently before the database file exists.
 func TestFirstStartsAtOneInstant(t *testing.T) {
 	path := file(t)
 	var all []*proc
@@ -95,7 +95,8 @@ func TestDeadHolder(t *testing.T) {
 	}
 }
 
-// A guard has the holder's file, and keeps the lease until it has done its work.
+// The guard inherits the file whose lock proves that the holder is alive. Leave must release that
+// lock even while the guard is running.
 func TestGuard(t *testing.T) {
 	path := file(t)
 	s := opened(t, path, backends.Options{})
@@ -146,7 +147,8 @@ func TestReplacedFile(t *testing.T) {
 	}
 }
 
-// The wall clock is set while a lease is held, which moves nothing. The store follows when nobody holds one.
+// The store's clock ignores a change of the wall clock while a lease is held, and follows the wall
+// clock once no lease is held.
 func TestClock(t *testing.T) {
 	path := file(t)
 	s := opened(t, path, backends.Options{})
@@ -178,7 +180,7 @@ func TestClock(t *testing.T) {
 	}
 }
 
-// CON-05: files that are not lockrun's are named in one line, and stay as they are.
+// A foreign or unusable file is reported in one line, and is not modified.
 func TestForeignFiles(t *testing.T) {
 	for want, spoil := range map[string]func(path string){
 		"not a database":             func(path string) { os.WriteFile(path, []byte(strings.Repeat("somebody's text ", 20)), 0o600) },
@@ -221,13 +223,14 @@ func TestReadOnly(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	acquire(t, backend(t, path), "x") // also makes a store of an empty file
+	acquire(t, backend(t, path), "x") // also initialises the empty file
 	if items, _, err := s.Load(t.Context(), "k/x"); err != nil || items[0].Version == "" {
 		t.Errorf("%v, %v", items, err)
 	}
 }
 
-// STO-01: members of a group take turns, each killed during its hold, whoever came first.
+// Root and two members of a group can acquire the lease in turn, whoever created the database, even
+// if each is killed while holding the lease.
 func TestUsersOfAGroup(t *testing.T) {
 	if os.Geteuid() != 0 {
 		testserver.Missing(t, "only root can become other users")
@@ -259,7 +262,7 @@ func TestUsersOfAGroup(t *testing.T) {
 	}
 }
 
-// STO-02
+// On a full disk, Acquire fails with a remedy, but a held lease can still be renewed and released.
 func TestFullDisk(t *testing.T) {
 	path := file(t)
 	dir := filepath.Dir(path)
@@ -294,7 +297,7 @@ func TestFullDisk(t *testing.T) {
 func TestDoctor(t *testing.T) {
 	path := file(t)
 	finds := func(pattern string) {
-		synctest.Test(t, func(t *testing.T) { // doctor allows a write only a second
+		synctest.Test(t, func(t *testing.T) { // Doctor gives a write only one second
 			backendtest.Findings(t, opened(t, path, backends.Options{ReadOnly: true}), pattern)
 		})
 	}
@@ -323,7 +326,8 @@ func TestForeignValue(t *testing.T) {
 	backendtest.Foreign(t, opened(t, path, backends.Options{}))
 }
 
-// The first run locks the folder, and that system call ignores contexts just as a hanging disk does.
+// The first run calls flock on the directory. That call ignores the context, just as I/O on a hung
+// disk does.
 func TestHangingSystemCall(t *testing.T) {
 	path := file(t)
 	dir, err := os.Open(filepath.Dir(path))

@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// A link may be there before its database is. Runs that use the link and runs that use the file still exclude each other.
+// A symbolic link may exist before its database does. Runs that use the link and runs that use the
+// file must still exclude each other.
 func TestLinkedFile(t *testing.T) {
 	path, link := file(t), file(t)
 	if err := os.Symlink(path, link); err != nil {
@@ -33,7 +34,8 @@ func TestLinkedFile(t *testing.T) {
 	backendtest.Release(t, l)
 }
 
-// SQLite keeps part of the database in files beside it. A container that has only the database itself would not see them.
+// SQLite keeps part of the database in other files in the same directory, which a container would
+// not see if it mounted only the database file.
 func TestFileMountedAlone(t *testing.T) {
 	path, mounted := file(t), file(t)
 	start(t, nil, path, "k").run()

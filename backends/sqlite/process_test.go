@@ -16,15 +16,16 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// helper makes the test binary one run of lockrun: PATH KEY, and "hold" if it keeps the lease until it is killed.
-// With "inspect" it only reads.
+// helper is the environment variable that makes the test binary act as one run of lockrun, with the
+// arguments PATH KEY MODE. In mode "hold" it keeps the lease until it is killed, and in mode
+// "inspect" it only reads.
 const helper = "LOCKRUN_SQLITE_TEST"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(helper) == "" {
 		os.Exit(m.Run())
 	}
-	syscall.Umask(0o077) // the least friendly one
+	syscall.Umask(0o077) // denies access to all other users
 	fmt.Println("ready")
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	if os.Args[3] == "inspect" {
@@ -34,7 +35,7 @@ func TestMain(m *testing.M) {
 	fmt.Println(play(os.Args[1], os.Args[2], os.Args[3] == "hold"))
 }
 
-// inspect returns the error of a read, and what doctor says about dead holders.
+// inspect returns the error of a read, and Doctor's finding about dead holders.
 func inspect(path string) string {
 	s := &Store{path: path, turn: make(chan struct{}, 1)}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -79,7 +80,8 @@ type proc struct {
 	out *bufio.Scanner
 }
 
-// start starts a helper, as another user if who is not nil. It waits for its turn.
+// start starts a helper process, as the user who if that is not nil. The helper does nothing until
+// its stdin is closed.
 func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
 	t.Helper()
 	exe, err := os.Executable()
@@ -97,7 +99,7 @@ func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
 	return p
 }
 
-// start returns when the helper waits for its turn.
+// start launches the helper, and returns once the helper is waiting for its stdin to be closed.
 func (p *proc) start(t *testing.T, launch func() error) {
 	t.Helper()
 	p.Env = append(os.Environ(), helper+"=1")
@@ -117,7 +119,7 @@ func (p *proc) line() string { p.out.Scan(); return p.out.Text() }
 func (p *proc) kill()        { _ = p.Process.Kill(); _ = p.Wait() }
 func (p *proc) run() string  { p.in.Close(); return p.line() }
 
-// hold starts a helper that has the key k until it is killed.
+// hold starts a helper that holds the key k until it is killed.
 func hold(t *testing.T, who *syscall.Credential, path string) *proc {
 	t.Helper()
 	p := start(t, who, path, "k", "hold")

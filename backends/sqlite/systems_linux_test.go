@@ -44,7 +44,8 @@ func TestBootOffset(t *testing.T) {
 	}
 }
 
-// startVia starts a helper for the key k, with these words before it.
+// startVia starts a helper for the key k through the wrapper command, with the system calls in
+// refusals blocked.
 func startVia(t *testing.T, refusals []seccomp.Refusal, path, mode string, words ...string) *proc {
 	t.Helper()
 	exe, err := os.Executable()
@@ -57,7 +58,8 @@ func startVia(t *testing.T, refusals []seccomp.Refusal, path, mode string, words
 	return p
 }
 
-// A time namespace moves the boot clock and keeps the boot id. The lease lasts an hour.
+// A time namespace shifts the boot clock but keeps the boot ID. In each case, the two runs' clocks
+// differ by more than the lease's TTL of one hour.
 func TestTimeNamespace(t *testing.T) {
 	ahead := func(d time.Duration) []string {
 		return []string{"unshare", "--user", "--map-root-user", "--time", fmt.Sprint("--boottime=", int(d.Seconds()))}
@@ -87,7 +89,8 @@ func TestTimeNamespace(t *testing.T) {
 	}
 }
 
-// On macOS, and in some sandboxes, there is a boot id but no proof of life. The store's clock is never set there.
+// macOS and some sandboxes have a boot ID but no file locks that prove a holder is alive. The
+// store's clock is never reset there.
 func TestWithoutProofs(t *testing.T) {
 	path := file(t)
 	if line := startVia(t, seccomp.FileLocks, path, "hold").run(); line != "held" {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// silent dials servers that never answer, and notes when.
+// silentDialer connects to servers that never respond, and records the time of each dial.
 type silent chan time.Time
 
 func (s silent) DialContext(context.Context, string, string) (net.Conn, error) {
@@ -19,7 +19,7 @@ func (s silent) DialContext(context.Context, string, string) (net.Conn, error) {
 	return a, nil
 }
 
-// A request without an answer is repeated on a new connection after half the time.
+// A request without a response is retried on a new connection after half the timeout.
 func TestSilentServer(t *testing.T) {
 	hello := make([]byte, 4, 1000)
 	synctest.Test(t, func(t *testing.T) {
@@ -30,7 +30,7 @@ func TestSilentServer(t *testing.T) {
 			t.Errorf("it dialled again after %v", second.Sub(first))
 		}
 	})
-	// All connections begin with the same greeting, and must not write behind it at the same place.
+	// All connections share the greeting's slice, so none may append to its backing array.
 	if hello[:8][7] != 0 || hello[:12][11] != 0 {
 		t.Errorf("somebody wrote behind the greeting: %v", hello[:20])
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// administer sends requests as somebody with another client would.
+// administer sends steps in one transaction, as an administrator would with another client.
 func administer(t *testing.T, s *Store, steps ...request) {
 	t.Helper()
 
@@ -47,7 +47,7 @@ func document(t *testing.T, s *Store, name string) backends.Item {
 	return items[0]
 }
 
-// deleteAll deletes a node with its children, and leaves its sibling.
+// deleteAll deletes a node and its children, but leaves its sibling marker.
 func deleteAll(t *testing.T, s *Store, name string) {
 	t.Helper()
 
@@ -58,7 +58,7 @@ func deleteAll(t *testing.T, s *Store, name string) {
 	administer(t, s, remove(s.path(name)))
 }
 
-// siblingOnly writes like release 388f6f7, which knows only the marker beside a node.
+// siblingOnly writes like release 0.2.0, which uses only a node's sibling marker.
 type siblingOnly struct {
 	*Store
 	t *testing.T
@@ -101,7 +101,8 @@ func testDeletedNode(t *testing.T, server *testserver.ZooKeeper) {
 		t.Errorf("two keys have the nodes %v", nodes)
 	}
 
-	// An older holder notices nothing, so the newer one has to yield.
+	// A holder of the older release does not notice the deletion, so the newer holder must lose its
+	// lease.
 	first := backendtest.Acquire(t, older, "blind")
 	deleteAll(t, s, "k/blind")
 	second := backendtest.Acquire(t, s, "blind")
@@ -134,7 +135,8 @@ func testDeletedMarker(t *testing.T, server *testserver.ZooKeeper) {
 	}
 }
 
-// Both releases take turns, and deleting leaves neither markers nor folders.
+// The old and the current release write alternately, and Delete leaves neither markers nor
+// directories behind.
 func testMixedWriters(t *testing.T, server *testserver.ZooKeeper) {
 	s := driver.Init(t, server.URL("/mixed"))
 	older := siblingOnly{Store: s, t: t}

@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// Whatever is wrong is reported in one line with a remedy, soon, and is never taken for a lease that somebody else has.
+// Each misconfiguration or fault is reported promptly, in one line with a remedy, and is never
+// mistaken for a held lease.
 func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	certs := testserver.NewCerts(t)
 	secure := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{TLS: certs})
@@ -65,7 +66,8 @@ func testFrozenServer(t *testing.T, server *testserver.ZooKeeper) {
 	backendtest.Frozen(t, driver.Opener(t, server.URL("/frozen")), server)
 }
 
-// A holder learns at its next beat that the server has forgotten the lease, whoever has it by now.
+// A holder's next renewal detects that the server has lost the lease, even if another run has
+// acquired it since.
 func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 	conf, err := server.Word("conf")
 	if err != nil {
@@ -88,7 +90,8 @@ func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 	})
 }
 
-// CNC-05 and CON-02: an answer is lost, with the connection or without. The next try finds what the first one did.
+// A response is lost, with or without its connection. The retry must recognise the effect of the
+// first attempt.
 func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 	proxy := testserver.StartProxy(t, server.Addr())
 	driver.Init(t, server.URL("/answers"))
@@ -111,14 +114,15 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 		if broken, err := b.Break(backendtest.Within(t, 30*time.Second), "k", 0, "ann"); err != nil || len(broken) != 1 || !lost() {
 			t.Errorf("unlock: %+v, %v", broken, err)
 		}
-		proxy.HangUp() // CON-07: while nothing is asked
+		proxy.HangUp() // closes the idle connection
 	}
 	if all, err := b.History(t.Context(), backends.Query{}); err != nil || len(all) != 4 || all[1].Attempt != 2 {
 		t.Errorf("%+v, %v", all, err)
 	}
 }
 
-// A write that gets no answer must not be confirmed by the answer to the next request.
+// The response to the next request must not be taken as confirmation of a write that got no
+// response.
 func testSkippedRequest(t *testing.T, server *testserver.ZooKeeper) {
 	direct := driver.Init(t, server.URL("/skipped"))
 	proxy := testserver.StartProxy(t, server.Addr())
@@ -129,7 +133,7 @@ func testSkippedRequest(t *testing.T, server *testserver.ZooKeeper) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	create("k/before") // makes the connection and the folder
+	create("k/before") // opens the connection and creates the directory
 
 	var skipped sync.WaitGroup
 	lost := proxy.LoseRequest("k/skipped", testserver.KeepOpen)
@@ -150,7 +154,7 @@ func testSkippedRequest(t *testing.T, server *testserver.ZooKeeper) {
 	}
 }
 
-// A user who may only read sees everything.
+// A user with only read permission can see the state of every key.
 func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	s := driver.Init(t, strings.Replace(server.URL("/reader"), "://", "://me:secret@", 1))
 	backendtest.Acquire(t, s, "k")
@@ -166,7 +170,7 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	if err != nil || len(all) != 1 || all[0].State != backends.Held || *all[0].ExpiresIn > time.Hour {
 		t.Errorf("%+v, %v", all, err)
 	}
-	synctest.Test(t, func(t *testing.T) { // in here, the host's clock can be moved
+	synctest.Test(t, func(t *testing.T) { // allows moving the host's clock
 		time.Sleep(time.Until(all[0].AcquiredAt.Add(5 * time.Hour)))
 		ahead := lease.New(driver.OpenWith(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})
 		if all, err := ahead.Status(t.Context(), "k"); err != nil || all[0].State != backends.Held {
@@ -179,7 +183,7 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	}
 }
 
-// An ensemble goes on when its leader dies, and stops without most of its servers.
+// Renewals continue when the leader dies, and fail without a majority.
 func TestEnsemble(t *testing.T) {
 	t.Parallel()
 	e := testserver.StartEnsemble(t, 3, testserver.ZooKeeperConfig{})
@@ -204,7 +208,8 @@ func TestEnsemble(t *testing.T) {
 	}
 }
 
-// The server closes the connection of a session that is silent for too long, and may be full when the next heartbeat is due.
+// The client must ping, because the server closes the connection of an idle session and may be at
+// its connection limit when the next heartbeat is due.
 func testIdleSession(t *testing.T, server *testserver.ZooKeeper) {
 	p := testserver.StartProxy(t, server.Addr())
 	driver.Init(t, server.URL("/idle"))

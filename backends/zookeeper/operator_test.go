@@ -67,7 +67,8 @@ func TestServerThatRequiresSASL(t *testing.T) {
 	server := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{RequireSASL: true})
 
 	err := backendtest.Try(t.Context(), driver.Open(t, server.URL("/x")), "k")
-	backendtest.Fails(t, err, backends.IsPermanent(err), "SASL") // its answer races with its hanging up
+	// The server's response races with the closing of the connection.
+	backendtest.Fails(t, err, backends.IsPermanent(err), "SASL")
 }
 
 func TestBusyServerIsAskedAgain(t *testing.T) {

@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/authtest"
 )
 
-// numbered is a login whose tokens count its fetches. Each fetch calls before.
+// countingLogin returns a login whose token is the number of the fetch that produced it. Each fetch
+// calls before, and returns its error.
 func numbered(t *testing.T, life time.Duration, before func(ctx context.Context, n int32) error) *login {
 	var fetches atomic.Int32
 	l := &login{name: "it", source: func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {

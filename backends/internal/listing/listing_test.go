@@ -8,7 +8,9 @@ import (
 	"testing"
 )
 
-// server sorts a slash like the character slash, and so lists early before late. It counts the names that it returns.
+// fakePager returns a Pager for a server that sorts "/" as if it were the character slash, and
+// therefore lists the characters of early before those of late. It counts the listed names in
+// returned.
 func server(names []string, slash, early, late string, returned *int) Pager {
 	rank := strings.NewReplacer("/", slash).Replace
 	names = slices.SortedFunc(slices.Values(names), func(a, b string) int { return strings.Compare(rank(a), rank(b)) })

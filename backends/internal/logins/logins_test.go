@@ -18,7 +18,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
-// account is a server with one password, and a host that logs in to it.
+// account simulates a server that accepts one password, and a host that logs in with a password
+// file.
 type account struct {
 	t     *testing.T
 	ctx   context.Context
@@ -61,7 +62,7 @@ func (a *account) logIn() error {
 	})
 }
 
-// keepTrying logs in on ten connections each second, and returns how many have failed.
+// keepTrying logs in on ten connections each second for d, and returns the number of failures.
 func (a *account) keepTrying(d time.Duration) (failed int) {
 	for range d / time.Second {
 		errs := make([]error, 10)

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
 
-// serveAWS answers as EC2's metadata server, a container's, and the services for tokens and SSO.
+// serveAWS fakes the EC2 metadata server, the container credentials endpoint, STS and SSO.
 func serveAWS(w http.ResponseWriter, r *http.Request) {
 	const keys = `{"Code":"Success","AccessKeyId":%q,"SecretAccessKey":"s","Token":"t","Expiration":"2099-01-02T03:04:05Z"}`
 	const assumed = `<%[1]sResponse><%[1]sResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
@@ -29,7 +29,8 @@ func serveAWS(w http.ResponseWriter, r *http.Request) {
 	caller, _, _ = strings.Cut(caller, "/")
 
 	switch action := r.FormValue("Action"); {
-	case strings.HasSuffix(r.URL.Path, "/security-credentials/"): // it gives no session token, as beyond the hop limit
+	// The fake issues no IMDSv2 session token, as if the client were beyond the hop limit.
+	case strings.HasSuffix(r.URL.Path, "/security-credentials/"):
 		fmt.Fprint(w, "role")
 	case strings.HasSuffix(r.URL.Path, "/security-credentials/role"):
 		fmt.Fprintf(w, keys, "machine")
@@ -138,7 +139,7 @@ func TestAWSCredentials(t *testing.T) {
 	}
 }
 
-// Only a child of lockrun itself is killed when its time is up.
+// The credential process must be a direct child of lockrun, because a timeout kills only the child.
 func TestCredentialProcessReplacesTheShell(t *testing.T) {
 	line := credentialProcess("sh " + authtest.File(t, `echo '{"AccessKeyId":"'$PPID'"}'`))
 
@@ -171,7 +172,7 @@ func TestAWSEndpoints(t *testing.T) {
 	}
 }
 
-// The bundle counts for the token service and for the store.
+// AWS_CA_BUNDLE applies to both STS and the store.
 func TestAWSCABundle(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(serveAWS))
 	defer server.Close()

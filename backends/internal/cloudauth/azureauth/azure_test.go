@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
 
-// serveAzure answers as the token service, and as App Service's identity endpoint.
+// serveAzure fakes the token service and App Service's identity endpoint.
 func serveAzure(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 
@@ -65,7 +65,9 @@ func TestAzureCredentials(t *testing.T) {
 		{env: "AZURE_TOKEN_CREDENTIALS=dev PATH=" + loggedOut, want: "the login has expired.*run az login"},
 	} {
 		t.Run(c.env, func(t *testing.T) {
-			authtest.Setenv(t, c.env+" AZURE_CLIENT_ID="+rand.Text()) // the library keeps a client's token for the whole process
+			// Use a new client ID, because the library caches each client's token for the whole
+			// process.
+			authtest.Setenv(t, c.env+" AZURE_CLIENT_ID="+rand.Text())
 
 			l, endpoint := Azure("a")
 			authtest.Signs(t, l, c.want)

@@ -55,7 +55,7 @@ func TestGoogleMetadataServer(t *testing.T) {
 	}
 }
 
-// A refusal is one line without secrets.
+// An authentication error is one line and contains no secrets.
 func TestGoogleRefusals(t *testing.T) {
 	person := func(status int, answer string) string {
 		return authtest.File(t, `{"type":"authorized_user","client_id":"c","client_secret":"secret","refresh_token":"secret","token_uri":"`+authtest.Answering(t, status, answer).URL+`"}`)

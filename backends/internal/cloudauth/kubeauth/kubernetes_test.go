@@ -41,7 +41,7 @@ func TestPodAccount(t *testing.T) {
 	}
 
 	synctest.Test(t, func(t *testing.T) {
-		for _, text := range []string{"first\n", "second"} { // Kubernetes replaces it every hour
+		for _, text := range []string{"first\n", "second"} { // Kubernetes rotates the token hourly
 			authtest.Put(t, podAccount+"token", text)
 			if got := authtest.SendNow(t, c.Login); got != "Bearer "+strings.TrimSpace(text) {
 				t.Errorf("with the token %q: %q", text, got)

@@ -21,14 +21,16 @@ func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
 
 var driver = backendtest.Driver[backends.Store](objects.Open)
 
-// clouds has the URL of each store, without its prefix; what its endpoint has after the address; and what a write of key k has.
+// clouds holds, for each scheme, the store's URL without a prefix, the path of its endpoint, and
+// text that identifies a request to write the key k.
 var clouds = map[string]struct{ url, path, write string }{
 	"s3":     {"s3://jobs/", "", "/k/k "},
 	"gs":     {"gs://jobs/", "", "%2Fk%2Fk&"},
 	"azblob": {"azblob://devstoreaccount1/jobs/", "/devstoreaccount1", "/k/k "},
 }
 
-// TestStore runs the suite on one cloud's stand-in. The others differ from it in documents alone.
+// TestStore runs the full suite only on the S3 emulator. The other clouds differ only in how they
+// store documents, so they skip the contention test.
 func TestStore(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
@@ -73,7 +75,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 	backendtest.Renew(t, held)
 	backendtest.Findings(t, s, "^$")
 
-	// The whole suite does not apply: it has names that are too long for this server.
+	// The conformance suite cannot run here, because it uses names that are too long for SeaweedFS.
 	t.Run("pages", func(t *testing.T) { testFolderOrder(t, driver.Open(t, at("pages"))) })
 	t.Run("conditions", func(t *testing.T) { testConditions(t, driver.Open(t, at("conditions"))) })
 

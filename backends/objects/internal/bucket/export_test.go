@@ -13,5 +13,5 @@ func Put(ctx context.Context, store backends.Store, name, text string) error {
 	return err
 }
 
-// AsVendor makes the store take its server for the vendor's own.
+// AsVendor makes the store treat its server as the cloud vendor's own service.
 func AsVendor(store backends.Store) { store.(*Store).vendor = true }

@@ -23,7 +23,8 @@ func testBucket(t *testing.T, s backends.Store) {
 		"List": func() error { _, err := s.List(t.Context(), "k/"); return err },
 		"Load": func() error { _, _, err := s.Load(t.Context(), "k/x"); return err },
 	} {
-		if method == "Load" && strings.HasPrefix(s.Name(), "gs:") { // the stand-in calls it a missing object
+		// The emulator reports a missing bucket as a missing object.
+		if method == "Load" && strings.HasPrefix(s.Name(), "gs:") {
 			continue
 		}
 		backendtest.Fails(t, f(), backendtest.Permanent, "lockrun init")
@@ -36,7 +37,7 @@ func testBucket(t *testing.T, s backends.Store) {
 	backendtest.Findings(t, s, "^$")
 }
 
-// testFaults gets the URL of a store on the server. It ends by wiping the server.
+// testFaults injects faults into the store at the URL raw. It may erase the server's data.
 func testFaults(t *testing.T, server *testserver.Cloud, raw string) {
 	reopen := driver.Opener(t, raw)
 	backendtest.WrongAddresses(t, func(addr string) backends.Store { return driver.Open(t, strings.Replace(raw, server.Addr(), addr, 1)) })
@@ -45,11 +46,11 @@ func testFaults(t *testing.T, server *testserver.Cloud, raw string) {
 	}
 	backendtest.Foreign(t, reopen())
 	backendtest.Frozen(t, reopen, server)
-	if strings.HasPrefix(raw, "azblob:") { // the only stand-in that checks signatures
+	if strings.HasPrefix(raw, "azblob:") { // the only emulator that checks signatures
 		backendtest.Refuses(t, driver.Open(t, strings.Replace(raw, "http:", "https:", 1)), backendtest.Permanent, "does not speak TLS")
 		t.Setenv("AZURE_STORAGE_KEY", "d3Jvbmc=")
 		backendtest.Refuses(t, reopen(), backendtest.Permanent, "check the credentials.*Storage Blob Data Contributor")
-		return // it takes seconds to restart
+		return // this emulator takes seconds to restart
 	}
 	backendtest.LosesData(t, reopen, func() {
 		server.RestartEmpty()
@@ -57,7 +58,7 @@ func testFaults(t *testing.T, server *testserver.Cloud, raw string) {
 	})
 }
 
-// These are answers of the real services, which no stand-in gives.
+// The real services return these errors, but the emulators do not.
 func TestRefusals(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	for _, c := range []struct {
@@ -75,7 +76,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// A server that ignores conditions would grant each lease to everybody. It is found out before the first grant.
+// A server that ignores write conditions would grant a lease to every client, so the store must
+// detect it before the first grant.
 func TestServerThatIgnoresConditions(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	server := testserver.StartCloud(t, "s3")
@@ -86,7 +88,8 @@ func TestServerThatIgnoresConditions(t *testing.T) {
 			to.ServeHTTP(w, r)
 		}))
 		s := driver.Init(t, "s3://careless/"+header+"?endpoint="+p.URL)
-		for range 2 { // the first one must leave nothing behind that looks like a proof
+		// The first attempt must leave nothing behind that makes the second skip the check.
+		for range 2 {
 			s = driver.Open(t, s.Name()+"?endpoint="+p.URL)
 			_, _, err := s.Swap(t.Context(), "k/x", "", nil)
 			backendtest.Fails(t, err, backendtest.Permanent, "could grant the same lease to several hosts")

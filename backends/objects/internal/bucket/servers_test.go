@@ -23,10 +23,11 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// quirk makes the emulator behave like another server. It may change a request, or refuse it with a status and a code.
+// quirk makes the emulator behave like another server. It may modify the request or the response's
+// header, or reject the request by returning a status and an error code.
 type quirk func(answer http.Header, r *http.Request) (status int, code string)
 
-// withQuirk returns the URL of an empty store.
+// withQuirk returns the URL of an empty store on a server with the given quirk.
 type withQuirk func(quirk) string
 
 func TestQuirksOfServers(t *testing.T) {
@@ -67,7 +68,7 @@ func TestQuirksOfServers(t *testing.T) {
 	}
 }
 
-// nginx weakens the ETag of an answer that it compresses.
+// nginx turns the ETag of a response that it compresses into a weak ETag.
 func testCompressingProxy(t *testing.T, with withQuirk) {
 	s := driver.Open(t, with(func(answer http.Header, r *http.Request) (int, string) {
 		if r.Method == "GET" && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
@@ -90,7 +91,7 @@ func testExistingBucket(t *testing.T, with withQuirk) {
 	}))
 }
 
-// likeCeph refuses an ETag in quotes.
+// likeCeph rejects a quoted ETag, as Ceph does.
 func likeCeph(_ http.Header, r *http.Request) (int, string) {
 	tag := r.Header.Get("If-Match")
 	if strings.HasPrefix(tag, `"`) {
@@ -142,7 +143,8 @@ func testLaterVersioning(t *testing.T, with withQuirk) {
 	}
 }
 
-// A key in use costs no proof, even with versioning. At a vendor, a new key only reads the mark.
+// A run on an existing key does not test conditional writes, even with versioning. On a vendor's
+// own service, a run on a new key only reads the proof marker.
 func testRequests(t *testing.T, with withQuirk) {
 	var writes atomic.Int32
 	open := driver.Opener(t, with(func(answer http.Header, r *http.Request) (int, string) {
@@ -182,7 +184,8 @@ func testImmutable(t *testing.T, with withQuirk) {
 	}
 }
 
-// A policy may answer as a false condition does. At a vendor, it may be newer than the mark.
+// A policy may reject a write with the same status as a failed condition. On a vendor's own
+// service, the policy may have been added after the proof marker was written.
 func testNoCreation(t *testing.T, with withQuirk) {
 	var forbidden atomic.Bool
 	open := driver.Opener(t, with(func(_ http.Header, r *http.Request) (int, string) {
@@ -282,7 +285,7 @@ func testNoStart(t *testing.T, with withQuirk) {
 	}
 }
 
-// Names of buckets are global, and a stranger may take one at any moment.
+// Bucket names are global, so another account may take the name while Init is running.
 func TestInitLosesTheName(t *testing.T) {
 	var taken atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -304,7 +307,8 @@ func TestInitLosesTheName(t *testing.T) {
 	}
 }
 
-// A job's login may look into its bucket, and an administrator's may only be able to create one.
+// A job's credentials may only allow reading the bucket, and an administrator's may only allow
+// creating it.
 func TestInitWithFewRights(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AZURE_STORAGE_SAS_TOKEN", "sig=1")

@@ -22,7 +22,7 @@ func TestErrorsAreNotSentences(t *testing.T) {
 	} {
 		err := &Error{Op: "take the lease", Backend: "b", Err: errors.New(c.cause), Remedy: c.remedy}
 		if err.Error() != c.want {
-			t.Errorf("%q, want %q", err, c.want)
+			t.Errorf("got %q, want %q", err, c.want)
 		}
 	}
 }
@@ -30,7 +30,7 @@ func TestErrorsAreNotSentences(t *testing.T) {
 func TestOtherWordsKeepTheCauseOnOneLine(t *testing.T) {
 	err := InWords("the server\n said:\tno ", io.EOF)
 	if err.Error() != "the server said: no" || !errors.Is(err, io.EOF) {
-		t.Errorf("%q, %v", err, errors.Unwrap(err))
+		t.Errorf("got %q, wrapping %v", err, errors.Unwrap(err))
 	}
 }
 
@@ -52,7 +52,7 @@ func TestWhatAnErrorIs(t *testing.T) {
 		{ErrNotHeld, true, false},
 	} {
 		if p, h := Positive(c.err), IsHangUp(c.err); p != c.positive || h != c.hungUp {
-			t.Errorf("%v: positive %v, hung up %v", c.err, p, h)
+			t.Errorf("%v: Positive = %v, IsHangUp = %v", c.err, p, h)
 		}
 	}
 }
@@ -61,16 +61,16 @@ func TestWhatAnErrorIs(t *testing.T) {
 func TestAContextHasEndedAtItsDeadline(t *testing.T) {
 	past := lateContext{context.Background(), time.Now().Add(-time.Millisecond)}
 	if err := Ended(past); err != context.DeadlineExceeded {
-		t.Errorf("%v", err)
+		t.Errorf("Ended = %v after the deadline, want DeadlineExceeded", err)
 	}
 	past.at = time.Now().Add(time.Hour)
 	if err := Ended(past); err != nil {
-		t.Errorf("%v before its deadline", err)
+		t.Errorf("Ended = %v before the deadline, want nil", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := Ended(ctx); err != context.Canceled {
-		t.Errorf("%v", err)
+		t.Errorf("Ended = %v after cancel, want Canceled", err)
 	}
 }
 
@@ -85,7 +85,7 @@ func (c lateContext) Deadline() (time.Time, bool) { return c.at, true }
 func TestErrorsNameTheServerOnce(t *testing.T) {
 	for backend, want := range map[string]string{"x://h:1": "x://h:1: down", "x://u@h:1/t": "x://u@h:1/t: down", "x://g:1,h:1": "x://g:1,h:1: h:1: down"} {
 		if err := (&Error{Op: "ask", Backend: backend, Err: errors.New("h:1: down")}); err.Error() != "cannot ask on "+want {
-			t.Errorf("%q, want %q", err, want)
+			t.Errorf("got %q, want %q", err, want)
 		}
 	}
 }

@@ -65,7 +65,7 @@ func TestARefusalOfWritesIsAnOutage(t *testing.T) {
 		`<Error><Code>AccessDenied</Code></Error>`:                                              false,
 	} {
 		if err := new(HTTP).Fail(&Answer{Status: 403, Body: []byte(body)}); IsPermanent(err) == outage {
-			t.Errorf("%v: an outage? want %v", err, outage)
+			t.Errorf("%v: want temporary = %v", err, outage)
 		}
 	}
 }

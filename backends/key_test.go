@@ -17,7 +17,7 @@ func TestKeysRefused(t *testing.T) {
 			continue
 		}
 		if other, dup := seen[usage.Why]; dup {
-			t.Errorf("%.20q and %.20q are refused with the same sentence %q", key, other, usage.Why)
+			t.Errorf("%.20q and %.20q are rejected with the same message %q", key, other, usage.Why)
 		}
 		seen[usage.Why] = key
 	}
@@ -62,7 +62,7 @@ func FuzzCheckKey(f *testing.F) {
 			t.Fatalf("CheckKey(%q) = %v, allowed by the rule: %v", key, err, allowed)
 		}
 		if err != nil && strings.ContainsAny(err.Error(), "\n\x00") {
-			t.Fatalf("%q is more than a line of text", err)
+			t.Fatalf("error %q contains a newline or NUL", err)
 		}
 	})
 }

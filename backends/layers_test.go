@@ -239,7 +239,7 @@ func TestSafetyCodeBracketsAndWithinOr(t *testing.T) {
 		for name, file := range sourceOf(t, module+pattern) {
 			ast.Inspect(file, func(node ast.Node) bool {
 				if or, ok := node.(*ast.BinaryExpr); ok && or.Op == token.LOR && (isAnd(or.X) || isAnd(or.Y)) {
-					t.Errorf("%s: name the terms, or add brackets: %s", name, types.ExprString(or))
+					t.Errorf("%s: name the terms, or add parentheses: %s", name, types.ExprString(or))
 				}
 				return true
 			})

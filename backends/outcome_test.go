@@ -28,7 +28,7 @@ func TestEachOutcomeHasARow(t *testing.T) {
 	}
 	for _, o := range declared {
 		if row := o.Traits(); row.Phrase == "" || row.Explanation == "" {
-			t.Errorf("the page has no words for %s", o)
+			t.Errorf("outcome %s has no Phrase or no Explanation", o)
 		}
 	}
 }
@@ -41,10 +41,10 @@ func TestANoteIsNoRun(t *testing.T) {
 
 		note := backends.Record{Outcome: o}
 		if (backends.Query{}).Matches(note) {
-			t.Errorf("a query returns %s without asking for it", o)
+			t.Errorf("an empty query matches the note %s", o)
 		}
 		if !(backends.Query{Notes: true}).Matches(note) || !(backends.Query{Outcomes: []backends.Outcome{o}}).Matches(note) {
-			t.Errorf("a query cannot ask for %s", o)
+			t.Errorf("a query for the note %s does not match it", o)
 		}
 	}
 }

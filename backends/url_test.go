@@ -50,7 +50,7 @@ func TestAmbiguousPasswordsAreRefusedAndNotEchoed(t *testing.T) {
 			}
 		}
 		if !strings.Contains(err.Error(), "encode") {
-			t.Errorf("%q does not say to encode", err)
+			t.Errorf("error %q does not suggest percent-encoding", err)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func TestUnknownParametersAreNamed(t *testing.T) {
 		t.Error(err)
 	}
 	if u.Param("tls") != "true" || u.Param("none") != "" {
-		t.Error("Param does not give the values")
+		t.Error("Param returned a wrong value")
 	}
 	if u, _ = ParseURL("redis://h?tls=true&tls=false"); u.Only("tls") == nil {
 		t.Error("a parameter given twice is accepted")
@@ -154,7 +154,7 @@ func TestURLsOfOtherPrograms(t *testing.T) {
 		got, err1 := ParseURL(theirs)
 		want, err2 := ParseURL(ours)
 		if err := errors.Join(err1, err2); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%s reads as %#v, %v", theirs, got, err)
+			t.Errorf("ParseURL(%s) = %#v, %v", theirs, got, err)
 		}
 	}
 
@@ -220,10 +220,10 @@ func FuzzParseURL(f *testing.F) {
 		for _, public := range []string{u.String(), WithoutSecrets(raw)} {
 			again, err := ParseURL(public)
 			if err != nil || again.HasPassword || again.Path != u.Path || !slices.Equal(again.Hosts, u.Hosts) {
-				t.Fatalf("%q became %q, which reads as %#v, %v", raw, public, again, err)
+				t.Fatalf("%q became %q, which parses as %#v, %v", raw, public, again, err)
 			}
 			if again.User != u.User && !(again.User == "" && u.userMayBeSecret()) {
-				t.Fatalf("%q became %q, which has another user", raw, public)
+				t.Fatalf("%q became %q, which has a different user", raw, public)
 			}
 		}
 	})

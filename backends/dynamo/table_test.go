@@ -65,7 +65,7 @@ func TestAccountNamesTheTableByItsARN(t *testing.T) {
 	found := `{"Responses":{"` + arn + `":[{"kind":{"S":"k"},"name":{"S":"a"},"version":{"S":"1"}}]}}`
 	url := service(t, map[string]string{"BatchGetItem": found}, func(body string) {
 		if !strings.Contains(body, arn) {
-			t.Errorf("it sent %s", body)
+			t.Errorf("request lacks the table's ARN: %s", body)
 		}
 	})
 	s := driver.Open(t, url+"&account=123456789012")

@@ -71,7 +71,7 @@ func TestDoctorWarnsBeforeTheQuota(t *testing.T) {
 	for version := ""; !strings.Contains(fmt.Sprint(s.Doctor(t.Context())), "--quota-backend-bytes"); {
 		item, _, err := s.Swap(t.Context(), "k/x", version, make([]byte, 32<<10))
 		if err != nil {
-			t.Fatalf("there was no warning before %v", err)
+			t.Fatalf("Doctor gave no warning before a write failed: %v", err)
 		}
 
 		version = item.Version
@@ -109,7 +109,7 @@ func testHandover(t *testing.T, server *testserver.Etcd) {
 	}
 
 	if c, r := proxy.Accepted()-connections, proxy.Requests()-requests; c != 0 || r != 1 {
-		t.Errorf("it took %d connections and %d requests", c, r)
+		t.Errorf("the handover took %d connections and %d requests, want 0 and 1", c, r)
 	}
 }
 

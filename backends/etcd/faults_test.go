@@ -50,7 +50,7 @@ func TestErrors(t *testing.T) {
 	l := backendtest.Acquire(t, root, "k")
 	root.token.Store("forgotten.1")
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
-		t.Errorf("after the server has forgotten the login: %v", err)
+		t.Errorf("Renew with an invalid auth token = %v", err)
 	}
 	reader := driver.Open(t, "etcd://reader:right@"+closed.Addr())
 	backendtest.Sees(t, reader, 1)
@@ -108,7 +108,7 @@ func TestCluster(t *testing.T) {
 	backendtest.Findings(t, s, `(?m)^advice servers: .*connection refused; .*$`)
 	servers[2].Kill()
 	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
-		t.Errorf("one of three says %v", err)
+		t.Errorf("Renew with one of three members = %v, want a store error", err)
 	}
 }
 

@@ -43,7 +43,7 @@ func testPages(t *testing.T, s *firestore.Store) {
 
 		got, err := s.ListFrom(t.Context(), "r/", after, limit)
 		if err != nil || !slices.Equal(got, want) {
-			t.Errorf("after %s come %v, %v; want %v", after, got, err, want)
+			t.Errorf("ListFrom after %s = %v, %v; want %v", after, got, err, want)
 		}
 	}
 }

@@ -92,7 +92,7 @@ func testFetchOvertakesProduce(t *testing.T, k *testserver.Kafka) {
 
 	put(t, driver.Open(t, "kafka://"+addr+"/overtaken"), "k/x", "")
 	if n := writes.Load(); n != 2 {
-		t.Errorf("the clock and one change took %d writes", n)
+		t.Errorf("reading the clock and making one change took %d writes, want 2", n)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestPlainIsTheLastResort(t *testing.T) {
 		"AWS_MSK_IAM OAUTHBEARER":           "",
 	} {
 		if got := strings.Join(usable(strings.Fields(offered)), " "); got != want {
-			t.Errorf("of %s: %q, want %q", offered, got, want)
+			t.Errorf("usable(%s) = %q, want %q", offered, got, want)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestAReportWritesOneRecord(t *testing.T) {
 	}
 
 	if n := len(p.records) - before; n != 1 {
-		t.Errorf("it wrote %d records", n)
+		t.Errorf("a read-only store wrote %d records, want 1", n)
 	}
 }
 

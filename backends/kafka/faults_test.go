@@ -140,7 +140,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	version := put(t, s, "k/x", "")
 	lost := k.Proxy.LoseReply("k/x", testserver.CloseIt)
 	if version = put(t, s, "k/x", version); !lost() {
-		t.Error("no answer was lost")
+		t.Error("the proxy dropped no response")
 	}
 	k.Proxy.HangUp()
 	version = put(t, s, "k/x", version)
@@ -158,7 +158,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 		}
 	}
 	if r := s.view.last("k/x"); time.Since(r.time) > time.Hour {
-		t.Error("the topic will forget a document that is used")
+		t.Error("Load did not rewrite an old document, so retention will delete it")
 	}
 
 	k.Cluster().Cut(s.topic)

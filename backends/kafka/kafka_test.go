@@ -22,7 +22,7 @@ func TestStore(t *testing.T) {
 	k := testserver.StartKafka(t, testserver.KafkaConfig{AutoCreate: true, Proxied: true})
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener { return topic(t, k.Cluster()) })
 	t.Run("wrong topics", func(t *testing.T) { testWrongTopics(t, k) })
-	t.Run("compaction under a job", func(t *testing.T) { testLateCompaction(t, k) })
+	t.Run("compaction during a job", func(t *testing.T) { testLateCompaction(t, k) })
 	t.Run("a program's own writer", func(t *testing.T) { testOwnWriter(t, k) })
 	t.Run("retention", func(t *testing.T) { testRetention(t, k) })
 	t.Run("parameters", func(t *testing.T) { testParameters(t, k) })
@@ -30,5 +30,5 @@ func TestStore(t *testing.T) {
 	t.Run("a fetch overtakes a produce", func(t *testing.T) { testFetchOvertakesProduce(t, k) })
 	t.Run("a hanging broker", func(t *testing.T) { testHangingBroker(t, k) })
 	t.Run("connections", func(t *testing.T) { backendtest.SparesConnections(t, k.Proxy, topic(t, k.Cluster())) })
-	t.Run("lost answers and silence", func(t *testing.T) { testLostAnswersAndSilence(t, k) })
+	t.Run("lost responses and data", func(t *testing.T) { testLostAnswersAndSilence(t, k) })
 }

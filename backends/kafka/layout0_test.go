@@ -10,11 +10,11 @@ func TestAChangeUnderManyOldRecords(t *testing.T) {
 	}
 
 	if v.root() != nil || !v.buried {
-		t.Error("a run searches through all old records")
+		t.Error("root did not give up after too many layout 0 records")
 	}
 
 	v.gap, v.buried = span{from: 1, to: v.end}, false
 	if v.root() != change || v.buried {
-		t.Error("a migration does not find the change before them")
+		t.Error("during a migration, root did not find the change that precedes the layout 0 records")
 	}
 }

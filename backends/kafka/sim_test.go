@@ -52,7 +52,7 @@ func (p *partition) append(r *record) {
 	p.records = append(p.records, unpack(set)...)
 }
 
-var errLost = errors.New("the answer is lost")
+var errLost = errors.New("the response was lost")
 
 func (p *partition) exchange(_ context.Context, write *record, read ...span) (a answer, err error) {
 	if !p.calm {
@@ -138,7 +138,7 @@ func (p *partition) act() {
 	}
 	is, _, err := s.Swap(ctx, name, items[0].Version, fmt.Append(nil, p.Uint64()))
 	if err == nil && !slices.Contains(p.history(name), items[0].Version+" "+is.Version) {
-		p.t.Errorf("%s: %q was replaced by %q, but the log says %q", name, items[0].Version, is.Version, p.history(name))
+		p.t.Errorf("%s: %q was replaced by %q, but the log has the changes %q", name, items[0].Version, is.Version, p.history(name))
 	}
 }
 
@@ -183,18 +183,18 @@ func (p *partition) check(s *Store) {
 		slices.Sort(names)
 		all := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(n string) bool { return !strings.HasPrefix(n, folder) })
 		if err != nil || !slices.Equal(names, all) {
-			p.t.Fatalf("%s has %v, not %v, %v", folder, all, names, err)
+			p.t.Fatalf("List(%s): want %v, got %v, %v", folder, all, names, err)
 		}
 		for i, after := range all {
 			page, err := s.ListFrom(p.t.Context(), folder, after, 3)
 			if err != nil || !slices.Equal(page, all[i+1:min(i+4, len(all))]) {
-				p.t.Fatalf("%s has %v, but after %s come %v, %v", folder, all, after, page, err)
+				p.t.Fatalf("%s has %v, but ListFrom after %s = %v, %v", folder, all, after, page, err)
 			}
 		}
 		items, _, err := s.Load(p.t.Context(), append(names, "a/none")...)
 		for _, it := range items {
 			if err != nil || string(it.Data) != want[it.Name] {
-				p.t.Fatalf("%s is %q, not %q, %v", it.Name, want[it.Name], it.Data, err)
+				p.t.Fatalf("Load(%s): want %q, got %q, %v", it.Name, want[it.Name], it.Data, err)
 			}
 		}
 	}

@@ -42,6 +42,6 @@ func TestStore(t *testing.T) {
 
 func TestForgedDocumentTakesNoMemory(t *testing.T) {
 	if is := pack("k/a", "", make([]byte, 2*most)).item("k/a"); len(is.Data) > most {
-		t.Errorf("it unpacks to %d bytes", len(is.Data))
+		t.Errorf("the document unpacks to %d bytes, which exceeds the limit", len(is.Data))
 	}
 }

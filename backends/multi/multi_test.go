@@ -24,6 +24,6 @@ func TestBackendsWithoutOptionalMethodsCanBeCombined(t *testing.T) {
 
 	request.Owner = backends.NewOwner()
 	if _, err := second.Acquire(t.Context(), request); !errors.As(err, new(*backends.HeldError)) {
-		t.Errorf("the second store answers %v, want a refusal", err)
+		t.Errorf("Acquire on the second store = %v, want a HeldError", err)
 	}
 }

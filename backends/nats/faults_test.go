@@ -157,7 +157,7 @@ func TestCluster(t *testing.T) {
 	leader().Kill()
 	err := l.Renew(backendtest.Within(t, time.Second), time.Minute)
 	if err == nil || backends.Positive(err) {
-		t.Errorf("one of three says %v", err)
+		t.Errorf("Renew with one of three servers = %v, want a store error", err)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestRotatedPassword(t *testing.T) {
 	held := backendtest.Acquire(t, s, "k")
 
 	server.Reload("outdated", "rotated")
-	backendtest.Await(t, "the server to hang up", s.conn.Load().IsClosed)
+	backendtest.Await(t, "the server to close the connection", s.conn.Load().IsClosed)
 	if err := backendtest.Try(t.Context(), s, "early"); !errors.Is(err, backends.ErrLogin) {
 		t.Errorf("before the file has changed: %v", err)
 	}
@@ -157,7 +157,7 @@ func testPurgeWakes(t *testing.T, server *testserver.NATS) {
 
 	woken := make(chan error)
 	go func() { woken <- watcher.Watch(backendtest.Within(t, 30*time.Second), "k/x", item.Version) }()
-	backendtest.Await(t, "the watcher's first look", func() bool {
+	backendtest.Await(t, "the watcher's first read", func() bool {
 		number, _ := watcher.recall(link{}, "k/x", item.Version)
 		return number > 0
 	})
@@ -176,7 +176,7 @@ func testFewConsumers(t *testing.T, server *testserver.NATS) {
 
 	for range 3 {
 		if err := first.Watch(t.Context(), "k/x", "outdated"); err != nil {
-			t.Errorf("a further watch of the same document: %v", err)
+			t.Errorf("repeated Watch of the same document = %v", err)
 		}
 	}
 
@@ -191,6 +191,6 @@ func testFewConsumers(t *testing.T, server *testserver.NATS) {
 	}
 
 	if n := p.Accepted(); n != 1 {
-		t.Errorf("it logged in %d times", n)
+		t.Errorf("the store connected %d times, want 1", n)
 	}
 }

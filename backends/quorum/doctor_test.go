@@ -17,10 +17,10 @@ func TestDoctorFindsAServerWithTwoNames(t *testing.T) {
 
 		checks := s.(backends.Doctor).Doctor(t.Context())
 		if slices.ContainsFunc(checks, func(c backends.Check) bool { return strings.Contains(c.Cause, "the same server") }) != same {
-			t.Errorf("one server twice: %v, and doctor says %+v", same, checks)
+			t.Errorf("duplicate server = %v, but Doctor returned %+v", same, checks)
 		}
 		if left, _ := a.List(t.Context(), "doctor/"); len(left) > 0 {
-			t.Errorf("left: %v", left)
+			t.Errorf("Doctor left %v behind", left)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func (s sick) Load(ctx context.Context, names ...string) ([]backends.Item, time.
 // respond.
 func TestClocksDiffer(t *testing.T) {
 	for name, offsets := range map[string][3]time.Duration{
-		"one is mad": {0, 0, time.Hour}, "one is late": {-time.Hour, 0, 0}, "all differ": {0, 300 * time.Millisecond, 700 * time.Millisecond},
+		"one is far ahead": {0, 0, time.Hour}, "one is far behind": {-time.Hour, 0, 0}, "all differ": {0, 300 * time.Millisecond, 700 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -32,7 +32,7 @@ func testClusterPages(t *testing.T, s backends.Store) {
 	for page := range slices.Chunk(want, 30) {
 		got, err := backends.ListFrom(t.Context(), s, "x/", after, 30)
 		if err != nil || !slices.Equal(got, page) {
-			t.Errorf("after %q come %q, %v", after, got, err)
+			t.Errorf("ListFrom after %q = %q, %v", after, got, err)
 		}
 		after = page[len(page)-1]
 	}

@@ -130,7 +130,7 @@ func TestFullServer(t *testing.T) {
 }
 
 func awaitWaiters(t *testing.T, b backends.Backend, n int) {
-	backendtest.Await(t, "runs to stand in line", func() bool {
+	backendtest.Await(t, "the runs to join the queue", func() bool {
 		all, err := b.Status(t.Context(), "k")
 		return err == nil && *all[0].Waiters >= n
 	})
@@ -323,7 +323,7 @@ func testRightsOfATeam(t *testing.T, team backends.Backend) {
 	}
 
 	if _, err := team.Acquire(t.Context(), backendtest.Request("team-b-job")); !backends.IsPermanent(err) {
-		t.Errorf("for another team's key it got %v", err)
+		t.Errorf("Acquire of another team's key = %v, want a permanent error", err)
 	}
 }
 
@@ -362,7 +362,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 		watch()
 	}
 	if n := proxy.Accepted(); n != 2 {
-		t.Errorf("%d connections, want one to listen and one to ask", n)
+		t.Errorf("got %d connections, want one for the subscription and one for requests", n)
 	}
 
 	proxy.HangUp()

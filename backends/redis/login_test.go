@@ -74,7 +74,7 @@ func TestLoginTakesOneExchangeAtMost(t *testing.T) {
 
 		_, _, err := driver.Open(t, fmt.Sprintf(url, proxy.Addr())).Load(t.Context(), "k/a", "k/b")
 		if err != nil || proxy.Requests() != want {
-			t.Errorf("%s: %d exchanges, %v", url, proxy.Requests(), err)
+			t.Errorf("%s: Load took %d round trips: %v", url, proxy.Requests(), err)
 		}
 	}
 }

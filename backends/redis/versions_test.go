@@ -27,6 +27,6 @@ func TestVersionsNeedOneMoreRight(t *testing.T) {
 
 	limited := driver.Open(t, addUser(server, "lockrun", rightsOfLayout1)).(*redis.Store)
 	if _, _, err := limited.Versions(t.Context(), "k/k"); !errors.Is(err, errors.ErrUnsupported) {
-		t.Errorf("without the right, Versions = %v", err)
+		t.Errorf("without the permission, Versions = %v, want ErrUnsupported", err)
 	}
 }

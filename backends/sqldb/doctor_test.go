@@ -16,7 +16,7 @@ import (
 func awaitReplicas(t *testing.T, s backends.Store, cause string, advises bool) {
 	t.Helper()
 
-	backendtest.Await(t, fmt.Sprintf("doctor to say of the replicas %q, with advice: %v", cause, advises), func() bool {
+	backendtest.Await(t, fmt.Sprintf("doctor's check of the replicas to report %q (with advice: %v)", cause, advises), func() bool {
 		for _, c := range s.(backends.Doctor).Doctor(t.Context()) {
 			if c.Check == "replicas" {
 				return c.OK && strings.Contains(c.Cause, cause) && (c.Remedy != "") == advises

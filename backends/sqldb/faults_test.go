@@ -76,11 +76,11 @@ func TestPostgresFaults(t *testing.T) {
 
 func (d *database) faults(t *testing.T) {
 	t.Run("errors", d.testErrors)
-	t.Run("lost answers", d.testLostAnswers)
-	t.Run("exchanges", d.testExchanges)
+	t.Run("lost responses", d.testLostAnswers)
+	t.Run("round trips", d.testExchanges)
 	t.Run("connections", d.testConnections)
 	t.Run("snapshots", d.testSnapshots)
-	t.Run("crowd", d.testCrowd)
+	t.Run("concurrent starts", d.testCrowd)
 	t.Run("lost data", d.testLostData)
 	t.Run("read-only", d.testReadOnly)
 	t.Run("rotation", d.testRotation)
@@ -127,7 +127,7 @@ func (d *database) testErrors(t *testing.T) {
 	d.exec("INSERT INTO " + tableOf(table) + " VALUES ('k/foreign', '1', '42')")
 	backendtest.Foreign(t, driver.Open(t, table))
 	if err := driver.Open(t, foreign).(backends.Initer).Init(t.Context()); err == nil {
-		t.Error("init accepts somebody else's table")
+		t.Error("Init accepted another program's table")
 	}
 	for what, raw := range map[string]string{"a user who may only SELECT": d.as(table, "reader"), "a Unix socket": table + "&socket=" + d.socket} {
 		if _, _, err := driver.OpenWith(t, raw, backends.Options{ReadOnly: true}).Load(t.Context(), "k/x"); err != nil {
@@ -167,7 +167,7 @@ func (d *database) testLostAnswers(t *testing.T) {
 	})
 	next, _, err := s.Swap(written, "k/x", is.Version, nil)
 	if items, _, _ := s.Load(t.Context(), "k/x"); err == nil || errors.Is(err, backends.ErrConflict) || !lost() || items[0].Version != next.Version {
-		t.Errorf("after a lost answer: %v, %+v, want version %s", err, items, next.Version)
+		t.Errorf("after a lost response: %v, %+v, want version %s", err, items, next.Version)
 	}
 }
 
@@ -179,10 +179,10 @@ func (d *database) testExchanges(t *testing.T) {
 	const login = 1
 	_, _, err := s.Load(t.Context(), "k/x", "k/y")
 	if n := p.Requests(); err != nil || n != login+1 {
-		t.Errorf("the first Load took %d exchanges: %v", n, err)
+		t.Errorf("the first Load took %d round trips: %v", n, err)
 	}
 	if err := swap(t, s, "k/x", ""); err != nil || p.Requests() != login+2 {
-		t.Errorf("a Swap took %d exchanges: %v", p.Requests()-login-1, err)
+		t.Errorf("a Swap took %d round trips: %v", p.Requests()-login-1, err)
 	}
 }
 
@@ -209,7 +209,7 @@ func (d *database) testCrowd(t *testing.T) {
 		}
 		close(start)
 		if all.Wait(); won.Load() != 1 {
-			t.Errorf("%s: %d won", level, won.Load())
+			t.Errorf("%s: %d hosts got the lease, want 1", level, won.Load())
 		}
 	}
 }
@@ -231,10 +231,10 @@ func (d *database) testReadOnly(t *testing.T) {
 		backendtest.Fails(t, swap(t, s, "k/x", ""), backendtest.Temporary, "primary")
 	}
 	if n := p.Accepted() - before; n != 2 {
-		t.Errorf("%d connections; a new primary would not be found", n)
+		t.Errorf("got %d connections, want 2: without reconnecting, the store would not find a new primary", n)
 	}
 	if _, _, err := s.Load(t.Context(), "k/x"); err == nil || !strings.Contains(err.Error(), "primary") {
-		t.Errorf("a run could be skipped on the word of a replica: %v", err)
+		t.Errorf("Load from a read-only server = %v, want an error, because stale data could skip a run", err)
 	}
 	d.exec(fmt.Sprintf(d.readOnly, "OFF"))
 	if err := swap(t, s, "k/x", ""); err != nil {

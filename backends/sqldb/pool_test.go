@@ -91,7 +91,7 @@ func testLockedRow(t *testing.T, p *testserver.Postgres, url string) {
 	for range 30 {
 		crowd.Go(func() { _, _, _ = s.Swap(t.Context(), locked.Name, locked.Version, nil) })
 	}
-	backendtest.Await(t, "the crowd to hang", func() bool {
+	backendtest.Await(t, "the writers to block on the row lock", func() bool {
 		return p.Value("SELECT count(*) >= 8 FROM pg_stat_activity WHERE wait_event_type = 'Lock'") == "t"
 	})
 

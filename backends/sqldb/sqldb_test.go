@@ -99,7 +99,7 @@ func testBusyConnection(t *testing.T, raw string) {
 
 		_, _, err = s.(backends.Creator).CreateIf(t.Context(), name+"x", nil, backends.Item{Name: "p/all"})
 		if err != backends.ErrConflict {
-			t.Fatalf("CreateIf beside other rules: %v", err)
+			t.Fatalf("CreateIf with outdated rules = %v, want ErrConflict", err)
 		}
 	}
 }

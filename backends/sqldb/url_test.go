@@ -66,7 +66,7 @@ func TestVariablesDoNotMoveACompleteURL(t *testing.T) {
 		"postgres://":               "postgres://other:6000/theirs",
 	} {
 		if got := driver.Open(t, raw).Name(); got != want {
-			t.Errorf("%s leads to %s, want %s", raw, got, want)
+			t.Errorf("%s resolves to %s, want %s", raw, got, want)
 		}
 	}
 }
@@ -174,7 +174,7 @@ func TestPostgresLogins(t *testing.T) {
 		})
 	}
 
-	t.Run("a missing password file is a mistake on this host", func(t *testing.T) {
+	t.Run("a missing password file is a local error", func(t *testing.T) {
 		s := driver.Open(t, fill.Replace("postgres://strict@ADDR/lockrun?passfile=/nosuch"))
 		if err := backendtest.Try(t.Context(), s, "k"); !errors.Is(err, backends.ErrLocal) {
 			t.Errorf("got %v", err)

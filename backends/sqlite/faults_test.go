@@ -67,7 +67,7 @@ func TestFirstStartsAtOneInstant(t *testing.T) {
 	}
 	for _, p := range all {
 		if line := p.line(); line != "ran" {
-			t.Errorf("a first start: %s", line)
+			t.Errorf("a concurrent first run printed %s, want ran", line)
 		}
 	}
 }
@@ -87,11 +87,11 @@ func TestDeadHolder(t *testing.T) {
 		time.AfterFunc(time.Second, p.kill)
 		err = s.Watch(backendtest.Within(t, 2*time.Second), "k/k", items[0].Version)
 		if err != nil || time.Now().Before(death) {
-			t.Errorf("woken %v after the death: %v", time.Since(death), err)
+			t.Errorf("Watch returned %v after the holder's death: %v", time.Since(death), err)
 		}
 	})
 	if !acquire(t, b, "k").Grant().Takeover {
-		t.Error("it was no takeover")
+		t.Error("the grant is not marked as a takeover")
 	}
 }
 
@@ -106,7 +106,7 @@ func TestGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := s.countAlive(data[0].Data); n != 1 {
-		t.Fatalf("%d holders live", n)
+		t.Fatalf("got %d live holders, want 1", n)
 	}
 	own := s.Attend("me")
 	guard := exec.Command("cat")
@@ -116,10 +116,10 @@ func TestGuard(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.Ended(own) || s.Attend("me") != own {
-		t.Error("it does not know its own proof")
+		t.Error("the store does not recognise its own liveness proof")
 	}
 	if s.Leave("me"); !s.Ended(own) {
-		t.Error("a proof outlives its end")
+		t.Error("the liveness proof is still held after Leave")
 	}
 	in.Close()
 	_ = guard.Wait()
@@ -142,7 +142,7 @@ func TestReplacedFile(t *testing.T) {
 			t.Errorf("%s: Renew = %v", what, err)
 		}
 		if next := acquire(t, b, "k"); next.Grant().Token <= l.Grant().Token {
-			t.Errorf("%s: the token fell", what)
+			t.Errorf("%s: the fencing token did not increase", what)
 		}
 	}
 }
@@ -168,15 +168,15 @@ func TestClock(t *testing.T) {
 	p := hold(t, nil, path)
 	for _, off := range []time.Duration{-time.Hour, time.Hour} {
 		if set(boottime.BootID(), off); read() != off {
-			t.Errorf("the clock jumped during a hold: it is off by %v, not %v", read(), off)
+			t.Errorf("the clock jumped while a lease was held: offset = %v, want %v", read(), off)
 		}
 	}
 	p.kill()
 	if d := read(); d != 0 {
-		t.Errorf("the clock is off by %v after the hold", d)
+		t.Errorf("the clock is off by %v after the holder died", d)
 	}
 	if set("an-earlier-start", time.Hour); read() != 0 {
-		t.Errorf("after a new start of the host it is off by %v", read())
+		t.Errorf("the clock is off by %v after a reboot", read())
 	}
 }
 
@@ -253,11 +253,11 @@ func TestUsersOfAGroup(t *testing.T) {
 			hold(t, who, path).kill()
 		}
 		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "permission denied") {
-			t.Errorf("a stranger is told %s", line)
+			t.Errorf("a user outside the group got %s", line)
 		}
 		os.Chmod(path, 0o600)
 		if line := start(t, stranger, path, "k").run(); !strings.Contains(line, "group 61000, mode 2770; running as user 61003") {
-			t.Errorf("a stranger is told %s", line)
+			t.Errorf("a user outside the group got %s", line)
 		}
 	}
 }
@@ -332,7 +332,7 @@ func TestHangingSystemCall(t *testing.T) {
 	path := file(t)
 	dir, err := os.Open(filepath.Dir(path))
 	if err != nil || unix.Flock(int(dir.Fd()), unix.LOCK_EX) != nil {
-		t.Fatal("cannot lock the folder:", err)
+		t.Fatal("cannot lock the directory:", err)
 	}
 	s := opened(t, path, backends.Options{})
 	_, _, err = s.Load(backendtest.Within(t, 500*time.Millisecond), "k/x")

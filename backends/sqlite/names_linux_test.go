@@ -29,7 +29,7 @@ func TestLinkedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if line := start(t, nil, path, "k").run(); line != "skipped" {
-		t.Errorf("beside a run that uses the link: %s", line)
+		t.Errorf("while the key was held through the link, a run printed %s, want skipped", line)
 	}
 	backendtest.Release(t, l)
 }
@@ -60,10 +60,10 @@ func TestFileMountedAlone(t *testing.T) {
 	}
 	in("true")
 	if out := in(`"$3" "$2" k ""`); !strings.Contains(out, "mount the whole directory") {
-		t.Errorf("a run says %q", out)
+		t.Errorf("with only the file mounted, the run printed %q", out)
 	}
 	if out := in(`mount --bind "${1%/*}" "${2%/*}" && "$3" "${2%/*}/` + filepath.Base(path) + `" k ""`); !strings.HasSuffix(out, "ran\n") {
-		t.Errorf("with the whole folder it says %q", out)
+		t.Errorf("with the whole directory mounted, the run printed %q", out)
 	}
 }
 

@@ -111,7 +111,7 @@ func (p *proc) start(t *testing.T, launch func() error) {
 	p.in, p.out = in, bufio.NewScanner(out)
 	t.Cleanup(p.kill)
 	if line := p.line(); line != "ready" {
-		t.Fatalf("the helper says %q", line)
+		t.Fatalf("the helper printed %q, want ready", line)
 	}
 }
 
@@ -124,7 +124,7 @@ func hold(t *testing.T, who *syscall.Credential, path string) *proc {
 	t.Helper()
 	p := start(t, who, path, "k", "hold")
 	if line := p.run(); line != "held" {
-		t.Fatalf("as %v, the helper says %q", who, line)
+		t.Fatalf("as %v, the helper printed %q, want held", who, line)
 	}
 	return p
 }

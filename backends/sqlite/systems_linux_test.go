@@ -25,10 +25,10 @@ func TestNetworksOfOtherSystems(t *testing.T) {
 
 func TestRoomOnEachSystem(t *testing.T) {
 	if hasRoom(int64(-5000), uint64(4096)) {
-		t.Error("FreeBSD's overfull disk has room")
+		t.Error("hasRoom accepts FreeBSD's negative count of free blocks")
 	}
 	if hasRoom(uint64(100), uint32(4096)) || !hasRoom(uint64(1<<62), uint32(4096)) {
-		t.Error("the free space is misjudged")
+		t.Error("hasRoom miscalculates the free space")
 	}
 }
 
@@ -65,7 +65,7 @@ func TestTimeNamespace(t *testing.T) {
 		return []string{"unshare", "--user", "--map-root-user", "--time", fmt.Sprint("--boottime=", int(d.Seconds()))}
 	}
 	if out, err := exec.Command("env", append(ahead(time.Hour), "true")...).CombinedOutput(); err != nil {
-		t.Skipf("no time namespace can be made here: %s", out)
+		t.Skipf("cannot create a time namespace: %s", out)
 	}
 
 	for name, c := range map[string]struct{ holder, other []string }{
@@ -75,16 +75,16 @@ func TestTimeNamespace(t *testing.T) {
 	} {
 		path := file(t)
 		if line := startVia(t, nil, path, "hold", c.holder...).run(); line != "held" {
-			t.Fatalf("%s: the holder says %q", name, line)
+			t.Fatalf("%s: the holder printed %q, want held", name, line)
 		}
 
 		if line := startVia(t, nil, path, "", c.other...).run(); line != "skipped" {
-			t.Errorf("%s: beside the holder, a run says %q", name, line)
+			t.Errorf("%s: a second run printed %q, want skipped", name, line)
 		}
 
 		_, now, err := opened(t, path, backends.Options{}).Load(t.Context())
 		if off := time.Until(now); err != nil || off.Abs() > time.Minute {
-			t.Errorf("%s: outside, the store's clock is off by %v: %v", name, off, err)
+			t.Errorf("%s: outside the namespace, the store's clock is off by %v: %v", name, off, err)
 		}
 	}
 }
@@ -94,18 +94,18 @@ func TestTimeNamespace(t *testing.T) {
 func TestWithoutProofs(t *testing.T) {
 	path := file(t)
 	if line := startVia(t, seccomp.FileLocks, path, "hold").run(); line != "held" {
-		t.Fatalf("the holder says %q", line)
+		t.Fatalf("the holder printed %q, want held", line)
 	}
 	if line := startVia(t, seccomp.FileLocks, path, "").run(); line != "skipped" {
-		t.Errorf("beside the holder, a run says %q", line)
+		t.Errorf("a second run printed %q, want skipped", line)
 	}
 
 	sql(t, path, "BEGIN IMMEDIATE")
 	said := startVia(t, seccomp.FileLocks, path, "inspect").run()
 	if !strings.HasPrefix(said, "<nil>") {
-		t.Errorf("a read waits for a writer: %s", said)
+		t.Errorf("a read failed while a writer held the lock: %s", said)
 	}
 	if !strings.Contains(said, "held until it expires") {
-		t.Errorf("doctor says %s", said)
+		t.Errorf("doctor reported %s", said)
 	}
 }

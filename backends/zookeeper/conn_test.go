@@ -27,11 +27,11 @@ func TestSilentServer(t *testing.T) {
 		c.dialer = dialled
 		_, _ = c.ask(t.Context(), request{op: opClose})
 		if first, second := <-dialled, <-dialled; second.Sub(first) != 2*time.Second {
-			t.Errorf("it dialled again after %v", second.Sub(first))
+			t.Errorf("the client redialled after %v, want 2s", second.Sub(first))
 		}
 	})
 	// All connections share the greeting's slice, so none may append to its backing array.
 	if hello[:8][7] != 0 || hello[:12][11] != 0 {
-		t.Errorf("somebody wrote behind the greeting: %v", hello[:20])
+		t.Errorf("a connection appended to the shared greeting: %v", hello[:20])
 	}
 }

@@ -91,7 +91,7 @@ func testDeletedNode(t *testing.T, server *testserver.ZooKeeper) {
 		second := backendtest.Acquire(t, rival, key)
 
 		if err := first.Renew(t.Context(), time.Hour); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("beside the %s release, the first holder got %v", key, err)
+			t.Errorf("with a rival of the %s release, the first holder's Renew = %v, want ErrLost", key, err)
 		}
 
 		backendtest.Release(t, second)

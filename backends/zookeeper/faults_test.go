@@ -61,7 +61,7 @@ func TestInitPlanWithLogin(t *testing.T) {
 
 func testFrozenServer(t *testing.T, server *testserver.ZooKeeper) {
 	if driver.Init(t, server.URL("/frozen")).Blur() != 0 {
-		t.Error("the clock of a single server is blurred")
+		t.Error("Blur is not 0 for a single server")
 	}
 	backendtest.Frozen(t, driver.Opener(t, server.URL("/frozen")), server)
 }
@@ -106,7 +106,7 @@ func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
 		} {
 			lost := proxy.LoseReply(`"lockrun":1`, after)
 			if err := f(); err != nil || !lost() {
-				t.Fatalf("step %d: %v; the answer was lost: %v", i, err, lost())
+				t.Fatalf("step %d: %v; the response was lost: %v", i, err, lost())
 			}
 		}
 		backendtest.Acquire(t, s, "k")
@@ -179,7 +179,7 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	})
 	var e *backends.Error
 	if _, err := reader.Acquire(t.Context(), backendtest.Request("k2")); !errors.As(err, &e) || !e.Permanent {
-		t.Errorf("a reader acquires: %v", err)
+		t.Errorf("Acquire by a read-only user = %v, want a permanent error", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func TestEnsemble(t *testing.T) {
 	s := driver.Init(t, e.URL("/x"))
 	l := backendtest.Acquire(t, s, "k")
 	if s.Blur() == 0 {
-		t.Error("three servers have one clock")
+		t.Error("Blur is 0 for three servers, whose clocks may differ")
 	}
 	leader, _ := e.Roles()
 	leader.Kill()
@@ -199,11 +199,11 @@ func TestEnsemble(t *testing.T) {
 	_, followers := e.Roles()
 	followers[0].Freeze()
 	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
-		t.Errorf("one of three says %v", err)
+		t.Errorf("Renew with one of three servers = %v, want a store error", err)
 	}
 	for _, check := range s.Doctor(backendtest.Within(t, time.Second)) {
 		if check.OK {
-			t.Errorf("with one of three: %+v", check)
+			t.Errorf("a check passed with only one of three servers: %+v", check)
 		}
 	}
 }

@@ -25,11 +25,11 @@ func TestFirst(t *testing.T) {
 		took      time.Duration
 		discarded []int
 	}{
-		"a healthy one is asked alone": {servers: []server{{}, {}}},
-		"one hangs":                    {servers: []server{{takes: time.Minute}, {}}, winner: 1, took: headStart, discarded: []int{0}},
-		"two fail":                     {servers: []server{{err: io.EOF}, {err: denied}, {}}, winner: 2},
-		"the slow one is left":         {servers: []server{{takes: time.Second}, {err: io.EOF}}, took: time.Second},
-		"all fail":                     {servers: []server{{err: io.EOF}, {err: denied}, {err: io.EOF}}, winner: 1, err: denied},
+		"the first server is healthy": {servers: []server{{}, {}}},
+		"the first server hangs":      {servers: []server{{takes: time.Minute}, {}}, winner: 1, took: headStart, discarded: []int{0}},
+		"two fail":                    {servers: []server{{err: io.EOF}, {err: denied}, {}}, winner: 2},
+		"only the slow server works":  {servers: []server{{takes: time.Second}, {err: io.EOF}}, took: time.Second},
+		"all fail":                    {servers: []server{{err: io.EOF}, {err: denied}, {err: io.EOF}}, winner: 1, err: denied},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			try := func(_ context.Context, i int) (int, error) {

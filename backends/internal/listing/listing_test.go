@@ -55,12 +55,12 @@ func TestEveryPageIsInByteOrder(t *testing.T) {
 
 			got, err := pager.ListFrom(t.Context(), "s/", after, limit)
 			if err != nil || !slices.Equal(got, want) {
-				t.Fatalf("%q: after %s come %v, %v; want %v", order, after, got, err, want)
+				t.Fatalf("%q: ListFrom after %s = %v, %v; want %v", order, after, got, err, want)
 			}
 		}
 
 		if returned > 3*needed {
-			t.Errorf("%q: it read %d names for %d", order, returned, needed)
+			t.Errorf("%q: the pager read %d names to return %d", order, returned, needed)
 		}
 	}
 }

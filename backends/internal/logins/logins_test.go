@@ -94,7 +94,7 @@ func TestAWrongPasswordIsRarelySent(t *testing.T) {
 		a.wantRefused("old at 0s, old at 10s, old at 1m50s, old at 2m50s, old at 3m50s")
 
 		if err := a.logIn(); !errors.Is(err, backends.ErrLogin) || !strings.Contains(err.Error(), a.file) {
-			t.Errorf("meanwhile: %v", err)
+			t.Errorf("with the old password: got %v, want ErrLogin naming the password file", err)
 		}
 
 		a.write("new")
@@ -113,7 +113,7 @@ func TestARunGoesOnWithTheOldPasswordUntilTheServerHasTheNewOne(t *testing.T) {
 
 		a.password = "new"
 		if err := a.logIn(); err != nil || failed > 0 {
-			t.Errorf("%d logins have failed before the server's change, and after it: %v", failed, err)
+			t.Errorf("%d logins failed before the server's password changed; the login after the change returned %v", failed, err)
 		}
 		a.wantRefused("new at 0s, old at 5s")
 	})

@@ -145,7 +145,7 @@ func TestCredentialProcessReplacesTheShell(t *testing.T) {
 
 	keys, err := line.Retrieve(t.Context())
 	if err != nil || keys.AccessKeyID != fmt.Sprint(os.Getpid()) {
-		t.Errorf("its parent is %s, %v", keys.AccessKeyID, err)
+		t.Errorf("the credential process has parent %s, want this process: %v", keys.AccessKeyID, err)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestGoogleServiceAccountExchangesItsToken(t *testing.T) {
 		t.Fatal(err, r.Header)
 	}
 	if got := r.Header.Get("Authorization"); got != "Bearer exchanged" {
-		t.Errorf("it sends %.20s", got)
+		t.Errorf("Authorization = %.20s, want the exchanged token", got)
 	}
 }
 
@@ -69,14 +69,14 @@ func TestGoogleRefusals(t *testing.T) {
 		file, want, remedy string
 		permanent          bool
 	}{
-		"a missing file": {"/none", "no such file", "readable file", true},
-		"another file":   {authtest.File(t, "secret"), "no Google credentials", "service account", true},
-		"a broken key":   {authtest.File(t, `{"type":"service_account","private_key":"secret"}`), "cannot be used", "get a new key", true},
-		"half a file":    {authtest.File(t, `{"type":"impersonated_service_account"}`), "cannot be used", "create the file again", true},
-		"an old login":   {person(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked", "gcloud auth", true},
-		"a busy server":  {person(503, `busy`), "503", "gcloud auth", false},
-		"a silent one":   {person(0, ""), "in time", "--backend-timeout", false},
-		"a wrong rule":   {federated, "attribute condition", "identity pool", true},
+		"a missing file":         {"/none", "no such file", "readable file", true},
+		"not credentials":        {authtest.File(t, "secret"), "no Google credentials", "service account", true},
+		"a broken key":           {authtest.File(t, `{"type":"service_account","private_key":"secret"}`), "cannot be used", "get a new key", true},
+		"an incomplete file":     {authtest.File(t, `{"type":"impersonated_service_account"}`), "cannot be used", "create the file again", true},
+		"a revoked token":        {person(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked", "gcloud auth", true},
+		"a busy server":          {person(503, `busy`), "503", "gcloud auth", false},
+		"a silent one":           {person(0, ""), "in time", "--backend-timeout", false},
+		"an attribute condition": {federated, "attribute condition", "identity pool", true},
 	} {
 		_, err := authtest.Signed(t, Google(c.file, "s", ""), name == "a silent one")
 		e, ok := err.(*backends.Error)

@@ -110,7 +110,7 @@ users:
 		}
 	}
 	if text, _ := os.ReadFile(count); string(text) != "x\n" {
-		t.Errorf("the program was not run once, but wrote %q", text)
+		t.Errorf("the plugin wrote %q, want one line from a single run", text)
 	}
 	for file, want := range map[string]string{
 		filepath.Join(dir, "none"):                                  "no such file or directory; set KUBECONFIG",

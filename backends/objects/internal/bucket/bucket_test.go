@@ -79,7 +79,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 	t.Run("pages", func(t *testing.T) { testFolderOrder(t, driver.Open(t, at("pages"))) })
 	t.Run("conditions", func(t *testing.T) { testConditions(t, driver.Open(t, at("conditions"))) })
 
-	t.Run("a folder marker is no key", func(t *testing.T) {
+	t.Run("a directory marker is not listed", func(t *testing.T) {
 		s := driver.Open(t, at("marked"))
 		check(t, bucket.Put(t.Context(), s, "k/", ""))
 
@@ -115,7 +115,7 @@ func testFolderOrder(t *testing.T, s backends.Store) {
 
 			got, err := backends.ListFrom(t.Context(), s, "s/k", after, limit)
 			if err != nil || !slices.Equal(got, want) {
-				t.Errorf("after %s come %v, %v; want %v", after, got, err, want)
+				t.Errorf("ListFrom after %s = %v, %v; want %v", after, got, err, want)
 			}
 		}
 	}
@@ -144,7 +144,7 @@ func testConditions(t *testing.T, s backends.Store) {
 	check(t, remover.Remove(t.Context(), "k/k", <-winners))
 
 	if names, err := s.List(t.Context(), ""); err != nil || len(names) > 0 {
-		t.Errorf("%v are left, %v", names, err)
+		t.Errorf("List after Remove = %v, %v; want no names", names, err)
 	}
 }
 

@@ -55,14 +55,14 @@ func TestQuirksOfServers(t *testing.T) {
 		"a proxy that compresses":    testCompressingProxy,
 		"bare ETags":                 testBareETags,
 		"versioning turned on later": testLaterVersioning,
-		"requests of a start":        testRequests,
+		"writes per acquisition":     testRequests,
 		"immutable objects":          testImmutable,
 		"no object can be created":   testNoCreation,
 		"deleted after a lost race":  testDeletedSince,
 		"checksum and encryption":    testDemandedHeaders,
 		"If-Match creates an object": testRecreates,
 		"deletes":                    testDeletes,
-		"no start in listings":       testNoStart,
+		"no start-after in listings": testNoStart,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, with) })
 	}
@@ -139,7 +139,7 @@ func testLaterVersioning(t *testing.T, with withQuirk) {
 	}
 
 	if names, err := open().List(t.Context(), ""); err != nil || !slices.Equal(names, []string{"k/old"}) {
-		t.Errorf("the mark that older releases trust, or a trial, is left: %v, %v", names, err)
+		t.Errorf("the proof marker that older releases trust, or a trial object, remains: %v, %v", names, err)
 	}
 }
 
@@ -166,7 +166,7 @@ func testRequests(t *testing.T, with withQuirk) {
 	backendtest.Acquire(t, open(), "used")
 	backendtest.Acquire(t, vendor(), "second")
 	if writes.Load() != 2 {
-		t.Errorf("two starts wrote %d times", writes.Load())
+		t.Errorf("two acquisitions made %d writes, want 2", writes.Load())
 	}
 }
 

@@ -327,7 +327,8 @@ func testRightsOfATeam(t *testing.T, team backends.Backend) {
 	}
 }
 
-// The store copes with the manual deletion of only the index of names, or of only a key's document.
+// A lease survives the manual deletion of the index of names. The deletion of only a key's document
+// is detected as lost data.
 func TestDeletedEntries(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})

@@ -56,8 +56,8 @@ func testSchemas(t *testing.T, p *testserver.Postgres) {
 	}
 }
 
-// With a job's privileges, Doctor completes all its checks, leaves no documents behind, and detects
-// a fault that only a real write reveals.
+// With a job's privileges, Doctor checks everything except free disk space, leaves no documents
+// behind, and detects a fault that only a real write reveals.
 func (d *database) testDoctor(t *testing.T) {
 	table := made(t, d.url)
 	s := driver.OpenWith(t, d.as(table, "clerk"), backends.Options{ReadOnly: true})

@@ -95,8 +95,9 @@ func TestDeadHolder(t *testing.T) {
 	}
 }
 
-// The guard inherits the file whose lock proves that the holder is alive. Leave must release that
-// lock even while the guard is running.
+// The guard inherits the file whose lock proves that the holder is alive, so that the lease of a
+// killed holder lasts until the guard has finished. Leave must release that lock even while the
+// guard is running.
 func TestGuard(t *testing.T) {
 	path := file(t)
 	s := opened(t, path, backends.Options{})

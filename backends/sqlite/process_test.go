@@ -80,8 +80,8 @@ type proc struct {
 	out *bufio.Scanner
 }
 
-// start starts a helper process, as the user who if that is not nil. The helper does nothing until
-// its stdin is closed.
+// start starts a helper process, which runs as another user if who is not nil. The helper does
+// nothing until its stdin is closed.
 func start(t *testing.T, who *syscall.Credential, args ...string) *proc {
 	t.Helper()
 	exe, err := os.Executable()

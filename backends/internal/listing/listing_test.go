@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// fakePager returns a Pager for a server that sorts "/" as if it were the character slash, and
-// therefore lists the characters of early before those of late. It counts the listed names in
-// returned.
+// fakePager returns a Pager for a server that replaces "/" with the argument slash when it sorts
+// names, and therefore lists the characters in early before those in late. It adds the number of
+// listed names to *returned.
 func server(names []string, slash, early, late string, returned *int) Pager {
 	rank := strings.NewReplacer("/", slash).Replace
 	names = slices.SortedFunc(slices.Values(names), func(a, b string) int { return strings.Compare(rank(a), rank(b)) })

@@ -307,8 +307,8 @@ func TestInitLosesTheName(t *testing.T) {
 	}
 }
 
-// A job's credentials may only allow reading the bucket, and an administrator's may only allow
-// creating it.
+// A job's credentials may allow listing the bucket but not creating it, and an administrator's may
+// allow nothing but creating it.
 func TestInitWithFewRights(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AZURE_STORAGE_SAS_TOKEN", "sig=1")

@@ -11,7 +11,7 @@ import (
 func TestAnUnlockIsNotRepeatedBecauseTheClockJumped(t *testing.T) {
 	now := time.Now()
 	store := memory.New(func() time.Time {
-		now = now.Add(500 * time.Millisecond) // far more than a request takes
+		now = now.Add(500 * time.Millisecond) // a jump far longer than a request takes
 		return now
 	})
 

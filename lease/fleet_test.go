@@ -19,7 +19,7 @@ import (
 
 var fleet = flag.Bool("fleet", false, "also simulate 100,000 hosts")
 
-// TestFleet simulates hosts that all want one key. This prints their requests and costs:
+// TestFleet simulates many hosts competing for one key. To print their request counts and costs:
 //
 //	go test ./lease -v -run Fleet -fleet
 func TestFleet(t *testing.T) {
@@ -48,7 +48,8 @@ func TestFleet(t *testing.T) {
 
 func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
 	s := &metered{Store: memory.New(nil), perSecond: map[int64]int{}}
-	for range state.PageSize * 3 / 2 { // gives the key's document its usual size, which DynamoDB charges for
+	// Grow the key's document to its usual size, because DynamoDB charges by size.
+	for range state.PageSize * 3 / 2 {
 		Ran(t, host(s.Store), Request(""), Success)
 	}
 	var won atomic.Int32
@@ -70,7 +71,8 @@ func startFleet(t *testing.T, hosts int, splay time.Duration) *metered {
 	return s
 }
 
-// price is in millionths of a dollar, at list prices in the cheapest regions. S3 stands for all object stores.
+// price is in millionths of a dollar, at list prices in the cheapest regions. S3's prices are used
+// for all object stores.
 type price struct{ objects, dynamo, firestore float64 }
 
 func dollars(millionths float64) string {
@@ -80,11 +82,11 @@ func dollars(millionths float64) string {
 	return fmt.Sprintf("$%.2f", millionths/1e6)
 }
 
-// metered is a store 20 ms away that bills each request as the cloud services do.
+// metered is a store with 20 ms of latency that bills each request as the cloud services do.
 type metered struct {
 	*memory.Store
-	decisions atomic.Int64 // reads and writes, without cleanup
-	created   atomic.Int64 // documents, less those deleted
+	decisions atomic.Int64 // reads and writes, excluding cleanup
+	created   atomic.Int64 // documents created minus those deleted
 
 	mu             sync.Mutex
 	bill           price
@@ -92,7 +94,7 @@ type metered struct {
 	perSecond      map[int64]int
 }
 
-// charge counts a request, and takes the time of its answer.
+// charge bills one request and sleeps for its latency.
 func (s *metered) charge(p price) {
 	s.mu.Lock()
 	s.bill = price{s.bill.objects + p.objects, s.bill.dynamo + p.dynamo, s.bill.firestore + p.firestore}
@@ -127,7 +129,8 @@ func (s *metered) Swap(ctx context.Context, name, version string, data []byte) (
 	return item, now, err
 }
 
-// List returns 1,000 names per request. Firestore bills each as a read, and DynamoDB about every tenth.
+// List charges one request per 1,000 names. Firestore bills one read per name, and DynamoDB about
+// one per ten names.
 func (s *metered) List(ctx context.Context, prefix string) ([]string, error) {
 	for left := s.created.Load(); left > 0 && ctx.Err() == nil; left -= 1000 {
 		names := float64(min(left, 1000))

@@ -15,7 +15,7 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// delays are how long a connection takes to deliver a request and the response to a write.
+// delays holds a connection's latency for each request and for the response to a write.
 type delays struct{ request, response time.Duration }
 
 type delayedStore struct {
@@ -110,8 +110,8 @@ func TestHedgedRelease(t *testing.T) {
 	}
 }
 
-// The first attempt outlives a release that the second attempt has completed. If it wrote again, it
-// would restore a key that has been removed since.
+// The first release attempt is still running after the second has completed. If the first attempt
+// retried its write, it would restore a key that has since been removed.
 func TestASupersededReleaseAttemptDoesNotWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		data := memory.New(nil)

@@ -19,7 +19,7 @@ func acted(t *testing.T, b backends.Backend, act backends.Record) {
 	time.Sleep(time.Second)
 
 	act.Owner = backends.NewOwner()
-	for range 2 { // as after a lost answer
+	for range 2 { // the second call simulates a retry after a lost response
 		Must(t, b.(backends.Journal).RecordAct(t.Context(), act))
 	}
 }
@@ -72,7 +72,7 @@ func TestActsAreBoundedAndPruned(t *testing.T) {
 		Ran(t, b, Request(""), Success)
 		acted(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.HostScope("web-1")})
 
-		long := strings.Repeat("x", 20_000) // so that few fill the journal
+		long := strings.Repeat("x", 20_000) // so that a few entries fill the audit log
 		for n := range 10 {
 			acted(t, b, backends.Record{Outcome: backends.Forgotten, Key: fmt.Sprint("build-", n), Reason: long})
 		}

@@ -17,10 +17,10 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// host connects one host to a store.
+// host returns a new backend on s, which simulates a separate host.
 func host(s backends.Store) public { return New(s, backends.Options{}).(public) }
 
-// counted counts the exchanges with a store.
+// counted is a store that counts requests and syncs.
 type counted struct {
 	*memory.Store
 	n, syncs atomic.Int32
@@ -48,7 +48,8 @@ func (c *counted) ListFrom(ctx context.Context, prefix, after string, limit int)
 
 func (c *counted) Sync(context.Context) error { c.syncs.Add(1); return nil }
 
-// Each exchange is a round trip, so an added one has to be on purpose. Only a done-mark waits for the disk.
+// Each request is a round trip, so adding one must be a deliberate choice. Only a done-mark
+// requires a sync to disk.
 func TestExchanges(t *testing.T) {
 	s := &counted{Store: memory.New(nil)}
 	took := func(what string, exchanges, syncs int32) {
@@ -73,7 +74,8 @@ func TestExchanges(t *testing.T) {
 	took("a manual done-mark", 2, 1)
 }
 
-// wantHeld checks that another host is refused, for the rest of the TTL.
+// wantHeld checks that another host is refused, and that the refusal reports at most one TTL
+// remaining.
 func wantHeld(t *testing.T, s backends.Store) {
 	t.Helper()
 	_, err := host(s).Acquire(t.Context(), Request(""))
@@ -82,7 +84,8 @@ func wantHeld(t *testing.T, s backends.Store) {
 	}
 }
 
-// No host's clock decides. And setting the server's clock forward must not end a lease that was renewed a moment ago.
+// Expiry must not depend on any host's clock, and a forward jump of the store's clock must not
+// expire a lease that was renewed after the jump.
 func TestWrongClocks(t *testing.T) {
 	for _, off := range []time.Duration{-9 * time.Hour, 0, 9 * time.Hour} {
 		s := memory.New(func() time.Time { return time.Now().Add(off) })
@@ -95,7 +98,7 @@ func TestWrongClocks(t *testing.T) {
 	}
 }
 
-// A release must wake one waiting run, and the one that has waited longest.
+// A release must wake exactly one waiter: the one that has waited longest.
 func TestWaitingRunsStandInLine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
@@ -145,7 +148,7 @@ func TestALeaseIsNotTooShortForTheClock(t *testing.T) {
 	}
 }
 
-// distant is a store whose answers take long.
+// distant is a store whose reads have slow responses.
 type distant struct{ backends.Store }
 
 func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
@@ -153,7 +156,8 @@ func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, ti
 	return s.Store.Load(ctx, names...)
 }
 
-// What was done is not done again, and then told as nothing to do.
+// Mistaking a slow response for a clock jump would repeat the unlock, which would then find no
+// lease to break.
 func TestASlowAnswerIsNoClockThatWasSet(t *testing.T) {
 	b := host(distant{memory.New(nil)})
 	Acquired(t, b, Request(""))
@@ -162,7 +166,7 @@ func TestASlowAnswerIsNoClockThatWasSet(t *testing.T) {
 	}
 }
 
-// No key is taken for another, whatever a store makes of names.
+// Distinct keys must never collide, however a store normalises document names.
 func TestOddKeys(t *testing.T) {
 	keys := []string{"\x01", " job", "'", "-rf", "..", "/a", "0", "Job", "a\nb", "a b", "a%2Fb", "a/b", "jo\u0308b", "job", "job ", "j\u00f6b", "{a}{b}", strings.Repeat("k", 255)}
 	slices.Sort(keys)
@@ -184,7 +188,7 @@ func TestOddKeys(t *testing.T) {
 	}
 }
 
-// What is not known is never reported as a refusal or a loss.
+// An unknown result must never be reported as a refusal or a lost lease.
 func TestUnknownAnswers(t *testing.T) {
 	s := memory.New(nil)
 	b, closed := host(s), host(s)
@@ -220,7 +224,7 @@ func TestUnknownAnswers(t *testing.T) {
 	}
 }
 
-// remote is a store with a round trip of 20 ms, whose clock has only whole seconds.
+// remote is a store whose writes take 20 ms, and whose clock has an uncertainty of one second.
 type remote struct{ backends.Store }
 
 func (s remote) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
@@ -255,7 +259,7 @@ func TestFiftyHoldersRenewTogether(t *testing.T) {
 	})
 }
 
-// mute is a store on a connection that a firewall has dropped.
+// mute is a store whose reads hang, as on a connection that a firewall has dropped.
 type mute struct{ backends.Store }
 
 func (mute) Load(ctx context.Context, _ ...string) ([]backends.Item, time.Time, error) {
@@ -275,7 +279,8 @@ func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
 	})
 }
 
-// TERM must not break the connection that is needed to give the lease back, nor cause requests if nothing was taken.
+// Cancellation by SIGTERM must not abort a write, which would break the connection that Abandon
+// needs. If no lease was requested, Abandon must send no request.
 func TestInterruptedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &counted{Store: memory.New(nil)}

@@ -13,7 +13,7 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// creating is a store whose writes can depend on a second document.
+// creating is a backends.Creator: it can make a write conditional on a second document.
 type creating struct{ *counted }
 
 func (s creating) CreateIf(ctx context.Context, name string, data []byte, other backends.Item) (backends.Item, time.Time, error) {
@@ -57,7 +57,8 @@ func TestAKeyThatIsWrittenUnreadGetsATokenAboveThoseOfRemovedKeys(t *testing.T) 
 		Ran(t, b, order(1), Success)
 		Ran(t, b, order(2), Success)
 
-		// While the program remembers the clock, a key is used and forgotten at a later time.
+		// While b still has a cached reading of the store's clock, another host uses and forgets a
+		// key at a later store time.
 		ahead = time.Hour
 		l := Acquired(t, host(s), order(3))
 		Must(t, l.Release(t.Context(), Success))

@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// A job succeeds during an outage, and its lease runs out. A standby reaches the store before the job's host does. What looks like
-// a crash to it must not pause the job, because the report may still come.
+// A job succeeds during an outage, and its lease expires. A standby reaches the store before the
+// job's host does. The apparent crash must not pause the job, because the result may still be
+// reported.
 func TestPauseAfterLeavesTimeForALateReport(t *testing.T) {
 	now := time.Date(2027, 1, 2, 3, 0, 0, 0, time.UTC)
 	store := memory.New(func() time.Time { return now })

@@ -16,13 +16,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// play is a story that is being told.
+// scenarioRunner executes the lines of one scenario.
 type play struct {
 	*testing.T
 	store  *memory.Store
 	b      public
 	actors map[string]*actor
-	tokens map[string]int64 // the last one of each key
+	tokens map[string]int64 // latest fencing token of each key
 }
 
 type actor struct {
@@ -33,7 +33,7 @@ type actor struct {
 
 func as[T any](v any) T { return v.(T) }
 
-// step does what one line says, and tells what came of it.
+// step executes one line of a scenario and returns the result as text.
 func (p *play) step(words []string) string {
 	options := map[string]string{}
 	for _, w := range words[1:] {
@@ -158,7 +158,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 	return "?"
 }
 
-// wish is what a new run asks for.
+// newRequest builds the request of a new run from the options of a scenario line.
 func wish(who string, options map[string]string) backends.Request {
 	r := Request(options["run"])
 	r.Key, r.Holder, r.HoldAtLeast = cmp.Or(options["key"], "k"), who, duration(options["hold"])

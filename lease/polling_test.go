@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// versioned is a store that can tell versions, and counts the keys whose documents it sends.
+// versioned is a store that can return document versions without their data. It counts the key
+// documents that are loaded in full.
 type versioned struct {
 	*memory.Store
 	sent int
@@ -79,6 +80,6 @@ func TestAPollFetchesOnlyTheKeysThatHaveChanged(t *testing.T) {
 	Acquired(t, host, request(7))
 	poll("21 keys, 3 fetched, 1 held, 2 records")
 
-	ahead = 2 * time.Minute // the lease runs out, although its document stays the same
+	ahead = 2 * time.Minute // the lease expires, although its document is unchanged
 	poll("21 keys, 0 fetched, 0 held, 1 records")
 }

@@ -20,7 +20,7 @@ func (s *pageCounter) ListFrom(ctx context.Context, prefix, after string, limit 
 	return names, err
 }
 
-// paged hides all that is optional but pages.
+// paged hides every optional interface except backends.Pager.
 type paged struct {
 	backends.Store
 	backends.Pager
@@ -50,7 +50,7 @@ func TestARunThatJoinsALongQueueListsOnlyItsEnds(t *testing.T) {
 
 			began := time.Now()
 			Must(t, l.Release(t.Context(), Success))
-			served() // in their order
+			served() // also checks their order
 			<-last
 
 			if took := time.Since(began); took > waiters*100*time.Millisecond {

@@ -15,12 +15,12 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// billed is a store that reports no changes, and charges for each request.
+// billed is a store that charges for each request and has no change notifications.
 type billed struct{ backends.Store }
 
 func (billed) Billed() bool { return true }
 
-// await takes a lease as a run with --wait does. It returns nil if ctx ends first.
+// await acquires a lease as a run with --wait does. It returns nil if ctx ends first.
 func await(ctx context.Context, b public, r backends.Request) backends.Lease {
 	for ctx.Err() == nil {
 		l, err := b.Full().Acquire(ctx, core.Plain(r))
@@ -35,7 +35,8 @@ func await(ctx context.Context, b public, r backends.Request) backends.Lease {
 	return nil
 }
 
-// queueUp starts n waiters with a short job each. served waits for them, and checks their order.
+// queueUp starts n waiters, each with a short job, and checks that they run in arrival order. The
+// returned function waits for them to finish.
 func queueUp(t *testing.T, s backends.Store, n int, apart time.Duration) (served func()) {
 	var all sync.WaitGroup
 	var next atomic.Int32
@@ -77,13 +78,13 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 	for name, wrap := range map[string]func(backends.Store) backends.Store{"watching": Full, "polling": Basic} {
 		few, many := perHandover(wrap, 20), perHandover(wrap, 200)
 		t.Logf("%s: %.1f requests per handover with 20 waiters, %.1f with 200", name, few, many)
-		if many > 1.5*few { // a long queue lasts long enough for its places to be written again
+		if many > 1.5*few { // a long queue lasts long enough that its entries are refreshed
 			t.Error("they grow")
 		}
 	}
 }
 
-// nameCounter counts the names in complete lists.
+// nameCounter counts the names that List returns.
 type nameCounter struct {
 	*memory.Store
 	names atomic.Int32
@@ -112,7 +113,8 @@ func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
 	})
 }
 
-// A holder writes the key once more after its release if it archives old records. The next waiter then has to decide again.
+// A holder that archives old records writes the key's document again after its release. The next
+// waiter's write then conflicts and must be retried.
 func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &nameCounter{Store: memory.New(nil)}
@@ -159,7 +161,7 @@ func TestAWaiterThatMovesUpListsNothing(t *testing.T) {
 	})
 }
 
-// listCounter counts the lists of the queue.
+// listCounter counts the ListFrom calls for the queue.
 type listCounter struct {
 	*memory.Store
 	lists atomic.Int32
@@ -172,7 +174,7 @@ func (s *listCounter) ListFrom(ctx context.Context, prefix, after string, limit 
 	return s.Store.ListFrom(ctx, prefix, after, limit)
 }
 
-// notifying is a store whose reports carry the document.
+// notifying is a store whose change notifications include the document.
 type notifying struct{ *counted }
 
 func (s notifying) Next(ctx context.Context, name, version string) (backends.Item, error) {
@@ -243,7 +245,7 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 	}
 }
 
-// outage is a store that can be down.
+// outage is a store whose reads fail while down is set.
 type outage struct {
 	backends.Store
 	down *atomic.Bool
@@ -295,7 +297,8 @@ func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 	}
 }
 
-// A run reports its wait from another goroutine, also while it renews its place. The race detector checks that.
+// A waiter calls Probe from another goroutine to report its progress, possibly while its queue
+// entry is being refreshed. The race detector checks that this is safe.
 func TestAProbeBesideAWaitHasThePlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)

@@ -45,7 +45,7 @@ func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 			}
 			f.ticks(1, strings.Join(holders, " "))
 		}
-		if counter.writes > ticks+1 { // the holder of the lease may sum up too
+		if counter.writes > ticks+1 { // the lease holder may write the roster too
 			f.Errorf("the hosts have summed up %d times in %d ticks", counter.writes, ticks)
 		}
 

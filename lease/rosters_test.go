@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// cronFleet runs a job each minute, on simulated time.
+// cronFleet simulates hosts that run a job every minute, in virtual time.
 type cronFleet struct {
 	*testing.T
 	store *memory.Store
@@ -44,7 +44,8 @@ func (f *cronFleet) ask(holder string, tick time.Time) {
 	time.Sleep(time.Millisecond)
 }
 
-// ticks lets these holders ask at the next n ticks. A pod has a new name each time.
+// ticks makes each of the space-separated holders request the lease at each of the next n ticks.
+// The holder "pod" gets a new name every time.
 func (f *cronFleet) ticks(n int, holders string) {
 	for range n {
 		tick := time.Now().Truncate(time.Minute).Add(time.Minute)
@@ -88,7 +89,7 @@ func TestAHostTakesPartAfterThreeTicksAndIsSilentAfterThree(t *testing.T) {
 		f.want("a active, b active")
 
 		f.ticks(2, "a")
-		f.ticks(9, "") // nobody asks, so nobody misses anything
+		f.ticks(9, "") // ticks that no host requests do not count as missed
 		f.want("a active, b active")
 		f.ticks(1, "a")
 		f.want("a active, b silent")
@@ -211,7 +212,7 @@ func TestAFeedKnowsTheHostsAndWhatWasForgotten(t *testing.T) {
 	})
 }
 
-// fleetBackend has the abilities that a cronFleet uses.
+// fleetBackend combines the interfaces that cronFleet uses.
 type fleetBackend interface {
 	Backend
 	backends.RulePauser

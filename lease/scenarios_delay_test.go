@@ -2,7 +2,7 @@ package lease
 
 import "testing"
 
-// The TTL is a minute.
+// All leases in these scenarios have a TTL of one minute.
 func TestStoriesOfLockDelays(t *testing.T) {
 	stories := map[string]string{
 		"a job that ends by itself frees the key at once": `

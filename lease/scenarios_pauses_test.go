@@ -126,7 +126,9 @@ func TestStoriesOfPauses(t *testing.T) {
 	})
 }
 
-// manyKeys pauses or resumes as the command does. With the option uncopied, it is interrupted after the rule.
+// manyKeys pauses or resumes as "lockrun pause" and "lockrun resume" do with --all or --prefix. The
+// option "uncopied" simulates an interruption after the rule is written, before any key's document
+// is updated.
 func (p *play) manyKeys(verb string, options map[string]string) string {
 	ctx, scope := p.Context(), backends.PrefixScope(options["prefix"])
 
@@ -151,7 +153,7 @@ func (p *play) manyKeys(verb string, options map[string]string) string {
 	return Said(err)
 }
 
-// oldHost treats the pauses of a key as release 0.2.0 does.
+// oldHost reads or changes a key's pauses as version 0.2.0 does.
 func (p *play) oldHost(key, verb string, length time.Duration) (said string) {
 	strip := func(p state.Pause) state.Pause {
 		return state.Pause{By: p.By, Reason: p.Reason, At: p.At, Until: p.Until}
@@ -184,7 +186,8 @@ func (p *play) oldHost(key, verb string, length time.Duration) (said string) {
 	return said
 }
 
-// The notice brings only the key's document. While the key's own pause lasted longer, that had no copy of the rule.
+// A change notification includes only the key's document. That document has no copy of the pause
+// rule, because the key's own pause outlasted the rule.
 func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := lateNews{memory.New(nil), make(chan struct{})}
@@ -193,12 +196,12 @@ func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
 
 		do("pause")
 		do("A waits")
-		s.deliver <- struct{}{} // of its own announcement
+		s.deliver <- struct{}{} // notify the waiter of its own announcement
 		synctest.Wait()
 
 		do("pause all for=1h")
 		Must(t, p.b.store.Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
-			d.Pause = nil // as an earlier release resumes it
+			d.Pause = nil // a resume by an older version
 			return nil
 		}))
 		s.deliver <- struct{}{}
@@ -210,7 +213,7 @@ func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
 	})
 }
 
-// A later release may pause other things, in the same document.
+// A newer version may store rules with other scopes in the same document.
 func TestRulesOfAnUnknownScopeStay(t *testing.T) {
 	const rule = `{"at":"2000-01-01T00:00:00Z","by":"ops","more":1,"scope":"region:k"}`
 

@@ -12,7 +12,8 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// lateNews is a store that reports a change only when it is told to, with the document as it is by then.
+// manualNotifier is a store that sends a change notification, with the current document, only when
+// it receives from deliver.
 type lateNews struct {
 	*memory.Store
 	deliver chan struct{}
@@ -42,7 +43,8 @@ func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 		go func() { woken <- b.Wait(t.Context(), r) }()
 		synctest.Wait()
 
-		// Its run id succeeds elsewhere, and so many others after it that the mark is archived.
+		// The waiter's run id succeeds elsewhere, followed by enough other run ids that its
+		// done-mark is archived.
 		succeeded := func(id string) {
 			Must(t, host(s).Record(t.Context(), backends.Record{Key: "k", RunID: id, Outcome: backends.Succeeded}))
 		}
@@ -51,7 +53,8 @@ func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 			succeeded(fmt.Sprint(i))
 		}
 
-		// The first that the waiter hears of all this is a document in which the key is free, and its run id unknown.
+		// The waiter's first notification is a document in which the key is free and the waiter's
+		// run id is absent.
 		Must(t, holder.Release(t.Context(), Success))
 		s.deliver <- struct{}{}
 		Must(t, <-woken)
@@ -74,12 +77,12 @@ func TestACachedDocumentRefusesNothing(t *testing.T) {
 	b := host(s)
 	Acquired(t, b, shared())
 
-	// A script takes the other, and hands its token to that process.
+	// A script takes the other slot, and passes its token to that process.
 	token := Acquired(t, host(s), shared()).Grant().Token
 	handed, err := b.Attach(t.Context(), "k", token)
 	Must(t, err)
 
-	// The cached document does not have that lease, but the store's does.
+	// The script's lease is in the stored document, but not in the cached copy.
 	if err := handed.Renew(t.Context(), time.Minute); err != nil {
 		t.Errorf("a live lease cannot be renewed: %v", err)
 	}

@@ -9,8 +9,9 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 )
 
-// stories are what the rules promise, told step by step. Each line is what somebody does, and after a = what comes of it. A, B and so
-// on are runs on hosts of their own. Everything is about the key k unless another is named. Tokens have to rise in every story.
+// scenarios specify the lease rules step by step. Each line is an action, optionally followed by
+// "=" and the expected result. A, B and so on are runs on separate hosts, and the key is "k" unless
+// another is named. Every scenario also checks that fencing tokens increase.
 var stories = map[string]string{
 	"a lease keeps others out until it is released": `
 		A takes = attempt 1
@@ -271,7 +272,8 @@ func tellStories(t *testing.T, stories map[string]string) {
 				for line := range strings.Lines(strings.TrimSpace(text)) {
 					time.Sleep(time.Millisecond) // so that no two records have the same time
 					for key := range p.tokens {
-						p.b.store.Evict(key) // a cached document is dated by the boot clock, which is not virtual
+						// The cache uses the boot clock, which synctest does not simulate.
+						p.b.store.Evict(key)
 					}
 
 					did, want, _ := strings.Cut(strings.TrimSpace(line), " =")

@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// After many runs most of their records and marks are in documents of their own. They are found by the store's clock, even if
-// that is in another period than the host's.
+// After many runs, most records and run states are archived. Lookups must use the store's clock,
+// even if that clock is in a different archive period than the host's.
 func TestNothingIsForgottenByArchiving(t *testing.T) {
 	for off, runs := range map[time.Duration]int{0: 200, storage.Period: 40, -3 * storage.Period: 40} {
 		s := memory.New(func() time.Time { return time.Now().Add(off) })
@@ -53,7 +53,7 @@ func TestOldRefusalsAreDeleted(t *testing.T) {
 			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
 		}
 		b = lease.New(s, backends.Options{Keep: backends.Keep{Runs: 3}}).(Backend)
-		for _, want := range []int{3, 0} { // by their number, and then by their age
+		for _, want := range []int{3, 0} { // pruned first by count, then by age
 			Pruned(t, b, backends.PruneOptions{})
 			if names := Listed(t, s, "s/"); len(names) != want {
 				t.Errorf("%d are left, want %d", len(names), want)
@@ -84,7 +84,7 @@ func TestAWrongClockDeletesNoRefusals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(func() time.Time { return time.Now().Add(-storage.Period) })
 		b := host(s)
-		const n = 500 // one in 32 cleans up
+		const n = 500 // one refusal in 32 triggers cleanup
 		for range n {
 			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
 		}
@@ -97,7 +97,8 @@ func TestAWrongClockDeletesNoRefusals(t *testing.T) {
 	})
 }
 
-// The store of --record never sees a release. Some stores refuse a document with a thousand records.
+// The store named by --record never sees a release, so Record must archive too. Some stores reject
+// a document with a thousand records.
 func TestCopiedRecordsAreArchived(t *testing.T) {
 	s := memory.New(nil)
 	b := host(s)
@@ -108,7 +109,8 @@ func TestCopiedRecordsAreArchived(t *testing.T) {
 	WantHistory(t, b, backends.Query{}, 100)
 }
 
-// A run that a second store refuses gives its lease back, and one that is unlocked never releases it.
+// Some runs never call Release: a run that a second store refuses abandons its lease, and an
+// unlocked run has no lease left to release.
 func TestAKeyWithoutReleasesStaysSmall(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, Backend, backends.Request){
 		"abandoned": func(t *testing.T, b Backend, r backends.Request) { Must(t, b.Abandon(t.Context(), r)) },

@@ -46,7 +46,8 @@ func TestAStepThatFailsIsTakenAgain(t *testing.T) {
 	}
 }
 
-// Without it, a run after the prune would find what is left of the archives.
+// Without a document that marks the key as forgotten, a later run would find the remains of the
+// key's archives.
 func TestAnInterruptedPruneLeavesAMinimalDocument(t *testing.T) {
 	for _, members := range []string{archived, `"log":{"next":1}`} {
 		s := newWatched(t, keyWith(members, 0))

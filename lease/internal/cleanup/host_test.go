@@ -6,5 +6,5 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// host connects one host to a store.
+// host returns a new backend on s, which simulates a separate host.
 func host(s backends.Store) Backend { return lease.New(s, backends.Options{}).(Backend) }

@@ -17,10 +17,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// watched is a store whose clock stands at Clock(0). It notes each request as "VERB NAME", and lists folders backwards.
+// spyStore is a store whose clock is fixed at Clock(0). It logs requests as "OPERATION NAME", and
+// its List method returns names in reverse order.
 type watched struct {
 	*memory.Store
-	before func(request string) error // may be nil
+	before func(request string) error // optional hook that can fail a request
 
 	mu       sync.Mutex
 	requests []string
@@ -52,7 +53,7 @@ func (s *watched) arrive(verb string, names ...string) error {
 	return nil
 }
 
-// fail answers the requests that begin with prefix with err.
+// fail makes every request that begins with prefix return err.
 func (s *watched) fail(prefix string, err error) {
 	s.before = func(request string) error {
 		if strings.HasPrefix(request, prefix) {
@@ -80,7 +81,7 @@ func (s *watched) Swap(ctx context.Context, name, version string, data []byte) (
 	return s.Store.Swap(ctx, name, version, data)
 }
 
-// List also returns the names with an error, like a store that fails at its last page.
+// List returns the names even with an error, like a store that fails on the last page of a listing.
 func (s *watched) List(ctx context.Context, prefix string) ([]string, error) {
 	names, err := s.Store.List(ctx, prefix)
 	if err != nil {
@@ -110,13 +111,14 @@ func recordAt(since time.Duration) string {
 	return state.EncodeRecord(backends.Record{Key: "k", Outcome: backends.Failed, EndedAt: Clock(since).Now})
 }
 
-// keyWith returns the document of k, with more members and some records of this moment.
+// keyWith returns a document for key "k" with additional JSON members and the given number of
+// records, all dated Clock(0).
 func keyWith(members string, records int) map[string]string {
 	text := `{"lockrun":1,"key":"k","rev":2,` + members + `}` + strings.Repeat("\n"+recordAt(0), records)
 	return map[string]string{storage.KeyName("k"): text}
 }
 
-// Members of a key's document.
+// JSON members for keyWith.
 const (
 	inOrder   = `"token":1`
 	overdue   = `"swept":1`
@@ -124,7 +126,7 @@ const (
 	forgotten = `"forgot":{"rev":2}`
 )
 
-// refusalsFrom returns n refusals, one each second.
+// refusalsFrom returns n refusal documents, one second apart, starting at Clock(since).
 func refusalsFrom(since time.Duration, n int) map[string]string {
 	all := map[string]string{}
 	for i := range n {
@@ -134,13 +136,14 @@ func refusalsFrom(since time.Duration, n int) map[string]string {
 	return all
 }
 
-// packAt returns a pack with a refusal of that time, after some older lines.
+// packAt returns a pack of refusals that holds the older records followed by one dated
+// Clock(since).
 func packAt(since time.Duration, older ...string) map[string]string {
 	name := storage.PackName(storage.RefusalName("k", Clock(since).Now, "a"))
 	return map[string]string{name: strings.Join(append(older, recordAt(since)), "\n")}
 }
 
-// markAt returns the mark of a run id, as it was archived at that time.
+// runStateAt returns the document of a run state that was archived at Clock(since).
 func markAt(since time.Duration, id string, mark state.RunState) map[string]string {
 	at := Clock(since).Now
 	return map[string]string{storage.RunStateNames("k", id, at, at)[0]: string(state.Marshal(mark))}
@@ -157,7 +160,7 @@ func cleaner(s backends.Store, inUse cleanup.InUse) *cleanup.Cleaner {
 	return cleanup.New(storage.New(s, backends.Options{}), nil, inUse, nil)
 }
 
-// cleanAsARun does what follows a release.
+// cleanAsARun performs the cleanup that follows a release.
 func cleanAsARun(t *testing.T, s *watched) {
 	cleaner(s, nil).AfterRecord(t.Context(), document(t, s), Clock(0))
 }
@@ -280,9 +283,9 @@ func TestPruneListsTheKeysOnceIfNoneIsForgotten(t *testing.T) {
 	}
 }
 
-// Each run here has read the key before the first refusal made it known.
+// Revision 0 simulates runs that all read the key before the first refusal created its document.
 func TestFewRefusalsCleanUpAndNoneOfANewKey(t *testing.T) {
-	const n = 400 // one in 32 cleans up
+	const n = 400 // one refusal in 32 triggers cleanup
 	for rev, most := range map[int64]int{0: 0, 2: n / 4} {
 		s := newWatched(t, keyWith(inOrder, 1))
 		c, d := cleaner(s, nil), &state.Document{Key: "k", Rev: rev}

@@ -60,7 +60,8 @@ func (s *failing) Remove(ctx context.Context, name, version string) error {
 	return s.Store.Remove(ctx, name, version)
 }
 
-// failEach lets each request of clean fail in turn. That must be reported, and a second try must finish the work.
+// failEach runs clean repeatedly on copies of documents, failing each of its requests in turn.
+// clean must report the failure, and a retry must finish the work.
 func failEach(t *testing.T, documents map[string]string, clean func(Backend) error, check func(backends.Store)) {
 	for n := int64(1); ; n++ {
 		s := &failing{Store: copyOf(t, documents)}
@@ -84,7 +85,8 @@ func failEach(t *testing.T, documents map[string]string, clean func(Backend) err
 
 func TestACleanupThatFailsSaysSoAndLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// The key has ticks to fold, marks to archive, a page to write, refusals to pack, and a dead waiter.
+		// Set up a key with ticks to fold into ranges, run states to archive, a history page to
+		// write, refusals to pack, and a dead waiter.
 		time.Sleep(time.Until(Clock(0).Now))
 		s := memory.New(nil)
 		filledByAnOlderRelease(t, s, 2)

@@ -44,7 +44,8 @@ func copyOf(t *testing.T, documents map[string]string) *memory.Store {
 	return s
 }
 
-// prunedAsPlanned checks that a dry run changes nothing, and counts as the real one does.
+// prunedAsPlanned prunes s, and checks that a preceding dry run changes nothing and reports the
+// same counts.
 func prunedAsPlanned(t *testing.T, s backends.Store, o backends.PruneOptions) backends.Pruned {
 	t.Helper()
 	before, dry := contents(t, s), o
@@ -66,7 +67,7 @@ func TestADoneMarkOrACountOfAttemptsKeepsAnIdleKey(t *testing.T) {
 		name     string
 		first    backends.End
 		tick     bool
-		later    int // failures, which push the first run into the archive
+		later    int // number of later failures, which push the first run into the archive
 		age      time.Duration
 		survives bool
 	}{
@@ -146,7 +147,7 @@ func TestPruneGoesByTheSettingsOfEachKey(t *testing.T) {
 			Ran(t, host(s), Request(""), Success)
 		}
 
-		// The first of three pages has expired, and half of the second.
+		// This retention expires the first of three history pages and half of the second.
 		keep := func(string) backends.Keep { return backends.Keep{Age: 20*time.Hour + time.Minute} }
 		if sum := Pruned(t, host(s), backends.PruneOptions{Keep: keep, DryRun: true}); sum.Documents != 3 {
 			t.Errorf("want two pages and the key's document, got %+v", sum)
@@ -182,7 +183,7 @@ func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
 			put(t, s, storage.StopName("k", token), "stop")
 		}
 
-		for _, stops := range []int{2, 1} { // while the lease lasts, and after it
+		for _, stops := range []int{2, 1} { // before and after the lease expires
 			prunedAsPlanned(t, s, backends.PruneOptions{})
 			if len(Listed(t, s, "c/")) != stops || len(Listed(t, s, "o/")) != 2 {
 				t.Errorf("left: %v", Listed(t, s, ""))
@@ -197,7 +198,8 @@ func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
 		s := memory.New(nil)
 		put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"token":1,"moved":true}`)
 
-		// The marks that have expired come after more than one step of those that have not.
+		// The 20 expired run states sort after 80 unexpired ones, more than one cleanup step
+		// examines.
 		directory := storage.RunStateNames("k", "", time.Now(), time.Now())[0][:len("r/k/0000/")]
 		for i := range 100 {
 			at := time.Now().Add(-time.Duration(i/80) * 2 * Day)
@@ -237,7 +239,7 @@ func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
 		}
 
 		for n := 0; !slices.ContainsFunc(Listed(t, s, "s/"), storage.IsPack); n++ {
-			if refuse(); n == 1000 { // one in 32 cleans up
+			if refuse(); n == 1000 { // one refusal in 32 triggers cleanup
 				t.Fatal("none was packed")
 			}
 		}

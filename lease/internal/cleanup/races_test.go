@@ -18,12 +18,14 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Each story here is a moment at which cleaning could lose a done-mark, and so let a run be repeated.
+// These tests cover races in which cleanup could lose a done-mark and let a completed run be
+// repeated.
 
-// intercepted is a store without optional abilities, on which something happens just before a request arrives.
+// intercepted is a store without optional interfaces that calls before ahead of each matching
+// request.
 type intercepted struct {
 	backends.Store
-	request string // load or swap
+	request string // "load" or "swap"
 	kind    storage.Kind
 	before  func() error
 }
@@ -35,7 +37,8 @@ func (s intercepted) arrive(request, name string) error {
 	return s.before()
 }
 
-// Load reads the first document first, as a store must, and the others backwards, as it may.
+// Load reads the first document first, as the Store contract requires, and the others in reverse
+// order, as the contract allows.
 func (s intercepted) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	items, now, err := s.Store.Load(ctx, names...)
 
@@ -58,7 +61,8 @@ func (s intercepted) Swap(ctx context.Context, name, version string, data []byte
 	return s.Store.Swap(ctx, name, version, data)
 }
 
-// meanwhile lets f happen before the first such request. The test fails if there is none.
+// beforeFirst wraps s to call f before the first request of the given type and document kind. The
+// test fails if there is no such request.
 func meanwhile(t *testing.T, s backends.Store, request string, kind storage.Kind, f func()) backends.Store {
 	var happened atomic.Bool
 	t.Cleanup(func() {
@@ -75,19 +79,19 @@ func meanwhile(t *testing.T, s backends.Store, request string, kind storage.Kind
 	}}
 }
 
-// minute returns a request for the tick of a minute of the last day.
+// minute returns a request for the tick at minute n of the previous day.
 func minute(n int) backends.Request {
 	return tickRequest(time.Now().Add(-Day).Truncate(Day).Add(time.Duration(n) * time.Minute))
 }
 
-// runTicks runs the ticks of the minutes from first to just before end, with success.
+// runTicks runs the ticks of the minutes in [first, end) successfully.
 func runTicks(t *testing.T, b Backend, first, end int) {
 	for n := first; n < end; n++ {
 		Ran(t, b, minute(n), Success)
 	}
 }
 
-// untilCompaction is how many runs a new key has until its document is first compacted.
+// untilCompaction is the number of runs after which a new key's document is first compacted.
 const untilCompaction = state.PageSize + state.MinRecent
 
 func wantDone(t *testing.T, b Backend, r backends.Request) {
@@ -101,11 +105,12 @@ func wantDone(t *testing.T, b Backend, r backends.Request) {
 }
 
 func TestMarksStayInTheDocumentWhileArchivingFails(t *testing.T) {
-	// The store takes the key's document and its pages, but no archived mark.
+	// The store accepts writes of the key's document and history pages, but not of archived run
+	// states.
 	s := memory.New(nil)
 	b := host(intercepted{Store: s, request: "swap", kind: storage.RunStates, before: func() error { return errors.New("no room") }})
 
-	// There are enough runs for several compactions.
+	// Run often enough for several compactions.
 	for i := range 40 {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
@@ -125,8 +130,8 @@ func TestASuccessDuringArchivingIsNotDropped(t *testing.T) {
 		tick := minute(0)
 		Ran(t, host(s), tick, backends.End{Outcome: backends.Failed})
 
-		// Later ticks push its mark out of the document. While the failure is on its way to the archive, another host
-		// repeats the tick, with success.
+		// Later ticks push the failed tick's run state out of the key's document. While that state
+		// is being archived, another host retries the tick and succeeds.
 		slow := meanwhile(t, s, "swap", storage.Ticks, func() { Ran(t, host(s), tick, Success) })
 		runTicks(t, host(slow), 1, untilCompaction)
 
@@ -138,19 +143,21 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		first := tickRequest(time.Now().Add(time.Minute))
 
-		// An older release, which stores no schedule in a mark, has archived ticks in documents of their own.
+		// An older version, which stores no schedule in run states, has archived each tick in a
+		// separate document.
 		s := memory.New(nil)
 		for range untilCompaction {
 			time.Sleep(time.Minute)
 			Ran(t, host(s), Request(tickRequest(time.Now()).RunID), Success)
 		}
 
-		// The next run shows which schedule they belong to.
+		// The next run records the schedule that these ticks belong to.
 		time.Sleep(time.Minute)
 		Ran(t, host(s), tickRequest(time.Now()), Success)
 
-		// A late host asks for the first. It has read the ranges, and not yet the tick's own document, when a prune moves
-		// the tick from there into the ranges.
+		// A late host requests the first tick. After the host has read the tick ranges, but before
+		// it reads the tick's own document, a prune moves the tick from that document into the
+		// ranges.
 		late := meanwhile(t, s, "load", storage.RunStates, func() {
 			Pruned(t, host(s), backends.PruneOptions{})
 			if len(Listed(t, s, storage.Ticks.Dir("k"))) == 0 {
@@ -161,7 +168,8 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 	})
 }
 
-// delayed is a store that cannot delete on a condition, and whose deletes arrive only when the test says so.
+// delayed is a store without conditional deletes. Deletes of one kind of document time out, and
+// their names are saved so that the test can apply them later.
 type delayed struct {
 	backends.Store
 	kind storage.Kind
@@ -195,7 +203,8 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 			}
 			runAll()
 
-			// An operator forgets the key, and tries again, since the deletes hang.
+			// An operator forgets the key. Because the deletes time out, the operator runs prune to
+			// finish the cleanup.
 			slow := &delayed{Store: s, kind: kind}
 			_ = host(slow).Forget(t.Context(), "k", nil)
 			Pruned(t, host(s), backends.PruneOptions{})
@@ -204,7 +213,8 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 				t.Errorf("a delete of %v was sent, which the network may also repeat", slow.names)
 			}
 
-			// The same runs succeed once more, and are archived. Then the deletes arrive.
+			// The same run ids succeed again and are archived. Only then do the delayed deletes
+			// arrive.
 			runAll()
 			WantSmallDocument(t, s)
 			Must(t, s.Delete(t.Context(), slow.names...))
@@ -218,7 +228,8 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 
 func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// An older release has emptied the ranges, and its delete is slow.
+		// An older version has replaced the tick ranges with a tombstone, and its delete is
+		// delayed.
 		s := Basic(memory.New(nil))
 		tick, _ := state.TickOf(minute(0).RunID)
 		_, _, err := s.Swap(t.Context(), storage.TicksName("k", tick), "", []byte{})
@@ -241,7 +252,7 @@ func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
 	_, _, err := s.Swap(t.Context(), name, "", []byte{})
 	Must(t, err)
 
-	// It keeps only its own run id in the key's document.
+	// The tombstone prevents only its own run id from being archived.
 	for i := range 60 {
 		now = now.Add(time.Second)
 		Ran(t, host(s), Request(fmt.Sprint(i)), Success)
@@ -270,7 +281,8 @@ func TestAMarkThatIsArchivedAnewDuringItsRemovalStays(t *testing.T) {
 	}
 	runAll()
 
-	// Only the mark of one run is in the archive, so that the removal has only that to do.
+	// Leave only one run state in the archive, so that it is the only one that Forget has to
+	// remove.
 	first := storage.RunStateNames("k", "0", now, now)[0]
 	Must(t, s.Delete(t.Context(), slices.DeleteFunc(Listed(t, s, "r/"), func(name string) bool { return name == first })...))
 

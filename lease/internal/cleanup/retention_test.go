@@ -59,7 +59,7 @@ func TestTheLastSuccessOutlivesItsOutput(t *testing.T) {
 	}
 }
 
-// An older release reads no ranges, and drops the schedule from each mark.
+// An older version cannot read tick ranges, and drops the schedule from every run state.
 func TestOlderHostsStillFindWhatTheyMayAskFor(t *testing.T) {
 	now := Clock(30 * time.Minute).Now
 	s := memory.New(func() time.Time { return now })
@@ -104,7 +104,8 @@ func TestOlderHostsStillFindWhatTheyMayAskFor(t *testing.T) {
 	}
 }
 
-// unsure is a store whose servers disagree about the time. The right one is the earliest.
+// blurredStore is a store whose servers disagree about the time. The test treats the earliest
+// possible time as the true one.
 type unsure struct {
 	backends.Store
 	blur *time.Duration

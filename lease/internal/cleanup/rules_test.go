@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rulesWith returns the store's document of pause rules, which also has the last token of the keys that were removed.
+// rulesWith returns the store's pause rules document with the given JSON members. That document
+// also holds the highest token of any removed key.
 func rulesWith(members string) map[string]string {
 	return map[string]string{storage.PauseRulesName: `{"lockrun":1,` + members + `}`}
 }

@@ -36,7 +36,7 @@ func TestAScheduledJobDoesNotGrow(t *testing.T) {
 	for i := range ticks {
 		now = Clock(time.Duration(i) * Day).Now
 		l := Acquired(t, b, tickRequest(now))
-		for pid := 0; pid < 2 && i >= ticks-150; pid++ { // longer than refusals are kept
+		for pid := 0; pid < 2 && i >= ticks-150; pid++ { // for longer than refusals are retained
 			rival := tickRequest(now)
 			rival.PID = 1 + pid
 			_, _ = b.Acquire(t.Context(), rival)
@@ -76,12 +76,13 @@ func TestAScheduledJobDoesNotGrow(t *testing.T) {
 
 	now = now.Add(402 * Day)
 	Pruned(t, b, backends.PruneOptions{})
-	if names := Listed(t, s, ""); len(names) != 2 { // the key, and its roster
+	if names := Listed(t, s, ""); len(names) != 2 { // the key's document and its host roster
 		t.Errorf("left: %v", names)
 	}
 }
 
-// filledByAnOlderRelease has a document for each tick and each refusal of the last n minutes.
+// fillAsOlderVersion writes a separate document for each tick and each refusal of the n minutes
+// before Clock(0), as an older version would.
 func filledByAnOlderRelease(t *testing.T, s backends.Store, n int) {
 	put := func(name, text string) {
 		_, _, err := s.Swap(t.Context(), name, "", []byte(text))
@@ -130,7 +131,7 @@ func TestAStoreOfAnOlderReleaseShrinks(t *testing.T) {
 	}
 }
 
-// stalled is a store on which something else happens before the first write arrives.
+// stalled is a store that calls meanwhile before its first write.
 type stalled struct {
 	backends.Store
 	meanwhile func()
@@ -144,7 +145,8 @@ func (s *stalled) Swap(ctx context.Context, name, version string, data []byte) (
 	return s.Store.Swap(ctx, name, version, data)
 }
 
-// The key does not exist before the other run, nor after it, so the store accepts the slow write.
+// The key's document exists neither before the other run nor after Forget, so the store accepts the
+// delayed write that creates it.
 func TestASlowFirstRunGetsNoOldToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)

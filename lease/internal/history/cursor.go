@@ -51,7 +51,7 @@ func (r *reporter) newCursor(s *snapshot, q backends.Query, from source) *cursor
 	return t
 }
 
-// offer adds the records that match the query to t.ready.
+// offer adds the records that match the query to c.ready.
 func (t *cursor) offer(records ...backends.Record) {
 	for _, rec := range records {
 		if t.query.Matches(rec) {
@@ -73,7 +73,7 @@ func (t *cursor) skipTo(until time.Time) {
 }
 
 // retained filters out the records that exceed the retention limits on age and count. For each record that it keeps, it
-// decrements t.left, the number of records still allowed.
+// decrements c.left, the number of records still allowed.
 func (t *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	for _, rec := range records {
 		if t.left > 0 && !rec.EndedAt.Before(t.oldest) {

@@ -14,7 +14,7 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// pageCounter counts the documents that are loaded.
+// pageCounter counts loaded documents by the first letter of their names.
 type pageCounter struct {
 	backends.Store
 	loads map[string]int
@@ -27,7 +27,7 @@ func (c *pageCounter) Load(ctx context.Context, names ...string) ([]backends.Ite
 	return c.Store.Load(ctx, names...)
 }
 
-// Whoever asks again and again only pays for what is new.
+// A client that polls the history must pay only for new records.
 func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now().Truncate(time.Second).Add(-400 * time.Minute)
@@ -39,7 +39,7 @@ func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
 			r.Schedule = "@daily"
 			l := Acquired(t, b, r)
 			r.Owner, r.Last = backends.NewOwner(), true
-			_, _ = b.Acquire(t.Context(), r) // is refused
+			_, _ = b.Acquire(t.Context(), r) // records a refusal
 			Must(t, l.Release(t.Context(), Success))
 		}
 		for _, c := range []struct {

@@ -20,13 +20,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readMeter counts reads as the cloud stores bill them, and can make them slow.
+// readMeter counts reads as the cloud stores bill them, and can delay them.
 type readMeter struct {
 	*memory.Store
 	delay     time.Duration
 	calls     atomic.Int64
-	requests  atomic.Int64 // of a store that loads one document at a time
-	documents atomic.Int64 // loaded or listed; an empty list costs one
+	requests  atomic.Int64 // assuming one request per loaded document
+	documents atomic.Int64 // loaded or listed; an empty listing counts as one
 }
 
 func (m *readMeter) count(requests, documents int) {
@@ -53,7 +53,8 @@ func (m *readMeter) ListFrom(ctx context.Context, prefix, after string, limit in
 	return names, err
 }
 
-// contested runs a key once, and has some hosts refused meanwhile. It returns the records, as sketch writes them.
+// contested runs a job once, and has the given number of other requests refused while it runs. It
+// returns the expected records, formatted by sketch.
 func contested(t *testing.T, s backends.Store, key string, refused int) (sketches []string) {
 	b, r := host(s), Request("")
 	r.Key, r.Last, r.Loose = key, true, true
@@ -67,7 +68,7 @@ func contested(t *testing.T, s backends.Store, key string, refused int) (sketche
 	}
 
 	time.Sleep(time.Second)
-	l, err := host(s).Attach(t.Context(), key, l.Grant().Token) // another host goes by the store's clock alone
+	l, err := host(s).Attach(t.Context(), key, l.Grant().Token) // a new backend relies only on the store's clock
 	Must(t, err)
 
 	var ended time.Time
@@ -80,7 +81,7 @@ func sketch(r backends.Record) string {
 	return fmt.Sprintln(r.Key, r.Outcome, r.EndedAt.UnixMicro())
 }
 
-// copyKey copies the documents of the key "original" to n further keys.
+// copyKey copies the documents of the key "original" to n new keys.
 func copyKey(t *testing.T, s *memory.Store, n int) {
 	names, err := s.List(t.Context(), "")
 	Must(t, err)
@@ -147,7 +148,8 @@ func TestManyKeysAreReadInBatchesWithATimeoutEach(t *testing.T) {
 	})
 }
 
-// Keys, pages and packs are merged by time, with few keys and many, on stores with pages of names and without.
+// Records from keys' documents, history pages and refusal packs are merged by time. The test covers
+// few and many keys, on stores with and without paged listings.
 func TestHistoryIsWhatHappened(t *testing.T) {
 	t.Parallel()
 
@@ -181,7 +183,7 @@ func TestHistoryIsWhatHappened(t *testing.T) {
 	}
 }
 
-// If all keys run each day, the merge cannot keep their cursors open from one day to the next.
+// If more than MaxOpen keys run every day, the merge must close and reopen cursors between days.
 func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
 	t.Parallel()
 
@@ -206,7 +208,7 @@ func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
 	})
 }
 
-// Between the list of refusals and their load, other hosts may pack them.
+// Another host may pack the refusals after a query has listed them but before it loads them.
 func TestRefusalsThatArePackedDuringAReportAppearOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &interrupted{Store: memory.New(nil)}
@@ -228,7 +230,7 @@ func TestRefusalsThatArePackedDuringAReportAppearOnce(t *testing.T) {
 			Must(t, err)
 			Must(t, s.Delete(t.Context(), names...))
 		}
-		s.afterLoad = func() { s.afterLoad = pack } // after the key, and the newest refusal
+		s.afterLoad = func() { s.afterLoad = pack } // after loading the key and the newest refusal
 
 		WantHistory(t, host(s), backends.Query{Outcomes: backends.Refusals}, 5)
 	})

@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// interrupted is a store of one host, in which something can happen right after a read.
+// interrupted is a single-host store (a backends.Witness) that calls afterLoad once, after the next
+// read.
 type interrupted struct {
 	backends.Store
 	alive     map[string]bool

@@ -13,7 +13,8 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// unpaged is a store that needs a minute of requests to list a folder. It freezes at the given time.
+// unpaged is a store that needs 60 one-second requests to list a non-empty directory. After the
+// time in freezes, its requests hang.
 type unpaged struct {
 	backends.Store
 	freezes time.Time

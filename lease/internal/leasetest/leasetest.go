@@ -52,7 +52,7 @@ func Ran(t *testing.T, b backends.Backend, r backends.Request, end backends.End)
 	Must(t, Acquired(t, b, r).Release(t.Context(), end))
 }
 
-// Said summarises err in a few words, for comparison in tests.
+// DescribeError summarises err in a few words, for comparison in tests.
 func Said(err error) string {
 	var held *backends.HeldError
 	var done *backends.DoneError

@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// oldData is one key of layout 0. Package compat tests the real sources.
+// oldData is a fake layout0.Source with one key. Package compat tests the real sources.
 type oldData struct {
 	key     layout0.Key
 	records []layout0.Record
@@ -46,7 +46,8 @@ func (o *oldData) Marks(_ context.Context, _ string, each func([]layout0.Mark) e
 	return err
 }
 
-// twoLayouts is a store with old data. around may do anything before, after or instead of a write.
+// twoLayouts is a store that also has data in layout 0. If around is set, it wraps every write, and
+// may skip the write.
 type twoLayouts struct {
 	*memory.Store
 	old    *oldData
@@ -87,7 +88,8 @@ func requestOfRun(id string) backends.Request {
 	return backends.Request{Key: "k", RunID: id, Owner: backends.NewOwner(), TTL: time.Minute, Slots: 2}
 }
 
-// runMany has n runs succeed, unless the key is paused. It returns how many did.
+// runMany performs n successful runs, stopping early if the key is held or paused. It returns the
+// number of runs performed.
 func runMany(t *testing.T, b backends.Backend, name string, n int) int {
 	for i := range n {
 		l, err := b.Acquire(t.Context(), requestOfRun(fmt.Sprint(name, i)))
@@ -118,7 +120,7 @@ func newTwoLayouts(t *testing.T) twoLayouts {
 			{RunID: "new15", Attempts: 2, At: then},
 		},
 	}
-	for i := range oldRecords - 1 { // and the crash of that lease
+	for i := range oldRecords - 1 { // the expired lease adds a crash record
 		r := backends.Record{Key: "k", Token: int64(i), Outcome: backends.Failed, EndedAt: then.Add(time.Duration(i) * time.Second)}
 		if i < 3 {
 			r.Token, r.Outcome = 0, backends.Skipped
@@ -160,7 +162,8 @@ func (s twoLayouts) checkMerged(t *testing.T, records int) {
 	}
 }
 
-// atEachWrite calls try for the first write of a migration, then for the second, and so on, each with a new store.
+// atEachWrite calls try for n = 1, 2, ... with a new store each time, until a migration needs fewer
+// than n writes. reached counts a write, and reports true from the nth write on.
 func atEachWrite(t *testing.T, try func(s twoLayouts, reached func() bool)) {
 	for n := int32(1); !t.Failed(); n++ {
 		var writes atomic.Int32

@@ -9,9 +9,11 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// These tests are about what a key's document tells people: why a run was refused, and what has happened before it.
+// These tests cover what a key's document reports to users: why a run was refused, and what
+// happened before the run.
 
-// Such a host cannot put its schedule back, so each of its runs would warn of the same tick.
+// A host that cannot interpret one of the ledger's schedules cannot resume tracking its own
+// schedule, so each of its runs would warn about the same tick.
 func TestAHostThatCannotReadTheLedgerWarnsOfNoTick(t *testing.T) {
 	for zone, uncounted := range map[string]time.Time{"UTC": clock(2 * hour).Now, "Mars/Olympus": {}} {
 		d := blank()
@@ -26,7 +28,8 @@ func TestAHostThatCannotReadTheLedgerWarnsOfNoTick(t *testing.T) {
 	}
 }
 
-// A resume may end the rule and then fail to write the key, which keeps its copy of the pause.
+// A resume may end the pause rule but fail to update the key's document, which then keeps a stale
+// copy of the pause.
 func TestAStaleCopyOfAPauseHidesNoMissedTick(t *testing.T) {
 	d := blank()
 	d.Rules.Set(backends.PrefixScope(""), backends.Pause{By: "ann"}, clock(0))
@@ -39,7 +42,8 @@ func TestAStaleCopyOfAPauseHidesNoMissedTick(t *testing.T) {
 	want(t, "a tick after it", past.entryAt(clock(3*hour).Now.Unix()), missed)
 }
 
-// The store counts the second attempt as the first, so only its record tells that the job has run twice.
+// After losing its data, the store counts the second attempt as the first, so only that attempt's
+// record shows that the job has run twice.
 func TestASecondRunIsNoticedAfterTheStoreHasLostItsData(t *testing.T) {
 	first := take(t, blank(), request("tonight"), clock(0))
 
@@ -72,7 +76,7 @@ func TestTheHistoryGetsOneRowForAKeyThatPausesItself(t *testing.T) {
 	want(t, "a row before the failure", found, false)
 
 	release(t, d, l, backends.Failed, clock(time.Second))
-	d.Encode(clock(time.Second)) // which counts the failure
+	d.Encode(clock(time.Second)) // encoding counts the failure
 
 	row, found := d.AutoPauseRecord(clock(time.Second))
 	want(t, "a row after it", found, true)

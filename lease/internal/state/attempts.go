@@ -78,11 +78,11 @@ func (d *Document) countInSlot(slot, n int) int {
 	return d.SlotStarts[slot]
 }
 
-// unused reports whether lease l expired without ever starting its command. That is certain in two cases.
+// unused reports whether lease s expired without ever starting its command. That is certain in two cases.
 //
-// First, l is still provisional (unconfirmed), and a command starts only after its lease is confirmed.
+// First, s is still provisional (unconfirmed), and a command starts only after its lease is confirmed.
 //
-// Second, l was granted to the run that is now sending request r. That run cannot have received the grant, or it would
+// Second, s was granted to the run that is now sending request r. That run cannot have received the grant, or it would
 // not still be requesting a lease. This case is checked only if r limits the number of attempts.
 func (l *Slot) unused(r backends.Request, at Moment) bool {
 	grantLost := r.Attempts > 0 && l.Owner == r.Owner

@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Each test here takes one rule through the cases that its clauses tell apart. make mutate shows those that lack one.
+// Each test in this file covers the branches of one rule. "make mutate" lists the conditions that
+// no test depends on.
 
 func blank() *Document { return &Document{Format: format, Key: "k"} }
 
@@ -136,7 +137,8 @@ func TestACopiedRecord(t *testing.T) {
 	want(t, "schedule", d.Runs["a"].Schedule, "@daily")
 	want(t, "pages without marks", d.Log.Unmarked != nil && *d.Log.Unmarked == 0, true)
 
-	// The holder of a lost lease knows less than its slot, or than a record of its crash that is in a page by now.
+	// The holder of a lost lease reports an incomplete record. The missing fields come from its
+	// slot, or from its crash record, which may already be in a history page.
 	token := take(t, d, request("b"), at).Token
 	want(t, "holder from the slot", add(backends.Record{Token: token, Outcome: backends.Lost}, nil).Holder, "host")
 	paged := &backends.Record{Token: 1, Holder: "paged", Outcome: backends.Crashed}

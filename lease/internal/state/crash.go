@@ -12,7 +12,7 @@ import (
 // A different job may acquire the key first, through --with. That job lacks the crashed job's notification hooks, so it
 // saves the crashed run's token in Document.PendingCrashes, to be reported later.
 
-// crashed reports whether the holder of lease l is presumed to have crashed: the job may have started, and the lease
+// crashed reports whether the holder of lease s is presumed to have crashed: the job may have started, and the lease
 // ended without being released. It returns false if request r comes from that holder, which is evidently still alive.
 func (l *Slot) crashed(r backends.Request, at Moment) bool {
 	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What can be read can be written, and read again.
+// Any document that can be decoded must survive being encoded and decoded again.
 func FuzzDocument(f *testing.F) {
 	f.Add(`{"lockrun":1,"key":"k","token":7,"runs":{"r":{"n":1,"new":[1]}},"log":{"next":2},"new":{}}` + "\n" + `{"token":7}`)
 	f.Add(`{"lockrun":1,"key":"k","pause":{"by":"ops"},"slots":[{"slot":1,"new":null}],"log":{"good":{"token":3}}}`)
@@ -29,7 +29,8 @@ func FuzzDocument(f *testing.F) {
 	})
 }
 
-// Whoever can write to the store can write nonsense. Nobody counts up to it, or breaks down.
+// Anyone with write access to the store can write out-of-range numbers. Decode must reject them, so
+// that they cannot cause a huge loop or a crash.
 func TestNonsenseIsRefused(t *testing.T) {
 	for _, field := range []string{
 		`"log":{"next":1000000000000}`, `"log":{"first":-1000000000000}`, `"log":{"first":2,"next":1}`, `"log":{"keep":-5}`,

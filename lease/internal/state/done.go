@@ -85,8 +85,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	return blank
 }
 
-// undoManualSuccess undoes the success record that "lockrun done" wrote for the run id, in g.Recent, g.Pinned and
-// g.LastSuccess. It returns false if the run id's last success was a real run, or is no longer in g.Recent.
+// undoManualSuccess undoes the success record that "lockrun done" wrote for the run id, in l.Recent, l.Pinned and
+// l.LastSuccess. It returns false if the run id's last success was a real run, or is no longer in l.Recent.
 func (g *Log) undoManualSuccess(id string) bool {
 	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 

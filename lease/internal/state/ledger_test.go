@@ -13,7 +13,8 @@ import (
 
 const hour = time.Hour
 
-// diary is a key with an hourly job, which keeps one record. Each step goes through the stored form.
+// testJob simulates a job on one key, usually with an hourly schedule and a retention of one
+// record. Each step decodes and re-encodes the key's document.
 type diary struct {
 	t        *testing.T
 	data     []byte
@@ -21,7 +22,7 @@ type diary struct {
 	schedule string
 	zone     string
 	keep     int
-	old      bool // an earlier release writes, which carries the ledger along
+	old      bool // simulate an older version, which preserves the ledger without updating it
 }
 
 func (y *diary) read() *Document {
@@ -52,7 +53,8 @@ func (y *diary) request(tick time.Duration) backends.Request {
 	return r
 }
 
-// provisional is the request of a run without a schedule that has yet to ask another store.
+// provisional returns the request of an unscheduled run that still needs a lease from another
+// store.
 func provisional() backends.Request {
 	r := request("")
 	r.Provisional = 5 * time.Second
@@ -79,7 +81,7 @@ var (
 	failure = backends.End{Outcome: backends.Failed}
 )
 
-// ran runs the ticks of these hours on time.
+// ran runs the ticks of the given hours successfully and on time.
 func (y *diary) ran(hours ...int) {
 	for _, h := range hours {
 		y.backfill(h, time.Duration(h)*hour+time.Second)
@@ -101,7 +103,7 @@ func (y *diary) refuse(h int, when time.Duration, no *backends.HeldError) (chang
 	return changed
 }
 
-// fates describes each stretch by its first hour and its number of ticks.
+// fates formats each range of incomplete ticks as "STATUS FIRST_HOUR×COUNT".
 func (y *diary) fates(when time.Duration) string {
 	var all []string
 	for _, s := range y.read().Fates(clock(when)) {
@@ -114,7 +116,7 @@ func TestFatesOfTicks(t *testing.T) {
 	const minute = time.Minute
 
 	for _, c := range []struct {
-		name, want string // at half past nine
+		name, want string // want is the result of fates at 09:30
 		story      func(y *diary)
 	}{
 		{"a healthy job", "", func(y *diary) { y.ran(6, 7, 8, 9) }},
@@ -329,10 +331,11 @@ func TestALedgerStaysSmall(t *testing.T) {
 	g := y.read().Ledger
 	want(t, "gaps", len(g.Calendars[0].Open), maxGaps)
 	want(t, "under 4 KB", len(Marshal(g)) < 4<<10, true)
-	want(t, "gaps after done_days", len(y.read().Fates(clock(800*day))), 2) // the open one, and the tick that is due
+	want(t, "gaps after done_days", len(y.read().Fates(clock(800*day))), 2) // the gap that is still open, and the due tick
 }
 
-// Stretches say the same as a plain entry for each tick, and never have two in a row with the same entry.
+// The range encoding must agree with a map that has one entry per tick, and must merge adjacent
+// ranges that have the same entry.
 func TestStretchesAreEntriesByTick(t *testing.T) {
 	random, cron := rand.New(rand.NewPCG(1, 2)), schedule.Recorded("*/7 * * * * *", "UTC")
 	start := clock(0).Now.Unix()

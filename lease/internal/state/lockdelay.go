@@ -14,7 +14,7 @@ import (
 // field. A host cannot write anything once it has crashed, so the delay is written in advance, when the lease is
 // granted and at every renewal. Releasing the lease cancels the delay only if the job exited on its own.
 
-// startLockDelay extends l.Hold so that the key stays blocked for l.LockDelay (--lock-delay), minus `ago`, the part of
+// startLockDelay extends s.Hold so that the key stays blocked for s.LockDelay (--lock-delay), minus `ago`, the part of
 // the delay that has already elapsed. A provisional lease needs no delay, because its job has not started.
 func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
 	if l.LockDelay <= 0 || l.Provisional {

@@ -179,7 +179,7 @@ func (g *Log) indexOf(token int64) int {
 	})
 }
 
-// Find returns the record in g.Recent that has the given fencing token, or nil.
+// Find returns the record in l.Recent that has the given fencing token, or nil.
 func (g *Log) Find(token int64) *backends.Record {
 	if i := g.indexOf(token); i >= 0 {
 		r := ParseRecord(g.Recent[i])
@@ -188,11 +188,11 @@ func (g *Log) Find(token int64) *backends.Record {
 	return nil
 }
 
-// NoteUnmarked sets g.Unmarked, if it is unset, to the first history page that will contain only records added from now
+// NoteUnmarked sets l.Unmarked, if it is unset, to the first history page that will contain only records added from now
 // on.
 //
 // Older versions of lockrun recorded some successes without marking the run id as done. Such records can only be on the
-// pages before g.Unmarked, so a search for them can skip the rest.
+// pages before l.Unmarked, so a search for them can skip the rest.
 func (g *Log) NoteUnmarked() {
 	if g.Unmarked == nil {
 		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)
@@ -218,7 +218,7 @@ func (g *Log) FullPage() []byte {
 	return []byte(strings.Join(g.Recent[:PageSize], "\n"))
 }
 
-// DropPaged removes records from g.Recent once they have been archived in history page n, whose stored content is page.
+// DropPaged removes records from l.Recent once they have been archived in history page n, whose stored content is page.
 // A record stays unless the page has an identical copy, because another host may have archived an outdated version.
 func (g *Log) DropPaged(n int, page []byte) {
 	if n != g.Next {

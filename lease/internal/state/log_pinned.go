@@ -14,8 +14,8 @@ import (
 //
 // If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
 
-// pin recomputes g.Pinned after r has been added to the log. g.Pinned keeps copies of the records that health checks
-// need, in case newer records push them out of g.Recent.
+// pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records that health checks
+// need, in case newer records push them out of l.Recent.
 func (g *Log) pin(r backends.Record) {
 	if len(g.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) {
 		return
@@ -32,7 +32,7 @@ func (g *Log) pin(r backends.Record) {
 	g.Pinned = nil
 	for _, needed := range health.Decisive(runs) {
 		line := EncodeRecord(needed)
-		// g.Pinned preserves records that may drop out of g.Recent. The new record r cannot drop out before the next
+		// l.Pinned preserves records that may drop out of l.Recent. The new record r cannot drop out before the next
 		// call, so it does not need to be pinned yet.
 		if !sameRecord(needed, r) && !slices.Contains(g.Pinned, line) {
 			g.Pinned = append(g.Pinned, line)
@@ -40,7 +40,7 @@ func (g *Log) pin(r backends.Record) {
 	}
 }
 
-// PinnedOnly returns the records that are in g.Pinned but no longer in g.Recent. Health checks still need them.
+// PinnedOnly returns the records that are in l.Pinned but no longer in l.Recent. Health checks still need them.
 func (g *Log) PinnedOnly() (all []backends.Record) {
 	for _, line := range g.Pinned {
 		r := ParseRecord(line)

@@ -11,7 +11,7 @@ import (
 func TestFailuresAreCountedBeyondWhatIsKept(t *testing.T) {
 	now := time.Now()
 	at := Moment{Now: now, Early: now, Late: now}
-	earlier := EncodeRecord(backends.Record{Outcome: backends.Failed, EndedAt: now}) // of a release that did not count
+	earlier := EncodeRecord(backends.Record{Outcome: backends.Failed, EndedAt: now}) // from a version without failure counts
 	g := Log{Recent: []string{earlier, earlier}}
 
 	for i, step := range []struct {

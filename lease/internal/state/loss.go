@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// LostIn reports whether the store has lost lease l, for example in a failover. It compares d, the key's current
-// document, with an earlier read in which l was live. born is the value of Document.Born in that earlier read.
+// LostIn reports whether the store has lost lease s, for example in a failover. It compares d, the key's current
+// document, with an earlier read in which s was live. born is the value of Document.Born in that earlier read.
 //
 // A lease can also vanish normally, when it is released unused or its record is archived. LostIn therefore requires
 // proof of data loss: a renewal was undone, the fencing token decreased, or the document was recreated.
@@ -23,8 +23,8 @@ func (l *Slot) LostIn(d *Document, born int64) bool {
 	return renewalUndone || tokenFell || bornAgain
 }
 
-// KnownTo checks for a lost write by comparing l, a lease from an earlier read, with the key's current document d. It
-// returns true if d shows that the lease has ended, or has a renewal at least as recent as l's. Otherwise the store may
+// KnownTo checks for a lost write by comparing s, a lease from an earlier read, with the key's current document d. It
+// returns true if d shows that the lease has ended, or has a renewal at least as recent as that of s. Otherwise the store may
 // have lost a write.
 func (l *Slot) KnownTo(d *Document) bool {
 	if later := l.copyIn(d); later != nil {
@@ -38,9 +38,9 @@ func (l *Slot) copyIn(d *Document) *Slot {
 	return d.FindSlot(func(other *Slot) bool { return other.Token == l.Token })
 }
 
-// RememberedError handles data loss in the store: a run saw lease l in an earlier read, but l has since vanished. The
+// RememberedError handles data loss in the store: a run saw lease s in an earlier read, but s has since vanished. The
 // holder may still be running the job, so the returned error reports the key as held and makes the run wait. `left` is
-// the maximum time until l expires.
+// the maximum time until s expires.
 func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
 	no := l.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
 	no.Left = left
@@ -49,7 +49,7 @@ func (l *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	return refusal.With(no, refusal.Cause{Kind: refusal.Remembered})
 }
 
-// renewalTime returns the timestamp for a renewal of l, which never decreases even if the store's clock is set back. A
+// renewalTime returns the timestamp for a renewal of s, which never decreases even if the store's clock is set back. A
 // waiting run that saw the timestamp decrease would conclude that the store had lost writes, and wait for a full TTL.
 func (l *Slot) renewalTime(at Moment) time.Time {
 	if l.Renewed.After(at.Now) {

@@ -10,12 +10,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// naive is the reference: who holds the key by what was promised to the holders, and nothing else. It knows no document.
+// model is the reference model. It tracks who holds the key using only the leases that were
+// granted, and never reads the key's document.
 type naive struct {
 	leases map[string]*promise // by owner
 	slots  int
-	last   int64           // token
-	done   map[string]bool // run ids
+	last   int64           // highest token granted
+	done   map[string]bool // run ids that have succeeded
 }
 
 type promise struct {
@@ -24,7 +25,7 @@ type promise struct {
 	until time.Time
 }
 
-// live are the leases that their holders rely on.
+// live returns the unexpired leases of all owners other than except.
 func (n *naive) live(now time.Time, but string) (all []*promise) {
 	for owner, p := range n.leases {
 		if owner != but && now.Before(p.until) {
@@ -34,7 +35,7 @@ func (n *naive) live(now time.Time, but string) (all []*promise) {
 	return all
 }
 
-// grant complains if the rules gave what they must not give.
+// grant records a granted lease, or returns an error if the grant is unsafe.
 func (n *naive) grant(r backends.Request, l *Slot, now time.Time) error {
 	if old := n.leases[r.Owner]; old != nil && now.Before(old.until) {
 		if old.token != l.Token {
@@ -62,7 +63,7 @@ func (n *naive) grant(r backends.Request, l *Slot, now time.Time) error {
 	return nil
 }
 
-// refuse complains if the rules refused for no reason.
+// refuse returns an error if the refusal err is unjustified.
 func (n *naive) refuse(r backends.Request, err error, now time.Time) error {
 	var held *backends.HeldError
 	if errors.As(err, &held) && len(n.live(now, r.Owner)) == 0 {
@@ -74,11 +75,12 @@ func (n *naive) refuse(r backends.Request, err error, now time.Time) error {
 	return nil
 }
 
-// history plays what random numbers say, and returns the first thing that the reference objects to.
+// checkHistory applies a sequence of requests chosen by the random source next, and returns the
+// first violation that the model detects.
 func history(next func(n int) int) error {
 	d, _ := Decode("k", nil)
 	n := &naive{leases: map[string]*promise{}, slots: 1 + next(3), done: map[string]bool{}}
-	var asked []backends.Request // requests come again, late or repeated
+	var asked []backends.Request // earlier requests, replayed as late or duplicate ones
 	for now := time.Duration(0); len(asked) < 60; now += time.Duration(next(40)) * time.Second {
 		at := clock(now)
 		var r backends.Request
@@ -92,7 +94,7 @@ func history(next func(n int) int) error {
 		if err := step(d, n, r, next(6), at); err != nil {
 			return fmt.Errorf("after %v: %w", now, err)
 		}
-		if next(10) == 0 { // nothing may be kept beside the text
+		if next(10) == 0 { // all state must survive encoding
 			var err error
 			if d, err = Decode("k", d.Encode(at)); err != nil {
 				return err
@@ -102,7 +104,8 @@ func history(next func(n int) int) error {
 	return nil
 }
 
-// step is one request of one host.
+// step applies one acquire, renew, release or abandon request, and checks the result against the
+// model.
 func step(d *Document, n *naive, r backends.Request, what int, at Moment) error {
 	p := n.leases[r.Owner]
 	switch {

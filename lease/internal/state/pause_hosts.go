@@ -27,7 +27,7 @@ func (p Pause) isDrain() bool {
 }
 
 // endDrains ends the drain (pause of a host) identified by scope, and any drains that have expired. It moves them from
-// s.Rules to s.Undrained, the list of past drains.
+// pr.Rules to pr.Undrained, the list of past drains.
 func (s *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
 	var left []Pause
 	for _, p := range s.Rules {

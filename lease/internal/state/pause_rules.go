@@ -77,7 +77,7 @@ func (s *PauseRules) End(scope backends.PauseScope, at Moment) error {
 	return nil
 }
 
-// retire ends the pause with the given scope, along with any pauses that have expired. It also advances s.Changed, the
+// retire ends the pause with the given scope, along with any pauses that have expired. It also advances pr.Changed, the
 // time of the last modification.
 func (s *PauseRules) retire(scope backends.PauseScope, at Moment) {
 	s.Changed = schedule.Latest(at.Now, s.Changed.Add(time.Microsecond))

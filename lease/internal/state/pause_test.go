@@ -15,7 +15,7 @@ var (
 	otherKeys = backends.PrefixScope("other")
 )
 
-// pauseStep is something that happens to the pauses of a key.
+// pauseStep is one event that affects a key's pauses.
 type pauseStep func(d *Document, at Moment)
 
 func named(by string, lasts time.Duration) pauseStep {
@@ -62,7 +62,7 @@ func ignored(d *Document, _ Moment)      { d.IgnorePauses() }
 func aMinutePasses(*Document, Moment)    {}
 func expired(d *Document, at Moment)     { d.expirePauses(at.Now) }
 
-// oldWrote drops the fields that 0.2.0 does not know.
+// oldWrote simulates a write by version 0.2.0, which drops unknown fields.
 func oldWrote(d *Document, _ Moment) {
 	d.Pause.Bulk, d.Pause.Scope = false, ""
 	for i := range d.Pauses {
@@ -80,7 +80,8 @@ func oldPaused(d *Document, at Moment) {
 	d.Pause = &Pause{By: "old", At: at.Now, Until: at.Now.Add(time.Hour)}
 }
 
-// afterSteps takes a step each minute, and returns the moment of the last.
+// afterSteps applies the steps to a new document, one minute apart. It returns the document and the
+// time of the last step.
 func afterSteps(steps ...pauseStep) (d *Document, at Moment) {
 	d = blank()
 	for i, step := range steps {
@@ -104,7 +105,7 @@ func TestWhichPauseCounts(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		steps   steps
-		by, old string // whose pause this release obeys, and an earlier one
+		by, old string // who set the pause that this version and an older version enforce
 		own     int
 		past    string
 	}{
@@ -174,7 +175,7 @@ func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
 	rule := ruled("rule", 0, everyKey)
 	for name, c := range map[string]struct {
 		steps []pauseStep
-		ended [3]bool // by Resume, ResumeBulk and ResumeScope
+		ended [3]bool // results of Resume, ResumeBulk and ResumeScope
 	}{
 		"none":                     {},
 		"by name":                  {steps: []pauseStep{named("ann", 0)}, ended: [3]bool{true, false, false}},
@@ -192,7 +193,8 @@ func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
 	}
 }
 
-// With an uncertain clock, a pause has run out for one reading, and still lasts for a later one.
+// With an uncertain clock, a pause can appear expired in one clock reading and still be in force in
+// a later reading.
 func TestAResumeEndsAPauseThatAnotherReadingWouldObey(t *testing.T) {
 	reading := func(now time.Duration) Moment {
 		return Moment{Early: clock(now - time.Second).Now, Now: clock(now).Now, Late: clock(now + time.Second).Now}

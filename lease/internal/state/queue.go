@@ -171,7 +171,7 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 	return Obstacle{}
 }
 
-// HeldError returns the error that refuses request r because waiter p is ahead of it in the queue.
+// HeldError returns the error that refuses request r because waiter e is ahead of it in the queue.
 //
 // In two cases the error is marked as transient, so that the request is retried:
 //

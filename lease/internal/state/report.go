@@ -91,7 +91,7 @@ func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, output
 }
 
 // completed returns rec merged with `known`, an earlier record of the same run, if that record has been archived. It
-// returns rec unchanged if `known` is nil, or if it is still in g.Recent, where Log.add does the merge.
+// returns rec unchanged if `known` is nil, or if it is still in l.Recent, where Log.add does the merge.
 func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
 	if known != nil && g.indexOf(rec.Token) < 0 {
 		return backends.Complete(*known, rec)
@@ -137,7 +137,7 @@ func (d *Document) RepeatedAfter(l *Slot) bool {
 	return d.Runs[l.RunID].Attempts > l.Attempt || laterLease != nil || laterRun != nil
 }
 
-// addLate is like add, for a result that was reported late. It leaves g.LastSuccess unchanged if that success is more
+// addLate is like add, for a result that was reported late. It leaves l.LastSuccess unchanged if that success is more
 // recent than r.
 func (g *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
 	lastSuccess, line := g.LastSuccess, g.LastSuccessLine

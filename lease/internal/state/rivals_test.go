@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// live returns a slot whose lease lasts for the first minute.
+// live returns l with a lease that expires at clock(time.Minute).
 func live(l Slot) Slot {
 	l.Expires = clock(time.Minute).Now
 	return l

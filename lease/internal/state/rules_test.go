@@ -10,7 +10,7 @@ import (
 
 const day = 24 * time.Hour
 
-// clock is a moment of a store whose clock is exact.
+// clock returns an exact clock reading at the given offset from a fixed start time.
 func clock(since time.Duration) Moment {
 	t := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(since)
 	return Moment{Early: t, Now: t, Late: t}
@@ -34,7 +34,8 @@ func take(t *testing.T, d *Document, r backends.Request, at Moment) *Slot {
 	return l
 }
 
-// A document that was lost and made anew must count as newer than what was archived of the old one.
+// If a document is lost and recreated, its run states must have higher revisions than those
+// archived from the lost document.
 func TestRevFollowsTheClock(t *testing.T) {
 	old, _ := Decode("k", nil)
 	for i := range 100 {

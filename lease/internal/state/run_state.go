@@ -35,7 +35,7 @@ type RunState struct {
 
 func (m RunState) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
 
-// Started reports whether the run id has been attempted or marked as done. If so, m is worth keeping, because a later
+// Started reports whether the run id has been attempted or marked as done. If so, r is worth keeping, because a later
 // run with the same id may have to be refused.
 func (m RunState) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
 

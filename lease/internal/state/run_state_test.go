@@ -14,7 +14,7 @@ func TestAStandbyGoesByTheLastAttemptOfItsOwnRun(t *testing.T) {
 	release(t, d, take(t, d, request("b"), at), backends.Succeeded, at)
 	want(t, "holder", heldError(t, d.standbyRefusal("a")).Holder, "host")
 
-	// The second attempt is under way, and has no record.
+	// The second attempt is running and has no record yet.
 	take(t, d, request("a"), at)
 	want(t, "during the next attempt", d.standbyRefusal("a"), nil)
 	d.Slots = nil
@@ -36,7 +36,7 @@ func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
 	want(t, "in its own slot", d.LastZone(r), "")
 	want(t, "of another schedule", d.LastZone(other), "")
 
-	d.SetRunState("a", RunState{Attempts: 1}) // an older release has dropped the schedule
+	d.SetRunState("a", RunState{Attempts: 1}) // as if an older version had dropped the schedule
 	release(t, d, l, backends.Succeeded, at)
 	want(t, "other times", d.OtherSchedule(other), true)
 	want(t, "other words", d.OtherSchedule(next), false)
@@ -66,7 +66,7 @@ func TestWhichMarksStayInTheDocument(t *testing.T) {
 	}
 
 	add(tickAt(0), "fifth")
-	add(tickAt(9*time.Hour), "first") // the last tick, although an earlier one ran after it
+	add(tickAt(9*time.Hour), "first") // the latest tick, although earlier ticks run after it
 	for i, schedule := range []string{"fourth", "third", "second", "first"} {
 		add(tickAt(time.Duration(i+1)*time.Hour), schedule)
 	}

@@ -102,7 +102,7 @@ func (l *Slot) Live(at Moment) bool {
 func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
 
 // occupied reports whether the slot is unavailable to other runs. Even after the lease ends, --hold-at-least or
-// --lock-delay can keep the slot occupied until l.Hold. That does not apply to a provisional lease, whose job never
+// --lock-delay can keep the slot occupied until s.Hold. That does not apply to a provisional lease, whose job never
 // started.
 func (l *Slot) occupied(at Moment) bool {
 	onHold := !l.Provisional && at.Now.Before(l.Hold)
@@ -117,8 +117,8 @@ func (l *Slot) until(at Moment) time.Time {
 	return l.Hold
 }
 
-// left returns the time from now to `until`. If `until` is l.Expires, the result is capped at the requested TTL,
-// because l.Expires includes a margin for clock error.
+// left returns the time from now to `until`. If `until` is s.Expires, the result is capped at the requested TTL,
+// because s.Expires includes a margin for clock error.
 func (l *Slot) left(until time.Time, at Moment) time.Duration {
 	if until.Equal(l.Expires) {
 		return min(until.Sub(at.Now), l.For)

@@ -35,7 +35,7 @@ func TestRangesKeepEachTick(t *testing.T) {
 	}
 }
 
-// A tick that was added is done, however damaged its line was.
+// A tick that is added as done must read back as done, however corrupt the stored line was.
 func FuzzTickRanges(f *testing.F) {
 	f.Add("1772409540000000 1772409540 60 600Bb2.837B", uint16(61))
 	f.Add("1 1 86400 99999999999999999999z", uint16(0))

@@ -19,7 +19,7 @@ func TestAnArchivedRunIsFoundAsLongAsItCounts(t *testing.T) {
 	}
 }
 
-// Earlier releases have stored their documents under these names.
+// The escaping must not change, because older versions have stored documents under these names.
 func TestOnlyUnusualBytesOfAKeyAreEscaped(t *testing.T) {
 	if got := storage.KeyName("aZ9-_./~"); got != "k/aZ9-_~2E~2F~7E" {
 		t.Error(got)

@@ -18,7 +18,7 @@ func TestOutputHasADocumentOfItsOwn(t *testing.T) {
 	output := strings.Repeat("\x00\xffü\n\"", 10000)
 	for range storage.MaxOutputs + 5 {
 		Ran(t, b, Request(""), backends.End{Outcome: backends.Failed, Output: output})
-		time.Sleep(2 * time.Millisecond) // their names have milliseconds
+		time.Sleep(2 * time.Millisecond) // output document names have millisecond resolution
 	}
 	WantSmallDocument(t, s)
 	for i, r := range WantHistory(t, b, backends.Query{Key: "k"}, storage.MaxOutputs+5) {
@@ -28,7 +28,7 @@ func TestOutputHasADocumentOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestALostRunKeepsItsOutput has it recorded after the lease has passed on.
+// The run's output is recorded only after the run has lost its lease.
 func TestALostRunKeepsItsOutput(t *testing.T) {
 	b := host(memory.New(nil))
 	l := Acquired(t, b, Request(""))

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// forgetful is a store that drops documents after a day.
+// expiringStore is a store that reports a document retention of one day.
 type forgetful struct{ backends.Store }
 
 func (forgetful) Retention() (time.Duration, bool)     { return Day, false }

@@ -12,7 +12,7 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// immutable is a store that answers each write as if another had won.
+// immutable is a store that rejects every write as a conflict.
 type immutable struct{ backends.Store }
 
 func (s immutable) Swap(ctx context.Context, name, _ string, _ []byte) (backends.Item, time.Time, error) {

@@ -54,12 +54,12 @@ func TestHedgedRelease(t *testing.T) {
 		takes      time.Duration
 		opens      int32
 	}{
-		"healthy":                 {},
-		"request lost":            {old: delays{request: lost}, fresh: delays{request: s}, takes: 3 * s, opens: 1},
-		"response lost":           {old: delays{response: lost}, fresh: delays{request: s}, takes: 2 * s, opens: 1},
-		"first attempt lands too": {old: delays{request: 4 * s}, fresh: delays{request: s}, takes: 3 * s, opens: 1},
-		"slow store":              {old: delays{request: 4 * s}, fresh: delays{request: 4 * s}, takes: 4 * s, opens: 1},
-		"another store responds":  {old: delays{request: 4 * s}, fresh: delays{request: s}, otherStore: true, takes: 4 * s, opens: 1},
+		"healthy":                     {},
+		"request lost":                {old: delays{request: lost}, fresh: delays{request: s}, takes: 3 * s, opens: 1},
+		"response lost":               {old: delays{response: lost}, fresh: delays{request: s}, takes: 2 * s, opens: 1},
+		"first attempt also succeeds": {old: delays{request: 4 * s}, fresh: delays{request: s}, takes: 3 * s, opens: 1},
+		"slow store":                  {old: delays{request: 4 * s}, fresh: delays{request: 4 * s}, takes: 4 * s, opens: 1},
+		"another store responds":      {old: delays{request: 4 * s}, fresh: delays{request: s}, otherStore: true, takes: 4 * s, opens: 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			data := memory.New(nil)

@@ -59,7 +59,7 @@ func TestActsAreRowsOfTheHistory(t *testing.T) {
 		acted(t, b, backends.Record{Outcome: backends.Forgotten, Key: "k"})
 		wantRows(t, b, backends.Query{Notes: true, Key: "k"}, "forgotten:k resumed:k")
 		if states, err := b.Status(t.Context()); err != nil || len(states) > 0 {
-			t.Errorf("the key is back: %v, %v", states, err)
+			t.Errorf("the forgotten key was recreated: %v, %v", states, err)
 		}
 	})
 }
@@ -77,7 +77,7 @@ func TestActsAreBoundedAndPruned(t *testing.T) {
 			acted(t, b, backends.Record{Outcome: backends.Forgotten, Key: fmt.Sprint("build-", n), Reason: long})
 		}
 		if size := len(Stored(t, store, storage.AuditLogName)); size > 128<<10 {
-			t.Errorf("the journal has %d bytes", size)
+			t.Errorf("the audit log has %d bytes", size)
 		}
 		wantRows(t, b, backends.Query{Outcomes: []backends.Outcome{backends.WasPaused}}, "paused: paused:k")
 

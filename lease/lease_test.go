@@ -55,7 +55,7 @@ func TestExchanges(t *testing.T) {
 	took := func(what string, exchanges, syncs int32) {
 		t.Helper()
 		if n, synced := s.n.Swap(0), s.syncs.Swap(0); n != exchanges || synced != syncs {
-			t.Errorf("%s took %d exchanges and %d syncs, want %d and %d", what, n, synced, exchanges, syncs)
+			t.Errorf("%s took %d requests and %d syncs, want %d and %d", what, n, synced, exchanges, syncs)
 		}
 	}
 	l := Acquired(t, host(s), Request(""))
@@ -144,7 +144,7 @@ func TestALeaseIsNotTooShortForTheClock(t *testing.T) {
 	r.TTL = 4 * time.Second
 	var usage *backends.UsageError
 	if _, err := b.Acquire(t.Context(), r); !errors.As(err, &usage) {
-		t.Errorf("a TTL of 4s is answered by %v", err)
+		t.Errorf("a TTL of 4s: got %v, want a UsageError", err)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestOddKeys(t *testing.T) {
 	}
 	for _, key := range []string{"", "a\x00b", "\xff", strings.Repeat("k", 256)} {
 		if b.Pause(t.Context(), key, backends.Pause{}) == nil || b.Record(t.Context(), backends.Record{Key: key}) == nil {
-			t.Errorf("%.9q is a key", key)
+			t.Errorf("%.9q was accepted as a key", key)
 		}
 	}
 }
@@ -201,26 +201,26 @@ func TestUnknownAnswers(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for what, f := range map[string]func() error{
-		"somebody's document": func() error { _, err := b.Acquire(t.Context(), r); return err },
-		"a closed backend":    func() error { _, err := closed.Acquire(t.Context(), Request("")); return err },
-		"Acquire":             func() error { _, err := b.Acquire(ended, Request("")); return err },
-		"Renew":               func() error { return l.Renew(ended, time.Minute) },
-		"Release":             func() error { return l.Release(ended, backends.End{Outcome: backends.Failed}) },
-		"Abandon":             func() error { return b.Abandon(ended, backends.Request{Key: "k", Owner: l.(*held).slot.Owner}) },
-		"Attach":              func() error { _, err := b.Attach(ended, "k", l.Grant().Token); return err },
-		"Status":              func() error { _, err := b.Status(ended); return err },
-		"History":             func() error { _, err := b.History(ended, backends.Query{}); return err },
-		"Break":               func() error { _, err := b.Break(ended, "k", 0, "ann"); return err },
-		"Pause":               func() error { return b.Pause(ended, "k", backends.Pause{}) },
-		"Resume":              func() error { return b.Resume(ended, "k") },
-		"Now":                 func() error { _, err := b.Now(ended); return err },
+		"a foreign document": func() error { _, err := b.Acquire(t.Context(), r); return err },
+		"a closed backend":   func() error { _, err := closed.Acquire(t.Context(), Request("")); return err },
+		"Acquire":            func() error { _, err := b.Acquire(ended, Request("")); return err },
+		"Renew":              func() error { return l.Renew(ended, time.Minute) },
+		"Release":            func() error { return l.Release(ended, backends.End{Outcome: backends.Failed}) },
+		"Abandon":            func() error { return b.Abandon(ended, backends.Request{Key: "k", Owner: l.(*held).slot.Owner}) },
+		"Attach":             func() error { _, err := b.Attach(ended, "k", l.Grant().Token); return err },
+		"Status":             func() error { _, err := b.Status(ended); return err },
+		"History":            func() error { _, err := b.History(ended, backends.Query{}); return err },
+		"Break":              func() error { _, err := b.Break(ended, "k", 0, "ann"); return err },
+		"Pause":              func() error { return b.Pause(ended, "k", backends.Pause{}) },
+		"Resume":             func() error { return b.Resume(ended, "k") },
+		"Now":                func() error { _, err := b.Now(ended); return err },
 	} {
 		if err := f(); err == nil || backends.Positive(err) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
 	if items, _, _ := s.Load(t.Context(), foreign.Name); string(items[0].Data) != "not ours" {
-		t.Errorf("somebody's document is now %s", items[0].Data)
+		t.Errorf("the foreign document was changed to %s", items[0].Data)
 	}
 }
 
@@ -286,16 +286,16 @@ func TestInterruptedRequests(t *testing.T) {
 		s := &counted{Store: memory.New(nil)}
 		b, r := host(remote{s}), Request("")
 		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 0 {
-			t.Errorf("giving back nothing took %d exchanges: %v", s.n.Load(), err)
+			t.Errorf("Abandon without a lease took %d requests: %v", s.n.Load(), err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(5*time.Millisecond, cancel)
 		if _, err := b.Acquire(ctx, r); err != nil {
-			t.Errorf("the write was cut off: %v", err)
+			t.Errorf("cancellation aborted the write: %v", err)
 		}
 		s.n.Store(0)
 		if err := b.Abandon(t.Context(), r); err != nil || s.n.Load() != 1 {
-			t.Errorf("giving back took %d exchanges: %v", s.n.Load(), err)
+			t.Errorf("Abandon took %d requests: %v", s.n.Load(), err)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 		few, many := perHandover(wrap, 20), perHandover(wrap, 200)
 		t.Logf("%s: %.1f requests per handover with 20 waiters, %.1f with 200", name, few, many)
 		if many > 1.5*few { // a long queue lasts long enough that its entries are refreshed
-			t.Error("they grow")
+			t.Error("requests per handover grow with the length of the queue")
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 		s.names.Store(0)
 		l = Acquired(t, first, r)
 		if n := s.names.Load(); n > 0 {
-			t.Errorf("it listed %d names", n)
+			t.Errorf("Acquire listed %d names, want 0", n)
 		}
 
 		Must(t, l.Release(t.Context(), Success))
@@ -239,7 +239,7 @@ func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			Pruned(t, host(s), backends.PruneOptions{})
 			if left := Listed(t, s, "q/"); len(left) > 0 {
-				t.Errorf("left: %v", left)
+				t.Errorf("remaining documents: %v", left)
 			}
 		})
 	}

@@ -46,7 +46,7 @@ func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 			f.ticks(1, strings.Join(holders, " "))
 		}
 		if counter.writes > ticks+1 { // the lease holder may write the roster too
-			f.Errorf("the hosts have summed up %d times in %d ticks", counter.writes, ticks)
+			f.Errorf("the roster was written %d times in %d ticks", counter.writes, ticks)
 		}
 
 		f.ticks(3, "host-0")

@@ -113,7 +113,7 @@ func TestASilentHostOutlastsItsRecords(t *testing.T) {
 			Pruned(f.T, f.b, backends.PruneOptions{})
 
 			if e := f.want("a active, b silent"); !roster.Hosts(e)[1].LastAsked.Equal(asked) {
-				f.Errorf("keep %d: b last asked at %v, want %v", keep, roster.Hosts(e)[1].LastAsked, asked)
+				f.Errorf("keep %d: b's last request was at %v, want %v", keep, roster.Hosts(e)[1].LastAsked, asked)
 			}
 			if stored := Stored(f.T, f.store, storage.RosterName("k")); len(stored) > 2000 {
 				f.Errorf("keep %d: the roster has grown to %s", keep, stored)
@@ -144,7 +144,7 @@ func TestARetiredHostStartsAnew(t *testing.T) {
 		f.want("a active")
 
 		if err := f.b.Retire(f.Context(), "k", "b"); err != backends.ErrNotHeld {
-			f.Errorf("retiring it again: %v", err)
+			f.Errorf("second Retire: got %v, want ErrNotHeld", err)
 		}
 
 		f.ticks(2, "a b")

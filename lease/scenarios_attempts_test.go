@@ -36,7 +36,7 @@ func TestStoriesOfAttempts(t *testing.T) {
 			B renews
 			wait 61s
 			C takes run=r attempts=1 = never: run "r" has no attempt left (1 of 1 used); the last attempt started on B and was cut short (crashed), so its work may be half done`,
-		"nor does one that ran out while its run was still asking": `
+		"a lease that expired while its run was still acquiring it does not count": `
 			A takes run=r attempts=1 = attempt 1
 			wait 61s
 			A takes again = attempt 1, takeover`,
@@ -72,8 +72,8 @@ func TestAttemptsOutliveTheKeysDocument(t *testing.T) {
 
 	const tick = "2000-01-01T00:00:00Z schedule=@daily"
 	tellStories(t, map[string]string{
-		"a run id":                   fail("r", 1, 1) + others(1) + refused("r", 1),
-		"a tick":                     fail(tick, 1, 2) + others(1) + refused(tick, 2),
-		"more than a range can show": fail(tick, 1, 2) + others(1) + fail(tick, 3, 30) + others(2) + others(3) + refused(tick, 30),
+		"a run id": fail("r", 1, 1) + others(1) + refused("r", 1),
+		"a tick":   fail(tick, 1, 2) + others(1) + refused(tick, 2),
+		"more attempts than a tick range can encode": fail(tick, 1, 2) + others(1) + fail(tick, 3, 30) + others(2) + others(3) + refused(tick, 30),
 	})
 }

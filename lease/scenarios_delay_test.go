@@ -5,7 +5,7 @@ import "testing"
 // All leases in these scenarios have a TTL of one minute.
 func TestStoriesOfLockDelays(t *testing.T) {
 	stories := map[string]string{
-		"a job that ends by itself frees the key at once": `
+		"a job that ends by itself frees the key immediately": `
 			A takes delay=5m = attempt 1
 			A renews
 			A ends succeeded
@@ -16,17 +16,17 @@ func TestStoriesOfLockDelays(t *testing.T) {
 			D takes delay=5m = attempt 3
 			D ends not-started
 			status = free`,
-		"a minimum hold outlasts a delay that was taken back": `
+		"a minimum hold outlasts a cancelled delay": `
 			A takes delay=5m hold=2m = attempt 1
 			wait 30s
 			A renews
 			A ends succeeded
 			B takes = held by A for 1m30s: minimum hold`,
-		"a delay shortens no minimum hold": `
+		"a delay does not shorten a minimum hold": `
 			A takes delay=10s hold=2m = attempt 1
 			A ends stopped
 			B takes = held by A for 2m0s: minimum hold`,
-		"a standby outwaits the delay after the guard has ended the lease": `
+		"a standby waits out the delay after the guard has ended the lease": `
 			A takes run=r delay=10s = attempt 1
 			B waits run=r standby
 			wait 30s
@@ -36,7 +36,7 @@ func TestStoriesOfLockDelays(t *testing.T) {
 			wait 2s
 			B is woken = yes
 			B takes again = attempt 2, takeover`,
-		"a dead host costs a delay that is longer than the TTL": `
+		"a dead host blocks the key for the delay if that is longer than the TTL": `
 			A takes delay=5m = attempt 1
 			wait 30s
 			A renews
@@ -44,7 +44,7 @@ func TestStoriesOfLockDelays(t *testing.T) {
 			B takes = held by A for 1m0s: lock delay
 			wait 61s
 			B takes = attempt 2, takeover`,
-		"a dead host costs a TTL that is longer than the delay": `
+		"a dead host blocks the key for the TTL if that is longer than the delay": `
 			A takes delay=10s = attempt 1
 			wait 61s
 			B takes = attempt 2, takeover`,
@@ -60,7 +60,7 @@ func TestStoriesOfLockDelays(t *testing.T) {
 			B takes delay=5m = attempt 1, takeover
 			B gives back
 			status = free`,
-		"a script's lease has it too, and an operator can end it": `
+		"a script's lease has a delay too, which an operator can end": `
 			A takes loose delay=5m = attempt 1
 			wait 30s
 			B attaches A = attempt 1

@@ -59,7 +59,7 @@ func TestStoriesOfPauses(t *testing.T) {
 			forget
 			A takes = paused by ops
 			A takes key=other = attempt 1`,
-		"a replacer hears of a rule although the key is held": `
+		"a replacer is refused by a rule although the key is held": `
 			A takes = attempt 1
 			pause all uncopied
 			B probes replace = paused by ops
@@ -85,7 +85,7 @@ func TestStoriesOfPauses(t *testing.T) {
 			resume all
 			old looks = free
 			A takes = attempt 1`,
-		"an old host's resume frees the key from the rules so far": `
+		"an old host's resume exempts the key from the existing rules": `
 			pause for=1h
 			pause all
 			old resumes
@@ -112,7 +112,7 @@ func TestStoriesOfPauses(t *testing.T) {
 			old looks = paused
 			wait 1h
 			A takes = attempt 1`,
-		"a pause of many keys is no use of them": `
+		"a bulk pause does not count as use of a key": `
 			A takes = attempt 1
 			A ends failed
 			A takes key=unused = attempt 1
@@ -208,7 +208,7 @@ func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
 		synctest.Wait()
 
 		if got := do("A takes again"); !strings.HasPrefix(got, "paused by ops") {
-			t.Errorf("got %q", got)
+			t.Errorf("got %q, want a refusal by the pause rule", got)
 		}
 	})
 }

@@ -17,7 +17,7 @@ func TestStoriesOfTheQueue(t *testing.T) {
 			C is woken = yes
 			C gives up
 			D takes = attempt 3`,
-		"a waiter that wants to be alone is not starved": `
+		"a waiter for an exclusive lease is not starved": `
 			A takes slots=2 = attempt 1, slot 0
 			B waits
 			C takes slots=2 = after B, place 2`,
@@ -36,7 +36,7 @@ func TestStoriesOfTheQueue(t *testing.T) {
 
 func TestStoriesOfOperators(t *testing.T) {
 	tellStories(t, map[string]string{
-		"a holder that is asked to stop keeps its lease until it has": `
+		"a holder that is asked to stop keeps its lease until it has stopped": `
 			stop = not held
 			A takes run=r = attempt 1
 			A hears = nothing

@@ -60,7 +60,7 @@ func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 		Must(t, <-woken)
 
 		if _, err := b.Acquire(t.Context(), r); Said(err) != "done" {
-			t.Errorf("the run has succeeded, and is not refused as done: %v", err)
+			t.Errorf("the run id has already succeeded: got %v, want a DoneError", err)
 		}
 	})
 }

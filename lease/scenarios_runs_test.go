@@ -4,21 +4,21 @@ import "testing"
 
 func TestStoriesOfRunIDs(t *testing.T) {
 	tellStories(t, map[string]string{
-		"a rerun that fails leaves the mark": `
+		"a rerun that fails keeps the done-mark": `
 			A takes run=r = attempt 1
 			A ends succeeded
 			A takes run=r rerun = attempt 2
 			B takes run=r rerun slots=2 = held by A for 1m0s: this tick or run id is already running
 			A ends failed
 			B takes run=r = done`,
-		"a mark names the schedule and zone of its success": `
+		"a done-mark names the schedule and zone of its success": `
 			A takes run=r schedule=@daily zone=UTC = attempt 1
 			A ends succeeded
 			B takes run=r schedule=@hourly zone=Asia/Tokyo rerun = attempt 2
 			B ends failed
 			B takes run=r = done @daily UTC
 			B takes run=q schedule=@midnight zone=Asia/Tokyo = attempt 1, last in UTC`,
-		"done ends a wait, is recorded, and leaves no place": `
+		"done ends a wait, is recorded, and leaves no queue entry": `
 			A takes run=r = attempt 1
 			B waits run=r
 			A ends succeeded
@@ -90,7 +90,7 @@ func TestStoriesOfSlots(t *testing.T) {
 
 func TestStoriesOfRetention(t *testing.T) {
 	tellStories(t, map[string]string{
-		"a mark expires although nothing else runs": `
+		"a done-mark expires although nothing else runs": `
 			keep done=1h
 			A takes run=r = attempt 1
 			A ends succeeded

@@ -28,7 +28,7 @@ var stories = map[string]string{
 		C ends timeout
 		history = timeout C, succeeded B, failed A
 		status key=other = free`,
-	"a lease that ran out is lost, and another takes it over": `
+	"an expired lease is lost, and another run takes over": `
 		A takes run=r = attempt 1
 		wait 61s
 		status = free
@@ -40,7 +40,7 @@ var stories = map[string]string{
 		A ends succeeded = lost
 		B renews
 		history = crashed A`,
-	"a record that somebody removed is a lost lease, and is not made again": `
+	"a lease whose document was deleted is lost, and is not recreated": `
 		A takes = attempt 1
 		lose
 		A renews = lost
@@ -49,7 +49,7 @@ var stories = map[string]string{
 		B takes = attempt 1
 		A renews = lost
 		B renews`,
-	"a release may be repeated, also after the next one came, and is recorded once": `
+	"a release may be repeated, even after the next grant, and is recorded once": `
 		A takes run=r = attempt 1
 		A ends succeeded
 		A ends succeeded
@@ -88,7 +88,7 @@ var stories = map[string]string{
 		B takes = held by D for 58s
 		D ends failed
 		status = free`,
-	"as many as there are slots": `
+	"a key has at most as many holders as slots": `
 		A takes slots=2 = attempt 1, slot 0
 		B takes slots=2 ttl=30s = attempt 1, slot 1
 		C takes slots=2 = held by B for 30s
@@ -135,7 +135,7 @@ var stories = map[string]string{
 		A takes run=r slots=3 = attempt 3, slot 2
 		A ends succeeded
 		B takes run=r slots=3 = done`,
-	"a paused key is refused, and its holder goes on": `
+	"a paused key is refused, and its holder continues": `
 		A takes = attempt 1
 		pause why=deploy
 		A renews
@@ -197,7 +197,7 @@ var stories = map[string]string{
 		history only=succeeded = succeeded A
 		history key=other =
 		history since=0s =`,
-	"a run that lost its lease says so, once": `
+	"a lost lease is recorded once": `
 		A takes = attempt 1
 		wait 61s
 		A tells lost
@@ -215,7 +215,7 @@ var stories = map[string]string{
 		A ends succeeded
 		A tells lost
 		history limit=1 = succeeded A`,
-	"old records and marks go": `
+	"old records and done-marks expire": `
 		keep runs=2 age=1h done=2h
 		A takes run=r = attempt 1
 		A ends succeeded

@@ -41,7 +41,7 @@ func TestUnknownFieldsAreKept(t *testing.T) {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
 	if text := Stored(t, s, storage.RunStateNames("k", "running", time.Now(), time.Now())[0]); !strings.Contains(text, field) {
-		t.Errorf("the archived mark is %s", text)
+		t.Errorf("the archived run state lacks the field: %s", text)
 	}
 }
 
@@ -68,6 +68,6 @@ func TestAHolderPutsBackWhatAnOlderReleaseDropped(t *testing.T) {
 	shared := Request("")
 	shared.Slots = 2
 	if _, err := host(s).Acquire(t.Context(), shared); err == nil {
-		t.Error("the holder is not alone")
+		t.Error("a second lease was granted although the first is exclusive")
 	}
 }

@@ -20,11 +20,11 @@ func TestANestedRunDoesNotWaitForItself(t *testing.T) {
 		key          string
 		refused      bool
 	}{
-		"its own key":         {key: "k", refused: true},
-		"a further key":       {outer: []lock.Option{lock.With("db")}, key: "db", refused: true},
-		"as a further key":    {key: "step", inner: []lock.Option{lock.With("k")}, refused: true},
-		"another key":         {key: "step"},
-		"a slot that is left": {outer: []lock.Option{lock.Slots(2)}, key: "k", inner: []lock.Option{lock.Slots(2)}},
+		"its own key":          {key: "k", refused: true},
+		"an additional key":    {outer: []lock.Option{lock.With("db")}, key: "db", refused: true},
+		"as an additional key": {key: "step", inner: []lock.Option{lock.With("k")}, refused: true},
+		"another key":          {key: "step"},
+		"a free slot":          {outer: []lock.Option{lock.Slots(2)}, key: "k", inner: []lock.Option{lock.Slots(2)}},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 

@@ -134,13 +134,13 @@ func TestTheLibraryChangesNothingGlobal(t *testing.T) {
 			ctx := backendtest.Until(t, func() bool { return server.Accepted() > 0 })
 			err = client.Run(ctx, "k", func(context.Context) error { return nil })
 			if err != nil && server.Accepted() == 0 {
-				t.Errorf("it did not even connect: %v", err)
+				t.Errorf("the client did not connect: %v", err)
 			}
 			client.Close()
 
 			for what, is := range globals() {
 				if is != before[what] {
-					t.Errorf("it has changed the %s from %.200s to %.200s", what, before[what], is)
+					t.Errorf("the client changed the %s from %.200s to %.200s", what, before[what], is)
 				}
 			}
 		})

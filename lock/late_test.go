@@ -41,6 +41,6 @@ func TestALeaseThatComesTooLateCostsNoAttempt(t *testing.T) {
 	store.wantOutcome(t, backends.NotStarted)
 
 	if err := client.Run(t.Context(), "k", pay, lock.RunID("1"), lock.Attempts(1)); err != nil || calls != 1 {
-		t.Errorf("the second run ends with %v, after %d calls", err, calls)
+		t.Errorf("the second Run returned %v after %d calls, want nil after 1", err, calls)
 	}
 }

@@ -127,7 +127,7 @@ func TestContextEndsBeforeTheLeaseEvenIfTheStoreHangs(t *testing.T) {
 
 		wantError(t, context.Cause(ctx), lock.ErrLost)
 		if store.state(t).State != backends.Held {
-			t.Error("the context ended only after the lease")
+			t.Error("the context was cancelled only after the lease had expired")
 		}
 		return nil
 	}, lock.TTL(5*time.Second), lock.Grace(3*time.Second), lock.RunID("id"))

@@ -49,7 +49,7 @@ func TestOnlyAPaymentThatHasStartedNeedsAPerson(t *testing.T) {
 		return nil
 	}), nil)
 	if !strings.HasPrefix(busy, "try again") {
-		t.Errorf("beside a busy key: %s", busy)
+		t.Errorf("while the key is held: got %s", busy)
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())

@@ -27,7 +27,7 @@ func TestTheNewerMarkStaysInWhicheverOrderTheyAreWritten(t *testing.T) {
 		}
 
 		if got, want := Stored(t, store, name), string(state.MarshalPreserving(&done)); got != want {
-			t.Errorf("after the revisions %d and %d, the archive has %s", marks[0].Rev, marks[1].Rev, got)
+			t.Errorf("after writing revisions %d and %d, the archive has %s", marks[0].Rev, marks[1].Rev, got)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestOldPagesAreDeleted(t *testing.T) {
 		Ran(t, lease.New(s, backends.Options{Keep: backends.Keep{Age: (2*state.PageSize + 1) * Day}}), Request(""), Success)
 	}
 	if names := Listed(t, s, "h/"); len(names) == 0 || slices.Contains(names, storage.PageName("k", 0)) {
-		t.Errorf("left: %v", names)
+		t.Errorf("remaining documents: %v", names)
 	}
 }
 
@@ -56,7 +56,7 @@ func TestOldRefusalsAreDeleted(t *testing.T) {
 		for _, want := range []int{3, 0} { // pruned first by count, then by age
 			Pruned(t, b, backends.PruneOptions{})
 			if names := Listed(t, s, "s/"); len(names) != want {
-				t.Errorf("%d are left, want %d", len(names), want)
+				t.Errorf("%d refusals remain, want %d", len(names), want)
 			}
 			time.Sleep(backends.DefaultKeep.Age + time.Second)
 		}
@@ -75,7 +75,7 @@ func TestOldRunIDsAreDeleted(t *testing.T) {
 		}
 
 		if names := Listed(t, s, "r/"); len(names) == 0 || len(names) > 30 {
-			t.Errorf("%d are left of the 24 that count", len(names))
+			t.Errorf("%d archived run ids remain, want about 24", len(names))
 		}
 	}
 }
@@ -89,10 +89,10 @@ func TestAWrongClockDeletesNoRefusals(t *testing.T) {
 			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
 		}
 		if left := len(Listed(t, s, "s/")); left != n {
-			t.Errorf("%d of %d are left", left, n)
+			t.Errorf("%d of %d refusals remain", left, n)
 		}
 		if at := WantHistory(t, b, backends.Query{Limit: 1}, 1)[0].EndedAt; time.Since(at) != storage.Period {
-			t.Errorf("a refusal without times is dated %v, and not by the store", at)
+			t.Errorf("a refusal without times is dated %v, want the store's time", at)
 		}
 	})
 }

@@ -28,7 +28,7 @@ func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
 			Pruned(t, host(s), backends.PruneOptions{})
 			wantDone(t, host(s), r)
 			if names := Listed(t, s, "r/"); len(names) != left {
-				t.Errorf("want %d, left: %v", left, names)
+				t.Errorf("want %d documents, got %v", left, names)
 			}
 		}
 	}
@@ -65,7 +65,7 @@ func TestAnIdleKeyThatCouldNotBeRemovedKeepsItsPages(t *testing.T) {
 	s.fail("swap k/", backends.ErrConflict)
 
 	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
-		t.Errorf("%+v, left: %v", sum, Listed(t, s, ""))
+		t.Errorf("%+v, remaining documents: %v", sum, Listed(t, s, ""))
 	}
 }
 
@@ -90,19 +90,19 @@ func TestAFailureAmongRefusalsIsReported(t *testing.T) {
 			return err
 		}, func(s backends.Store) {
 			if left := Listed(t, s, "s/"); len(left) != 1 || Stored(t, s, left[0]) != recordAt(-Day) {
-				t.Errorf("left: %v", left)
+				t.Errorf("remaining documents: %v", left)
 			}
 		})
 
 		s.fail("swap s/", errDown)
 		if err := host(s).Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}); !errors.Is(err, errDown) {
-			t.Errorf("a refusal that was not written: %v", err)
+			t.Errorf("Record with a failing write returned %v", err)
 		}
 	})
 }
 
 func TestRefusalsThatAnotherHostDeletesAreLeftToIt(t *testing.T) {
-	for name, refusals := range map[string]map[string]string{"a pack": packAt(-Day), "singles": refusalsFrom(-Day, 32)} {
+	for name, refusals := range map[string]map[string]string{"a pack": packAt(-Day), "single refusals": refusalsFrom(-Day, 32)} {
 		s := newWatched(t, keyWith(inOrder, 1), refusals)
 		first := slices.Min(Listed(t, s.Store, "s/"))
 		s.before = func(request string) error {
@@ -126,9 +126,9 @@ func TestTheLastStepOfForget(t *testing.T) {
 		want     error
 		removals int
 	}{
-		"a store that cannot remove": {wrap: Basic, patience: time.Second / 2},
-		"a server that cannot":       {wrap: Full, patience: time.Minute, removals: 1},
-		"an interruption":            {wrap: Full, patience: time.Second / 2, want: context.DeadlineExceeded},
+		"the store has no conditional delete":  {wrap: Basic, patience: time.Second / 2},
+		"the server has no conditional delete": {wrap: Full, patience: time.Minute, removals: 1},
+		"an interruption":                      {wrap: Full, patience: time.Second / 2, want: context.DeadlineExceeded},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newWatched(t, recent)
@@ -159,7 +159,7 @@ func TestForgetRunWhileTheKeyChanges(t *testing.T) {
 
 		err := host(slow).ForgetRun(t.Context(), "k", "a")
 		if did := document(t, s).Did; !errors.Is(err, c.want) || did != c.did || isDone(t, host(s), Request("a")) {
-			t.Errorf("%s: %v, and the document says %q", name, err, did)
+			t.Errorf("%s: ForgetRun returned %v, and Did is %q", name, err, did)
 		}
 	}
 }

@@ -23,13 +23,13 @@ func TestAForgottenKeyWithATokenFromTheFutureStays(t *testing.T) {
 
 		Pruned(t, host(s), backends.PruneOptions{Idle: time.Minute})
 		if text := Stored(t, s, storage.KeyName("k")); !strings.Contains(text, "forgotten") {
-			t.Errorf("its document is %q", text)
+			t.Errorf("the key's document is %q, want it marked as forgotten", text)
 		}
 
 		time.Sleep(2 * time.Hour)
 		prunedAsPlanned(t, s, backends.PruneOptions{})
 		if left := Listed(t, s, "k/"); !slices.Equal(left, []string{"k/used"}) {
-			t.Errorf("left: %v", left)
+			t.Errorf("remaining documents: %v", left)
 		}
 	})
 }
@@ -43,7 +43,7 @@ func TestAKeyThatIsForgottenDuringACleanupStaysSo(t *testing.T) {
 		}
 
 		if left := Listed(t, s, "k/"); len(left) > 0 {
-			t.Errorf("it is back: %s", Stored(t, s, left[0]))
+			t.Errorf("the forgotten key was recreated: %s", Stored(t, s, left[0]))
 		}
 	})
 }

@@ -176,23 +176,23 @@ func TestWhatARunAsksOfTheStore(t *testing.T) {
 		documents parts
 		requests  map[string]int
 	}{
-		"nothing, if an older release has dropped the time of the last sweep": {
+		"no requests if an older version dropped the time of the last sweep": {
 			documents: parts{keyWith(inOrder, 1)}, requests: map[string]int{"": 0},
 		},
-		"the refusals, with a page": {
+		"refusals are listed when a page is written": {
 			documents: parts{keyWith(inOrder, untilCompaction)}, requests: map[string]int{"list": 1, "list s/": 1},
 		},
-		"all folders, with each 16th page": {
+		"all directories are listed with every 16th page": {
 			documents: parts{keyWith(`"log":{"first":15,"next":15}`, untilCompaction)}, requests: map[string]int{"list": 8},
 		},
-		"the names of young archives, and no more": {
+		"recent archives are listed but not loaded": {
 			documents: parts{keyWith(archived+`,"done_age":`+fmt.Sprint(int64(2*storage.Period)), untilCompaction), youngMark, youngTicks},
 			requests:  map[string]int{"list": 3, "load r/": 0, "load t/": 0, "swap k/": 1},
 		},
-		"no single refusal": {
+		"single refusals are not loaded": {
 			documents: parts{keyWith(overdue, 1), refusalsFrom(-time.Hour, 3)}, requests: map[string]int{"load s/": 0},
 		},
-		"only the refusals that the last pack can have": {
+		"only refusals that the last pack can contain are loaded": {
 			documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 40), packAt(-999 * Day)}, requests: map[string]int{"load s/": 33},
 		},
 	} {
@@ -201,7 +201,7 @@ func TestWhatARunAsksOfTheStore(t *testing.T) {
 
 		for prefix, want := range c.requests {
 			if got := s.count(prefix); got != want {
-				t.Errorf("%s: %d times %q, want %d: %q", name, got, prefix, want, s.requests)
+				t.Errorf("%s: got %d requests with prefix %q, want %d: %q", name, got, prefix, want, s.requests)
 			}
 		}
 	}
@@ -220,13 +220,13 @@ func TestWhatARunLeaves(t *testing.T) {
 		left      int
 	}{
 		"an expired page":                               {documents: parts{paged, oldPage}, directory: "h/"},
-		"a page that the key still names":               {documents: parts{paged, oldPage}, fails: "swap k/", directory: "h/", left: 1},
-		"more than a step of refusals":                  {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, directory: "s/", left: 6},
-		"a listing that breaks off":                     {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", directory: "s/", left: 2},
+		"a page that the key still references":          {documents: parts{paged, oldPage}, fails: "swap k/", directory: "h/", left: 1},
+		"more refusals than one step deletes":           {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 70)}, directory: "s/", left: 6},
+		"a listing that fails partway":                  {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 2)}, fails: "list s/", directory: "s/", left: 2},
 		"a pack after an expired refusal":               {documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 1), refusalsFrom(-time.Hour, 32)}, directory: "s/", left: 1},
-		"no pack in a pack":                             {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, directory: "s/", left: 32},
+		"a pack is not packed again":                    {documents: parts{keyWith(overdue, 1), packAt(-Day), refusalsFrom(-time.Hour, 31)}, directory: "s/", left: 32},
 		"a tick of a key that has no schedule any more": {documents: parts{keyWith(overdue+`,"forgot":{"rev":1}`, 1), tick}, directory: "r/", left: 1},
-		"a young mark that was forgotten": {
+		"a recent run state that was forgotten": {
 			documents: parts{keyWith(overdue+`,"forgot":{"rev":1},"done_age":`+fmt.Sprint(int64(2*storage.Period)), 1), oldMark}, directory: "r/",
 		},
 	} {
@@ -237,7 +237,7 @@ func TestWhatARunLeaves(t *testing.T) {
 		cleanAsARun(t, s)
 
 		if left := Listed(t, s.Store, c.directory); len(left) != c.left {
-			t.Errorf("%s: want %d, left: %v", name, c.left, left)
+			t.Errorf("%s: want %d documents, got %v", name, c.left, left)
 		}
 	}
 }
@@ -260,10 +260,10 @@ func TestWhatPruneCounts(t *testing.T) {
 		documents parts
 		want      backends.Pruned
 	}{
-		"an expired mark":                 {documents: parts{keyWith(archived, 1), markAt(0, "a", state.RunState{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
+		"an expired run state":            {documents: parts{keyWith(archived, 1), markAt(0, "a", state.RunState{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"a part of a pack":                {documents: parts{keyWith(inOrder, 1), packAt(-Day, recordAt(-1000*Day))}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"the output of the last record":   {documents: parts{withOutput}, want: backends.Pruned{Keys: 1, Documents: 1}},
-		"the refusals of no key":          {documents: parts{refusalsFrom(-time.Hour, 2)}, want: backends.Pruned{Documents: 2}},
+		"the refusals of a missing key":   {documents: parts{refusalsFrom(-time.Hour, 2)}, want: backends.Pruned{Documents: 2}},
 		"a forgotten and a foreign key":   {documents: parts{keyWith(forgotten, 0), {"k/other": "text"}}, want: backends.Pruned{Skipped: 1}},
 		"all that belongs to an idle key": {documents: parts{keyWith(inOrder, 0), {storage.StopName("k", 2): "stop"}}, want: backends.Pruned{Keys: 1, Idle: 1, Documents: 1}},
 	} {
@@ -279,7 +279,7 @@ func TestPruneListsTheKeysOnceIfNoneIsForgotten(t *testing.T) {
 	s := newWatched(t, keyWith(inOrder, 1))
 	Pruned(t, host(s), backends.PruneOptions{})
 	if s.count("list k/") != 1 {
-		t.Errorf("%q", s.requests)
+		t.Errorf("got requests %q, want one listing of the keys", s.requests)
 	}
 }
 
@@ -294,7 +294,7 @@ func TestFewRefusalsCleanUpAndNoneOfANewKey(t *testing.T) {
 		}
 
 		if got := s.count("list"); got > most {
-			t.Errorf("at revision %d, %d of %d have cleaned up", rev, got, n)
+			t.Errorf("at revision %d, %d of %d refusals triggered cleanup", rev, got, n)
 		}
 	}
 }

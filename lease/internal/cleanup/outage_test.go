@@ -123,7 +123,7 @@ func TestACleanupThatFailsSaysSoAndLosesNothing(t *testing.T) {
 		failEach(t, documents, prune, func(s backends.Store) {
 			WantHistory(t, host(s), backends.Query{Key: "k"}, untilCompaction+2+34)
 			if names := Listed(t, s, ""); len(names) > 7 {
-				t.Fatalf("left: %v", names)
+				t.Fatalf("remaining documents: %v", names)
 			}
 			if i := slices.IndexFunc(runs[:4], func(r backends.Request) bool { return !isDone(t, host(s), r) }); i >= 0 {
 				t.Fatalf("%s is no longer done", runs[i].RunID)
@@ -134,7 +134,7 @@ func TestACleanupThatFailsSaysSoAndLosesNothing(t *testing.T) {
 		failEach(t, contents(t, s), prune, func(backends.Store) {})
 		failEach(t, contents(t, s), func(b Backend) error { return b.Forget(t.Context(), "k", nil) }, func(s backends.Store) {
 			if left := contents(t, s); len(left) > 0 {
-				t.Fatalf("left: %v", left)
+				t.Fatalf("remaining documents: %v", left)
 			}
 		})
 	})

@@ -57,7 +57,7 @@ func prunedAsPlanned(t *testing.T, s backends.Store, o backends.PruneOptions) ba
 
 	done := Pruned(t, host(s), o)
 	if done != planned {
-		t.Errorf("%+v was planned, and %+v done", planned, done)
+		t.Errorf("the dry run reported %+v, but the prune reported %+v", planned, done)
 	}
 	return done
 }
@@ -100,10 +100,10 @@ func TestADoneMarkOrACountOfAttemptsKeepsAnIdleKey(t *testing.T) {
 				var named string
 				sum := prunedAsPlanned(t, s, backends.PruneOptions{Idle: time.Hour, OnIdle: func(key string) { named = key }})
 				if sum.Keys != 1 || (sum.Idle == 0) != c.survives || (named == "") != c.survives {
-					t.Errorf("%s: %+v, and %q was named", c.name, sum, named)
+					t.Errorf("%s: Prune returned %+v, and OnIdle received %q", c.name, sum, named)
 				}
 				if c.later > 0 && !c.survives && sum.Documents < 2 {
-					t.Errorf("%s: a page and an archive have gone, and %+v was counted", c.name, sum)
+					t.Errorf("%s: got %+v, want at least a page and an archive counted", c.name, sum)
 				}
 				if c.survives {
 					return
@@ -112,7 +112,7 @@ func TestADoneMarkOrACountOfAttemptsKeepsAnIdleKey(t *testing.T) {
 				rest := contents(t, s)
 				maps.DeleteFunc(rest, func(_, text string) bool { return text == "\n" })
 				if len(rest) != left {
-					t.Errorf("%s: left: %v", c.name, rest)
+					t.Errorf("%s: remaining documents: %v", c.name, rest)
 				}
 				if again := prunedAsPlanned(t, s, backends.PruneOptions{Idle: time.Hour}); again != (backends.Pruned{}) {
 					t.Errorf("%s: a second prune: %+v", c.name, again)
@@ -129,7 +129,7 @@ func TestPruneLeavesAloneWhatIsNotItsOwn(t *testing.T) {
 	told := false
 	sum := Pruned(t, host(s), backends.PruneOptions{Progress: func(backends.Pruned) { told = true }})
 	if sum != (backends.Pruned{Skipped: 1}) || !told || !maps.Equal(contents(t, s), foreign) {
-		t.Errorf("%+v, progress: %v, left: %v", sum, told, contents(t, s))
+		t.Errorf("%+v, progress: %v, remaining documents: %v", sum, told, contents(t, s))
 	}
 
 	for _, err := range []error{host(s).Forget(t.Context(), "", nil), host(s).ForgetRun(t.Context(), "", "a")} {
@@ -160,7 +160,7 @@ func TestPruneGoesByTheSettingsOfEachKey(t *testing.T) {
 
 		Pruned(t, host(s), backends.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 3} }})
 		if pages := Listed(t, s, "h/"); len(pages) > 0 {
-			t.Errorf("left: %v", pages)
+			t.Errorf("remaining documents: %v", pages)
 		}
 	})
 }
@@ -186,7 +186,7 @@ func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
 		for _, stops := range []int{2, 1} { // before and after the lease expires
 			prunedAsPlanned(t, s, backends.PruneOptions{})
 			if len(Listed(t, s, "c/")) != stops || len(Listed(t, s, "o/")) != 2 {
-				t.Errorf("left: %v", Listed(t, s, ""))
+				t.Errorf("remaining documents: %v", Listed(t, s, ""))
 			}
 			time.Sleep(time.Hour)
 		}
@@ -212,7 +212,7 @@ func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
 				Ran(t, b, Request(""), Success)
 			}
 			if left := len(Listed(t, s, "r/")); left != want {
-				t.Errorf("step %d left %d, want %d", step, left, want)
+				t.Errorf("step %d left %d run states, want %d", step, left, want)
 			}
 		}
 	})
@@ -240,7 +240,7 @@ func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
 
 		for n := 0; !slices.ContainsFunc(Listed(t, s, "s/"), storage.IsPack); n++ {
 			if refuse(); n == 1000 { // one refusal in 32 triggers cleanup
-				t.Fatal("none was packed")
+				t.Fatal("no refusals were packed")
 			}
 		}
 		for range 4 {
@@ -263,7 +263,7 @@ func TestASuccessThatAnOlderReleaseCopiedKeepsAnIdleKey(t *testing.T) {
 	put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"log":{"good":`+rec+"}}\n"+rec)
 
 	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
-		t.Errorf("%+v", sum)
+		t.Errorf("got %+v, want the key to be kept", sum)
 	}
 }
 
@@ -285,7 +285,7 @@ func TestPruneFinishesAPackAndSparesWhatCameLate(t *testing.T) {
 		return err
 	}, func(s backends.Store) {
 		if left := slices.Sorted(slices.Values(Listed(t, s, "s/"))); !slices.Equal(left, []string{names[1], storage.PackName(names[2])}) {
-			t.Fatalf("left: %v", left)
+			t.Fatalf("remaining documents: %v", left)
 		}
 	})
 }

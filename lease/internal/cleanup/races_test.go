@@ -67,7 +67,7 @@ func meanwhile(t *testing.T, s backends.Store, request string, kind storage.Kind
 	var happened atomic.Bool
 	t.Cleanup(func() {
 		if !happened.Load() {
-			t.Errorf("the story never got to a %s in %s", request, kind)
+			t.Errorf("the test sent no %s request for a document in %s", request, kind)
 		}
 	})
 
@@ -100,7 +100,7 @@ func wantDone(t *testing.T, b Backend, r backends.Request) {
 	r.Owner = backends.NewOwner()
 	_, err := b.Acquire(t.Context(), r)
 	if _, done := errors.AsType[*backends.DoneError](err); !done {
-		t.Fatalf("run %s has succeeded, and is not refused as done: %v", r.RunID, err)
+		t.Fatalf("run %s has already succeeded: got %v, want a DoneError", r.RunID, err)
 	}
 }
 
@@ -210,7 +210,7 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 			Pruned(t, host(s), backends.PruneOptions{})
 
 			if kind == storage.Ticks && len(slow.names) > 0 {
-				t.Errorf("a delete of %v was sent, which the network may also repeat", slow.names)
+				t.Errorf("an unconditional delete of %v was sent, which the network could delay or repeat", slow.names)
 			}
 
 			// The same run ids succeed again and are archived. Only then do the delayed deletes
@@ -265,7 +265,7 @@ func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
 		wantDone(t, host(s), Request("0"))
 
 		if left := slices.Contains(Listed(t, s, "r/"), name); left != (now.Sub(end) < Day) {
-			t.Errorf("%v after its period, it is there: %v", now.Sub(end), left)
+			t.Errorf("%v after its period ended, the tombstone exists: %v", now.Sub(end), left)
 		}
 	}
 }
@@ -299,7 +299,7 @@ func TestARunThatBeginsDuringAPruneKeepsItsKey(t *testing.T) {
 	var l backends.Lease
 	slow := meanwhile(t, s, "swap", storage.Keys, func() { l = Acquired(t, host(s), Request("")) })
 	if sum := Pruned(t, host(slow), backends.PruneOptions{Idle: time.Hour}); sum.Idle != 0 {
-		t.Errorf("%+v", sum)
+		t.Errorf("got %+v, want no idle key", sum)
 	}
 	Must(t, l.Renew(t.Context(), time.Minute))
 }

@@ -33,7 +33,7 @@ func TestADeadJobStaysLateWhenItsRecordsExpire(t *testing.T) {
 		for e, err := range b.Survey(t.Context(), backends.Selection{Keys: []string{"k"}}) {
 			Must(t, err)
 			if got := health.Judge(e).Health; got != health.Late {
-				t.Fatalf("on %v the job is %s", now, got)
+				t.Fatalf("on %v the job is %s, want late", now, got)
 			}
 		}
 	}
@@ -55,7 +55,7 @@ func TestTheLastSuccessOutlivesItsOutput(t *testing.T) {
 
 	now = now.Add(backends.DefaultKeep.Age + Day)
 	if got := WantHistory(t, b, backends.Query{}, 1)[0].Output; got != "" {
-		t.Errorf("got %q", got)
+		t.Errorf("got output %q, want none", got)
 	}
 }
 

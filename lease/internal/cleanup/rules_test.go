@@ -26,10 +26,10 @@ func TestWhichIdleKeysPruneRemoves(t *testing.T) {
 		fails bool
 		left  int
 	}{
-		"one that is asked for":          {only: func(key string) bool { return key == "k" }},
-		"no other":                       {only: func(key string) bool { return key != "k" }, left: 1},
-		"none that a rule pauses":        {rules: rulesWith(`"rules":[{"scope":"all"}]`), left: 1},
-		"none whose token would be lost": {fails: true, left: 1},
+		"a key that Only selects":           {only: func(key string) bool { return key == "k" }},
+		"a key that Only excludes":          {only: func(key string) bool { return key != "k" }, left: 1},
+		"a key that a rule pauses":          {rules: rulesWith(`"rules":[{"scope":"all"}]`), left: 1},
+		"a key whose token cannot be saved": {fails: true, left: 1},
 	} {
 		s := newWatched(t, keyWith(inOrder, 0), c.rules)
 		if c.fails {
@@ -38,7 +38,7 @@ func TestWhichIdleKeysPruneRemoves(t *testing.T) {
 
 		_, err := host(s).Prune(t.Context(), backends.PruneOptions{Idle: time.Hour, Only: c.only})
 		if left := Listed(t, s, "k/"); errors.Is(err, errDown) != c.fails || len(left) != c.left {
-			t.Errorf("%s: %v, left: %v", name, err, left)
+			t.Errorf("%s: %v, remaining documents: %v", name, err, left)
 		}
 	}
 }
@@ -63,13 +63,13 @@ func TestARefusalMakesItsKeyKnown(t *testing.T) {
 	client := storage.New(s, backends.Options{Keep: backends.Keep{Age: 1000 * Day}})
 	Must(t, cleanup.New(client, nil, nil, nil).RecordRefusal(t.Context(), stale, "a", rec))
 	if d := document(t, s); d.Did != "refused" || d.Age != 1000*Day {
-		t.Errorf("%+v", d)
+		t.Errorf("the new key's document is %+v", d)
 	}
 
 	s = newWatched(t, keyWith(inOrder, 0))
 	Must(t, cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec))
 	if s.count("swap k/") > 0 || s.count("swap s/") != 1 {
-		t.Errorf("a key that has become known meanwhile: %q", s.requests)
+		t.Errorf("for a key that was created concurrently, got requests %q", s.requests)
 	}
 
 	s = newWatched(t)

@@ -71,13 +71,13 @@ func TestAScheduledJobDoesNotGrow(t *testing.T) {
 		Ran(t, b, tickRequest(now), Success)
 	}
 	if isDone(t, b, old) {
-		t.Error("a forgotten tick came back")
+		t.Error("a forgotten tick is done again")
 	}
 
 	now = now.Add(402 * Day)
 	Pruned(t, b, backends.PruneOptions{})
 	if names := Listed(t, s, ""); len(names) != 2 { // the key's document and its host roster
-		t.Errorf("left: %v", names)
+		t.Errorf("remaining documents: %v", names)
 	}
 }
 
@@ -115,7 +115,7 @@ func TestAStoreOfAnOlderReleaseShrinks(t *testing.T) {
 		if by == "prune" {
 			planned := Pruned(t, b, backends.PruneOptions{DryRun: true})
 			if done := Pruned(t, b, backends.PruneOptions{}); done != planned {
-				t.Errorf("%+v was planned, and %+v done", planned, done)
+				t.Errorf("the dry run reported %+v, but the prune reported %+v", planned, done)
 			}
 		}
 

@@ -203,7 +203,7 @@ func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
 		}
 
 		if len(distinct) != len(records) || !slices.IsSortedFunc(records, backends.NewestFirst) {
-			t.Errorf("the records are out of order, or only %d differ", len(distinct))
+			t.Errorf("the records are out of order, or only %d are distinct", len(distinct))
 		}
 	})
 }

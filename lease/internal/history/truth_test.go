@@ -85,7 +85,7 @@ func TestListingsSkipANewerFormat(t *testing.T) {
 
 	_, err = b.Status(t.Context(), "new")
 	if !errors.Is(err, backends.ErrVersion) {
-		t.Errorf("the status of the key itself ends with %v", err)
+		t.Errorf("Status of the key with a newer format: got %v, want ErrVersion", err)
 	}
 }
 

@@ -193,7 +193,7 @@ func TestMigrationIsInterruptedAtEachWrite(t *testing.T) {
 			}
 
 			if err := doomed.migrate(t); (err != nil) != killed.Load() {
-				t.Errorf("killed: %t, but it returned %v", killed.Load(), err)
+				t.Errorf("killed: %t, but Migrate returned %v", killed.Load(), err)
 			}
 			if err := s.migrate(t); err != nil {
 				t.Error(err)
@@ -265,7 +265,7 @@ func TestOnlyAKeysFirstRunLooksForOldData(t *testing.T) {
 	}
 
 	if n := s.old.looks.Load(); n != 1 {
-		t.Errorf("three runs looked %d times", n)
+		t.Errorf("three runs checked for old data %d times, want 1", n)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestAHostThatCannotReadTheLedgerWarnsOfNoTick(t *testing.T) {
 
 		r := request(tickAt(5 * hour))
 		r.Schedule, r.Zone = "0 * * * *", "UTC"
-		want(t, "beside a schedule in "+zone, d.Uncounted(r, clock(5*hour)), uncounted)
+		want(t, "with another schedule in "+zone, d.Uncounted(r, clock(5*hour)), uncounted)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestAStaleCopyOfAPauseHidesNoMissedTick(t *testing.T) {
 
 	past := d.obstacles(nil, clock(4*hour))
 	want(t, "a tick in the pause", past.entryAt(clock(hour).Now.Unix()), paused)
-	want(t, "a tick after it", past.entryAt(clock(3*hour).Now.Unix()), missed)
+	want(t, "a tick after the pause", past.entryAt(clock(3*hour).Now.Unix()), missed)
 }
 
 // After losing its data, the store counts the second attempt as the first, so only that attempt's
@@ -79,12 +79,12 @@ func TestTheHistoryGetsOneRowForAKeyThatPausesItself(t *testing.T) {
 	d.Encode(clock(time.Second)) // encoding counts the failure
 
 	row, found := d.AutoPauseRecord(clock(time.Second))
-	want(t, "a row after it", found, true)
+	want(t, "a row after the failure", found, true)
 	want(t, "outcome", row.Outcome, backends.WasPaused)
 	want(t, "by", row.Holder, reason.PauseAfter)
 	want(t, "reason", row.Reason, "a run has not succeeded")
 	want(t, "time", row.StartedAt, clock(time.Second+time.Microsecond).Now)
 
 	later, _ := d.AutoPauseRecord(clock(hour))
-	want(t, "the owner, by which it is added once", later.Owner, row.Owner)
+	want(t, "the owner, which deduplicates the row", later.Owner, row.Owner)
 }

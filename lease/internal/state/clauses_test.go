@@ -30,7 +30,7 @@ func heldError(t *testing.T, err error) *backends.HeldError {
 	t.Helper()
 	no, ok := errors.AsType[*backends.HeldError](err)
 	if !ok {
-		t.Fatalf("not refused as held: %v", err)
+		t.Fatalf("got %v, want a HeldError", err)
 	}
 	return no
 }
@@ -128,14 +128,14 @@ func TestACopiedRecord(t *testing.T) {
 
 	got := add(backends.Record{Outcome: backends.Succeeded}, nil)
 	want(t, "start", got.StartedAt, at.Now)
-	want(t, "marks without a run id", len(d.Runs), 0)
+	want(t, "run states without a run id", len(d.Runs), 0)
 
 	then := clock(0).Now
 	got = add(backends.Record{Outcome: backends.Succeeded, RunID: "a", Attempt: 3, Schedule: "@daily", StartedAt: then, EndedAt: then}, nil)
 	want(t, "times", [2]time.Time{got.StartedAt, got.EndedAt}, [2]time.Time{then, then})
 	want(t, "attempts", d.Runs["a"].Attempts, 3)
 	want(t, "schedule", d.Runs["a"].Schedule, "@daily")
-	want(t, "pages without marks", d.Log.Unmarked != nil && *d.Log.Unmarked == 0, true)
+	want(t, "pages without done-marks", d.Log.Unmarked != nil && *d.Log.Unmarked == 0, true)
 
 	// The holder of a lost lease reports an incomplete record. The missing fields come from its
 	// slot, or from its crash record, which may already be in a history page.
@@ -177,9 +177,9 @@ func TestLastUse(t *testing.T) {
 func TestALongerRetentionOfTheKeyWins(t *testing.T) {
 	d := blank()
 	d.AdoptRetention(backends.Keep{DoneAge: 1000 * day}, clock(0))
-	want(t, "stored for the usual age", d.Age, 0)
+	want(t, "stored age when it is the default", d.Age, 0)
 	want(t, "done age", d.Retention(backends.Keep{DoneAge: day}).DoneAge, 1000*day)
-	want(t, "a mark without a revision counts", d.Retains(RunState{At: clock(0).Now}, backends.DefaultKeep, clock(0)), true)
+	want(t, "a run state without a revision is retained", d.Retains(RunState{At: clock(0).Now}, backends.DefaultKeep, clock(0)), true)
 }
 
 func TestADocumentSurvivesItsEncoding(t *testing.T) {
@@ -187,7 +187,7 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	d, err := Decode("k", []byte(text))
 	must(t, err)
 	want(t, "records", len(d.Log.Recent), 0)
-	want(t, "a success that is no record", d.Log.LastSuccess, nil)
+	want(t, "a last success that is not a valid record", d.Log.LastSuccess, nil)
 
 	d.Log.LastUnavailable, d.Queue.Served = &backends.Record{Holder: "ann"}, "ticket"
 	data := d.Encode(clock(0))
@@ -196,7 +196,7 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 
 	d, err = Decode("k", data)
 	must(t, err)
-	want(t, "served in a queue that is over", d.Queue.Served, "")
+	want(t, "served ticket of an expired queue", d.Queue.Served, "")
 	want(t, "outage", d.Log.LastUnavailable.Holder, "ann")
 
 	want(t, "a new key is forgotten", blank().Forgotten(), false)
@@ -218,13 +218,13 @@ func TestAHeldOrPausedKeyIsRefused(t *testing.T) {
 	d.SetPause(backends.Pause{By: "ann"}, at)
 
 	_, err := d.Acquire(request(""), backends.Keep{}, at)
-	want(t, "a plain run hears of the holder", heldError(t, err).Holder, "host")
-	want(t, "it has the same run", heldError(t, err).SameRun, false)
+	want(t, "holder reported to a plain run", heldError(t, err).Holder, "host")
+	want(t, "SameRun", heldError(t, err).SameRun, false)
 	want(t, "a pause is found", d.PauseRefusal(backends.Request{}, at) != nil, true)
 
 	r := request("a")
 	r.Replace = true
-	want(t, "a replacer hears that it is done", IsFinal(d.refusal(r, at)), true)
+	want(t, "final refusal for a replacer whose run id is done", IsFinal(d.refusal(r, at)), true)
 
 	must(t, d.Resume(at))
 	want(t, "past pauses of a held key", len(d.States(at)[0].Pauses), 1)
@@ -234,7 +234,7 @@ func TestAProvisionalLeaseMakesNobodyGiveUp(t *testing.T) {
 	d, r, at := blank(), request("a"), clock(0)
 	r.Provisional = time.Second
 	l := take(t, d, r, at)
-	want(t, "it lasts", l.For, time.Second)
+	want(t, "lease duration", l.For, time.Second)
 	want(t, "transient", heldError(t, d.refusal(request("b"), at)).Transient, true)
 
 	replacer := request("a")

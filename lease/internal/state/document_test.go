@@ -24,7 +24,7 @@ func FuzzDocument(f *testing.F) {
 
 		same := again.Token == d.Token && len(again.Slots) == len(d.Slots) && len(again.Runs) == len(d.Runs)
 		if !same || !slices.Equal(again.Log.Recent, d.Log.Recent) {
-			t.Errorf("it became %s", written)
+			t.Errorf("the document changed in a round trip: %s", written)
 		}
 	})
 }

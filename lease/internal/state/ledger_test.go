@@ -122,9 +122,9 @@ func TestFatesOfTicks(t *testing.T) {
 		{"a healthy job", "", func(y *diary) { y.ran(6, 7, 8, 9) }},
 		{"gaps stay after a success", "missed 2×3, missed 7×1", func(y *diary) { y.ran(1, 5, 6, 8, 9) }},
 		{"a dead job", "missed 4×6", func(y *diary) { y.ran(3) }},
-		{"a failure is no gap", "", func(y *diary) { y.run(y.request(8*hour), 8*hour, 8*hour+minute, failure); y.ran(9) }},
+		{"a failure is not a gap", "", func(y *diary) { y.run(y.request(8*hour), 8*hour, 8*hour+minute, failure); y.ran(9) }},
 		{"a long run", "skipped 6×2, missed 8×1", func(y *diary) { y.run(y.request(5*hour), 5*hour, 7*hour+minute, success); y.ran(9) }},
-		{"a run that goes on", "running 7×1, skipped 8×2", func(y *diary) {
+		{"a run that is still going", "running 7×1, skipped 8×2", func(y *diary) {
 			r := y.request(7 * hour)
 			r.TTL = 5 * hour
 			y.start(r, 7*hour)
@@ -152,7 +152,7 @@ func TestFatesOfTicks(t *testing.T) {
 			y.run(y.request(8*hour), 8*hour, 8*hour+minute, backends.End{Outcome: backends.Failed, Signal: "TERM"})
 			y.ran(9)
 		}},
-		{"a lease that was given back", "paused 8×1", func(y *diary) {
+		{"an abandoned lease", "paused 8×1", func(y *diary) {
 			y.ran(7)
 			y.pause(7*hour+minute, hour)
 			l := y.start(y.request(8*hour), 8*hour+5*minute)
@@ -190,7 +190,7 @@ func TestFatesOfTicks(t *testing.T) {
 			y.schedule = "0 */2 * * *"
 			y.backfill(2, 7*hour+minute)
 		}},
-		{"a tick that ran before its time, and whose mark was archived", "", func(y *diary) {
+		{"a tick that ran before its time, and whose run state was archived", "", func(y *diary) {
 			y.ran(7)
 			y.backfill(8, 7*hour+minute)
 			y.write(7*hour+2*minute, func(d *Document, _ Moment) { d.Runs = nil })
@@ -217,7 +217,7 @@ func TestFatesOfTicks(t *testing.T) {
 			y.zone = "Europe/Berlin"
 			y.ran(7, 9)
 		}},
-		{"runs by hand", "missed 7×2", func(y *diary) {
+		{"manual runs", "missed 7×2", func(y *diary) {
 			y.ran(6)
 			for i := range 9 {
 				y.run(request(""), 7*hour+time.Duration(i+1)*minute, 7*hour+time.Duration(i+1)*minute+time.Second, success)
@@ -230,7 +230,7 @@ func TestFatesOfTicks(t *testing.T) {
 				y.run(request(""), h+time.Second, h+minute, success)
 			}
 		}},
-		{"a run by hand that never gets its other store", "missed 2×8", func(y *diary) {
+		{"a manual run that never gets the lease from its other store", "missed 2×8", func(y *diary) {
 			y.ran(1)
 			for h := 2 * hour; h < 6*hour; h += hour {
 				y.start(provisional(), h+time.Second)
@@ -253,19 +253,19 @@ func TestFatesOfTicks(t *testing.T) {
 			y.ran(8, 9)
 			y.write(9*hour+minute, func(d *Document, at Moment) { d.SetRunState(y.request(8*hour).RunID, RunState{At: at.Now}) })
 		}},
-		{"hosts that ask early and late", "skipped 7×1, paused 8×1", func(y *diary) {
+		{"early and late requests", "skipped 7×1, paused 8×1", func(y *diary) {
 			y.ran(6)
 			y.refuse(7, 7*hour-time.Second, &backends.HeldError{})
 			y.refuse(8, 8*hour+minute, &backends.HeldError{Paused: true})
 			y.ran(9)
 		}},
 		{"a backfill that is refused", "missed 7×2", func(y *diary) { y.ran(6, 9); y.refuse(8, 9*hour+minute, &backends.HeldError{}) }},
-		{"the records of an earlier release", "missed 2×1, skipped 4×1, missed 5×5", func(y *diary) {
+		{"the records of an older version", "missed 2×1, skipped 4×1, missed 5×5", func(y *diary) {
 			y.old, y.keep = true, 10
 			y.ran(1)
 			y.run(y.request(3*hour), 3*hour, 4*hour+minute, success)
 		}},
-		{"an earlier release whose records and marks are gone", "missed 2×1", func(y *diary) {
+		{"an older version whose records and run states are gone", "missed 2×1", func(y *diary) {
 			y.ran(1, 3)
 			y.old = true
 			y.ran(4, 5, 6, 7, 8)
@@ -359,11 +359,11 @@ func TestStretchesAreEntriesByTick(t *testing.T) {
 		}
 		for i := 1; i < len(all); i++ {
 			if all[i-1].entry == all[i].entry && cron.After(time.Unix(all[i-1].last, 0)).Unix() == all[i].first {
-				t.Fatalf("%s has a stretch in two parts", text)
+				t.Fatalf("%s has adjacent ranges that were not merged", text)
 			}
 		}
 	}
 
 	must(t, all.UnmarshalText([]byte("m5+1 junk m3+0 s9+-1 p9+9223372036854775807 x9+0")))
-	want(t, "what is left of a damaged text", fmt.Sprint(all), fmt.Sprint(stretches{{missed, 5, 6}, {'x', 9, 9}}))
+	want(t, "ranges parsed from corrupt text", fmt.Sprint(all), fmt.Sprint(stretches{{missed, 5, 6}, {'x', 9, 9}}))
 }

@@ -47,7 +47,7 @@ func TestADeathIsOlderThanLaterRunsInOtherSlots(t *testing.T) {
 		must(t, d.Release(l.Owner, l.Token, backends.End{Outcome: backends.Succeeded}, backends.DefaultKeep, later, nil))
 
 		if runs := d.Log.Records(); len(runs) != 2 || runs[0].Outcome != backends.Succeeded || runs[1].Outcome != backends.Crashed {
-			t.Errorf("%+v", runs)
+			t.Errorf("got %+v, want a success that is newer than a crash", runs)
 		}
 		if next := start(1, later); !next.Takeover || len(d.Log.Recent) != 2 {
 			t.Errorf("after %q the next run in its slot is %+v", d.Log.Recent, next)

@@ -39,7 +39,7 @@ func (n *naive) live(now time.Time, but string) (all []*promise) {
 func (n *naive) grant(r backends.Request, l *Slot, now time.Time) error {
 	if old := n.leases[r.Owner]; old != nil && now.Before(old.until) {
 		if old.token != l.Token {
-			return fmt.Errorf("a repetition got token %d instead of %d", l.Token, old.token)
+			return fmt.Errorf("a repeated request got token %d, want %d", l.Token, old.token)
 		}
 		old.until = now.Add(r.TTL)
 		return nil
@@ -70,7 +70,7 @@ func (n *naive) refuse(r backends.Request, err error, now time.Time) error {
 		return fmt.Errorf("refused although nobody holds the key: %w", err)
 	}
 	if !errors.As(err, &held) && !n.done[r.RunID] {
-		return fmt.Errorf("%s is called done: %w", r.RunID, err)
+		return fmt.Errorf("%s is wrongly reported as done: %w", r.RunID, err)
 	}
 	return nil
 }

@@ -109,56 +109,56 @@ func TestWhichPauseCounts(t *testing.T) {
 		own     int
 		past    string
 	}{
-		"by name":                        {steps: steps{ann}, by: "ann", old: "ann", own: 1},
-		"replaced by a shorter one":      {steps: steps{ann, named("bob", hour)}, by: "bob", old: "bob", own: 1, past: "ann"},
-		"resumed":                        {steps: steps{ann, resumed}, past: "ann"},
-		"run out":                        {steps: steps{named("ann", time.Second), resumedBulk}, past: "ann"},
-		"run out, and still stored":      {steps: steps{named("ann", time.Second), aMinutePasses}, old: "ann", own: 1, past: "ann"},
-		"a copy that is lifted at once":  {steps: steps{atOnce(rule, copiedRules, oldResumed)}, past: "rule"},
-		"recent history stays":           {steps: steps{ann, atOnce(resumed, expired)}, past: "ann"},
-		"a name wins a tie":              {steps: steps{bulk, ann}, by: "ann", old: "ann", own: 2},
-		"the longer one, set first":      {steps: steps{inBulk("bulk", 2*hour, ""), named("ann", hour)}, by: "bulk", old: "bulk", own: 2},
-		"the longer one, set last":       {steps: steps{named("ann", hour), inBulk("bulk", hour, "")}, by: "bulk", old: "bulk", own: 2},
-		"an endless one":                 {steps: steps{named("ann", hour), bulk}, by: "bulk", old: "bulk", own: 2},
-		"an endless one, set first":      {steps: steps{ann, inBulk("bulk", hour, "")}, by: "ann", old: "ann", own: 2},
-		"resume spares many":             {steps: steps{ann, bulk, resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
-		"resume spares a scope":          {steps: steps{bulk, resumed}, by: "bulk", old: "bulk", own: 1},
-		"resume of an older bulk":        {steps: steps{inBulk("bulk", 0, ""), resumed}, past: "bulk"},
-		"resume ends one at a time":      {steps: steps{ann, inBulk("bulk", 0, ""), resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
-		"resuming many spares a name":    {steps: steps{ann, bulk, resumedBulk}, by: "ann", old: "ann", own: 1, past: "bulk"},
-		"also after an older write":      {steps: steps{ann, bulk, oldWrote, resumedIn(thisKey)}, by: "ann", old: "ann", own: 1, past: "bulk"},
-		"scopes have their own ends":     {steps: steps{bulk, inBulk("k", 0, thisKey), resumedIn(thisKey)}, by: "bulk", old: "bulk", own: 1, past: "k"},
-		"an older resume ends all":       {steps: steps{ann, bulk, oldResumed}, past: "ann"},
-		"a rule":                         {steps: steps{rule}, by: "rule"},
-		"a rule for others":              {steps: steps{ruled("rule", 0, otherKeys), copiedRules}},
-		"a rule that has run out":        {steps: steps{ruled("rule", time.Second, everyKey), copiedRules}, past: "rule"},
-		"a copied rule":                  {steps: steps{rule, copiedRules}, by: "rule", old: "rule"},
-		"a copy that is shorter":         {steps: steps{ann, ruled("rule", hour, everyKey), copiedRules}, by: "ann", old: "ann", own: 1},
-		"a copy that is longer":          {steps: steps{named("ann", hour), rule, copiedRules}, by: "rule", old: "rule", own: 1},
-		"a copy whose rule has ended":    {steps: steps{rule, copiedRules, unruled(everyKey)}, old: "rule", past: "rule"},
-		"a copy whose rule was lost":     {steps: steps{rule, copiedRules, rulesLost}, by: "rule", old: "rule"},
-		"such a copy, run out":           {steps: steps{ruled("rule", 90*time.Second, everyKey), copiedRules, rulesLost, copiedRules}},
-		"such a copy, resumed":           {steps: steps{rule, copiedRules, rulesLost, resumedIn(everyKey)}},
-		"rules have their own ends":      {steps: steps{rule, ruled("k", 0, thisKey), unruled(thisKey)}, by: "rule", past: "k"},
-		"a rule replaces its like":       {steps: steps{rule, ruled("next", hour, everyKey)}, by: "next", past: "rule"},
-		"a lifted copy":                  {steps: steps{rule, copiedRules, oldResumed}, past: "rule"},
-		"a lifted copy of two rules":     {steps: steps{rule, ruled("k", hour, thisKey), copiedRules, oldResumed}, past: "rule"},
-		"a lifted copy never expires":    {steps: steps{rule, copiedRules, oldResumed, expired}, past: "rule"},
-		"a pause after a lifted copy":    {steps: steps{rule, copiedRules, oldResumed, named("ann", hour)}, by: "ann", old: "ann", own: 1, past: "rule"},
-		"a rule after a lifted copy":     {steps: steps{rule, copiedRules, oldResumed, ruled("k", 0, thisKey)}, by: "k", past: "rule"},
-		"a replaced copy":                {steps: steps{rule, copiedRules, oldPaused}, by: "rule", old: "old", own: 1, past: "rule"},
-		"a replaced copy, later":         {steps: steps{rule, copiedRules, oldPaused, oldResumed}, by: "rule", past: "rule old"},
-		"a resume lifts no rule":         {steps: steps{rule, ann, resumed}, by: "rule", old: "rule", past: "ann"},
-		"history expires":                {steps: steps{ann, resumed, named("bob", 0), bulk, expired}, by: "bob", old: "bob", own: 2},
-		"a key to be forgotten":          {steps: steps{rule, ann, ignored}},
-		"adopted":                        {steps: steps{adopted("first", 0)}, by: "first", old: "first", own: 1},
-		"not adopted after a pause":      {steps: steps{ann, adopted("first", -hour)}, by: "ann", old: "ann", own: 1},
-		"not adopted after a resume":     {steps: steps{ann, resumed, adopted("first", 0)}, past: "ann"},
-		"the past is in order of ending": {steps: steps{rule, ann, unruled(everyKey), resumed}, past: "rule ann"},
+		"by name":                         {steps: steps{ann}, by: "ann", old: "ann", own: 1},
+		"replaced by a shorter one":       {steps: steps{ann, named("bob", hour)}, by: "bob", old: "bob", own: 1, past: "ann"},
+		"resumed":                         {steps: steps{ann, resumed}, past: "ann"},
+		"expired":                         {steps: steps{named("ann", time.Second), resumedBulk}, past: "ann"},
+		"expired, and still stored":       {steps: steps{named("ann", time.Second), aMinutePasses}, old: "ann", own: 1, past: "ann"},
+		"a copy lifted immediately":       {steps: steps{atOnce(rule, copiedRules, oldResumed)}, past: "rule"},
+		"recent history stays":            {steps: steps{ann, atOnce(resumed, expired)}, past: "ann"},
+		"a pause by name wins a tie":      {steps: steps{bulk, ann}, by: "ann", old: "ann", own: 2},
+		"the longer one, set first":       {steps: steps{inBulk("bulk", 2*hour, ""), named("ann", hour)}, by: "bulk", old: "bulk", own: 2},
+		"the longer one, set last":        {steps: steps{named("ann", hour), inBulk("bulk", hour, "")}, by: "bulk", old: "bulk", own: 2},
+		"an endless one":                  {steps: steps{named("ann", hour), bulk}, by: "bulk", old: "bulk", own: 2},
+		"an endless one, set first":       {steps: steps{ann, inBulk("bulk", hour, "")}, by: "ann", old: "ann", own: 2},
+		"resume keeps a bulk pause":       {steps: steps{ann, bulk, resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
+		"resume keeps a scoped pause":     {steps: steps{bulk, resumed}, by: "bulk", old: "bulk", own: 1},
+		"resume of an older bulk":         {steps: steps{inBulk("bulk", 0, ""), resumed}, past: "bulk"},
+		"resume ends one at a time":       {steps: steps{ann, inBulk("bulk", 0, ""), resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
+		"bulk resume keeps a named pause": {steps: steps{ann, bulk, resumedBulk}, by: "ann", old: "ann", own: 1, past: "bulk"},
+		"also after an older write":       {steps: steps{ann, bulk, oldWrote, resumedIn(thisKey)}, by: "ann", old: "ann", own: 1, past: "bulk"},
+		"scopes have their own ends":      {steps: steps{bulk, inBulk("k", 0, thisKey), resumedIn(thisKey)}, by: "bulk", old: "bulk", own: 1, past: "k"},
+		"an older resume ends all":        {steps: steps{ann, bulk, oldResumed}, past: "ann"},
+		"a rule":                          {steps: steps{rule}, by: "rule"},
+		"a rule for other keys":           {steps: steps{ruled("rule", 0, otherKeys), copiedRules}},
+		"an expired rule":                 {steps: steps{ruled("rule", time.Second, everyKey), copiedRules}, past: "rule"},
+		"a copied rule":                   {steps: steps{rule, copiedRules}, by: "rule", old: "rule"},
+		"a copy that is shorter":          {steps: steps{ann, ruled("rule", hour, everyKey), copiedRules}, by: "ann", old: "ann", own: 1},
+		"a copy that is longer":           {steps: steps{named("ann", hour), rule, copiedRules}, by: "rule", old: "rule", own: 1},
+		"a copy whose rule has ended":     {steps: steps{rule, copiedRules, unruled(everyKey)}, old: "rule", past: "rule"},
+		"a copy whose rule was lost":      {steps: steps{rule, copiedRules, rulesLost}, by: "rule", old: "rule"},
+		"an orphaned copy, expired":       {steps: steps{ruled("rule", 90*time.Second, everyKey), copiedRules, rulesLost, copiedRules}},
+		"an orphaned copy, resumed":       {steps: steps{rule, copiedRules, rulesLost, resumedIn(everyKey)}},
+		"rules have their own ends":       {steps: steps{rule, ruled("k", 0, thisKey), unruled(thisKey)}, by: "rule", past: "k"},
+		"a new rule for the same scope":   {steps: steps{rule, ruled("next", hour, everyKey)}, by: "next", past: "rule"},
+		"a lifted copy":                   {steps: steps{rule, copiedRules, oldResumed}, past: "rule"},
+		"a lifted copy of two rules":      {steps: steps{rule, ruled("k", hour, thisKey), copiedRules, oldResumed}, past: "rule"},
+		"a lifted copy never expires":     {steps: steps{rule, copiedRules, oldResumed, expired}, past: "rule"},
+		"a pause after a lifted copy":     {steps: steps{rule, copiedRules, oldResumed, named("ann", hour)}, by: "ann", old: "ann", own: 1, past: "rule"},
+		"a rule after a lifted copy":      {steps: steps{rule, copiedRules, oldResumed, ruled("k", 0, thisKey)}, by: "k", past: "rule"},
+		"a replaced copy":                 {steps: steps{rule, copiedRules, oldPaused}, by: "rule", old: "old", own: 1, past: "rule"},
+		"a replaced copy, later":          {steps: steps{rule, copiedRules, oldPaused, oldResumed}, by: "rule", past: "rule old"},
+		"a resume lifts no rule":          {steps: steps{rule, ann, resumed}, by: "rule", old: "rule", past: "ann"},
+		"history expires":                 {steps: steps{ann, resumed, named("bob", 0), bulk, expired}, by: "bob", old: "bob", own: 2},
+		"a key to be forgotten":           {steps: steps{rule, ann, ignored}},
+		"adopted":                         {steps: steps{adopted("first", 0)}, by: "first", old: "first", own: 1},
+		"not adopted after a pause":       {steps: steps{ann, adopted("first", -hour)}, by: "ann", old: "ann", own: 1},
+		"not adopted after a resume":      {steps: steps{ann, resumed, adopted("first", 0)}, past: "ann"},
+		"the past is in order of ending":  {steps: steps{rule, ann, unruled(everyKey), resumed}, past: "rule ann"},
 	} {
 		d, at := afterSteps(c.steps...)
 		want(t, name, pausedBy(d.pause(at)), c.by)
-		want(t, name+", for an earlier release", pausedBy(d.Pause), c.old)
+		want(t, name+", for an older version", pausedBy(d.Pause), c.old)
 
 		own, _ := d.ownPauses()
 		want(t, name+", own pauses", len(own), c.own)
@@ -177,14 +177,14 @@ func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
 		steps []pauseStep
 		ended [3]bool // results of Resume, ResumeBulk and ResumeScope
 	}{
-		"none":                     {},
-		"by name":                  {steps: []pauseStep{named("ann", 0)}, ended: [3]bool{true, false, false}},
-		"run out":                  {steps: []pauseStep{named("ann", time.Second), aMinutePasses}},
-		"in the scope":             {steps: []pauseStep{inBulk("bulk", 0, everyKey)}, ended: [3]bool{false, true, true}},
-		"by an earlier release":    {steps: []pauseStep{inBulk("bulk", 0, "")}, ended: [3]bool{true, true, true}},
-		"the copy of an ended one": {steps: []pauseStep{rule, copiedRules, unruled(everyKey)}, ended: [3]bool{false, false, true}},
-		"the copy of another rule": {steps: []pauseStep{ruled("k", 0, thisKey), copiedRules}},
-		"a copy that has run out":  {steps: []pauseStep{ruled("rule", 90*time.Second, everyKey), copiedRules, aMinutePasses}},
+		"none":                      {},
+		"by name":                   {steps: []pauseStep{named("ann", 0)}, ended: [3]bool{true, false, false}},
+		"expired":                   {steps: []pauseStep{named("ann", time.Second), aMinutePasses}},
+		"in the scope":              {steps: []pauseStep{inBulk("bulk", 0, everyKey)}, ended: [3]bool{false, true, true}},
+		"by an older version":       {steps: []pauseStep{inBulk("bulk", 0, "")}, ended: [3]bool{true, true, true}},
+		"the copy of an ended rule": {steps: []pauseStep{rule, copiedRules, unruled(everyKey)}, ended: [3]bool{false, false, true}},
+		"the copy of another rule":  {steps: []pauseStep{ruled("k", 0, thisKey), copiedRules}},
+		"an expired copy":           {steps: []pauseStep{ruled("rule", 90*time.Second, everyKey), copiedRules, aMinutePasses}},
 	} {
 		first, at := afterSteps(c.steps...)
 		second, _ := afterSteps(c.steps...)
@@ -227,12 +227,12 @@ func TestWhatAPausedRunIsTold(t *testing.T) {
 func TestWhatAnEarlierReleaseFindsInAPause(t *testing.T) {
 	for bulk, first := range map[bool]pauseStep{true: aMinutePasses, false: named("ann", time.Hour)} {
 		d, _ := afterSteps(first, ruled("rule", 0, everyKey), copiedRules)
-		want(t, "resume --all ends it", d.Pause.Bulk, bulk)
+		want(t, "resume --all ends the pause", d.Pause.Bulk, bulk)
 		want(t, "scope", d.Pause.Scope, "")
 	}
 
 	d, _ := afterSteps(inBulk("bulk", 0, everyKey), oldWrote, copiedRules)
-	want(t, "a dropped field is back", d.Pause.Bulk, true)
+	want(t, "a dropped field is restored", d.Pause.Bulk, true)
 
 	d, _ = afterSteps(named("ann", 0))
 	want(t, "scope of a pause by name", d.Pause.Scope, "")
@@ -244,9 +244,9 @@ func TestWhenTheRulesAreReadAgain(t *testing.T) {
 		steps []pauseStep
 		again bool
 	}{
-		"no rule":                {steps: []pauseStep{named("ann", 0)}},
-		"a rule may have ended":  {steps: []pauseStep{rule}, again: true},
-		"the key has seen newer": {steps: []pauseStep{rule, unruled(everyKey), copiedRules, rulesLost}, again: true},
+		"no rule":                      {steps: []pauseStep{named("ann", 0)}},
+		"a rule may have ended":        {steps: []pauseStep{rule}, again: true},
+		"the key has seen newer rules": {steps: []pauseStep{rule, unruled(everyKey), copiedRules, rulesLost}, again: true},
 	} {
 		d, at := afterSteps(c.steps...)
 		want(t, name, d.NeedsCurrentRules(at), c.again)
@@ -267,8 +267,8 @@ func TestOnlyAPauseByNameIsAUse(t *testing.T) {
 		used  time.Duration
 	}{
 		"a copy":                  {steps: []pauseStep{written, copiedRules, written}},
-		"a resume of many":        {steps: []pauseStep{written, resumedIn(everyKey), written}},
-		"a pause of many":         {steps: []pauseStep{written, inBulk("bulk", time.Hour, everyKey)}},
+		"a bulk resume":           {steps: []pauseStep{written, resumedIn(everyKey), written}},
+		"a bulk pause":            {steps: []pauseStep{written, inBulk("bulk", time.Hour, everyKey)}},
 		"a pause that ends early": {steps: []pauseStep{named("ann", time.Hour), copiedRules, resumed}, used: 2 * time.Minute},
 		"a lifted copy":           {steps: []pauseStep{written, named("ann", time.Hour), ruled("rule", 0, everyKey), copiedRules, oldResumed}},
 	} {
@@ -286,8 +286,8 @@ func TestTheRulesOfAStore(t *testing.T) {
 
 	at := clock(time.Hour)
 	want(t, "in force", len(s.InForce(at)), 1)
-	want(t, "the end of one that has run out", s.End(everyKey, at), backends.ErrNotHeld)
-	want(t, "the end of one that was never set", s.End(otherKeys, at), backends.ErrNotHeld)
+	want(t, "ending an expired rule", s.End(everyKey, at), backends.ErrNotHeld)
+	want(t, "ending a rule that was never set", s.End(otherKeys, at), backends.ErrNotHeld)
 	must(t, s.End(thisKey, at))
 	want(t, "did", s.Did, "resumed")
 }

@@ -57,7 +57,7 @@ func TestPlacesOfAnyRelease(t *testing.T) {
 	old := fmt.Sprintf("%016d-owner", at.Now.UnixMicro())
 	places := ParseQueueEntries([]backends.Item{{Name: "w/k/gone"}, {Name: "w/k/" + old, Version: "1", Data: []byte(tickAt(time.Minute))}})
 
-	want(t, "places", len(places), 1)
+	want(t, "queue entries", len(places), 1)
 	want(t, "since", places[0].Since, at.Now)
 	want(t, "until", places[0].Until, clock(time.Minute).Now)
 	want(t, "a ticket of the same instant is higher", blank().NextTicket("a", old, at) > old, true)
@@ -72,12 +72,12 @@ func TestWhoCountsAsAhead(t *testing.T) {
 	r.Slots = 2
 	blocked := func(ahead ...QueueEntry) bool { return d.ObstacleTo(r, ahead, at.Now, at).QueueEntry != nil }
 
-	want(t, "one that wants to be alone", blocked(place("1-a", "", 1)), true)
-	want(t, "two with one run id", blocked(place("1-a", "x", 2), place("2-b", "x", 2)), false)
-	want(t, "one with the same run id", blocked(place("1-a", "own", 2)), true)
+	want(t, "a waiter for an exclusive lease", blocked(place("1-a", "", 1)), true)
+	want(t, "two waiters that share a run id", blocked(place("1-a", "x", 2), place("2-b", "x", 2)), false)
+	want(t, "a waiter with the request's run id", blocked(place("1-a", "own", 2)), true)
 
 	d.Queue.Served = "1-a"
-	want(t, "one that was served", blocked(place("1-a", "", 1)), false)
+	want(t, "a waiter that was served", blocked(place("1-a", "", 1)), false)
 
 	older, newer := place("2-b", "", 1), place("4-d", "", 1)
 	older.Replace, newer.Replace = true, true
@@ -89,7 +89,7 @@ func TestWhoCountsAsAhead(t *testing.T) {
 
 	d.SetRunState("own", RunState{Done: at.Now})
 	_, done := errors.AsType[*backends.DoneError](d.RefusalInQueue(r, &older, at))
-	want(t, "an overtaken run hears that it is done", done, true)
+	want(t, "an overtaken run is refused as done", done, true)
 
 	holder := take(t, d, request(""), at)
 	want(t, "a holder is served", d.Served(new(place("6-"+holder.Owner, "", 1)), at), true)

@@ -48,8 +48,8 @@ func TestWhichRecordOfAnOlderReleaseStopsAStandby(t *testing.T) {
 	}{
 		"a failure":                      {outcome: backends.Failed, code: new(1), refused: true},
 		"a failure without an exit code": {outcome: backends.Failed, refused: true},
-		"a death by TERM":                {outcome: backends.Failed, code: new(143)},
-		"a TERM after a timeout":         {outcome: backends.TimedOut, code: new(143), refused: true},
+		"killed by SIGTERM":              {outcome: backends.Failed, code: new(143)},
+		"SIGTERM after a timeout":        {outcome: backends.TimedOut, code: new(143), refused: true},
 		"a failure without a release":    {outcome: backends.Failed, code: new(1), slots: []Slot{{RunID: "a"}}},
 	} {
 		d := withSlots(c.slots...)
@@ -66,7 +66,7 @@ func TestSchedulesThatCannotBeParsedAreComparedAsTexts(t *testing.T) {
 		d.Log.Recent = []string{EncodeRecord(backends.Record{Schedule: expr, Zone: "Asia/Tokyo"})}
 
 		want(t, "zone", d.LastZone(r), zone)
-		want(t, "other times", d.OtherSchedule(r), false)
+		want(t, "a different schedule", d.OtherSchedule(r), false)
 	}
 }
 

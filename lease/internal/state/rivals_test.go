@@ -54,10 +54,10 @@ func TestAFullKeyTellsOfAllItsHolders(t *testing.T) {
 		slots              []Slot
 		transient, sameRun bool
 	}{
-		"plain holders":                 {slots: []Slot{other, other}},
-		"a provisional one among them":  {slots: []Slot{other, live(Slot{Provisional: true}), other}, transient: true},
-		"the hold of the same run":      {slots: []Slot{held, other}, sameRun: true},
-		"such a lease that has run out": {slots: []Slot{other, {RunID: "a", Provisional: true}}},
+		"plain holders":                {slots: []Slot{other, other}},
+		"one provisional lease":        {slots: []Slot{other, live(Slot{Provisional: true}), other}, transient: true},
+		"the hold of the same run":     {slots: []Slot{held, other}, sameRun: true},
+		"an expired provisional lease": {slots: []Slot{other, {RunID: "a", Provisional: true}}},
 	} {
 		no := heldError(t, withSlots(c.slots...).refusal(request("a"), clock(0)))
 		want(t, name, [2]bool{no.Transient, no.SameRun}, [2]bool{c.transient, c.sameRun})
@@ -70,21 +70,21 @@ func TestAWaitingReplacerGoesFirst(t *testing.T) {
 	d.Announce(replacerAt("2-b", time.Minute), 0)
 
 	want(t, "a plain run waits for", heldError(t, d.RefusalInQueue(request(""), nil, at)).Holder, "ann")
-	want(t, "a plain run after its place has run out", d.RefusalInQueue(request(""), nil, clock(time.Minute)), nil)
+	want(t, "a plain run after the replacer's entry has expired", d.RefusalInQueue(request(""), nil, clock(time.Minute)), nil)
 	want(t, "a newer replacer", d.RefusalInQueue(replacer, nil, at), nil)
 	want(t, "an older replacer", heldError(t, d.RefusalInQueue(replacer, replacerAt("1-a", time.Minute), at)).Reason, backends.Replaced)
 
 	ahead := []QueueEntry{{Ticket: "1-a", Slots: 1, Until: clock(time.Minute).Now}}
 	want(t, "a waiter in a replacer's way", d.ObstacleTo(replacer, ahead, at.Now, at), Obstacle{})
 
-	want(t, "another one withdraws", d.WithdrawReplacer("1-a"), false)
-	want(t, "it withdraws", d.WithdrawReplacer("2-b"), true)
+	want(t, "another replacer withdraws", d.WithdrawReplacer("1-a"), false)
+	want(t, "the replacer withdraws", d.WithdrawReplacer("2-b"), true)
 	want(t, "did", d.Did, "no longer awaited by ann")
-	want(t, "it withdraws again", d.WithdrawReplacer("2-b"), false)
+	want(t, "the replacer withdraws again", d.WithdrawReplacer("2-b"), false)
 
 	d.Announce(replacerAt("3-c", time.Minute), 0)
 	d.ServeReplacer("4-d")
-	want(t, "after one was served", d.Queue, QueueNote{Until: clock(time.Minute).Now, Replacer: "4-d"})
+	want(t, "after a replacer was served", d.Queue, QueueNote{Until: clock(time.Minute).Now, Replacer: "4-d"})
 }
 
 func TestOnlyTheNewestReplacerIsAnnounced(t *testing.T) {
@@ -110,10 +110,10 @@ func TestOnlyTheNewestReplacerIsAnnounced(t *testing.T) {
 func TestAReplacerIsRankedByItsStart(t *testing.T) {
 	d, r, at := blank(), request(""), clock(time.Hour)
 	d.ServeReplacer(Ticket(at.Now.UnixMicro()+5, "other"))
-	want(t, "a new one is the newest", d.ReplacerTicket(r, at) > d.Queue.Replacer, true)
+	want(t, "a new replacer is the newest", d.ReplacerTicket(r, at) > d.Queue.Replacer, true)
 
 	r.Waited = time.Hour
-	want(t, "one that has waited elsewhere", d.ReplacerTicket(r, at), Ticket(clock(0).Now.UnixMicro(), r.Owner))
+	want(t, "a replacer that has waited elsewhere", d.ReplacerTicket(r, at), Ticket(clock(0).Now.UnixMicro(), r.Owner))
 }
 
 func TestWhomAReplacerAsksToStop(t *testing.T) {
@@ -126,13 +126,13 @@ func TestWhomAReplacerAsksToStop(t *testing.T) {
 		tokens  string
 		refusal string
 	}{
-		"nobody if a slot is free":      {slots: []Slot{willing}, limit: 2, tokens: "[]"},
-		"nobody on a paused key":        {slots: []Slot{willing}, limit: 1, paused: true, tokens: "[]"},
-		"a willing one before an older": {slots: []Slot{deaf, willing}, limit: 2, tokens: "[2]"},
-		"all, to be alone":              {slots: []Slot{deaf, willing}, limit: 1, tokens: "[2 1]", refusal: "ignores"},
-		"one whose terms were dropped":  {slots: []Slot{live(Slot{})}, limit: 1, tokens: "[1]", refusal: "may obey"},
-		"one that wrote no terms":       {slots: []Slot{live(Slot{Renewed: rev})}, limit: 1, tokens: "[1]", refusal: "ignores"},
-		"a detached lease":              {slots: []Slot{live(Slot{Attachable: true})}, limit: 1, tokens: "[1]", refusal: "ignores"},
+		"nobody if a slot is free":               {slots: []Slot{willing}, limit: 2, tokens: "[]"},
+		"nobody on a paused key":                 {slots: []Slot{willing}, limit: 1, paused: true, tokens: "[]"},
+		"a stoppable holder before an older one": {slots: []Slot{deaf, willing}, limit: 2, tokens: "[2]"},
+		"all holders, for an exclusive lease":    {slots: []Slot{deaf, willing}, limit: 1, tokens: "[2 1]", refusal: "ignores"},
+		"a holder whose terms were dropped":      {slots: []Slot{live(Slot{})}, limit: 1, tokens: "[1]", refusal: "may obey"},
+		"a holder that wrote no terms":           {slots: []Slot{live(Slot{Renewed: rev})}, limit: 1, tokens: "[1]", refusal: "ignores"},
+		"a detached lease":                       {slots: []Slot{live(Slot{Attachable: true})}, limit: 1, tokens: "[1]", refusal: "ignores"},
 	} {
 		d, r := withSlots(c.slots...), request("")
 		d.Rev, r.Replace, r.Slots = rev.UnixMicro(), true, c.limit
@@ -162,16 +162,16 @@ func TestWhatShowsThatAStoreHasLostALease(t *testing.T) {
 		d           Document
 		known, lost bool
 	}{
-		"it is unchanged":           {d: Document{Token: 5, Slots: []Slot{l}}, known: true},
-		"it was renewed for less":   {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: later, Expires: before}}}, known: true},
-		"the clock was set back":    {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: before, Expires: later}}}, known: true},
-		"its slot has a record":     {d: Document{Token: 5, Slots: []Slot{{Token: 5, Recorded: true}}}, known: true},
-		"it has only a record":      {d: Document{Token: 5, Born: born + 1, Log: recorded}, known: true},
-		"it was given back":         {d: Document{Token: 5, Born: born}},
-		"the birth was dropped":     {d: Document{Token: 5}},
-		"a renewal was undone":      {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: before, Expires: before}}}, lost: true},
-		"the token has fallen":      {d: Document{Token: 4, Born: born}, lost: true},
-		"the document is a new one": {d: Document{Token: 6, Born: born + 1}, lost: true},
+		"the lease is unchanged":       {d: Document{Token: 5, Slots: []Slot{l}}, known: true},
+		"a renewal with a shorter TTL": {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: later, Expires: before}}}, known: true},
+		"the clock was set back":       {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: before, Expires: later}}}, known: true},
+		"the slot is recorded":         {d: Document{Token: 5, Slots: []Slot{{Token: 5, Recorded: true}}}, known: true},
+		"only a record remains":        {d: Document{Token: 5, Born: born + 1, Log: recorded}, known: true},
+		"the lease was abandoned":      {d: Document{Token: 5, Born: born}},
+		"Born was dropped":             {d: Document{Token: 5}},
+		"a renewal was undone":         {d: Document{Token: 5, Slots: []Slot{{Token: 5, Renewed: before, Expires: before}}}, lost: true},
+		"the token has decreased":      {d: Document{Token: 4, Born: born}, lost: true},
+		"the document was recreated":   {d: Document{Token: 6, Born: born + 1}, lost: true},
 	} {
 		want(t, name, [2]bool{l.KnownTo(&c.d), l.LostIn(&c.d, born)}, [2]bool{c.known, c.lost})
 	}

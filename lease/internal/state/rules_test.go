@@ -45,7 +45,7 @@ func TestRevFollowsTheClock(t *testing.T) {
 	d, _ := Decode("k", nil)
 	d.countAttempts("id", 1, time.Time{}, clock(time.Second))
 	if d.Runs["id"].Rev <= old.Runs["id"].Rev {
-		t.Error("the archived mark would win")
+		t.Error("the new run state's revision is not higher than the archived one's")
 	}
 }
 
@@ -64,7 +64,7 @@ func TestBlurredClock(t *testing.T) {
 		}
 		var held *backends.HeldError
 		if errors.As(err, &held) && held.Left > time.Minute {
-			t.Errorf("%v left of a minute", held.Left)
+			t.Errorf("the refusal has %v left, want at most a minute", held.Left)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func TestADeadHolderKeepsNobodyWaiting(t *testing.T) {
 	at := clock(time.Second)
 	at.Died = func(proof string) bool { return proof == "another" }
 	if d.refusal(request(""), at) == nil {
-		t.Error("a live holder was taken for dead")
+		t.Error("a live holder was treated as dead")
 	}
 	at.Died = func(proof string) bool { return proof == "its process" }
 	if next := take(t, d, request(""), at); !next.Takeover || ParseRecord(d.Log.Recent[0]).EndedAt != at.Now {

@@ -18,7 +18,7 @@ func TestAStandbyGoesByTheLastAttemptOfItsOwnRun(t *testing.T) {
 	take(t, d, request("a"), at)
 	want(t, "during the next attempt", d.standbyRefusal("a"), nil)
 	d.Slots = nil
-	want(t, "after it has vanished", d.standbyRefusal("a"), nil)
+	want(t, "after that attempt's lease has vanished", d.standbyRefusal("a"), nil)
 
 	want(t, "a crash is conclusive", conclusive(backends.Record{Outcome: backends.Crashed}), false)
 }
@@ -27,7 +27,7 @@ func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
 	d, r, at := blank(), request("a"), clock(0)
 	r.Schedule, r.Zone = "@daily", "Asia/Tokyo"
 	l := take(t, d, r, at)
-	want(t, "schedule of the mark", d.Runs["a"].Schedule, "@daily")
+	want(t, "schedule of the run state", d.Runs["a"].Schedule, "@daily")
 
 	next, other := request("b"), request("b")
 	next.Schedule, other.Schedule = "0 0 * * *", "@hourly"
@@ -38,8 +38,8 @@ func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
 
 	d.SetRunState("a", RunState{Attempts: 1}) // as if an older version had dropped the schedule
 	release(t, d, l, backends.Succeeded, at)
-	want(t, "other times", d.OtherSchedule(other), true)
-	want(t, "other words", d.OtherSchedule(next), false)
+	want(t, "a different schedule", d.OtherSchedule(other), true)
+	want(t, "an equivalent schedule", d.OtherSchedule(next), false)
 	want(t, "no schedule", d.OtherSchedule(request("")), false)
 
 	runStates := d.Runs
@@ -48,7 +48,7 @@ func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
 	want(t, "in a record", d.LastZone(next), r.Zone)
 
 	d.Runs, d.Log = runStates, Log{}
-	want(t, "in a mark", d.LastZone(next), r.Zone)
+	want(t, "in a run state", d.LastZone(next), r.Zone)
 	want(t, "scheduled", d.Scheduled(), true)
 	want(t, "schedules", len(d.Schedules()), 1)
 
@@ -77,7 +77,7 @@ func TestWhichMarksStayInTheDocument(t *testing.T) {
 
 	d.Pauses = []Pause{{Until: clock(0).Now}}
 	want(t, "any expired", d.Expire(backends.DefaultKeep, clock(1000*day)), true)
-	want(t, "marks that are left", fmt.Sprint(d.newestRunIDs()), "[running]")
+	want(t, "remaining run states", fmt.Sprint(d.newestRunIDs()), "[running]")
 	want(t, "pauses that are left", len(d.Pauses), 0)
 }
 
@@ -88,7 +88,7 @@ func TestADoneMarkBeatsANewerOne(t *testing.T) {
 			d := blank()
 			d.RestoreRunState("a", order[0])
 			d.RestoreRunState("a", order[1])
-			want(t, "marks", len(d.Runs), 1)
+			want(t, "run states", len(d.Runs), 1)
 			want(t, "winner", d.Runs["a"], c[0])
 		}
 	}
@@ -101,9 +101,9 @@ func TestWhatMayGoIntoRanges(t *testing.T) {
 	all, at := d.Schedules(), clock(3*time.Hour)
 
 	want(t, "a tick of a schedule", all.Foldable(tickAt(time.Minute), RunState{Schedule: "* * * * *"}, at), true)
-	want(t, "no tick", all.Foldable("a", RunState{Schedule: "@hourly"}, at), false)
+	want(t, "not a tick", all.Foldable("a", RunState{Schedule: "@hourly"}, at), false)
 	want(t, "unknown fields", all.Foldable(tickAt(0), RunState{Schedule: "@hourly", unknown: "{}"}, at), false)
-	want(t, "a past tick beside a rarer schedule", all.Foldable(tickAt(0), RunState{At: at.Now}, at), true)
+	want(t, "a past tick of a key that also has a rarer schedule", all.Foldable(tickAt(0), RunState{At: at.Now}, at), true)
 
 	for _, id := range []string{"2026-01-01T01:00:00+01:00", "1969-01-01T00:00:00Z"} {
 		_, isTick := TickOf(id)

@@ -13,7 +13,7 @@ func TestWhatEndsAStreakOfFailures(t *testing.T) {
 		paused  bool
 	}{
 		"nothing": {func(*diary) {}, true},
-		"a success on a host of an earlier release": {func(y *diary) {
+		"a success on a host with an older version": {func(y *diary) {
 			y.write(2*hour, func(d *Document, _ Moment) {
 				d.Log.LastSuccess = &backends.Record{Outcome: backends.Succeeded, Token: 1}
 			})
@@ -22,7 +22,7 @@ func TestWhatEndsAStreakOfFailures(t *testing.T) {
 			y.pause(2*hour, hour)
 			y.write(2*hour+time.Minute, func(d *Document, at Moment) { must(t, d.Resume(at)) })
 		}, false},
-		"a lease that ran out before all stores had granted it": {func(y *diary) {
+		"a lease that expired before all stores had granted it": {func(y *diary) {
 			r := request("")
 			r.Provisional = time.Second
 			y.start(r, 2*hour)

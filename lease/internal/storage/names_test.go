@@ -14,7 +14,7 @@ func TestAnArchivedRunIsFoundAsLongAsItCounts(t *testing.T) {
 	name := storage.RunStateNames("k", "id", at, at)[0]
 	for age := time.Duration(0); age <= 400*Day; age += 10 * Day {
 		if names := storage.RunStateNames("k", "id", at.Add(age-400*Day), at.Add(age)); len(names) > 2 || !slices.Contains(names, name) {
-			t.Errorf("after %v it is not among %v", age, names)
+			t.Errorf("after %v the archive document is not among %v", age, names)
 		}
 	}
 }

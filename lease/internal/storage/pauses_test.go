@@ -35,6 +35,6 @@ func TestRulesThatCannotBeReadAreNotOverwritten(t *testing.T) {
 
 	err := storage.New(store, backends.Options{}).ChangePauseRules(t.Context(), func(*state.PauseRules, state.Moment) error { return nil })
 	if err == nil {
-		t.Error("they were replaced")
+		t.Error("the unreadable pause rules were overwritten")
 	}
 }

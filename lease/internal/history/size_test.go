@@ -54,7 +54,7 @@ func (m *readMeter) ListFrom(ctx context.Context, prefix, after string, limit in
 }
 
 // contested runs a job once, and has the given number of other requests refused while it runs. It
-// returns the expected records, formatted by sketch.
+// returns the expected records, formatted by summarise.
 func contested(t *testing.T, s backends.Store, key string, refused int) (sketches []string) {
 	b, r := host(s), Request("")
 	r.Key, r.Last, r.Loose = key, true, true

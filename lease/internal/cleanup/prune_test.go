@@ -198,8 +198,8 @@ func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
 		s := memory.New(nil)
 		put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"token":1,"moved":true}`)
 
-		// The 20 expired run states sort after 80 unexpired ones, more than one cleanup step
-		// examines.
+		// The 20 expired run states sort after 80 unexpired ones, so the first cleanup step does
+		// not reach them.
 		directory := storage.RunStateNames("k", "", time.Now(), time.Now())[0][:len("r/k/0000/")]
 		for i := range 100 {
 			at := time.Now().Add(-time.Duration(i/80) * 2 * Day)

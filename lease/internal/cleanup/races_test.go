@@ -21,8 +21,8 @@ import (
 // These tests cover races in which cleanup could lose a done-mark and let a completed run be
 // repeated.
 
-// intercepted is a store without optional interfaces that calls before ahead of each matching
-// request.
+// intercepted is a store without optional interfaces. Its hook, before, runs ahead of each matching
+// request, but not for the first document of a Load.
 type intercepted struct {
 	backends.Store
 	request string // "load" or "swap"

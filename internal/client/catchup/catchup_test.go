@@ -21,7 +21,7 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 	)
 
 	for name, c := range map[string]struct {
-		ends         []End // the last is that of the current tick
+		ends         []End // the last element is the current tick's
 		runs, speaks int
 	}{
 		"the first failure":           {[]End{success, failure, failure, success}, 4, 2},

@@ -27,7 +27,7 @@ var (
 // holdSlack is the extra time that a run allows when it waits for the previous run's --hold-at-least or --lock-delay to end.
 const holdSlack = 10 * time.Second
 
-// Take acquires the lease for the next run of the series by calling c.Take.
+// Take acquires the lease for the next run of the series by calling acq.Take.
 //
 // While Take waits, an older tick (scheduled time) may turn out to need running, for example because the job that holds the
 // key crashes. Take then releases the unused lease and requests the older tick instead.
@@ -50,7 +50,7 @@ func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
 	}
 }
 
-// passesOwedTick is called just after c has acquired its lease, and reports whether a tick older than c.Tick still has
+// passesOwedTick is called just after acq has acquired its lease, and reports whether a tick older than acq.Tick still has
 // to run first. If the store does not respond quickly, passesOwedTick returns false, so the run proceeds and the next
 // invocation catches up on any older tick.
 func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bool {
@@ -73,7 +73,7 @@ func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bo
 	return !owed.IsZero() && ctx.Err() == nil
 }
 
-// Name chooses the tick for the next run, and sets the run id in c.Request accordingly. It chooses the oldest missed or
+// Name chooses the tick for the next run, and sets the run id in acq.Request accordingly. It chooses the oldest missed or
 // interrupted tick, or the current tick if there is nothing to catch up on. It returns an error if the run must not start, for
 // example because the tick is too old. Name is the callback for storeset.Acquisition.Name.
 func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Duration) error {
@@ -251,7 +251,7 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 
 // hasFailed reports whether the run for the current tick has ended without success.
 //
-// The ledger b does not list failed ticks. It also omits ticks that are being rerun or were due before the schedule's
+// The ledger l does not list failed ticks. It also omits ticks that are being rerun or were due before the schedule's
 // first run, so a tick's absence does not prove a failure, and hasFailed has to query the store.
 func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
 	if !b.mayHaveFailed(s.current.At) {

@@ -15,7 +15,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	boottime.Simulate(func() time.Duration { return time.Duration(time.Now().UnixNano()) }) // follows the clock of synctest
+	boottime.Simulate(func() time.Duration { return time.Duration(time.Now().UnixNano()) }) // follow synctest's fake clock
 	m.Run()
 }
 
@@ -26,7 +26,7 @@ func TestARunThatTurnsToAnOlderTickKeepsTheTimeThatItHasWaited(t *testing.T) {
 			return backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: ttl, Slots: 1, Schedule: "CRON_TZ=UTC @hourly", Zone: "UTC"}
 		}
 
-		// The host of this tick dies, and its lease lasts half an hour into the next.
+		// This tick's host crashes, and its lease lasts half an hour into the next tick.
 		crashed := request(90 * time.Minute)
 		crashed.RunID = time.Now().UTC().Format(time.RFC3339)
 		if _, err := store.Acquire(t.Context(), core.Plain(crashed)); err != nil {

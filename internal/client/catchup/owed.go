@@ -101,7 +101,7 @@ func (b ledger) predates(tick time.Time) bool {
 		return s.Since.Before(tick) && schedule.SameTicks(s.Schedule, s.Zone, b.expr, b.zone)
 	}
 	ranBefore := func(r backends.Record) bool {
-		// Search the run history for the schedule too. b.key.Schedules may be incomplete, because lockrun 1.0.0 removes a
+		// Search the run history for the schedule too. l.key.Schedules may be incomplete, because lockrun 1.0.0 removes a
 		// schedule from that list when another schedule replaces it.
 		return r.Schedule != "" && r.StartedAt.Before(tick) && schedule.SameTicks(r.Schedule, cmp.Or(r.Zone, b.zone), b.expr, b.zone)
 	}

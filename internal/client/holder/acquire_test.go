@@ -15,15 +15,17 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// sharedStore is a store in memory that several hosts share.
+// sharedStore is an in-memory store that several simulated hosts share.
 type sharedStore struct{ *memory.Store }
 
 func newStore() *sharedStore { return &sharedStore{memory.New(nil)} }
 
-// Open connects one host.
+// Open returns a new backend for the store, as used by one host.
 func (s *sharedStore) Open() core.Backend { return core.Of(lease.New(s.Store, backends.Options{})) }
 
-// noisy adds faults to a real backend: before can fail the n-th request, and after can lose its answer. Its Wait always fails.
+// faultyBackend injects faults into a real backend. An error from before fails the nth Acquire
+// without sending it, and an error from after simulates a lost response to a successful Acquire.
+// Wait always fails.
 type noisy struct {
 	core.Backend
 	before    func(ctx context.Context, n int) error
@@ -55,7 +57,7 @@ func (f *noisy) Abandon(ctx context.Context, r backends.Request) error {
 	return f.Backend.Abandon(ctx, r)
 }
 
-// virtualClock is a clock of the bubble, for a host and its store.
+// virtualClock returns a clock that starts at zero and follows synctest's fake time.
 func virtualClock() func() time.Duration {
 	start := time.Now()
 	return func() time.Duration { return time.Since(start) }
@@ -63,7 +65,7 @@ func virtualClock() func() time.Duration {
 
 var errSilence = errors.New("no answer")
 
-// attempt has the arguments of Acquire.
+// acquisition holds the arguments of Acquire.
 type attempt struct {
 	Options
 	Backend core.Backend
@@ -120,13 +122,15 @@ func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
 	})
 }
 
-// An unknown answer is never a skip, leaves nothing behind, and ends in time however long the run would wait.
+// A request with an unknown outcome must not count as a skip or leave a lease behind. If the store
+// has never responded, Acquire must fail promptly regardless of the wait limit.
 func TestUnknownAnswer(t *testing.T) {
 	hangs := func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }
 	for says, b := range map[string]*noisy{
 		"no answer":         {after: func(int) error { return errSilence }},
 		"deadline exceeded": {before: hangs},
-		"connection refused": {before: func(ctx context.Context, n int) error { // the timeout of the last try must not hide it
+		// The last try's timeout must not mask this error.
+		"connection refused": {before: func(ctx context.Context, n int) error {
 			if n < 3 {
 				return errors.New("connection refused")
 			}
@@ -174,7 +178,7 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 		hold(t, store.Open(), time.Hour)
 		b := &noisy{Backend: store.Open()}
 		a := askFor(b, time.Minute, 3*time.Minute)
-		a.Request.Waited = time.Minute // for another store
+		a.Request.Waited = time.Minute // already spent waiting for another store
 		_, err := a.Acquire(t.Context())
 		if !errors.As(err, new(*backends.HeldError)) || a.Now() != 2*time.Minute {
 			t.Errorf("%v after %v, want a skip after two minutes", err, a.Now())
@@ -189,7 +193,7 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 	})
 }
 
-// withOutage is a store whose answers are lost from the second acquire on, until it is back.
+// withOutage wraps b so that every Acquire after the first fails or hangs, until back has elapsed.
 func withOutage(b core.Backend, back time.Duration) *noisy {
 	now := virtualClock()
 	return &noisy{Backend: b, before: func(ctx context.Context, n int) error {
@@ -241,7 +245,7 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 	permanent := &backends.Error{Op: "acquire", Backend: "b", Err: errors.New("no table"), Permanent: true}
 	for name, c := range map[string]struct {
 		why      error
-		signalAt time.Duration // until a signal ends it
+		signalAt time.Duration // when a signal cancels the wait
 		within   time.Duration
 	}{
 		"permanent": {why: permanent, signalAt: time.Hour, within: 121 * time.Second},
@@ -284,7 +288,7 @@ func TestCancelEndsTheWaitAtOnce(t *testing.T) {
 	})
 }
 
-// A store that is slow to connect to may be ready only when lockrun has already been told to end.
+// If connecting to the store is slow, a shutdown signal can arrive before the first request.
 func TestCancelBeforeTheFirstRequestAsksNothing(t *testing.T) {
 	b := &noisy{Backend: newStore().Open()}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -75,7 +75,7 @@ type additionalKey struct {
 	key Key
 }
 
-// request converts r, a request for the job's own key, into a request for the additional key f.key.
+// request converts r, a request for the job's own key, into a request for the additional key k.key.
 //
 // An additional key is only a lock, so the new request omits:
 //   - the fields that describe the job, such as its tick;

@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// several holds the logic for a run that needs more than one lease: one in each store (stores.go), or one on each key
+// composite holds the logic for a run that needs more than one lease: one in each store (stores.go), or one on each key
 // (keys.go). Each store or key is called a part. The run acquires the leases of all parts, or of none.
 //
 // Until all parts have granted their leases, the job might not start, so the leases are marked as provisional. A provisional
@@ -118,9 +118,9 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []cor
 	return held, nil
 }
 
-// refused handles a refusal from s.parts[i], one of the run's stores or keys. It releases the run's other leases, and
+// refused handles a refusal from c.parts[i], one of the run's stores or keys. It releases the run's other leases, and
 // saves i so that Wait can wait in the queue of the part that refused. If the run gives up instead, the refusal is
-// recorded in s.parts[0], which holds the job's history.
+// recorded in c.parts[0], which holds the job's history.
 func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	s.refuser.Store(int32(i))
 
@@ -143,7 +143,7 @@ func endsRun(r backends.Request, refusal error) bool {
 	return kind == waiting.Final || (kind == waiting.Taken && r.Last)
 }
 
-// waitingAt returns the element of s.parts that most recently refused the run a lease.
+// waitingAt returns the element of c.parts that most recently refused the run a lease.
 func (s *several) waitingAt() core.Backend { return s.parts[s.refuser.Load()] }
 
 // Enqueue joins the queue of the store or key that refused the run.
@@ -161,7 +161,7 @@ func (s *several) Abandon(ctx context.Context, r backends.Request) error {
 	})...)
 }
 
-// CloseIdleConnections closes the idle connections of every backend in s.parts.
+// CloseIdleConnections closes the idle connections of every backend in c.parts.
 func (s *several) CloseIdleConnections() {
 	for _, part := range s.parts {
 		part.CloseIdleConnections()

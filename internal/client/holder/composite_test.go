@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// storesOf are n fresh stores, and what a run that names them in this order asks.
+// storesOf returns n new stores, and a function that opens them as one combined backend.
 func storesOf(n int) (stores []*sharedStore, open func() core.Backend) {
 	for range n {
 		stores = append(stores, newStore())
@@ -76,7 +76,7 @@ func TestSeveralAreLostWithOne(t *testing.T) {
 	}
 }
 
-// stuck is a lease whose store does not answer.
+// stuck is a lease whose store never responds.
 type stuck struct{ core.Lease }
 
 func (stuck) Renew(ctx context.Context, _ time.Duration) error  { <-ctx.Done(); return ctx.Err() }

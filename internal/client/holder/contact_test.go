@@ -36,7 +36,8 @@ func TestOnlyARunThatHasJustArrivedWaitsForALateReport(t *testing.T) {
 	}
 }
 
-// awaitingStore returns a run that waits for an hour, also for its store.
+// awaitingStore returns a run that waits up to an hour, both for the key and for an unavailable
+// store.
 func awaitingStore(s *server) *attempt {
 	a := askFor(s.open(), time.Minute, time.Hour)
 	a.Options = a.AwaitingStore("", 0, func(error) {})
@@ -70,6 +71,6 @@ func TestRunsThatWaitForTheStoreKeepTheirOrder(t *testing.T) {
 				t.Errorf("start %d is that of run %d", want, got)
 			}
 		}
-		time.Sleep(time.Minute) // the last release
+		time.Sleep(time.Minute) // let the last release finish
 	})
 }

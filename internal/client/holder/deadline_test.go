@@ -35,7 +35,7 @@ func TestAJobSurvivesTheDocumentedOutageAtTheWorstMoment(t *testing.T) {
 	}
 }
 
-// failingUntil returns the renewals of a store that has an outage of this kind.
+// failingUntil returns a renewal function that simulates an outage of the given kind until end.
 func failingUntil(end time.Time, kind string) func(context.Context, int) error {
 	var throttle backoff.Throttle
 

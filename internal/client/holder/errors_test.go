@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// These tests are about errors that look permanent, and may be over in a moment.
+// These tests cover store errors that appear permanent but may clear quickly.
 
 var errDenied = backends.Permanent("permission denied", "grant the right")
 
@@ -36,7 +36,7 @@ func TestAWaiterStartsSoonAfterAnErrorIsOver(t *testing.T) {
 	})
 }
 
-// A password that is simply wrong must reach a person soon, and not when the standby's hours are over.
+// A wrong password must be reported promptly, not at the end of an hours-long standby period.
 func TestAnErrorGetsTwoMinutesForTheTickAndTheLeaseTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := askFor(&noisy{Backend: newStore().Open(), before: func(context.Context, int) error { return errDenied }}, time.Minute, 0)
@@ -70,7 +70,8 @@ func TestNoKindOfErrorEndsAReport(t *testing.T) {
 			back := time.Now().Add(c.lasts)
 			lease.granted = downUntil{Lease: lease.granted, back: back, err: errDenied}
 
-			// Other hosts give it only a few seconds.
+			// The result must be recorded promptly after the error clears, because other hosts wait
+			// only a few seconds before rerunning the job.
 			if _, err := lease.Release(t.Context(), success); err != nil || time.Since(back) > time.Second {
 				t.Errorf("%+v: %v, %s after the error was over", c, err, time.Since(back))
 			}
@@ -78,7 +79,7 @@ func TestNoKindOfErrorEndsAReport(t *testing.T) {
 	}
 }
 
-// deniesAttach is a store that denies a script's lease until a time.
+// deniesAttach is a store that denies access to a script's lease before the time until.
 type deniesAttach struct {
 	core.Backend
 	until time.Time
@@ -119,7 +120,7 @@ func TestALostLeaseHasTheLatestCause(t *testing.T) {
 			switch {
 			case n == 1:
 				return errors.New("connection refused")
-			case !backends.Sleep(ctx, 3*time.Second): // the last tries are too short for the answer
+			case !backends.Sleep(ctx, 3*time.Second): // the last retries time out before this response
 				return ctx.Err()
 			}
 			return errDenied
@@ -132,7 +133,7 @@ func TestALostLeaseHasTheLatestCause(t *testing.T) {
 	})
 }
 
-// countsProbes is a store that counts how often it is looked at. Each look takes a millisecond.
+// countsProbes is a store that counts calls to Probe. Each call takes a millisecond.
 type countsProbes struct {
 	core.Backend
 	probes *atomic.Int32

@@ -24,7 +24,7 @@ func TestWaiterStandsByOnceAnotherHasBegunItsRun(t *testing.T) {
 		store := newStore()
 		mustAcquire(t, store.Open(), 10*time.Second, "last night")
 
-		// The first in the queue gets the lease, and dies.
+		// The first run in the queue acquires the lease and then crashes.
 		go standbyFor(store.Open(), "tonight", 30*time.Second).Acquire(t.Context())
 		time.Sleep(time.Second)
 

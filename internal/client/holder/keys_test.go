@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// runWith returns a run with the first of these keys as its own.
+// runWith returns a run whose own key is names[0], with the other names as additional keys.
 func runWith(s *server, wait time.Duration, names ...string) *attempt {
 	a := askFor(s.open(), time.Minute, wait)
 	a.Request.Key, a.Request.Stoppable = names[0], true
@@ -59,7 +59,7 @@ func TestRunsThatWantTheSameKeysStartInOrder(t *testing.T) {
 		s := newServer()
 		s.latency = time.Millisecond
 
-		// Others take single keys in turn, so that the waiters have to move from queue to queue.
+		// Other runs hold one key each in turn, which forces the waiters to move between queues.
 		var all sync.WaitGroup
 		for i, key := range []string{"a", "c", "b"} {
 			all.Go(func() {
@@ -75,7 +75,7 @@ func TestRunsThatWantTheSameKeysStartInOrder(t *testing.T) {
 			time.Sleep(1100 * time.Millisecond)
 			all.Go(func() {
 				lease := runWith(s, time.Hour, everyOrder[i%len(everyOrder)]...).must(t)
-				started = append(started, i) // the race detector sees an overlap too
+				started = append(started, i) // the race detector also reports overlapping runs
 				time.Sleep(time.Second)
 				mustRelease(t, lease, success)
 			})
@@ -195,7 +195,7 @@ func TestAStandbyWithSeveralKeysKnowsItsTick(t *testing.T) {
 			return a
 		}
 
-		tonight().must(t) // and dies
+		tonight().must(t) // this holder crashes
 		second := tonight().must(t)
 		time.AfterFunc(time.Second, func() { mustRelease(t, second, success) })
 
@@ -230,7 +230,8 @@ func TestAReplacerStopsNobodyIfItLacksAFurtherKey(t *testing.T) {
 	})
 }
 
-// Only requests take virtual time, and all equally long. So the time counts the round trips that follow each other.
+// Only requests consume virtual time, and all have the same latency, so the elapsed time measures
+// the number of sequential round trips.
 func TestThreeKeysTakeAtMostTwiceTheRoundTripsOfOne(t *testing.T) {
 	for _, runID := range []string{"", "v42"} {
 		trips := func(names ...string) (n time.Duration) {

@@ -13,8 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// scripted is a lease whose renewals answer as a test wants, in virtual time; real stores cannot be made to answer at a
-// chosen nanosecond.
+// scripted is a lease whose renewals are controlled by the test, because a real store cannot be
+// made to respond at an exact time.
 type scripted struct {
 	core.Lease
 	renew func(ctx context.Context, n int) error // n counts from 1
@@ -33,7 +33,7 @@ func (s *scripted) Renew(ctx context.Context, ttl time.Duration) error {
 type keptLease struct {
 	*Lease
 	lease   *scripted
-	suspend atomic.Int64 // added to the Clock: what a suspend adds to boot time and not to Go's timers
+	suspend atomic.Int64 // added to Clock, because a suspend advances boot time but not Go's timers
 
 	mu     sync.Mutex
 	states []State
@@ -41,17 +41,17 @@ type keptLease struct {
 	lost   int
 }
 
-// reported is what the lease has reported so far: its states, the KILL of each new deadline, and how often it said lost.
+// reported returns the state changes, the kill deadline after each renewal, and the number of
+// losses that the listener has received.
 func (b *keptLease) reported() (states []State, kills []time.Duration, lost int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.states), slices.Clone(b.kills[1:]), b.lost
 }
 
-// settings are those of a lease under test.
 type settings struct{ TTL, Heartbeat, Grace, BackendTimeout time.Duration }
 
-// keep starts the renewals inside a synctest bubble.
+// keep creates a lease and starts renewing it. It must be called in a synctest bubble.
 func keep(t *testing.T, cfg settings, renew func(ctx context.Context, n int) error) *keptLease {
 	t.Helper()
 
@@ -90,7 +90,7 @@ func (b *keptLease) wantStates(t *testing.T, want ...State) {
 	}
 }
 
-// wantReported checks how many new deadlines were reported, and how often the loss was.
+// wantReported checks how many deadline extensions and losses the listener has received.
 func (b *keptLease) wantReported(t *testing.T, deadlines, lost int) {
 	t.Helper()
 	if _, kills, n := b.reported(); len(kills) != deadlines || n != lost {
@@ -98,12 +98,12 @@ func (b *keptLease) wantReported(t *testing.T, deadlines, lost int) {
 	}
 }
 
-// longLease is a TTL of 45 minutes with the default heartbeat and grace.
+// longLease returns settings for a 45-minute TTL with the default heartbeat and grace period.
 func longLease() settings {
 	return settings{TTL: 45 * time.Minute, Heartbeat: 15 * time.Minute, Grace: 10 * time.Second}
 }
 
-// pass lets virtual time pass, and the lease catch up.
+// advance moves virtual time forward by d, and waits until the lease's goroutines are idle.
 func pass(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -136,7 +136,7 @@ func TestRenewals(t *testing.T) {
 func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := keep(t, longLease(), func(ctx context.Context, n int) error {
-			time.Sleep(3 * time.Second) // the answer is slow; the store may have counted from any moment since
+			time.Sleep(3 * time.Second) // a slow response: the store may have started the TTL at any time since the send
 			return nil
 		})
 		pass(15*time.Minute + 4*time.Second)
@@ -173,7 +173,7 @@ func TestRenewalThatHangsLeavesTimeForAnother(t *testing.T) {
 		cfg := settings{TTL: 10 * time.Second, Heartbeat: 3 * time.Second, Grace: time.Second, BackendTimeout: time.Minute}
 		b := keep(t, cfg, func(ctx context.Context, n int) error {
 			if n == 1 {
-				<-ctx.Done() // a reply that is lost, on a connection that stays
+				<-ctx.Done() // the response is lost, but the connection stays open
 				return ctx.Err()
 			}
 			return nil
@@ -192,14 +192,15 @@ func TestRenewalThatNeverReturnsIsLostAtTheDeadline(t *testing.T) {
 			t.Errorf("state %v, want lost", b.State())
 		}
 		b.wantReported(t, 0, 1)
-		close(stuck) // and its late success brings nothing back
+		close(stuck) // the late success must not revive the lease
 		synctest.Wait()
 		b.wantStates(t, Lost)
 		b.wantReported(t, 0, 1)
 	})
 }
 
-// Go's timers stop during a suspend. A renewal that fell due meanwhile must still be sent soon after waking up.
+// Go's timers stop during a system suspend. A renewal that became due during the suspend must still
+// be sent soon after the host resumes.
 func TestShortSuspendKeepsTheLease(t *testing.T) {
 	for _, c := range []struct {
 		cfg   settings
@@ -254,7 +255,8 @@ func TestStopFindsADeadlineThatHasPassed(t *testing.T) {
 	})
 }
 
-// TestTimingsAlwaysFit goes over all leases that the configuration allows, explicit graces to the limit included.
+// The test samples the whole range of TTLs, heartbeats and grace periods that the configuration
+// allows, including the longest explicit grace period.
 func TestTimingsAlwaysFit(t *testing.T) {
 	for ttl := 100 * time.Millisecond; ttl <= 48*time.Hour; ttl = ttl * 5 / 4 {
 		for _, drift := range []time.Duration{0, ttl/100 + 2*time.Millisecond} {

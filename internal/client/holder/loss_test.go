@@ -31,7 +31,8 @@ func TestALossIsExplainedByTheLastAnswer(t *testing.T) {
 	}
 }
 
-// The guard has killed the job when the lease ran out. The history must not show it beside the runs that came later.
+// The guard kills the job of a frozen lockrun by the time the lease expires, so the history must
+// not show that job overlapping later runs.
 func TestALostRunOfAFrozenProcessEndsWithItsLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()

@@ -43,7 +43,8 @@ func TestOppositeOrdersDropNoRun(t *testing.T) {
 	})
 }
 
-// rewrite changes the key's document as a host of 388f6f7 would.
+// rewrite replaces pattern in the key's document, to simulate a write by lockrun 0.2.0, which drops
+// unknown fields.
 func rewrite(t *testing.T, s *sharedStore, pattern, with string) {
 	t.Helper()
 
@@ -86,7 +87,8 @@ func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if obeys { // after a grace that is longer than the replacer's doubt
+			// The holder takes longer to stop than the replacer waits for a confirmation.
+			if obeys {
 				defer running.Lease.Keep(Listener{Stop: func(string) {
 					time.AfterFunc(2*time.Minute, func() { _, _ = running.Lease.Release(context.Background(), backends.End{Outcome: backends.Stopped}) })
 				}})()

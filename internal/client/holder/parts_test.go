@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// These tests show that what is done to several stores reaches each of them.
+// These tests check that an operation on a combined backend reaches every store.
 
 func TestUnlockFreesTheRunsLeaseInEveryStore(t *testing.T) {
 	stores, open := storesOf(3)
@@ -23,7 +23,7 @@ func TestUnlockFreesTheRunsLeaseInEveryStore(t *testing.T) {
 	wantAllFree(t, stores)
 }
 
-// showing is a store that shows these slots.
+// fixedStatus is a store whose Status always returns slots.
 type showing struct {
 	core.Backend
 	slots []backends.State
@@ -31,7 +31,7 @@ type showing struct {
 
 func (s showing) Status(context.Context, ...string) ([]backends.State, error) { return s.slots, nil }
 
-// Otherwise an unlock would break the lease of another run.
+// Both the host and the PID must match, or an unlock could break another run's lease.
 func TestALeaseWithoutAnOwnerIsKnownByHostAndPID(t *testing.T) {
 	store := showing{Backend: newStore().Open(), slots: []backends.State{
 		{State: backends.Held, Host: "web-2", PID: 7, Token: 1},
@@ -47,7 +47,7 @@ func TestALeaseWithoutAnOwnerIsKnownByHostAndPID(t *testing.T) {
 	}
 }
 
-// drifting is a lease from a backend that chooses its own drift, as one of another author may.
+// drifting is a lease with a custom allowance for clock drift, as a third-party backend may grant.
 type drifting struct {
 	core.Lease
 	drift time.Duration
@@ -66,7 +66,8 @@ func TestTheWorstClockOfAllStoresSetsTheDeadline(t *testing.T) {
 	}
 }
 
-// A standby in reserve does this, so that a large fleet does not use up a database's connections.
+// A standby in reserve closes its idle connections between polls, so that a large fleet does not
+// exhaust a database's connection limit.
 func TestHangingUpReachesEveryStore(t *testing.T) {
 	var links []*dialled
 	var stores []core.Backend

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// downUntil is a lease whose store fails for a while.
+// downUntil is a lease whose Release and Report fail with err before the time back.
 type downUntil struct {
 	core.Lease
 	back time.Time

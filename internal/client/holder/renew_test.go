@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Nobody asks for the state meanwhile, so only the renewal itself can notice that the lease has run out.
+// Nothing calls State during the renewal, so the renewal itself must detect that the lease has
+// expired.
 func TestAnAnswerAfterTheExpiryExtendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := keep(t, longLease(), func(context.Context, int) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// runTonight takes the lease with the README's options.
+// runTonight acquires the lease for the run id "tonight", as a run with --standby.
 func runTonight(t *testing.T, store core.Backend) *Lease {
 	t.Helper()
 
@@ -66,7 +66,7 @@ func endInOutage(t *testing.T, outcome backends.Outcome, outage time.Duration, s
 			t.Errorf("%s, outage of %s: the history has %v", outcome, outage, got)
 		}
 	}
-	time.Sleep(time.Minute) // lost requests time out
+	time.Sleep(time.Minute) // let the hung requests time out
 }
 
 func TestALateReportAfterOthersHaveHadTheKey(t *testing.T) {
@@ -115,7 +115,7 @@ func TestALateReportAfterOthersHaveHadTheKey(t *testing.T) {
 			if done := isDone(t, s.open(), "tonight"); done != (c.err == nil) {
 				t.Errorf("%s: done is %t", name, done)
 			}
-			time.Sleep(time.Minute) // lost requests time out
+			time.Sleep(time.Minute) // let the hung requests time out
 		})
 	}
 }

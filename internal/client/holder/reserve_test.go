@@ -15,14 +15,15 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// dialled is a link that holds a connection from each read until it is told to close it.
+// dialled is a link that simulates a connection pool: Load opens a connection, which stays open
+// until CloseIdleConnections.
 type dialled struct {
 	*link
 	connected atomic.Bool
 
 	mu       sync.Mutex
 	lastRead time.Time
-	woke     time.Time // the first read after the latest pause in which an outage could hide
+	woke     time.Time // the first read after the latest gap long enough to hide an outage
 }
 
 func (d *dialled) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
@@ -40,11 +41,12 @@ func (d *dialled) Load(ctx context.Context, names ...string) ([]backends.Item, t
 
 func (d *dialled) CloseIdleConnections() { d.connected.Store(false) }
 
-// standbys are hosts that stand by for the run id "tonight", in the order of their arrival.
+// standbys is a group of hosts that stand by for the run id "tonight". links is in order of
+// arrival.
 type standbys struct {
 	sync.WaitGroup
 	links   []*dialled
-	answers chan error // nil for one that has got the lease
+	answers chan error // nil from a standby that acquired the lease
 }
 
 func startStandbys(ctx context.Context, s *server, n int, apart time.Duration) *standbys {
@@ -56,7 +58,7 @@ func startStandbys(ctx context.Context, s *server, n int, apart time.Duration) *
 
 		all.Go(func() {
 			a := standbyFor(core.Of(lease.New(d, backends.Options{})), "tonight", 0)
-			a.OnWait = func(*backends.HeldError) {} // so it also asks for its place each minute
+			a.OnWait = func(*backends.HeldError) {} // makes the run also probe the key every minute
 
 			_, err := a.Acquire(ctx)
 			all.answers <- err
@@ -76,7 +78,7 @@ func (s *standbys) connections() (n int) {
 	return n
 }
 
-// holdTonight takes a lease that only its caller renews.
+// holdTonight acquires a lease for the run id "tonight". The lease is not renewed automatically.
 func holdTonight(t *testing.T, s *server, ttl time.Duration) core.Lease {
 	t.Helper()
 
@@ -116,7 +118,7 @@ func TestOnlyTwoStandbysKeepAConnection(t *testing.T) {
 
 func TestAReserveTakesOverWithoutHurryIfBothReadyStandbysAreGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const ttl = 80 * time.Second // so that all is over before the reserve asks for its place again
+		const ttl = 80 * time.Second // the takeover must finish before the third standby's next once-a-minute probe
 
 		s := newServer()
 		ctx, cancel := context.WithCancel(t.Context())
@@ -137,6 +139,6 @@ func TestAReserveTakesOverWithoutHurryIfBothReadyStandbysAreGone(t *testing.T) {
 
 		cancel()
 		all.Wait()
-		time.Sleep(time.Minute) // lost requests time out
+		time.Sleep(time.Minute) // let the hung requests time out
 	})
 }

@@ -13,11 +13,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// server is a store in memory that can go down, and come back without its data.
+// server is an in-memory store that can simulate outages and data loss.
 type server struct {
 	data    atomic.Pointer[memory.Store]
 	down    atomic.Bool
-	latency time.Duration // of each request
+	latency time.Duration // added to each request
 }
 
 func newServer() *server {
@@ -28,13 +28,14 @@ func newServer() *server {
 
 func (s *server) loseData() { s.data.Store(memory.New(nil)) }
 
-// goDown begins an outage of this length.
+// goDown starts an outage that lasts for d.
 func (s *server) goDown(d time.Duration) {
 	s.down.Store(true)
 	time.AfterFunc(d, func() { s.down.Store(false) })
 }
 
-// link is one host's connection. During an outage, or while the link is cut, its requests get lost.
+// link is one host's connection to a server. During an outage, or while cut is set, requests hang
+// until their context ends.
 type link struct {
 	backends.Store
 	server *server

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// stalling is a backend whose first request for the time, or the answer to it, is held up.
+// stalling is a backend that delays the request or the response of the first call to Now.
 type stalling struct {
 	core.Backend
 	request, answer time.Duration
@@ -24,12 +24,12 @@ func (s *stalling) Now(ctx context.Context) (time.Time, error) {
 	return now, err
 }
 
-// A run that took the next tick's name would drop that run in silence.
+// If a run took the next tick's run id, the next tick's own run would be silently skipped.
 func TestASlowStoreDoesNotChangeTheTick(t *testing.T) {
 	for _, store := range []stalling{{request: 50 * time.Second}, {answer: 50 * time.Second}} {
 		synctest.Test(t, func(t *testing.T) {
 			store.Backend = newStore().Open()
-			started := time.Now() // at a full minute
+			started := time.Now() // exactly on a tick
 
 			tick, err := FindTick(t.Context(), &store, "* * * * *", 0, Options{Timeout: time.Minute, Clock: virtualClock()})
 			if err != nil || !tick.At.Equal(started) {

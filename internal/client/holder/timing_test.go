@@ -7,7 +7,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A host whose clock is slow by the whole drift must still be done before the store gives the lease to another.
+// Even if a host's clock is slow by the maximum drift, its job must be dead before the store can
+// grant the lease to another host.
 func TestEachDeadlineAllowsForDrift(t *testing.T) {
 	const sent, drift = time.Hour, 3 * time.Second
 	got := NewTiming(backends.Grant{TTL: time.Minute, Drift: drift}, Options{}).Deadlines(sent)

@@ -31,7 +31,7 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 		return time.Minute
 	}
 
-	// The store tells the time at the last moment, and then hangs.
+	// The store returns its clock shortly before the timeout, and then hangs.
 	answered := false
 	oneLateAnswer := func(age time.Duration) error {
 		switch {
@@ -63,7 +63,7 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 			if took := time.Since(store.born); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
 				t.Errorf("it ends after %s with %+v", took, e)
 			}
-			time.Sleep(time.Minute) // the store closes
+			time.Sleep(time.Minute) // let the store finish closing
 		})
 	}
 }
@@ -71,7 +71,7 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec Spec
-		at   time.Duration // after a tick
+		at   time.Duration // start time, relative to a tick
 	}{
 		"a plain run":                        {Spec{Schedule: "CRON_TZ=UTC @daily"}, 0},
 		"a standby":                          {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 0},
@@ -90,7 +90,7 @@ func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
 	}
 }
 
-// slowClock is a store that needs more than half of the timeout to tell the time.
+// slowClock is a store whose Now takes more than half of the default request timeout.
 type slowClock struct{ core.Backend }
 
 func (s slowClock) Now(ctx context.Context) (time.Time, error) {

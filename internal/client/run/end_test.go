@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// fullDisk is a store that can refuse all writes.
+// fullDisk is a store that rejects all writes while full is set.
 type fullDisk struct {
 	backends.Store
 	full atomic.Bool
@@ -82,7 +82,7 @@ func TestANewKeyIsFreeAfterAnOutage(t *testing.T) {
 	})
 }
 
-// clock notes when each event was fired.
+// eventClock records when each event was fired.
 type clock struct {
 	Silent
 	fired map[Event][]time.Time
@@ -112,7 +112,7 @@ func TestHooksDoNotWaitForALateReport(t *testing.T) {
 		if e.ReleaseErr != nil || len(problems) != 1 || problems[0].Sub(began) > 10*time.Second {
 			t.Errorf("problem was fired at %v, and the run ends with %+v", problems, e)
 		}
-		time.Sleep(time.Minute) // the last tries end
+		time.Sleep(time.Minute) // let the remaining retries finish
 	})
 }
 
@@ -139,7 +139,7 @@ func TestASuccessCountsAlthoughTheLeaseWasLost(t *testing.T) {
 		if next := newRun(t, store, spec).Do(ending(Result{})); next.Outcome != backends.Succeeded {
 			t.Errorf("a lock delay has stayed: %+v", next)
 		}
-		time.Sleep(time.Minute) // the last tries end
+		time.Sleep(time.Minute) // let the remaining retries finish
 	})
 }
 
@@ -165,7 +165,8 @@ func TestAJobThatHasOutlivedAnyOfItsKeysIsWarned(t *testing.T) {
 	}
 }
 
-// resending is a store that sends the write of each release twice, like a driver that has lost the first answer.
+// resending is a store that sends each release's write twice, like a driver that retries after a
+// lost response.
 type resending struct {
 	backends.Store
 	resent atomic.Int32

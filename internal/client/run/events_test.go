@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// audience has a hook for each event, and hears when the key pauses itself.
+// recorder subscribes to all events and records them. It also counts the notifications of automatic
+// pauses.
 type audience struct {
 	Silent
 	events []Event
@@ -64,7 +65,7 @@ func TestOnlyTheRunThatFailedSaysThatTheKeyHasPausedItself(t *testing.T) {
 	}
 }
 
-// slowSurvey is a store that takes a second to show a key's health.
+// slowSurvey is a store whose Survey, which the health check uses, takes a second.
 type slowSurvey struct{ core.Backend }
 
 func (s slowSurvey) Survey(ctx context.Context, which backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
@@ -72,7 +73,8 @@ func (s slowSurvey) Survey(ctx context.Context, which backends.Selection, o core
 	return s.Backend.Survey(ctx, which, o)
 }
 
-// After the release, nothing shows any more that the job counted as failed. The alert would stay open.
+// The health check must finish before the release, which erases the evidence that the job was
+// failing. Otherwise the recovered hook would not run, and the alert would stay open.
 func TestAVeryShortJobThatMendsABackfillFiresRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(nil)

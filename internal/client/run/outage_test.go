@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// These tests are about runs that go on although a backend is down.
+// These tests cover runs that continue while a store is unavailable.
 
 func storeUp(roles storeset.Role) *storeset.Member {
 	return storeset.Opened(roles, connect(memory.New(nil)))
@@ -56,7 +56,8 @@ func TestAJobWithARecoveryHookRunsWithoutALease(t *testing.T) {
 	}
 }
 
-// copyCounter is a store that counts the records which it is given apart from a request or a release.
+// copyCounter is a store that counts calls to Record. Records written by an acquisition or a
+// release are not counted.
 type copyCounter struct {
 	core.Backend
 	copies int
@@ -67,7 +68,7 @@ func (c *copyCounter) Record(ctx context.Context, rec backends.Record) error {
 	return c.Backend.Record(ctx, rec)
 }
 
-// The fallback has recorded the skip when it refused the run.
+// The fallback store already recorded the skip when it refused the run.
 func TestAFallbackThatIsTheRecordStoreGetsNoSecondRecordOfASkip(t *testing.T) {
 	store := memory.New(nil)
 	if err := newRun(t, store, Spec{}).Ask(Unprepared{}); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// job is a Job that ends as its function says.
+// job adapts a function that returns a Result to the Job interface.
 type job func() Result
 
 func (job) Check() error               { return nil }

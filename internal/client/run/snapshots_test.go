@@ -79,7 +79,7 @@ func TestSnapshotIntervals(t *testing.T) {
 					want = 5 * time.Minute
 				}
 
-				// A snapshot that is due just before a renewal waits for it.
+				// A snapshot that is due just before a renewal is delayed until after the renewal.
 				if gap, final := at-previous, i == len(store.writes)-1; (gap < want && !final) || gap > want+6*time.Second {
 					t.Errorf("the snapshot at %v came after %v, want %v", at, gap, want)
 				}
@@ -182,7 +182,7 @@ func TestSnapshotRetention(t *testing.T) {
 		}
 
 		crashes := runs(6, Result{Survivors: true}) // the lease is left to expire
-		wantStored("after crashes", crashes[2:])    // the last one counted as running
+		wantStored("after crashes", crashes[2:])    // the last run still counted as running
 
 		successes := runs(5, Result{})
 		failures := runs(20, Result{Failed: true}) // these push the other records out of the key's document

@@ -14,7 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// disk is a store that needs syncs.
+// disk is a store whose writes are durable only after Sync.
 type disk struct {
 	backends.Store
 	firstSync func() error // if not nil, determines the result of the first sync

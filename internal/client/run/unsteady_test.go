@@ -15,10 +15,11 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// errHang stands for a request that gets no answer at all.
+// errHang makes a flakyStore block the request until its context ends.
 var errHang = errors.New("hang")
 
-// unsteady is a store whose requests fail as a function of its age says.
+// flakyStore is a store whose requests fail with the error that fault returns for the store's
+// current age.
 type unsteady struct {
 	backends.Store
 	born  time.Time
@@ -68,7 +69,8 @@ func (s unsteady) Delete(ctx context.Context, names ...string) error {
 	return s.Store.Delete(ctx, names...)
 }
 
-// comingAndGoing returns faults that last up to three seconds, with short times in between in which the store works.
+// flappingFaults returns a fault function for a store that alternates between outages of up to
+// three seconds and short periods of availability.
 func comingAndGoing(seed uint64) func(time.Duration) error {
 	const step = 10 * time.Millisecond
 
@@ -124,7 +126,7 @@ func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
 					longest, worstSeed = r.Asked, seed
 				}
 
-				time.Sleep(time.Minute) // the last tries end
+				time.Sleep(time.Minute) // let the remaining retries finish
 			})
 		}
 
@@ -134,7 +136,7 @@ func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
 	}
 }
 
-// take gives a lease of the key k to another host.
+// holdElsewhere acquires the key k on behalf of another host.
 func take(t *testing.T, store backends.Store, r backends.Request) {
 	r.Key, r.Owner, r.Holder, r.Slots = "k", backends.NewOwner(), "other", max(r.Slots, 1)
 	if _, err := connect(store).Acquire(t.Context(), core.Plain(r)); err != nil {
@@ -158,7 +160,7 @@ func TestAStandbyOutlastsAStoreThatIsBackOnlyForAMoment(t *testing.T) {
 	})
 }
 
-// patience notes when a run first says that it waits for its store.
+// outageListener records when a run reports that it is waiting for its store.
 type patience struct {
 	Silent
 	toldAt time.Time
@@ -169,7 +171,7 @@ func (p *patience) StoreDown(error) { p.toldAt = time.Now() }
 func TestARefusedLoginAtTheStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec Spec
-		lag  time.Duration // until the host has the new password
+		lag  time.Duration // how long the host keeps using the old password
 		exit Exit
 		by   time.Duration
 	}{
@@ -202,7 +204,7 @@ func TestARefusedLoginAtTheStart(t *testing.T) {
 func TestASuccessCountsAlthoughTheStoreHasLostTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &struct{ backends.Store }{memory.New(nil)}
-		spec := Spec{RunID: "r", KeepAfter: time.Second} // so that nothing uses the store while it is replaced
+		spec := Spec{RunID: "r", KeepAfter: time.Second} // delay renewals, so that nothing uses the store while it is replaced
 
 		e := newRun(t, store, spec).Do(job(func() Result {
 			store.Store = memory.New(nil)

@@ -25,10 +25,10 @@ type Acquisition struct {
 	Delay   time.Duration // the time between the start of the run and the call to Take
 
 	// Name, if not nil, replaces the default way of choosing which tick a scheduled run executes. The callback must either
-	// set c.Tick and c.Request.RunID, or return an error that says why the job should not run. It may also make other
-	// changes to c.Request and c.Options.
+	// set a.Tick and a.Request.RunID, or return an error that says why the job should not run. It may also make other
+	// changes to a.Request and a.Options.
 	//
-	// Name is called after c.Store has been opened. A call that fails because of a store outage may be retried. `ago` is the
+	// Name is called after a.Store has been opened. A call that fails because of a store outage may be retried. `ago` is the
 	// time since the run started.
 	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
 
@@ -69,8 +69,8 @@ func IsOutage(err error) bool {
 	return unanswered && !jobMayRunElsewhere
 }
 
-// Take acquires the lease and stores it in c.Lease. The job may start if there is no error. If the job is to run
-// without a lock, Take succeeds but leaves c.Lease nil.
+// Take acquires the lease and stores it in a.Lease. The job may start if there is no error. If the job is to run
+// without a lock, Take succeeds but leaves a.Lease nil.
 //
 // If a store is unavailable and --on-unavailable lets the job run anyway, Take retries with the remaining stores, so that
 // their leases, pauses and recorded successes still apply.
@@ -146,8 +146,8 @@ func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	return c.blame(err), err
 }
 
-// prepare calls c.Prepare. Unless the run is configured to wait for an unavailable store, all of its requests share one
-// timeout. c.Prepare is then limited to half of the remaining time, leaving the other half for acquiring the lease.
+// prepare calls a.Prepare. Unless the run is configured to wait for an unavailable store, all of its requests share one
+// timeout. a.Prepare is then limited to half of the remaining time, leaving the other half for acquiring the lease.
 func (c *Acquisition) prepare(ctx context.Context) {
 	if c.Options.AwaitsStore() {
 		c.Prepare(ctx)
@@ -176,7 +176,7 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = c.nameRun(ctx)
 
-	// c.Prepare runs next and cannot report that the store is down. If the run is configured to wait for the store,
+	// a.Prepare runs next and cannot report that the store is down. If the run is configured to wait for the store,
 	// read the store's clock first, so that holder.Reach sees any outage and waits for it to end. A run that has a tick
 	// has just read the clock.
 	askedClock := !c.Tick.At.IsZero()
@@ -201,7 +201,7 @@ func (c *Acquisition) storeDown(err error) {
 	}
 }
 
-// open opens the stores in c.asked, and combines them into c.Store. On error, it also returns the store that failed.
+// open opens the stores in a.asked, and combines them into a.Store. On error, it also returns the store that failed.
 //
 // The fallback store is included even when there is no outage, so that this run cannot overlap with a run that holds only
 // the fallback's lease. As long as all regular stores are available, the fallback is optional, and its failures do not stop
@@ -283,7 +283,7 @@ func (c *Acquisition) nameRun(ctx context.Context) (err error) {
 	return nil
 }
 
-// Probe returns the refusal that r would currently receive, without modifying any store. c.Store must be open.
+// Probe returns the refusal that r would currently receive, without modifying any store. a.Store must be open.
 func (c *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	if done := holder.Veto(ctx, c.others(ctx), r, c.Options); errors.As(done, new(*backends.DoneError)) {
 		return done
@@ -291,7 +291,7 @@ func (c *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	return holder.Probe(ctx, c.Store, r, c.Options)
 }
 
-// blame returns the store that caused err. If err does not identify a store, blame returns the first store in c.asked.
+// blame returns the store that caused err. If err does not identify a store, blame returns the first store in a.asked.
 func (c *Acquisition) blame(err error) *Member {
 	failure, named := errors.AsType[*backends.Error](err)
 	i := slices.IndexFunc(c.asked, func(m *Member) bool { return named && m.Name() == failure.Backend })

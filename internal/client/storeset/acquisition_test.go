@@ -13,7 +13,8 @@ import (
 	leases "github.com/lockrun/lockrun/lease"
 )
 
-// Otherwise a run would take a tick that Name was about to refuse.
+// If Name fails because of an outage, it must be called again. Otherwise the run would acquire a
+// tick that Name was about to refuse.
 func TestARunThatWaitsForTheStoreIsNamedAnew(t *testing.T) {
 	refusal := &backends.HeldError{Final: true, Reason: "too old"}
 	answers := []error{errors.New("connection refused"), refusal}

@@ -58,14 +58,15 @@ func TestAStoreThatCannotBeOpened(t *testing.T) {
 	}
 }
 
-// withoutClaims is a store in which the name of a key cannot be looked up.
+// withoutClaims is a fallback store that fails to look up which main store owns a key.
 type withoutClaims struct{ core.Backend }
 
 func (withoutClaims) Claims(context.Context, ...string) ([]backends.Claim, error) {
 	return nil, errRefused
 }
 
-// The plain key may be that of another main store.
+// If the key's alias cannot be looked up, Wait must fail, because the unaliased key may belong to
+// another main store.
 func TestNobodyWaitsInAFallbackWithoutKnowingTheKeysName(t *testing.T) {
 	part := partOf(t, withoutClaims{inMemory()}, "prod")
 
@@ -97,7 +98,7 @@ func TestABulkPauseSparesALocalJobWhileTheMainStoreIsDown(t *testing.T) {
 	}
 }
 
-// A warning would be a mail after each run, although nothing is lost.
+// Under cron, a warning would send mail after every run, although no data is lost.
 func TestSharingTicksSaysNothingOfARecordStoreThatIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		main := inMemory()

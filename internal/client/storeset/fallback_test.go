@@ -18,7 +18,7 @@ import (
 
 func inMemory() core.Backend { return core.Of(lease.New(memory.New(time.Now), backends.Options{})) }
 
-// partOf returns a shared fallback as the main store at place sees it.
+// fallbackView returns the shared fallback store as seen by jobs whose main store is at place.
 func partOf(t *testing.T, shared core.Backend, place string) core.Backend {
 	t.Helper()
 
@@ -40,10 +40,11 @@ func succeed(t *testing.T, b core.Backend, key, runID string) error {
 	return l.Release(t.Context(), backends.End{Outcome: backends.Succeeded})
 }
 
-// The compiler makes sure that a fallback has all methods of the interface. So the interface must lack none.
+// The compiler checks that the fallback wrapper implements core.Backend. That check is sufficient
+// only if the interface lists every method of the real backend.
 func TestTheInterfaceHasEveryMethodOfABackend(t *testing.T) {
 	for method := range reflect.TypeOf(inMemory()).Methods() {
-		if _, has := reflect.TypeFor[core.Backend]().MethodByName(method.Name); !has && method.Name != "Public" { // no wrapper has an exported form
+		if _, has := reflect.TypeFor[core.Backend]().MethodByName(method.Name); !has && method.Name != "Public" { // wrappers have no public form
 			t.Errorf("full.Backend lacks %s", method.Name)
 		}
 	}
@@ -69,7 +70,7 @@ func TestTheFirstToWriteAdoptsWhatIsUnclaimed(t *testing.T) {
 
 func TestAliasesAreListedAsTheirKeys(t *testing.T) {
 	long := "k" + strings.Repeat("é", 126)
-	keys := []string{"k", "k-2", long + "a", long + "b"} // the aliases have another order
+	keys := []string{"k", "k-2", long + "a", long + "b"} // their aliases sort in a different order
 
 	shared := inMemory()
 	prod, staging := partOf(t, shared, "prod"), partOf(t, shared, "staging")

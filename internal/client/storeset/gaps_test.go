@@ -59,7 +59,7 @@ func TestGapsOutliveRecordsAndLeaveOutWhatRanInTheFallback(t *testing.T) {
 		hourly(t, 2, fallback)
 		hourly(t, 1)
 		hourly(t, 40, main, fallback)
-		hourly(t, 3, main) // on another host
+		hourly(t, 3, main) // on another host, so not in this fallback store
 
 		q := backends.Query{Outcomes: []backends.Outcome{backends.Missed}}
 		records, _ := main.History(t.Context(), q)

@@ -35,7 +35,7 @@ func TestAKeyIsKnownAndHeldOnceWhicheverStoresHaveIt(t *testing.T) {
 	}
 }
 
-// clockless is a store that cannot tell the time.
+// clockless is a store whose Now always fails.
 type clockless struct{ core.Backend }
 
 func (clockless) Now(context.Context) (time.Time, error) {
@@ -54,7 +54,8 @@ func TestOnlyAStandInThatAnswersTellsTheTime(t *testing.T) {
 	}
 }
 
-// The second main store has its keys under aliases in the fallback.
+// The fallback store keeps the second main store's keys under aliases, which must not appear in
+// errors.
 func TestARefusalOfTheFallbackNamesTheJobsKey(t *testing.T) {
 	shared := inMemory()
 

@@ -12,8 +12,9 @@ import (
 
 var errPassword = &backends.Error{Backend: "store", Err: backends.ErrLogin, Permanent: true}
 
-// takeOver plays a run against a store in which the previous attempt has no recorded result. Where
-// the timeline says that the key is free, the store refuses a request that has Caution.Unreported.
+// takeOver simulates a run against a store in which the previous attempt has no recorded result.
+// While the timeline shows the key as free, the store refuses any request that sets
+// Caution.Unreported.
 func takeOver(run Run, store timeline) (now time.Duration, result error) {
 	unreported := refusal.With(&backends.HeldError{Key: "k", Transient: true}, refusal.Cause{Kind: refusal.Doubt})
 	seen, answer := Acquiring(run, 0, 0), Answer{}

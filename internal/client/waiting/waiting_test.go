@@ -15,7 +15,7 @@ const (
 	h = time.Hour
 )
 
-// What a store can answer.
+// Possible responses from a store.
 var (
 	free       error
 	otherRun   = &backends.HeldError{Key: "k", Token: 1, Until: time.Unix(1, 0), Left: 10 * m}
@@ -30,13 +30,13 @@ var (
 	errVersion  = &backends.Error{Err: backends.ErrVersion, Permanent: true}
 )
 
-// from says what the store answers from a time on.
+// from specifies the store's response from the time at onwards.
 type from struct {
 	at     time.Duration
 	answer error
 }
 
-// timeline is a store. Its entries are in the order of their times.
+// timeline describes a store's responses over time. Its entries are sorted by time.
 type timeline []from
 
 func (t timeline) at(now time.Duration) (until time.Duration, answer error) {
@@ -49,8 +49,8 @@ func (t timeline) at(now time.Duration) (until time.Duration, answer error) {
 	return Forever, answer
 }
 
-// play carries out the steps of a run, for at most a day. An outage takes all the time that a request has. Other answers come
-// at once.
+// simulate executes the steps of a run for at most a day. During an outage, a request lasts until
+// its deadline or the end of the outage. All other responses are immediate.
 func play(run Run, store timeline) (now time.Duration, result error) {
 	seen, answer := Acquiring(run, 0, 0), Answer{}
 
@@ -81,7 +81,8 @@ func play(run Run, store timeline) (now time.Duration, result error) {
 	return now, nil
 }
 
-// Each row states one limit of the package comment. A run ends at that time, or up to a second later.
+// Each row tests one time limit from the package comment. The run must end at that time, or up to a
+// second later.
 func TestLimits(t *testing.T) {
 	const timeout = 5 * s
 

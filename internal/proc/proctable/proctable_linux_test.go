@@ -91,7 +91,8 @@ func TestThreadsAreNoChildren(t *testing.T) {
 	}
 }
 
-// One process is an orphan, one is a grandchild, and a loop keeps the lists of children changing.
+// The tree includes an orphan and a grandchild, and a shell loop keeps changing the lists of
+// children.
 func TestDescendFindsWhatAScanFinds(t *testing.T) {
 	const setSubreaper = 36
 	syscall.RawSyscall(syscall.SYS_PRCTL, setSubreaper, 1, 0)

@@ -44,7 +44,8 @@ func TestCancelledWorkerGetsOneTerm(t *testing.T) {
 			s.signal("lockrun", unix.SIGTERM)
 			s.awaitFile("log", "SIGCONT\n") // lockrun has seen the command exit
 
-			// lockrun forwards this signal after any second SIGTERM that the exit has caused.
+			// If the command's exit caused a second SIGTERM, lockrun would send it before
+			// forwarding SIGWINCH.
 			s.signal("lockrun", unix.SIGWINCH)
 			s.awaitFile("log", "SIGWINCH\n")
 			if log := s.read("log"); strings.Count(log, "SIGTERM") != 1 || strings.Count(log, "SIGCONT") != 1 {
@@ -60,7 +61,8 @@ func TestCancelledWorkerGetsOneTerm(t *testing.T) {
 	}
 }
 
-// A process that has not exited after one grace period gets SIGTERM, and another grace period.
+// A leftover process that is still running after one grace period gets SIGTERM, and then a second
+// grace period before SIGKILL.
 func TestCancelledLeftoverIsTerminatedBeforeItIsKilled(t *testing.T) {
 	t.Parallel()
 	const (
@@ -68,7 +70,8 @@ func TestCancelledLeftoverIsTerminatedBeforeItIsKilled(t *testing.T) {
 		ready = "; echo >ready; while :; do sleep 0.02; done"
 	)
 
-	// Each script writes the file "cleaned" only if it gets the SIGTERM that lockrun sends itself.
+	// Each script writes the file "cleaned" only if it receives lockrun's own SIGTERM, which
+	// follows the forwarded signal.
 	for name, leftover := range map[string]string{
 		"forked after the signal": `trap 'sh -c "trap \"echo >cleaned; exit\" TERM` + idle + `" & exit' TERM` + ready,
 		"needs a second signal":   `trap 'trap "echo >cleaned; exit" TERM' TERM` + ready,
@@ -152,8 +155,8 @@ func TestDaemonOfAJobThatIgnoredTermIsTerminated(t *testing.T) {
 
 func TestCancelContinuesAStoppedWorker(t *testing.T) {
 	t.Parallel()
-	// The kernel sends SIGHUP and SIGCONT itself if the process group becomes orphaned, which it
-	// does not while lockrun is a subreaper.
+	// The kernel would send SIGHUP and SIGCONT itself if the process group became orphaned, but
+	// that does not happen while lockrun is a subreaper.
 	s := begin(t, plan{Script: `sh -c 'trap "" HUP; trap "echo >cleaned; exit" TERM; echo $$ >worker; kill -STOP $$` + idle + `'; :`})
 	s.awaitState("worker", "T")
 
@@ -164,7 +167,8 @@ func TestCancelContinuesAStoppedWorker(t *testing.T) {
 	}
 }
 
-// A process outside the group missed the forwarded signal, and gets its own once the group is empty.
+// A process outside the job's process group misses the forwarded signal, so lockrun sends it
+// SIGTERM once the group is empty.
 func TestCancelTerminatesOtherGroupsAfterTheCleanup(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()

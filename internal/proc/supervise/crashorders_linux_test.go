@@ -118,7 +118,7 @@ func TestNoCrashOrdersIfProcessesMayBeOutOfSight(t *testing.T) {
 	}
 }
 
-// besideAnotherUser starts a job containing a process, named "other", that lockrun and its guard
+// beginWithOtherUser starts a job containing a process, named "other", that lockrun and its guard
 // lack permission to kill.
 func besideAnotherUser(t *testing.T, p plan) *stage {
 	needsLinux(t)

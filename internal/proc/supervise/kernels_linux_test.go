@@ -30,8 +30,8 @@ var kernels = map[string]kernel{
 	"hidepid":                 {hides: true, gaps: []string{"hidepid"}},
 }
 
-// hiding holds the unshare arguments that run a command with /proc mounted hidepid=2. It also drops
-// root's group and capabilities, which would bypass hidepid.
+// hidepidArgs holds the unshare arguments that run a command with /proc mounted hidepid=2. It also
+// drops root's group and capabilities, which would bypass hidepid.
 const hiding = `-m sh -c 'mount -t proc -o hidepid=2 proc /proc &&
 	exec setpriv --regid 65534 --clear-groups --inh-caps -all --bounding-set -all "$@"' sh`
 

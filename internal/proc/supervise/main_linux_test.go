@@ -55,8 +55,8 @@ func reapOrphans() {
 	}
 }
 
-// patience is the timeout for waits in these tests. It is long enough for a busy machine, but much
-// shorter than the "sleep 600" run by processes that should be killed.
+// waitTimeout is the timeout for waits in these tests. It is long enough for a busy machine, but
+// much shorter than the "sleep 600" run by processes that should be killed.
 const patience = time.Minute
 
 // lockrun is a shell command that runs this test binary as a minimal lockrun, configured by the
@@ -222,5 +222,6 @@ func needsLinux(t *testing.T) {
 	}
 }
 
-// recordsInherited means that this build sees the process's state before Go's runtime changes it.
+// recordsInherited reports whether this build records the inherited process state before the Go
+// runtime changes it.
 var recordsInherited bool

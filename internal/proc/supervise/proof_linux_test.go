@@ -79,7 +79,7 @@ func TestNoCrashOrdersBesideAStrayInAnotherCgroup(t *testing.T) {
 	beginUnseen(t, reaper, plan{Script: script}).wantLeaseKeptFor("stray")
 }
 
-// Each worker starts the next and exits, so a scan of /proc finds none of them alive.
+// Each worker starts its successor and exits, so a scan of /proc can miss all of them.
 func TestNoCrashOrdersBesideAChainOfWorkers(t *testing.T) {
 	const script = `echo 'test -e end || { : >alive; setsid sh worker & }' >worker; env -i setsid sh worker`
 

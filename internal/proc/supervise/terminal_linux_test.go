@@ -46,7 +46,7 @@ func onTerminal(t *testing.T, line string, p plan) *session {
 	return s
 }
 
-// typed types a line into an interactive shell with job control, and waits for the start of the command.
+// typed types line into an interactive shell with job control, and waits for the command to start.
 func typed(t *testing.T, line string, p plan) *session {
 	t.Helper()
 	needs(t, "bash")
@@ -79,8 +79,8 @@ func (s *session) answer() {
 	s.await("got <hello>")
 }
 
-// owned checks that the interactive shell is back in the foreground, by making the shell read and
-// run a command.
+// awaitShell checks that the interactive shell is back in the foreground, by making the shell read
+// and run a command.
 func (s *session) owned() {
 	s.t.Helper()
 	s.send("echo ali've'\n")
@@ -169,7 +169,7 @@ func TestBackgroundJobWantsTheTerminal(t *testing.T) {
 	s.owned()
 }
 
-// bg continues a stopped job without the terminal.
+// bg resumes a stopped job without giving it the terminal.
 func TestCtrlZAndBackground(t *testing.T) {
 	t.Parallel()
 	s := typed(t, "mkfifo end; "+lockrun, plan{Script: "read x <end; echo finished"})

@@ -24,18 +24,18 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 		ends         []End // the last element is the current tick's
 		runs, speaks int
 	}{
-		"the first failure":           {[]End{success, failure, failure, success}, 4, 2},
-		"a success before a done":     {[]End{success, spent, done}, 3, 1},
-		"nothing left to do":          {[]End{done, done}, 2, 2},
-		"another host goes on":        {[]End{success, running, success}, 2, 1},
-		"another host has begun":      {[]End{running, success}, 1, 1},
-		"a pause":                     {[]End{success, paused, success}, 2, 2},
-		"a tick that is not owed":     {[]End{success, {Outcome: backends.Skipped, Refusal: ErrNotOwed}}, 2, 1},
-		"a drain":                     {[]End{drained, success}, 1, 1},
-		"an outage":                   {[]End{success, down, success}, 2, 2},
-		"a failure before an outage":  {[]End{failure, down, success}, 2, 1},
-		"a stop":                      {[]End{{Outcome: backends.Stopped}, success}, 1, 1},
-		"a command that cannot start": {[]End{{Outcome: backends.NotStarted}, success}, 1, 1},
+		"the first failure":                    {[]End{success, failure, failure, success}, 4, 2},
+		"a success before a tick that is done": {[]End{success, spent, done}, 3, 1},
+		"nothing left to do":                   {[]End{done, done}, 2, 2},
+		"another host continues":               {[]End{success, running, success}, 2, 1},
+		"another host has begun":               {[]End{running, success}, 1, 1},
+		"a pause":                              {[]End{success, paused, success}, 2, 2},
+		"a tick that is not owed":              {[]End{success, {Outcome: backends.Skipped, Refusal: ErrNotOwed}}, 2, 1},
+		"a drain":                              {[]End{drained, success}, 1, 1},
+		"an outage":                            {[]End{success, down, success}, 2, 2},
+		"a failure before an outage":           {[]End{failure, down, success}, 2, 1},
+		"a stop":                               {[]End{{Outcome: backends.Stopped}, success}, 1, 1},
+		"a command that cannot start":          {[]End{{Outcome: backends.NotStarted}, success}, 1, 1},
 	} {
 		runs := 0
 		speaks := Run(time.Hour, func(s *Series) (int, End) {
@@ -47,7 +47,7 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 		})
 
 		if runs != c.runs || speaks != c.speaks {
-			t.Errorf("%s: run %d of %d, want %d of %d", name, speaks, runs, c.speaks, c.runs)
+			t.Errorf("%s: got the result of run %d of %d, want run %d of %d", name, speaks, runs, c.speaks, c.runs)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func TestAYearOfMinutesTakesNoMoreMemoryThanADay(t *testing.T) {
 
 		return testing.AllocsPerRun(10, func() {
 			if got := newLedger(gap.Schedule, gap.Zone, key).owedBetween(gap.First, now); got.Sub(gap.First) != time.Minute {
-				t.Errorf("after %v comes %v", gap.First, got)
+				t.Errorf("first owed tick after %v is %v, want one minute later", gap.First, got)
 			}
 		})
 	}

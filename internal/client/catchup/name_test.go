@@ -42,7 +42,7 @@ func TestARunThatTurnsToAnOlderTickKeepsTheTimeThatItHasWaited(t *testing.T) {
 		}
 
 		if run.Request.RunID != crashed.RunID || run.Request.Waited < 30*time.Minute {
-			t.Errorf("the run has the tick %s after %v; want %s after half an hour", run.Request.RunID, run.Request.Waited, crashed.RunID)
+			t.Errorf("got tick %s after waiting %v, want %s after half an hour", run.Request.RunID, run.Request.Waited, crashed.RunID)
 		}
 	})
 }

@@ -114,7 +114,7 @@ func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
 			t.Fatal(err)
 		}
 		if g.Lease.AskedAt < 2*time.Second {
-			t.Errorf("counted from %v, before the request that was answered", g.Lease.AskedAt)
+			t.Errorf("lease counted from %v, which is before the successful request was sent", g.Lease.AskedAt)
 		}
 		if g.Lease.Grant.Token == 0 || b.n != 2 {
 			t.Errorf("grant %+v after %d requests", g.Lease.Grant, b.n)
@@ -142,7 +142,7 @@ func TestUnknownAnswer(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b.Backend = newStore().Open()
 			a := askFor(b, 900*time.Millisecond, Forever)
-			a.OnOutage = func(error) { t.Fatal("it waits for a store that has never answered") }
+			a.OnOutage = func(error) { t.Fatal("the run waits for a store that has never responded") }
 			_, err := a.Acquire(t.Context())
 			if !isUnanswered(err) || !strings.Contains(err.Error(), says) || a.Now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
 				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", says, err, a.Now(), b.n, b.abandoned)
@@ -167,7 +167,7 @@ func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
 			t.Fatal(err)
 		}
 		if a.Now() != 90*time.Second || told.Load() != 2 { // at the start, and after a minute
-			t.Errorf("granted after %v, told %d times", a.Now(), told.Load())
+			t.Errorf("granted after %v, OnWait called %d times", a.Now(), told.Load())
 		}
 	})
 }
@@ -184,7 +184,7 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 			t.Errorf("%v after %v, want a skip after two minutes", err, a.Now())
 		}
 		if b.n < 120 || b.n > 270 {
-			t.Errorf("asked %d times in two minutes, want about once a second", b.n)
+			t.Errorf("got %d requests in two minutes, want about one per second", b.n)
 		}
 		recs, err := b.History(t.Context(), backends.Query{})
 		if err != nil || len(recs) != 1 || recs[0].Waited != 3*time.Minute {
@@ -222,7 +222,7 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 				t.Fatalf("wait %v: %v after %v", wait, err, a.Now())
 			}
 			if a.Now() < 2*time.Minute || a.Now() > 2*time.Minute+10*time.Second || told != 1 || b.abandoned != 0 {
-				t.Errorf("granted after %v, told %d times, abandoned %d times", a.Now(), told, b.abandoned)
+				t.Errorf("granted after %v, OnOutage called %d times, abandoned %d times", a.Now(), told, b.abandoned)
 			}
 		})
 	}

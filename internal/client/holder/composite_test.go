@@ -42,7 +42,7 @@ func TestSeveralGrantAllOrNothing(t *testing.T) {
 		_, err := open().Acquire(t.Context(), core.Plain(r))
 		var held *backends.HeldError
 		if !errors.As(err, &held) || held.Token != rival.Grant().Token || !strings.Contains(held.Reason, "on memory:") {
-			t.Fatalf("it was answered %v; want the refusal of the third store", err)
+			t.Fatalf("got %v, want the third store's refusal", err)
 		}
 		wantAllFree(t, stores[:2])
 		if h, err := stores[0].Open().History(t.Context(), backends.Query{}); err != nil || len(h) != 1 || h[0].Outcome != backends.Skipped || h[0].RunID != "r1" {
@@ -63,15 +63,15 @@ func TestSeveralAreLostWithOne(t *testing.T) {
 		}
 		s.Open().Break(t.Context(), "k", 0, "the test")
 		if err := l.Renew(t.Context(), time.Minute); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("store %d has lost it, and a renewal says %v", i, err)
+			t.Errorf("store %d lost the lease: Renew returned %v, want ErrLost", i, err)
 		}
 		if err := l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("store %d has lost it, and the release says %v", i, err)
+			t.Errorf("store %d lost the lease: Release returned %v, want ErrLost", i, err)
 		}
 		wantAllFree(t, stores)
 		h, err := stores[0].Open().History(t.Context(), backends.Query{Limit: 1})
 		if err != nil || len(h) != 1 || h[0].Outcome == backends.Succeeded {
-			t.Errorf("store %d has lost it, and the first recorded %+v, %v", i, h, err)
+			t.Errorf("store %d lost the lease, but the first store recorded %+v, %v", i, h, err)
 		}
 	}
 }
@@ -90,10 +90,10 @@ func TestASilentStoreLeavesTimeForTheOthers(t *testing.T) {
 		l := hold(t, open(), time.Minute).(*leases).all
 		stores[1].Open().Break(t.Context(), "k", 0, "the test")
 		if err := (&leases{all: []heldIn{{stuck{l[0]}, "silent"}, l[1]}}).Renew(ctx, time.Minute); !errors.Is(err, backends.ErrLost) {
-			t.Errorf("behind a silent store a loss is reported as %v", err)
+			t.Errorf("with an unresponsive first store, Renew returned %v, want ErrLost", err)
 		}
 		if err := (&leases{all: []heldIn{l[0], {stuck{l[1]}, "silent"}}}).Release(ctx, backends.End{Outcome: backends.Succeeded}); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("the release says %v", err)
+			t.Errorf("Release returned %v, want DeadlineExceeded", err)
 		}
 		wantAllFree(t, stores)
 	})
@@ -118,7 +118,7 @@ func TestRunIDDoneInAnyStoreIsDone(t *testing.T) {
 	}
 
 	if !isDone(t, Combine(there.Open(), shared.Open()), "tonight") || lastRecord(t, there).Outcome != backends.Done {
-		t.Error("another host does not find it done")
+		t.Error("another host does not see the run id as done")
 	}
 	wantFree(t, there.Open())
 }
@@ -133,7 +133,7 @@ func TestLossInAnyStoreLeavesNoDoneMark(t *testing.T) {
 
 		_, err := lease.Release(t.Context(), success)
 		if !errors.Is(err, backends.ErrLost) || isDone(t, open(), "tonight") {
-			t.Errorf("store %d has lost the lease, but the run is done, or the release says %v", broken, err)
+			t.Errorf("store %d lost the lease: Release returned %v; want ErrLost and no done-mark", broken, err)
 		}
 	}
 }
@@ -174,7 +174,7 @@ func TestAdvisoryStoreRefusesButNeverFails(t *testing.T) {
 
 	lease = hold(t, beside(&noisy{Backend: fallback.Open(), after: func(int) error { return errSilence }}), time.Minute)
 	if err := lease.Release(t.Context(), success); err != nil || len(failures) != 1 {
-		t.Errorf("without an answer: %v, failures %v", err, failures)
+		t.Errorf("with an unresponsive advisory store: got %v and failures %v, want nil and one failure", err, failures)
 	}
 	wantFree(t, fallback.Open())
 }

@@ -13,9 +13,9 @@ func TestOnlyARunThatHasJustArrivedWaitsForALateReport(t *testing.T) {
 		arrives, starts time.Duration
 		guarded         bool
 	}{
-		"a standby that saw the lease run out": {arrives: time.Second, starts: time.Minute},
-		"a run that finds it run out":          {arrives: time.Hour, starts: time.Hour + waiting.ReportTime},
-		"one that finds it ended by its guard": {arrives: time.Second, starts: time.Second, guarded: true},
+		"a standby that saw the lease expire":              {arrives: time.Second, starts: time.Minute},
+		"a run that finds the lease expired":               {arrives: time.Hour, starts: time.Hour + waiting.ReportTime},
+		"a run that finds the lease released by the guard": {arrives: time.Second, starts: time.Second, guarded: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, began := newServer(), time.Now()
@@ -68,7 +68,7 @@ func TestRunsThatWaitForTheStoreKeepTheirOrder(t *testing.T) {
 
 		for want := range cap(started) {
 			if got := <-started; got != want {
-				t.Errorf("start %d is that of run %d", want, got)
+				t.Errorf("position %d in the start order went to run %d", want, got)
 			}
 		}
 		time.Sleep(time.Minute) // let the last release finish

@@ -73,7 +73,7 @@ func TestNoKindOfErrorEndsAReport(t *testing.T) {
 			// The result must be recorded promptly after the error clears, because other hosts wait
 			// only a few seconds before rerunning the job.
 			if _, err := lease.Release(t.Context(), success); err != nil || time.Since(back) > time.Second {
-				t.Errorf("%+v: %v, %s after the error was over", c, err, time.Since(back))
+				t.Errorf("%+v: Release returned %v, %s after the error cleared", c, err, time.Since(back))
 			}
 		})
 	}
@@ -160,7 +160,7 @@ func TestARunThatIsPausedInBothStoresRestsAfterAnOutage(t *testing.T) {
 		a.contact.tried(syscall.ECONNREFUSED, 0)
 
 		if _, err := a.Acquire(t.Context()); !errors.As(err, new(*backends.HeldError)) || other.probes.Load() > 120 {
-			t.Errorf("%v after %d looks in a minute", err, other.probes.Load())
+			t.Errorf("got %v after %d probes in a minute", err, other.probes.Load())
 		}
 	})
 }

@@ -157,16 +157,16 @@ func TestAFurtherKeyIsOnlyHeld(t *testing.T) {
 	lease := runWith(s, 0, "k", "database").must(t)
 
 	if state := s.state(t, "database"); state.Job != "k" || state.Token != lease.Additional()[0].Token {
-		t.Errorf("the further key is %+v", state)
+		t.Errorf("the additional key's state is %+v", state)
 	}
 
 	mustRelease(t, lease, backends.End{Outcome: backends.Failed})
 	records, _ := s.open().History(t.Context(), backends.Query{Key: "database"})
 	if state := s.state(t, "database"); state.State != backends.Free || len(records) > 0 {
-		t.Errorf("the further key is %s, and has the records %+v", state.State, records)
+		t.Errorf("the additional key is %s with records %+v, want free with none", state.State, records)
 	}
 	if next := runWith(s, 0, "database").must(t); next.Attempt != 1 || next.Failures != 0 {
-		t.Errorf("its next run has %+v", next.Grant)
+		t.Errorf("the additional key's next run got %+v", next.Grant)
 	}
 }
 
@@ -281,13 +281,13 @@ func TestWhichAnswerOfSeveralKeysCounts(t *testing.T) {
 		answers []error
 		want    int
 	}{
-		"the own key's refusal comes first":          {[]error{held, drained}, 0},
-		"a final refusal ends the run in any case":   {[]error{silence, drained}, 1},
-		"a held key says nothing about a silent one": {[]error{nil, held, silence}, 2},
-		"nor about the own key":                      {[]error{silence, held}, 0},
+		"the job's own key's refusal has priority":      {[]error{held, drained}, 0},
+		"a final refusal ends the run in any case":      {[]error{silence, drained}, 1},
+		"a held key does not mask another key's outage": {[]error{nil, held, silence}, 2},
+		"a held key does not mask the own key's outage": {[]error{silence, held}, 0},
 	} {
 		if i, err := obstacle(backends.Request{Key: "k", Slots: 1}, c.answers); i != c.want || err != c.answers[c.want] {
-			t.Errorf("%s: the answer of key %d counts (%v), want that of key %d", name, i, err, c.want)
+			t.Errorf("%s: got the error of key %d (%v), want that of key %d", name, i, err, c.want)
 		}
 	}
 }

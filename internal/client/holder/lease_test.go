@@ -116,11 +116,11 @@ func TestRenewals(t *testing.T) {
 		states                []State
 		sent, deadlines, lost int
 	}{
-		"every third of the TTL, for days": {[]error{nil}, 0, 72*time.Hour + time.Minute, nil, 72 * 4, 72 * 4, 0},
-		"no answer is only a doubt":        {[]error{ErrNoAnswer, ErrNoAnswer, nil}, 0, 16 * time.Minute, []State{Unconfirmed, Held}, 3, 1, 0},
-		"a loss counts at once":            {[]error{backends.ErrLost}, 0, 15*time.Minute + 1, []State{Lost}, 1, 0, 1},
-		"a loss is final":                  {[]error{backends.ErrLost, nil}, 0, time.Hour, []State{Lost}, 1, 0, 1},
-		"none after a long suspend":        {[]error{nil}, 50 * time.Minute, 15 * time.Minute, []State{Lost}, 0, 0, 1},
+		"every third of the TTL, for days":         {[]error{nil}, 0, 72*time.Hour + time.Minute, nil, 72 * 4, 72 * 4, 0},
+		"no response leaves the lease unconfirmed": {[]error{ErrNoAnswer, ErrNoAnswer, nil}, 0, 16 * time.Minute, []State{Unconfirmed, Held}, 3, 1, 0},
+		"a loss takes effect immediately":          {[]error{backends.ErrLost}, 0, 15*time.Minute + 1, []State{Lost}, 1, 0, 1},
+		"a loss is final":                          {[]error{backends.ErrLost, nil}, 0, time.Hour, []State{Lost}, 1, 0, 1},
+		"no renewal after a long suspend":          {[]error{nil}, 50 * time.Minute, 15 * time.Minute, []State{Lost}, 0, 0, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := keep(t, longLease(), func(_ context.Context, n int) error { return c.answers[min(n, len(c.answers))-1] })
@@ -143,7 +143,7 @@ func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
 		d := b.Deadlines()
 		term, kill, until := d.Stop, d.Kill, d.Expiry
 		if want := 60 * time.Minute; until != want {
-			t.Errorf("ours until %v, want %v", until, want)
+			t.Errorf("lease expires at %v, want %v", until, want)
 		}
 		if kill >= until || term != kill-10*time.Second {
 			t.Errorf("term %v, kill %v, until %v", term, kill, until)
@@ -236,7 +236,7 @@ func TestAnswerAfterStopChangesNothing(t *testing.T) {
 			})
 			time.Sleep(15*time.Minute + time.Second)
 			if was := b.StopRenewing(); was != Held {
-				t.Errorf("stop found %v, want held", was)
+				t.Errorf("StopRenewing() = %v, want Held", was)
 			}
 			pass(time.Hour)
 			b.wantStates(t, Done)
@@ -250,7 +250,7 @@ func TestStopFindsADeadlineThatHasPassed(t *testing.T) {
 		b := keep(t, longLease(), func(context.Context, int) error { return nil })
 		b.suspend.Store(int64(time.Hour))
 		if was := b.StopRenewing(); was != Lost {
-			t.Errorf("stop found %v, want lost", was)
+			t.Errorf("StopRenewing() = %v, want Lost", was)
 		}
 	})
 }

@@ -18,7 +18,7 @@ func TestALeaseOfTenMinutesOutlastsAnOutageOfFive(t *testing.T) {
 			time.Sleep(5*time.Minute + 11*time.Second)
 
 			if state := lease.State(); state != Held {
-				t.Errorf("after an outage from %s on, the lease is in state %d", begins, state)
+				t.Errorf("after an outage that began at %s, the lease is in state %d, want Held", begins, state)
 			}
 		})
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestALossIsExplainedByTheLastAnswer(t *testing.T) {
-	for name, last := range map[string]error{"the store says that it is gone": backends.ErrLost, "the time runs out": errSilence} {
+	for name, last := range map[string]error{"the store reports the loss": backends.ErrLost, "the lease expires": errSilence} {
 		synctest.Test(t, func(t *testing.T) {
 			l := mustAcquire(t, newStore().Open(), time.Minute, "")
 			l.granted = &scripted{Lease: l.granted, renew: func(_ context.Context, n int) error {
@@ -47,7 +47,7 @@ func TestALostRunOfAFrozenProcessEndsWithItsLease(t *testing.T) {
 
 		rec := lastRecord(t, store)
 		if took := rec.EndedAt.Sub(rec.StartedAt); rec.Outcome != backends.Lost || took.Round(10*time.Second) != time.Minute {
-			t.Errorf("it is recorded as %s after %v", rec.Outcome, took)
+			t.Errorf("the run is recorded as %s after %v, want lost after a minute", rec.Outcome, took)
 		}
 	})
 }

@@ -100,7 +100,7 @@ func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
 
 			refusal, held := errors.AsType[*backends.HeldError](err)
 			if obeys && err != nil || !obeys && (!held || !refusal.Unstoppable || replacer.Now() > time.Minute) {
-				t.Errorf("obeys: %t; got %v after %v", obeys, err, replacer.Now())
+				t.Errorf("holder honours stop requests: %t; got %v after %v", obeys, err, replacer.Now())
 			}
 		})
 	}
@@ -110,6 +110,6 @@ func TestTheHistorySaysThatARunYieldedToAWaiter(t *testing.T) {
 	rec := backends.Request{}.Refused(&backends.HeldError{Holder: "ann", Reason: backends.Waiting}, time.Time{})
 
 	if !strings.Contains(rec.Reason, "was free") || strings.Contains(rec.Reason, "held by ann") {
-		t.Errorf("it says %q", rec.Reason)
+		t.Errorf("recorded reason is %q, want one that says that the key was free", rec.Reason)
 	}
 }

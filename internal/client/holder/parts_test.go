@@ -18,7 +18,7 @@ func TestUnlockFreesTheRunsLeaseInEveryStore(t *testing.T) {
 	hold(t, open(), time.Hour)
 
 	if broken, err := open().Break(t.Context(), "k", 0, "the test"); err != nil || len(broken) != 1 {
-		t.Fatalf("it has broken %+v, %v", broken, err)
+		t.Fatalf("Break returned %+v, %v; want one lease", broken, err)
 	}
 	wantAllFree(t, stores)
 }
@@ -40,10 +40,10 @@ func TestALeaseWithoutAnOwnerIsKnownByHostAndPID(t *testing.T) {
 	}}
 
 	if token, err := tokenIn(t.Context(), store, backends.State{Host: "web-1", PID: 7}); token != 3 {
-		t.Errorf("it finds the token %d, %v", token, err)
+		t.Errorf("tokenIn returned %d, %v; want 3", token, err)
 	}
 	if token, err := tokenIn(t.Context(), store, backends.State{Host: "web-3", PID: 7}); !errors.Is(err, backends.ErrLost) {
-		t.Errorf("for a run without a lease there, it finds the token %d, %v", token, err)
+		t.Errorf("for a run without a lease in the store, tokenIn returned %d, %v; want ErrLost", token, err)
 	}
 }
 

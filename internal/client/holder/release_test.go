@@ -44,18 +44,18 @@ func TestHowLongAReleaseIsTried(t *testing.T) {
 		err          error
 		outage, took time.Duration
 	}{
-		"a success outlasts an outage":     {runID: "id", end: success, outage: 7 * s, took: 7 * s},
-		"and its lease":                    {runID: "id", end: success, outage: 100 * s, took: 100 * s},
-		"and so does a failure":            {runID: "id", end: failure, outage: 100 * s, took: 100 * s},
-		"for two minutes":                  {runID: "id", end: success, outage: time.Hour, took: 120 * s},
-		"or as long as a standby waits":    {runID: "id", end: success, options: Options{Standby: 600 * s}, outage: time.Hour, took: 600 * s},
-		"or a catch-up looks back":         {runID: "id", end: success, options: Options{CatchUp: 900 * s}, outage: time.Hour, took: 900 * s},
-		"or any other waiter waits":        {runID: "id", end: success, options: Options{Wait: 300 * s}, outage: time.Hour, took: 300 * s},
-		"an explicit timeout bounds it":    {runID: "id", end: success, options: Options{Timeout: 3 * s}, outage: 7 * s, took: 3 * s},
-		"but not with a standby":           {runID: "id", end: success, options: Options{Timeout: 3 * s, Standby: s}, outage: 100 * s, took: 100 * s},
-		"after a signal, the lease does":   {runID: "id", end: afterTERM, options: Options{Standby: time.Hour}, outage: time.Hour, took: 60 * s},
-		"without a run id, there is a try": {end: success, outage: 7 * s, took: 5 * s},
-		"but throttling is outlasted":      {end: failure, err: backends.ErrThrottled, outage: 20 * s, took: 20 * s},
+		"a success is retried through an outage":       {runID: "id", end: success, outage: 7 * s, took: 7 * s},
+		"a success is retried past the lease's expiry": {runID: "id", end: success, outage: 100 * s, took: 100 * s},
+		"a failure is retried past the lease's expiry": {runID: "id", end: failure, outage: 100 * s, took: 100 * s},
+		"the default limit is two minutes":             {runID: "id", end: success, outage: time.Hour, took: 120 * s},
+		"--standby extends the limit":                  {runID: "id", end: success, options: Options{Standby: 600 * s}, outage: time.Hour, took: 600 * s},
+		"--catch-up extends the limit":                 {runID: "id", end: success, options: Options{CatchUp: 900 * s}, outage: time.Hour, took: 900 * s},
+		"--wait extends the limit":                     {runID: "id", end: success, options: Options{Wait: 300 * s}, outage: time.Hour, took: 300 * s},
+		"an explicit timeout sets the limit":           {runID: "id", end: success, options: Options{Timeout: 3 * s}, outage: 7 * s, took: 3 * s},
+		"--standby overrides an explicit timeout":      {runID: "id", end: success, options: Options{Timeout: 3 * s, Standby: s}, outage: 100 * s, took: 100 * s},
+		"after a signal, the limit is the expiry":      {runID: "id", end: afterTERM, options: Options{Standby: time.Hour}, outage: time.Hour, took: 60 * s},
+		"without a run id, one timeout applies":        {end: success, outage: 7 * s, took: 5 * s},
+		"without a run id, throttling is retried":      {end: failure, err: backends.ErrThrottled, outage: 20 * s, took: 20 * s},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()

@@ -80,7 +80,7 @@ func TestALateReportAfterOthersHaveHadTheKey(t *testing.T) {
 	}{
 		"another attempt": {history: []backends.Outcome{succeeded, failed}, repeated: true,
 			meanwhile: func(t *testing.T, s *server) { runAndFail(t, s, "tonight") }},
-		"so many runs that its crash has left the document": {history: append([]backends.Outcome{succeeded}, slices.Repeat([]backends.Outcome{failed}, 30)...),
+		"enough runs to evict the crash from the document": {history: append([]backends.Outcome{succeeded}, slices.Repeat([]backends.Outcome{failed}, 30)...),
 			meanwhile: func(t *testing.T, s *server) {
 				for i := range 30 {
 					runAndFail(t, s, string(rune('A'+i)))

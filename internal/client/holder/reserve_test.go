@@ -99,7 +99,7 @@ func TestOnlyTwoStandbysKeepAConnection(t *testing.T) {
 			for range 15 {
 				time.Sleep(6 * time.Second)
 				if n := all.connections(); n != 2 {
-					t.Errorf("standbys that came %s apart have %d connections", apart, n)
+					t.Errorf("standbys that arrived %s apart have %d connections, want 2", apart, n)
 				}
 			}
 
@@ -109,7 +109,7 @@ func TestOnlyTwoStandbysKeepAConnection(t *testing.T) {
 			}
 			for range all.links {
 				if err := <-all.answers; !errors.As(err, new(*backends.DoneError)) || time.Since(ended) > 30*time.Second {
-					t.Errorf("%s after the success, a standby has got %v", time.Since(ended), err)
+					t.Errorf("%s after the success, a standby got %v", time.Since(ended), err)
 				}
 			}
 		})
@@ -131,10 +131,10 @@ func TestAReserveTakesOverWithoutHurryIfBothReadyStandbysAreGone(t *testing.T) {
 		all.links[1].cut.Store(true)
 
 		if err := <-all.answers; err != nil || time.Since(expires) > 30*time.Second {
-			t.Errorf("%s after the lease has run out, the reserve has got %v", time.Since(expires), err)
+			t.Errorf("%s after the lease expired, the reserve standby got %v", time.Since(expires), err)
 		}
 		if awake := time.Since(all.links[2].woke); awake < waiting.ReportTime {
-			t.Errorf("the reserve has repeated the attempt after the store had answered it for only %s", awake)
+			t.Errorf("the reserve standby took over after only %s of contact with the store", awake)
 		}
 
 		cancel()

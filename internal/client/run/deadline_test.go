@@ -61,7 +61,7 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 			r.Close()
 
 			if took := time.Since(store.born); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
-				t.Errorf("it ends after %s with %+v", took, e)
+				t.Errorf("the run ends after %s with %+v", took, e)
 			}
 			time.Sleep(time.Minute) // let the store finish closing
 		})
@@ -73,9 +73,9 @@ func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
 		spec Spec
 		at   time.Duration // start time, relative to a tick
 	}{
-		"a plain run":                        {Spec{Schedule: "CRON_TZ=UTC @daily"}, 0},
-		"a standby":                          {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 0},
-		"a standby between two ticks' names": {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 24*time.Hour - 61*time.Second},
+		"a plain run": {Spec{Schedule: "CRON_TZ=UTC @daily"}, 0},
+		"a standby":   {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 0},
+		"a standby just before the next tick's window": {Spec{Schedule: "CRON_TZ=UTC @daily", Standby: time.Hour}, 24*time.Hour - 61*time.Second},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			time.Sleep(c.at)
@@ -84,7 +84,7 @@ func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
 			r.Stores = storeset.New(storeset.Opened(storeset.Backend, slowClock{connect(memory.New(nil))}))
 
 			if e := r.Do(ending(Result{})); e.Outcome != backends.Succeeded {
-				t.Errorf("%+v", e)
+				t.Errorf("unexpected ending: %+v", e)
 			}
 		})
 	}

@@ -57,9 +57,9 @@ func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 		exit Exit
 		by   time.Duration
 	}{
-		"a standby runs afterwards":      {Spec{RunID: "r", Wait: 30 * time.Second, Standby: 2 * time.Hour}, JobsOwn, 6 * time.Minute},
-		"a short wait ends in time":      {Spec{Wait: 20 * time.Second}, Unavailable, 26 * time.Second},
-		"a tick leaves at the next tick": {Spec{Schedule: "* * * * *", Wait: time.Hour}, Unavailable, 66 * time.Second},
+		"a standby runs afterwards":                 {Spec{RunID: "r", Wait: 30 * time.Second, Standby: 2 * time.Hour}, JobsOwn, 6 * time.Minute},
+		"a short wait ends in time":                 {Spec{Wait: 20 * time.Second}, Unavailable, 26 * time.Second},
+		"a scheduled run gives up at the next tick": {Spec{Schedule: "* * * * *", Wait: time.Hour}, Unavailable, 66 * time.Second},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			store := &fullDisk{Store: withKnownKey(t)}
@@ -68,7 +68,7 @@ func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 
 			e := newRun(t, store, c.spec).Do(ending(Result{}))
 			if e.Exit != c.exit || time.Since(began) > c.by {
-				t.Errorf("it ends after %s with %+v", time.Since(began), e)
+				t.Errorf("the run ends after %s with %+v", time.Since(began), e)
 			}
 		})
 	}
@@ -77,7 +77,7 @@ func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 func TestANewKeyIsFreeAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if e := newRun(t, newFullDisk(8*time.Second), Spec{Wait: 30 * time.Second}).Do(ending(Result{})); e.Outcome != backends.Succeeded {
-			t.Errorf("%+v", e)
+			t.Errorf("unexpected ending: %+v", e)
 		}
 	})
 }
@@ -128,7 +128,7 @@ func TestASuccessCountsAlthoughTheLeaseWasLost(t *testing.T) {
 			return Result{}
 		}))
 		if e.Outcome != backends.Succeeded || e.Exit != JobsOwn || !strings.Contains(e.Reason, "may have overlapped") {
-			t.Errorf("%+v", e)
+			t.Errorf("unexpected ending: %+v", e)
 		}
 
 		if again := newRun(t, store, spec).Do(ending(Result{})); again.Exit != Done {
@@ -137,7 +137,7 @@ func TestASuccessCountsAlthoughTheLeaseWasLost(t *testing.T) {
 
 		spec.RunID = "next"
 		if next := newRun(t, store, spec).Do(ending(Result{})); next.Outcome != backends.Succeeded {
-			t.Errorf("a lock delay has stayed: %+v", next)
+			t.Errorf("the lock delay is still in effect: %+v", next)
 		}
 		time.Sleep(time.Minute) // let the remaining retries finish
 	})
@@ -158,7 +158,7 @@ func TestAJobThatHasOutlivedAnyOfItsKeysIsWarned(t *testing.T) {
 				}))
 
 				if e.Exit != JobsOwn || !strings.Contains(e.Reason, "may have overlapped") {
-					t.Errorf("%+v", e)
+					t.Errorf("unexpected ending: %+v", e)
 				}
 			})
 		}

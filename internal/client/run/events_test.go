@@ -61,7 +61,7 @@ func TestOnlyTheRunThatFailedSaysThatTheKeyHasPausedItself(t *testing.T) {
 	}))
 
 	if ofFailure.pauses != 1 || ofSuccess.pauses != 0 {
-		t.Errorf("the failure says so %d times, and the success beside it %d times", ofFailure.pauses, ofSuccess.pauses)
+		t.Errorf("the failed run reported the pause %d times and the concurrent successful run %d times, want 1 and 0", ofFailure.pauses, ofSuccess.pauses)
 	}
 }
 

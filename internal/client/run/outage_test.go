@@ -29,17 +29,17 @@ func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
 		says     string
 		fellBack bool
 	}{
-		"the only store is down":  {storeset.New(backendDown()), "without a lease, because", false},
-		"one of two is down":      {storeset.New(storeUp(storeset.Backend), backendDown()), "without the lease of every store, because", false},
-		"the fallback stands in":  {storeset.New(backendDown(), storeUp(storeset.Fallback)), storeset.FellBackNote, true},
-		"the fallback is not due": {storeset.New(storeUp(storeset.Backend), storeUp(storeset.Fallback)), "", false},
+		"the only store is down":     {storeset.New(backendDown()), "without a lease, because", false},
+		"one of two is down":         {storeset.New(storeUp(storeset.Backend), backendDown()), "without the lease of every store, because", false},
+		"the fallback is used":       {storeset.New(backendDown(), storeUp(storeset.Fallback)), storeset.FellBackNote, true},
+		"the fallback is not needed": {storeset.New(storeUp(storeset.Backend), storeUp(storeset.Fallback)), "", false},
 	} {
 		r := newRun(t, memory.New(nil), Spec{OnUnavailable: RunAnyway})
 		r.Stores = c.stores
 
 		rec := r.Record(r.Do(ending(Result{})))
 		if rec.Outcome != backends.Succeeded || !strings.HasPrefix(rec.Reason, c.says) || r.FellBack() != c.fellBack {
-			t.Errorf("%s: it has %s (%s); fell back: %t", name, rec.Outcome, rec.Reason, r.FellBack())
+			t.Errorf("%s: the record has outcome %s (%s); fell back: %t", name, rec.Outcome, rec.Reason, r.FellBack())
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestAJobWithARecoveryHookRunsWithoutALease(t *testing.T) {
 	r.Do(ending(Result{}))
 
 	if want := []Event{EventUnavailable, EventStarted, "succeeded"}; !slices.Equal(heard.events, want) {
-		t.Errorf("it fires %v, want %v", heard.events, want)
+		t.Errorf("got events %v, want %v", heard.events, want)
 	}
 }
 
@@ -82,6 +82,6 @@ func TestAFallbackThatIsTheRecordStoreGetsNoSecondRecordOfASkip(t *testing.T) {
 	e := r.Do(ending(Result{}))
 	skips, err := both.History(t.Context(), backends.Query{Key: "k", Outcomes: []backends.Outcome{backends.Skipped}})
 	if e.Exit != Skipped || len(skips) != 1 || both.copies != 0 {
-		t.Errorf("it ends with %+v, after %d copies; the history has %+v, %v", e, both.copies, skips, err)
+		t.Errorf("the run ends with %+v, after %d calls to Record; the history has %+v, %v", e, both.copies, skips, err)
 	}
 }

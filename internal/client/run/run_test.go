@@ -60,7 +60,7 @@ func TestAJobThatCannotBeKilledKeepsTheLease(t *testing.T) {
 
 	e := newRun(t, store, Spec{ContinueIfLost: true}).Do(ending(Result{Survivors: true}))
 	if e.Exit != Lost || !strings.Contains(e.Reason, "cannot kill the job") {
-		t.Errorf("%+v", e)
+		t.Errorf("unexpected ending: %+v", e)
 	}
 	if next := newRun(t, store, Spec{}).Do(ending(Result{})); next.Exit != Skipped {
 		t.Errorf("the next run ends with %+v", next)
@@ -79,7 +79,7 @@ func TestEndOfARecordWithoutARelease(t *testing.T) {
 
 		rec := r.Record(Ending{Outcome: outcome, Job: Result{Tries: 1, StartedAt: started, Duration: ran}})
 		if got := rec.EndedAt.Sub(rec.StartedAt); got != want {
-			t.Errorf("it ends after %v, want %v", got, want)
+			t.Errorf("recorded duration is %v, want %v", got, want)
 		}
 		return rec
 	}
@@ -92,7 +92,7 @@ func TestEndOfARecordWithoutARelease(t *testing.T) {
 
 	r.Lease, started = nil, r.clock()-time.Hour
 	if rec := check(backends.Failed, time.Hour, time.Hour); time.Since(rec.EndedAt).Abs() > time.Minute {
-		t.Errorf("without a lease it ends at %v", rec.EndedAt)
+		t.Errorf("without a lease, the recorded end is %v, want about now", rec.EndedAt)
 	}
 }
 
@@ -108,11 +108,11 @@ func TestSplayIsStableAndSpreadsHosts(t *testing.T) {
 	}
 	for _, n := range quarters {
 		if n < 70 || n > 130 {
-			t.Errorf("hosts bunch up: %v", quarters)
+			t.Errorf("delays are unevenly distributed: %v", quarters)
 		}
 	}
 	if splayOf("k", "web-1", time.Hour) == splayOf("l", "web-1", time.Hour) {
-		t.Error("another key waits as long")
+		t.Error("two keys have the same splay")
 	}
 }
 
@@ -123,7 +123,7 @@ func TestSplayDoesNotChangeTheTick(t *testing.T) {
 
 		r.Do(ending(Result{}))
 		if r.Request.RunID != start.Format(time.RFC3339) || time.Since(start) < time.Hour {
-			t.Errorf("it has the tick %s after %s", r.Request.RunID, time.Since(start))
+			t.Errorf("the run has tick %s after %s", r.Request.RunID, time.Since(start))
 		}
 	})
 }

@@ -155,7 +155,7 @@ func TestAStandbyOutlastsAStoreThatIsBackOnlyForAMoment(t *testing.T) {
 
 		e := newRun(t, store, Spec{RunID: "r", Standby: 2 * time.Hour}).Do(ending(Result{}))
 		if e.Outcome != backends.Succeeded {
-			t.Errorf("%+v", e)
+			t.Errorf("unexpected ending: %+v", e)
 		}
 	})
 }
@@ -175,10 +175,10 @@ func TestARefusedLoginAtTheStart(t *testing.T) {
 		exit Exit
 		by   time.Duration
 	}{
-		"a standby runs":        {Spec{RunID: "r", Standby: 2 * time.Hour}, time.Minute, JobsOwn, 80 * time.Second},
-		"a catch-up runs":       {Spec{RunID: "r", CatchUp: time.Hour}, time.Minute, JobsOwn, 80 * time.Second},
-		"a standby gives up":    {Spec{RunID: "r", Standby: 2 * time.Hour}, time.Hour, Unavailable, 130 * time.Second},
-		"a wait does not cover": {Spec{RunID: "r", Wait: time.Hour}, time.Minute, Unavailable, time.Second},
+		"a standby runs":              {Spec{RunID: "r", Standby: 2 * time.Hour}, time.Minute, JobsOwn, 80 * time.Second},
+		"a catch-up runs":             {Spec{RunID: "r", CatchUp: time.Hour}, time.Minute, JobsOwn, 80 * time.Second},
+		"a standby gives up":          {Spec{RunID: "r", Standby: 2 * time.Hour}, time.Hour, Unavailable, 130 * time.Second},
+		"--wait alone does not retry": {Spec{RunID: "r", Wait: time.Hour}, time.Minute, Unavailable, time.Second},
 	} {
 		inBubble(t, name, func(t *testing.T) {
 			store := newUnsteady(memory.New(nil), func(age time.Duration) error {
@@ -192,10 +192,10 @@ func TestARefusedLoginAtTheStart(t *testing.T) {
 			r.Listener = person
 
 			if e := r.Do(ending(Result{})); e.Exit != c.exit || time.Since(store.born) > c.by {
-				t.Errorf("it ends after %s with %+v", time.Since(store.born), e)
+				t.Errorf("the run ends after %s with %+v", time.Since(store.born), e)
 			}
 			if toldAtOnce := !person.toldAt.IsZero() && person.toldAt.Sub(store.born) < time.Second; c.spec.Wait == 0 && !toldAtOnce {
-				t.Errorf("it says at %v that it waits", person.toldAt)
+				t.Errorf("StoreDown was called at %v, want immediately", person.toldAt)
 			}
 		})
 	}
@@ -211,7 +211,7 @@ func TestASuccessCountsAlthoughTheStoreHasLostTheLease(t *testing.T) {
 			return Result{}
 		}))
 		if e.Outcome != backends.Succeeded || e.Exit != JobsOwn || !strings.Contains(e.Reason, "may have overlapped") {
-			t.Errorf("%+v", e)
+			t.Errorf("unexpected ending: %+v", e)
 		}
 
 		if again := newRun(t, store, spec).Do(ending(Result{})); again.Exit != Done {

@@ -34,7 +34,7 @@ func TestAStoreThatCannotBeOpened(t *testing.T) {
 		"one of two backends": {members: []*storeset.Member{up(storeset.Backend), unreachable(storeset.Backend)}},
 		"backend and fallback": {
 			members: []*storeset.Member{unreachable(storeset.Backend), unreachable(storeset.Fallback)}},
-		"the backend beside a fallback": {
+		"the backend, with a working fallback": {
 			members: []*storeset.Member{unreachable(storeset.Backend), up(storeset.Fallback)}, runs: true, fellBack: true},
 		"the fallback": {
 			members: []*storeset.Member{up(storeset.Backend), unreachable(storeset.Fallback)}, runs: true, warned: true},
@@ -113,10 +113,10 @@ func TestSharingTicksSaysNothingOfARecordStoreThatIsDown(t *testing.T) {
 		})
 
 		set := storeset.New(storeset.Opened(storeset.Backend, main), record)
-		set.LeftOut = func(_ *storeset.Member, why error) { t.Errorf("the user hears %q", why) }
+		set.LeftOut = func(_ *storeset.Member, why error) { t.Errorf("unexpected warning %q", why) }
 
 		if err := set.ShareTicks(t.Context(), "k"); err != nil || !asked {
-			t.Errorf("got %v; the record store was asked: %v", err, asked)
+			t.Errorf("got %v; the record store was opened: %v", err, asked)
 		}
 	})
 }

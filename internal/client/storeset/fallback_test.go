@@ -45,7 +45,7 @@ func succeed(t *testing.T, b core.Backend, key, runID string) error {
 func TestTheInterfaceHasEveryMethodOfABackend(t *testing.T) {
 	for method := range reflect.TypeOf(inMemory()).Methods() {
 		if _, has := reflect.TypeFor[core.Backend]().MethodByName(method.Name); !has && method.Name != "Public" { // wrappers have no public form
-			t.Errorf("full.Backend lacks %s", method.Name)
+			t.Errorf("core.Backend lacks %s", method.Name)
 		}
 	}
 }

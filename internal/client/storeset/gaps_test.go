@@ -78,7 +78,7 @@ func TestGapsOutliveRecordsAndLeaveOutWhatRanInTheFallback(t *testing.T) {
 		wantGaps(t, "the newest", read(q), "missed 01T06 1")
 
 		if slices.ContainsFunc(read(backends.Query{}), func(r backends.Record) bool { return r.Outcome == backends.Missed }) {
-			t.Error("a query returns gaps without asking for them")
+			t.Error("a query that did not request gaps returned some")
 		}
 	})
 }
@@ -95,16 +95,16 @@ func TestAGapIsNewsWhenItOpensAndWhenItCloses(t *testing.T) {
 
 		hourly(t, 1, b)
 		hourly(t, 2)
-		wantGaps(t, "it opens", news(), "missed 01T02 1")
+		wantGaps(t, "the gap opens", news(), "missed 01T02 1")
 
 		hourly(t, 1)
-		wantGaps(t, "it grows", news())
+		wantGaps(t, "the gap grows", news())
 
 		_ = b.Pause(t.Context(), "k", backends.Pause{For: time.Minute})
-		wantGaps(t, "its last tick is still due", news())
+		wantGaps(t, "the gap's last tick is still due", news())
 
 		hourly(t, 1, b)
-		wantGaps(t, "it closes", news(), "missed 01T02 3")
+		wantGaps(t, "the gap closes", news(), "missed 01T02 3")
 		wantGaps(t, "afterwards", news())
 	})
 }

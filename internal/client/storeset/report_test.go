@@ -45,12 +45,12 @@ func (clockless) Now(context.Context) (time.Time, error) {
 func TestOnlyAStandInThatAnswersTellsTheTime(t *testing.T) {
 	set := storeset.New(storeset.Opened(storeset.Backend, clockless{inMemory()}), storeset.Opened(storeset.Record, clockless{inMemory()}))
 	if now, err := (storeset.Report{Set: set, AllowPartial: true}).Now(t.Context()); err == nil {
-		t.Errorf("no store answers, but the time is %v", now)
+		t.Errorf("no store is available, but Now returned %v", now)
 	}
 
 	set = storeset.New(set.Main(), storeset.Opened(storeset.Record, inMemory()))
 	if _, err := (storeset.Report{Set: set, AllowPartial: true}).Now(t.Context()); err != nil {
-		t.Errorf("the record store does not stand in: %v", err)
+		t.Errorf("Now did not use the record store: %v", err)
 	}
 }
 

@@ -27,7 +27,7 @@ func TestFeedDeliversARunOnce(t *testing.T) {
 		{"the same again", []backends.Record{record("c", 9, backends.Crashed, time.Second), record("c", 10, backends.Succeeded, 0)}, 0},
 	} {
 		if got := f.news(&backends.Entry{Key: "k", At: now, Records: poll.records}); len(got) != poll.news {
-			t.Errorf("%s: %d news", poll.name, len(got))
+			t.Errorf("%s: got %d new records", poll.name, len(got))
 		}
 	}
 }

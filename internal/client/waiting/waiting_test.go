@@ -93,14 +93,14 @@ func TestLimits(t *testing.T) {
 		ends  time.Duration
 		with  error
 	}{
-		{"a plain run is skipped at once", Run{}, timeline{{0, otherRun}}, 0, otherRun},
+		{"a plain run is skipped immediately", Run{}, timeline{{0, otherRun}}, 0, otherRun},
 		{"--wait for another run", Run{Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
 		{"--wait forever", Run{Wait: Forever}, timeline{{0, otherRun}, {20 * h, free}}, 20 * h, free},
 		{"--standby for its own tick", Run{Standby: 2 * h}, timeline{{0, ownTick}}, 2 * h, ownTick},
 		{"--standby not for another tick", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
-		{"--wait anew after an outage", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, errDown}, {h, otherRun}}, h + 30*s, otherRun},
+		{"--wait restarts after an outage", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, errDown}, {h, otherRun}}, h + 30*s, otherRun},
 		{"--replace until the holder has stopped", Run{Replace: true}, timeline{{0, otherRun}, {h, free}}, h, free},
-		{"--replace not for a holder that cannot obey", Run{Replace: true}, timeline{{0, oldHolder}}, 0, oldHolder},
+		{"--replace not for a holder that ignores stop requests", Run{Replace: true}, timeline{{0, oldHolder}}, 0, oldHolder},
 		{"--replace with --wait", Run{Replace: true, Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
 		{"a minute more for a dead waiter", Run{Wait: 30 * s}, timeline{{0, deadWaiter}}, 90 * s, deadWaiter},
 
@@ -110,32 +110,32 @@ func TestLimits(t *testing.T) {
 		{"throttling is an outage", Run{Standby: 2 * h}, timeline{{0, errThrottle}}, 2 * h, errThrottle},
 		{"--catch-up not for an outage", Run{CatchUp: h}, timeline{{0, errDown}}, timeout, errDown},
 		{"for the store only until the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, errDown}}, h, errDown},
-		{"in line also past the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
-		{"in line as long as for the store", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}, {s, errDown}}, 2 * h, errDown},
+		{"a queued run waits past the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
+		{"a queued run waits for the store as long as any run", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}, {s, errDown}}, 2 * h, errDown},
 		{"--replace alone not for the store", Run{Replace: true}, timeline{{0, otherRun}, {m, errDown}}, m + timeout, errDown},
-		{"skip not at the start", Run{Wait: h, IfDown: GivesUp}, timeline{{0, errDown}}, timeout, errDown},
-		{"skip in line", Run{Wait: h, IfDown: GivesUp}, timeline{{0, otherRun}, {m, errDown}}, h, errDown},
-		{"run not at the start", Run{Wait: h, IfDown: Continues}, timeline{{0, errDown}}, timeout, errDown},
-		{"run once the seen lease is over", Run{Wait: h, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 11*m + timeout, errDown},
-		{"run not beside the seen lease", Run{Wait: 5 * m, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 5 * m, ErrLastSeen},
-		{"run not beside its own tick", Run{Standby: 2 * h, IfDown: Continues}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
+		{"--on-unavailable skip does not wait at the start", Run{Wait: h, IfDown: GivesUp}, timeline{{0, errDown}}, timeout, errDown},
+		{"--on-unavailable skip waits once queued", Run{Wait: h, IfDown: GivesUp}, timeline{{0, otherRun}, {m, errDown}}, h, errDown},
+		{"--on-unavailable run does not wait at the start", Run{Wait: h, IfDown: Continues}, timeline{{0, errDown}}, timeout, errDown},
+		{"--on-unavailable run waits for the last seen lease", Run{Wait: h, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 11*m + timeout, errDown},
+		{"--on-unavailable run never overlaps the last seen lease", Run{Wait: 5 * m, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 5 * m, ErrLastSeen},
+		{"--on-unavailable run never overlaps its own tick", Run{Standby: 2 * h, IfDown: Continues}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
 
-		{"an error ends a plain run at once", Run{}, timeline{{0, errDenied}}, 0, errDenied},
-		{"and one that has yet to wait", Run{Wait: h}, timeline{{0, errDenied}}, 0, errDenied},
+		{"an error ends a plain run immediately", Run{}, timeline{{0, errDenied}}, 0, errDenied},
+		{"an error ends a run that is not yet waiting", Run{Wait: h}, timeline{{0, errDenied}}, 0, errDenied},
 		{"two minutes with --standby", Run{Standby: 2 * h}, timeline{{0, errDenied}}, 2 * m, errDenied},
 		{"two minutes with a short --standby", Run{Standby: s}, timeline{{0, errDenied}}, 2 * m, errDenied},
 		{"two minutes with --catch-up", Run{CatchUp: h}, timeline{{0, errDenied}}, 2 * m, errDenied},
-		{"two minutes for a mistake on this host", Run{Standby: 2 * h}, timeline{{0, errLocal}}, 2 * m, errLocal},
+		{"two minutes for a local configuration error", Run{Standby: 2 * h}, timeline{{0, errLocal}}, 2 * m, errLocal},
 		{"only until the next tick", Run{Standby: 2 * h, NextTick: m}, timeline{{0, errDenied}}, m, errDenied},
-		{"at once on a terminal", Run{Standby: 2 * h, OnTerminal: true}, timeline{{0, errDenied}}, 0, errDenied},
-		{"there only at the first request", Run{Standby: 2 * h, OnTerminal: true}, timeline{{0, ownTick}, {h, errDenied}}, h + 2*m, errDenied},
-		{"two minutes in line", Run{Wait: h}, timeline{{0, otherRun}, {m, errDenied}}, 3 * m, errDenied},
+		{"no retry on a terminal", Run{Standby: 2 * h, OnTerminal: true}, timeline{{0, errDenied}}, 0, errDenied},
+		{"on a terminal, later requests are retried", Run{Standby: 2 * h, OnTerminal: true}, timeline{{0, ownTick}, {h, errDenied}}, h + 2*m, errDenied},
+		{"two minutes for a queued run", Run{Wait: h}, timeline{{0, otherRun}, {m, errDenied}}, 3 * m, errDenied},
 		{"two minutes after an outage", Run{Wait: h}, timeline{{0, errDown}, {10 * m, errDenied}}, 12 * m, errDenied},
-		{"also after one within the first request", Run{Wait: h}, timeline{{0, errDown}, {s, errDenied}}, s + 2*m, errDenied},
+		{"two minutes after an outage during the first request", Run{Wait: h}, timeline{{0, errDown}, {s, errDenied}}, s + 2*m, errDenied},
 		{"no longer than --wait", Run{Wait: 30 * s}, timeline{{0, otherRun}, {s, errDenied}}, 30 * s, errDenied},
-		{"each error has its own time", Run{Wait: h}, timeline{{0, otherRun}, {s, errDenied}, {m, otherRun}, {5 * m, errDenied}}, 7 * m, errDenied},
-		{"the run starts when the error is over", Run{CatchUp: h}, timeline{{0, errDenied}, {100 * s, free}}, 100 * s, free},
-		{"another version at once", Run{Standby: 2 * h}, timeline{{0, ownTick}, {m, errVersion}}, m, errVersion},
+		{"each error gets its own two minutes", Run{Wait: h}, timeline{{0, otherRun}, {s, errDenied}, {m, otherRun}, {5 * m, errDenied}}, 7 * m, errDenied},
+		{"the run starts when the error clears", Run{CatchUp: h}, timeline{{0, errDenied}, {100 * s, free}}, 100 * s, free},
+		{"no retry for an incompatible version", Run{Standby: 2 * h}, timeline{{0, ownTick}, {m, errVersion}}, m, errVersion},
 	} {
 		run := c.run
 		run.Key, run.Timeout, run.StandsBy = "k", timeout, run.Standby > 0
@@ -148,7 +148,7 @@ func TestLimits(t *testing.T) {
 
 		ended, result := play(run, c.store)
 		if !errors.Is(result, c.with) || ended < c.ends || ended > c.ends+s {
-			t.Errorf("%s: it ends after %s with %v, want %s and %v", c.limit, ended, result, c.ends, c.with)
+			t.Errorf("%s: the run ends after %s with %v, want %s and %v", c.limit, ended, result, c.ends, c.with)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestTheFirstRequestGetsWhatNamingHasLeftOfTheTimeout(t *testing.T) {
 
 	for namedAt, ends := range map[time.Duration]time.Duration{0: 3 * s, 2 * s: 3 * s, 3 * s: 3*s + shortestRequest} {
 		if _, step := Next(run, Acquiring(run, 0, 0), Answer{}, namedAt); step.Until != ends {
-			t.Errorf("named after %s, its request ends after %s, want %s", namedAt, step.Until, ends)
+			t.Errorf("tick resolved at %s: the request's deadline is %s, want %s", namedAt, step.Until, ends)
 		}
 	}
 }

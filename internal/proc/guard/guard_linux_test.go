@@ -111,7 +111,7 @@ func TestCrashOrdersReplaceTheGuardsEnvironment(t *testing.T) {
 // it restores lockrun's environment.
 func TestAVariableNeedsNoEqualsSign(t *testing.T) {
 	if name, value := splitVariable("ODD"); name != "ODD" || value != "" {
-		t.Errorf("it is split into %q and %q", name, value)
+		t.Errorf("splitVariable returned %q, %q; want ODD and an empty value", name, value)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestAChildThatHasVanishedIsNotHarmless(t *testing.T) {
 	p := proof{job: &job{Assignment: Assignment{Surveyed: boottime.Now()}}, self: self}
 
 	if !p.allHarmless([]int{self.PID}) {
-		t.Error("the guard suspects itself")
+		t.Error("the guard's own process does not count as harmless")
 	}
 	if p.allHarmless([]int{self.PID, vanished.Process.Pid}) {
 		t.Error("a child that could not be read counts as harmless")

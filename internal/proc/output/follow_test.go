@@ -22,7 +22,7 @@ func TestCaptureOfALog(t *testing.T) {
 	}{
 		"appended text":                {true, true, "? +one ?one +two ?onetwo +!", "onetwo!"},
 		"only the end":                 {true, true, "+abcdefghij +klmnop ?efghijklmnop", "efghijklmnop"},
-		"a truncation ends it":         {true, true, "+one ?one > +x ?one 2warning", "one"},
+		"truncation ends the capture":  {true, true, "+one ?one > +x ?one 2warning", "one"},
 		"truncated and grown again":    {true, true, "+one ?one >longer-than-it-was-before", "one"},
 		"truncated before any read":    {true, true, "+one >longer-than-it-was-before", ""},
 		"an unnamed log is truncated":  {true, false, "+one ?one >x", "one"},

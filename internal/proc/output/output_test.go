@@ -56,16 +56,16 @@ func TestWhatIsReadBackFromAFile(t *testing.T) {
 		flags       int
 		steps, want string
 	}{
-		"a log":                            {appends, "1one 2two", "onetwo"},
-		"only the end":                     {appends, "1abcdefghij 2klmnop", "efghijklmnop"},
-		"a log that others go on with":     {appends, "1one 2two +theirs", "onetwo"},
-		"a log that only others write":     {appends, "+theirs", ""},
-		"a log that is rotated":            {appends, "1one > 2two", "two"},
-		"a file that is overwritten":       {os.O_WRONLY, "1one", "one"},
-		"a file that is open for reading":  {os.O_RDWR | os.O_TRUNC, "1one", "one"},
-		"a write to /dev/stderr":           {os.O_RDWR | os.O_TRUNC, "1first >oops", "oops"},
-		"only a write to /dev/stderr":      {os.O_RDWR | os.O_TRUNC, ">oops", "oops"},
-		"a file that the job leaves alone": {os.O_WRONLY, "", ""},
+		"a log":                             {appends, "1one 2two", "onetwo"},
+		"only the end":                      {appends, "1abcdefghij 2klmnop", "efghijklmnop"},
+		"a log that others append to later": {appends, "1one 2two +theirs", "onetwo"},
+		"a log that only others write":      {appends, "+theirs", ""},
+		"a log that is rotated":             {appends, "1one > 2two", "two"},
+		"a file that is overwritten":        {os.O_WRONLY, "1one", "one"},
+		"a file that is open for reading":   {os.O_RDWR | os.O_TRUNC, "1one", "one"},
+		"a write to /dev/stderr":            {os.O_RDWR | os.O_TRUNC, "1first >oops", "oops"},
+		"only a write to /dev/stderr":       {os.O_RDWR | os.O_TRUNC, ">oops", "oops"},
+		"a file that the job leaves alone":  {os.O_WRONLY, "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")
@@ -140,7 +140,7 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 	writer.Close()
 	finish()
 	if len(copiers()) > 0 {
-		t.Fatal("a job that leaves nothing has a copier")
+		t.Fatal("a copier is running although the job left no writers")
 	}
 
 	dir := t.TempDir()
@@ -152,7 +152,7 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 
 	pid := copiers()[0]
 	folder := "/proc/" + strconv.Itoa(pid)
-	await(t, "it lets go of the caller's files", func() bool {
+	await(t, "the copier closes the caller's files", func() bool {
 		held, _ := os.Readlink(folder + "/fd/" + strconv.Itoa(inherited))
 		return held != dir && must(os.Readlink(folder+"/cwd")) == "/"
 	})
@@ -167,5 +167,5 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 	}
 
 	writer.Close()
-	await(t, "it ends", func() bool { return len(copiers()) == 0 })
+	await(t, "the copier exits", func() bool { return len(copiers()) == 0 })
 }

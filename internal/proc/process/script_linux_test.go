@@ -45,7 +45,7 @@ func TestWorkOfAKilledScript(t *testing.T) {
 			defer worker.Kill()
 
 			if c.looked && !script.Working() {
-				t.Error("a living script does not work")
+				t.Error("Working is false for a live script")
 			}
 
 			cmd.Process.Kill()
@@ -59,7 +59,7 @@ func TestWorkOfAKilledScript(t *testing.T) {
 			worker.Kill()
 			for limit := time.Now().Add(time.Minute); script.Working(); time.Sleep(time.Millisecond) {
 				if time.Now().After(limit) {
-					t.Fatal("it still works after its last process has died")
+					t.Fatal("Working is still true after the script's last process died")
 				}
 			}
 		})
@@ -85,6 +85,6 @@ func TestCallersNextCommandIsNotWork(t *testing.T) {
 
 	script.Working()
 	if _, taken := script.members[next.Process.Pid]; taken {
-		t.Error("it counts as the script's work")
+		t.Error("the caller's next command counts as part of the script")
 	}
 }

@@ -45,7 +45,7 @@ func TestRead(t *testing.T) {
 	p := startChild(t)
 
 	if p.Parent != os.Getpid() || p.Group != syscall.Getpgrp() || p.Dead || p.Name() != oddName {
-		t.Errorf("%+v is called %q", p, p.Name())
+		t.Errorf("got process %+v with name %q", p, p.Name())
 	}
 	if !p.HasVariable("MARK=abc") || p.HasVariable("MARK=ab") || p.HasVariable("ARK=abc") {
 		t.Error("variables are not compared as a whole")
@@ -130,7 +130,7 @@ func TestDescendFindsWhatAScanFinds(t *testing.T) {
 			}
 		}
 		if slices.ContainsFunc(f.Members, outsider.Is) {
-			t.Fatal("a child that is no root was taken")
+			t.Fatal("Descend included a child that is not a root")
 		}
 	}
 }
@@ -152,7 +152,7 @@ func TestMountsThatHide(t *testing.T) {
 		plain + "proc /srv/jail/proc proc rw,hidepid=2 0 0\n": false,
 	} {
 		if got := hidesFrom([]byte(mounts), []int{26, 1000}); got != want {
-			t.Errorf("%q hides: %v", mounts, got)
+			t.Errorf("hidesFrom(%q) = %v", mounts, got)
 		}
 	}
 }

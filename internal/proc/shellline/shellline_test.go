@@ -56,7 +56,7 @@ func TestCheck(t *testing.T) {
 	}
 
 	if _, err := os.Stat("ran"); err == nil {
-		t.Error("a part of a line has run")
+		t.Error("Check executed part of a line")
 	}
 	if err := Check("/usr/bin/fish", "nosuch", env); err != nil {
 		t.Errorf("with a shell of another kind: %v", err)

@@ -16,7 +16,7 @@ func unshare(t *testing.T, args string) string {
 	t.Helper()
 	needsLinux(t)
 	if out, err := exec.Command("sh", "-c", "unshare "+args+" true").CombinedOutput(); err != nil {
-		t.Skipf("no namespace may be made here: %s", out)
+		t.Skipf("cannot create namespaces: %s", out)
 	}
 	return "exec unshare " + args
 }
@@ -26,7 +26,7 @@ func TestWithoutProc(t *testing.T) {
 	via := unshare(t, `-m sh -c 'mount -t tmpfs none /proc && exec "$@"' sh`)
 	rep := beginVia(t, via, plan{Script: "sleep 0.1; exit 5"}).want(5, CauseNone)
 	if len(rep.Warnings) > 0 || !strings.Contains(fmt.Sprint(rep.Unprotected), "mount /proc") {
-		t.Errorf("%+v", rep)
+		t.Errorf("unexpected report: %+v", rep)
 	}
 
 	beginVia(t, via, plan{Script: "trap '' TERM; sleep 600 & echo >cue; wait", Kill: soon}).want(137, CauseDeadline)
@@ -37,13 +37,13 @@ func TestWithoutProc(t *testing.T) {
 func TestProcOfAnotherNamespace(t *testing.T) {
 	t.Parallel()
 	via := unshare(t, "--pid --fork --kill-child") + ` sh -c '"$@"; sleep 600' sh` // keep PID 1 alive, because its exit would kill every process in the namespace
-	t.Run("what was not seen dead is not gone", func(t *testing.T) {
+	t.Run("a process not confirmed dead is not gone", func(t *testing.T) {
 		rep := beginVia(t, via, plan{Script: "setsid sh -c 'echo >cue; sleep 600' & wait", Kill: soon}).report()
 		if rep.Cause != CauseDeadline || rep.Gone || rep.Left != 1 || !strings.Contains(fmt.Sprint(rep.Unprotected), "another PID namespace") {
-			t.Errorf("%+v", rep)
+			t.Errorf("unexpected report: %+v", rep)
 		}
 	})
-	t.Run("the guard leaves", func(t *testing.T) {
+	t.Run("the guard exits", func(t *testing.T) {
 		s := beginVia(t, via, plan{Script: "setsid sleep 600 & read x x x ppid x </proc/self/stat; echo $ppid >parent; wait"})
 		s.findGuard("parent")
 		s.signal("parent", unix.SIGKILL)
@@ -68,6 +68,6 @@ func TestPIDOneReaps(t *testing.T) {
 
 func TestOnlyOtherSystemsLackAProtection(t *testing.T) {
 	if list := Unprotected(); portable != (len(list) > 0) {
-		t.Errorf("%q", list)
+		t.Errorf("Unprotected() = %q", list)
 	}
 }

@@ -75,7 +75,7 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 				t.Errorf("through lockrun:\n%s\ndirectly:\n%s", got, want)
 			}
 			if strings.Count(want, "\n") < 8 {
-				t.Errorf("hardly anything was looked at: %q", want)
+				t.Errorf("the script printed too little process state: %q", want)
 			}
 		})
 	}
@@ -163,6 +163,6 @@ func TestCommandKeepsItsTimerSlack(t *testing.T) {
 
 	s.want(0, CauseNone)
 	if s.read("slack") != "70000\n" {
-		t.Errorf("it is %q", s.read("slack"))
+		t.Errorf("the command's timer slack is %q, want 70000", s.read("slack"))
 	}
 }

@@ -37,13 +37,13 @@ func TestCannotBeExecuted(t *testing.T) {
 		"one word":      {"/bin/echo hi >/tmp/x", 127, true, "if this is a shell line"},
 		"empty":         {"", 127, true, "cannot execute"},
 		"no x bit":      {file, 126, true, "permission denied; make it executable"},
-		"folder":        {dir, 126, true, "is a directory; name a program in it"},
+		"directory":     {dir, 126, true, "is a directory; name a program in it"},
 		"pipe":          {fifo, 126, true, "permission denied"},
 		"interpreter":   {write(t, filepath.Join(dir, "s1"), "#!/no/such/thing -x\necho", 0o755), 127, true, "/no/such/thing: no such file or directory; install that"},
 		"deep":          {write(t, filepath.Join(dir, "s2"), "#! "+write(t, filepath.Join(dir, "s3"), "#!/no/such", 0o755)+"\n", 0o755), 127, false, "interpreter"},
 		"wrong CPU":     {write(t, filepath.Join(dir, "elf"), string(elf), 0o755), 126, false, "exec format error"},
-		"no first line": {write(t, filepath.Join(dir, "s4"), "echo hello\n", 0o755), 126, false, "#!/bin/sh"},
-		"nothing":       {write(t, filepath.Join(dir, "s5"), "", 0o755), 126, false, "exec format error"},
+		"no shebang":    {write(t, filepath.Join(dir, "s4"), "echo hello\n", 0o755), 126, false, "#!/bin/sh"},
+		"empty file":    {write(t, filepath.Join(dir, "s5"), "", 0o755), 126, false, "exec format error"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Find(c.path, os.Environ())
@@ -68,7 +68,7 @@ func TestImpossibleArguments(t *testing.T) {
 		_, err := Start(Job{Path: "/bin/true", Argv: []string{"true", arg}}, s, nil)
 		var se *StartError
 		if !errors.As(err, &se) || se.Code != 126 || !errors.Is(err, want) {
-			t.Errorf("%v", err)
+			t.Errorf("Start returned %v", err)
 		}
 	}
 }
@@ -96,9 +96,9 @@ func TestFindSearchesAsExecvpDoes(t *testing.T) {
 	}
 	var se *StartError
 	if _, err := Find("tool", []string{"PATH=" + a}); !errors.As(err, &se) || se.Code != 126 {
-		t.Errorf("only one that is not executable: %v", err)
+		t.Errorf("only match is not executable: got %v, want code 126", err)
 	}
 	if _, err := Find("here", []string{"PATH=" + a}); !errors.As(err, &se) || se.Code != 127 {
-		t.Errorf("not there: %v", err)
+		t.Errorf("no match in PATH: got %v, want code 127", err)
 	}
 }

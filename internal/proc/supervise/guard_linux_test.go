@@ -60,7 +60,7 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 	}
 	slices.Sort(took[:])
 	if median := took[len(took)/2]; median > time.Second { // a single round may have measured a stall of the machine
-		t.Errorf("it took %v", took)
+		t.Errorf("killing the job took %v, want a median of at most 1s", took)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 	s.cue()
 	s.awaitState("lockrun", "T")
 	s.awaitDead(members...)
-	s.eventually("the guard rests", func() bool {
+	s.eventually("the guard stops using CPU", func() bool {
 		before := statFields(guard)[11:13] // utime and stime
 		time.Sleep(500 * time.Millisecond)
 		return stateOf(guard) == "S" && slices.Equal(before, statFields(guard)[11:13])
@@ -119,8 +119,8 @@ func TestGuardKillsBetweenTheClockAndTheLook(t *testing.T) {
 		exitsAtOnce bool
 		code        int
 	}{
-		"what is waited for": {plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait}, true, 0},
-		"the command":        {plan{Script: "echo $$ >worker; exec sleep 600", Stop: true, Cause: CauseStopped}, false, 137},
+		"a descendant that lockrun waits for": {plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait}, true, 0},
+		"the command":                         {plan{Script: "echo $$ >worker; exec sleep 600", Stop: true, Cause: CauseStopped}, false, 137},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -151,7 +151,7 @@ func TestKilledGuardIsReplaced(t *testing.T) {
 	s.signal("lockrun", unix.SIGTERM)
 	said := fmt.Sprint(s.want(143, CauseSignal).Warnings)
 	if strings.Count(said, "was killed; restarting it") != maxGuardDeaths-1 || !strings.Contains(said, "keeps dying") {
-		t.Errorf("it said %s", said)
+		t.Errorf("got warnings %s", said)
 	}
 	s.wantDead(members...)
 }
@@ -212,20 +212,20 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 		s.signal("guard", sig)
 	}
 	s.awaitScan("lockrun")
-	s.eventually("it has closed what it inherited", func() bool {
+	s.eventually("the guard closes its inherited descriptors", func() bool {
 		return missing(procFile(guard, "fd/7")) && missing(procFile(guard, "fd/8"))
 	})
 	if group, session := must(unix.Getpgid(guard)), must(unix.Getsid(guard)); group != guard || session != must(unix.Getsid(s.pid("command"))) {
-		t.Errorf("it is in group %d and session %d, want its own group in the command's session", group, session)
+		t.Errorf("the guard is in group %d and session %d, want its own group in the command's session", group, session)
 	}
 	if line := contents(procFile(guard, "cmdline")); line != "job-guard\x00" {
-		t.Errorf("somebody may look for %q", line)
+		t.Errorf("the guard's command line is %q, want job-guard", line)
 	}
 	if cwd, _ := os.Readlink(procFile(guard, "cwd")); cwd != "/" {
-		t.Errorf("it keeps %s busy", cwd)
+		t.Errorf("the guard's working directory is %s, want /", cwd)
 	}
 	if name := statusOf(guard, "Name"); name != "job-guard" && !portable {
-		t.Errorf("it is called %q", name)
+		t.Errorf("the guard's process name is %q, want job-guard", name)
 	}
 	s.signal("lockrun", unix.SIGTERM)
 	if rep := s.want(143, CauseSignal); len(rep.Warnings) != 0 || !s.unlocked() {

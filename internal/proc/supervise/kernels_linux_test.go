@@ -98,7 +98,7 @@ func TestAnyKernelStopsTheTree(t *testing.T) {
 		rep := s.want(143, CauseTimeout)
 		s.wantDead(survivorNames...)
 		if len(rep.Warnings) > 0 {
-			t.Errorf("it warned: %q", rep.Warnings)
+			t.Errorf("got warnings %q", rep.Warnings)
 		}
 
 		for _, gap := range k.gaps {
@@ -161,7 +161,7 @@ func TestAnyKernelHasAGuard(t *testing.T) {
 		s.signal("lockrun", unix.SIGKILL)
 
 		s.awaitDead(survivorNames...)
-		s.eventually("the guard lets go", s.unlocked)
+		s.eventually("the guard releases the file lock", s.unlocked)
 	})
 }
 
@@ -171,7 +171,7 @@ func TestCommandStartsWithoutPrctlAndWithoutAGuard(t *testing.T) {
 
 	rep := k.begin(t, plan{Script: "exit 5"}).want(5, CauseNone)
 	if !strings.Contains(fmt.Sprint(rep.Warnings), "cannot start the guard") {
-		t.Errorf("it warned: %q", rep.Warnings)
+		t.Errorf("got warnings %q", rep.Warnings)
 	}
 }
 

@@ -142,7 +142,7 @@ func (s *stage) eventually(what string, cond func() bool) {
 	s.t.Helper()
 	for end := time.Now().Add(patience); !cond(); time.Sleep(3 * time.Millisecond) {
 		if time.Now().After(end) {
-			s.t.Fatalf("never came true: %s", what)
+			s.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
 }
@@ -218,7 +218,7 @@ func needsRoot(t *testing.T) {
 func needsLinux(t *testing.T) {
 	t.Helper()
 	if portable {
-		t.Skip("the portable code knows only the process group")
+		t.Skip("the portable implementation tracks only the process group")
 	}
 }
 

@@ -83,7 +83,7 @@ func (s *stage) wantDead(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
 		if alive(s.pid(name)) {
-			s.t.Errorf("%s lives", name)
+			s.t.Errorf("%s is still alive", name)
 		}
 	}
 }
@@ -121,10 +121,10 @@ func (s *stage) awaitScan(of string) {
 	}
 	reads := func() string { return contents(procFile(pid, fmt.Sprintf("task/%d/io", pid))) }
 
-	s.eventually("the guard listens", listens)
+	s.eventually("the guard blocks in ppoll", listens)
 	before := reads()
 	s.eventually("the guard scans", func() bool { return portable || reads() != before })
-	s.eventually("the guard listens again", listens)
+	s.eventually("the guard blocks in ppoll again", listens)
 }
 
 // awaitRounds waits until the guard's I/O counters have changed n times, which shows that the guard
@@ -135,6 +135,6 @@ func (s *stage) awaitRounds(n int) {
 
 	for range n {
 		before := reads()
-		s.eventually("the guard looks again", func() bool { return reads() != before || !alive(s.pid("guard")) })
+		s.eventually("the guard scans again", func() bool { return reads() != before || !alive(s.pid("guard")) })
 	}
 }

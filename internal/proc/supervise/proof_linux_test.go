@@ -71,7 +71,7 @@ func TestNoCrashOrdersBesideAStray(t *testing.T) {
 func TestNoCrashOrdersBesideAStrayInAnotherCgroup(t *testing.T) {
 	cgroup, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "lockrun-test-")
 	if err != nil {
-		t.Skip("no cgroup may be made here:", err)
+		t.Skip("cannot create a cgroup:", err)
 	}
 	t.Cleanup(func() { os.Remove(cgroup) })
 
@@ -106,12 +106,12 @@ func TestFilesAreKeptUntilAStrayIsGone(t *testing.T) {
 
 	s.awaitRounds(20)
 	if s.unlocked() {
-		t.Error("the guard has let go of the file")
+		t.Error("the guard released the file lock too early")
 	}
 
 	s.signal("stray", unix.SIGKILL)
 	s.awaitFile("followed", "orders me\n")
-	s.eventually("the guard lets go of the file", s.unlocked)
+	s.eventually("the guard releases the file lock", s.unlocked)
 }
 
 // The guard must release the lease despite these unrelated processes. Their start time and parent
@@ -153,6 +153,6 @@ func TestCrashOrdersBesideADaemonOlderThanTheLastScan(t *testing.T) {
 	s.awaitScan("lockrun")
 
 	if followed := s.outcome(); followed == "" || !alive(s.pid("stray")) {
-		t.Errorf("the guard has followed %q; the daemon lives: %v", followed, alive(s.pid("stray")))
+		t.Errorf("the guard followed the orders %q; the daemon is alive: %v", followed, alive(s.pid("stray")))
 	}
 }

@@ -80,7 +80,7 @@ func TestAfterTermNothingIsLeft(t *testing.T) {
 		s := beginFamily(t, plan{Grace: soon, Script: `trap "" TERM HUP; setsid sleep 600 & echo $! >deaf; trap "exit 7" TERM HUP`})
 		s.signal("lockrun", sig)
 		if rep := s.want(7, CauseSignal); rep.Signal != sig {
-			t.Errorf("it reports %v after %v", rep.Signal, sig)
+			t.Errorf("reported signal is %v, want %v", rep.Signal, sig)
 		}
 		s.wantDead(append(members, "deaf")...)
 	}

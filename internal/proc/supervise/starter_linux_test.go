@@ -97,7 +97,7 @@ func TestGateStaysShutAfterTheDeadline(t *testing.T) {
 	h.gate.Open(guard.Command{Path: "/bin/true", Argv: []string{"true"}, Deadline: boottime.Now()})
 
 	if kind, errno, err := h.gate.awaitMessage(); kind != guard.Failed || errno != int64(unix.ETIMEDOUT) {
-		t.Errorf("it answered %v, %v, %v", kind, errno, err)
+		t.Errorf("the gate sent %v, %v, %v; want Failed with ETIMEDOUT", kind, errno, err)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestStop(t *testing.T) {
 			s.want(c.code, c.cause)
 			s.wantDead(members...)
 			if took := time.Since(began); took < c.least || took > c.least+10*time.Second {
-				t.Errorf("it ended after %v, want %v", took, c.least)
+				t.Errorf("the job ended after %v, want %v", took, c.least)
 			}
 		})
 	}
@@ -67,7 +67,7 @@ func TestDeadlineThatHasPassedStays(t *testing.T) {
 	d.Set(now-time.Second, now-time.Millisecond)
 	d.Set(now+time.Hour, now+time.Hour)
 	if term, kill := d.get(); term > now || kill > now {
-		t.Errorf("it was moved to %v, %v from now", term-now, kill-now)
+		t.Errorf("the deadlines were moved to %v and %v from now", term-now, kill-now)
 	}
 }
 
@@ -124,24 +124,24 @@ func TestUnkillable(t *testing.T) {
 	s.awaitSleep("command")
 	state := filepath.Join(cg, "freezer.state")
 	if err := os.WriteFile(state, []byte("FROZEN"), 0o644); err != nil {
-		t.Skipf("cannot be frozen here: %v", err)
+		t.Skipf("cannot freeze the cgroup: %v", err)
 	}
 	defer s.awaitDead("command")
 	defer os.WriteFile(state, []byte("THAWED"), 0o644)
-	s.eventually("it is frozen", func() bool { return contents(state) == "FROZEN\n" })
+	s.eventually("the cgroup is frozen", func() bool { return contents(state) == "FROZEN\n" })
 	s.cue()
 	if rep := s.report(); rep.Result != (Result{Cause: CauseLost, Left: 1}) || fmt.Sprint(rep.Warnings) != "[a process could not be killed]" {
-		t.Errorf("%+v", rep)
+		t.Errorf("unexpected report: %+v", rep)
 	}
 
 	s.awaitDead("lockrun")
 	time.Sleep(soon)
 	if s.unlocked() {
-		t.Error("the holder seems dead, although its job lives")
+		t.Error("the file lock was released while the job is still alive")
 	}
 
 	os.WriteFile(state, []byte("THAWED"), 0o644)
-	s.eventually("the guard lets go", s.unlocked)
+	s.eventually("the guard releases the file lock", s.unlocked)
 }
 
 // A scan of /proc can miss a chain of processes that each fork and exit. lockrun must not report
@@ -178,7 +178,7 @@ func TestZombieWithLivingThreads(t *testing.T) {
 	s.pid("zombie")
 	s.awaitScan("lockrun") // a zombie's environment is unreadable, so the guard cannot find it later by LOCKRUN_OWNER
 	s.Process.Kill()
-	s.eventually("no thread lives", func() bool { return threads(s) <= 1 }) // its new parent may not have reaped it yet
+	s.eventually("all threads have exited", func() bool { return threads(s) <= 1 }) // its new parent may not have reaped it yet
 }
 
 // The command must not start after the deadline. If lockrun was frozen just before starting it,
@@ -186,7 +186,7 @@ func TestZombieWithLivingThreads(t *testing.T) {
 func TestNothingStartsAfterTheDeadline(t *testing.T) {
 	t.Parallel()
 	if rep := begin(t, plan{Deadline: -time.Millisecond}).report(); !strings.Contains(rep.Error, "no process could be started") || rep.Ended {
-		t.Errorf("%+v", rep)
+		t.Errorf("unexpected report: %+v", rep)
 	}
 }
 

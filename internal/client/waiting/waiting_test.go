@@ -30,7 +30,7 @@ var (
 	errVersion  = &backends.Error{Err: backends.ErrVersion, Permanent: true}
 )
 
-// from specifies the store's response from the time at onwards.
+// change sets the store's response from the time at onwards.
 type from struct {
 	at     time.Duration
 	answer error

@@ -79,7 +79,7 @@ func TestNoKindOfErrorEndsAReport(t *testing.T) {
 	}
 }
 
-// deniesAttach is a store that denies access to a script's lease before the time until.
+// deniesAttach is a store whose Attach fails with errDenied until a given time.
 type deniesAttach struct {
 	core.Backend
 	until time.Time

@@ -281,10 +281,10 @@ func TestWhichAnswerOfSeveralKeysCounts(t *testing.T) {
 		answers []error
 		want    int
 	}{
-		"the job's own key's refusal has priority":      {[]error{held, drained}, 0},
-		"a final refusal ends the run in any case":      {[]error{silence, drained}, 1},
-		"a held key does not mask another key's outage": {[]error{nil, held, silence}, 2},
-		"a held key does not mask the own key's outage": {[]error{silence, held}, 0},
+		"the main key's refusal has priority":            {[]error{held, drained}, 0},
+		"a final refusal ends the run in any case":       {[]error{silence, drained}, 1},
+		"a held key does not mask another key's outage":  {[]error{nil, held, silence}, 2},
+		"a held key does not mask the main key's outage": {[]error{silence, held}, 0},
 	} {
 		if i, err := obstacle(backends.Request{Key: "k", Slots: 1}, c.answers); i != c.want || err != c.answers[c.want] {
 			t.Errorf("%s: got the error of key %d (%v), want that of key %d", name, i, err, c.want)

@@ -87,7 +87,8 @@ func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			// The holder takes longer to stop than the replacer waits for a confirmation.
+			// The holder takes longer to stop than the replacer would wait for a holder that has
+			// not confirmed that it honours stop requests.
 			if obeys {
 				defer running.Lease.Keep(Listener{Stop: func(string) {
 					time.AfterFunc(2*time.Minute, func() { _, _ = running.Lease.Release(context.Background(), backends.End{Outcome: backends.Stopped}) })

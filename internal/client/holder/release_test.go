@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// downUntil is a lease whose Release and Report fail with err before the time back.
+// downUntil is a lease whose Release and Report fail with err until its store is back.
 type downUntil struct {
 	core.Lease
 	back time.Time

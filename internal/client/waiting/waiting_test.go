@@ -30,7 +30,7 @@ var (
 	errVersion  = &backends.Error{Err: backends.ErrVersion, Permanent: true}
 )
 
-// change sets the store's response from the time at onwards.
+// change is an entry of a timeline: the store's response, and the time from which it applies.
 type from struct {
 	at     time.Duration
 	answer error
@@ -111,7 +111,7 @@ func TestLimits(t *testing.T) {
 		{"--catch-up not for an outage", Run{CatchUp: h}, timeline{{0, errDown}}, timeout, errDown},
 		{"for the store only until the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, errDown}}, h, errDown},
 		{"a queued run waits past the next tick", Run{Standby: 2 * h, NextTick: h}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
-		{"a queued run waits for the store as long as any run", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}, {s, errDown}}, 2 * h, errDown},
+		{"--standby for the store, also when queued behind another run", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}, {s, errDown}}, 2 * h, errDown},
 		{"--replace alone not for the store", Run{Replace: true}, timeline{{0, otherRun}, {m, errDown}}, m + timeout, errDown},
 		{"--on-unavailable skip does not wait at the start", Run{Wait: h, IfDown: GivesUp}, timeline{{0, errDown}}, timeout, errDown},
 		{"--on-unavailable skip waits once queued", Run{Wait: h, IfDown: GivesUp}, timeline{{0, otherRun}, {m, errDown}}, h, errDown},

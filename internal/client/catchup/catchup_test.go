@@ -21,8 +21,8 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 	)
 
 	for name, c := range map[string]struct {
-		ends         []End // the last element is the current tick's
-		runs, speaks int
+		ends           []End // the last element is the current tick's
+		runs, resultOf int
 	}{
 		"the first failure":                    {[]End{success, failure, failure, success}, 4, 2},
 		"a success before a tick that is done": {[]End{success, spent, done}, 3, 1},
@@ -46,8 +46,8 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 			return runs, c.ends[runs-1]
 		})
 
-		if runs != c.runs || speaks != c.speaks {
-			t.Errorf("%s: got the result of run %d of %d, want run %d of %d", name, speaks, runs, c.speaks, c.runs)
+		if runs != c.runs || speaks != c.resultOf {
+			t.Errorf("%s: got the result of run %d of %d, want run %d of %d", name, speaks, runs, c.resultOf, c.runs)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func backendDown() *storeset.Member {
 func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
 	for name, c := range map[string]struct {
 		stores   *storeset.Set
-		says     string
+		reason   string
 		fellBack bool
 	}{
 		"the only store is down":     {storeset.New(backendDown()), "without a lease, because", false},
@@ -38,7 +38,7 @@ func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
 		r.Stores = c.stores
 
 		rec := r.Record(r.Do(ending(Result{})))
-		if rec.Outcome != backends.Succeeded || !strings.HasPrefix(rec.Reason, c.says) || r.FellBack() != c.fellBack {
+		if rec.Outcome != backends.Succeeded || !strings.HasPrefix(rec.Reason, c.reason) || r.FellBack() != c.fellBack {
 			t.Errorf("%s: the record has outcome %s (%s); fell back: %t", name, rec.Outcome, rec.Reason, r.FellBack())
 		}
 	}

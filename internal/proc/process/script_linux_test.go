@@ -21,13 +21,13 @@ func TestWorkOfAKilledScript(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		line   string
-		looked bool // Working was called between the child's start and the kill
+		polled bool // Working was called between the child's start and the kill
 		holds  bool
 	}{
-		"a child":                       {line: child, looked: true, holds: true},
+		"a child":                       {line: child, polled: true, holds: true},
 		"a child that has just started": {line: child, holds: true},
-		"a grandchild in its own group": {line: "timeout 600 " + child, looked: true, holds: true},
-		"a daemon":                      {line: "setsid " + child, looked: true},
+		"a grandchild in its own group": {line: "timeout 600 " + child, polled: true, holds: true},
+		"a daemon":                      {line: "setsid " + child, polled: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "read cue; "+c.line+"; true")
@@ -44,7 +44,7 @@ func TestWorkOfAKilledScript(t *testing.T) {
 			worker := must(os.FindProcess(pid))
 			defer worker.Kill()
 
-			if c.looked && !script.Working() {
+			if c.polled && !script.Working() {
 				t.Error("Working is false for a live script")
 			}
 

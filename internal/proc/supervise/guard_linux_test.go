@@ -115,9 +115,9 @@ func TestGuardKillsBetweenTheClockAndTheLook(t *testing.T) {
 	t.Parallel()
 
 	for name, c := range map[string]struct {
-		plan        plan
-		exitsAtOnce bool
-		code        int
+		plan         plan
+		commandExits bool
+		code         int
 	}{
 		"a descendant that lockrun waits for": {plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait}, true, 0},
 		"the command":                         {plan{Script: "echo $$ >worker; exec sleep 600", Stop: true, Cause: CauseStopped}, false, 137},
@@ -128,7 +128,7 @@ func TestGuardKillsBetweenTheClockAndTheLook(t *testing.T) {
 			c.plan.Stall, c.plan.Term, c.plan.Kill = true, time.Second, time.Second
 			s := begin(t, c.plan)
 			s.awaitSleep("worker")
-			if c.exitsAtOnce {
+			if c.commandExits {
 				s.awaitDead("command")
 			}
 

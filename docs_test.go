@@ -90,14 +90,14 @@ func optionTable(want func(*config.Option) bool, verbs bool) string {
 	return b.String()
 }
 
-func ofRun(o *config.Option) bool { return slices.Contains(config.Run.Flags(), o) }
+func ofRun(o *config.Option) bool { return slices.Contains(config.RunCommand.Flags(), o) }
 
 // meaningsOf names the commands that take an option, each time with what it means for them.
 func meaningsOf(o *config.Option) string {
 	var meanings []string
 	commands := map[string][]string{}
 
-	for _, v := range manual().Verbs {
+	for _, v := range manual().Commands {
 		if !slices.Contains(v.Flags(), o) {
 			continue
 		}
@@ -280,8 +280,8 @@ var update = flag.Bool("update", false, "rewrite testdata and the tables of docs
 
 func TestHelpIsAsWritten(t *testing.T) {
 	text := manual().General()
-	for _, c := range manual().Verbs {
-		text += "\n=== " + c.Name + "\n" + manual().Verb(c)
+	for _, c := range manual().Commands {
+		text += "\n=== " + c.Name + "\n" + manual().Command(c)
 	}
 	wantFile(t, "testdata/help.golden", text)
 }
@@ -292,12 +292,12 @@ func TestHelpIsComplete(t *testing.T) {
 			t.Errorf("%d columns: %s", len(line)-1, line)
 		}
 	}
-	for _, c := range manual().Verbs {
+	for _, c := range manual().Commands {
 		if !regexp.MustCompile(`(?m)^    ` + c.Name + ` +` + regexp.QuoteMeta(c.Help) + `$`).MatchString(manual().General()) {
 			t.Errorf("help lacks one line for %s", c.Name)
 		}
 
-		text := manual().Verb(c)
+		text := manual().Command(c)
 		for _, own := range strings.Fields(c.Options) {
 			general := strings.Index(text, "\n    --backend-timeout ")
 			if general >= 0 && !strings.Contains(text[:general], "--"+own) {
@@ -306,7 +306,7 @@ func TestHelpIsComplete(t *testing.T) {
 		}
 
 		for _, argv := range [][]string{{"help", c.Name}, {c.Name, "--help"}, {c.Name, "-h"}} {
-			if got := invoke(t, untouched(t), nil, argv...); got.code != 0 || got.out != manual().Verb(c) || got.err != "" {
+			if got := invoke(t, untouched(t), nil, argv...); got.code != 0 || got.out != manual().Command(c) || got.err != "" {
 				t.Errorf("%q: %+v", argv, got)
 			}
 		}

@@ -81,11 +81,11 @@ func explainedCode(err error) (code int, explained bool) {
 		return 128 + int(sig), true
 	case errors.As(err, &exited):
 		return int(exited), true
-	case errors.Is(err, commands.No):
+	case errors.Is(err, commands.ErrFailed):
 		return codeNo, true
-	case errors.Is(err, commands.Misused):
+	case errors.Is(err, commands.ErrUsage):
 		return codeUsage, true
-	case errors.Is(err, commands.Unfinished):
+	case errors.Is(err, commands.ErrUnfinished):
 		return codeSkipped, true
 	}
 	return 0, false

@@ -78,8 +78,8 @@ func newCall(std invocation.IO, open drivers.Opener) *invocation.Call {
 	return &invocation.Call{IO: std, Stores: open.Stores, CodeOf: exitCode}
 }
 
-// leaseVerbs are the commands that take, renew or release a lease. Package commands has the others.
-var leaseVerbs = map[string]func(*invocation.Call) int{
+// leaseCommands are the commands that take, renew or release a lease. Package commands has the others.
+var leaseCommands = map[string]func(*invocation.Call) int{
 	"run":     doRun,
 	"acquire": script.Acquire,
 	"renew":   script.Renew,
@@ -108,12 +108,12 @@ func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) 
 		c.UI.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
-		if commands.AllRows().Find(cfg.Verb).RunOptions != config.ExaminesRun { // doctor shows them as findings
+		if commands.AllRows().Find(cfg.Subcommand).RunOptions != config.ExaminesRun { // doctor shows them as findings
 			c.UI.Alarm("%s", text)
 		}
 	}
 
-	if do, ok := leaseVerbs[cfg.Verb]; ok {
+	if do, ok := leaseCommands[cfg.Subcommand]; ok {
 		return do(c)
 	}
 	return delegate(c, open, commands.Do)
@@ -153,5 +153,5 @@ func reject(c *invocation.Call, problems []config.Problem) int {
 var version = "1.4.0"
 
 func manual() help.Manual {
-	return help.Manual{Version: version, Verbs: commands.Rows(), ExitCodes: exitCodes}
+	return help.Manual{Version: version, Commands: commands.Rows(), ExitCodes: exitCodes}
 }

@@ -138,7 +138,7 @@ func TestUnreachableStoreIs69(t *testing.T) {
 }
 
 // Each line works on the store as the lines before it have left it.
-func TestMessagesOfVerbs(t *testing.T) {
+func TestMessagesOfCommands(t *testing.T) {
 	_, open := inMemory()
 	token := strings.TrimSpace(invoke(t, open, nil, "acquire", "--key", "k").out)
 	for _, c := range []struct {
@@ -170,7 +170,7 @@ func TestMessagesOfVerbs(t *testing.T) {
 func vocabulary() []string {
 	words := []string{"--", "-", "", "---", "-=", "--=", "=", "k", "0", "1", "-1", "1s", "-1s", "1d", "999999999h", "forever", "a=b", "skipped=0",
 		"skipped=999", "\x00", "\xff", "* * * * *", "CRON_TZ=Mars/X * * * * *", "sqlite:///x", "a://b@c:d@e/", "nobody", "true", "false", "maybe"}
-	for _, c := range manual().Verbs {
+	for _, c := range manual().Commands {
 		words = append(words, c.Name)
 	}
 	for _, o := range config.Options {
@@ -190,20 +190,20 @@ func TestRandomCommandLines(t *testing.T) {
 	settled := 0
 	for range 400 {
 		var argv []string
-		if verbs := manual().Verbs; rnd.IntN(2) == 0 { // without a verb, most lines just lack a key
+		if verbs := manual().Commands; rnd.IntN(2) == 0 { // without a verb, most lines just lack a key
 			argv = append(argv, verbs[rnd.IntN(len(verbs))].Name)
 		}
 		for range rnd.IntN(4) {
 			argv = append(argv, words[rnd.IntN(len(words))])
 		}
-		cfg, problems := config.Read(manual().Verbs, argv, nil, exitCodes)
+		cfg, problems := config.Read(manual().Commands, argv, nil, exitCodes)
 		if cfg.Help {
 			continue // help wins over any problem
 		}
 		if len(problems) == 0 {
 			settled++
 		}
-		if (cfg.Verb == "run" || cfg.Listen != "" || cfg.Watch || cfg.Follow) && len(problems) == 0 || cfg.WhilePID != 0 {
+		if (cfg.Subcommand == "run" || cfg.Listen != "" || cfg.Watch || cfg.Follow) && len(problems) == 0 || cfg.WhilePID != 0 {
 			continue // these start processes, or go on
 		}
 		got := invoke(t, open, nil, argv...)

@@ -170,7 +170,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 	}
 }
 
-func TestPanicInAVerb(t *testing.T) {
+func TestPanicInACommand(t *testing.T) {
 	invoke(t, faulty{faults: faults{"open": panicking}}.open, nil, "status").want(t, codeInternal, "internal error, please report it: oops")
 }
 
@@ -242,7 +242,7 @@ func TestOnUnavailableNeverGetsPastAnotherVersion(t *testing.T) {
 func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
 	t.Helper()
 
-	cfg, problems := config.Read(manual().Verbs, strings.Fields("--key k "+options+" -- /bin/true"), nil, exitCodes)
+	cfg, problems := config.Read(manual().Commands, strings.Fields("--key k "+options+" -- /bin/true"), nil, exitCodes)
 	c, signals := newCall(invocation.IO{}, open), invocation.Listen()
 	c.Configure(cfg)
 

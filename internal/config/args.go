@@ -13,16 +13,16 @@ import (
 
 // commandLine is a parsed command line.
 type commandLine struct {
-	verb    *Verb
-	options map[string][]string // by Option.Name
-	args    []string            // positional arguments
-	unknown string              // a command without "--" before it, which may be a mistyped verb
-	verbs   Verbs               // to look for the one that was meant
+	subcommand  *Command
+	options     map[string][]string // by Option.Name
+	args        []string            // positional arguments
+	unknown     string              // a command without "--" before it, which may be a mistyped subcommand
+	subcommands Commands            // to look for the one that was meant
 }
 
-// parseArgs parses a command line without the program name. The default verb is run. Nothing after "--" or the job's first word is parsed.
-func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
-	w := commandLine{verb: Run, verbs: verbs, options: map[string][]string{}}
+// parseArgs parses a command line without the program name. The default subcommand is run. Nothing after "--" or the job's first word is parsed.
+func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
+	w := commandLine{subcommand: RunCommand, subcommands: subcommands, options: map[string][]string{}}
 	head, tail := argv, []string(nil)
 	if i := slices.Index(argv, "--"); i >= 0 {
 		head, tail = argv[:i], argv[i+1:]
@@ -33,8 +33,8 @@ func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
 			"--version": "version", "-version": "version", "-V": "version",
 			"--help": "help", "-help": "help", "-h": "help",
 		}[head[0]]
-		if v := verbs.Find(cmp.Or(alias, head[0])); v != nil {
-			w.verb, named, head = v, true, head[1:]
+		if cmd := subcommands.Find(cmp.Or(alias, head[0])); cmd != nil {
+			w.subcommand, named, head = cmd, true, head[1:]
 		}
 	}
 	rest, err := w.read(head)
@@ -43,13 +43,13 @@ func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
 		return w, err
 	case len(rest) == 0:
 		w.args = tail
-	case w.verb != Run:
+	case w.subcommand != RunCommand:
 		w.args = append(rest, tail...)
-	case !named && w.options["key"] != nil && reserved(verbs.Find(rest[0])):
+	case !named && w.options["key"] != nil && reserved(subcommands.Find(rest[0])):
 		return w, fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", rest[0])
-	case !named && w.options["key"] == nil && verbs.Find(rest[0]) != nil:
+	case !named && w.options["key"] == nil && subcommands.Find(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
-		return parseArgs(verbs, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
+		return parseArgs(subcommands, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
 	default:
 		if end == len(argv) {
 			w.unknown = rest[0]
@@ -59,13 +59,13 @@ func parseArgs(verbs Verbs, argv []string) (commandLine, error) {
 	return w, nil
 }
 
-// reserved reports whether v has always been a verb. Any other word after --key is the job's command.
-func reserved(v *Verb) bool { return v != nil && v.Since == FirstRelease }
+// reserved reports whether cmd has always been a subcommand. Any other word after --key is the job's command.
+func reserved(cmd *Command) bool { return cmd != nil && cmd.Since == FirstRelease }
 
 // read collects the options and returns the other words. For run it stops at the first other word, which starts the job's command.
 func (w *commandLine) read(words []string) (rest []string, err error) {
 	for len(words) > 0 {
-		if words, err = w.parse(words); err != nil || w.verb == Run {
+		if words, err = w.parse(words); err != nil || w.subcommand == RunCommand {
 			return words, err
 		}
 		if len(words) > 0 {
@@ -87,7 +87,7 @@ func (w *commandLine) parse(words []string) (rest []string, err error) {
 	made := map[string]bool{} // define only the flags that occur, to keep startup fast
 	for _, word := range words {
 		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-"), "=")
-		if o := findOption(w.verb, name); o != nil && !made[name] {
+		if o := findOption(w.subcommand, name); o != nil && !made[name] {
 			made[name] = true
 			app.Flags = append(app.Flags, &cli.GenericFlag{Name: name, Value: &collector{o, w.options}})
 		}
@@ -104,13 +104,13 @@ func (w *commandLine) reword(err error) error {
 	if len(name) == 1 {
 		flag = "-" + name
 	}
-	if o := findOption(w.verb, name); o != nil {
+	if o := findOption(w.subcommand, name); o != nil {
 		return fmt.Errorf("%s needs a value: %s %s", flag, flag, o.Arg)
 	}
 	if name == "lockfile" {
 		return fmt.Errorf("%s is an option of an unrelated tool that is also called lockrun; name the lock with --key KEY", flag)
 	}
-	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(w.verb, flag))
+	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(w.subcommand, flag))
 }
 
 // collector keeps each value of an option as text. The library's own types split lists at commas.

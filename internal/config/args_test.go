@@ -9,10 +9,10 @@ import (
 
 func TestParseArgs(t *testing.T) {
 	for _, c := range []struct {
-		line  string // words separated by spaces; _ is an empty word
-		verb  string
-		flags string
-		args  string
+		line       string // words separated by spaces; _ is an empty word
+		subcommand string
+		flags      string
+		args       string
 	}{
 		{"--key k -- echo hi", "run", "--key=k", "echo hi"},
 		{"--key k echo hi", "run", "--key=k", "echo hi"},
@@ -25,7 +25,7 @@ func TestParseArgs(t *testing.T) {
 		{"run --key k run -- x", "run", "--key=k", "run -- x"},
 		{"--key -k -- x", "run", "--key=-k", "x"},
 		{"--exit-code a=1,b=2 --exit-code=c=3 -k a,b -- x", "run", "--exit-code=a=1,b=2 --exit-code=c=3 --key=a,b", "x"},
-		// Options of verbs may stand anywhere before --.
+		// Options of subcommands may stand anywhere before --.
 		{"unlock k --token 3", "unlock", "--token=3", "k"},
 		{"status --json a b", "status", "--json=true", "a b"},
 		{"status a --json=false b", "status", "--json=false", "a b"},
@@ -33,7 +33,7 @@ func TestParseArgs(t *testing.T) {
 		{"history -n 5 k", "history", "--limit=5", "k"},
 		{"status -", "status", "", "-"},
 		{"pause k --for 1d --reason _", "pause", "--for=1d --reason=", "k"},
-		// A verb after options, if it can be nothing else.
+		// A subcommand after options, if it can be nothing else.
 		{"--config f status a --json", "status", "--config=f --json=true", "a"},
 		{"-v status -- --", "status", "--verbose=true", "--"},
 		{"--version", "version", "", ""},
@@ -43,13 +43,13 @@ func TestParseArgs(t *testing.T) {
 		for i := range argv {
 			argv[i] = strings.ReplaceAll(argv[i], "_", "")
 		}
-		w, err := parseArgs(AllVerbs, argv)
+		w, err := parseArgs(AllCommands, argv)
 		if err != nil {
 			t.Errorf("%s: %v", c.line, err)
 			continue
 		}
-		if w.verb.Name != c.verb || written(w) != c.flags || !slices.Equal(w.args, strings.Fields(c.args)) {
-			t.Errorf("%s: %s, options %q, arguments %q", c.line, w.verb.Name, w.options, w.args)
+		if w.subcommand.Name != c.subcommand || written(w) != c.flags || !slices.Equal(w.args, strings.Fields(c.args)) {
+			t.Errorf("%s: %s, options %q, arguments %q", c.line, w.subcommand.Name, w.options, w.args)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func TestParseArgsRefuses(t *testing.T) {
 		{"--key k status", `"status" is also a lockrun command; put -- before it if you meant your own program`},
 		{"unlock k --token", "--token needs a value: --token N"},
 	} {
-		_, err := parseArgs(AllVerbs, strings.Fields(c.line))
+		_, err := parseArgs(AllCommands, strings.Fields(c.line))
 		if err == nil || !strings.Contains(err.Error(), c.why) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v", c.line, err)
 		}

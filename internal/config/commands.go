@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Verb is the row of one of lockrun's commands: all that is needed to read its command line and to print its help.
+// Command is the row of one of lockrun's commands: all that is needed to read its command line and to print its help.
 // lease_commands.go has those that take a lease, and package commands the others.
-type Verb struct {
+type Command struct {
 	Name  string
 	Needs string // required options, for the usage line
 	Args  string // arguments, for the usage line
@@ -19,7 +19,7 @@ type Verb struct {
 	PlainArgs        bool // the arguments are not keys
 
 	Access Access
-	Since  Age
+	Since  Release
 
 	// Options names what it takes besides the general options, and those that come with its Access.
 	Options    string
@@ -33,10 +33,10 @@ type Verb struct {
 	// Check rejects what makes no sense for this command, and fills in its defaults. It may be nil.
 	Check func(*Input)
 
-	scope scope // of a verb that takes a lease, whose options are marked in the table
+	scope scope // of a subcommand that takes a lease, whose options are marked in the table
 }
 
-// Unlimited is Verb.MaxArgs for any number of arguments.
+// Unlimited is Command.MaxArgs for any number of arguments.
 const Unlimited = -1
 
 // Access is what a command does with the stores.
@@ -49,14 +49,14 @@ const (
 	Writes
 )
 
-// Age says when a name became a command. Before that, it could be the program of somebody's job.
-type Age int
+// Release says when a name became a command. Before that, it could be the program of somebody's job.
+type Release int
 
 // A new command leaves Since at its zero value.
 const (
-	Later         Age = iota // it is still the job's program if a key is set
-	FirstRelease             // 73b7790: it never was a job's program
-	SecondRelease            // 388f6f7: it is the job's program after --key
+	Later         Release = iota // it is still the job's program if a key is set
+	FirstRelease                 // 73b7790: it never was a job's program
+	SecondRelease                // 388f6f7: it is the job's program after --key
 )
 
 // RunOptions is why a command takes the options of a run, although it starts none.
@@ -71,39 +71,39 @@ const (
 // Variant describes an option that means something else for one command. An empty field changes nothing.
 type Variant struct{ Help, Default string }
 
-// Verbs is a list of commands in the order of the manual page. The first is Run.
-type Verbs []*Verb
+// Commands is a list of commands in the order of the manual page. The first is RunCommand.
+type Commands []*Command
 
-// Find returns the verb of this name, or nil.
-func (all Verbs) Find(name string) *Verb {
-	for _, v := range all {
-		if v.Name == name {
-			return v
+// Find returns the subcommand of this name, or nil.
+func (all Commands) Find(name string) *Command {
+	for _, cmd := range all {
+		if cmd.Name == name {
+			return cmd
 		}
 	}
 	return nil
 }
 
 // Usage returns the usage line, with optional as the placeholder for optional flags.
-func (v *Verb) Usage(optional string) string {
-	words := []string{"lockrun", v.Name, v.Needs, optional, v.Args}
+func (cmd *Command) Usage(optional string) string {
+	words := []string{"lockrun", cmd.Name, cmd.Needs, optional, cmd.Args}
 	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
 }
 
-// Has reports whether the verb takes the option.
-func (v *Verb) Has(o *Option) bool {
-	has := v.scope | ofAll
-	if v.Access != NoStore {
+// Has reports whether the subcommand takes the option.
+func (cmd *Command) Has(o *Option) bool {
+	has := cmd.scope | ofAll
+	if cmd.Access != NoStore {
 		has |= ofStore
 	}
-	if v.Access != NoStore && v.scope == 0 {
+	if cmd.Access != NoStore && cmd.scope == 0 {
 		has |= ofOperator
 	}
-	if v.RunOptions == ExaminesRun || v.RunOptions == WrapsRuns && !o.perJob {
+	if cmd.RunOptions == ExaminesRun || cmd.RunOptions == WrapsRuns && !o.perJob {
 		has |= ofRun
 	}
 
-	return o.scope&has != 0 || lists(v.Options, o.Name)
+	return o.scope&has != 0 || lists(cmd.Options, o.Name)
 }
 
 // lists reports whether a name is among words that are separated by spaces.
@@ -117,12 +117,12 @@ func lists(words, name string) bool {
 }
 
 // describesRun reports whether the options mean what they mean for a run.
-func (v *Verb) describesRun() bool { return v == Run || v.RunOptions != 0 }
+func (cmd *Command) describesRun() bool { return cmd == RunCommand || cmd.RunOptions != 0 }
 
-// Flags returns the verb's command line options, in the order of the help.
-func (v *Verb) Flags() (all []*Option) {
+// Flags returns the subcommand's command line options, in the order of the help.
+func (cmd *Command) Flags() (all []*Option) {
 	for i := range Options {
-		if o := &Options[i]; v.Has(o) && !o.Setting {
+		if o := &Options[i]; cmd.Has(o) && !o.Setting {
 			all = append(all, o)
 		}
 	}
@@ -140,14 +140,14 @@ const (
 	FromAll
 )
 
-// OriginIn says why a verb has the option.
-func (o *Option) OriginIn(v *Verb) Origin {
+// OriginIn says why a subcommand has the option.
+func (o *Option) OriginIn(cmd *Command) Origin {
 	switch {
-	case lists(v.Options, o.Name):
+	case lists(cmd.Options, o.Name):
 		return Own
 	case o.scope&ofAll != 0:
 		return FromAll
-	case o.scope&ofRun != 0 && v.RunOptions != 0:
+	case o.scope&ofRun != 0 && cmd.RunOptions != 0:
 		return FromRun
 	case o.scope&(ofStore|ofOperator) != 0:
 		return FromStore
@@ -155,15 +155,15 @@ func (o *Option) OriginIn(v *Verb) Origin {
 	return Own
 }
 
-// DefaultIn describes the option's default for a verb.
-func (o *Option) DefaultIn(v *Verb) string { return cmp.Or(v.Variants[o.Name].Default, o.Def) }
+// DefaultIn describes the option's default for a subcommand.
+func (o *Option) DefaultIn(cmd *Command) string { return cmp.Or(cmd.Variants[o.Name].Default, o.Def) }
 
-// HelpIn describes the option for a verb.
-func (o *Option) HelpIn(v *Verb) string {
-	if v.scope == 0 && v.RunOptions == 0 {
-		return cmp.Or(v.Variants[o.Name].Help, o.operatorHelp, o.Help)
+// HelpIn describes the option for a subcommand.
+func (o *Option) HelpIn(cmd *Command) string {
+	if cmd.scope == 0 && cmd.RunOptions == 0 {
+		return cmp.Or(cmd.Variants[o.Name].Help, o.operatorHelp, o.Help)
 	}
-	return cmp.Or(v.Variants[o.Name].Help, o.Help)
+	return cmp.Or(cmd.Variants[o.Name].Help, o.Help)
 }
 
 // FlagsOnly lists the options that have no variable.

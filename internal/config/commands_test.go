@@ -12,14 +12,14 @@ import (
 
 func TestMain(m *testing.M) {
 	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
-	config.AllVerbs = commands.Rows()
+	config.AllCommands = commands.Rows()
 	os.Exit(m.Run())
 }
 
 // A row names its options in words, which the compiler cannot check.
 func TestRowsAndOptionsFit(t *testing.T) {
 	taken := map[string]bool{}
-	for _, v := range config.AllVerbs {
+	for _, v := range config.AllCommands {
 		named := strings.Fields(v.Options + " " + v.FlagsOnly + " " + v.Insists)
 		for name := range v.Variants {
 			named = append(named, name)

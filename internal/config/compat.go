@@ -7,14 +7,14 @@ import (
 )
 
 // keepOlderJob keeps a line like "LOCKRUN_KEY=db lockrun migrate up" working, which ran the program migrate before
-// lockrun had that verb. It makes argv a run if a variable or a file gives the key, and the program exists.
-func (s *resolver) keepOlderJob(verbs Verbs, argv []string) (kept bool) {
-	name := s.verb.Name
-	if s.verb.Since != Later || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
+// lockrun had that subcommand. It makes argv a run if a variable or a file gives the key, and the program exists.
+func (s *resolver) keepOlderJob(subcommands Commands, argv []string) (kept bool) {
+	name := s.subcommand.Name
+	if s.subcommand.Since != Later || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
 		return false
 	}
 
-	run, err := parseArgs(verbs, append([]string{"run"}, argv...))
+	run, err := parseArgs(subcommands, append([]string{"run"}, argv...))
 	if err != nil {
 		return false
 	}

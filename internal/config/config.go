@@ -11,9 +11,9 @@ import (
 
 // Config is the validated settings of one invocation. Options explains each field. A zero value means "not set", unless noted.
 type Config struct {
-	Verb    string
-	Keys    []string // arguments of all verbs but run
-	Command []string // arguments of run, or the shell with the line of -c
+	Subcommand string
+	Keys       []string // arguments of all subcommands but run
+	Command    []string // arguments of run, or the shell with the line of -c
 
 	Key              string
 	Backends         []Store // never empty
@@ -146,16 +146,16 @@ const (
 
 // Read builds the configuration from argv (without the program name), env and the config files. If there are problems, it still
 // returns what it could read, so that the caller can report them in the requested format.
-func Read(verbs Verbs, argv, env []string, codes []ExitCode) (*Config, []Problem) {
-	w, err := parseArgs(verbs, argv)
+func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, []Problem) {
+	w, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: defaults()}
 
-	if s.verb.Access != NoStore || s.verb.Since == Later { // a key in them makes a later verb the job's program
+	if s.subcommand.Access != NoStore || s.subcommand.Since == Later { // a key in them makes a later subcommand the job's program
 		s.variables = variableSettings(env)
 		s.readFiles()
 	}
 
-	isJob := s.keepOlderJob(verbs, argv)
+	isJob := s.keepOlderJob(subcommands, argv)
 	s.resolve()
 
 	switch {

@@ -11,28 +11,28 @@ import (
 
 // Call is what a command line says by itself, without variables and files.
 type Call struct {
-	Verb, Key, Schedule string
-	Flags               Flags
-	Command             []string
+	Subcommand, Key, Schedule string
+	Flags                     Flags
+	Command                   []string
 }
 
 // Inspect parses a command line that stands in a crontab, without the program name.
-func Inspect(verbs Verbs, argv []string) (Call, error) {
-	w, err := parseArgs(verbs, argv)
+func Inspect(subcommands Commands, argv []string) (Call, error) {
+	w, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: w}
 
-	return Call{Verb: w.verb.Name, Key: s.written("key"), Schedule: s.written("schedule"), Flags: w.options, Command: w.args}, err
+	return Call{Subcommand: w.subcommand.Name, Key: s.written("key"), Schedule: s.written("schedule"), Flags: w.options, Command: w.args}, err
 }
 
 // Flags are options of a run as they were written, by Option.Name.
 type Flags map[string][]string
 
 // markedRun has the options of a comment in a crontab.
-var markedRun = &Verb{Name: "run", Access: Writes, Options: "prefix", scope: ofRun}
+var markedRun = &Command{Name: "run", Access: Writes, Options: "prefix", scope: ofRun}
 
 // ParseFlags parses words that are options of a run or --prefix, and nothing else.
 func ParseFlags(words []string) (Flags, error) {
-	w := commandLine{verb: markedRun, options: Flags{}}
+	w := commandLine{subcommand: markedRun, options: Flags{}}
 
 	rest, err := w.read(words)
 	if err == nil && (len(rest) > 0 || slices.Contains(words, "--")) {
@@ -43,7 +43,7 @@ func ParseFlags(words []string) (Flags, error) {
 
 // IsPerJob reports whether no two jobs can share a value of the option with this name.
 func IsPerJob(name string) bool {
-	o := findOption(Run, name)
+	o := findOption(RunCommand, name)
 	return o != nil && o.perJob
 }
 
@@ -91,7 +91,7 @@ func (f Flags) Over(base Flags) Flags {
 
 // Words returns the flags as arguments, in the order of the help.
 func (f Flags) Words() (words []string) {
-	for _, o := range Run.Flags() {
+	for _, o := range RunCommand.Flags() {
 		flag := o.Flag()
 		if o.Short != "" {
 			flag = "-" + o.Short
@@ -122,7 +122,7 @@ type Jobs struct {
 // ForJobs returns what the command line and the config files say about runs.
 func (in *Input) ForJobs() Jobs {
 	flags := Flags{}
-	for _, o := range Run.Flags() {
+	for _, o := range RunCommand.Flags() {
 		for _, value := range in.s.options[o.Name] {
 			if whole, err := filepath.Abs(value); err == nil && o.Arg == "FILE" {
 				value = whole // cron starts in another folder
@@ -135,12 +135,12 @@ func (in *Input) ForJobs() Jobs {
 }
 
 // wrappedRun is a run that may be for another host, so its store need not be defined here.
-var wrappedRun = &Verb{Name: "run", Access: Writes, RunOptions: WrapsRuns, scope: ofRun}
+var wrappedRun = &Command{Name: "run", Access: Writes, RunOptions: WrapsRuns, scope: ofRun}
 
 // Resolve returns the settings of a run with these flags and variables, and the first reason to reject them.
 func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 	s := &resolver{
-		commandLine: commandLine{verb: wrappedRun, options: flags},
+		commandLine: commandLine{subcommand: wrappedRun, options: flags},
 		env:         env, variables: variableSettings(env), files: j.files, codes: j.codes,
 		chosen: layer{}, cfg: defaults(),
 	}
@@ -161,7 +161,7 @@ func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 // files that such a run would, but no password.
 func StoresOf(flags Flags, env []string) ([]Store, error) {
 	s := &resolver{
-		commandLine: commandLine{verb: wrappedRun, options: flags},
+		commandLine: commandLine{subcommand: wrappedRun, options: flags},
 		env:         env, variables: variableSettings(env), chosen: layer{}, cfg: defaults(),
 	}
 

@@ -1,4 +1,4 @@
 package config
 
-// AllVerbs is lockrun's table, which these tests cannot import. commands_test.go sets it.
-var AllVerbs Verbs
+// AllCommands is lockrun's table, which these tests cannot import. commands_test.go sets it.
+var AllCommands Commands

@@ -16,7 +16,7 @@ func (s *resolver) getenv(name string) string { return Variable(s.env, name) }
 // checkForeignHome keeps a run from silently taking a different lock because lockrun ignores another user's home directory.
 // It is called when no backend is configured.
 func (s *resolver) checkForeignHome() {
-	if usesLease := s.verb.scope != 0 && s.verb.RunOptions != WrapsRuns; !usesLease && s.verb.RunOptions != ExaminesRun {
+	if usesLease := s.subcommand.scope != 0 && s.subcommand.RunOptions != WrapsRuns; !usesLease && s.subcommand.RunOptions != ExaminesRun {
 		return
 	}
 
@@ -51,6 +51,6 @@ func (s *resolver) ignoredFileSetsBackend() bool {
 		return false
 	}
 
-	fileOnly := resolver{commandLine: commandLine{verb: s.verb}, job: s.job, files: []*configFile{parseConfig(s.ignoredFile, string(text))}}
+	fileOnly := resolver{commandLine: commandLine{subcommand: s.subcommand}, job: s.job, files: []*configFile{parseConfig(s.ignoredFile, string(text))}}
 	return fileOnly.written("backend") != ""
 }

@@ -20,8 +20,8 @@ func FuzzCommandLine(f *testing.F) {
 		}
 
 		argv := strings.Split(line, " ")
-		c, problems := Read(AllVerbs, argv, nil, testCodes)
-		if len(problems) > 0 || c.Help || c.Verb != "run" {
+		c, problems := Read(AllCommands, argv, nil, testCodes)
+		if len(problems) > 0 || c.Help || c.Subcommand != "run" {
 			return
 		}
 

@@ -1,6 +1,6 @@
 package config
 
-// Input is an invocation as a verb's Check sees it: the settings, and where each came from.
+// Input is an invocation as a subcommand's Check sees it: the settings, and where each came from.
 type Input struct {
 	*Config
 	s *resolver
@@ -18,9 +18,9 @@ func (in *Input) Source(option string) string { return in.s.chosen[option].from 
 // Reject makes the invocation a usage error.
 func (in *Input) Reject(format string, a ...any) { in.s.reject(exitUsage, format, a...) }
 
-// MissingArgument rejects the invocation with the verb's usage line.
+// MissingArgument rejects the invocation with the subcommand's usage line.
 func (in *Input) MissingArgument() {
-	in.Reject("an argument is missing; usage: %s", in.s.verb.Usage(""))
+	in.Reject("an argument is missing; usage: %s", in.s.subcommand.Usage(""))
 }
 
 // Caution warns of a valid setting that may do silent harm. The remedy follows a semicolon.

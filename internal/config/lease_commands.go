@@ -4,7 +4,7 @@ import "path"
 
 // The commands that take, renew or release a lease. Package main carries them out.
 var (
-	Run = &Verb{
+	RunCommand = &Command{
 		Name: "run", Needs: "--key KEY", Args: "-- COMMAND [ARG...]", MaxArgs: Unlimited, PlainArgs: true,
 		Help: "run a command unless it is already running",
 		Long: "Always put -- before the command. lockrun executes the command directly, without a shell. The word \"run\" is optional.\n" +
@@ -13,7 +13,7 @@ var (
 		Check: checkRun,
 	}
 
-	Acquire = &Verb{
+	AcquireCommand = &Command{
 		Name: "acquire", Needs: "--key KEY",
 		Help: "acquire a lock for a shell script and print its fencing token",
 		Long: "With --while-pid $$, the lease is renewed until the script exits. Otherwise the lease expires after its TTL.\n" +
@@ -31,7 +31,7 @@ var (
 		Check: checkAcquire,
 	}
 
-	Renew = &Verb{
+	RenewCommand = &Command{
 		Name: "renew", Needs: "--key KEY --token N",
 		Help:   "extend a lease obtained with acquire",
 		Long:   "Exits 79 if the lease is no longer held. --ttl must be a duration; auto is not accepted.",
@@ -44,7 +44,7 @@ var (
 		Check: checkRenew,
 	}
 
-	Release = &Verb{
+	ReleaseCommand = &Command{
 		Name: "release", Needs: "--key KEY --token N",
 		Help:   "release a lease obtained with acquire",
 		Long:   "Add --status $? so that a failed script is recorded as failed. Exits 79 if the lease was no longer held.",

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// scope is a set of kinds of verbs that take an option. Any verb can also name an option in its row.
+// scope is a set of kinds of subcommands that take an option. Any subcommand can also name an option in its row.
 type scope uint8
 
 const (
@@ -43,7 +43,7 @@ type Option struct {
 	notInFile bool
 	perJob    bool // crontab does not take it, since no two jobs can share a value
 
-	operatorHelp string // replaces Help for the verbs of ofOperator
+	operatorHelp string // replaces Help for the subcommands of ofOperator
 }
 
 // Options lists all options, in the order of the help.
@@ -258,10 +258,10 @@ func (o *Option) Flag() string {
 	return "--" + o.Name
 }
 
-// findOption returns the option of this verb that has this flag, long or short, or nil.
-func findOption(v *Verb, flag string) *Option {
+// findOption returns the option of this subcommand that has this flag, long or short, or nil.
+func findOption(cmd *Command, flag string) *Option {
 	for i := range Options {
-		if o := &Options[i]; v.Has(o) && !o.Setting && flag != "" && (o.Name == flag || o.Short == flag) {
+		if o := &Options[i]; cmd.Has(o) && !o.Setting && flag != "" && (o.Name == flag || o.Short == flag) {
 			return o
 		}
 	}

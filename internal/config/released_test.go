@@ -18,12 +18,12 @@ func TestCommandLinesOfTheFirstRelease(t *testing.T) {
 		good(t, line)
 	}
 
-	for _, verb := range []string{
+	for _, subcommand := range []string{
 		"status", "history", "unlock k --force", "acquire -k k", "renew -k k --token 1", "release -k k --token 1",
 		"init", "pause k", "resume k", "metrics",
 	} {
-		if good(t, verb+" --record redis://r").Record == nil {
-			t.Errorf("%s ignores --record", verb)
+		if good(t, subcommand+" --record redis://r").Record == nil {
+			t.Errorf("%s ignores --record", subcommand)
 		}
 	}
 }
@@ -48,10 +48,10 @@ func TestPushgatewayIsKeptFromTheJob(t *testing.T) {
 	}
 }
 
-func TestLaterVerbsStayCommands(t *testing.T) {
+func TestLaterSubcommandsStayJobCommands(t *testing.T) {
 	for _, word := range []string{"check", "logs", "serve", "stop", "crontab", "migrate", "forget", "prune"} {
 		if c := good(t, "-k k "+word+" --up"); !slices.Equal(c.Command, []string{word, "--up"}) {
-			t.Errorf("%s: got %s %q", word, c.Verb, c.Command)
+			t.Errorf("%s: got %s %q", word, c.Subcommand, c.Command)
 		}
 	}
 
@@ -61,19 +61,19 @@ func TestLaterVerbsStayCommands(t *testing.T) {
 	}
 	path := "PATH=" + filepath.Dir(program)
 
-	if c := good(t, "--ttl 5m migrate -path db up", "LOCKRUN_KEY=k", path); c.Verb != "run" || len(c.Command) != 4 {
-		t.Errorf("with a key in a variable: got %s %q", c.Verb, c.Command)
+	if c := good(t, "--ttl 5m migrate -path db up", "LOCKRUN_KEY=k", path); c.Subcommand != "run" || len(c.Command) != 4 {
+		t.Errorf("with a key in a variable: got %s %q", c.Subcommand, c.Command)
 	}
 	good(t, "migrate --config its-own.yaml", "LOCKRUN_KEY=k", path)
 
 	for _, env := range [][]string{{path}, {"LOCKRUN_KEY=k"}, {path, "LOCKRUN_KEY=k", "LOCKRUN_OWNER=x"}} {
-		if c := good(t, "migrate", env...); c.Verb != "migrate" {
-			t.Errorf("%q: got %s", env, c.Verb)
+		if c := good(t, "migrate", env...); c.Subcommand != "migrate" {
+			t.Errorf("%q: got %s", env, c.Subcommand)
 		}
 	}
 }
 
-func TestSettingsForRunsDoNotChangeOtherVerbs(t *testing.T) {
+func TestSettingsForRunsDoNotChangeOtherCommands(t *testing.T) {
 	env := []string{
 		"LOCKRUN_WAIT=forever", "LOCKRUN_RUN_ID=r", "LOCKRUN_PREFIX=p", "LOCKRUN_ALL=1", "LOCKRUN_STATUS=x",
 		"LOCKRUN_ON_UNAVAILABLE=fallback",

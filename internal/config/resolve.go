@@ -48,17 +48,17 @@ type resolver struct {
 }
 
 func (s *resolver) resolve() {
-	s.cfg.Verb = s.verb.Name
-	if s.verb == Run {
+	s.cfg.Subcommand = s.subcommand.Name
+	if s.subcommand == RunCommand {
 		s.cfg.Command = s.args
 	} else {
 		s.cfg.Keys = s.args
 	}
-	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.verb.PlainArgs {
+	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.subcommand.PlainArgs {
 		s.job = s.cfg.Keys[0]
 	}
 	for i := range Options {
-		if o := &Options[i]; s.verb.Has(o) {
+		if o := &Options[i]; s.subcommand.Has(o) {
 			s.resolveOption(o)
 		}
 	}
@@ -67,7 +67,7 @@ func (s *resolver) resolve() {
 		s.checkForeignHome()
 	}
 
-	s.cfg.ReadOnly = s.verb.Access != Writes || s.cfg.Print
+	s.cfg.ReadOnly = s.subcommand.Access != Writes || s.cfg.Print
 	s.cfg.KeepLayout = s.cfg.Print
 }
 
@@ -91,7 +91,7 @@ func (s *resolver) readFiles() {
 
 // written returns the raw value of an option, or "".
 func (s *resolver) written(name string) string {
-	if o := findOption(s.verb, name); o != nil {
+	if o := findOption(s.subcommand, name); o != nil {
 		if found := s.settings(o); len(found) > 0 {
 			return found[0].values[len(found[0].values)-1]
 		}
@@ -104,7 +104,7 @@ func (s *resolver) settings(o *Option) (all []setting) {
 	if v := s.options[o.Name]; len(v) > 0 {
 		all = append(all, setting{values: v, from: o.Flag(), level: fromFlag})
 	}
-	if lists(s.verb.FlagsOnly, o.Name) {
+	if lists(s.subcommand.FlagsOnly, o.Name) {
 		return all
 	}
 
@@ -145,7 +145,7 @@ func (s *resolver) resolveOption(o *Option) {
 	}
 	for _, set := range slices.Backward(found) {
 		s.apply(o, set)
-		if o.Name == "exit-code" && set.level != fromFlag && s.verb != Run && s.verb.RunOptions != ExaminesRun {
+		if o.Name == "exit-code" && set.level != fromFlag && s.subcommand != RunCommand && s.subcommand.RunOptions != ExaminesRun {
 			// Otherwise skipped=0 would let a script go on without its lease.
 			maps.DeleteFunc(s.cfg.ExitCodes, func(_ string, code int) bool { return code == 0 })
 		}

@@ -27,7 +27,7 @@ func file(t testing.TB, name, text string) string {
 // resolved reads a command line that is split at spaces.
 func resolved(t testing.TB, line string, env ...string) (*Config, []Problem) {
 	t.Helper()
-	return Read(AllVerbs, strings.Fields(line), env, testCodes)
+	return Read(AllCommands, strings.Fields(line), env, testCodes)
 }
 
 var testCodes = []ExitCode{
@@ -46,7 +46,7 @@ func good(t testing.TB, line string, env ...string) *Config {
 
 func TestDefaults(t *testing.T) {
 	c := good(t, "--key k -- true", "HOSTNAME=web-1")
-	want := &Config{Verb: "run", Key: "k", Command: []string{"true"}, TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second,
+	want := &Config{Subcommand: "run", Key: "k", Command: []string{"true"}, TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second,
 		Holder: "web-1", Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text", Interval: time.Second,
 		Backends: []Store{{}}, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
 	if !reflect.DeepEqual(c, want) {
@@ -78,31 +78,31 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 			}
 			continue
 		}
-		verb := "run --key k "
+		subcommand := "run --key k "
 		tail := " -- true"
 		switch {
-		case AllVerbs.Find("run").Has(o):
-		case AllVerbs.Find("history").Has(o):
-			verb, tail = "history ", ""
-		case AllVerbs.Find("serve").Has(o):
-			verb, tail = "serve ", ""
-		case AllVerbs.Find("check").Has(o):
-			verb, tail = "check --help ", "" // which does not ask for what has no default
-		case AllVerbs.Find("release").Has(o):
-			verb, tail = "release --key k ", ""
+		case AllCommands.Find("run").Has(o):
+		case AllCommands.Find("history").Has(o):
+			subcommand, tail = "history ", ""
+		case AllCommands.Find("serve").Has(o):
+			subcommand, tail = "serve ", ""
+		case AllCommands.Find("check").Has(o):
+			subcommand, tail = "check --help ", "" // which does not ask for what has no default
+		case AllCommands.Find("release").Has(o):
+			subcommand, tail = "release --key k ", ""
 		}
 		if o.Name == "standby" || o.Name == "attempts" {
-			verb += "--run-id r "
+			subcommand += "--run-id r "
 		}
 		if o.Name == "catch-up" {
-			verb += "--schedule @daily "
+			subcommand += "--schedule @daily "
 		}
 		if o.Name == "fallback" {
-			verb += "-b sqlite:///x/main.db --on-unavailable fallback "
+			subcommand += "-b sqlite:///x/main.db --on-unavailable fallback "
 		}
-		base := good(t, strings.Replace(verb, "release --key k", "release --key k --token 1", 1)+tail)
+		base := good(t, strings.Replace(subcommand, "release --key k", "release --key k --token 1", 1)+tail)
 		if o.Name == "key" {
-			verb = "run "
+			subcommand = "run "
 		}
 		check := func(how string, c *Config) {
 			t.Helper()
@@ -112,13 +112,13 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 			}
 		}
 		if !o.Setting {
-			check("flag", good(t, verb+"--"+o.Name+"="+text+tail))
+			check("flag", good(t, subcommand+"--"+o.Name+"="+text+tail))
 		}
 		if !o.flagOnly {
-			check("variable", good(t, verb+tail, o.variable()+"="+text))
+			check("variable", good(t, subcommand+tail, o.variable()+"="+text))
 		}
 		if !o.flagOnly && !o.notInFile {
-			check("file", good(t, verb+tail, "LOCKRUN_CONFIG="+file(t, "c.toml", tomlOf(o, text))))
+			check("file", good(t, subcommand+tail, "LOCKRUN_CONFIG="+file(t, "c.toml", tomlOf(o, text))))
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestPrecedence(t *testing.T) {
 	if c := good(t, "--key k -- x", "HOME="+home, "XDG_CONFIG_HOME="+xdg); c.Holder != "xdg" {
 		t.Errorf("XDG_CONFIG_HOME before ~/.config: %q", c.Holder)
 	}
-	// A verb with one key uses that job's table, so that it asks the job's store.
+	// A subcommand with one key uses that job's table, so that it asks the job's store.
 	if c := good(t, "unlock k --force", "HOME="+home); c.Holder != "user job" {
 		t.Errorf("unlock k takes the job's settings: %q", c.Holder)
 	}

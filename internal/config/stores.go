@@ -96,7 +96,7 @@ func (s *resolver) resolveStores() {
 	}
 }
 
-// secondStore resolves the record store or the fallback. A variable or a file names them for runs. Other verbs go on
+// secondStore resolves the record store or the fallback. A variable or a file names them for runs. Other subcommands go on
 // without one that they cannot use, for example because their user may not read its password.
 func (s *resolver) secondStore(option, raw string) *Store {
 	before := len(s.problems)
@@ -107,10 +107,10 @@ func (s *resolver) secondStore(option, raw string) *Store {
 	}
 
 	switch {
-	case s.verb.describesRun():
+	case s.subcommand.describesRun():
 	case slices.ContainsFunc(s.cfg.Backends, st.Same) && len(s.problems) == before:
 		return nil
-	case s.flagged(option), lists(s.verb.Insists, option):
+	case s.flagged(option), lists(s.subcommand.Insists, option):
 	case len(s.problems) > before:
 		s.caution("ignoring the %s store: %s", option, s.problems[before].Text)
 		s.problems = s.problems[:before]
@@ -127,7 +127,7 @@ func (s *resolver) store(option, raw string) Store {
 	}
 
 	if isURL(raw) {
-		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag && s.verb.RunOptions != WrapsRuns {
+		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag && s.subcommand.RunOptions != WrapsRuns {
 			s.cfg.Warnings = append(s.cfg.Warnings, "any user on this host can run ps to read the password in --"+option+"; use a password_file")
 		}
 		return Store{URL: raw, From: set.from}
@@ -151,7 +151,7 @@ func (s *resolver) store(option, raw string) Store {
 		return Store{URL: raw}
 	}
 
-	if s.verb.RunOptions == WrapsRuns && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
+	if s.subcommand.RunOptions == WrapsRuns && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
 		s.caution("no config file on this host defines [backends.%s]; define it on each host that gets this crontab", raw)
 		return Store{URL: raw}
 	}
@@ -189,7 +189,7 @@ func (s *resolver) rejectAddress(exit, from, raw string) bool {
 
 // readPassword reads a password file, without the line breaks that editors add.
 func (s *resolver) readPassword(b namedBackend) string {
-	if b.passwordFile == "" || s.verb.RunOptions == WrapsRuns {
+	if b.passwordFile == "" || s.subcommand.RunOptions == WrapsRuns {
 		return ""
 	}
 

@@ -82,11 +82,11 @@ func meant(word string, names []string) string {
 }
 
 // Meant returns the name of the command that a word probably stands for, or "".
-func (all Verbs) Meant(word string) string {
+func (all Commands) Meant(word string) string {
 	var names []string
-	for _, v := range all {
-		if !strings.HasPrefix(v.Name, "_") {
-			names = append(names, v.Name)
+	for _, cmd := range all {
+		if !strings.HasPrefix(cmd.Name, "_") {
+			names = append(names, cmd.Name)
 		}
 	}
 	return meant(word, names)
@@ -95,7 +95,7 @@ func (all Verbs) Meant(word string) string {
 // commandAdvice returns the advice for a first word that is not a subcommand.
 func (s *resolver) commandAdvice() string {
 	word := s.unknown
-	if name := s.verbs.Meant(word); name != "" {
+	if name := s.subcommands.Meant(word); name != "" {
 		return "did you mean lockrun " + name + "?"
 	}
 	if strings.HasSuffix(word, ".lock") || strings.Contains(word, "/lock/") {
@@ -123,14 +123,14 @@ func (s *resolver) isProgram(word string) bool {
 }
 
 // optionAdvice says what to do about an option that a command does not have.
-func optionAdvice(v *Verb, flag string) string {
-	takesLease := findOption(v, "slots") != nil
+func optionAdvice(cmd *Command, flag string) string {
+	takesLease := findOption(cmd, "slots") != nil
 	if t := translationOf(flag); t != nil && takesLease {
 		return fmt.Sprintf("if you are migrating from %s, %s", t.Tool, strings.ReplaceAll(t.Advice, "`", ""))
 	}
 
 	var flags []string
-	for _, o := range v.Flags() {
+	for _, o := range cmd.Flags() {
 		flags = append(flags, o.Flag())
 	}
 
@@ -138,16 +138,16 @@ func optionAdvice(v *Verb, flag string) string {
 	isElsewhere := slices.ContainsFunc(Options, func(o Option) bool { return o.Flag() == flag })
 
 	switch near := meant(flag, flags); {
-	case isKey && v.RunOptions == WrapsRuns:
+	case isKey && cmd.RunOptions == WrapsRuns:
 		return `write "# lockrun: --key NAME" above the job`
-	case isKey && strings.Contains(v.Args, "KEY"):
-		return "pass the key as an argument: lockrun " + v.Name + " KEY"
+	case isKey && strings.Contains(cmd.Args, "KEY"):
+		return "pass the key as an argument: lockrun " + cmd.Name + " KEY"
 	case near != "" && !isElsewhere:
 		return "did you mean " + near + "?"
-	case v == Run && lists(otherWords["--print"], strings.TrimLeft(flag, "-")):
+	case cmd == RunCommand && lists(otherWords["--print"], strings.TrimLeft(flag, "-")):
 		return "to check the options without running the job, pass them to lockrun doctor"
 	}
-	return "see lockrun help " + v.Name
+	return "see lockrun help " + cmd.Name
 }
 
 // translationOf finds ShedLock's names as flags too: --lock-at-most-for is lockAtMostFor.

@@ -36,7 +36,7 @@ func TestWrongGuessesGetAHint(t *testing.T) {
 		"status --wait":         "see lockrun help status",
 		"check a":               "lockrun check --prefix a",
 	} {
-		_, problems := Read(AllVerbs, strings.Fields(line), nil, nil)
+		_, problems := Read(AllCommands, strings.Fields(line), nil, nil)
 		if len(problems) == 0 || !strings.Contains(problems[0].Text, want) {
 			t.Errorf("%s: got %v, want %s", line, problems, want)
 		}
@@ -45,7 +45,7 @@ func TestWrongGuessesGetAHint(t *testing.T) {
 
 // An option that lockrun has itself would never be translated.
 func TestTranslatedOptionsAreUnknown(t *testing.T) {
-	for _, o := range Run.Flags() {
+	for _, o := range RunCommand.Flags() {
 		if translationOf(o.Flag()) != nil || translationOf("-"+o.Short) != nil {
 			t.Errorf("%s is in the table", o.Flag())
 		}

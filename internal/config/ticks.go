@@ -77,7 +77,7 @@ func (s *resolver) cautionSpelling() {
 // asks for one run, so it can be added to a line that catches up.
 func (s *resolver) validateCatchUp(hadSchedule bool) {
 	c := s.cfg
-	if c.CatchUp > 0 && (c.Schedule == "" || c.RunID != "") && s.verb.RunOptions != WrapsRuns {
+	if c.CatchUp > 0 && (c.Schedule == "" || c.RunID != "") && s.subcommand.RunOptions != WrapsRuns {
 		c.CatchUp = 0
 		if !hadSchedule && s.flagged("catch-up") {
 			s.conflict("--catch-up requires a schedule; add --schedule", []string{"catch-up"})

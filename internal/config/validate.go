@@ -17,13 +17,13 @@ func (s *resolver) validate() {
 
 	s.validateArguments()
 	s.validateSelection()
-	if s.verb.Check != nil && len(s.problems) == 0 { // otherwise the usage line has said it
-		s.verb.Check(&Input{Config: c, s: s})
+	if s.subcommand.Check != nil && len(s.problems) == 0 { // otherwise the usage line has said it
+		s.subcommand.Check(&Input{Config: c, s: s})
 	}
 	s.validateKeys()
 	s.resolveFurtherKeys()
 
-	if findOption(s.verb, "heartbeat") != nil {
+	if findOption(s.subcommand, "heartbeat") != nil {
 		s.validateTimes()
 	}
 	s.validateStores()
@@ -66,14 +66,14 @@ func (s *resolver) fillDefaults() {
 }
 
 func (s *resolver) validateArguments() {
-	c, v := s.cfg, s.verb
+	c, cmd := s.cfg, s.subcommand
 	switch {
 	case s.unknown != "" && c.Key == "" && c.shellLine == "":
 		s.reject(exitUsage, "unknown command %s; %s", ui.Quoted(s.unknown), s.commandAdvice())
-	case len(c.Keys) < v.MinArgs:
-		s.reject(exitUsage, "an argument is missing; usage: %s", v.Usage(""))
-	case v.MaxArgs != Unlimited && len(c.Keys) > v.MaxArgs:
-		s.reject(exitUsage, "lockrun %s does not take the argument %s; usage: %s", v.Name, ui.Quoted(c.Keys[v.MaxArgs]), v.Usage(""))
+	case len(c.Keys) < cmd.MinArgs:
+		s.reject(exitUsage, "an argument is missing; usage: %s", cmd.Usage(""))
+	case cmd.MaxArgs != Unlimited && len(c.Keys) > cmd.MaxArgs:
+		s.reject(exitUsage, "lockrun %s does not take the argument %s; usage: %s", cmd.Name, ui.Quoted(c.Keys[cmd.MaxArgs]), cmd.Usage(""))
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *resolver) validateKeys() {
 	var keys []string
 	if s.cfg.Key != "" {
 		keys = []string{s.cfg.Key}
-	} else if !s.verb.PlainArgs {
+	} else if !s.subcommand.PlainArgs {
 		keys = s.cfg.Keys
 	}
 
@@ -96,7 +96,7 @@ func (s *resolver) validateKeys() {
 func (s *resolver) validateSelection() {
 	c, named := s.cfg, len(s.cfg.Keys) > 0
 	switch {
-	case s.verb.PlainArgs:
+	case s.subcommand.PlainArgs:
 	case c.All && (named || c.Prefix != ""):
 		s.reject(exitUsage, "--all cannot be combined with a key or --prefix; remove one of them")
 	case named && s.flagged("prefix"):
@@ -109,7 +109,7 @@ func (s *resolver) validateSelection() {
 // validateStandby needs a run with a name. A variable or a file may set standby for all jobs, also those without one.
 func (s *resolver) validateStandby() {
 	c := s.cfg
-	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.verb.RunOptions != WrapsRuns {
+	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.subcommand.RunOptions != WrapsRuns {
 		c.Standby = 0
 		if s.flagged("standby") {
 			s.conflict("--standby needs --schedule or --run-id to identify the run to take over", []string{"standby"})
@@ -129,8 +129,8 @@ func (s *resolver) validateAttempts() {
 		from += ": attempts"
 	}
 
-	forCrontab := s.verb.RunOptions == WrapsRuns || s.verb.Access == NoStore
-	namedElsewhere := forCrontab || (s.verb.RunOptions == ExaminesRun && !s.flagged("attempts"))
+	forCrontab := s.subcommand.RunOptions == WrapsRuns || s.subcommand.Access == NoStore
+	namedElsewhere := forCrontab || (s.subcommand.RunOptions == ExaminesRun && !s.flagged("attempts"))
 	switch {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
 		s.conflict("%s needs --schedule or --run-id, because attempts are counted per scheduled time or run id", []string{"attempts"}, from)
@@ -226,7 +226,7 @@ func (s *resolver) conflict(format string, options []string, a ...any) {
 		exit = exitUsage
 	}
 	p := Problem{exit, fmt.Sprintf(format, a...)}
-	if s.verb.RunOptions == ExaminesRun {
+	if s.subcommand.RunOptions == ExaminesRun {
 		s.cfg.Conflicts = append(s.cfg.Conflicts, p)
 	} else {
 		s.problems = append(s.problems, p)

@@ -20,7 +20,7 @@ func (s *resolver) caution(format string, a ...any) {
 
 // cautionEmbedded warns if the embedded store is used only because the choice of a shared one has gone missing.
 func (s *resolver) cautionEmbedded() {
-	if s.verb.Access == NoStore || s.verb.RunOptions == WrapsRuns || s.given("backend") {
+	if s.subcommand.Access == NoStore || s.subcommand.RunOptions == WrapsRuns || s.given("backend") {
 		return
 	}
 

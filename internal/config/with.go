@@ -79,7 +79,7 @@ func (s *resolver) resolveFurtherKeys() {
 	if err := holder.CheckKeys(c.Key, c.With); err != nil {
 		s.conflict("%v", FurtherKeys, err)
 	}
-	if slip := SlipInFurtherKeys(all); slip != "" && s.verb.RunOptions != WrapsRuns { // a crontab's warning names the line
+	if slip := SlipInFurtherKeys(all); slip != "" && s.subcommand.RunOptions != WrapsRuns { // a crontab's warning names the line
 		s.caution("%s", slip)
 	}
 }
@@ -93,7 +93,7 @@ func (s *resolver) furtherKeysBySource() []Flags {
 	}
 
 	for _, option := range FurtherKeys {
-		o := findOption(s.verb, option)
+		o := findOption(s.subcommand, option)
 		if o == nil {
 			continue
 		}

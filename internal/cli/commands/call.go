@@ -30,17 +30,17 @@ type Call struct {
 	Open   func(config.Store) (core.Backend, error) // any other
 }
 
-// Verdict is the error of a command that has already said why it did not succeed. --exit-code does not change its code.
-type Verdict string
+// ExitError is the error of a command that has already said why it did not succeed. --exit-code does not change its code.
+type ExitError string
 
 // The verdicts. The program has an exit code for each.
 const (
-	No         Verdict = "the command failed, or the condition that it checks is false"
-	Misused    Verdict = "invalid input"
-	Unfinished Verdict = "blocked by a running job"
+	ErrFailed     ExitError = "the command failed, or the condition that it checks is false"
+	ErrUsage      ExitError = "invalid input"
+	ErrUnfinished ExitError = "blocked by a running job"
 )
 
-func (v Verdict) Error() string { return string(v) }
+func (v ExitError) Error() string { return string(v) }
 
 // Signalled is the error of a command that a signal has ended.
 type Signalled syscall.Signal
@@ -60,11 +60,11 @@ func (c *Call) print(text string) error {
 	return c.printed(err, nil)
 }
 
-// printed returns result, or No if writing to stdout has failed with err.
+// printed returns result, or ErrFailed if writing to stdout has failed with err.
 func (c *Call) printed(err error, result error) error {
 	if err != nil {
 		c.UI.Err("cannot write to stdout: %v", ui.Cause(err))
-		return No
+		return ErrFailed
 	}
 	return result
 }

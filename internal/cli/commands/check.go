@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var checkRow = &config.Verb{
+var checkRow = &config.Command{
 	Name: "check", Args: "[KEY... --succeeded-within D]", MaxArgs: config.Unlimited,
 	Help: "report unhealthy jobs, and exit 1 if there are any",
 	Long: "Without KEY, check lists the jobs that need attention, and exits 1 if there are any. For each job it shows the description, the failure, " +

@@ -2,17 +2,17 @@
 // Package main has the others.
 //
 // A command returns an error, which the program prints and turns into an exit code. If it has explained itself, it returns
-// a [Verdict].
+// a [ExitError].
 package commands
 
 import "github.com/lockrun/lockrun/internal/config"
 
 // commands lists all commands in the order of the manual page. Those without a function take a lease.
 var commands = []struct {
-	row *config.Verb
+	row *config.Command
 	do  func(*Call) error
 }{
-	{row: config.Run},
+	{row: config.RunCommand},
 	{crontabRow, doCrontab},
 	{statusRow, doStatus},
 	{historyRow, doHistory},
@@ -23,9 +23,9 @@ var commands = []struct {
 	{hostsRow, doHosts},
 	{stopRow, doStop},
 	{unlockRow, doUnlock},
-	{row: config.Acquire},
-	{row: config.Renew},
-	{row: config.Release},
+	{row: config.AcquireCommand},
+	{row: config.RenewCommand},
+	{row: config.ReleaseCommand},
 	{initRow, doInit},
 	{doctorRow, doDoctor},
 	{pauseRow, doPause},
@@ -42,7 +42,7 @@ var commands = []struct {
 }
 
 // Rows returns the rows of all commands, those of package main too.
-func Rows() (rows config.Verbs) {
+func Rows() (rows config.Commands) {
 	for _, command := range commands {
 		rows = append(rows, command.row)
 	}
@@ -50,16 +50,16 @@ func Rows() (rows config.Verbs) {
 }
 
 // AllRows is Rows with the one that only the completion scripts use.
-func AllRows() config.Verbs { return append(Rows(), completeRow) }
+func AllRows() config.Commands { return append(Rows(), completeRow) }
 
 // Do carries out the command that c names.
 func Do(c *Call) error {
-	if c.Cfg.Verb == completeRow.Name {
+	if c.Cfg.Subcommand == completeRow.Name {
 		return doComplete(c)
 	}
 
 	for _, command := range commands {
-		if command.row.Name == c.Cfg.Verb && command.do != nil {
+		if command.row.Name == c.Cfg.Subcommand && command.do != nil {
 			result := command.do(c)
 			if mayBeMistyped(command.row, c.Cfg, result) {
 				hintAtKeys(c)
@@ -67,8 +67,8 @@ func Do(c *Call) error {
 			return result
 		}
 	}
-	panic("no handler is registered for the command " + c.Cfg.Verb)
+	panic("no handler is registered for the command " + c.Cfg.Subcommand)
 }
 
 // Explain prints the help of the command that was called with --help.
-func Explain(c *Call) error { return c.print(c.Manual.Verb(AllRows().Find(c.Cfg.Verb))) }
+func Explain(c *Call) error { return c.print(c.Manual.Command(AllRows().Find(c.Cfg.Subcommand))) }

@@ -17,7 +17,7 @@ import (
 )
 
 // completeRow is what the completion scripts call. The help does not list it.
-var completeRow = &config.Verb{
+var completeRow = &config.Command{
 	Name: "__complete", Args: "keys|stores|hosts PREFIX", MinArgs: 2, MaxArgs: 2, PlainArgs: true,
 	Help: "print shell completion candidates, one per line",
 
@@ -46,7 +46,7 @@ func doComplete(c *Call) error {
 		search(c, found.addHosts)
 	default:
 		c.UI.Err("unknown completion type %s; use keys, stores or hosts", ui.Quoted(kind))
-		return Misused
+		return ErrUsage
 	}
 
 	return c.print(found.lines())

@@ -5,7 +5,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var completionRow = &config.Verb{
+var completionRow = &config.Command{
 	Name: "completion", Args: "bash|zsh|fish", MinArgs: 1, MaxArgs: 1, PlainArgs: true,
 	Help: "print a completion script for your shell",
 
@@ -17,7 +17,7 @@ func doCompletion(c *Call) error {
 	script := c.Manual.Completion(c.Cfg.Keys[0])
 	if script == "" {
 		c.UI.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(c.Cfg.Keys[0]))
-		return Misused
+		return ErrUsage
 	}
 	return c.print(script)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var crontabRow = &config.Verb{
+var crontabRow = &config.Command{
 	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
 	Help: "add locking to the jobs in a crontab",
 	Long: "Use --adopt once to copy your crontab to a source file, with lock settings as comments. Keep that file in git, and install it on each host with --apply:\n" +
@@ -82,20 +82,20 @@ func doCrontab(c *Call) error {
 	text, err := readCrontab(c)
 	if err != nil {
 		c.UI.Err("%v", err)
-		return Misused
+		return ErrUsage
 	}
 
 	o, err := crontabOptions(c)
 	if err != nil {
 		c.UI.Err("%v", err)
-		return Misused
+		return ErrUsage
 	}
 
 	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
 		const danger = "each crontab line would call %s, a temporary binary from go run that will be deleted; install lockrun and run the installed binary"
 		if c.Cfg.Apply {
 			c.UI.Err("nothing was changed: "+danger, o.Program)
-			return No
+			return ErrFailed
 		}
 		c.UI.Warn(danger, o.Program)
 	}
@@ -116,7 +116,7 @@ func doCrontab(c *Call) error {
 func convertCrontab(c *Call, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
 	result, findings := convert(text, o)
 	if sayFindings(c, findings) {
-		return Misused
+		return ErrUsage
 	}
 
 	if result == "" {
@@ -164,7 +164,7 @@ func checkCrontab(c *Call, text string, o crontab.Options) error {
 	if report.Len() == 0 {
 		return nil
 	}
-	return cmp.Or(c.print(report.String()), error(No))
+	return cmp.Or(c.print(report.String()), error(ErrFailed))
 }
 
 // isInstalled reports whether cron runs the text that is being checked. A source file there has no locks.
@@ -214,7 +214,7 @@ func crontabOptions(c *Call) (crontab.Options, error) {
 	o := crontab.Options{
 		System: c.Cfg.System, SystemFile: len(c.Cfg.Keys) > 0 && isSystemCrontab(c.Cfg.Keys[0]),
 		Host:    crontab.ThisHost(config.Variable(c.Env, "PATH")),
-		Program: installedPath(), Verbs: c.Manual.Verbs, Jobs: c.Cfg.Jobs, Prefix: c.Cfg.Prefix,
+		Program: installedPath(), Commands: c.Manual.Commands, Jobs: c.Cfg.Jobs, Prefix: c.Cfg.Prefix,
 
 		CheckStores: func(stores []config.Store) error { return checkURLs(c, stores) },
 	}

@@ -20,7 +20,7 @@ func applyCrontab(c *Call, source string, o crontab.Options) error {
 
 	next, findings := crontab.Wrap(source, o)
 	if next == "" && sayFindings(c, findings) {
-		return Misused
+		return ErrUsage
 	}
 	if err := sayRisks(c, findings, "if your cron accepts this crontab anyway"); err != nil {
 		return err
@@ -33,7 +33,7 @@ func applyCrontab(c *Call, source string, o crontab.Options) error {
 	place, err := placeOfCrontab(c, o)
 	if err != nil {
 		c.UI.Err("%v; omit --apply and install the printed crontab yourself", err)
-		return No
+		return ErrFailed
 	}
 	return installCrontab(c, place, next, o)
 }
@@ -55,7 +55,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 		unlock, err := installed.Lock(c.Env)
 		if err != nil {
 			c.UI.Err("nothing was changed: %v", err)
-			return No
+			return ErrFailed
 		}
 		defer unlock()
 	}
@@ -64,10 +64,10 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	switch {
 	case errors.Is(err, installed.ErrIgnored):
 		c.UI.Err("nothing was changed: %v; choose another location", err)
-		return No
+		return ErrFailed
 	case err != nil:
 		c.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
-		return No
+		return ErrFailed
 	}
 
 	if target, isFile := place.(installed.File); isFile {
@@ -93,7 +93,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	switch {
 	case err != nil:
 		c.UI.Err("%v", err)
-		return No
+		return ErrFailed
 	case copied == "":
 		c.UI.Announce("installed")
 	default:
@@ -166,14 +166,14 @@ func review(c *Call, old, next string, o crontab.Options) ([]crontab.Change, err
 	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
 	if removesAll && !c.Cfg.Force {
 		c.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
-		return nil, No
+		return nil, ErrFailed
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
 	return changes, sayRisks(c, findings, "if the change is intended")
 }
 
-// sayRisks prints findings. It returns No if one is risky, and names the case in which --force is right.
+// sayRisks prints findings. It returns ErrFailed if one is risky, and names the case in which --force is right.
 func sayRisks(c *Call, findings []crontab.Finding, forceIf string) error {
 	for i := range findings {
 		findings[i].Fatal = findings[i].Risky && !c.Cfg.Force
@@ -181,7 +181,7 @@ func sayRisks(c *Call, findings []crontab.Finding, forceIf string) error {
 
 	if sayFindings(c, findings) {
 		c.UI.Err("nothing was changed; %s, add --force", forceIf)
-		return No
+		return ErrFailed
 	}
 	return nil
 }

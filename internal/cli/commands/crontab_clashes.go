@@ -44,7 +44,7 @@ func checkNewKeys(c *Call, changes []crontab.Change) error {
 		c.UI.Flush()
 	}
 	c.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
-	return No
+	return ErrFailed
 }
 
 // warnOfClashes names --force, because a prefix is a change of key once the crontab is installed.

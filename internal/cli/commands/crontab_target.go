@@ -16,7 +16,7 @@ import (
 func checkTarget(c *Call, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
 	if harm := harmAt(target, old, o); harm != "" && !c.Cfg.Force {
 		c.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
-		return No
+		return ErrFailed
 	}
 
 	warn := func(format string, a ...any) {

@@ -14,7 +14,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-var doctorRow = &config.Verb{
+var doctorRow = &config.Command{
 	Name: "doctor",
 	Help: "diagnose problems with the store and this host",
 	Long: "Pass a job's key and options to check them too, without running the job. Exits 1 if a check fails.",
@@ -40,14 +40,14 @@ func adoptRunInPod(c *Call) {
 		return
 	}
 
-	keyOnly, _ := config.Read(c.Manual.Verbs, []string{c.Cfg.Verb, "--key=" + c.Cfg.Key}, c.Env, c.Manual.ExitCodes)
+	keyOnly, _ := config.Read(c.Manual.Commands, []string{c.Cfg.Subcommand, "--key=" + c.Cfg.Key}, c.Env, c.Manual.ExitCodes)
 	keyOnly.JSON = c.Cfg.JSON
 	if !reflect.DeepEqual(keyOnly, c.Cfg) {
 		return
 	}
 
 	adopted := *runs[0].Cfg
-	adopted.Verb, adopted.JSON, adopted.ReadOnly = c.Cfg.Verb, c.Cfg.JSON, true
+	adopted.Subcommand, adopted.JSON, adopted.ReadOnly = c.Cfg.Subcommand, c.Cfg.JSON, true
 	*c.Cfg = adopted
 	c.UI.Announce("checking the options of process %d, which runs %q in this container", runs[0].PID, c.Cfg.Key)
 }
@@ -57,9 +57,9 @@ func examine(_ context.Context, c *Call, set *storeset.Set) error {
 
 	checks := (&doctor.Exam{Cfg: c.Cfg, Env: c.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
 
-	var verdict error
+	var exitErr error
 	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {
-		verdict = No
+		exitErr = ErrFailed
 	}
 	if !c.Cfg.JSON {
 		for i := range checks {
@@ -69,7 +69,7 @@ func examine(_ context.Context, c *Call, set *storeset.Set) error {
 
 	p := c.page()
 	terminal.Findings(p, checks)
-	return c.printed(p.Flush(), verdict)
+	return c.printed(p.Flush(), exitErr)
 }
 
 // timingOf returns the timing that a run with this configuration would get.

@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var doneRow = &config.Verb{
+var doneRow = &config.Command{
 	Name: "done", Args: "KEY --run-id ID", MinArgs: 1, MaxArgs: 1,
 	Help: "mark a tick or run id as succeeded without running it",
 	Long: "Use this command when the work was completed but no run recorded a success. All hosts will then skip that tick or run id. " +
@@ -48,7 +48,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 	unused := unusedKeys(c)
 	if len(unused) > 0 && unused[0].near != "" {
 		c.UI.Err("nothing was marked: %s", unused[0])
-		return No
+		return ErrFailed
 	}
 
 	host, _ := os.Hostname() // only shown to people
@@ -58,7 +58,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
 		c.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
 			terminal.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock first", terminal.LeaseOf(held)))
-		return Unfinished
+		return ErrUnfinished
 	}
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-var forgetRow = &config.Verb{
+var forgetRow = &config.Command{
 	Name: "forget", Args: "KEY|--host NAME", MaxArgs: 1,
 	Help: "remove a key and its history, or retire a host",
 	Long: "Exits 1 if the key is held, or if the key or the host is unknown.",
@@ -54,15 +54,15 @@ func forget(ctx context.Context, c *Call, set *storeset.Set) error {
 	switch found := !errors.Is(err, backends.ErrNotHeld); {
 	case errors.As(err, new(*storeset.InUse)):
 		c.UI.Err("%v; try again when that run has ended", err)
-		return No
+		return ErrFailed
 	case found && err != nil:
 		return err
 	case !found && id != "":
 		c.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, c.command("history"))
-		return No
+		return ErrFailed
 	case !found:
 		c.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, c.command("status"))
-		return No
+		return ErrFailed
 	case id != "":
 		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
 	default:

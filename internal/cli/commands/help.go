@@ -5,30 +5,30 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var helpRow = &config.Verb{
+var helpRow = &config.Command{
 	Name: "help", Args: "[COMMAND|man]", MaxArgs: 1, PlainArgs: true,
 	Help: "show help for a command, or print the manual page",
 
 	Since: config.FirstRelease,
 }
 
-// doHelp prints the help for lockrun, or for one verb.
+// doHelp prints the help for lockrun, or for one command.
 func doHelp(c *Call) error {
 	if len(c.Cfg.Keys) == 0 {
 		return c.print(c.Manual.General())
 	}
 	topic := c.Cfg.Keys[0]
-	if about := c.Manual.Verbs.Find(topic); about != nil {
-		return c.print(c.Manual.Verb(about))
+	if about := c.Manual.Commands.Find(topic); about != nil {
+		return c.print(c.Manual.Command(about))
 	}
 	if topic == "man" {
 		return c.print(c.Manual.Page())
 	}
 
-	if near := c.Manual.Verbs.Meant(topic); near != "" {
+	if near := c.Manual.Commands.Meant(topic); near != "" {
 		c.UI.Err("unknown command %s; did you mean lockrun help %s?", ui.Quoted(topic), near)
 	} else {
 		c.UI.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
 	}
-	return Misused
+	return ErrUsage
 }

@@ -5,7 +5,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var historyRow = &config.Verb{
+var historyRow = &config.Command{
 	Name: "history", Args: "[KEY]", MaxArgs: 1,
 	Help: "show finished and skipped runs, newest first",
 	Long: "The table also shows missed ticks and operator actions (paused, resumed, forgotten). It omits runs that were skipped as already done.\n" +

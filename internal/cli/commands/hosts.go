@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var hostsRow = &config.Verb{
+var hostsRow = &config.Command{
 	Name: "hosts",
 	Help: "list the hosts that run jobs and when each was last seen",
 	Long: "A host is listed once it has tried to run a job at three consecutive ticks (scheduled times). If it later misses " +
@@ -37,7 +37,7 @@ func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
 	}
 
 	c.UI.Notice("%s", goneSilent(c, silent))
-	return c.printed(unwritten, No)
+	return c.printed(unwritten, ErrFailed)
 }
 
 func goneSilent(c *Call, hosts []string) string {
@@ -92,7 +92,7 @@ func resumeHost(ctx context.Context, c *Call, set *storeset.Set) error {
 	}
 	if !ended {
 		c.UI.Err("nothing to resume: host %q is not drained; see %s", c.Cfg.Host, c.command("hosts"))
-		return No
+		return ErrFailed
 	}
 
 	c.recordAct(ctx, set, backends.Resumed)
@@ -108,7 +108,7 @@ func forgetHost(ctx context.Context, c *Call, set *storeset.Set) error {
 	}
 	if len(retired.Keys) == 0 && !retired.Drained {
 		c.UI.Err("nothing to forget: host %q is not listed for any job; see %s", c.Cfg.Host, c.command("hosts"))
-		return No
+		return ErrFailed
 	}
 	c.recordAct(ctx, set, backends.Forgotten)
 

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-var initRow = &config.Verb{
+var initRow = &config.Command{
 	Name: "init",
 	Help: "create the table, topic or bucket that a store needs",
 

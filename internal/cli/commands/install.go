@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var installRow = &config.Verb{
+var installRow = &config.Command{
 	Name: "install", Args: "DIR", MinArgs: 1, MaxArgs: 1, PlainArgs: true,
 	Help: "copy the lockrun binary to DIR/lockrun",
 	Long: "install needs neither a shell nor cp, so an init container can use it to add lockrun to a pod.\n" +
@@ -31,19 +31,19 @@ func doInstall(c *Call) error {
 	program, err := openProgram()
 	if err != nil {
 		c.UI.Err("cannot read the lockrun binary: %v; make the file readable", ui.Cause(err))
-		return No
+		return ErrFailed
 	}
 	defer program.Close()
 
 	target := filepath.Join(c.Cfg.Keys[0], "lockrun")
 	if info, err := os.Lstat(target); err == nil && info.IsDir() {
 		c.UI.Err("cannot install %s: it is a directory; choose another DIR", ui.Quoted(target))
-		return No
+		return ErrFailed
 	}
 
 	if err := writeProgram(target, program); err != nil {
 		c.UI.Err("cannot install %s: %v; choose a directory that this user can write to", ui.Quoted(target), ui.Cause(err))
-		return No
+		return ErrFailed
 	}
 
 	c.UI.Info("installed %s", ui.Quoted(target))

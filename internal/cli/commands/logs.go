@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var logsRow = &config.Verb{
+var logsRow = &config.Command{
 	Name: "logs", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "show the stored output of a run",
 	Long: "By default, logs prints the output of the newest failed run (see --keep-output), or if there is none, " +

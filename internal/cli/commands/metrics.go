@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/web"
 )
 
-var metricsRow = &config.Verb{
+var metricsRow = &config.Command{
 	Name: "metrics",
 	Help: "print Prometheus metrics for all jobs",
 	Long: "The counters are computed from the history, so they decrease when the store deletes old runs. " +

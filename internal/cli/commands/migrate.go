@@ -16,7 +16,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-var migrateRow = &config.Verb{
+var migrateRow = &config.Command{
 	Name: "migrate",
 	Help: "migrate data written by an older version of lockrun",
 	Long: "After migration, the old binaries can never use the store again. migrate exits 75 if an old binary is running a job. " +
@@ -73,18 +73,18 @@ func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
 	var left error // --exit-code skipped=0 is meant for jobs, and must not hide that work is left
 	visit := set.Visit(storeset.Any)
 	for _, step := range migrationSteps(c.Cfg, set, from) {
-		verdict := step.take(ctx, c, visit)
-		if errors.Is(verdict, No) {
-			return cmp.Or(visit.Err(), verdict)
+		exitErr := step.take(ctx, c, visit)
+		if errors.Is(exitErr, ErrFailed) {
+			return cmp.Or(visit.Err(), exitErr)
 		}
-		left = cmp.Or(left, verdict)
+		left = cmp.Or(left, exitErr)
 	}
 
 	return cmp.Or(visit.Err(), left)
 }
 
-// take returns the step's Verdict, if it has one. The visit hears of any other error.
-func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (verdict error) {
+// take returns the step's ExitError, if it has one. The visit hears of any other error.
+func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (exitErr error) {
 	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
 	useAsSource := func(b core.Backend) error {
 		o.From = core.Public(b)
@@ -96,13 +96,13 @@ func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Vis
 
 	visit.Ask(step.into, func(into core.Backend) error {
 		err := migrate(ctx, c, storeset.Whole(into), o)
-		if errors.As(err, new(Verdict)) {
-			verdict = err
+		if errors.As(err, new(ExitError)) {
+			exitErr = err
 			return nil
 		}
 		return err
 	})
-	return verdict
+	return exitErr
 }
 
 // migrate carries out one step, and says what came of it.
@@ -132,12 +132,12 @@ func migrate(ctx context.Context, c *Call, into core.Backend, o lease.MigrateOpt
 		return c.print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
 	case held:
 		c.UI.Err("%s: %v; run lockrun migrate again when that job has ended", subject, err)
-		return Unfinished
+		return ErrUnfinished
 	case err != nil:
 		return err
 	case !n.Found && o.From != nil && !o.MarksOnly:
 		c.UI.Err("%s has no data written by lockrun %s; check --from", o.From.Name(), layout0.Release)
-		return No
+		return ErrFailed
 	}
 	return c.print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
 }

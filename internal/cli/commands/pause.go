@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var pauseRow = &config.Verb{
+var pauseRow = &config.Command{
 	Name: "pause", Args: "KEY|--all|--prefix P|--host NAME", MaxArgs: 1,
 	Help: "skip future runs of a key; a running job continues",
 	Long: "With --host, pause drains one host instead: that host stops starting jobs, while the other hosts continue to run them.",
@@ -86,7 +86,7 @@ func (c *Call) stillRunning(running []string, err error) error {
 	if err == nil && len(running) > 0 {
 		c.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
 			ui.Duration(c.Cfg.Wait), someKeys(running), c.command("stop", "KEY"))
-		return No
+		return ErrFailed
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-var pruneRow = &config.Verb{
+var pruneRow = &config.Command{
 	Name: "prune",
 	Help: "delete data that is older than its retention period",
 	Long: "prune never removes a lease, a pause or a queue entry. " +

@@ -41,7 +41,7 @@ func (c *Call) show(allowPartial bool, ask func(context.Context, survey.Source, 
 	case err != nil:
 		return err
 	case !yes:
-		return c.printed(unwritten, No)
+		return c.printed(unwritten, ErrFailed)
 	}
 	return c.printed(unwritten, nil)
 }
@@ -93,7 +93,7 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 	}
 }
 
-// openSource opens the stores that the verb reports on.
+// openSource opens the stores that the command reports on.
 func (c *Call) openSource(allowPartial bool) (storeset.Report, error) {
 	set, err := c.openStores()
 	return storeset.Report{Set: set, AllowPartial: allowPartial}, err

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-var resumeRow = &config.Verb{
+var resumeRow = &config.Command{
 	Name: "resume", Args: "KEY|--all|--prefix P|--host NAME", MaxArgs: 1,
 	Help: "resume a paused key or a drained host",
 	Long: "resume ends only the pause that was set with the same KEY, --all, --prefix or --host. A key stays paused while any other pause covers it.",
@@ -41,7 +41,7 @@ func resume(ctx context.Context, c *Call, set *storeset.Set) error {
 		return err
 	case !resumed.Ended:
 		c.UI.Err("nothing to resume: %s", whyNotResumed(c, resumed))
-		return No
+		return ErrFailed
 	}
 
 	c.recordAct(ctx, set, backends.Resumed)

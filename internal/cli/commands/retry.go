@@ -16,7 +16,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var retryRow = &config.Verb{
+var retryRow = &config.Command{
 	Name: "retry", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "run a job's crontab line now",
 	Long: "retry finds the job's line in your crontab, /etc/crontab or /etc/cron.d, and runs it with the environment variables, " +
@@ -58,7 +58,7 @@ func doRetry(c *Call) error {
 	line, job, err := findLine(c, c.Cfg.Keys[0])
 	if err != nil {
 		c.UI.Err("nothing ran: %v", err)
-		return No
+		return ErrFailed
 	}
 
 	ticks := ticksOf(line, job.Variables.Values["TZ"])
@@ -70,7 +70,7 @@ func doRetry(c *Call) error {
 	job.Command, job.Input, err = line.With(retryOptions(c, tick))
 	if err != nil {
 		c.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
-		return No
+		return ErrFailed
 	}
 
 	if job.Variables.Doubt != "" {
@@ -86,7 +86,7 @@ func doRetry(c *Call) error {
 	code, err := job.Run(c.Out, c.Err)
 	if err != nil {
 		c.UI.Err("cannot run %s: %v", line, err)
-		return No
+		return ErrFailed
 	}
 
 	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
@@ -171,7 +171,7 @@ func installedLines(c *Call) (all []cronLine, leftOut []error) {
 		}
 	}
 
-	o := crontab.Options{Host: host, Program: installedPath(), Verbs: c.Manual.Verbs}
+	o := crontab.Options{Host: host, Program: installedPath(), Commands: c.Manual.Commands}
 	for _, in := range crontabs {
 		o.System = in.Path != ""
 		for _, line := range crontab.Lines(in.Text, o) {

@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/web"
 )
 
-var serveRow = &config.Verb{
+var serveRow = &config.Command{
 	Name: "serve",
 	Help: "serve a web dashboard of all jobs",
 	Long: "The page shows running, failed and late jobs on all hosts that use the store. It is read-only and has no authentication. " +
@@ -50,7 +50,7 @@ func serveUntilStopped(c *Call, page web.Options) error {
 	err = serve(ctx, c, page)
 	if !errors.Is(err, http.ErrServerClosed) {
 		c.UI.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
-		return No
+		return ErrFailed
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var statusRow = &config.Verb{
+var statusRow = &config.Command{
 	Name: "status", Args: "[KEY...]", MaxArgs: config.Unlimited,
 	Help: "show each lock's holder, start time and expiry",
 	Long: "Without KEY, status shows all keys. With KEY, it exits 0 if all of the given keys are held, and 1 otherwise.",
@@ -49,7 +49,7 @@ func doStatus(c *Call) error {
 	err := c.show(withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		return terminal.Status(ctx, from, cfg, p, counts)
 	})
-	if err == nil || errors.Is(err, No) {
+	if err == nil || errors.Is(err, ErrFailed) {
 		noteLocalStore(c)
 	}
 
@@ -74,7 +74,7 @@ func (c *Call) isMine(s backends.State) bool {
 }
 
 func (c *Call) runsInPod(key string) []pod.Run {
-	return pod.Runs(c.Env, key, c.Manual.Verbs, c.Manual.ExitCodes)
+	return pod.Runs(c.Env, key, c.Manual.Commands, c.Manual.ExitCodes)
 }
 
 // noteLocalStore tells a person who may expect the whole fleet that no other host shares these locks.

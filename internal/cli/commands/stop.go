@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-var stopRow = &config.Verb{
+var stopRow = &config.Command{
 	Name: "stop", Args: "KEY", MinArgs: 1, MaxArgs: 1,
 	Help: "stop a running job, on whichever host it runs",
 	Long: "The job receives SIGTERM, then SIGKILL after its --grace period. The lock is held until the job's processes exit.\n" +
@@ -47,19 +47,19 @@ func stop(ctx context.Context, c *Call, set *storeset.Set) error {
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && c.Cfg.Token != 0:
 		c.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, c.Cfg.Token, c.command("status"))
-		return No
+		return ErrFailed
 	case notHeld:
 		c.UI.Err("nothing to stop: %q is not running", key)
-		return No
+		return ErrFailed
 	}
 
-	var verdict error
+	var exitErr error
 	for _, job := range jobs {
 		if !tellFate(c, job) {
-			verdict = No
+			exitErr = ErrFailed
 		}
 	}
-	return cmp.Or(err, verdict)
+	return cmp.Or(err, exitErr)
 }
 
 // tellAsked says at once if a holder is unlikely to hear the request.

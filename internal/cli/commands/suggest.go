@@ -20,12 +20,12 @@ import (
 const hintTime = 2 * time.Second
 
 // mayBeMistyped reports whether a command's result is what a wrong key would give, and a person may be reading it.
-func mayBeMistyped(row *config.Verb, cfg *config.Config, result error) bool {
+func mayBeMistyped(row *config.Command, cfg *config.Config, result error) bool {
 	namesKeys := !row.PlainArgs && row.Access != config.NoStore && len(cfg.Keys) > 0 && row != doneRow // that has looked itself
 	forScript := cfg.JSON || cfg.Mine || cfg.Quiet
 	takesAnyKey := row == historyRow || row == pauseRow
 
-	return namesKeys && !forScript && (errors.Is(result, No) || (result == nil && takesAnyKey))
+	return namesKeys && !forScript && (errors.Is(result, ErrFailed) || (result == nil && takesAnyKey))
 }
 
 // hintAtKeys names a similar key for each one that no job has used. It changes no exit code, since the key may be new.

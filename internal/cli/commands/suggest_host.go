@@ -33,7 +33,7 @@ func doubtHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		c.UI.Warn(mistyped, set.Name(), host, near, undo)
 	default:
 		c.UI.Err(mistyped, set.Name(), host, near, undo)
-		return No
+		return ErrFailed
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-var unlockRow = &config.Verb{
+var unlockRow = &config.Command{
 	Name: "unlock", Args: "KEY --token N|--force", MinArgs: 1, MaxArgs: 1,
 	Help: "forcibly release the lock of a dead host",
 	Long: "After unlock, a running job is stopped at its next heartbeat. Another host may start the job before then, " +
@@ -42,10 +42,10 @@ func unlock(ctx context.Context, c *Call, set *storeset.Set) error {
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && c.Cfg.Token == 0:
 		c.UI.Err("nothing to unlock: %q is not held", key)
-		return No
+		return ErrFailed
 	case notHeld:
 		c.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, c.Cfg.Token, c.command("status"))
-		return No
+		return ErrFailed
 	}
 
 	for _, s := range broken {

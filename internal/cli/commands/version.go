@@ -6,7 +6,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-var versionRow = &config.Verb{
+var versionRow = &config.Command{
 	Name: "version",
 	Help: "print the version",
 

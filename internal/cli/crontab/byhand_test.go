@@ -10,7 +10,7 @@ const shortLine = "0 2 * * * lockrun --key order-reconcile --ttl 45m -- ./job.sh
 
 // withoutFlags has no options for the jobs.
 func withoutFlags() Options {
-	return Options{Zone: options.Zone, Program: options.Program, Verbs: options.Verbs}
+	return Options{Zone: options.Zone, Program: options.Program, Commands: options.Commands}
 }
 
 func TestCheckSaysWhatALineLacks(t *testing.T) {

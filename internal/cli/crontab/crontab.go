@@ -39,10 +39,10 @@ type Options struct {
 	ForThisHost bool // the result will be installed here
 	NeedsUsers  bool // at once, so the accounts of its user column have to exist
 
-	Program string       // the path of lockrun
-	Verbs   config.Verbs // its commands
-	Jobs    config.Jobs  // the options for each job, without line breaks
-	Prefix  string       // of each key
+	Program  string          // the path of lockrun
+	Commands config.Commands // its commands
+	Jobs     config.Jobs     // the options for each job, without line breaks
+	Prefix   string          // of each key
 
 	CheckStores func([]config.Store) error // finds a misspelt URL; may be nil
 }

@@ -219,7 +219,7 @@ func FuzzQuoting(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, s string) {
 		hook := "failed=x" + s
-		o := Options{Zone: "UTC", Program: "lockrun", Verbs: options.Verbs, Jobs: config.Jobs{Flags: config.Flags{"hook": {hook}}}}
+		o := Options{Zone: "UTC", Program: "lockrun", Commands: options.Commands, Jobs: config.Jobs{Flags: config.Flags{"hook": {hook}}}}
 		onlyPercent := strings.NewReplacer(`\\`, `\\`, `\%`, `%`).Replace
 
 		for cron, toShell := range map[Cron]func(string) string{Vixie: unescape, Cronie: onlyPercent, Supercronic: strings.Clone} {

@@ -2,10 +2,10 @@ package crontab
 
 import "github.com/lockrun/lockrun/internal/config"
 
-// SetVerbs gives the tests lockrun's table, which they cannot import, and the options of lockrun crontab -b prod.
-func SetVerbs(all config.Verbs) {
+// SetCommands gives the tests lockrun's table, which they cannot import, and the options of lockrun crontab -b prod.
+func SetCommands(all config.Commands) {
 	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
 	cfg, _ := config.Read(all, []string{"crontab", "-b", "prod"}, nil, []config.ExitCode{{Name: "skipped"}, {Name: "done"}})
 
-	options.Verbs, options.Jobs = all, cfg.Jobs
+	options.Commands, options.Jobs = all, cfg.Jobs
 }

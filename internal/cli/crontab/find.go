@@ -34,7 +34,7 @@ func Lines(text string, o Options) (found []Line) {
 		}
 
 		for _, call := range j.shell.calls {
-			if key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY")); key != "" && call.Verb == "run" {
+			if key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY")); key != "" && call.Subcommand == "run" {
 				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, job: j, filter: f})
 			}
 		}
@@ -102,7 +102,7 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	}
 	changed := before + " " + strings.Join(options, " ") + behind
 
-	was, is := readShell(command, j.vars, f.Program, f.Verbs), readShell(changed, j.vars, f.Program, f.Verbs)
+	was, is := readShell(command, j.vars, f.Program, f.Commands), readShell(changed, j.vars, f.Program, f.Commands)
 	if !found || !gainsOptions(was, is, options) {
 		return "", "", errors.New("the line is not a simple lockrun invocation")
 	}

@@ -32,7 +32,7 @@ func (f *filter) gapsOf(j *job) (g gaps) {
 		mayBePerHost := key == "" || strings.Contains(key, shellscript.Unknown)
 		hasOtherSettings := call.Flags["config"] != nil || j.vars.get("LOCKRUN_CONFIG") != "" || strings.Contains(j.command, "LOCKRUN_")
 		hasUnknownOptions := len(call.Command) > 0 && call.Command[0] == shellscript.Unknown
-		if call.Verb != "run" || mayBePerHost || hasOtherSettings || hasUnknownOptions {
+		if call.Subcommand != "run" || mayBePerHost || hasOtherSettings || hasUnknownOptions {
 			continue
 		}
 

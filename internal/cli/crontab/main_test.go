@@ -9,6 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	crontab.SetVerbs(commands.Rows())
+	crontab.SetCommands(commands.Rows())
 	os.Exit(m.Run())
 }

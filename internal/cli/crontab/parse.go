@@ -207,11 +207,11 @@ func (f *filter) readTail(j *job) {
 
 // readCommand reads what the shell gets. The name is the same for all crons, since it is a part of the key.
 func (f *filter) readCommand(j *job) {
-	j.shell = readShell(unescape(j.command), j.above, f.Program, f.Verbs)
+	j.shell = readShell(unescape(j.command), j.above, f.Program, f.Commands)
 	j.name = nameOf(j.shell)
 
 	if f.Host.Cron.literal() {
-		j.shell = readShell(j.forShell(f.Host.Cron), j.vars, f.Program, f.Verbs)
+		j.shell = readShell(j.forShell(f.Host.Cron), j.vars, f.Program, f.Commands)
 	}
 }
 

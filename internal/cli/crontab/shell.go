@@ -27,13 +27,13 @@ func (s shellLine) wrapped() bool { return len(s.calls) > 0 }
 
 type shellReader struct {
 	shellLine
-	verbs   config.Verbs
-	expand  shellscript.Expander
-	lockrun string // its path, which may end in another name
+	subcommands config.Commands
+	expand      shellscript.Expander
+	lockrun     string // its path, which may end in another name
 }
 
-func readShell(line string, vars *variables, lockrun string, verbs config.Verbs) shellLine {
-	r := &shellReader{expand: shellscript.Expander{Variable: vars.get}, lockrun: lockrun, verbs: verbs}
+func readShell(line string, vars *variables, lockrun string, subcommands config.Commands) shellLine {
+	r := &shellReader{expand: shellscript.Expander{Variable: vars.get}, lockrun: lockrun, subcommands: subcommands}
 	r.read(line)
 	return r.shellLine
 }
@@ -88,21 +88,21 @@ func (r *shellReader) command(words []string) {
 		}
 
 		// Behind an unknown program the word may be a file's name, so it needs a key.
-		call, err := config.Inspect(r.verbs, words[i+1:])
-		if (call.Verb == "run" || call.Verb == "acquire") && (i == at || call.Key != "") {
+		call, err := config.Inspect(r.subcommands, words[i+1:])
+		if (call.Subcommand == "run" || call.Subcommand == "acquire") && (i == at || call.Key != "") {
 			r.calls = append(r.calls, call)
-			r.acquires = r.acquires || call.Verb == "acquire"
+			r.acquires = r.acquires || call.Subcommand == "acquire"
 			r.err = cmp.Or(r.err, err)
 			return
 		}
-		if call.Verb == "check" || call.Verb == "status" {
+		if call.Subcommand == "check" || call.Subcommand == "status" {
 			return
 		}
 	}
 
 	switch name := path.Base(words[at]); {
 	case at > 1 && strings.HasPrefix(words[at-1], "-") && strings.HasSuffix(words[at-1], "c"): // sh -c LINE
-		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, verbs: r.verbs} // no variables: one may name itself
+		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, subcommands: r.subcommands} // no variables: one may name itself
 		inner.read(words[at])
 		r.shellLine = inner.shellLine
 	case !slices.Contains(shellscript.Harmless, name):

@@ -94,7 +94,7 @@ func (f *filter) cutCalls(j *job) string {
 		command = f.cutCall(command, j.vars)
 	}
 
-	if readShell(unescape(command), j.vars, f.Program, f.Verbs).wrapped() {
+	if readShell(unescape(command), j.vars, f.Program, f.Commands).wrapped() {
 		f.note(j.line, "lockrun was not removed from this line, because the line is not a simple lockrun invocation; edit it by hand")
 		return j.command
 	}
@@ -128,8 +128,8 @@ func (f *filter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*syntax.
 		return nil, config.Call{}
 	}
 
-	call, err := config.Inspect(f.Verbs, wordsOf(args[start:], vars)[1:])
-	if err != nil || call.Verb != "run" {
+	call, err := config.Inspect(f.Commands, wordsOf(args[start:], vars)[1:])
+	if err != nil || call.Subcommand != "run" {
 		return nil, config.Call{}
 	}
 	return args[start:], call

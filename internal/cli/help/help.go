@@ -1,4 +1,4 @@
-// Package help generates the help texts, the manual page and the completion scripts from the tables of verbs and options.
+// Package help generates the help texts, the manual page and the completion scripts from the tables of subcommands and options.
 package help
 
 import (
@@ -12,7 +12,7 @@ import (
 // Manual holds the facts that package config does not know.
 type Manual struct {
 	Version   string
-	Verbs     config.Verbs
+	Commands  config.Commands
 	ExitCodes []config.ExitCode
 }
 
@@ -22,7 +22,7 @@ func (m Manual) General() string {
 	for _, group := range commandGroups {
 		var lines string
 		for _, name := range group.commands {
-			lines += wrap("    "+name, 16, m.Verbs.Find(name).Help)
+			lines += wrap("    "+name, 16, m.Commands.Find(name).Help)
 		}
 		text += section(group.title, lines)
 	}
@@ -85,19 +85,19 @@ environment, --config FILE, $XDG_CONFIG_HOME/lockrun/config.toml,
 /etc/lockrun/config.toml.
 `
 
-// Verb returns the output of lockrun help VERB.
-func (m Manual) Verb(v *config.Verb) string {
-	text := wrap("", 0, "lockrun "+v.Name+": "+v.Help) + "\n    " + v.Usage("[options]") + "\n"
-	text += paragraphs(v.Long)
-	if v.Name != "run" {
-		return text + optionsByOrigin(v)
+// Command returns the output of lockrun help VERB.
+func (m Manual) Command(cmd *config.Command) string {
+	text := wrap("", 0, "lockrun "+cmd.Name+": "+cmd.Help) + "\n    " + cmd.Usage("[options]") + "\n"
+	text += paragraphs(cmd.Long)
+	if cmd.Name != "run" {
+		return text + optionsByOrigin(cmd)
 	}
 
-	for _, o := range v.Flags() {
+	for _, o := range cmd.Flags() {
 		if o.Group != "" {
 			text += "\n" + o.Group + ":\n"
 		}
-		text += optionLines(v, o)
+		text += optionLines(cmd, o)
 	}
 
 	text += "\nExit codes: the command's own, 128+N if signal N killed it, or one of these:\n"
@@ -127,16 +127,16 @@ func paragraphs(text string) (out string) {
 }
 
 // optionsByOrigin lists a command's own options first. It only names those of a run, which are many.
-func optionsByOrigin(v *config.Verb) string {
+func optionsByOrigin(cmd *config.Command) string {
 	var ofRun []string
 	lines := map[config.Origin]string{}
 
-	flags, order := v.Flags(), strings.Fields(v.Options)
+	flags, order := cmd.Flags(), strings.Fields(cmd.Options)
 	slices.SortStableFunc(flags, func(a, b *config.Option) int { return slices.Index(order, a.Name) - slices.Index(order, b.Name) })
 
 	for _, o := range flags {
-		origin := o.OriginIn(v)
-		lines[origin] += optionLines(v, o)
+		origin := o.OriginIn(cmd)
+		lines[origin] += optionLines(cmd, o)
 		if origin == config.FromRun {
 			ofRun = append(ofRun, o.Flag())
 		}
@@ -156,8 +156,8 @@ func section(title, lines string) string {
 	return "\n" + title + ":\n" + lines
 }
 
-func optionLines(v *config.Verb, o *config.Option) string {
-	return wrap("    "+synopsis(o)+"  ", 28, describe(v, o))
+func optionLines(cmd *config.Command, o *config.Option) string {
+	return wrap("    "+synopsis(o)+"  ", 28, describe(cmd, o))
 }
 
 // wrap puts label on the left and fills text between the columns indent and 80.
@@ -183,9 +183,9 @@ func synopsis(o *config.Option) string {
 }
 
 // describe returns an option's help and default, without Markdown.
-func describe(v *config.Verb, o *config.Option) string {
-	text := strings.ReplaceAll(o.HelpIn(v), "`", "")
-	switch def := o.DefaultIn(v); def {
+func describe(cmd *config.Command, o *config.Option) string {
+	text := strings.ReplaceAll(o.HelpIn(cmd), "`", "")
+	switch def := o.DefaultIn(cmd); def {
 	case "", "none":
 		return text
 	case "required":

@@ -9,6 +9,6 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	help.SetVerbs(commands.Rows())
+	help.SetCommands(commands.Rows())
 	os.Exit(m.Run())
 }

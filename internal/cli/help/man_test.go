@@ -12,14 +12,14 @@ import (
 
 var manual = Manual{Version: "1.0", ExitCodes: []config.ExitCode{{Name: "skipped", Code: 75, Help: "somebody else has it"}, {Name: "done", Code: 76, Help: "it was done"}}}
 
-func TestManPageListsEveryOptionVerbAndCode(t *testing.T) {
+func TestManPageListsEveryOptionCommandAndCode(t *testing.T) {
 	page := strings.ReplaceAll(manual.Page(), `\-`, "-")
 	for _, o := range everyFlag() {
 		if !strings.Contains(page, "--"+o.Name) {
 			t.Errorf("the page lacks --%s", o.Name)
 		}
 	}
-	for _, c := range manual.Verbs[1:] {
+	for _, c := range manual.Commands[1:] {
 		if !strings.Contains(page, ".SS lockrun "+c.Name) {
 			t.Errorf("the page lacks lockrun %s", c.Name)
 		}
@@ -59,7 +59,7 @@ func TestEachCommandIsInExactlyOneGroup(t *testing.T) {
 	for _, group := range commandGroups {
 		grouped = append(grouped, group.commands...)
 	}
-	all := strings.Fields(verbNames(manual.Verbs))
+	all := strings.Fields(commandNames(manual.Commands))
 
 	slices.Sort(grouped)
 	slices.Sort(all)
@@ -69,8 +69,8 @@ func TestEachCommandIsInExactlyOneGroup(t *testing.T) {
 }
 
 func TestHelpFitsEightyColumns(t *testing.T) {
-	for _, v := range manual.Verbs {
-		for line := range strings.SplitSeq(manual.Verb(v), "\n") {
+	for _, v := range manual.Commands {
+		for line := range strings.SplitSeq(manual.Command(v), "\n") {
 			if len(line) > 80 {
 				t.Errorf("help %s: %s", v.Name, line)
 			}

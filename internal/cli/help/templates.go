@@ -27,14 +27,14 @@ func (m Manual) Completion(shell string) string {
 
 func (m Manual) render(name string) string {
 	t := template.New(name + ".tmpl").Funcs(template.FuncMap{
-		"verbs":     func() config.Verbs { return m.Verbs },
-		"verbNames": func() string { return verbNames(m.Verbs) },
+		"verbs":     func() config.Commands { return m.Commands },
+		"verbNames": func() string { return commandNames(m.Commands) },
 		"flags":     everyFlag,
 		"flagsOnly": func() string { return strings.Join(config.FlagsOnly(), ", ") },
 		"optionsOf": optionsOf,
 		"choices":   m.choices,
 		"lookup":    lookup,
-		"takesKeys": func(v *config.Verb) bool { return strings.Contains(v.Args, "KEY") },
+		"takesKeys": func(cmd *config.Command) bool { return strings.Contains(cmd.Args, "KEY") },
 		"outcomes":  outcomeNames,
 		"synopsis":  synopsis,
 		"describe":  describe,
@@ -55,19 +55,19 @@ func roff(text string) string {
 	return `\&` + strings.NewReplacer(`\`, `\e`, "\n", "\n.sp\n\\&").Replace(text)
 }
 
-func verbNames(verbs config.Verbs) string {
+func commandNames(subcommands config.Commands) string {
 	var names []string
-	for _, v := range verbs {
-		names = append(names, v.Name)
+	for _, cmd := range subcommands {
+		names = append(names, cmd.Name)
 	}
 	return strings.Join(names, " ")
 }
 
-// optionsOf returns a verb's options, each with the help that fits this verb.
-func optionsOf(v *config.Verb) (all []*config.Option) {
-	for _, o := range v.Flags() {
+// optionsOf returns a subcommand's options, each with the help that fits this subcommand.
+func optionsOf(cmd *config.Command) (all []*config.Option) {
+	for _, o := range cmd.Flags() {
 		own := *o
-		own.Help = o.HelpIn(v)
+		own.Help = o.HelpIn(cmd)
 		all = append(all, &own)
 	}
 	return all

@@ -63,7 +63,7 @@ func (c *Call) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 		Attempts: cfg.Attempts, PauseAfter: cfg.PauseAfter, Rerun: cfg.Rerun, Replace: cfg.Replace,
 		Wait: cfg.Wait, Standby: cfg.Standby, CatchUp: cfg.CatchUp, Splay: cfg.Splay,
 		OnUnavailable: run.OnUnavailable(cfg.OnUnavail), ContinueIfLost: cfg.OnLost == "continue",
-		Script: cfg.Verb != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: c.UI.OnTerminal(),
+		Script: cfg.Subcommand != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: c.UI.OnTerminal(),
 	}
 	if cfg.ExplicitBackendTimeout {
 		spec.BackendTimeout = cfg.BackendTimeout

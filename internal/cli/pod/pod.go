@@ -26,7 +26,7 @@ type Run struct {
 }
 
 // Runs returns the runs in this container that have this key. Outside a pod it returns none.
-func Runs(env []string, key string, verbs config.Verbs, codes []config.ExitCode) (runs []Run) {
+func Runs(env []string, key string, subcommands config.Commands, codes []config.ExitCode) (runs []Run) {
 	if !Inside(env) {
 		return nil
 	}
@@ -37,8 +37,8 @@ func Runs(env []string, key string, verbs config.Verbs, codes []config.ExitCode)
 			continue
 		}
 
-		cfg, problems := config.Read(verbs, argv[1:], words(p.PID, "environ"), codes)
-		if len(problems) == 0 && cfg.Verb == config.Run.Name && cfg.Key == key {
+		cfg, problems := config.Read(subcommands, argv[1:], words(p.PID, "environ"), codes)
+		if len(problems) == 0 && cfg.Subcommand == config.RunCommand.Name && cfg.Key == key {
 			runs = append(runs, Run{Process: p, Cfg: cfg})
 		}
 	}

@@ -28,7 +28,7 @@ import (
 
 // command is the run.Job of lockrun run: COMMAND with all its processes, started again if --retries says so.
 type command struct {
-	*invocation.Call
+	*invocation.Invocation
 	*heartbeat
 
 	run     *run.Run
@@ -42,8 +42,8 @@ type command struct {
 	output        output.Tail
 }
 
-func newCommand(c *invocation.Call, r *run.Run, signals *invocation.Signals, span *observe.Span) *command {
-	cmd := &command{Call: c, heartbeat: newHeartbeat(), run: r, signals: signals, span: span}
+func newCommand(c *invocation.Invocation, r *run.Run, signals *invocation.Signals, span *observe.Span) *command {
+	cmd := &command{Invocation: c, heartbeat: newHeartbeat(), run: r, signals: signals, span: span}
 
 	owner := r.Request.Owner
 	cmd.instructGuard = sync.OnceFunc(func() {

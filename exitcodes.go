@@ -3,7 +3,6 @@ package main
 import (
 	"errors"
 
-	"github.com/lockrun/lockrun/internal/cli/commands"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
@@ -45,48 +44,40 @@ var exitCodes = []config.ExitCode{
 // codeNamed is the code that has this name.
 func codeNamed(name string) int { return config.CodeNamed(exitCodes, name) }
 
-// exitCode returns the code that lockrun exits with. --exit-code changes lockrun's own codes, and never the command's.
-func exitCode(cfg *config.Config, e run.Ending) int {
-	if to, ok := cfg.ExitCodes[string(e.Exit)]; ok {
-		return to
+// exitCode returns the code that lockrun exits with if a command returns err, which must be nil or
+// satisfy [invocation.IsReported]. --exit-code changes lockrun's own statuses, never the job's code.
+func exitCode(cfg *config.Config, err error) int {
+	if status, ok := errors.AsType[invocation.Status](err); ok {
+		if code, changed := cfg.ExitCodes[string(status)]; changed {
+			return code
+		}
 	}
-	return usualCode(e)
+	return usualCode(err)
 }
 
 // usualCode is exitCode without --exit-code.
-func usualCode(e run.Ending) int {
-	var sig invocation.Signalled
+func usualCode(err error) int {
+	var (
+		sig    invocation.Signalled
+		exited invocation.Exited
+		status invocation.Status
+	)
 
-	switch {
-	case errors.As(e.Refusal, &sig):
-		return 128 + int(sig)
-	case e.Exit == run.No:
-		return codeNo
-	case e.Exit != run.JobsOwn:
-		return codeNamed(string(e.Exit))
-	case e.Job.ExitCode != nil:
-		return *e.Job.ExitCode
-	}
-	return codeOK
-}
-
-// explainedCode returns the exit code of a command of package commands, if there is nothing left to say about its end.
-func explainedCode(err error) (code int, explained bool) {
-	var sig commands.Signalled
-	var exited commands.Exited
 	switch {
 	case err == nil:
-		return codeOK, true
+		return codeOK
 	case errors.As(err, &sig):
-		return 128 + int(sig), true
+		return 128 + int(sig)
 	case errors.As(err, &exited):
-		return int(exited), true
-	case errors.Is(err, commands.ErrFailed):
-		return codeNo, true
-	case errors.Is(err, commands.ErrUsage):
-		return codeUsage, true
-	case errors.Is(err, commands.ErrUnfinished):
-		return codeSkipped, true
+		return int(exited)
+	case errors.Is(err, invocation.ErrFailed), errors.Is(err, invocation.Status(run.No)):
+		return codeNo
+	case errors.Is(err, invocation.ErrUsage):
+		return codeUsage
+	case errors.Is(err, invocation.ErrUnfinished):
+		return codeSkipped
+	case errors.As(err, &status):
+		return codeNamed(string(status))
 	}
-	return 0, false
+	return codeInternal
 }

@@ -11,10 +11,10 @@
 //
 //	lockrun --key KEY [options] -- COMMAND [ARG...]
 //	lockrun --key KEY [options] -c LINE
-//	lockrun VERB [options] [ARG...]
+//	lockrun SUBCOMMAND [options] [ARG...]
 //
 // Leases live in an embedded store (SQLite) unless --backend names another. Most options are also a variable
-// (LOCKRUN_TTL) and a key of a configuration file. See "lockrun help" for the verbs, "lockrun help run" for the options,
+// (LOCKRUN_TTL) and a key of a configuration file. See "lockrun help" for the subcommands, "lockrun help run" for the options,
 // and docs/design.md for the guarantees.
 package main
 
@@ -32,10 +32,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/cli/script"
-	"github.com/lockrun/lockrun/internal/client/run"
-	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	_ "github.com/lockrun/lockrun/internal/proc/mainstack" // for a quicker start
@@ -47,7 +44,7 @@ import (
 func main() {
 	silenceLibraries()
 
-	c := newCall(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
+	c := newInvocation(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
 
 	var err error
 	switch os.Args[0] {
@@ -73,13 +70,13 @@ func silenceLibraries() {
 	logging.Disable()
 }
 
-// newCall returns an invocation that has no options yet.
-func newCall(std invocation.IO, open drivers.Opener) *invocation.Call {
-	return &invocation.Call{IO: std, Stores: open.Stores, CodeOf: exitCode}
+// newInvocation returns an invocation that has no options yet.
+func newInvocation(std invocation.IO, open drivers.Opener) *invocation.Invocation {
+	return &invocation.Invocation{IO: std, Manual: manual(), Stores: open.Stores, Open: open.One, ExitCode: exitCode}
 }
 
 // leaseCommands are the commands that take, renew or release a lease. Package commands has the others.
-var leaseCommands = map[string]func(*invocation.Call) int{
+var leaseCommands = map[string]func(*invocation.Invocation) error{
 	"run":     doRun,
 	"acquire": script.Acquire,
 	"renew":   script.Renew,
@@ -88,18 +85,27 @@ var leaseCommands = map[string]func(*invocation.Call) int{
 
 // dispatch carries out a command line, without the program's name, and returns the exit code.
 func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) {
-	c := newCall(std, open)
+	c := newInvocation(std, open)
 	c.Configure(&config.Config{}) // so that a bug in reading the options can be printed
 
 	defer func() { c.UI.Flush() }()
-	defer panics.Catch(func(bug error) { code = c.Failed(bug) })
+	defer panics.Catch(func(bug error) { code = exitCode(c.Cfg, c.Fail(bug)) })
 
-	cfg, problems := config.Read(commands.AllRows(), argv, std.Env, exitCodes)
+	err := execute(c, argv)
+	if err != nil && !invocation.IsReported(err) {
+		err = c.Fail(err)
+	}
+	return exitCode(c.Cfg, err)
+}
+
+// execute reads the options and runs the command that argv names.
+func execute(c *invocation.Invocation, argv []string) error {
+	cfg, problems := config.Read(commands.AllRows(), argv, c.Env, exitCodes)
 	c.Configure(cfg)
 
 	switch {
 	case cfg.Help:
-		return delegate(c, open, commands.Explain)
+		return commands.Explain(c)
 	case len(problems) > 0:
 		return reject(c, problems)
 	}
@@ -116,25 +122,11 @@ func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) 
 	if do, ok := leaseCommands[cfg.Subcommand]; ok {
 		return do(c)
 	}
-	return delegate(c, open, commands.Do)
-}
-
-// delegate carries out a command of package commands, and returns the exit code.
-func delegate(c *invocation.Call, open drivers.Opener, do func(*commands.Call) error) int {
-	err := do(&commands.Call{
-		Cfg: c.Cfg, In: c.In, Out: c.Out, Err: c.Err, Env: c.Env, UI: c.UI, Manual: manual(),
-		Stores: func() *storeset.Set { return open.Stores(c.Cfg) },
-		Open:   func(st config.Store) (core.Backend, error) { return open.One(c.Cfg, st) },
-	})
-
-	if code, explained := explainedCode(err); explained {
-		return code
-	}
-	return c.Failed(err)
+	return commands.Do(c)
 }
 
 // reject prints all problems of an invocation. A wrong command line (64) wins over a wrong configuration file (78).
-func reject(c *invocation.Call, problems []config.Problem) int {
+func reject(c *invocation.Invocation, problems []config.Problem) error {
 	exit := problems[0].Exit
 	for _, p := range problems {
 		c.UI.Err("%s", p.Text)
@@ -144,9 +136,10 @@ func reject(c *invocation.Call, problems []config.Problem) int {
 	}
 
 	// The result file of an earlier run must not pass for this one's.
-	code := c.Code(run.Exit(exit))
+	status := invocation.Status(exit)
+	code := exitCode(c.Cfg, status)
 	c.WriteResult(backends.Record{Key: c.Cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
-	return code
+	return status
 }
 
 // version is the newest release in CHANGELOG.md. A packager may set another with the linker's -X.

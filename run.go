@@ -15,7 +15,7 @@ import (
 )
 
 // doRun runs a command under a lease.
-func doRun(c *invocation.Call) int {
+func doRun(c *invocation.Invocation) error {
 	signals := invocation.Listen() // from now on, so that none is missed while the store is asked
 
 	if c.UI.Watched() {
@@ -31,12 +31,12 @@ func doRun(c *invocation.Call) int {
 	r, e := runOnce(c, signals, nil)
 	defer r.Close()
 
-	return exitCode(c.Cfg, e)
+	return invocation.ErrorOf(e)
 }
 
 // runOnce is a run from start to end. Package run decides everything about the lease. It gets a process tree as its job, a
 // narrator who prints its messages, and the observers. Those come last, so they can neither change the exit code nor delay a kill.
-func runOnce(c *invocation.Call, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
+func runOnce(c *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
 	span := observe.StartSpan(c.Cfg, c.Env)
 
 	r := messages.Follow(c, c.NewRun(signals, span.TraceID()))
@@ -44,7 +44,7 @@ func runOnce(c *invocation.Call, signals *invocation.Signals, series *catchup.Se
 	observers := observe.New(c.Cfg, c.UI, job.environment)
 
 	r.Series = series
-	r.Observer = outcomeObserver{Observers: observers, call: c}
+	r.Observer = outcomeObserver{Observers: observers, inv: c}
 
 	if c.Cfg.LiveOutput {
 		r.LiveOutput = &run.LiveOutput{Output: job.output.SoFar, FinalTimeout: c.Cfg.HookTimeout}
@@ -67,12 +67,13 @@ func runOnce(c *invocation.Call, signals *invocation.Signals, series *catchup.Se
 // outcomeObserver adds the exit code to a run's end, for the result file and the ping.
 type outcomeObserver struct {
 	*observe.Observers
-	call *invocation.Call
+	inv *invocation.Invocation
 }
 
 func (o outcomeObserver) Outcome(e run.Ending, rec backends.Record, events []run.Event) {
-	o.call.WriteResult(rec, exitCode(o.call.Cfg, e), e.Reason)
-	o.Ended(e, usualCode(e), rec, events)
+	err := invocation.ErrorOf(e)
+	o.inv.WriteResult(rec, exitCode(o.inv.Cfg, err), e.Reason)
+	o.Ended(e, usualCode(err), rec, events)
 }
 
 // measures returns what only this process knows about the run, for --metrics-file and --pushgateway.
@@ -88,13 +89,13 @@ func measures(r *run.Run, e run.Ending) metrics.Measures {
 
 // finished is a run that is over and was reported.
 type finished struct {
-	code    int
+	err     error
 	record  backends.Record
 	message string
 }
 
 // catchUp runs the owed ticks and the current one. The result file describes the run that gives the exit code.
-func catchUp(c *invocation.Call, signals *invocation.Signals) int {
+func catchUp(c *invocation.Invocation, signals *invocation.Signals) error {
 	runs := 0
 
 	result := catchup.Run(c.Cfg.CatchUp, func(series *catchup.Series) (finished, catchup.End) {
@@ -108,16 +109,16 @@ func catchUp(c *invocation.Call, signals *invocation.Signals) int {
 			c.UI.Notice("%q was asked to stop, so the remaining missed ticks are left for the next invocation", c.Cfg.Key)
 		}
 
-		code := exitCode(c.Cfg, e)
+		err := invocation.ErrorOf(e)
 		tooLateForJob := signals.Requested() && e.Job.Signal == "" && !e.Outcome.Bad()
 		if r.Behind() && tooLateForJob { // the signal still keeps the later ticks from running
-			code = 128 + int(signals.Asked())
+			err = invocation.Signalled(signals.Asked())
 		}
-		return finished{code: code, record: r.Record(e), message: e.Reason}, end
+		return finished{err: err, record: r.Record(e), message: e.Reason}, end
 	})
 
 	if runs > 1 {
-		c.WriteResult(result.record, result.code, result.message)
+		c.WriteResult(result.record, exitCode(c.Cfg, result.err), result.message)
 	}
-	return result.code
+	return result.err
 }

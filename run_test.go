@@ -243,7 +243,7 @@ func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
 	t.Helper()
 
 	cfg, problems := config.Read(manual().Commands, strings.Fields("--key k "+options+" -- /bin/true"), nil, exitCodes)
-	c, signals := newCall(invocation.IO{}, open), invocation.Listen()
+	c, signals := newInvocation(invocation.IO{}, open), invocation.Listen()
 	c.Configure(cfg)
 
 	r := c.NewRun(signals, "")
@@ -268,7 +268,7 @@ func TestStartAfterTheDeadlineIsALossNotABrokenCommand(t *testing.T) {
 }
 
 func TestAnyFailureToStartIs126(t *testing.T) {
-	if exit := startError(errors.New("no descriptor is left")).Exit; usualCode(run.Ending{Exit: exit}) != 126 {
+	if exit := startError(errors.New("no descriptor is left")).Exit; usualCode(invocation.ErrorOf(run.Ending{Exit: exit})) != 126 {
 		t.Errorf("the exit is %q", exit)
 	}
 }
@@ -279,7 +279,7 @@ func TestEachExitHasItsNumber(t *testing.T) {
 		run.No: 1, run.Usage: 64, run.Unavailable: 69, run.Internal: 70, run.Skipped: 75, run.Done: 76, run.Lost: 79,
 		run.Stopped: 80, run.Timeout: 124, run.CannotExecute: 126, run.NotFound: 127, run.JobsOwn: 3,
 	} {
-		if got := usualCode(run.Ending{Exit: exit, Job: run.Result{ExitCode: new(3)}}); got != code {
+		if got := usualCode(invocation.ErrorOf(run.Ending{Exit: exit, Job: run.Result{ExitCode: new(3)}})); got != code {
 			t.Errorf("%q is %d, want %d", exit, got, code)
 		}
 	}

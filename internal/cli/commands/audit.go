@@ -5,15 +5,16 @@ import (
 	"os"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
 // recordAct puts what the command has done into the history. The act stands, recorded or not.
-func (c *Call) recordAct(ctx context.Context, set *storeset.Set, outcome backends.Outcome) {
+func recordAct(ctx context.Context, c *invocation.Invocation, set *storeset.Set, outcome backends.Outcome) {
 	host, _ := os.Hostname() // only shown to people
 
 	act := backends.Record{Outcome: outcome, RunID: c.Cfg.RunID, Reason: c.Cfg.Reason,
-		Holder: c.operator(), Host: host, PID: os.Getpid(), Owner: backends.NewOwner()}
+		Holder: c.Operator(), Host: host, PID: os.Getpid(), Owner: backends.NewOwner()}
 	if c.Cfg.For > 0 {
 		act.Duration = &c.Cfg.For
 	}

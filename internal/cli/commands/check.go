@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -36,8 +37,8 @@ func checkTimeLimit(in *config.Input) {
 }
 
 // doCheck names the jobs that need a look.
-func doCheck(c *Call) error {
-	return c.show(noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+func doCheck(c *invocation.Invocation) error {
+	return show(c, noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		found, err := terminal.Check(ctx, from, cfg, p)
 
 		switch {

@@ -2,15 +2,18 @@
 // Package main has the others.
 //
 // A command returns an error, which the program prints and turns into an exit code. If it has explained itself, it returns
-// a [ExitError].
+// an [invocation.ExitError].
 package commands
 
-import "github.com/lockrun/lockrun/internal/config"
+import (
+	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/config"
+)
 
 // commands lists all commands in the order of the manual page. Those without a function take a lease.
 var commands = []struct {
 	row *config.Command
-	do  func(*Call) error
+	do  func(*invocation.Invocation) error
 }{
 	{row: config.RunCommand},
 	{crontabRow, doCrontab},
@@ -53,7 +56,7 @@ func Rows() (rows config.Commands) {
 func AllRows() config.Commands { return append(Rows(), completeRow) }
 
 // Do carries out the command that c names.
-func Do(c *Call) error {
+func Do(c *invocation.Invocation) error {
 	if c.Cfg.Subcommand == completeRow.Name {
 		return doComplete(c)
 	}
@@ -71,4 +74,6 @@ func Do(c *Call) error {
 }
 
 // Explain prints the help of the command that was called with --help.
-func Explain(c *Call) error { return c.print(c.Manual.Command(AllRows().Find(c.Cfg.Subcommand))) }
+func Explain(c *invocation.Invocation) error {
+	return c.Print(c.Manual.Command(AllRows().Find(c.Cfg.Subcommand)))
+}

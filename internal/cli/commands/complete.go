@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
@@ -32,7 +33,7 @@ const (
 )
 
 // doComplete prints what it has found in time. A store that fails or hangs offers nothing.
-func doComplete(c *Call) error {
+func doComplete(c *invocation.Invocation) error {
 	found := &offers{prefix: c.Cfg.Keys[1], names: map[string]bool{}}
 
 	switch kind := c.Cfg.Keys[0]; kind {
@@ -46,10 +47,10 @@ func doComplete(c *Call) error {
 		search(c, found.addHosts)
 	default:
 		c.UI.Err("unknown completion type %s; use keys, stores or hosts", ui.Quoted(kind))
-		return ErrUsage
+		return invocation.ErrUsage
 	}
 
-	return c.print(found.lines())
+	return c.Print(found.lines())
 }
 
 // offers are the names that begin with a prefix.
@@ -82,14 +83,14 @@ func (o *offers) lines() (text string) {
 }
 
 // search asks the main store, and does not wait for a client library that ignores its deadline.
-func search(c *Call, in func(context.Context, storeset.Report)) {
+func search(c *invocation.Invocation, in func(context.Context, storeset.Report)) {
 	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 	defer cancel()
 
 	go func() {
 		defer cancel()
 
-		set := storeset.New(c.Stores().Main())
+		set := storeset.New(c.Stores(c.Cfg).Main())
 		defer set.Close()
 
 		in(ctx, storeset.Report{Set: set})

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -13,11 +14,11 @@ var completionRow = &config.Command{
 }
 
 // doCompletion prints the completion script for a shell.
-func doCompletion(c *Call) error {
+func doCompletion(c *invocation.Invocation) error {
 	script := c.Manual.Completion(c.Cfg.Keys[0])
 	if script == "" {
 		c.UI.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(c.Cfg.Keys[0]))
-		return ErrUsage
+		return invocation.ErrUsage
 	}
-	return c.print(script)
+	return c.Print(script)
 }

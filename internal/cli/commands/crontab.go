@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -78,24 +79,24 @@ func checkCrontabMode(in *config.Input) {
 }
 
 // doCrontab prints a crontab with each job under a lock, or does what its mode says.
-func doCrontab(c *Call) error {
+func doCrontab(c *invocation.Invocation) error {
 	text, err := readCrontab(c)
 	if err != nil {
 		c.UI.Err("%v", err)
-		return ErrUsage
+		return invocation.ErrUsage
 	}
 
 	o, err := crontabOptions(c)
 	if err != nil {
 		c.UI.Err("%v", err)
-		return ErrUsage
+		return invocation.ErrUsage
 	}
 
 	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
 		const danger = "each crontab line would call %s, a temporary binary from go run that will be deleted; install lockrun and run the installed binary"
 		if c.Cfg.Apply {
 			c.UI.Err("nothing was changed: "+danger, o.Program)
-			return ErrFailed
+			return invocation.ErrFailed
 		}
 		c.UI.Warn(danger, o.Program)
 	}
@@ -113,20 +114,20 @@ func doCrontab(c *Call) error {
 	return convertCrontab(c, crontab.Wrap, text, o)
 }
 
-func convertCrontab(c *Call, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
+func convertCrontab(c *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
 	result, findings := convert(text, o)
 	if sayFindings(c, findings) {
-		return ErrUsage
+		return invocation.ErrUsage
 	}
 
 	if result == "" {
 		c.UI.Warn("the crontab is empty; installing it would remove all jobs")
 	}
-	return c.print(result)
+	return c.Print(result)
 }
 
 // sayFindings reports whether one of them is fatal.
-func sayFindings(c *Call, findings []crontab.Finding) (fatal bool) {
+func sayFindings(c *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
 	for _, f := range findings {
 		sayFinding(c, f)
 		fatal = fatal || f.Fatal
@@ -135,7 +136,7 @@ func sayFindings(c *Call, findings []crontab.Finding) (fatal bool) {
 }
 
 // sayFinding waits for each line, since the printer drops what does not fit into its queue.
-func sayFinding(c *Call, f crontab.Finding) {
+func sayFinding(c *invocation.Invocation, f crontab.Finding) {
 	if f.Fatal {
 		c.UI.Err("line %d: %s", f.Line, f.Text)
 	} else {
@@ -144,7 +145,7 @@ func sayFinding(c *Call, f crontab.Finding) {
 	c.UI.Flush()
 }
 
-func checkCrontab(c *Call, text string, o crontab.Options) error {
+func checkCrontab(c *invocation.Invocation, text string, o crontab.Options) error {
 	var findings []crontab.Finding
 	if crontab.IsSource(text, o) && !isInstalled(c, text) {
 		_, findings = crontab.Wrap(text, o)
@@ -164,11 +165,11 @@ func checkCrontab(c *Call, text string, o crontab.Options) error {
 	if report.Len() == 0 {
 		return nil
 	}
-	return cmp.Or(c.print(report.String()), error(ErrFailed))
+	return cmp.Or(c.Print(report.String()), error(invocation.ErrFailed))
 }
 
 // isInstalled reports whether cron runs the text that is being checked. A source file there has no locks.
-func isInstalled(c *Call, text string) bool {
+func isInstalled(c *invocation.Invocation, text string) bool {
 	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
 		path, _ := filepath.Abs(c.Cfg.Keys[0])
 		return slices.ContainsFunc([]string{"/etc/cron", "/usr/local/etc/cron", "/var/spool/cron/", "/var/cron/"}, func(start string) bool {
@@ -185,7 +186,7 @@ func isInstalled(c *Call, text string) bool {
 }
 
 // readCrontab reads the file that is named, or stdin.
-func readCrontab(c *Call) (string, error) {
+func readCrontab(c *invocation.Invocation) (string, error) {
 	in := c.In
 	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
 		file, err := os.Open(c.Cfg.Keys[0])
@@ -210,7 +211,7 @@ func readCrontab(c *Call) (string, error) {
 	return string(data), nil
 }
 
-func crontabOptions(c *Call) (crontab.Options, error) {
+func crontabOptions(c *invocation.Invocation) (crontab.Options, error) {
 	o := crontab.Options{
 		System: c.Cfg.System, SystemFile: len(c.Cfg.Keys) > 0 && isSystemCrontab(c.Cfg.Keys[0]),
 		Host:    crontab.ThisHost(config.Variable(c.Env, "PATH")),
@@ -248,13 +249,13 @@ func isSystemCrontab(file string) bool {
 }
 
 // checkURLs finds a misspelt URL, which would stop every job. Opening a store does not use the network.
-func checkURLs(c *Call, stores []config.Store) error {
+func checkURLs(c *invocation.Invocation, stores []config.Store) error {
 	for _, st := range stores {
 		if !strings.Contains(st.URL, ":") {
 			continue
 		}
 
-		b, err := c.Open(st)
+		b, err := c.Open(c.Cfg, st)
 		if isUsage(err) {
 			return err
 		}

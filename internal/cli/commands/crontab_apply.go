@@ -10,17 +10,18 @@ import (
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // applyCrontab converts a source file, says what changes, and installs the result. With --system alone it prints that instead.
-func applyCrontab(c *Call, source string, o crontab.Options) error {
+func applyCrontab(c *invocation.Invocation, source string, o crontab.Options) error {
 	o.ForThisHost, o.NeedsUsers = true, c.Cfg.To != ""
 
 	next, findings := crontab.Wrap(source, o)
 	if next == "" && sayFindings(c, findings) {
-		return ErrUsage
+		return invocation.ErrUsage
 	}
 	if err := sayRisks(c, findings, "if your cron accepts this crontab anyway"); err != nil {
 		return err
@@ -33,12 +34,12 @@ func applyCrontab(c *Call, source string, o crontab.Options) error {
 	place, err := placeOfCrontab(c, o)
 	if err != nil {
 		c.UI.Err("%v; omit --apply and install the printed crontab yourself", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 	return installCrontab(c, place, next, o)
 }
 
-func placeOfCrontab(c *Call, o crontab.Options) (installed.Place, error) {
+func placeOfCrontab(c *invocation.Invocation, o crontab.Options) (installed.Place, error) {
 	if c.Cfg.To == "" {
 		return installed.FindProgram(c.Env)
 	}
@@ -50,12 +51,12 @@ func placeOfCrontab(c *Call, o crontab.Options) (installed.Place, error) {
 	return file, err
 }
 
-func installCrontab(c *Call, place installed.Place, next string, o crontab.Options) error {
+func installCrontab(c *invocation.Invocation, place installed.Place, next string, o crontab.Options) error {
 	if !c.Cfg.Print {
 		unlock, err := installed.Lock(c.Env)
 		if err != nil {
 			c.UI.Err("nothing was changed: %v", err)
-			return ErrFailed
+			return invocation.ErrFailed
 		}
 		defer unlock()
 	}
@@ -64,10 +65,10 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	switch {
 	case errors.Is(err, installed.ErrIgnored):
 		c.UI.Err("nothing was changed: %v; choose another location", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	case err != nil:
 		c.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	if target, isFile := place.(installed.File); isFile {
@@ -85,7 +86,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	}
 
 	same := old.Text == next && !old.Ignored
-	if err := c.print(listOf(changes, same)); err != nil || c.Cfg.Print || same {
+	if err := c.Print(listOf(changes, same)); err != nil || c.Cfg.Print || same {
 		return err
 	}
 
@@ -93,7 +94,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 	switch {
 	case err != nil:
 		c.UI.Err("%v", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	case copied == "":
 		c.UI.Announce("installed")
 	default:
@@ -103,7 +104,7 @@ func installCrontab(c *Call, place installed.Place, next string, o crontab.Optio
 }
 
 // printSystemCrontab does not know where its output will go. It compares it with each file that has one of its keys.
-func printSystemCrontab(c *Call, next string, o crontab.Options) error {
+func printSystemCrontab(c *invocation.Invocation, next string, o crontab.Options) error {
 	olds := crontabsSharingAKey(c, next, o)
 	if olds == nil {
 		c.UI.Announce("nothing to compare with: the new crontab shares no key with any system crontab; specify the installed file with --to")
@@ -125,16 +126,16 @@ func printSystemCrontab(c *Call, next string, o crontab.Options) error {
 	}
 
 	if c.Cfg.Print {
-		return c.print(list)
+		return c.Print(list)
 	}
 	for line := range strings.Lines(list) {
 		c.UI.Announce("%s", strings.TrimSuffix(line, "\n"))
 		c.UI.Flush()
 	}
-	return c.print(next)
+	return c.Print(next)
 }
 
-func crontabsSharingAKey(c *Call, next string, o crontab.Options) []installed.Crontab {
+func crontabsSharingAKey(c *invocation.Invocation, next string, o crontab.Options) []installed.Crontab {
 	crontabs, leftOut := installed.CronOf(o.Host).System()
 	for _, err := range leftOut {
 		switch {
@@ -162,11 +163,11 @@ func crontabsSharingAKey(c *Call, next string, o crontab.Options) []installed.Cr
 }
 
 // review returns the changes. It refuses those that are probably mistakes, unless they are forced.
-func review(c *Call, old, next string, o crontab.Options) ([]crontab.Change, error) {
+func review(c *invocation.Invocation, old, next string, o crontab.Options) ([]crontab.Change, error) {
 	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
 	if removesAll && !c.Cfg.Force {
 		c.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
-		return nil, ErrFailed
+		return nil, invocation.ErrFailed
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
@@ -174,14 +175,14 @@ func review(c *Call, old, next string, o crontab.Options) ([]crontab.Change, err
 }
 
 // sayRisks prints findings. It returns ErrFailed if one is risky, and names the case in which --force is right.
-func sayRisks(c *Call, findings []crontab.Finding, forceIf string) error {
+func sayRisks(c *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
 	for i := range findings {
 		findings[i].Fatal = findings[i].Risky && !c.Cfg.Force
 	}
 
 	if sayFindings(c, findings) {
 		c.UI.Err("nothing was changed; %s, add --force", forceIf)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
@@ -31,7 +32,7 @@ func (k clash) String() string {
 //
 // Any other clash gets only a warning. The store keeps a job's old description until its next run, so that is what a new
 // host finds after an edit. And a refusal would leave that host without the job.
-func checkNewKeys(c *Call, changes []crontab.Change) error {
+func checkNewKeys(c *invocation.Invocation, changes []crontab.Change) error {
 	clashes := takenKeys(c, changes)
 
 	if c.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
@@ -44,11 +45,11 @@ func checkNewKeys(c *Call, changes []crontab.Change) error {
 		c.UI.Flush()
 	}
 	c.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
-	return ErrFailed
+	return invocation.ErrFailed
 }
 
 // warnOfClashes names --force, because a prefix is a change of key once the crontab is installed.
-func warnOfClashes(c *Call, clashes []clash) {
+func warnOfClashes(c *invocation.Invocation, clashes []clash) {
 	for _, k := range clashes {
 		c.UI.Warn("%s, and add --force", k)
 		c.UI.Flush()
@@ -56,7 +57,7 @@ func warnOfClashes(c *Call, clashes []clash) {
 }
 
 // takenKeys asks the stores. One that does not answer stops nothing, since a host has to get its crontab in an outage too.
-func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
+func takenKeys(c *invocation.Invocation, changes []crontab.Change) (clashes []clash) {
 	asked := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
@@ -87,8 +88,8 @@ func takenKeys(c *Call, changes []crontab.Change) (clashes []clash) {
 }
 
 // descriptionsIn returns those that a store has for some keys, or nil if it does not answer.
-func descriptionsIn(ctx context.Context, c *Call, st config.Store, keys []string) map[string]string {
-	store, err := c.Open(st.WithPassword())
+func descriptionsIn(ctx context.Context, c *invocation.Invocation, st config.Store, keys []string) map[string]string {
+	store, err := c.Open(c.Cfg, st.WithPassword())
 	if err != nil {
 		return nil
 	}

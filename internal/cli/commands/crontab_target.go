@@ -8,15 +8,16 @@ import (
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // checkTarget refuses a --to that would destroy something. It warns if cron would not run the jobs there, or would run them twice.
-func checkTarget(c *Call, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
+func checkTarget(c *invocation.Invocation, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
 	if harm := harmAt(target, old, o); harm != "" && !c.Cfg.Force {
 		c.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	warn := func(format string, a ...any) {
@@ -79,13 +80,13 @@ type need struct {
 	line       int // the first that has it
 }
 
-func (n need) isDenied(c *Call) bool {
+func (n need) isDenied(c *invocation.Invocation) bool {
 	account, err := installed.AccountOf(n.user, c.Env)
 	return err == nil && account.IsDenied(n.access, n.path)
 }
 
 // needsOf returns the program, the config files and the password files of a converted crontab, once for each user.
-func needsOf(c *Call, next string, o crontab.Options) (needs []need) {
+func needsOf(c *invocation.Invocation, next string, o crontab.Options) (needs []need) {
 	seen := map[need]bool{}
 
 	for _, l := range crontab.Lines(next, o) {
@@ -113,7 +114,7 @@ func needsOf(c *Call, next string, o crontab.Options) (needs []need) {
 }
 
 // settingsOf returns the files from which a line takes its store, as this user finds them.
-func settingsOf(c *Call, l crontab.Line) []string {
+func settingsOf(c *invocation.Invocation, l crontab.Line) []string {
 	env := []string{"HOME=" + config.Variable(c.Env, "HOME")}
 	for name, value := range l.Variables() {
 		if strings.HasPrefix(name, "LOCKRUN_") {
@@ -133,7 +134,7 @@ func settingsOf(c *Call, l crontab.Line) []string {
 }
 
 // sourceOf returns the file that a crontab is read from, or nil for a pipe.
-func sourceOf(c *Call) os.FileInfo {
+func sourceOf(c *invocation.Invocation) os.FileInfo {
 	path := c.Cfg.Keys[0]
 	if path == "-" {
 		path = "/dev/stdin"

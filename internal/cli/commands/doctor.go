@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/doctor"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
@@ -27,15 +28,15 @@ var doctorRow = &config.Command{
 }
 
 // doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
-func doDoctor(c *Call) error {
+func doDoctor(c *invocation.Invocation) error {
 	adoptRunInPod(c)
-	return c.withStores(examine)
+	return withStores(c, examine)
 }
 
 // adoptRunInPod gives doctor the options of the lockrun that runs this key in the same container. They are in the pod's args,
 // which kubectl exec does not pass on. If doctor has options of its own, the user wants to know about those.
-func adoptRunInPod(c *Call) {
-	runs := c.runsInPod(c.Cfg.Key)
+func adoptRunInPod(c *invocation.Invocation) {
+	runs := runsInPod(c, c.Cfg.Key)
 	if len(runs) == 0 {
 		return
 	}
@@ -52,14 +53,14 @@ func adoptRunInPod(c *Call) {
 	c.UI.Announce("checking the options of process %d, which runs %q in this container", runs[0].PID, c.Cfg.Key)
 }
 
-func examine(_ context.Context, c *Call, set *storeset.Set) error {
+func examine(_ context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	codeNamed := func(name string) int { return config.CodeNamed(c.Manual.ExitCodes, name) }
 
 	checks := (&doctor.Exam{Cfg: c.Cfg, Env: c.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
 
 	var exitErr error
 	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {
-		exitErr = ErrFailed
+		exitErr = invocation.ErrFailed
 	}
 	if !c.Cfg.JSON {
 		for i := range checks {
@@ -67,9 +68,9 @@ func examine(_ context.Context, c *Call, set *storeset.Set) error {
 		}
 	}
 
-	p := c.page()
+	p := newPage(c)
 	terminal.Findings(p, checks)
-	return c.printed(p.Flush(), exitErr)
+	return c.Printed(p.Flush(), exitErr)
 }
 
 // timingOf returns the timing that a run with this configuration would get.

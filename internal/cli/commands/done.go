@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -39,26 +40,26 @@ func checkDone(in *config.Input) {
 }
 
 // doDone marks a run as succeeded.
-func doDone(c *Call) error { return c.withStores(markDone) }
+func doDone(c *invocation.Invocation) error { return withStores(c, markDone) }
 
-func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
+func markDone(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	key := c.Cfg.Keys[0]
 
 	// A mark under a wrong key would leave the real run undone. But a key may also be new, as in a store that replaces a lost one.
 	unused := unusedKeys(c)
 	if len(unused) > 0 && unused[0].near != "" {
 		c.UI.Err("nothing was marked: %s", unused[0])
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	host, _ := os.Hostname() // only shown to people
 	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: c.Cfg.RunID, Reason: c.Cfg.Reason,
-		By: c.operator(), Host: host, PID: os.Getpid()})
+		By: c.Operator(), Host: host, PID: os.Getpid()})
 
 	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
 		c.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
 			terminal.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock first", terminal.LeaseOf(held)))
-		return ErrUnfinished
+		return invocation.ErrUnfinished
 	}
 	if err != nil {
 		return err
@@ -84,7 +85,7 @@ func markDone(ctx context.Context, c *Call, set *storeset.Set) error {
 var timeLike = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?($|[ Tt_]\d)|\d{8}T\d{4})|(^| )\d\d?:\d\d`)
 
 // warnOfOddTick speaks of a mark that may not be the one that was meant.
-func warnOfOddTick(c *Call, marked storeset.Marked) {
+func warnOfOddTick(c *invocation.Invocation, marked storeset.Marked) {
 	key := c.Cfg.Keys[0]
 	at, isTime := config.TimeOfTick(marked.RunID)
 	asTick := at.UTC().Format(time.RFC3339)

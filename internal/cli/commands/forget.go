@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 )
@@ -32,14 +33,14 @@ func checkForget(in *config.Input) {
 }
 
 // doForget removes a key, one of its done-marks, or a host.
-func doForget(c *Call) error {
+func doForget(c *invocation.Invocation) error {
 	if c.Cfg.Host != "" {
-		return c.withStores(forgetHost)
+		return withStores(c, forgetHost)
 	}
-	return c.withStores(forget)
+	return withStores(c, forget)
 }
 
-func forget(ctx context.Context, c *Call, set *storeset.Set) error {
+func forget(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	key, id := c.Cfg.Keys[0], c.Cfg.RunID
 
 	var store string
@@ -54,21 +55,21 @@ func forget(ctx context.Context, c *Call, set *storeset.Set) error {
 	switch found := !errors.Is(err, backends.ErrNotHeld); {
 	case errors.As(err, new(*storeset.InUse)):
 		c.UI.Err("%v; try again when that run has ended", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	case found && err != nil:
 		return err
 	case !found && id != "":
-		c.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, c.command("history"))
-		return ErrFailed
+		c.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, c.CommandLine("history"))
+		return invocation.ErrFailed
 	case !found:
-		c.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, c.command("status"))
-		return ErrFailed
+		c.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, c.CommandLine("status"))
+		return invocation.ErrFailed
 	case id != "":
 		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
 	default:
 		c.UI.Notice("forgot %q and removed its history, its completed run ids and any pause", key)
 	}
 
-	c.recordAct(ctx, set, backends.Forgotten)
+	recordAct(ctx, c, set, backends.Forgotten)
 	return nil
 }

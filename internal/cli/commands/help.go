@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -13,16 +14,16 @@ var helpRow = &config.Command{
 }
 
 // doHelp prints the help for lockrun, or for one command.
-func doHelp(c *Call) error {
+func doHelp(c *invocation.Invocation) error {
 	if len(c.Cfg.Keys) == 0 {
-		return c.print(c.Manual.General())
+		return c.Print(c.Manual.General())
 	}
 	topic := c.Cfg.Keys[0]
 	if about := c.Manual.Commands.Find(topic); about != nil {
-		return c.print(c.Manual.Command(about))
+		return c.Print(c.Manual.Command(about))
 	}
 	if topic == "man" {
-		return c.print(c.Manual.Page())
+		return c.Print(c.Manual.Page())
 	}
 
 	if near := c.Manual.Commands.Meant(topic); near != "" {
@@ -30,5 +31,5 @@ func doHelp(c *Call) error {
 	} else {
 		c.UI.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
 	}
-	return ErrUsage
+	return invocation.ErrUsage
 }

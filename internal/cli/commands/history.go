@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -28,9 +29,9 @@ func checkHistory(in *config.Input) {
 }
 
 // doHistory shows finished and refused runs.
-func doHistory(c *Call) error {
+func doHistory(c *invocation.Invocation) error {
 	if c.Cfg.Follow {
-		return c.showUntilStopped(terminal.Follow)
+		return showUntilStopped(c, terminal.Follow)
 	}
-	return c.show(withStandIn, terminal.History)
+	return show(c, withStandIn, terminal.History)
 }

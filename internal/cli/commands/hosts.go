@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -22,10 +23,10 @@ var hostsRow = &config.Command{
 }
 
 // doHosts lists the hosts, and exits 1 if one has gone silent.
-func doHosts(c *Call) error { return c.withStores(hosts) }
+func doHosts(c *invocation.Invocation) error { return withStores(c, hosts) }
 
-func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
-	p := c.page()
+func hosts(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
+	p := newPage(c)
 	silent, err := terminal.Hosts(ctx, storeset.Report{Set: set}, c.Cfg, p)
 	if err != nil {
 		return err
@@ -33,16 +34,16 @@ func hosts(ctx context.Context, c *Call, set *storeset.Set) error {
 
 	unwritten := p.Flush()
 	if len(silent) == 0 {
-		return c.printed(unwritten, nil)
+		return c.Printed(unwritten, nil)
 	}
 
 	c.UI.Notice("%s", goneSilent(c, silent))
-	return c.printed(unwritten, ErrFailed)
+	return c.Printed(unwritten, invocation.ErrFailed)
 }
 
-func goneSilent(c *Call, hosts []string) string {
+func goneSilent(c *invocation.Invocation, hosts []string) string {
 	return fmt.Sprintf("these hosts have gone silent: %s; they no longer request the locks of their scheduled jobs, "+
-		"so check that cron is running there, or retire a host with %s", someKeys(hosts), c.command("forget", "--host", "NAME"))
+		"so check that cron is running there, or retire a host with %s", someKeys(hosts), c.CommandLine("forget", "--host", "NAME"))
 }
 
 // checkHostAlone reports whether the command is about a host, and rejects anything else that it names.
@@ -59,19 +60,19 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 }
 
 // pauseHost drains a host.
-func pauseHost(ctx context.Context, c *Call, set *storeset.Set) error {
+func pauseHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	host := c.Cfg.Host
 
-	warnIfShortened := c.watchPause(ctx, set)
-	seen, err := set.PauseHost(ctx, host, backends.Pause{By: c.operator(), Reason: c.Cfg.Reason, For: c.Cfg.For})
+	warnIfShortened := watchPause(ctx, c, set)
+	seen, err := set.PauseHost(ctx, host, backends.Pause{By: c.Operator(), Reason: c.Cfg.Reason, For: c.Cfg.For})
 	if err != nil {
 		return err
 	}
-	c.recordAct(ctx, set, backends.WasPaused)
+	recordAct(ctx, c, set, backends.WasPaused)
 	warnIfShortened()
 
 	if seen {
-		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, c.command("resume", "--host", host)))
+		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, c.CommandLine("resume", "--host", host)))
 	} else if err := doubtHost(ctx, c, set); err != nil {
 		return err
 	}
@@ -80,37 +81,37 @@ func pauseHost(ctx context.Context, c *Call, set *storeset.Set) error {
 		return nil
 	}
 
-	running, err := set.AwaitHost(ctx, host, c.Cfg.Wait, c.waitingFor)
-	return c.stillRunning(running, err)
+	running, err := set.AwaitHost(ctx, host, c.Cfg.Wait, waitNotice(c))
+	return stillRunning(c, running, err)
 }
 
 // resumeHost ends a drain.
-func resumeHost(ctx context.Context, c *Call, set *storeset.Set) error {
+func resumeHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	ended, err := set.ResumeHost(ctx, c.Cfg.Host)
 	if err != nil {
 		return err
 	}
 	if !ended {
-		c.UI.Err("nothing to resume: host %q is not drained; see %s", c.Cfg.Host, c.command("hosts"))
-		return ErrFailed
+		c.UI.Err("nothing to resume: host %q is not drained; see %s", c.Cfg.Host, c.CommandLine("hosts"))
+		return invocation.ErrFailed
 	}
 
-	c.recordAct(ctx, set, backends.Resumed)
+	recordAct(ctx, c, set, backends.Resumed)
 	c.UI.Announce("resumed: host %q can start jobs again", c.Cfg.Host)
 	return nil
 }
 
 // forgetHost retires a host.
-func forgetHost(ctx context.Context, c *Call, set *storeset.Set) error {
+func forgetHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	retired, err := set.RetireHost(ctx, c.Cfg.Host)
 	if err != nil {
 		return err
 	}
 	if len(retired.Keys) == 0 && !retired.Drained {
-		c.UI.Err("nothing to forget: host %q is not listed for any job; see %s", c.Cfg.Host, c.command("hosts"))
-		return ErrFailed
+		c.UI.Err("nothing to forget: host %q is not listed for any job; see %s", c.Cfg.Host, c.CommandLine("hosts"))
+		return invocation.ErrFailed
 	}
-	c.recordAct(ctx, set, backends.Forgotten)
+	recordAct(ctx, c, set, backends.Forgotten)
 
 	done := fmt.Sprintf("retired host %q from %s", c.Cfg.Host, quantity(len(retired.Keys), "job"))
 	if retired.Drained {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
@@ -20,9 +21,9 @@ var initRow = &config.Command{
 }
 
 // doInit creates what each store needs, or shows it.
-func doInit(c *Call) error { return c.withStores(initStores) }
+func doInit(c *invocation.Invocation) error { return withStores(c, initStores) }
 
-func initStores(_ context.Context, c *Call, set *storeset.Set) error {
+func initStores(_ context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	var plans strings.Builder
 
 	visit := set.Visit(storeset.Any)
@@ -40,7 +41,7 @@ func initStores(_ context.Context, c *Call, set *storeset.Set) error {
 	if err := visit.Err(); err != nil || !c.Cfg.Print {
 		return err
 	}
-	return c.print(plans.String())
+	return c.Print(plans.String())
 }
 
 func initPlan(b core.Backend) string {
@@ -50,7 +51,7 @@ func initPlan(b core.Backend) string {
 	return b.Name() + " needs no initialisation\n"
 }
 
-func initStore(c *Call, b core.Backend) error {
+func initStore(c *invocation.Invocation, b core.Backend) error {
 	in, ok := b.(backends.Initer)
 	if !ok {
 		c.UI.Notice("%s needs no initialisation", b.Name())
@@ -69,7 +70,7 @@ func initStore(c *Call, b core.Backend) error {
 const createTime = 2 * time.Minute
 
 // create gives a store that answers the time it needs. One that does not gets only the backend timeout.
-func create(c *Call, b core.Backend, in backends.Initer) error {
+func create(c *invocation.Invocation, b core.Backend, in backends.Initer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, c.Cfg.BackendTimeout))
 	defer cancel()
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -36,7 +37,7 @@ func (s *slowTable) Init(ctx context.Context) error {
 func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := &config.Config{BackendTimeout: backends.DefaultTimeout}
-		c := &Call{Cfg: cfg, UI: ui.New(nil, ui.Options{})}
+		c := &invocation.Invocation{Cfg: cfg, UI: ui.New(nil, ui.Options{})}
 
 		for answer, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
 			table, began := &slowTable{answer: answer}, time.Now()

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -27,23 +28,23 @@ func checkInstall(in *config.Input) {
 }
 
 // doInstall copies the running program into a folder.
-func doInstall(c *Call) error {
+func doInstall(c *invocation.Invocation) error {
 	program, err := openProgram()
 	if err != nil {
 		c.UI.Err("cannot read the lockrun binary: %v; make the file readable", ui.Cause(err))
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 	defer program.Close()
 
 	target := filepath.Join(c.Cfg.Keys[0], "lockrun")
 	if info, err := os.Lstat(target); err == nil && info.IsDir() {
 		c.UI.Err("cannot install %s: it is a directory; choose another DIR", ui.Quoted(target))
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	if err := writeProgram(target, program); err != nil {
 		c.UI.Err("cannot install %s: %v; choose a directory that this user can write to", ui.Quoted(target), ui.Cause(err))
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	c.UI.Info("installed %s", ui.Quoted(target))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -30,8 +31,8 @@ func checkLogs(in *config.Input) {
 }
 
 // doLogs prints a run's output on stdout, and identifies the run on stderr.
-func doLogs(c *Call) error {
-	return c.show(withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+func doLogs(c *invocation.Invocation) error {
+	return show(c, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		log, err := terminal.FindLog(ctx, from, terminal.LogQuery{Key: cfg.Keys[0], Token: cfg.Token, Latest: cfg.Latest})
 		if err != nil {
 			return false, err
@@ -43,7 +44,7 @@ func doLogs(c *Call) error {
 
 		// The caption comes last, so that long output does not scroll it off the screen.
 		fmt.Fprint(p.Untrusted(), log.Output)
-		_ = p.Flush() // c.show flushes again, and reports the error
+		_ = p.Flush() // show flushes again, and reports the error
 
 		switch caption, essential := log.Caption(); {
 		case log.Incomplete != nil:

@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/web"
 )
@@ -29,17 +30,17 @@ func checkMetrics(in *config.Input) {
 }
 
 // doMetrics prints what the page has at /metrics, or serves only that.
-func doMetrics(c *Call) error {
+func doMetrics(c *invocation.Invocation) error {
 	page := pageOptions(c)
 	page.MetricsOnly = true
 	if c.Cfg.Listen != "" {
 		return serveUntilStopped(c, page)
 	}
 
-	p := c.page()
+	p := newPage(c)
 	if err := web.WriteMetrics(context.Background(), page, p.Untrusted()); err != nil {
 		return err
 	}
 
-	return c.printed(p.Flush(), nil)
+	return c.Printed(p.Flush(), nil)
 }

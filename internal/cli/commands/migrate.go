@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
@@ -28,11 +29,11 @@ var migrateRow = &config.Command{
 }
 
 // doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
-func doMigrate(c *Call) error {
+func doMigrate(c *invocation.Invocation) error {
 	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
 	defer debug.SetGCPercent(debug.SetGCPercent(40))
 
-	return c.withStores(migrateStores)
+	return withStores(c, migrateStores)
 }
 
 // migrationStep merges old data into one store.
@@ -59,10 +60,10 @@ func migrationSteps(cfg *config.Config, set *storeset.Set, from *storeset.Member
 	return steps
 }
 
-func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
+func migrateStores(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	var from *storeset.Member
 	if c.Cfg.From != nil {
-		b, err := c.Open(*c.Cfg.From)
+		b, err := c.Open(c.Cfg, *c.Cfg.From)
 		if err != nil {
 			return err
 		}
@@ -74,7 +75,7 @@ func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
 	visit := set.Visit(storeset.Any)
 	for _, step := range migrationSteps(c.Cfg, set, from) {
 		exitErr := step.take(ctx, c, visit)
-		if errors.Is(exitErr, ErrFailed) {
+		if errors.Is(exitErr, invocation.ErrFailed) {
 			return cmp.Or(visit.Err(), exitErr)
 		}
 		left = cmp.Or(left, exitErr)
@@ -84,7 +85,7 @@ func migrateStores(ctx context.Context, c *Call, set *storeset.Set) error {
 }
 
 // take returns the step's ExitError, if it has one. The visit hears of any other error.
-func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Visit) (exitErr error) {
+func (step migrationStep) take(ctx context.Context, c *invocation.Invocation, visit *storeset.Visit) (exitErr error) {
 	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
 	useAsSource := func(b core.Backend) error {
 		o.From = core.Public(b)
@@ -96,7 +97,7 @@ func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Vis
 
 	visit.Ask(step.into, func(into core.Backend) error {
 		err := migrate(ctx, c, storeset.Whole(into), o)
-		if errors.As(err, new(ExitError)) {
+		if errors.As(err, new(invocation.ExitError)) {
 			exitErr = err
 			return nil
 		}
@@ -106,7 +107,7 @@ func (step migrationStep) take(ctx context.Context, c *Call, visit *storeset.Vis
 }
 
 // migrate carries out one step, and says what came of it.
-func migrate(ctx context.Context, c *Call, into core.Backend, o lease.MigrateOptions) error {
+func migrate(ctx context.Context, c *invocation.Invocation, into core.Backend, o lease.MigrateOptions) error {
 	subject := into.Name()
 	if o.From != nil {
 		subject += ", from " + o.From.Name()
@@ -124,22 +125,22 @@ func migrate(ctx context.Context, c *Call, into core.Backend, o lease.MigrateOpt
 	for _, tick := range n.Ahead {
 		c.UI.Warn("the future tick %s of %q will be skipped, because it was run early and succeeded at %s; "+
 			"to let it run on schedule, run %s",
-			tick.RunID, tick.Key, tick.At.Format(time.RFC3339), c.command("forget", "--run-id", tick.RunID, "--", tick.Key))
+			tick.RunID, tick.Key, tick.At.Format(time.RFC3339), c.CommandLine("forget", "--run-id", tick.RunID, "--", tick.Key))
 	}
 
 	switch held := errors.As(err, new(*backends.HeldError)); {
 	case held && o.DryRun:
-		return c.print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
+		return c.Print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
 	case held:
 		c.UI.Err("%s: %v; run lockrun migrate again when that job has ended", subject, err)
-		return ErrUnfinished
+		return invocation.ErrUnfinished
 	case err != nil:
 		return err
 	case !n.Found && o.From != nil && !o.MarksOnly:
 		c.UI.Err("%s has no data written by lockrun %s; check --from", o.From.Name(), layout0.Release)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
-	return c.print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
+	return c.Print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
 }
 
 func migrationSummary(n lease.Migrated, dryRun bool) string {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -46,23 +47,23 @@ func checkSelection(in *config.Input) {
 }
 
 // doPause keeps a key, or many, from being acquired in any of the stores.
-func doPause(c *Call) error {
+func doPause(c *invocation.Invocation) error {
 	if c.Cfg.Host != "" {
-		return c.withStores(pauseHost)
+		return withStores(c, pauseHost)
 	}
-	return c.withStores(pause)
+	return withStores(c, pause)
 }
 
-func pause(ctx context.Context, c *Call, set *storeset.Set) error {
-	p := backends.Pause{By: c.operator(), Reason: c.Cfg.Reason, For: c.Cfg.For}
+func pause(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
+	p := backends.Pause{By: c.Operator(), Reason: c.Cfg.Reason, For: c.Cfg.For}
 	keys := storeset.Keys{Names: c.Cfg.Keys, Prefix: c.Cfg.Prefix}
 
-	warnIfShortened := c.watchPause(ctx, set)
+	warnIfShortened := watchPause(ctx, c, set)
 	paused, err := set.Pause(ctx, keys, p)
 	if err != nil {
 		return err
 	}
-	c.recordAct(ctx, set, backends.WasPaused)
+	recordAct(ctx, c, set, backends.WasPaused)
 	warnIfShortened()
 
 	if len(keys.Names) > 0 {
@@ -75,23 +76,25 @@ func pause(ctx context.Context, c *Call, set *storeset.Set) error {
 		return nil
 	}
 
-	running, err := set.Await(ctx, keys, c.Cfg.Wait, c.waitingFor)
-	return c.stillRunning(running, err)
+	running, err := set.Await(ctx, keys, c.Cfg.Wait, waitNotice(c))
+	return stillRunning(c, running, err)
 }
 
-func (c *Call) waitingFor(keys []string) { c.UI.Notice("waiting for %s to end", someKeys(keys)) }
+func waitNotice(c *invocation.Invocation) func(keys []string) {
+	return func(keys []string) { c.UI.Notice("waiting for %s to end", someKeys(keys)) }
+}
 
 // stillRunning ends pause --wait.
-func (c *Call) stillRunning(running []string, err error) error {
+func stillRunning(c *invocation.Invocation, running []string, err error) error {
 	if err == nil && len(running) > 0 {
 		c.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
-			ui.Duration(c.Cfg.Wait), someKeys(running), c.command("stop", "KEY"))
-		return ErrFailed
+			ui.Duration(c.Cfg.Wait), someKeys(running), c.CommandLine("stop", "KEY"))
+		return invocation.ErrFailed
 	}
 	return err
 }
 
-func reportPausedKey(c *Call, set *storeset.Set, paused storeset.Paused) {
+func reportPausedKey(c *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
 	if !paused.Known {
 		c.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix to pause a group of keys",
 			paused.Keys[0], set.Name())
@@ -101,17 +104,17 @@ func reportPausedKey(c *Call, set *storeset.Set, paused storeset.Paused) {
 }
 
 // reportPausedKeys needs no terminal, since the log of a maintenance script should show what it has stopped.
-func reportPausedKeys(c *Call, set *storeset.Set, paused storeset.Paused) {
+func reportPausedKeys(c *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
 	until := pauseEnd(c, resumeCommand(c, backends.PrefixScope(c.Cfg.Prefix)))
 	if !paused.Known {
-		c.UI.Warn("paused every %s %s, but %s has no matching key yet; see %s", selection(c), until, set.Name(), c.command("status"))
+		c.UI.Warn("paused every %s %s, but %s has no matching key yet; see %s", selection(c), until, set.Name(), c.CommandLine("status"))
 		return
 	}
 
 	c.UI.Announce("paused: runs of %s, and of any new %s, are skipped %s", someKeys(paused.Keys), selection(c), until)
 }
 
-func pauseEnd(c *Call, resumed string) string {
+func pauseEnd(c *invocation.Invocation, resumed string) string {
 	if c.Cfg.For > 0 {
 		return "for " + ui.Duration(c.Cfg.For)
 	}
@@ -136,7 +139,7 @@ func someKeys(keys []string) string {
 }
 
 // selection describes what --all or --prefix asks for.
-func selection(c *Call) string {
+func selection(c *invocation.Invocation) string {
 	if c.Cfg.Prefix == "" {
 		return "key"
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
@@ -16,18 +17,18 @@ import (
 
 // watchPause reads the pause that the command is about to replace. Call the result afterwards: it warns if the pause now
 // ends sooner.
-func (c *Call) watchPause(ctx context.Context, set *storeset.Set) (warnIfShortened func()) {
+func watchPause(ctx context.Context, c *invocation.Invocation, set *storeset.Set) (warnIfShortened func()) {
 	if c.Cfg.For == 0 {
 		return func() {}
 	}
 
-	before := c.currentPause(ctx, set)
+	before := currentPause(ctx, c, set)
 	return func() {
 		if before == nil {
 			return
 		}
 
-		after := c.currentPause(ctx, set) // nil if it is over already
+		after := currentPause(ctx, c, set) // nil if it is over already
 		if after == nil || outlasts(before, after) {
 			c.UI.Alarm("this pause replaces a longer one set by %s, which would have lasted %s; run lockrun pause again if the longer pause is still needed",
 				before.By, describeEnd(before))
@@ -37,7 +38,7 @@ func (c *Call) watchPause(ctx context.Context, set *storeset.Set) (warnIfShorten
 
 // currentPause returns the main store's pause of what the command names. It returns nil if there is none, or if the store
 // does not answer; the pause itself then fails too.
-func (c *Call) currentPause(ctx context.Context, set *storeset.Set) *backends.PauseRule {
+func currentPause(ctx context.Context, c *invocation.Invocation, set *storeset.Set) *backends.PauseRule {
 	store, err := set.Main().Open()
 	if err != nil {
 		return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 )
@@ -25,9 +26,9 @@ var pruneRow = &config.Command{
 }
 
 // doPrune removes what is past its retention. With --print it lists the idle keys instead, and counts the rest.
-func doPrune(c *Call) error { return c.withStores(prune) }
+func doPrune(c *invocation.Invocation) error { return withStores(c, prune) }
 
-func prune(ctx context.Context, c *Call, set *storeset.Set) error {
+func prune(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	var name string // of the store that is being pruned
 	out := bufio.NewWriter(c.Out)
 	o := backends.PruneOptions{Prefix: c.Cfg.Prefix, Idle: c.Cfg.Idle, DryRun: c.Cfg.Print}
@@ -43,10 +44,10 @@ func prune(ctx context.Context, c *Call, set *storeset.Set) error {
 		End:          func(store string, sum backends.Pruned) { tellPruned(c, out, store, sum) },
 	})
 
-	return cmp.Or(err, c.printed(out.Flush(), nil))
+	return cmp.Or(err, c.Printed(out.Flush(), nil))
 }
 
-func tellPruned(c *Call, out io.Writer, name string, sum backends.Pruned) {
+func tellPruned(c *invocation.Invocation, out io.Writer, name string, sum backends.Pruned) {
 	if sum.Skipped > 0 {
 		c.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
 			name, quantity(sum.Skipped, "key"))

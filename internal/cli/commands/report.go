@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
@@ -23,33 +24,35 @@ const (
 	noStandIn   = false
 )
 
-func (c *Call) page() *terminal.Page { return terminal.NewPage(c.Out, c.Env, c.Cfg.JSON) }
+func newPage(c *invocation.Invocation) *terminal.Page {
+	return terminal.NewPage(c.Out, c.Env, c.Cfg.JSON)
+}
 
 // show prints the answer of ask, and exits 1 if the answer is no. Each request has a timeout, and the report has none.
-func (c *Call) show(allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
-	from, err := c.openSource(allowPartial)
+func show(c *invocation.Invocation, allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
+	from, err := openSource(c, allowPartial)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 
-	p := c.page()
-	yes, err := ask(c.storeContext(), from, c.Cfg, p)
+	p := newPage(c)
+	yes, err := ask(storeContext(c), from, c.Cfg, p)
 	unwritten := p.Flush() // also after an error, so that the last line is whole
 
 	switch {
 	case err != nil:
 		return err
 	case !yes:
-		return c.printed(unwritten, ErrFailed)
+		return c.Printed(unwritten, invocation.ErrFailed)
 	}
-	return c.printed(unwritten, nil)
+	return c.Printed(unwritten, nil)
 }
 
 // showUntilStopped prints a report that goes on. Like tail -f, it exits 128+N after signal N, and as after SIGPIPE once
 // its reader is gone.
-func (c *Call) showUntilStopped(report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
-	from, err := c.openSource(withStandIn)
+func showUntilStopped(c *invocation.Invocation, report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
+	from, err := openSource(c, withStandIn)
 	if err != nil {
 		return err
 	}
@@ -62,7 +65,7 @@ func (c *Call) showUntilStopped(report func(context.Context, survey.Source, *con
 	defer cancel()
 	go awaitHangUp(ctx, ui.FdOf(c.Out), stops)
 
-	p, ended := c.page(), make(chan error, 1)
+	p, ended := newPage(c), make(chan error, 1)
 	go func() { ended <- report(ctx, from, c.Cfg, p, c.UI) }()
 
 	select {
@@ -70,14 +73,14 @@ func (c *Call) showUntilStopped(report func(context.Context, survey.Source, *con
 		if err != nil {
 			return err
 		}
-		return c.printed(p.Flush(), nil)
+		return c.Printed(p.Flush(), nil)
 	case sig := <-stops:
 		cancel()
 		select {
 		case <-ended: // it has given the terminal back
 		case <-time.After(time.Second): // nobody reads what it prints
 		}
-		return Signalled(sig.(syscall.Signal))
+		return invocation.Signalled(sig.(syscall.Signal))
 	}
 }
 
@@ -94,7 +97,7 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 }
 
 // openSource opens the stores that the command reports on.
-func (c *Call) openSource(allowPartial bool) (storeset.Report, error) {
-	set, err := c.openStores()
+func openSource(c *invocation.Invocation, allowPartial bool) (storeset.Report, error) {
+	set, err := openStores(c)
 	return storeset.Report{Set: set, AllowPartial: allowPartial}, err
 }

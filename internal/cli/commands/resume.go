@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 )
@@ -26,14 +27,14 @@ var resumeRow = &config.Command{
 }
 
 // doResume ends the pause of a key, or the one that was set with the same --all, --prefix or --host.
-func doResume(c *Call) error {
+func doResume(c *invocation.Invocation) error {
 	if c.Cfg.Host != "" {
-		return c.withStores(resumeHost)
+		return withStores(c, resumeHost)
 	}
-	return c.withStores(resume)
+	return withStores(c, resume)
 }
 
-func resume(ctx context.Context, c *Call, set *storeset.Set) error {
+func resume(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	resumed, err := set.Resume(ctx, storeset.Keys{Names: c.Cfg.Keys, Prefix: c.Cfg.Prefix})
 
 	switch {
@@ -41,10 +42,10 @@ func resume(ctx context.Context, c *Call, set *storeset.Set) error {
 		return err
 	case !resumed.Ended:
 		c.UI.Err("nothing to resume: %s", whyNotResumed(c, resumed))
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
-	c.recordAct(ctx, set, backends.Resumed)
+	recordAct(ctx, c, set, backends.Resumed)
 
 	tell := c.UI.Announce
 	if len(c.Cfg.Keys) > 0 {
@@ -63,7 +64,7 @@ func resume(ctx context.Context, c *Call, set *storeset.Set) error {
 	return nil
 }
 
-func whyNotResumed(c *Call, resumed storeset.Resumed) string {
+func whyNotResumed(c *invocation.Invocation, resumed storeset.Resumed) string {
 	named := len(c.Cfg.Keys) > 0
 
 	switch {
@@ -71,7 +72,7 @@ func whyNotResumed(c *Call, resumed storeset.Resumed) string {
 		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", c.Cfg.Keys[0], resumeCommands(c, resumed.Scopes))
 	case named && len(resumed.Left) > 0:
 		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group, run %s with the --all or --prefix option that paused it",
-			c.Cfg.Keys[0], c.command("resume"))
+			c.Cfg.Keys[0], c.CommandLine("resume"))
 	case named:
 		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
 	case len(resumed.Scopes) > 0:
@@ -80,7 +81,7 @@ func whyNotResumed(c *Call, resumed storeset.Resumed) string {
 	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(c))
 }
 
-func resumeCommands(c *Call, scopes []backends.PauseScope) string {
+func resumeCommands(c *invocation.Invocation, scopes []backends.PauseScope) string {
 	var commands []string
 	for _, scope := range scopes {
 		commands = append(commands, resumeCommand(c, scope))
@@ -89,10 +90,10 @@ func resumeCommands(c *Call, scopes []backends.PauseScope) string {
 }
 
 // resumeCommand returns the command that ends the pause of a scope of keys.
-func resumeCommand(c *Call, scope backends.PauseScope) string {
+func resumeCommand(c *invocation.Invocation, scope backends.PauseScope) string {
 	prefix, _ := scope.Prefix()
 	if prefix == "" {
-		return c.command("resume", "--all")
+		return c.CommandLine("resume", "--all")
 	}
-	return c.command("resume", "--prefix", prefix)
+	return c.CommandLine("resume", "--prefix", prefix)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -54,11 +55,11 @@ type cronLine struct {
 func (l cronLine) String() string { return fmt.Sprintf("line %d of %s", l.Number, l.in.Name()) }
 
 // doRetry runs a job's line. It asks no store: all that it runs is in a crontab of this host.
-func doRetry(c *Call) error {
+func doRetry(c *invocation.Invocation) error {
 	line, job, err := findLine(c, c.Cfg.Keys[0])
 	if err != nil {
 		c.UI.Err("nothing ran: %v", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	ticks := ticksOf(line, job.Variables.Values["TZ"])
@@ -70,7 +71,7 @@ func doRetry(c *Call) error {
 	job.Command, job.Input, err = line.With(retryOptions(c, tick))
 	if err != nil {
 		c.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	if job.Variables.Doubt != "" {
@@ -86,7 +87,7 @@ func doRetry(c *Call) error {
 	code, err := job.Run(c.Out, c.Err)
 	if err != nil {
 		c.UI.Err("cannot run %s: %v", line, err)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
@@ -94,11 +95,11 @@ func doRetry(c *Call) error {
 	if code == config.CodeNamed(c.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
 		c.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
 	}
-	return Exited(code)
+	return invocation.Exited(code)
 }
 
 // findLine returns the only line that has the key, unless that uses another store, and its job without the command.
-func findLine(c *Call, key string) (cronLine, installed.Job, error) {
+func findLine(c *invocation.Invocation, key string) (cronLine, installed.Job, error) {
 	all, leftOut := installedLines(c)
 
 	var found cronLine
@@ -132,7 +133,7 @@ func findLine(c *Call, key string) (cronLine, installed.Job, error) {
 }
 
 // missingLine says that no line has the key, and where one may have been overlooked.
-func missingLine(c *Call, key string, all []cronLine, leftOut []error) error {
+func missingLine(c *invocation.Invocation, key string, all []cronLine, leftOut []error) error {
 	for _, err := range leftOut {
 		c.UI.Warn("ignoring %v", err)
 	}
@@ -158,7 +159,7 @@ func runIDOption(id string) string {
 }
 
 // installedLines returns the lines with a key in all crontabs that this user can read.
-func installedLines(c *Call) (all []cronLine, leftOut []error) {
+func installedLines(c *invocation.Invocation) (all []cronLine, leftOut []error) {
 	host := crontab.ThisHost(config.Variable(c.Env, "PATH"))
 	cron := installed.CronOf(host)
 	crontabs, leftOut := cron.System()
@@ -182,7 +183,7 @@ func installedLines(c *Call) (all []cronLine, leftOut []error) {
 }
 
 // jobOf returns as whom and with which variables a line runs, or why it must not run.
-func jobOf(c *Call, l cronLine) (installed.Job, error) {
+func jobOf(c *invocation.Invocation, l cronLine) (installed.Job, error) {
 	account, err := installed.AccountOf(l.User, c.Env)
 	if err != nil {
 		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run the job manually", l, err)
@@ -208,7 +209,7 @@ func ticksOf(l cronLine, zone string) *schedule.Schedule {
 }
 
 // retryOptions returns what makes a line run one tick at once, also after a failure, and say so if it does not.
-func retryOptions(c *Call, tick string) []string {
+func retryOptions(c *invocation.Invocation, tick string) []string {
 	options := "--standby 0 --catch-up 0 --splay 0 --replace=false" + runIDOption(tick)
 	for _, name := range []string{"skipped", "done"} {
 		options += fmt.Sprintf(" --exit-code %s=%d", name, config.CodeNamed(c.Manual.ExitCodes, name))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 )
 
@@ -15,7 +16,7 @@ var errOtherStore = errors.New("uses a different store")
 // checkStoreOf returns why a line must not run with these variables. On another store than cron's, a tick that has succeeded
 // would run again, and without the shared lock. On another than the one that was asked for, advice about staging would run
 // the job of production.
-func checkStoreOf(c *Call, l cronLine, vars installed.Variables) error {
+func checkStoreOf(c *invocation.Invocation, l cronLine, vars installed.Variables) error {
 	const nameIt = "specify the store in the crontab line with -b"
 
 	asked := c.Cfg.Jobs.Flags["backend"] != nil

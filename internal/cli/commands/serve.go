@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -32,13 +33,13 @@ var serveRow = &config.Command{
 }
 
 // doServe serves the web page until TERM or INT.
-func doServe(c *Call) error { return serveUntilStopped(c, pageOptions(c)) }
+func doServe(c *invocation.Invocation) error { return serveUntilStopped(c, pageOptions(c)) }
 
-func serveUntilStopped(c *Call, page web.Options) error {
+func serveUntilStopped(c *invocation.Invocation, page web.Options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 
-	b, err := c.openSource(noStandIn)
+	b, err := openSource(c, noStandIn)
 	if err == nil {
 		_, err = b.Main().Open()
 		_ = b.Close() // the page opens its own
@@ -50,12 +51,12 @@ func serveUntilStopped(c *Call, page web.Options) error {
 	err = serve(ctx, c, page)
 	if !errors.Is(err, http.ErrServerClosed) {
 		c.UI.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 	return nil
 }
 
-func serve(ctx context.Context, c *Call, page web.Options) error {
+func serve(ctx context.Context, c *invocation.Invocation, page web.Options) error {
 	l, err := net.Listen("tcp", c.Cfg.Listen)
 	if err != nil {
 		return err
@@ -76,7 +77,7 @@ func serve(ctx context.Context, c *Call, page web.Options) error {
 }
 
 // admittedHosts limits the page's names if it listens on loopback. This host's name, and the one in --listen, are not foreign.
-func admittedHosts(c *Call, addr net.Addr) web.Hosts {
+func admittedHosts(c *invocation.Invocation, addr net.Addr) web.Hosts {
 	a, ok := addr.(*net.TCPAddr)
 	if !ok || !a.IP.IsLoopback() {
 		return web.Hosts{}
@@ -86,7 +87,7 @@ func admittedHosts(c *Call, addr net.Addr) web.Hosts {
 	return web.Hosts{Port: a.Port, Names: append([]string{self, c.Cfg.Listen}, c.Cfg.AllowHosts...)}
 }
 
-func announce(c *Call, page web.Options, addr net.Addr) {
+func announce(c *invocation.Invocation, page web.Options, addr net.Addr) {
 	if page.MetricsOnly {
 		c.UI.Notice("serving metrics on http://%s/metrics", addr)
 		return
@@ -98,9 +99,9 @@ func announce(c *Call, page web.Options, addr net.Addr) {
 	c.UI.Notice("the page is at http://%s/", addr)
 }
 
-func pageOptions(c *Call) web.Options {
+func pageOptions(c *invocation.Invocation) web.Options {
 	return web.Options{
-		Open:    func() (survey.Source, error) { return c.openSource(noStandIn) },
+		Open:    func() (survey.Source, error) { return openSource(c, noStandIn) },
 		Timeout: c.Cfg.BackendTimeout, Zone: time.Local,
 		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups, Advise: terminal.AdviserFor(c.Cfg),
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
@@ -36,20 +37,20 @@ func checkStatus(in *config.Input) {
 }
 
 // doStatus shows who holds what.
-func doStatus(c *Call) error {
+func doStatus(c *invocation.Invocation) error {
 	if c.Cfg.Watch {
-		return c.showUntilStopped(terminal.Watch)
+		return showUntilStopped(c, terminal.Watch)
 	}
 
 	counts := terminal.IsHeld
 	if c.Cfg.Mine {
-		counts = c.isMine
+		counts = func(s backends.State) bool { return isMine(c, s) }
 	}
 
-	err := c.show(withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+	err := show(c, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		return terminal.Status(ctx, from, cfg, p, counts)
 	})
-	if err == nil || errors.Is(err, ErrFailed) {
+	if err == nil || errors.Is(err, invocation.ErrFailed) {
 		noteLocalStore(c)
 	}
 
@@ -57,13 +58,13 @@ func doStatus(c *Call) error {
 }
 
 // isMine reports whether a job of this holder has the lease.
-func (c *Call) isMine(s backends.State) bool {
+func isMine(c *invocation.Invocation, s backends.State) bool {
 	if !terminal.IsHeld(s) || s.Holder != c.Cfg.Holder || s.Ended {
 		return false
 	}
 
 	// A container that was killed starts again under the same name, and waits for the lease of its earlier self.
-	runs := c.runsInPod(s.Key)
+	runs := runsInPod(c, s.Key)
 	ofAcquire := !s.Stoppable
 	if len(runs) == 0 || ofAcquire || s.AcquiredAt == nil {
 		return true
@@ -73,12 +74,12 @@ func (c *Call) isMine(s backends.State) bool {
 	return slices.ContainsFunc(runs, mayHold)
 }
 
-func (c *Call) runsInPod(key string) []pod.Run {
+func runsInPod(c *invocation.Invocation, key string) []pod.Run {
 	return pod.Runs(c.Env, key, c.Manual.Commands, c.Manual.ExitCodes)
 }
 
 // noteLocalStore tells a person who may expect the whole fleet that no other host shares these locks.
-func noteLocalStore(c *Call) {
+func noteLocalStore(c *invocation.Invocation) {
 	who := "this host"
 	for _, st := range c.Cfg.Backends {
 		if st.URL == "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -35,35 +36,35 @@ func checkStop(in *config.Input) {
 }
 
 // doStop asks the holders of a key to stop their jobs, and waits until they have.
-func doStop(c *Call) error { return c.withStores(stop) }
+func doStop(c *invocation.Invocation) error { return withStores(c, stop) }
 
-func stop(ctx context.Context, c *Call, set *storeset.Set) error {
+func stop(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	key := c.Cfg.Keys[0]
 	jobs, err := set.Stop(ctx, storeset.StopRequest{
-		Key: key, Token: c.Cfg.Token, Reason: "asked to stop by " + c.operator(), Wait: c.Cfg.Wait,
+		Key: key, Token: c.Cfg.Token, Reason: "asked to stop by " + c.Operator(), Wait: c.Cfg.Wait,
 		Asked: func(job backends.State) { tellAsked(c, job) },
 	})
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && c.Cfg.Token != 0:
-		c.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, c.Cfg.Token, c.command("status"))
-		return ErrFailed
+		c.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, c.Cfg.Token, c.CommandLine("status"))
+		return invocation.ErrFailed
 	case notHeld:
 		c.UI.Err("nothing to stop: %q is not running", key)
-		return ErrFailed
+		return invocation.ErrFailed
 	}
 
 	var exitErr error
 	for _, job := range jobs {
 		if !tellFate(c, job) {
-			exitErr = ErrFailed
+			exitErr = invocation.ErrFailed
 		}
 	}
 	return cmp.Or(err, exitErr)
 }
 
 // tellAsked says at once if a holder is unlikely to hear the request.
-func tellAsked(c *Call, job backends.State) {
+func tellAsked(c *invocation.Invocation, job backends.State) {
 	c.UI.Notice("asked %s to stop %q", job.Holder, job.Key)
 
 	if job.Overdue {
@@ -72,14 +73,14 @@ func tellAsked(c *Call, job backends.State) {
 }
 
 // tellFate says what became of a job, and reports whether it is gone.
-func tellFate(c *Call, s storeset.Stopped) bool {
+func tellFate(c *invocation.Invocation, s storeset.Stopped) bool {
 	switch job := s.Job; s.Fate {
 	case storeset.Ended:
 		c.UI.Notice("stopped %q on %s", job.Key, job.Holder)
 		return true
 	case storeset.Crashed:
 		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a host that is waiting with --standby may start the job again (see %s)",
-			job.Key, job.Holder, terminal.WhyCrashed, c.command("status"))
+			job.Key, job.Holder, terminal.WhyCrashed, c.CommandLine("status"))
 		return true
 	case storeset.Unstoppable:
 		c.UI.Err("%s", terminal.AdviserFor(c.Cfg).Unstoppable(job))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
@@ -25,11 +26,11 @@ func mayBeMistyped(row *config.Command, cfg *config.Config, result error) bool {
 	forScript := cfg.JSON || cfg.Mine || cfg.Quiet
 	takesAnyKey := row == historyRow || row == pauseRow
 
-	return namesKeys && !forScript && (errors.Is(result, ErrFailed) || (result == nil && takesAnyKey))
+	return namesKeys && !forScript && (errors.Is(result, invocation.ErrFailed) || (result == nil && takesAnyKey))
 }
 
 // hintAtKeys names a similar key for each one that no job has used. It changes no exit code, since the key may be new.
-func hintAtKeys(c *Call) {
+func hintAtKeys(c *invocation.Invocation) {
 	for _, unused := range unusedKeys(c) {
 		if unused.near != "" {
 			c.UI.Warn("%s", unused)
@@ -45,9 +46,9 @@ func (k unusedKey) String() string {
 }
 
 // unusedKeys returns those of the command's keys that no job has used, as far as the main store says so in time.
-func unusedKeys(c *Call) []unusedKey {
+func unusedKeys(c *invocation.Invocation) []unusedKey {
 	return within(hintTime, func(ctx context.Context) (all []unusedKey) {
-		set := storeset.New(c.Stores().Main())
+		set := storeset.New(c.Stores(c.Cfg).Main())
 		defer set.Close()
 
 		from := storeset.Report{Set: set}

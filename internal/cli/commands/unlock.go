@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -33,19 +34,19 @@ func checkUnlock(in *config.Input) {
 }
 
 // doUnlock breaks a lease.
-func doUnlock(c *Call) error { return c.withStores(unlock) }
+func doUnlock(c *invocation.Invocation) error { return withStores(c, unlock) }
 
-func unlock(ctx context.Context, c *Call, set *storeset.Set) error {
+func unlock(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
 	key := c.Cfg.Keys[0]
-	broken, err := set.Unlock(ctx, key, c.Cfg.Token, "broken by "+c.operator())
+	broken, err := set.Unlock(ctx, key, c.Cfg.Token, "broken by "+c.Operator())
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && c.Cfg.Token == 0:
 		c.UI.Err("nothing to unlock: %q is not held", key)
-		return ErrFailed
+		return invocation.ErrFailed
 	case notHeld:
-		c.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, c.Cfg.Token, c.command("status"))
-		return ErrFailed
+		c.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, c.Cfg.Token, c.CommandLine("status"))
+		return invocation.ErrFailed
 	}
 
 	for _, s := range broken {

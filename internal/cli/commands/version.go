@@ -3,6 +3,7 @@ package commands
 import (
 	"fmt"
 
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 )
 
@@ -13,6 +14,6 @@ var versionRow = &config.Command{
 	Since: config.FirstRelease,
 }
 
-func doVersion(c *Call) error {
-	return c.print(fmt.Sprintf("lockrun %s\n", c.Manual.Version))
+func doVersion(c *invocation.Invocation) error {
+	return c.Print(fmt.Sprintf("lockrun %s\n", c.Manual.Version))
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/client/holder"
@@ -28,30 +29,32 @@ type IO struct {
 	Env          []string
 }
 
-// Call is one invocation.
-type Call struct {
+// Invocation is what every command receives: its options, its streams and access to the stores.
+type Invocation struct {
 	IO
-	Cfg *config.Config
-	UI  *ui.Printer
+	Cfg    *config.Config
+	UI     *ui.Printer
+	Manual help.Manual
 
 	// Stores returns the stores that a configuration names. None of them is open yet.
 	Stores func(*config.Config) *storeset.Set
 
-	// CodeOf returns the exit code of an ending, after --exit-code.
-	CodeOf func(*config.Config, run.Ending) int
+	// Open opens one store, which need not be among those. It does not use the network.
+	Open func(*config.Config, config.Store) (core.Backend, error)
+
+	// ExitCode returns the code that lockrun exits with if a command returns err, which must be nil
+	// or satisfy [IsReported]. Commands need it only to mention the code, as in the result file.
+	ExitCode func(cfg *config.Config, err error) int
 }
 
-// Configure gives the call its options, and a printer that follows them.
-func (c *Call) Configure(cfg *config.Config) {
+// Configure gives the invocation its options, and a printer that follows them.
+func (c *Invocation) Configure(cfg *config.Config) {
 	c.Cfg = cfg
 	c.UI = ui.New(c.Err, ui.Options{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
 }
 
-// Code returns the exit code for one of lockrun's own answers.
-func (c *Call) Code(exit run.Exit) int { return c.CodeOf(c.Cfg, run.Ending{Exit: exit}) }
-
 // NewRun returns the run that the options describe. traceID may be "".
-func (c *Call) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
+func (c *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 	cfg := c.Cfg
 	host, _ := os.Hostname() // only shown to people, so the run can do without it
 
@@ -77,7 +80,7 @@ func (c *Call) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 }
 
 // autoTTL derives the TTL from the key's history. If the store is down, the request for the lease will report it.
-func (c *Call) autoTTL(ctx context.Context, store core.Backend) time.Duration {
+func (c *Invocation) autoTTL(ctx context.Context, store core.Backend) time.Duration {
 	q := backends.Query{Key: c.Cfg.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: config.AutoTTLRuns}
 	runs, err := holder.Call(ctx, c.Cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) { return store.History(ctx, q) })
 
@@ -91,19 +94,24 @@ func (c *Call) autoTTL(ctx context.Context, store core.Backend) time.Duration {
 	return ttl
 }
 
-// Failed prints an error and returns its exit code.
-func (c *Call) Failed(err error) int {
+// Fail prints err and returns its exit status.
+func (c *Invocation) Fail(err error) error {
+	c.PrintError(err)
+	return Status(run.ExitOf(err))
+}
+
+// PrintError prints err, with the key if there is one.
+func (c *Invocation) PrintError(err error) {
 	if c.Cfg.Key != "" {
 		c.UI.Err("%s (key %q)", c.StoreFailure(err), c.Cfg.Key)
 	} else {
 		c.UI.Err("%s", c.StoreFailure(err))
 	}
-	return c.Code(run.ExitOf(err))
 }
 
 // StoreFailure returns the text of an error. If a store is down, it says that first. Whether lockrun was reading the clock or
 // taking the lease just then is only a detail.
-func (c *Call) StoreFailure(err error) string {
+func (c *Invocation) StoreFailure(err error) string {
 	failure, ofStore := errors.AsType[*backends.Error](err)
 	if !ofStore {
 		return err.Error()
@@ -117,7 +125,7 @@ func (c *Call) StoreFailure(err error) string {
 }
 
 // WriteResult writes the file of --result-file, if there is one.
-func (c *Call) WriteResult(rec backends.Record, code int, message string) {
+func (c *Invocation) WriteResult(rec backends.Record, code int, message string) {
 	if c.Cfg.ResultFile == "" {
 		return
 	}
@@ -128,16 +136,49 @@ func (c *Call) WriteResult(rec backends.Record, code int, message string) {
 }
 
 // Watched reports whether somebody follows the messages as they come: on a terminal, or in a log.
-func (c *Call) Watched() bool { return c.UI.Watched() || c.logged() }
+func (c *Invocation) Watched() bool { return c.UI.Watched() || c.logged() }
 
 // logged reports whether this runs in CI or in a pod. Nothing is mailed there, and the log is all that a person sees.
-func (c *Call) logged() bool { return config.Variable(c.Env, "CI") != "" || pod.Inside(c.Env) }
+func (c *Invocation) logged() bool { return config.Variable(c.Env, "CI") != "" || pod.Inside(c.Env) }
 
 // Progress says why a run waits or does nothing. Unlike other notices, it goes into a log too.
-func (c *Call) Progress(format string, a ...any) {
+func (c *Invocation) Progress(format string, a ...any) {
 	if c.logged() {
 		c.UI.Announce(format, a...)
 	} else {
 		c.UI.Notice(format, a...)
 	}
+}
+
+// Print writes text to stdout.
+func (c *Invocation) Print(text string) error {
+	_, err := c.Out.WriteString(text)
+	return c.Printed(err, nil)
+}
+
+// Printed returns result, or ErrFailed if writing to stdout has failed with err.
+func (c *Invocation) Printed(err error, result error) error {
+	if err != nil {
+		c.UI.Err("cannot write to stdout: %v", ui.Cause(err))
+		return ErrFailed
+	}
+	return result
+}
+
+// CommandLine returns the line for a subcommand that uses the same stores as this invocation.
+func (c *Invocation) CommandLine(name string, args ...string) string {
+	return terminal.AdviserFor(c.Cfg).Command(name, args...)
+}
+
+// Operator returns the name to record for a pause or an unlock.
+func (c *Invocation) Operator() string {
+	if c.Cfg.Named {
+		return c.Cfg.Holder
+	}
+	for _, name := range []string{config.Variable(c.Env, "SUDO_USER"), config.Variable(c.Env, "USER")} {
+		if name != "" && backends.CheckHolder(name+"@"+c.Cfg.Holder) == nil {
+			return name + "@" + c.Cfg.Holder
+		}
+	}
+	return c.Cfg.Holder
 }

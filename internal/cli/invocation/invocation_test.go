@@ -9,7 +9,7 @@ import (
 
 // Without -b, the suggested command would initialize the local store instead.
 func TestRemedyNamesTheStore(t *testing.T) {
-	c := &Call{Cfg: &config.Config{Backends: []config.Store{{URL: "nats://jobs:hunter2@mq/locks"}}, BackendsFlagged: true}}
+	c := &Invocation{Cfg: &config.Config{Backends: []config.Store{{URL: "nats://jobs:hunter2@mq/locks"}}, BackendsFlagged: true}}
 
 	for remedy, want := range map[string]string{
 		"run lockrun init": "no bucket; run lockrun init -b nats://jobs@mq/locks",

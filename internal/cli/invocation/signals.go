@@ -2,6 +2,7 @@ package invocation
 
 import (
 	"context"
+	"fmt"
 	"syscall"
 	"time"
 
@@ -19,15 +20,15 @@ type Signals struct {
 // Listen catches signals from now on. Call it once.
 func Listen() *Signals { return &Signals{Signals: supervise.Listen()} }
 
-// Signalled is the error of a run that a signal ended before it had the lease.
-type Signalled syscall.Signal
-
-func (Signalled) Error() string { return "ended by a signal while waiting for the lease" }
+// Interruption returns the error of a run that sig ended before it had the lease.
+func Interruption(sig syscall.Signal) error {
+	return fmt.Errorf("%w while waiting for the lease", Signalled(sig))
+}
 
 // Requested reports whether any such signal has come, whoever has dealt with it.
 func (s *Signals) Requested() bool { return s.Asked() != 0 }
 
-// Interrupt calls f, and cancels its context when a signal arrives. The request is then a [Signalled].
+// Interrupt calls f, and cancels its context when a signal arrives. The request is then an [Interruption].
 func (s *Signals) Interrupt(f func(context.Context) error) (request, err error) {
 	sig, err := s.cancelAfter(0, f)
 	if sig == 0 {
@@ -37,7 +38,7 @@ func (s *Signals) Interrupt(f func(context.Context) error) (request, err error) 
 	if sig == 0 {
 		return nil, err
 	}
-	return Signalled(sig), err
+	return Interruption(sig), err
 }
 
 // Hurry calls f, a step after the job's end. Once a signal has asked lockrun to exit, f gets one more second, and

@@ -16,15 +16,15 @@ import (
 
 // Narrator is the run.Listener of the command.
 type Narrator struct {
-	*invocation.Call
+	*invocation.Invocation
 	run *run.Run
 
 	toldOfReport bool
 }
 
 // Follow makes a narrator the listener of a run, and returns the run.
-func Follow(c *invocation.Call, r *run.Run) *run.Run {
-	r.Listener = &Narrator{Call: c, run: r}
+func Follow(c *invocation.Invocation, r *run.Run) *run.Run {
+	r.Listener = &Narrator{Invocation: c, run: r}
 	return r
 }
 
@@ -169,7 +169,7 @@ func (n *Narrator) refused(e run.Ending) {
 	case outage && e.Exit == run.Unavailable:
 		n.UI.Err("%s; the command was not started (key %q)%s", n.StoreFailure(err), n.Cfg.Key, n.next(n.advise().Doctor()))
 	case e.Exit != run.Skipped && e.Exit != run.Done:
-		n.Failed(err)
+		n.PrintError(err)
 	case errors.Is(err, catchup.ErrNotOwed):
 		n.Progress("nothing to do: %v; to run that tick anyway, add --run-id %s", err, n.run.Request.RunID)
 	default:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
@@ -50,7 +51,7 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 		return offTickWarning(req, n.run.Tick, "has already been tried (use --standby 0 to try it again)")
 	case isDone && scheduled:
 		return n.doneTickWarning(done)
-	case isDone && n.Code(run.Done) == 0:
+	case isDone && n.ExitCode(n.Cfg, invocation.Status(run.Done)) == 0:
 		return fmt.Sprintf("nothing ran: %v; %s", done, run.OnlyRerun)
 	}
 	return ""

@@ -33,7 +33,7 @@ type renewerOrders struct {
 }
 
 // startRenewer has a renewer take the lease, and prints the token.
-func startRenewer(c *invocation.Call, signals *invocation.Signals) acquireResult {
+func startRenewer(c *invocation.Invocation, signals *invocation.Signals) acquireResult {
 	orders := renewerOrders{Config: *c.Cfg, ScriptStart: process.StartOf(c.Cfg.WhilePID)}
 	if orders.ScriptStart == "" {
 		return failAcquire(c, run.Usage,
@@ -61,7 +61,7 @@ func startRenewer(c *invocation.Call, signals *invocation.Signals) acquireResult
 
 	switch sig := signals.Await(renewer.Answered, nil); {
 	case sig != 0:
-		return dismiss(refuse(c, newRun(c, signals), &run.InterruptedError{Request: invocation.Signalled(sig)}))
+		return dismiss(refuse(newRun(c, signals), &run.InterruptedError{Request: invocation.Interruption(sig)}))
 	case answer == nil:
 		return died()
 	case !answer.granted():
@@ -78,8 +78,8 @@ func startRenewer(c *invocation.Call, signals *invocation.Signals) acquireResult
 	return a
 }
 
-// RenewerMain is the main function of the renewer. The call gets its options from lockrun acquire.
-func RenewerMain(c *invocation.Call) error {
+// RenewerMain is the main function of the renewer. The invocation gets its options from lockrun acquire.
+func RenewerMain(c *invocation.Invocation) error {
 	var o renewerOrders
 	orders := process.Orders()
 	if err := orders.Decode(&o); err != nil {
@@ -99,7 +99,7 @@ func RenewerMain(c *invocation.Call) error {
 
 // takeAndRenew takes the lease, and keeps it if lockrun acquire confirms that it has printed the token. It returns the refusal, if
 // there is one to report.
-func takeAndRenew(c *invocation.Call, orders *json.Decoder, scriptStart string) *acquireResult {
+func takeAndRenew(c *invocation.Invocation, orders *json.Decoder, scriptStart string) *acquireResult {
 	invocation.Listen() // and ignore them
 
 	var confirmed bool
@@ -117,7 +117,7 @@ func takeAndRenew(c *invocation.Call, orders *json.Decoder, scriptStart string) 
 		return nil // lockrun acquire has hung up
 	}
 	if err != nil {
-		return new(refuse(c, r, err))
+		return new(refuse(r, err))
 	}
 
 	script := process.Follow(c.Cfg.WhilePID, scriptStart)

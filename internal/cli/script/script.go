@@ -22,7 +22,16 @@ import (
 // acquireResult is what lockrun acquire reports: the record of a lease that has just begun, or of a refusal.
 type acquireResult struct {
 	Record backends.Record // has no outcome if the lease is held
-	Code   int
+	Exit   run.Exit
+
+	// refusal identifies the signal that interrupted the request. The renewer ignores signals, so it
+	// does not need to send this field.
+	refusal error
+}
+
+// err returns the error that selects the exit code.
+func (a acquireResult) err() error {
+	return invocation.ErrorOf(run.Ending{Exit: a.Exit, Refusal: a.refusal})
 }
 
 func (a acquireResult) granted() bool { return a.Record.Outcome == "" }
@@ -31,12 +40,12 @@ func (a acquireResult) granted() bool { return a.Record.Outcome == "" }
 type noJob struct{ run.Unprepared }
 
 // newRun returns the part of the script's run that this process has.
-func newRun(c *invocation.Call, shutdown run.Shutdown) *run.Run {
+func newRun(c *invocation.Invocation, shutdown run.Shutdown) *run.Run {
 	return messages.Follow(c, c.NewRun(shutdown, ""))
 }
 
 // Acquire takes a lease for a shell script and prints its token.
-func Acquire(c *invocation.Call) int {
+func Acquire(c *invocation.Invocation) error {
 	take := takeWithoutRenewer
 	if c.Cfg.WhilePID != 0 {
 		take = startRenewer
@@ -44,18 +53,18 @@ func Acquire(c *invocation.Call) int {
 
 	a := take(c, invocation.Listen())
 	if !a.granted() {
-		c.WriteResult(a.Record, a.Code, a.Record.Reason)
+		c.WriteResult(a.Record, c.ExitCode(c.Cfg, a.err()), a.Record.Reason)
 	}
-	return a.Code
+	return a.err()
 }
 
 // takeWithoutRenewer takes a lease that only the script renews.
-func takeWithoutRenewer(c *invocation.Call, signals *invocation.Signals) acquireResult {
+func takeWithoutRenewer(c *invocation.Invocation, signals *invocation.Signals) acquireResult {
 	r := newRun(c, signals)
 	defer r.Close()
 
 	if err := r.Ask(noJob{}); err != nil {
-		return refuse(c, r, err)
+		return refuse(r, err)
 	}
 
 	a := handOver(c, r.SoFar())
@@ -66,22 +75,22 @@ func takeWithoutRenewer(c *invocation.Call, signals *invocation.Signals) acquire
 }
 
 // refuse ends an acquire that did not get the lease.
-func refuse(c *invocation.Call, r *run.Run, err error) acquireResult {
+func refuse(r *run.Run, err error) acquireResult {
 	e := r.Refused(err)
-	return acquireResult{r.Record(e), c.CodeOf(c.Cfg, e)}
+	return acquireResult{Record: r.Record(e), Exit: e.Exit, refusal: e.Refusal}
 }
 
 // failAcquire ends an acquire for a reason that is not the store's, and prints it.
-func failAcquire(c *invocation.Call, exit run.Exit, format string, a ...any) acquireResult {
+func failAcquire(c *invocation.Invocation, exit run.Exit, format string, a ...any) acquireResult {
 	reason := fmt.Sprintf(format, a...)
 	c.UI.Err("%s", reason)
 
-	return acquireResult{backends.Record{Key: c.Cfg.Key, Outcome: backends.NotStarted, Reason: reason}, c.Code(exit)}
+	return acquireResult{Record: backends.Record{Key: c.Cfg.Key, Outcome: backends.NotStarted, Reason: reason}, Exit: exit}
 }
 
 // handOver tells the script about its lease. If that fails, the caller has to give the lease back. Unlike a run, acquire
 // depends on the result file: the script might read the slot of an earlier lease from it.
-func handOver(c *invocation.Call, lease backends.Record) acquireResult {
+func handOver(c *invocation.Invocation, lease backends.Record) acquireResult {
 	if c.Cfg.ResultFile != "" {
 		if err := observe.WriteResult(c.Cfg.ResultFile, lease, 0, ""); err != nil {
 			c.Cfg.ResultFile = "" // one complaint is enough
@@ -97,7 +106,7 @@ func handOver(c *invocation.Call, lease backends.Record) acquireResult {
 
 // printToken avoids os.File, whose SIGPIPE would kill lockrun with the lease taken. A closed stdout counts as a failure,
 // although Go has opened /dev/null in its place.
-func printToken(c *invocation.Call, token int64) error {
+func printToken(c *invocation.Invocation, token int64) error {
 	fd := ui.FdOf(c.Out)
 	if fd < 0 || (fd == 1 && supervise.WasClosed(fd)) {
 		return errors.New("stdout is closed")
@@ -107,7 +116,7 @@ func printToken(c *invocation.Call, token int64) error {
 }
 
 // Renew restarts the TTL of a lease.
-func Renew(c *invocation.Call) int {
+func Renew(c *invocation.Invocation) error {
 	return withLease(c, func(r *run.Run, store core.Backend) error {
 		ttl, err := r.RenewScript(store, c.Cfg.Token, c.Cfg.TTL)
 		if err != nil {
@@ -120,7 +129,7 @@ func Renew(c *invocation.Call) int {
 }
 
 // Release ends a script's lease as a job with the exit code of --status would. Without that, it records a success.
-func Release(c *invocation.Call) int {
+func Release(c *invocation.Invocation) error {
 	end := backends.End{Outcome: backends.Succeeded, ExitCode: c.Cfg.Status}
 	if c.Cfg.Status != nil && *c.Cfg.Status != 0 {
 		end.Outcome = backends.Failed
@@ -138,13 +147,13 @@ func Release(c *invocation.Call) int {
 }
 
 // withLease opens the store for do, and explains a refusal of the lease that --key and --token name.
-func withLease(c *invocation.Call, do func(*run.Run, core.Backend) error) int {
+func withLease(c *invocation.Invocation, do func(*run.Run, core.Backend) error) error {
 	r := newRun(c, &run.ContextShutdown{Context: context.Background()})
 	defer r.Close()
 
 	store, err := r.Stores.Combined()
 	if err != nil {
-		return c.Failed(err)
+		return c.Fail(err)
 	}
 
 	err = do(r, store)
@@ -163,8 +172,8 @@ func withLease(c *invocation.Call, do func(*run.Run, core.Backend) error) int {
 		c.UI.Err("token %d belongs to a running job on %s%s",
 			held.Token, held.Holder, terminal.Then("; to stop that job", terminal.AdviserFor(c.Cfg).Stop(c.Cfg.Key, held.Token)))
 	case err != nil:
-		return c.Failed(err)
+		return c.Fail(err)
 	}
 
-	return c.Code(run.ExitOf(err))
+	return invocation.ErrorOf(run.Ending{Exit: run.ExitOf(err)})
 }

@@ -1,0 +1,59 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
+)
+
+func isUsage(err error) bool { return errors.As(err, new(*backends.UsageError)) }
+
+// openStores returns the stores for an operator's command, or the mistake in one of their URLs.
+func openStores(c *invocation.Invocation) (*storeset.Set, error) {
+	set, warn := c.Stores(c.Cfg), warnOnce(c)
+	set.LeftOut = func(_ *storeset.Member, why error) { warn("skipping a store: %v", why) }
+	set.Skipped = func(key string, why error) { warn("ignoring %q: %v", key, why) }
+
+	if err := set.Check(); err != nil {
+		_ = set.Close() // nothing was asked yet
+		return nil, err
+	}
+	return set, nil
+}
+
+// withStores opens the stores for do.
+func withStores(c *invocation.Invocation, do func(context.Context, *invocation.Invocation, *storeset.Set) error) error {
+	set, err := openStores(c)
+	if err != nil {
+		return err
+	}
+	defer set.Close()
+
+	return do(storeContext(c), c, set)
+}
+
+// storeContext returns the context for a command's requests. DNS lookups may extend only the default timeout.
+func storeContext(c *invocation.Invocation) context.Context {
+	if c.Cfg.ExplicitBackendTimeout {
+		return context.Background()
+	}
+	return dial.WithAllowance(context.Background())
+}
+
+// warnOnce returns a function that prints each warning only the first time.
+func warnOnce(c *invocation.Invocation) func(format string, a ...any) {
+	said := map[string]bool{}
+
+	return func(format string, a ...any) {
+		text := fmt.Sprintf(format, a...)
+		if !said[text] {
+			c.UI.Warn("%s", text)
+		}
+		said[text] = true
+	}
+}

@@ -1,0 +1,68 @@
+package invocation
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/lockrun/lockrun/internal/client/run"
+)
+
+// Every command returns an error, from which package main derives the exit code. The error types
+// in this file need no message: the command has already printed one, or there is nothing to add.
+type reported interface {
+	error
+	reported()
+}
+
+// IsReported reports whether err only selects an exit code and must not be printed.
+func IsReported(err error) bool {
+	_, ok := errors.AsType[reported](err)
+	return ok
+}
+
+// ExitError is a failure with a fixed exit code, which --exit-code does not change.
+type ExitError string
+
+// These are the values of ExitError.
+const (
+	ErrFailed     ExitError = "the command failed, or the condition that it checks is false"
+	ErrUsage      ExitError = "invalid input"
+	ErrUnfinished ExitError = "blocked by a running job"
+)
+
+func (e ExitError) Error() string { return string(e) }
+func (ExitError) reported()       {}
+
+// Status is one of lockrun's own exit statuses, whose code --exit-code can change.
+type Status run.Exit
+
+func (s Status) Error() string { return "exit status " + string(s) }
+func (Status) reported()       {}
+
+// Signalled means that a signal ended the command.
+type Signalled syscall.Signal
+
+func (Signalled) Error() string { return "ended by a signal" }
+func (Signalled) reported()     {}
+
+// Exited passes on the exit code of another program, which may be 0.
+type Exited int
+
+func (e Exited) Error() string { return fmt.Sprint("exit code ", int(e)) }
+func (Exited) reported()       {}
+
+// ErrorOf returns the error that selects the exit code for a run's ending.
+func ErrorOf(e run.Ending) error {
+	sig, signalled := errors.AsType[Signalled](e.Refusal)
+
+	switch {
+	case signalled:
+		return sig
+	case e.Exit != run.JobsOwn:
+		return Status(e.Exit)
+	case e.Job.ExitCode != nil:
+		return Exited(*e.Job.ExitCode)
+	}
+	return nil
+}

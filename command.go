@@ -42,13 +42,13 @@ type command struct {
 	output        output.Tail
 }
 
-func newCommand(c *invocation.Invocation, r *run.Run, signals *invocation.Signals, span *observe.Span) *command {
-	cmd := &command{Invocation: c, heartbeat: newHeartbeat(), run: r, signals: signals, span: span}
+func newCommand(inv *invocation.Invocation, r *run.Run, signals *invocation.Signals, span *observe.Span) *command {
+	cmd := &command{Invocation: inv, heartbeat: newHeartbeat(), run: r, signals: signals, span: span}
 
 	owner := r.Request.Owner
 	cmd.instructGuard = sync.OnceFunc(func() {
 		cmd.starter.Prepare()
-		cmd.starter.SetCrashOrders(crashrelease.Of(c.Cfg, r.Stores, owner))
+		cmd.starter.SetCrashOrders(crashrelease.Of(inv.Cfg, r.Stores, owner))
 	})
 	return cmd
 }

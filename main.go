@@ -44,19 +44,19 @@ import (
 func main() {
 	silenceLibraries()
 
-	c := newInvocation(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
+	inv := newInvocation(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
 
 	var err error
 	switch os.Args[0] {
 	case observe.HookHelper:
 		err = observe.HookMain()
 	case guard.Name:
-		err = crashrelease.Follow(guard.Orders(), c.Stores)
+		err = crashrelease.Follow(guard.Orders(), inv.Stores)
 	case script.RenewerName:
-		err = script.RenewerMain(c)
+		err = script.RenewerMain(inv)
 	default:
 		supervise.ExitOnFatalSignals()
-		os.Exit(dispatch(os.Args[1:], c.IO, drivers.Open))
+		os.Exit(dispatch(os.Args[1:], inv.IO, drivers.Open))
 	}
 	if err != nil { // the parent of this helper process has died, so nobody is there to be told
 		os.Exit(codeUsage)
@@ -85,51 +85,51 @@ var leaseCommands = map[string]func(*invocation.Invocation) error{
 
 // dispatch carries out a command line, without the program's name, and returns the exit code.
 func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) {
-	c := newInvocation(std, open)
-	c.Configure(&config.Config{}) // so that a bug in reading the options can be printed
+	inv := newInvocation(std, open)
+	inv.Configure(&config.Config{}) // so that a bug in reading the options can be printed
 
-	defer func() { c.UI.Flush() }()
-	defer panics.Catch(func(bug error) { code = exitCode(c.Cfg, c.Fail(bug)) })
+	defer func() { inv.UI.Flush() }()
+	defer panics.Catch(func(bug error) { code = exitCode(inv.Cfg, inv.Fail(bug)) })
 
-	err := execute(c, argv)
+	err := execute(inv, argv)
 	if err != nil && !invocation.IsReported(err) {
-		err = c.Fail(err)
+		err = inv.Fail(err)
 	}
-	return exitCode(c.Cfg, err)
+	return exitCode(inv.Cfg, err)
 }
 
 // execute reads the options and runs the command that argv names.
-func execute(c *invocation.Invocation, argv []string) error {
-	cfg, problems := config.Read(commands.AllRows(), argv, c.Env, exitCodes)
-	c.Configure(cfg)
+func execute(inv *invocation.Invocation, argv []string) error {
+	cfg, problems := config.Read(commands.AllRows(), argv, inv.Env, exitCodes)
+	inv.Configure(cfg)
 
 	switch {
 	case cfg.Help:
-		return commands.Explain(c)
+		return commands.Explain(inv)
 	case len(problems) > 0:
-		return reject(c, problems)
+		return reject(inv, problems)
 	}
 
 	for _, text := range cfg.Warnings {
-		c.UI.Notice("%s", text)
+		inv.UI.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
 		if commands.AllRows().Find(cfg.Subcommand).RunOptions != config.ExaminesRun { // doctor shows them as findings
-			c.UI.Alarm("%s", text)
+			inv.UI.Alarm("%s", text)
 		}
 	}
 
 	if do, ok := leaseCommands[cfg.Subcommand]; ok {
-		return do(c)
+		return do(inv)
 	}
-	return commands.Do(c)
+	return commands.Do(inv)
 }
 
 // reject prints all problems of an invocation. A wrong command line (64) wins over a wrong configuration file (78).
-func reject(c *invocation.Invocation, problems []config.Problem) error {
+func reject(inv *invocation.Invocation, problems []config.Problem) error {
 	exit := problems[0].Exit
 	for _, p := range problems {
-		c.UI.Err("%s", p.Text)
+		inv.UI.Err("%s", p.Text)
 		if codeNamed(p.Exit) < codeNamed(exit) {
 			exit = p.Exit
 		}
@@ -137,8 +137,8 @@ func reject(c *invocation.Invocation, problems []config.Problem) error {
 
 	// The result file of an earlier run must not pass for this one's.
 	status := invocation.Status(exit)
-	code := exitCode(c.Cfg, status)
-	c.WriteResult(backends.Record{Key: c.Cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
+	code := exitCode(inv.Cfg, status)
+	inv.WriteResult(backends.Record{Key: inv.Cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
 	return status
 }
 

@@ -15,20 +15,20 @@ import (
 )
 
 // doRun runs a command under a lease.
-func doRun(c *invocation.Invocation) error {
+func doRun(inv *invocation.Invocation) error {
 	signals := invocation.Listen() // from now on, so that none is missed while the store is asked
 
-	if c.UI.Watched() {
+	if inv.UI.Watched() {
 		for _, gap := range supervise.Unprotected() {
-			c.UI.Notice("process supervision is limited on this system: %s", gap.What)
+			inv.UI.Notice("process supervision is limited on this system: %s", gap.What)
 		}
 	}
 
-	if c.Cfg.CatchUp > 0 {
-		return catchUp(c, signals)
+	if inv.Cfg.CatchUp > 0 {
+		return catchUp(inv, signals)
 	}
 
-	r, e := runOnce(c, signals, nil)
+	r, e := runOnce(inv, signals, nil)
 	defer r.Close()
 
 	return invocation.ErrorOf(e)
@@ -36,18 +36,18 @@ func doRun(c *invocation.Invocation) error {
 
 // runOnce is a run from start to end. Package run decides everything about the lease. It gets a process tree as its job, a
 // narrator who prints its messages, and the observers. Those come last, so they can neither change the exit code nor delay a kill.
-func runOnce(c *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
-	span := observe.StartSpan(c.Cfg, c.Env)
+func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
+	span := observe.StartSpan(inv.Cfg, inv.Env)
 
-	r := messages.Follow(c, c.NewRun(signals, span.TraceID()))
-	job := newCommand(c, r, signals, span)
-	observers := observe.New(c.Cfg, c.UI, job.environment)
+	r := messages.Follow(inv, inv.NewRun(signals, span.TraceID()))
+	job := newCommand(inv, r, signals, span)
+	observers := observe.New(inv.Cfg, inv.UI, job.environment)
 
 	r.Series = series
-	r.Observer = outcomeObserver{Observers: observers, inv: c}
+	r.Observer = outcomeObserver{Observers: observers, inv: inv}
 
-	if c.Cfg.LiveOutput {
-		r.LiveOutput = &run.LiveOutput{Output: job.output.SoFar, FinalTimeout: c.Cfg.HookTimeout}
+	if inv.Cfg.LiveOutput {
+		r.LiveOutput = &run.LiveOutput{Output: job.output.SoFar, FinalTimeout: inv.Cfg.HookTimeout}
 	}
 
 	e := r.Do(job)
@@ -95,18 +95,18 @@ type finished struct {
 }
 
 // catchUp runs the owed ticks and the current one. The result file describes the run that gives the exit code.
-func catchUp(c *invocation.Invocation, signals *invocation.Signals) error {
+func catchUp(inv *invocation.Invocation, signals *invocation.Signals) error {
 	runs := 0
 
-	result := catchup.Run(c.Cfg.CatchUp, func(series *catchup.Series) (finished, catchup.End) {
+	result := catchup.Run(inv.Cfg.CatchUp, func(series *catchup.Series) (finished, catchup.End) {
 		runs++
 
-		r, e := runOnce(c, signals, series)
+		r, e := runOnce(inv, signals, series)
 		defer r.Close()
 
 		end, stopAsked := r.EndOfTurn(e)
 		if stopAsked {
-			c.UI.Notice("%q was asked to stop, so the remaining missed ticks are left for the next invocation", c.Cfg.Key)
+			inv.UI.Notice("%q was asked to stop, so the remaining missed ticks are left for the next invocation", inv.Cfg.Key)
 		}
 
 		err := invocation.ErrorOf(e)
@@ -118,7 +118,7 @@ func catchUp(c *invocation.Invocation, signals *invocation.Signals) error {
 	})
 
 	if runs > 1 {
-		c.WriteResult(result.record, exitCode(c.Cfg, result.err), result.message)
+		inv.WriteResult(result.record, exitCode(inv.Cfg, result.err), result.message)
 	}
 	return result.err
 }

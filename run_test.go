@@ -243,14 +243,14 @@ func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
 	t.Helper()
 
 	cfg, problems := config.Read(manual().Commands, strings.Fields("--key k "+options+" -- /bin/true"), nil, exitCodes)
-	c, signals := newInvocation(invocation.IO{}, open), invocation.Listen()
-	c.Configure(cfg)
+	inv, signals := newInvocation(invocation.IO{}, open), invocation.Listen()
+	inv.Configure(cfg)
 
-	r := c.NewRun(signals, "")
+	r := inv.NewRun(signals, "")
 	if err := r.Ask(run.Unprepared{}); err != nil || len(problems) > 0 {
 		t.Fatal(err, problems)
 	}
-	return newCommand(c, r, signals, nil), r
+	return newCommand(inv, r, signals, nil), r
 }
 
 // On an overloaded host, a renewal can succeed after the supervisor has seen the deadline pass.

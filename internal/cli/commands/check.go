@@ -37,27 +37,27 @@ func checkTimeLimit(in *config.Input) {
 }
 
 // doCheck names the jobs that need a look.
-func doCheck(c *invocation.Invocation) error {
-	return show(c, noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+func doCheck(inv *invocation.Invocation) error {
+	return show(inv, noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		found, err := terminal.Check(ctx, from, cfg, p)
 
 		switch {
 		case err != nil, found.Jobs > 0, found.Troubled > 0:
 		case cfg.Prefix != "":
-			c.UI.Warn("nothing was checked: no job with the key prefix %q was found in %s", cfg.Prefix, from.Name())
+			inv.UI.Warn("nothing was checked: no job with the key prefix %q was found in %s", cfg.Prefix, from.Name())
 		case cfg.BackendsFlagged:
-			c.UI.Warn("nothing was checked: no job has run on %s; check that your jobs use this store", from.Name())
+			inv.UI.Warn("nothing was checked: no job has run on %s; check that your jobs use this store", from.Name())
 		default:
-			c.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
+			inv.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
 		}
 
 		unshared := len(cfg.Backends) == 1 && cfg.Backends[0].URL == "" // then a job looks fine on each host, and runs on all
 		if unshared && found.Jobs > 0 && len(cfg.Keys) == 0 {
-			noteLocalStore(c)
+			noteLocalStore(inv)
 		}
 
 		if len(found.SilentHosts) > 0 { // the other hosts do their work, so no job needs a look
-			c.UI.Warn("%s", goneSilent(c, found.SilentHosts))
+			inv.UI.Warn("%s", goneSilent(inv, found.SilentHosts))
 		}
 
 		return found.Troubled == 0, err

@@ -55,25 +55,25 @@ func Rows() (rows config.Commands) {
 // AllRows is Rows with the one that only the completion scripts use.
 func AllRows() config.Commands { return append(Rows(), completeRow) }
 
-// Do carries out the command that c names.
-func Do(c *invocation.Invocation) error {
-	if c.Cfg.Subcommand == completeRow.Name {
-		return doComplete(c)
+// Do carries out the command that inv names.
+func Do(inv *invocation.Invocation) error {
+	if inv.Cfg.Subcommand == completeRow.Name {
+		return doComplete(inv)
 	}
 
 	for _, command := range commands {
-		if command.row.Name == c.Cfg.Subcommand && command.do != nil {
-			result := command.do(c)
-			if mayBeMistyped(command.row, c.Cfg, result) {
-				hintAtKeys(c)
+		if command.row.Name == inv.Cfg.Subcommand && command.do != nil {
+			result := command.do(inv)
+			if mayBeMistyped(command.row, inv.Cfg, result) {
+				hintAtKeys(inv)
 			}
 			return result
 		}
 	}
-	panic("no handler is registered for the command " + c.Cfg.Subcommand)
+	panic("no handler is registered for the command " + inv.Cfg.Subcommand)
 }
 
 // Explain prints the help of the command that was called with --help.
-func Explain(c *invocation.Invocation) error {
-	return c.Print(c.Manual.Command(AllRows().Find(c.Cfg.Subcommand)))
+func Explain(inv *invocation.Invocation) error {
+	return inv.Print(inv.Manual.Command(AllRows().Find(inv.Cfg.Subcommand)))
 }

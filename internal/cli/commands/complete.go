@@ -33,24 +33,24 @@ const (
 )
 
 // doComplete prints what it has found in time. A store that fails or hangs offers nothing.
-func doComplete(c *invocation.Invocation) error {
-	found := &offers{prefix: c.Cfg.Keys[1], names: map[string]bool{}}
+func doComplete(inv *invocation.Invocation) error {
+	found := &offers{prefix: inv.Cfg.Keys[1], names: map[string]bool{}}
 
-	switch kind := c.Cfg.Keys[0]; kind {
+	switch kind := inv.Cfg.Keys[0]; kind {
 	case "stores":
-		for _, name := range c.Cfg.StoreNames {
+		for _, name := range inv.Cfg.StoreNames {
 			found.add(name)
 		}
 	case "keys":
-		search(c, found.addKeys)
+		search(inv, found.addKeys)
 	case "hosts":
-		search(c, found.addHosts)
+		search(inv, found.addHosts)
 	default:
-		c.UI.Err("unknown completion type %s; use keys, stores or hosts", ui.Quoted(kind))
+		inv.UI.Err("unknown completion type %s; use keys, stores or hosts", ui.Quoted(kind))
 		return invocation.ErrUsage
 	}
 
-	return c.Print(found.lines())
+	return inv.Print(found.lines())
 }
 
 // offers are the names that begin with a prefix.
@@ -83,14 +83,14 @@ func (o *offers) lines() (text string) {
 }
 
 // search asks the main store, and does not wait for a client library that ignores its deadline.
-func search(c *invocation.Invocation, in func(context.Context, storeset.Report)) {
+func search(inv *invocation.Invocation, in func(context.Context, storeset.Report)) {
 	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 	defer cancel()
 
 	go func() {
 		defer cancel()
 
-		set := storeset.New(c.Stores(c.Cfg).Main())
+		set := storeset.New(inv.Stores(inv.Cfg).Main())
 		defer set.Close()
 
 		in(ctx, storeset.Report{Set: set})

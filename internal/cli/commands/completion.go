@@ -14,11 +14,11 @@ var completionRow = &config.Command{
 }
 
 // doCompletion prints the completion script for a shell.
-func doCompletion(c *invocation.Invocation) error {
-	script := c.Manual.Completion(c.Cfg.Keys[0])
+func doCompletion(inv *invocation.Invocation) error {
+	script := inv.Manual.Completion(inv.Cfg.Keys[0])
 	if script == "" {
-		c.UI.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(c.Cfg.Keys[0]))
+		inv.UI.Err("no completion for %s; use bash, zsh or fish", ui.Quoted(inv.Cfg.Keys[0]))
 		return invocation.ErrUsage
 	}
-	return c.Print(script)
+	return inv.Print(script)
 }

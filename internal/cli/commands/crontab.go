@@ -79,75 +79,75 @@ func checkCrontabMode(in *config.Input) {
 }
 
 // doCrontab prints a crontab with each job under a lock, or does what its mode says.
-func doCrontab(c *invocation.Invocation) error {
-	text, err := readCrontab(c)
+func doCrontab(inv *invocation.Invocation) error {
+	text, err := readCrontab(inv)
 	if err != nil {
-		c.UI.Err("%v", err)
+		inv.UI.Err("%v", err)
 		return invocation.ErrUsage
 	}
 
-	o, err := crontabOptions(c)
+	o, err := crontabOptions(inv)
 	if err != nil {
-		c.UI.Err("%v", err)
+		inv.UI.Err("%v", err)
 		return invocation.ErrUsage
 	}
 
-	if writesPath := !c.Cfg.Check && !c.Cfg.Adopt && !c.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
+	if writesPath := !inv.Cfg.Check && !inv.Cfg.Adopt && !inv.Cfg.Undo; writesPath && isTemporaryBuild(o.Program) {
 		const danger = "each crontab line would call %s, a temporary binary from go run that will be deleted; install lockrun and run the installed binary"
-		if c.Cfg.Apply {
-			c.UI.Err("nothing was changed: "+danger, o.Program)
+		if inv.Cfg.Apply {
+			inv.UI.Err("nothing was changed: "+danger, o.Program)
 			return invocation.ErrFailed
 		}
-		c.UI.Warn(danger, o.Program)
+		inv.UI.Warn(danger, o.Program)
 	}
 
 	switch {
-	case c.Cfg.Check:
-		return checkCrontab(c, text, o)
-	case c.Cfg.Apply:
-		return applyCrontab(c, text, o)
-	case c.Cfg.Adopt:
-		return convertCrontab(c, crontab.Adopt, text, o)
-	case c.Cfg.Undo:
-		return convertCrontab(c, crontab.Undo, text, o)
+	case inv.Cfg.Check:
+		return checkCrontab(inv, text, o)
+	case inv.Cfg.Apply:
+		return applyCrontab(inv, text, o)
+	case inv.Cfg.Adopt:
+		return convertCrontab(inv, crontab.Adopt, text, o)
+	case inv.Cfg.Undo:
+		return convertCrontab(inv, crontab.Undo, text, o)
 	}
-	return convertCrontab(c, crontab.Wrap, text, o)
+	return convertCrontab(inv, crontab.Wrap, text, o)
 }
 
-func convertCrontab(c *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
+func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
 	result, findings := convert(text, o)
-	if sayFindings(c, findings) {
+	if sayFindings(inv, findings) {
 		return invocation.ErrUsage
 	}
 
 	if result == "" {
-		c.UI.Warn("the crontab is empty; installing it would remove all jobs")
+		inv.UI.Warn("the crontab is empty; installing it would remove all jobs")
 	}
-	return c.Print(result)
+	return inv.Print(result)
 }
 
 // sayFindings reports whether one of them is fatal.
-func sayFindings(c *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
+func sayFindings(inv *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
 	for _, f := range findings {
-		sayFinding(c, f)
+		sayFinding(inv, f)
 		fatal = fatal || f.Fatal
 	}
 	return fatal
 }
 
 // sayFinding waits for each line, since the printer drops what does not fit into its queue.
-func sayFinding(c *invocation.Invocation, f crontab.Finding) {
+func sayFinding(inv *invocation.Invocation, f crontab.Finding) {
 	if f.Fatal {
-		c.UI.Err("line %d: %s", f.Line, f.Text)
+		inv.UI.Err("line %d: %s", f.Line, f.Text)
 	} else {
-		c.UI.Warn("line %d: %s", f.Line, f.Text)
+		inv.UI.Warn("line %d: %s", f.Line, f.Text)
 	}
-	c.UI.Flush()
+	inv.UI.Flush()
 }
 
-func checkCrontab(c *invocation.Invocation, text string, o crontab.Options) error {
+func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
 	var findings []crontab.Finding
-	if crontab.IsSource(text, o) && !isInstalled(c, text) {
+	if crontab.IsSource(text, o) && !isInstalled(inv, text) {
 		_, findings = crontab.Wrap(text, o)
 	} else {
 		findings = crontab.Check(text, o)
@@ -156,7 +156,7 @@ func checkCrontab(c *invocation.Invocation, text string, o crontab.Options) erro
 	var report strings.Builder
 	for _, f := range findings {
 		if f.Doubt {
-			sayFinding(c, f)
+			sayFinding(inv, f)
 		} else {
 			fmt.Fprintf(&report, "line %d: %s\n", f.Line, ui.OneLine(f.Text))
 		}
@@ -165,19 +165,19 @@ func checkCrontab(c *invocation.Invocation, text string, o crontab.Options) erro
 	if report.Len() == 0 {
 		return nil
 	}
-	return cmp.Or(c.Print(report.String()), error(invocation.ErrFailed))
+	return cmp.Or(inv.Print(report.String()), error(invocation.ErrFailed))
 }
 
 // isInstalled reports whether cron runs the text that is being checked. A source file there has no locks.
-func isInstalled(c *invocation.Invocation, text string) bool {
-	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
-		path, _ := filepath.Abs(c.Cfg.Keys[0])
+func isInstalled(inv *invocation.Invocation, text string) bool {
+	if len(inv.Cfg.Keys) > 0 && inv.Cfg.Keys[0] != "-" {
+		path, _ := filepath.Abs(inv.Cfg.Keys[0])
 		return slices.ContainsFunc([]string{"/etc/cron", "/usr/local/etc/cron", "/var/spool/cron/", "/var/cron/"}, func(start string) bool {
 			return strings.HasPrefix(path, start)
 		})
 	}
 
-	program, err := installed.FindProgram(c.Env)
+	program, err := installed.FindProgram(inv.Env)
 	if err != nil {
 		return false
 	}
@@ -186,18 +186,18 @@ func isInstalled(c *invocation.Invocation, text string) bool {
 }
 
 // readCrontab reads the file that is named, or stdin.
-func readCrontab(c *invocation.Invocation) (string, error) {
-	in := c.In
-	if len(c.Cfg.Keys) > 0 && c.Cfg.Keys[0] != "-" {
-		file, err := os.Open(c.Cfg.Keys[0])
+func readCrontab(inv *invocation.Invocation) (string, error) {
+	in := inv.In
+	if len(inv.Cfg.Keys) > 0 && inv.Cfg.Keys[0] != "-" {
+		file, err := os.Open(inv.Cfg.Keys[0])
 		if err != nil {
-			return "", fmt.Errorf("cannot read the crontab %s: %w; check the path", c.Cfg.Keys[0], ui.Cause(err))
+			return "", fmt.Errorf("cannot read the crontab %s: %w; check the path", inv.Cfg.Keys[0], ui.Cause(err))
 		}
 		defer file.Close()
 		in = file
 	}
 
-	if len(c.Cfg.Keys) == 0 && isatty.IsTerminal(uintptr(ui.FdOf(in))) {
+	if len(inv.Cfg.Keys) == 0 && isatty.IsTerminal(uintptr(ui.FdOf(in))) {
 		return "", errors.New("no crontab given; name a file, or use crontab -l | lockrun crontab")
 	}
 
@@ -211,13 +211,13 @@ func readCrontab(c *invocation.Invocation) (string, error) {
 	return string(data), nil
 }
 
-func crontabOptions(c *invocation.Invocation) (crontab.Options, error) {
+func crontabOptions(inv *invocation.Invocation) (crontab.Options, error) {
 	o := crontab.Options{
-		System: c.Cfg.System, SystemFile: len(c.Cfg.Keys) > 0 && isSystemCrontab(c.Cfg.Keys[0]),
-		Host:    crontab.ThisHost(config.Variable(c.Env, "PATH")),
-		Program: installedPath(), Commands: c.Manual.Commands, Jobs: c.Cfg.Jobs, Prefix: c.Cfg.Prefix,
+		System: inv.Cfg.System, SystemFile: len(inv.Cfg.Keys) > 0 && isSystemCrontab(inv.Cfg.Keys[0]),
+		Host:    crontab.ThisHost(config.Variable(inv.Env, "PATH")),
+		Program: installedPath(), Commands: inv.Manual.Commands, Jobs: inv.Cfg.Jobs, Prefix: inv.Cfg.Prefix,
 
-		CheckStores: func(stores []config.Store) error { return checkURLs(c, stores) },
+		CheckStores: func(stores []config.Store) error { return checkURLs(inv, stores) },
 	}
 
 	if strings.ContainsAny(o.Prefix+strings.Join(o.Jobs.Flags.Words(), ""), "\r\n") {
@@ -227,7 +227,7 @@ func crontabOptions(c *invocation.Invocation) (crontab.Options, error) {
 		return o, fmt.Errorf("--prefix is too long; use at most %d bytes", crontab.MaxPrefix)
 	}
 
-	if err := checkURLs(c, c.Cfg.Backends); err != nil {
+	if err := checkURLs(inv, inv.Cfg.Backends); err != nil {
 		return o, err
 	}
 
@@ -235,8 +235,8 @@ func crontabOptions(c *invocation.Invocation) (crontab.Options, error) {
 	if err != nil {
 		return o, fmt.Errorf("crontab %w", err)
 	}
-	if system := schedule.SystemZone(); !c.Cfg.Check && !c.Cfg.Undo && !schedule.SameZone(zone, system) {
-		c.UI.Warn("the generated schedules use TZ=%s from your environment, but this host's time zone is %s; unset TZ unless cron uses the same value", zone, system)
+	if system := schedule.SystemZone(); !inv.Cfg.Check && !inv.Cfg.Undo && !schedule.SameZone(zone, system) {
+		inv.UI.Warn("the generated schedules use TZ=%s from your environment, but this host's time zone is %s; unset TZ unless cron uses the same value", zone, system)
 	}
 
 	o.Zone = zone
@@ -249,13 +249,13 @@ func isSystemCrontab(file string) bool {
 }
 
 // checkURLs finds a misspelt URL, which would stop every job. Opening a store does not use the network.
-func checkURLs(c *invocation.Invocation, stores []config.Store) error {
+func checkURLs(inv *invocation.Invocation, stores []config.Store) error {
 	for _, st := range stores {
 		if !strings.Contains(st.URL, ":") {
 			continue
 		}
 
-		b, err := c.Open(c.Cfg, st)
+		b, err := inv.Open(inv.Cfg, st)
 		if isUsage(err) {
 			return err
 		}

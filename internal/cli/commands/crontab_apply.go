@@ -16,46 +16,46 @@ import (
 )
 
 // applyCrontab converts a source file, says what changes, and installs the result. With --system alone it prints that instead.
-func applyCrontab(c *invocation.Invocation, source string, o crontab.Options) error {
-	o.ForThisHost, o.NeedsUsers = true, c.Cfg.To != ""
+func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) error {
+	o.ForThisHost, o.NeedsUsers = true, inv.Cfg.To != ""
 
 	next, findings := crontab.Wrap(source, o)
-	if next == "" && sayFindings(c, findings) {
+	if next == "" && sayFindings(inv, findings) {
 		return invocation.ErrUsage
 	}
-	if err := sayRisks(c, findings, "if your cron accepts this crontab anyway"); err != nil {
+	if err := sayRisks(inv, findings, "if your cron accepts this crontab anyway"); err != nil {
 		return err
 	}
 
-	if c.Cfg.System && c.Cfg.To == "" {
-		return printSystemCrontab(c, next, o)
+	if inv.Cfg.System && inv.Cfg.To == "" {
+		return printSystemCrontab(inv, next, o)
 	}
 
-	place, err := placeOfCrontab(c, o)
+	place, err := placeOfCrontab(inv, o)
 	if err != nil {
-		c.UI.Err("%v; omit --apply and install the printed crontab yourself", err)
+		inv.UI.Err("%v; omit --apply and install the printed crontab yourself", err)
 		return invocation.ErrFailed
 	}
-	return installCrontab(c, place, next, o)
+	return installCrontab(inv, place, next, o)
 }
 
-func placeOfCrontab(c *invocation.Invocation, o crontab.Options) (installed.Place, error) {
-	if c.Cfg.To == "" {
-		return installed.FindProgram(c.Env)
+func placeOfCrontab(inv *invocation.Invocation, o crontab.Options) (installed.Place, error) {
+	if inv.Cfg.To == "" {
+		return installed.FindProgram(inv.Env)
 	}
 
-	path, err := filepath.Abs(c.Cfg.To)
-	file := installed.CronOf(o.Host).File(path, c.Env)
-	file.Source = sourceOf(c)
+	path, err := filepath.Abs(inv.Cfg.To)
+	file := installed.CronOf(o.Host).File(path, inv.Env)
+	file.Source = sourceOf(inv)
 
 	return file, err
 }
 
-func installCrontab(c *invocation.Invocation, place installed.Place, next string, o crontab.Options) error {
-	if !c.Cfg.Print {
-		unlock, err := installed.Lock(c.Env)
+func installCrontab(inv *invocation.Invocation, place installed.Place, next string, o crontab.Options) error {
+	if !inv.Cfg.Print {
+		unlock, err := installed.Lock(inv.Env)
 		if err != nil {
-			c.UI.Err("nothing was changed: %v", err)
+			inv.UI.Err("nothing was changed: %v", err)
 			return invocation.ErrFailed
 		}
 		defer unlock()
@@ -64,87 +64,87 @@ func installCrontab(c *invocation.Invocation, place installed.Place, next string
 	old, err := place.Read()
 	switch {
 	case errors.Is(err, installed.ErrIgnored):
-		c.UI.Err("nothing was changed: %v; choose another location", err)
+		inv.UI.Err("nothing was changed: %v; choose another location", err)
 		return invocation.ErrFailed
 	case err != nil:
-		c.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
+		inv.UI.Err("cannot read the installed crontab, so nothing was changed: %v", err)
 		return invocation.ErrFailed
 	}
 
 	if target, isFile := place.(installed.File); isFile {
-		if err := checkTarget(c, target, old, next, o); err != nil {
+		if err := checkTarget(inv, target, old, next, o); err != nil {
 			return err
 		}
 	}
 
-	changes, err := review(c, old.Text, next, o)
+	changes, err := review(inv, old.Text, next, o)
 	if err != nil {
 		return err
 	}
-	if err := checkNewKeys(c, changes); err != nil {
+	if err := checkNewKeys(inv, changes); err != nil {
 		return err
 	}
 
 	same := old.Text == next && !old.Ignored
-	if err := c.Print(listOf(changes, same)); err != nil || c.Cfg.Print || same {
+	if err := inv.Print(listOf(changes, same)); err != nil || inv.Cfg.Print || same {
 		return err
 	}
 
 	copied, err := place.Replace(old, next)
 	switch {
 	case err != nil:
-		c.UI.Err("%v", err)
+		inv.UI.Err("%v", err)
 		return invocation.ErrFailed
 	case copied == "":
-		c.UI.Announce("installed")
+		inv.UI.Announce("installed")
 	default:
-		c.UI.Announce("installed; the old crontab is in %s", copied)
+		inv.UI.Announce("installed; the old crontab is in %s", copied)
 	}
 	return nil
 }
 
 // printSystemCrontab does not know where its output will go. It compares it with each file that has one of its keys.
-func printSystemCrontab(c *invocation.Invocation, next string, o crontab.Options) error {
-	olds := crontabsSharingAKey(c, next, o)
+func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Options) error {
+	olds := crontabsSharingAKey(inv, next, o)
 	if olds == nil {
-		c.UI.Announce("nothing to compare with: the new crontab shares no key with any system crontab; specify the installed file with --to")
+		inv.UI.Announce("nothing to compare with: the new crontab shares no key with any system crontab; specify the installed file with --to")
 		olds = []installed.Crontab{{}}
 	}
 
 	var list string
 	for _, old := range olds {
 		if old.Path != "" {
-			c.UI.Announce("compared with %s", old.Path)
+			inv.UI.Announce("compared with %s", old.Path)
 		}
 
-		changes, err := review(c, old.Text, next, o)
+		changes, err := review(inv, old.Text, next, o)
 		if err != nil {
 			return err
 		}
-		warnOfClashes(c, takenKeys(c, changes)) // they may be those of a file that was not compared
+		warnOfClashes(inv, takenKeys(inv, changes)) // they may be those of a file that was not compared
 		list += listOf(changes, old.Text == next)
 	}
 
-	if c.Cfg.Print {
-		return c.Print(list)
+	if inv.Cfg.Print {
+		return inv.Print(list)
 	}
 	for line := range strings.Lines(list) {
-		c.UI.Announce("%s", strings.TrimSuffix(line, "\n"))
-		c.UI.Flush()
+		inv.UI.Announce("%s", strings.TrimSuffix(line, "\n"))
+		inv.UI.Flush()
 	}
-	return c.Print(next)
+	return inv.Print(next)
 }
 
-func crontabsSharingAKey(c *invocation.Invocation, next string, o crontab.Options) []installed.Crontab {
+func crontabsSharingAKey(inv *invocation.Invocation, next string, o crontab.Options) []installed.Crontab {
 	crontabs, leftOut := installed.CronOf(o.Host).System()
 	for _, err := range leftOut {
 		switch {
 		case errors.Is(err, installed.ErrIgnored):
-			c.UI.Info("ignoring %v", err)
+			inv.UI.Info("ignoring %v", err)
 		case errors.Is(err, os.ErrPermission):
-			c.UI.Warn("cannot compare the new crontab with %v; run this as root", err)
+			inv.UI.Warn("cannot compare the new crontab with %v; run this as root", err)
 		default:
-			c.UI.Warn("cannot compare the new crontab with %v", err)
+			inv.UI.Warn("cannot compare the new crontab with %v", err)
 		}
 	}
 
@@ -163,25 +163,25 @@ func crontabsSharingAKey(c *invocation.Invocation, next string, o crontab.Option
 }
 
 // review returns the changes. It refuses those that are probably mistakes, unless they are forced.
-func review(c *invocation.Invocation, old, next string, o crontab.Options) ([]crontab.Change, error) {
+func review(inv *invocation.Invocation, old, next string, o crontab.Options) ([]crontab.Change, error) {
 	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
-	if removesAll && !c.Cfg.Force {
-		c.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
+	if removesAll && !inv.Cfg.Force {
+		inv.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
 		return nil, invocation.ErrFailed
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
-	return changes, sayRisks(c, findings, "if the change is intended")
+	return changes, sayRisks(inv, findings, "if the change is intended")
 }
 
 // sayRisks prints findings. It returns ErrFailed if one is risky, and names the case in which --force is right.
-func sayRisks(c *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
+func sayRisks(inv *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
 	for i := range findings {
-		findings[i].Fatal = findings[i].Risky && !c.Cfg.Force
+		findings[i].Fatal = findings[i].Risky && !inv.Cfg.Force
 	}
 
-	if sayFindings(c, findings) {
-		c.UI.Err("nothing was changed; %s, add --force", forceIf)
+	if sayFindings(inv, findings) {
+		inv.UI.Err("nothing was changed; %s, add --force", forceIf)
 		return invocation.ErrFailed
 	}
 	return nil

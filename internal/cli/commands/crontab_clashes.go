@@ -32,32 +32,32 @@ func (k clash) String() string {
 //
 // Any other clash gets only a warning. The store keeps a job's old description until its next run, so that is what a new
 // host finds after an edit. And a refusal would leave that host without the job.
-func checkNewKeys(c *invocation.Invocation, changes []crontab.Change) error {
-	clashes := takenKeys(c, changes)
+func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) error {
+	clashes := takenKeys(inv, changes)
 
-	if c.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
-		warnOfClashes(c, clashes)
+	if inv.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
+		warnOfClashes(inv, clashes)
 		return nil
 	}
 
 	for _, k := range clashes {
-		c.UI.Err("%s", k)
-		c.UI.Flush()
+		inv.UI.Err("%s", k)
+		inv.UI.Flush()
 	}
-	c.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
+	inv.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
 	return invocation.ErrFailed
 }
 
 // warnOfClashes names --force, because a prefix is a change of key once the crontab is installed.
-func warnOfClashes(c *invocation.Invocation, clashes []clash) {
+func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
 	for _, k := range clashes {
-		c.UI.Warn("%s, and add --force", k)
-		c.UI.Flush()
+		inv.UI.Warn("%s, and add --force", k)
+		inv.UI.Flush()
 	}
 }
 
 // takenKeys asks the stores. One that does not answer stops nothing, since a host has to get its crontab in an outage too.
-func takenKeys(c *invocation.Invocation, changes []crontab.Change) (clashes []clash) {
+func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []clash) {
 	asked := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
@@ -72,9 +72,9 @@ func takenKeys(c *invocation.Invocation, changes []crontab.Change) (clashes []cl
 	for st, wanted := range asked {
 		keys := slices.Sorted(maps.Keys(wanted))
 
-		known := within(c.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, c, st, keys) })
+		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, inv, st, keys) })
 		if known == nil {
-			c.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
+			inv.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
 				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Doctor())
 		}
 
@@ -88,8 +88,8 @@ func takenKeys(c *invocation.Invocation, changes []crontab.Change) (clashes []cl
 }
 
 // descriptionsIn returns those that a store has for some keys, or nil if it does not answer.
-func descriptionsIn(ctx context.Context, c *invocation.Invocation, st config.Store, keys []string) map[string]string {
-	store, err := c.Open(c.Cfg, st.WithPassword())
+func descriptionsIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]string {
+	store, err := inv.Open(inv.Cfg, st.WithPassword())
 	if err != nil {
 		return nil
 	}

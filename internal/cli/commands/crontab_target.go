@@ -14,15 +14,15 @@ import (
 )
 
 // checkTarget refuses a --to that would destroy something. It warns if cron would not run the jobs there, or would run them twice.
-func checkTarget(c *invocation.Invocation, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
-	if harm := harmAt(target, old, o); harm != "" && !c.Cfg.Force {
-		c.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
+func checkTarget(inv *invocation.Invocation, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
+	if harm := harmAt(target, old, o); harm != "" && !inv.Cfg.Force {
+		inv.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
 		return invocation.ErrFailed
 	}
 
 	warn := func(format string, a ...any) {
-		c.UI.Warn(format, a...)
-		c.UI.Flush()
+		inv.UI.Warn(format, a...)
+		inv.UI.Flush()
 	}
 
 	if link := target.Link(); link != "" {
@@ -48,8 +48,8 @@ func checkTarget(c *invocation.Invocation, target installed.File, old installed.
 		}
 	}
 
-	for _, need := range needsOf(c, next, o) {
-		if need.isDenied(c) {
+	for _, need := range needsOf(inv, next, o) {
+		if need.isDenied(inv) {
 			warn("line %d: %s cannot %s %s, so the job would not start; change the file's location, owner or permissions",
 				need.line, ui.Quoted(need.user), need.access, need.path)
 		}
@@ -80,13 +80,13 @@ type need struct {
 	line       int // the first that has it
 }
 
-func (n need) isDenied(c *invocation.Invocation) bool {
-	account, err := installed.AccountOf(n.user, c.Env)
+func (n need) isDenied(inv *invocation.Invocation) bool {
+	account, err := installed.AccountOf(n.user, inv.Env)
 	return err == nil && account.IsDenied(n.access, n.path)
 }
 
 // needsOf returns the program, the config files and the password files of a converted crontab, once for each user.
-func needsOf(c *invocation.Invocation, next string, o crontab.Options) (needs []need) {
+func needsOf(inv *invocation.Invocation, next string, o crontab.Options) (needs []need) {
 	seen := map[need]bool{}
 
 	for _, l := range crontab.Lines(next, o) {
@@ -106,7 +106,7 @@ func needsOf(c *invocation.Invocation, next string, o crontab.Options) (needs []
 		if l.Calls(o.Program) {
 			add(installed.Start, o.Program)
 		}
-		for _, path := range settingsOf(c, l) {
+		for _, path := range settingsOf(inv, l) {
 			add(installed.Read, path)
 		}
 	}
@@ -114,8 +114,8 @@ func needsOf(c *invocation.Invocation, next string, o crontab.Options) (needs []
 }
 
 // settingsOf returns the files from which a line takes its store, as this user finds them.
-func settingsOf(c *invocation.Invocation, l crontab.Line) []string {
-	env := []string{"HOME=" + config.Variable(c.Env, "HOME")}
+func settingsOf(inv *invocation.Invocation, l crontab.Line) []string {
+	env := []string{"HOME=" + config.Variable(inv.Env, "HOME")}
 	for name, value := range l.Variables() {
 		if strings.HasPrefix(name, "LOCKRUN_") {
 			env = append(env, name+"="+value)
@@ -134,8 +134,8 @@ func settingsOf(c *invocation.Invocation, l crontab.Line) []string {
 }
 
 // sourceOf returns the file that a crontab is read from, or nil for a pipe.
-func sourceOf(c *invocation.Invocation) os.FileInfo {
-	path := c.Cfg.Keys[0]
+func sourceOf(inv *invocation.Invocation) os.FileInfo {
+	path := inv.Cfg.Keys[0]
 	if path == "-" {
 		path = "/dev/stdin"
 	}

@@ -28,49 +28,49 @@ var doctorRow = &config.Command{
 }
 
 // doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
-func doDoctor(c *invocation.Invocation) error {
-	adoptRunInPod(c)
-	return withStores(c, examine)
+func doDoctor(inv *invocation.Invocation) error {
+	adoptRunInPod(inv)
+	return withStores(inv, examine)
 }
 
 // adoptRunInPod gives doctor the options of the lockrun that runs this key in the same container. They are in the pod's args,
 // which kubectl exec does not pass on. If doctor has options of its own, the user wants to know about those.
-func adoptRunInPod(c *invocation.Invocation) {
-	runs := runsInPod(c, c.Cfg.Key)
+func adoptRunInPod(inv *invocation.Invocation) {
+	runs := runsInPod(inv, inv.Cfg.Key)
 	if len(runs) == 0 {
 		return
 	}
 
-	keyOnly, _ := config.Read(c.Manual.Commands, []string{c.Cfg.Subcommand, "--key=" + c.Cfg.Key}, c.Env, c.Manual.ExitCodes)
-	keyOnly.JSON = c.Cfg.JSON
-	if !reflect.DeepEqual(keyOnly, c.Cfg) {
+	keyOnly, _ := config.Read(inv.Manual.Commands, []string{inv.Cfg.Subcommand, "--key=" + inv.Cfg.Key}, inv.Env, inv.Manual.ExitCodes)
+	keyOnly.JSON = inv.Cfg.JSON
+	if !reflect.DeepEqual(keyOnly, inv.Cfg) {
 		return
 	}
 
 	adopted := *runs[0].Cfg
-	adopted.Subcommand, adopted.JSON, adopted.ReadOnly = c.Cfg.Subcommand, c.Cfg.JSON, true
-	*c.Cfg = adopted
-	c.UI.Announce("checking the options of process %d, which runs %q in this container", runs[0].PID, c.Cfg.Key)
+	adopted.Subcommand, adopted.JSON, adopted.ReadOnly = inv.Cfg.Subcommand, inv.Cfg.JSON, true
+	*inv.Cfg = adopted
+	inv.UI.Announce("checking the options of process %d, which runs %q in this container", runs[0].PID, inv.Cfg.Key)
 }
 
-func examine(_ context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	codeNamed := func(name string) int { return config.CodeNamed(c.Manual.ExitCodes, name) }
+func examine(_ context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	codeNamed := func(name string) int { return config.CodeNamed(inv.Manual.ExitCodes, name) }
 
-	checks := (&doctor.Exam{Cfg: c.Cfg, Env: c.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
+	checks := (&doctor.Exam{Cfg: inv.Cfg, Env: inv.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
 
 	var exitErr error
 	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {
 		exitErr = invocation.ErrFailed
 	}
-	if !c.Cfg.JSON {
+	if !inv.Cfg.JSON {
 		for i := range checks {
-			checks[i].Remedy = terminal.AdviserFor(c.Cfg).InRemedy(checks[i].Remedy)
+			checks[i].Remedy = terminal.AdviserFor(inv.Cfg).InRemedy(checks[i].Remedy)
 		}
 	}
 
-	p := newPage(c)
+	p := newPage(inv)
 	terminal.Findings(p, checks)
-	return c.Printed(p.Flush(), exitErr)
+	return inv.Printed(p.Flush(), exitErr)
 }
 
 // timingOf returns the timing that a run with this configuration would get.

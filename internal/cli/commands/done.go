@@ -40,25 +40,25 @@ func checkDone(in *config.Input) {
 }
 
 // doDone marks a run as succeeded.
-func doDone(c *invocation.Invocation) error { return withStores(c, markDone) }
+func doDone(inv *invocation.Invocation) error { return withStores(inv, markDone) }
 
-func markDone(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	key := c.Cfg.Keys[0]
+func markDone(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	key := inv.Cfg.Keys[0]
 
 	// A mark under a wrong key would leave the real run undone. But a key may also be new, as in a store that replaces a lost one.
-	unused := unusedKeys(c)
+	unused := unusedKeys(inv)
 	if len(unused) > 0 && unused[0].near != "" {
-		c.UI.Err("nothing was marked: %s", unused[0])
+		inv.UI.Err("nothing was marked: %s", unused[0])
 		return invocation.ErrFailed
 	}
 
 	host, _ := os.Hostname() // only shown to people
-	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: c.Cfg.RunID, Reason: c.Cfg.Reason,
-		By: c.Operator(), Host: host, PID: os.Getpid()})
+	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: inv.Cfg.RunID, Reason: inv.Cfg.Reason,
+		By: inv.Operator(), Host: host, PID: os.Getpid()})
 
 	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
-		c.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
-			terminal.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock first", terminal.LeaseOf(held)))
+		inv.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
+			terminal.AdviserFor(inv.Cfg).ThenUnlock("if that host is dead, release the lock first", terminal.LeaseOf(held)))
 		return invocation.ErrUnfinished
 	}
 	if err != nil {
@@ -66,18 +66,18 @@ func markDone(ctx context.Context, c *invocation.Invocation, set *storeset.Set) 
 	}
 
 	if marked.Already != nil {
-		c.UI.Announce("nothing to mark: %v", marked.Already)
+		inv.UI.Announce("nothing to mark: %v", marked.Already)
 		return nil
 	}
 
-	c.UI.Notice("marked run %q of %q as done", marked.RunID, key)
+	inv.UI.Notice("marked run %q of %q as done", marked.RunID, key)
 	if len(unused) > 0 {
-		c.UI.Alarm("no job has run with the key %q on %s; the run was marked as done anyway, so check that the key and the store are correct", key, set.Name())
+		inv.UI.Alarm("no job has run with the key %q on %s; the run was marked as done anyway, so check that the key and the store are correct", key, set.Name())
 	} else if marked.NeverStarted {
-		c.UI.Warn("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
-			terminal.Then("; if the run id is mistyped, undo the mark", terminal.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
+		inv.UI.Warn("run %q of %q has never started, and is now marked as done, so it will not run%s", marked.RunID, key,
+			terminal.Then("; if the run id is mistyped, undo the mark", terminal.AdviserFor(inv.Cfg).ForgetRun(key, marked.RunID)))
 	}
-	warnOfOddTick(c, marked)
+	warnOfOddTick(inv, marked)
 	return nil
 }
 
@@ -85,20 +85,20 @@ func markDone(ctx context.Context, c *invocation.Invocation, set *storeset.Set) 
 var timeLike = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?($|[ Tt_]\d)|\d{8}T\d{4})|(^| )\d\d?:\d\d`)
 
 // warnOfOddTick speaks of a mark that may not be the one that was meant.
-func warnOfOddTick(c *invocation.Invocation, marked storeset.Marked) {
-	key := c.Cfg.Keys[0]
+func warnOfOddTick(inv *invocation.Invocation, marked storeset.Marked) {
+	key := inv.Cfg.Keys[0]
 	at, isTime := config.TimeOfTick(marked.RunID)
 	asTick := at.UTC().Format(time.RFC3339)
 
 	switch {
 	case marked.Schedule != "" && marked.Ahead:
-		c.UI.Alarm("tick %s of %q is not due yet; because it is marked as done, it will not run at its scheduled time%s", marked.RunID, key,
-			terminal.Then("; to undo that", terminal.AdviserFor(c.Cfg).ForgetRun(key, marked.RunID)))
+		inv.UI.Alarm("tick %s of %q is not due yet; because it is marked as done, it will not run at its scheduled time%s", marked.RunID, key,
+			terminal.Then("; to undo that", terminal.AdviserFor(inv.Cfg).ForgetRun(key, marked.RunID)))
 	case marked.Schedule == "" && isTime && asTick != marked.RunID:
-		c.UI.Alarm("the store has no schedule for %q, so --run-id was treated as plain text, not as a scheduled time; "+
+		inv.UI.Alarm("the store has no schedule for %q, so --run-id was treated as plain text, not as a scheduled time; "+
 			"if you meant a scheduled run, repeat the command with --run-id %s", key, asTick)
 	case marked.NeverStarted && !isTime && timeLike.MatchString(marked.RunID):
-		c.UI.Warn("the run id %q looks like a time, but scheduled runs use a different format, so none of them was marked as done; "+
+		inv.UI.Warn("the run id %q looks like a time, but scheduled runs use a different format, so none of them was marked as done; "+
 			"to mark a scheduled run, write its time in UTC as YYYY-MM-DDThh:mm:ssZ", marked.RunID)
 	}
 }

@@ -33,19 +33,19 @@ func checkForget(in *config.Input) {
 }
 
 // doForget removes a key, one of its done-marks, or a host.
-func doForget(c *invocation.Invocation) error {
-	if c.Cfg.Host != "" {
-		return withStores(c, forgetHost)
+func doForget(inv *invocation.Invocation) error {
+	if inv.Cfg.Host != "" {
+		return withStores(inv, forgetHost)
 	}
-	return withStores(c, forget)
+	return withStores(inv, forget)
 }
 
-func forget(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	key, id := c.Cfg.Keys[0], c.Cfg.RunID
+func forget(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	key, id := inv.Cfg.Keys[0], inv.Cfg.RunID
 
 	var store string
 	progress := everySecond(func(sum backends.Pruned) {
-		c.UI.Notice("%s: removed %s so far", store, quantity(sum.Documents, "document"))
+		inv.UI.Notice("%s: removed %s so far", store, quantity(sum.Documents, "document"))
 	})
 	err := set.Forget(ctx, storeset.ForgetRequest{Key: key, RunID: id, Progress: func(name string, sum backends.Pruned) {
 		store = name
@@ -54,22 +54,22 @@ func forget(ctx context.Context, c *invocation.Invocation, set *storeset.Set) er
 
 	switch found := !errors.Is(err, backends.ErrNotHeld); {
 	case errors.As(err, new(*storeset.InUse)):
-		c.UI.Err("%v; try again when that run has ended", err)
+		inv.UI.Err("%v; try again when that run has ended", err)
 		return invocation.ErrFailed
 	case found && err != nil:
 		return err
 	case !found && id != "":
-		c.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, c.CommandLine("history"))
+		inv.UI.Err("nothing to forget: run %q of %q is not marked as done; %s shows the run ids", id, key, inv.CommandLine("history"))
 		return invocation.ErrFailed
 	case !found:
-		c.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, c.CommandLine("status"))
+		inv.UI.Err("nothing to forget: there is no key %q; %s lists the keys", key, inv.CommandLine("status"))
 		return invocation.ErrFailed
 	case id != "":
-		c.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
+		inv.UI.Notice("forgot run %q of %q: it is no longer marked as done", id, key)
 	default:
-		c.UI.Notice("forgot %q and removed its history, its completed run ids and any pause", key)
+		inv.UI.Notice("forgot %q and removed its history, its completed run ids and any pause", key)
 	}
 
-	recordAct(ctx, c, set, backends.Forgotten)
+	recordAct(ctx, inv, set, backends.Forgotten)
 	return nil
 }

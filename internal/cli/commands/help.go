@@ -14,22 +14,22 @@ var helpRow = &config.Command{
 }
 
 // doHelp prints the help for lockrun, or for one command.
-func doHelp(c *invocation.Invocation) error {
-	if len(c.Cfg.Keys) == 0 {
-		return c.Print(c.Manual.General())
+func doHelp(inv *invocation.Invocation) error {
+	if len(inv.Cfg.Keys) == 0 {
+		return inv.Print(inv.Manual.General())
 	}
-	topic := c.Cfg.Keys[0]
-	if about := c.Manual.Commands.Find(topic); about != nil {
-		return c.Print(c.Manual.Command(about))
+	topic := inv.Cfg.Keys[0]
+	if about := inv.Manual.Commands.Find(topic); about != nil {
+		return inv.Print(inv.Manual.Command(about))
 	}
 	if topic == "man" {
-		return c.Print(c.Manual.Page())
+		return inv.Print(inv.Manual.Page())
 	}
 
-	if near := c.Manual.Commands.Meant(topic); near != "" {
-		c.UI.Err("unknown command %s; did you mean lockrun help %s?", ui.Quoted(topic), near)
+	if near := inv.Manual.Commands.Meant(topic); near != "" {
+		inv.UI.Err("unknown command %s; did you mean lockrun help %s?", ui.Quoted(topic), near)
 	} else {
-		c.UI.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
+		inv.UI.Err("unknown command %s; see lockrun help", ui.Quoted(topic))
 	}
 	return invocation.ErrUsage
 }

@@ -29,9 +29,9 @@ func checkHistory(in *config.Input) {
 }
 
 // doHistory shows finished and refused runs.
-func doHistory(c *invocation.Invocation) error {
-	if c.Cfg.Follow {
-		return showUntilStopped(c, terminal.Follow)
+func doHistory(inv *invocation.Invocation) error {
+	if inv.Cfg.Follow {
+		return showUntilStopped(inv, terminal.Follow)
 	}
-	return show(c, withStandIn, terminal.History)
+	return show(inv, withStandIn, terminal.History)
 }

@@ -23,27 +23,27 @@ var hostsRow = &config.Command{
 }
 
 // doHosts lists the hosts, and exits 1 if one has gone silent.
-func doHosts(c *invocation.Invocation) error { return withStores(c, hosts) }
+func doHosts(inv *invocation.Invocation) error { return withStores(inv, hosts) }
 
-func hosts(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	p := newPage(c)
-	silent, err := terminal.Hosts(ctx, storeset.Report{Set: set}, c.Cfg, p)
+func hosts(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	p := newPage(inv)
+	silent, err := terminal.Hosts(ctx, storeset.Report{Set: set}, inv.Cfg, p)
 	if err != nil {
 		return err
 	}
 
 	unwritten := p.Flush()
 	if len(silent) == 0 {
-		return c.Printed(unwritten, nil)
+		return inv.Printed(unwritten, nil)
 	}
 
-	c.UI.Notice("%s", goneSilent(c, silent))
-	return c.Printed(unwritten, invocation.ErrFailed)
+	inv.UI.Notice("%s", goneSilent(inv, silent))
+	return inv.Printed(unwritten, invocation.ErrFailed)
 }
 
-func goneSilent(c *invocation.Invocation, hosts []string) string {
+func goneSilent(inv *invocation.Invocation, hosts []string) string {
 	return fmt.Sprintf("these hosts have gone silent: %s; they no longer request the locks of their scheduled jobs, "+
-		"so check that cron is running there, or retire a host with %s", someKeys(hosts), c.CommandLine("forget", "--host", "NAME"))
+		"so check that cron is running there, or retire a host with %s", someKeys(hosts), inv.CommandLine("forget", "--host", "NAME"))
 }
 
 // checkHostAlone reports whether the command is about a host, and rejects anything else that it names.
@@ -60,64 +60,64 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 }
 
 // pauseHost drains a host.
-func pauseHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	host := c.Cfg.Host
+func pauseHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	host := inv.Cfg.Host
 
-	warnIfShortened := watchPause(ctx, c, set)
-	seen, err := set.PauseHost(ctx, host, backends.Pause{By: c.Operator(), Reason: c.Cfg.Reason, For: c.Cfg.For})
+	warnIfShortened := watchPause(ctx, inv, set)
+	seen, err := set.PauseHost(ctx, host, backends.Pause{By: inv.Operator(), Reason: inv.Cfg.Reason, For: inv.Cfg.For})
 	if err != nil {
 		return err
 	}
-	recordAct(ctx, c, set, backends.WasPaused)
+	recordAct(ctx, inv, set, backends.WasPaused)
 	warnIfShortened()
 
 	if seen {
-		c.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(c, c.CommandLine("resume", "--host", host)))
-	} else if err := doubtHost(ctx, c, set); err != nil {
+		inv.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(inv, inv.CommandLine("resume", "--host", host)))
+	} else if err := doubtHost(ctx, inv, set); err != nil {
 		return err
 	}
 
-	if c.Cfg.Wait == 0 {
+	if inv.Cfg.Wait == 0 {
 		return nil
 	}
 
-	running, err := set.AwaitHost(ctx, host, c.Cfg.Wait, waitNotice(c))
-	return stillRunning(c, running, err)
+	running, err := set.AwaitHost(ctx, host, inv.Cfg.Wait, waitNotice(inv))
+	return stillRunning(inv, running, err)
 }
 
 // resumeHost ends a drain.
-func resumeHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	ended, err := set.ResumeHost(ctx, c.Cfg.Host)
+func resumeHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	ended, err := set.ResumeHost(ctx, inv.Cfg.Host)
 	if err != nil {
 		return err
 	}
 	if !ended {
-		c.UI.Err("nothing to resume: host %q is not drained; see %s", c.Cfg.Host, c.CommandLine("hosts"))
+		inv.UI.Err("nothing to resume: host %q is not drained; see %s", inv.Cfg.Host, inv.CommandLine("hosts"))
 		return invocation.ErrFailed
 	}
 
-	recordAct(ctx, c, set, backends.Resumed)
-	c.UI.Announce("resumed: host %q can start jobs again", c.Cfg.Host)
+	recordAct(ctx, inv, set, backends.Resumed)
+	inv.UI.Announce("resumed: host %q can start jobs again", inv.Cfg.Host)
 	return nil
 }
 
 // forgetHost retires a host.
-func forgetHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	retired, err := set.RetireHost(ctx, c.Cfg.Host)
+func forgetHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	retired, err := set.RetireHost(ctx, inv.Cfg.Host)
 	if err != nil {
 		return err
 	}
 	if len(retired.Keys) == 0 && !retired.Drained {
-		c.UI.Err("nothing to forget: host %q is not listed for any job; see %s", c.Cfg.Host, c.CommandLine("hosts"))
+		inv.UI.Err("nothing to forget: host %q is not listed for any job; see %s", inv.Cfg.Host, inv.CommandLine("hosts"))
 		return invocation.ErrFailed
 	}
-	recordAct(ctx, c, set, backends.Forgotten)
+	recordAct(ctx, inv, set, backends.Forgotten)
 
-	done := fmt.Sprintf("retired host %q from %s", c.Cfg.Host, quantity(len(retired.Keys), "job"))
+	done := fmt.Sprintf("retired host %q from %s", inv.Cfg.Host, quantity(len(retired.Keys), "job"))
 	if retired.Drained {
-		c.UI.Announce("%s; the host is no longer drained, so it will start jobs if its cron is still running", done)
+		inv.UI.Announce("%s; the host is no longer drained, so it will start jobs if its cron is still running", done)
 	} else {
-		c.UI.Notice("%s", done)
+		inv.UI.Notice("%s", done)
 	}
 	return nil
 }

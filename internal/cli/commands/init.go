@@ -21,9 +21,9 @@ var initRow = &config.Command{
 }
 
 // doInit creates what each store needs, or shows it.
-func doInit(c *invocation.Invocation) error { return withStores(c, initStores) }
+func doInit(inv *invocation.Invocation) error { return withStores(inv, initStores) }
 
-func initStores(_ context.Context, c *invocation.Invocation, set *storeset.Set) error {
+func initStores(_ context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	var plans strings.Builder
 
 	visit := set.Visit(storeset.Any)
@@ -31,17 +31,17 @@ func initStores(_ context.Context, c *invocation.Invocation, set *storeset.Set) 
 		switch {
 		case m.Embedded && m.Roles == storeset.Fallback: // each host and user has its own, which a run creates
 			return nil
-		case c.Cfg.Print:
+		case inv.Cfg.Print:
 			plans.WriteString(initPlan(b))
 			return nil
 		}
-		return initStore(c, b)
+		return initStore(inv, b)
 	})
 
-	if err := visit.Err(); err != nil || !c.Cfg.Print {
+	if err := visit.Err(); err != nil || !inv.Cfg.Print {
 		return err
 	}
-	return c.Print(plans.String())
+	return inv.Print(plans.String())
 }
 
 func initPlan(b core.Backend) string {
@@ -51,17 +51,17 @@ func initPlan(b core.Backend) string {
 	return b.Name() + " needs no initialisation\n"
 }
 
-func initStore(c *invocation.Invocation, b core.Backend) error {
+func initStore(inv *invocation.Invocation, b core.Backend) error {
 	in, ok := b.(backends.Initer)
 	if !ok {
-		c.UI.Notice("%s needs no initialisation", b.Name())
+		inv.UI.Notice("%s needs no initialisation", b.Name())
 		return nil
 	}
 
-	if err := create(c, b, in); err != nil {
+	if err := create(inv, b, in); err != nil {
 		return err
 	}
-	c.UI.Notice("%s is ready", b.Name())
+	inv.UI.Notice("%s is ready", b.Name())
 
 	return nil
 }
@@ -70,14 +70,14 @@ func initStore(c *invocation.Invocation, b core.Backend) error {
 const createTime = 2 * time.Minute
 
 // create gives a store that answers the time it needs. One that does not gets only the backend timeout.
-func create(c *invocation.Invocation, b core.Backend, in backends.Initer) error {
-	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, c.Cfg.BackendTimeout))
+func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) error {
+	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, inv.Cfg.BackendTimeout))
 	defer cancel()
 
 	created := make(chan error, 1)
 	go func() { created <- in.Init(ctx) }()
 
-	half, timeout := c.Cfg.BackendTimeout/2, time.After(c.Cfg.BackendTimeout)
+	half, timeout := inv.Cfg.BackendTimeout/2, time.After(inv.Cfg.BackendTimeout)
 	select {
 	case err := <-created:
 		return err
@@ -86,7 +86,7 @@ func create(c *invocation.Invocation, b core.Backend, in backends.Initer) error 
 
 	_, unanswered := backends.Within(ctx, half, b.Now)
 	if unanswered == nil || backends.IsPermanent(unanswered) { // "no such table" is an answer
-		c.UI.Notice("%s is still being created; this may take two minutes", b.Name())
+		inv.UI.Notice("%s is still being created; this may take two minutes", b.Name())
 		return <-created
 	}
 

@@ -37,12 +37,12 @@ func (s *slowTable) Init(ctx context.Context) error {
 func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := &config.Config{BackendTimeout: backends.DefaultTimeout}
-		c := &invocation.Invocation{Cfg: cfg, UI: ui.New(nil, ui.Options{})}
+		inv := &invocation.Invocation{Cfg: cfg, UI: ui.New(nil, ui.Options{})}
 
 		for answer, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
 			table, began := &slowTable{answer: answer}, time.Now()
 
-			err := create(c, table, table)
+			err := create(inv, table, table)
 			if time.Since(began) != want || (err == nil) != (answer == 0) {
 				t.Errorf("with an answer after %v, init ends after %v with %v", answer, time.Since(began), err)
 			}

@@ -28,26 +28,26 @@ func checkInstall(in *config.Input) {
 }
 
 // doInstall copies the running program into a folder.
-func doInstall(c *invocation.Invocation) error {
+func doInstall(inv *invocation.Invocation) error {
 	program, err := openProgram()
 	if err != nil {
-		c.UI.Err("cannot read the lockrun binary: %v; make the file readable", ui.Cause(err))
+		inv.UI.Err("cannot read the lockrun binary: %v; make the file readable", ui.Cause(err))
 		return invocation.ErrFailed
 	}
 	defer program.Close()
 
-	target := filepath.Join(c.Cfg.Keys[0], "lockrun")
+	target := filepath.Join(inv.Cfg.Keys[0], "lockrun")
 	if info, err := os.Lstat(target); err == nil && info.IsDir() {
-		c.UI.Err("cannot install %s: it is a directory; choose another DIR", ui.Quoted(target))
+		inv.UI.Err("cannot install %s: it is a directory; choose another DIR", ui.Quoted(target))
 		return invocation.ErrFailed
 	}
 
 	if err := writeProgram(target, program); err != nil {
-		c.UI.Err("cannot install %s: %v; choose a directory that this user can write to", ui.Quoted(target), ui.Cause(err))
+		inv.UI.Err("cannot install %s: %v; choose a directory that this user can write to", ui.Quoted(target), ui.Cause(err))
 		return invocation.ErrFailed
 	}
 
-	c.UI.Info("installed %s", ui.Quoted(target))
+	inv.UI.Info("installed %s", ui.Quoted(target))
 	return nil
 }
 

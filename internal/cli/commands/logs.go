@@ -31,14 +31,14 @@ func checkLogs(in *config.Input) {
 }
 
 // doLogs prints a run's output on stdout, and identifies the run on stderr.
-func doLogs(c *invocation.Invocation) error {
-	return show(c, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+func doLogs(inv *invocation.Invocation) error {
+	return show(inv, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		log, err := terminal.FindLog(ctx, from, terminal.LogQuery{Key: cfg.Keys[0], Token: cfg.Token, Latest: cfg.Latest})
 		if err != nil {
 			return false, err
 		}
 		if log.Output == "" {
-			c.UI.Err("%s", log.WhyEmpty(terminal.AdviserFor(cfg)))
+			inv.UI.Err("%s", log.WhyEmpty(terminal.AdviserFor(cfg)))
 			return false, nil
 		}
 
@@ -48,11 +48,11 @@ func doLogs(c *invocation.Invocation) error {
 
 		switch caption, essential := log.Caption(); {
 		case log.Incomplete != nil:
-			c.UI.Warn("%s; newer output may exist: %v", caption, log.Incomplete)
+			inv.UI.Warn("%s; newer output may exist: %v", caption, log.Incomplete)
 		case essential:
-			c.UI.Announce("%s", caption)
+			inv.UI.Announce("%s", caption)
 		default:
-			c.UI.Notice("%s", caption)
+			inv.UI.Notice("%s", caption)
 		}
 		return true, nil
 	})

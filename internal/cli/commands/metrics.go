@@ -30,17 +30,17 @@ func checkMetrics(in *config.Input) {
 }
 
 // doMetrics prints what the page has at /metrics, or serves only that.
-func doMetrics(c *invocation.Invocation) error {
-	page := pageOptions(c)
+func doMetrics(inv *invocation.Invocation) error {
+	page := pageOptions(inv)
 	page.MetricsOnly = true
-	if c.Cfg.Listen != "" {
-		return serveUntilStopped(c, page)
+	if inv.Cfg.Listen != "" {
+		return serveUntilStopped(inv, page)
 	}
 
-	p := newPage(c)
+	p := newPage(inv)
 	if err := web.WriteMetrics(context.Background(), page, p.Untrusted()); err != nil {
 		return err
 	}
 
-	return c.Printed(p.Flush(), nil)
+	return inv.Printed(p.Flush(), nil)
 }

@@ -29,11 +29,11 @@ var migrateRow = &config.Command{
 }
 
 // doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
-func doMigrate(c *invocation.Invocation) error {
+func doMigrate(inv *invocation.Invocation) error {
 	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
 	defer debug.SetGCPercent(debug.SetGCPercent(40))
 
-	return withStores(c, migrateStores)
+	return withStores(inv, migrateStores)
 }
 
 // migrationStep merges old data into one store.
@@ -60,10 +60,10 @@ func migrationSteps(cfg *config.Config, set *storeset.Set, from *storeset.Member
 	return steps
 }
 
-func migrateStores(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
+func migrateStores(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	var from *storeset.Member
-	if c.Cfg.From != nil {
-		b, err := c.Open(c.Cfg, *c.Cfg.From)
+	if inv.Cfg.From != nil {
+		b, err := inv.Open(inv.Cfg, *inv.Cfg.From)
 		if err != nil {
 			return err
 		}
@@ -73,8 +73,8 @@ func migrateStores(ctx context.Context, c *invocation.Invocation, set *storeset.
 
 	var left error // --exit-code skipped=0 is meant for jobs, and must not hide that work is left
 	visit := set.Visit(storeset.Any)
-	for _, step := range migrationSteps(c.Cfg, set, from) {
-		exitErr := step.take(ctx, c, visit)
+	for _, step := range migrationSteps(inv.Cfg, set, from) {
+		exitErr := step.take(ctx, inv, visit)
 		if errors.Is(exitErr, invocation.ErrFailed) {
 			return cmp.Or(visit.Err(), exitErr)
 		}
@@ -85,8 +85,8 @@ func migrateStores(ctx context.Context, c *invocation.Invocation, set *storeset.
 }
 
 // take returns the step's ExitError, if it has one. The visit hears of any other error.
-func (step migrationStep) take(ctx context.Context, c *invocation.Invocation, visit *storeset.Visit) (exitErr error) {
-	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: c.Cfg.Print}
+func (step migrationStep) take(ctx context.Context, inv *invocation.Invocation, visit *storeset.Visit) (exitErr error) {
+	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: inv.Cfg.Print}
 	useAsSource := func(b core.Backend) error {
 		o.From = core.Public(b)
 		return nil
@@ -96,7 +96,7 @@ func (step migrationStep) take(ctx context.Context, c *invocation.Invocation, vi
 	}
 
 	visit.Ask(step.into, func(into core.Backend) error {
-		err := migrate(ctx, c, storeset.Whole(into), o)
+		err := migrate(ctx, inv, storeset.Whole(into), o)
 		if errors.As(err, new(invocation.ExitError)) {
 			exitErr = err
 			return nil
@@ -107,7 +107,7 @@ func (step migrationStep) take(ctx context.Context, c *invocation.Invocation, vi
 }
 
 // migrate carries out one step, and says what came of it.
-func migrate(ctx context.Context, c *invocation.Invocation, into core.Backend, o lease.MigrateOptions) error {
+func migrate(ctx context.Context, inv *invocation.Invocation, into core.Backend, o lease.MigrateOptions) error {
 	subject := into.Name()
 	if o.From != nil {
 		subject += ", from " + o.From.Name()
@@ -117,30 +117,30 @@ func migrate(ctx context.Context, c *invocation.Invocation, into core.Backend, o
 	o.Progress = func(n lease.Migrated) {
 		if !o.DryRun && time.Since(shown) >= time.Second {
 			shown = time.Now()
-			c.UI.Notice("%s: %d of %d keys, %d records", subject, n.Earlier+n.Keys, n.Total, n.Records)
+			inv.UI.Notice("%s: %d of %d keys, %d records", subject, n.Earlier+n.Keys, n.Total, n.Records)
 		}
 	}
 
 	n, err := lease.Migrate(ctx, core.Public(into), o)
 	for _, tick := range n.Ahead {
-		c.UI.Warn("the future tick %s of %q will be skipped, because it was run early and succeeded at %s; "+
+		inv.UI.Warn("the future tick %s of %q will be skipped, because it was run early and succeeded at %s; "+
 			"to let it run on schedule, run %s",
-			tick.RunID, tick.Key, tick.At.Format(time.RFC3339), c.CommandLine("forget", "--run-id", tick.RunID, "--", tick.Key))
+			tick.RunID, tick.Key, tick.At.Format(time.RFC3339), inv.CommandLine("forget", "--run-id", tick.RunID, "--", tick.Key))
 	}
 
 	switch held := errors.As(err, new(*backends.HeldError)); {
 	case held && o.DryRun:
-		return c.Print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
+		return inv.Print(fmt.Sprintf("%s: %s\n%s: %v\n", subject, migrationSummary(n, true), subject, err))
 	case held:
-		c.UI.Err("%s: %v; run lockrun migrate again when that job has ended", subject, err)
+		inv.UI.Err("%s: %v; run lockrun migrate again when that job has ended", subject, err)
 		return invocation.ErrUnfinished
 	case err != nil:
 		return err
 	case !n.Found && o.From != nil && !o.MarksOnly:
-		c.UI.Err("%s has no data written by lockrun %s; check --from", o.From.Name(), layout0.Release)
+		inv.UI.Err("%s has no data written by lockrun %s; check --from", o.From.Name(), layout0.Release)
 		return invocation.ErrFailed
 	}
-	return c.Print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
+	return inv.Print(subject + ": " + migrationSummary(n, o.DryRun) + "\n")
 }
 
 func migrationSummary(n lease.Migrated, dryRun bool) string {

@@ -47,76 +47,76 @@ func checkSelection(in *config.Input) {
 }
 
 // doPause keeps a key, or many, from being acquired in any of the stores.
-func doPause(c *invocation.Invocation) error {
-	if c.Cfg.Host != "" {
-		return withStores(c, pauseHost)
+func doPause(inv *invocation.Invocation) error {
+	if inv.Cfg.Host != "" {
+		return withStores(inv, pauseHost)
 	}
-	return withStores(c, pause)
+	return withStores(inv, pause)
 }
 
-func pause(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	p := backends.Pause{By: c.Operator(), Reason: c.Cfg.Reason, For: c.Cfg.For}
-	keys := storeset.Keys{Names: c.Cfg.Keys, Prefix: c.Cfg.Prefix}
+func pause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	p := backends.Pause{By: inv.Operator(), Reason: inv.Cfg.Reason, For: inv.Cfg.For}
+	keys := storeset.Keys{Names: inv.Cfg.Keys, Prefix: inv.Cfg.Prefix}
 
-	warnIfShortened := watchPause(ctx, c, set)
+	warnIfShortened := watchPause(ctx, inv, set)
 	paused, err := set.Pause(ctx, keys, p)
 	if err != nil {
 		return err
 	}
-	recordAct(ctx, c, set, backends.WasPaused)
+	recordAct(ctx, inv, set, backends.WasPaused)
 	warnIfShortened()
 
 	if len(keys.Names) > 0 {
-		reportPausedKey(c, set, paused)
+		reportPausedKey(inv, set, paused)
 	} else {
-		reportPausedKeys(c, set, paused)
+		reportPausedKeys(inv, set, paused)
 	}
 
-	if c.Cfg.Wait == 0 {
+	if inv.Cfg.Wait == 0 {
 		return nil
 	}
 
-	running, err := set.Await(ctx, keys, c.Cfg.Wait, waitNotice(c))
-	return stillRunning(c, running, err)
+	running, err := set.Await(ctx, keys, inv.Cfg.Wait, waitNotice(inv))
+	return stillRunning(inv, running, err)
 }
 
-func waitNotice(c *invocation.Invocation) func(keys []string) {
-	return func(keys []string) { c.UI.Notice("waiting for %s to end", someKeys(keys)) }
+func waitNotice(inv *invocation.Invocation) func(keys []string) {
+	return func(keys []string) { inv.UI.Notice("waiting for %s to end", someKeys(keys)) }
 }
 
 // stillRunning ends pause --wait.
-func stillRunning(c *invocation.Invocation, running []string, err error) error {
+func stillRunning(inv *invocation.Invocation, running []string, err error) error {
 	if err == nil && len(running) > 0 {
-		c.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
-			ui.Duration(c.Cfg.Wait), someKeys(running), c.CommandLine("stop", "KEY"))
+		inv.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
+			ui.Duration(inv.Cfg.Wait), someKeys(running), inv.CommandLine("stop", "KEY"))
 		return invocation.ErrFailed
 	}
 	return err
 }
 
-func reportPausedKey(c *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
+func reportPausedKey(inv *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
 	if !paused.Known {
-		c.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix to pause a group of keys",
+		inv.UI.Warn("paused %q, but %s has never seen this key; check its spelling, or use --all or --prefix to pause a group of keys",
 			paused.Keys[0], set.Name())
 	}
 
-	c.UI.Notice("paused: runs of %s are skipped %s", someKeys(paused.Keys), pauseEnd(c, "it is resumed"))
+	inv.UI.Notice("paused: runs of %s are skipped %s", someKeys(paused.Keys), pauseEnd(inv, "it is resumed"))
 }
 
 // reportPausedKeys needs no terminal, since the log of a maintenance script should show what it has stopped.
-func reportPausedKeys(c *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
-	until := pauseEnd(c, resumeCommand(c, backends.PrefixScope(c.Cfg.Prefix)))
+func reportPausedKeys(inv *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
+	until := pauseEnd(inv, resumeCommand(inv, backends.PrefixScope(inv.Cfg.Prefix)))
 	if !paused.Known {
-		c.UI.Warn("paused every %s %s, but %s has no matching key yet; see %s", selection(c), until, set.Name(), c.CommandLine("status"))
+		inv.UI.Warn("paused every %s %s, but %s has no matching key yet; see %s", selection(inv), until, set.Name(), inv.CommandLine("status"))
 		return
 	}
 
-	c.UI.Announce("paused: runs of %s, and of any new %s, are skipped %s", someKeys(paused.Keys), selection(c), until)
+	inv.UI.Announce("paused: runs of %s, and of any new %s, are skipped %s", someKeys(paused.Keys), selection(inv), until)
 }
 
-func pauseEnd(c *invocation.Invocation, resumed string) string {
-	if c.Cfg.For > 0 {
-		return "for " + ui.Duration(c.Cfg.For)
+func pauseEnd(inv *invocation.Invocation, resumed string) string {
+	if inv.Cfg.For > 0 {
+		return "for " + ui.Duration(inv.Cfg.For)
 	}
 	return "until " + resumed
 }
@@ -139,9 +139,9 @@ func someKeys(keys []string) string {
 }
 
 // selection describes what --all or --prefix asks for.
-func selection(c *invocation.Invocation) string {
-	if c.Cfg.Prefix == "" {
+func selection(inv *invocation.Invocation) string {
+	if inv.Cfg.Prefix == "" {
 		return "key"
 	}
-	return fmt.Sprintf("key that begins with %q", c.Cfg.Prefix)
+	return fmt.Sprintf("key that begins with %q", inv.Cfg.Prefix)
 }

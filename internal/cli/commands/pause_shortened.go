@@ -17,20 +17,20 @@ import (
 
 // watchPause reads the pause that the command is about to replace. Call the result afterwards: it warns if the pause now
 // ends sooner.
-func watchPause(ctx context.Context, c *invocation.Invocation, set *storeset.Set) (warnIfShortened func()) {
-	if c.Cfg.For == 0 {
+func watchPause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) (warnIfShortened func()) {
+	if inv.Cfg.For == 0 {
 		return func() {}
 	}
 
-	before := currentPause(ctx, c, set)
+	before := currentPause(ctx, inv, set)
 	return func() {
 		if before == nil {
 			return
 		}
 
-		after := currentPause(ctx, c, set) // nil if it is over already
+		after := currentPause(ctx, inv, set) // nil if it is over already
 		if after == nil || outlasts(before, after) {
-			c.UI.Alarm("this pause replaces a longer one set by %s, which would have lasted %s; run lockrun pause again if the longer pause is still needed",
+			inv.UI.Alarm("this pause replaces a longer one set by %s, which would have lasted %s; run lockrun pause again if the longer pause is still needed",
 				before.By, describeEnd(before))
 		}
 	}
@@ -38,7 +38,7 @@ func watchPause(ctx context.Context, c *invocation.Invocation, set *storeset.Set
 
 // currentPause returns the main store's pause of what the command names. It returns nil if there is none, or if the store
 // does not answer; the pause itself then fails too.
-func currentPause(ctx context.Context, c *invocation.Invocation, set *storeset.Set) *backends.PauseRule {
+func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) *backends.PauseRule {
 	store, err := set.Main().Open()
 	if err != nil {
 		return nil
@@ -47,17 +47,17 @@ func currentPause(ctx context.Context, c *invocation.Invocation, set *storeset.S
 	ctx, cancel := context.WithTimeout(ctx, set.Timeout)
 	defer cancel()
 
-	if len(c.Cfg.Keys) > 0 {
-		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}, core.SurveyOptions{}))
+	if len(inv.Cfg.Keys) > 0 {
+		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}, core.SurveyOptions{}))
 		if err != nil {
 			return nil
 		}
 		return asRule(health.PauseOf(entries[0]))
 	}
 
-	scope := backends.PrefixScope(c.Cfg.Prefix)
-	if c.Cfg.Host != "" {
-		scope = backends.HostScope(c.Cfg.Host)
+	scope := backends.PrefixScope(inv.Cfg.Prefix)
+	if inv.Cfg.Host != "" {
+		scope = backends.HostScope(inv.Cfg.Host)
 	}
 
 	rules, _ := store.PauseRules(ctx)

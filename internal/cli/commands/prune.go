@@ -26,14 +26,14 @@ var pruneRow = &config.Command{
 }
 
 // doPrune removes what is past its retention. With --print it lists the idle keys instead, and counts the rest.
-func doPrune(c *invocation.Invocation) error { return withStores(c, prune) }
+func doPrune(inv *invocation.Invocation) error { return withStores(inv, prune) }
 
-func prune(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
+func prune(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	var name string // of the store that is being pruned
-	out := bufio.NewWriter(c.Out)
-	o := backends.PruneOptions{Prefix: c.Cfg.Prefix, Idle: c.Cfg.Idle, DryRun: c.Cfg.Print}
-	o.Keep = func(key string) backends.Keep { return cmp.Or(c.Cfg.JobKeep[key], c.Cfg.Keep) }
-	o.Progress = everySecond(func(sum backends.Pruned) { c.UI.Notice("%s: so far %s", name, pruneSummary(sum, o.DryRun)) })
+	out := bufio.NewWriter(inv.Out)
+	o := backends.PruneOptions{Prefix: inv.Cfg.Prefix, Idle: inv.Cfg.Idle, DryRun: inv.Cfg.Print}
+	o.Keep = func(key string) backends.Keep { return cmp.Or(inv.Cfg.JobKeep[key], inv.Cfg.Keep) }
+	o.Progress = everySecond(func(sum backends.Pruned) { inv.UI.Notice("%s: so far %s", name, pruneSummary(sum, o.DryRun)) })
 	if o.DryRun {
 		o.OnIdle = func(key string) { fmt.Fprintf(out, "would remove %q\n", key) }
 	}
@@ -41,21 +41,21 @@ func prune(ctx context.Context, c *invocation.Invocation, set *storeset.Set) err
 	err := set.Prune(ctx, storeset.PruneRequest{
 		PruneOptions: o,
 		Begin:        func(store string) { name = store },
-		End:          func(store string, sum backends.Pruned) { tellPruned(c, out, store, sum) },
+		End:          func(store string, sum backends.Pruned) { tellPruned(inv, out, store, sum) },
 	})
 
-	return cmp.Or(err, c.Printed(out.Flush(), nil))
+	return cmp.Or(err, inv.Printed(out.Flush(), nil))
 }
 
-func tellPruned(c *invocation.Invocation, out io.Writer, name string, sum backends.Pruned) {
+func tellPruned(inv *invocation.Invocation, out io.Writer, name string, sum backends.Pruned) {
 	if sum.Skipped > 0 {
-		c.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
+		inv.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
 			name, quantity(sum.Skipped, "key"))
 	}
-	if c.Cfg.Print {
+	if inv.Cfg.Print {
 		fmt.Fprintf(out, "%s: %s\n", name, pruneSummary(sum, true))
 	} else {
-		c.UI.Notice("%s: %s", name, pruneSummary(sum, false))
+		inv.UI.Notice("%s: %s", name, pruneSummary(sum, false))
 	}
 }
 

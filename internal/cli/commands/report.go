@@ -24,35 +24,35 @@ const (
 	noStandIn   = false
 )
 
-func newPage(c *invocation.Invocation) *terminal.Page {
-	return terminal.NewPage(c.Out, c.Env, c.Cfg.JSON)
+func newPage(inv *invocation.Invocation) *terminal.Page {
+	return terminal.NewPage(inv.Out, inv.Env, inv.Cfg.JSON)
 }
 
 // show prints the answer of ask, and exits 1 if the answer is no. Each request has a timeout, and the report has none.
-func show(c *invocation.Invocation, allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
-	from, err := openSource(c, allowPartial)
+func show(inv *invocation.Invocation, allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
+	from, err := openSource(inv, allowPartial)
 	if err != nil {
 		return err
 	}
 	defer from.Close()
 
-	p := newPage(c)
-	yes, err := ask(storeContext(c), from, c.Cfg, p)
+	p := newPage(inv)
+	yes, err := ask(storeContext(inv), from, inv.Cfg, p)
 	unwritten := p.Flush() // also after an error, so that the last line is whole
 
 	switch {
 	case err != nil:
 		return err
 	case !yes:
-		return c.Printed(unwritten, invocation.ErrFailed)
+		return inv.Printed(unwritten, invocation.ErrFailed)
 	}
-	return c.Printed(unwritten, nil)
+	return inv.Printed(unwritten, nil)
 }
 
 // showUntilStopped prints a report that goes on. Like tail -f, it exits 128+N after signal N, and as after SIGPIPE once
 // its reader is gone.
-func showUntilStopped(c *invocation.Invocation, report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
-	from, err := openSource(c, withStandIn)
+func showUntilStopped(inv *invocation.Invocation, report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
+	from, err := openSource(inv, withStandIn)
 	if err != nil {
 		return err
 	}
@@ -63,17 +63,17 @@ func showUntilStopped(c *invocation.Invocation, report func(context.Context, sur
 
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go awaitHangUp(ctx, ui.FdOf(c.Out), stops)
+	go awaitHangUp(ctx, ui.FdOf(inv.Out), stops)
 
-	p, ended := newPage(c), make(chan error, 1)
-	go func() { ended <- report(ctx, from, c.Cfg, p, c.UI) }()
+	p, ended := newPage(inv), make(chan error, 1)
+	go func() { ended <- report(ctx, from, inv.Cfg, p, inv.UI) }()
 
 	select {
 	case err := <-ended:
 		if err != nil {
 			return err
 		}
-		return c.Printed(p.Flush(), nil)
+		return inv.Printed(p.Flush(), nil)
 	case sig := <-stops:
 		cancel()
 		select {
@@ -97,7 +97,7 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 }
 
 // openSource opens the stores that the command reports on.
-func openSource(c *invocation.Invocation, allowPartial bool) (storeset.Report, error) {
-	set, err := openStores(c)
+func openSource(inv *invocation.Invocation, allowPartial bool) (storeset.Report, error) {
+	set, err := openStores(inv)
 	return storeset.Report{Set: set, AllowPartial: allowPartial}, err
 }

@@ -27,29 +27,29 @@ var resumeRow = &config.Command{
 }
 
 // doResume ends the pause of a key, or the one that was set with the same --all, --prefix or --host.
-func doResume(c *invocation.Invocation) error {
-	if c.Cfg.Host != "" {
-		return withStores(c, resumeHost)
+func doResume(inv *invocation.Invocation) error {
+	if inv.Cfg.Host != "" {
+		return withStores(inv, resumeHost)
 	}
-	return withStores(c, resume)
+	return withStores(inv, resume)
 }
 
-func resume(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	resumed, err := set.Resume(ctx, storeset.Keys{Names: c.Cfg.Keys, Prefix: c.Cfg.Prefix})
+func resume(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	resumed, err := set.Resume(ctx, storeset.Keys{Names: inv.Cfg.Keys, Prefix: inv.Cfg.Prefix})
 
 	switch {
 	case err != nil:
 		return err
 	case !resumed.Ended:
-		c.UI.Err("nothing to resume: %s", whyNotResumed(c, resumed))
+		inv.UI.Err("nothing to resume: %s", whyNotResumed(inv, resumed))
 		return invocation.ErrFailed
 	}
 
-	recordAct(ctx, c, set, backends.Resumed)
+	recordAct(ctx, inv, set, backends.Resumed)
 
-	tell := c.UI.Announce
-	if len(c.Cfg.Keys) > 0 {
-		tell = c.UI.Notice
+	tell := inv.UI.Announce
+	if len(inv.Cfg.Keys) > 0 {
+		tell = inv.UI.Notice
 	}
 	if len(resumed.Keys) > 0 {
 		tell("resumed: %s can run again", someKeys(resumed.Keys))
@@ -57,43 +57,43 @@ func resume(ctx context.Context, c *invocation.Invocation, set *storeset.Set) er
 
 	switch {
 	case len(resumed.Scopes) > 0:
-		c.UI.Announce("resumed, but another pause still applies; to end it: %s", resumeCommands(c, resumed.Scopes))
+		inv.UI.Announce("resumed, but another pause still applies; to end it: %s", resumeCommands(inv, resumed.Scopes))
 	case len(resumed.Left) > 0:
-		c.UI.Announce("still paused individually: %s", someKeys(resumed.Left))
+		inv.UI.Announce("still paused individually: %s", someKeys(resumed.Left))
 	}
 	return nil
 }
 
-func whyNotResumed(c *invocation.Invocation, resumed storeset.Resumed) string {
-	named := len(c.Cfg.Keys) > 0
+func whyNotResumed(inv *invocation.Invocation, resumed storeset.Resumed) string {
+	named := len(inv.Cfg.Keys) > 0
 
 	switch {
 	case named && len(resumed.Scopes) > 0:
-		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", c.Cfg.Keys[0], resumeCommands(c, resumed.Scopes))
+		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group: %s", inv.Cfg.Keys[0], resumeCommands(inv, resumed.Scopes))
 	case named && len(resumed.Left) > 0:
 		return fmt.Sprintf("%q is paused as part of a group of keys, not individually; to resume the group, run %s with the --all or --prefix option that paused it",
-			c.Cfg.Keys[0], c.CommandLine("resume"))
+			inv.Cfg.Keys[0], inv.CommandLine("resume"))
 	case named:
-		return fmt.Sprintf("%q is not paused", c.Cfg.Keys[0])
+		return fmt.Sprintf("%q is not paused", inv.Cfg.Keys[0])
 	case len(resumed.Scopes) > 0:
-		return "resume needs the same --all or --prefix as the pause command; to end the pauses that were set with other options: " + resumeCommands(c, resumed.Scopes)
+		return "resume needs the same --all or --prefix as the pause command; to end the pauses that were set with other options: " + resumeCommands(inv, resumed.Scopes)
 	}
-	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(c))
+	return fmt.Sprintf("no %s was paused with --all or --prefix; to resume an individually paused key, pass its name", selection(inv))
 }
 
-func resumeCommands(c *invocation.Invocation, scopes []backends.PauseScope) string {
+func resumeCommands(inv *invocation.Invocation, scopes []backends.PauseScope) string {
 	var commands []string
 	for _, scope := range scopes {
-		commands = append(commands, resumeCommand(c, scope))
+		commands = append(commands, resumeCommand(inv, scope))
 	}
 	return strings.Join(commands, "; ")
 }
 
 // resumeCommand returns the command that ends the pause of a scope of keys.
-func resumeCommand(c *invocation.Invocation, scope backends.PauseScope) string {
+func resumeCommand(inv *invocation.Invocation, scope backends.PauseScope) string {
 	prefix, _ := scope.Prefix()
 	if prefix == "" {
-		return c.CommandLine("resume", "--all")
+		return inv.CommandLine("resume", "--all")
 	}
-	return c.CommandLine("resume", "--prefix", prefix)
+	return inv.CommandLine("resume", "--prefix", prefix)
 }

@@ -55,52 +55,52 @@ type cronLine struct {
 func (l cronLine) String() string { return fmt.Sprintf("line %d of %s", l.Number, l.in.Name()) }
 
 // doRetry runs a job's line. It asks no store: all that it runs is in a crontab of this host.
-func doRetry(c *invocation.Invocation) error {
-	line, job, err := findLine(c, c.Cfg.Keys[0])
+func doRetry(inv *invocation.Invocation) error {
+	line, job, err := findLine(inv, inv.Cfg.Keys[0])
 	if err != nil {
-		c.UI.Err("nothing ran: %v", err)
+		inv.UI.Err("nothing ran: %v", err)
 		return invocation.ErrFailed
 	}
 
 	ticks := ticksOf(line, job.Variables.Values["TZ"])
-	tick := c.Cfg.RunID
+	tick := inv.Cfg.RunID
 	if tick == "" && ticks != nil { // left to itself, a run would take the next tick if that is near
 		tick = ticks.Before(time.Now()).UTC().Format(time.RFC3339)
 	}
 
-	job.Command, job.Input, err = line.With(retryOptions(c, tick))
+	job.Command, job.Input, err = line.With(retryOptions(inv, tick))
 	if err != nil {
-		c.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
+		inv.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
 		return invocation.ErrFailed
 	}
 
 	if job.Variables.Doubt != "" {
-		c.UI.Warn("%s", job.Variables.Doubt)
+		inv.UI.Warn("%s", job.Variables.Doubt)
 	}
 	if tick == "" {
-		c.UI.Announce("running %s", line)
+		inv.UI.Announce("running %s", line)
 	} else {
-		c.UI.Announce("running %s for %s", line, tick)
+		inv.UI.Announce("running %s for %s", line, tick)
 	}
-	c.UI.Flush()
+	inv.UI.Flush()
 
-	code, err := job.Run(c.Out, c.Err)
+	code, err := job.Run(inv.Out, inv.Err)
 	if err != nil {
-		c.UI.Err("cannot run %s: %v", line, err)
+		inv.UI.Err("cannot run %s: %v", line, err)
 		return invocation.ErrFailed
 	}
 
 	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
 	at, isTime := config.TimeOfTick(tick)
-	if code == config.CodeNamed(c.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
-		c.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
+	if code == config.CodeNamed(inv.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
+		inv.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
 	}
 	return invocation.Exited(code)
 }
 
 // findLine returns the only line that has the key, unless that uses another store, and its job without the command.
-func findLine(c *invocation.Invocation, key string) (cronLine, installed.Job, error) {
-	all, leftOut := installedLines(c)
+func findLine(inv *invocation.Invocation, key string) (cronLine, installed.Job, error) {
+	all, leftOut := installedLines(inv)
 
 	var found cronLine
 	var job installed.Job
@@ -112,7 +112,7 @@ func findLine(c *invocation.Invocation, key string) (cronLine, installed.Job, er
 			continue
 		}
 
-		candidate, err := jobOf(c, l)
+		candidate, err := jobOf(inv, l)
 		if errors.Is(err, errOtherStore) {
 			elsewhere = err
 		} else {
@@ -129,13 +129,13 @@ func findLine(c *invocation.Invocation, key string) (cronLine, installed.Job, er
 	case elsewhere != nil:
 		return found, job, elsewhere
 	}
-	return found, job, missingLine(c, key, all, leftOut)
+	return found, job, missingLine(inv, key, all, leftOut)
 }
 
 // missingLine says that no line has the key, and where one may have been overlooked.
-func missingLine(c *invocation.Invocation, key string, all []cronLine, leftOut []error) error {
+func missingLine(inv *invocation.Invocation, key string, all []cronLine, leftOut []error) error {
 	for _, err := range leftOut {
-		c.UI.Warn("ignoring %v", err)
+		inv.UI.Warn("ignoring %v", err)
 	}
 
 	var keys []string
@@ -148,7 +148,7 @@ func missingLine(c *invocation.Invocation, key string, all []cronLine, leftOut [
 		return fmt.Errorf("%s; did you mean %q?", missing, near)
 	}
 	return fmt.Errorf("%s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
-		missing, runIDOption(c.Cfg.RunID))
+		missing, runIDOption(inv.Cfg.RunID))
 }
 
 func runIDOption(id string) string {
@@ -159,12 +159,12 @@ func runIDOption(id string) string {
 }
 
 // installedLines returns the lines with a key in all crontabs that this user can read.
-func installedLines(c *invocation.Invocation) (all []cronLine, leftOut []error) {
-	host := crontab.ThisHost(config.Variable(c.Env, "PATH"))
+func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error) {
+	host := crontab.ThisHost(config.Variable(inv.Env, "PATH"))
 	cron := installed.CronOf(host)
 	crontabs, leftOut := cron.System()
 
-	if program, err := installed.FindProgram(c.Env); err == nil {
+	if program, err := installed.FindProgram(inv.Env); err == nil {
 		own, err := program.Read()
 		crontabs = slices.Insert(crontabs, 0, own)
 		if err != nil {
@@ -172,7 +172,7 @@ func installedLines(c *invocation.Invocation) (all []cronLine, leftOut []error) 
 		}
 	}
 
-	o := crontab.Options{Host: host, Program: installedPath(), Commands: c.Manual.Commands}
+	o := crontab.Options{Host: host, Program: installedPath(), Commands: inv.Manual.Commands}
 	for _, in := range crontabs {
 		o.System = in.Path != ""
 		for _, line := range crontab.Lines(in.Text, o) {
@@ -183,15 +183,15 @@ func installedLines(c *invocation.Invocation) (all []cronLine, leftOut []error) 
 }
 
 // jobOf returns as whom and with which variables a line runs, or why it must not run.
-func jobOf(c *invocation.Invocation, l cronLine) (installed.Job, error) {
-	account, err := installed.AccountOf(l.User, c.Env)
+func jobOf(inv *invocation.Invocation, l cronLine) (installed.Job, error) {
+	account, err := installed.AccountOf(l.User, inv.Env)
 	if err != nil {
 		return installed.Job{}, fmt.Errorf("cannot run %s: %w; run the job manually", l, err)
 	}
 
 	job := installed.Job{Cron: l.cron, Account: account, Umask: l.cron.Umask(account, l.in)}
-	job.Variables = l.cron.Variables(account, l.in, l.Variables(), c.Env)
-	err = checkStoreOf(c, l, job.Variables)
+	job.Variables = l.cron.Variables(account, l.in, l.Variables(), inv.Env)
+	err = checkStoreOf(inv, l, job.Variables)
 
 	if !account.Usable() && !errors.Is(err, errOtherStore) {
 		return job, fmt.Errorf("%s runs as %s; try again as that user, or as root", l, l.User)
@@ -209,23 +209,23 @@ func ticksOf(l cronLine, zone string) *schedule.Schedule {
 }
 
 // retryOptions returns what makes a line run one tick at once, also after a failure, and say so if it does not.
-func retryOptions(c *invocation.Invocation, tick string) []string {
+func retryOptions(inv *invocation.Invocation, tick string) []string {
 	options := "--standby 0 --catch-up 0 --splay 0 --replace=false" + runIDOption(tick)
 	for _, name := range []string{"skipped", "done"} {
-		options += fmt.Sprintf(" --exit-code %s=%d", name, config.CodeNamed(c.Manual.ExitCodes, name))
+		options += fmt.Sprintf(" --exit-code %s=%d", name, config.CodeNamed(inv.Manual.ExitCodes, name))
 	}
 
-	if c.Cfg.Attempts > 0 {
-		options += " --attempts " + strconv.Itoa(c.Cfg.Attempts)
+	if inv.Cfg.Attempts > 0 {
+		options += " --attempts " + strconv.Itoa(inv.Cfg.Attempts)
 	}
-	if c.Cfg.Rerun {
+	if inv.Cfg.Rerun {
 		options += " --rerun"
 	}
 
-	if !c.Cfg.Quiet {
+	if !inv.Cfg.Quiet {
 		options += " --quiet=false"
 	}
-	if c.Cfg.Verbose || (!c.UI.Watched() && !c.Cfg.Quiet) { // without a terminal, only this says why a run is refused
+	if inv.Cfg.Verbose || (!inv.UI.Watched() && !inv.Cfg.Quiet) { // without a terminal, only this says why a run is refused
 		options += " --verbose"
 	}
 	return strings.Fields(options)

@@ -16,10 +16,10 @@ var errOtherStore = errors.New("uses a different store")
 // checkStoreOf returns why a line must not run with these variables. On another store than cron's, a tick that has succeeded
 // would run again, and without the shared lock. On another than the one that was asked for, advice about staging would run
 // the job of production.
-func checkStoreOf(c *invocation.Invocation, l cronLine, vars installed.Variables) error {
+func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variables) error {
 	const nameIt = "specify the store in the crontab line with -b"
 
-	asked := c.Cfg.Jobs.Flags["backend"] != nil
+	asked := inv.Cfg.Jobs.Flags["backend"] != nil
 	inLine := l.Flags["backend"] != nil
 	inCrontab := l.Variables()["LOCKRUN_BACKEND"]
 	named := inLine || (inCrontab != "" && inCrontab == vars.Values["LOCKRUN_BACKEND"])
@@ -44,9 +44,9 @@ func checkStoreOf(c *invocation.Invocation, l cronLine, vars installed.Variables
 		return fmt.Errorf("cannot determine which store %s uses: %w", l, err)
 	}
 
-	given := c.Cfg.Backends
+	given := inv.Cfg.Backends
 	if !asked {
-		given, _ = config.StoresOf(config.Flags{"key": {l.Key}, "config": c.Cfg.Jobs.Flags["config"]}, c.Env) // read once already
+		given, _ = config.StoresOf(config.Flags{"key": {l.Key}, "config": inv.Cfg.Jobs.Flags["config"]}, inv.Env) // read once already
 	}
 	hasGiven := len(given) > 0 && given[0].URL != ""
 

@@ -33,13 +33,13 @@ var serveRow = &config.Command{
 }
 
 // doServe serves the web page until TERM or INT.
-func doServe(c *invocation.Invocation) error { return serveUntilStopped(c, pageOptions(c)) }
+func doServe(inv *invocation.Invocation) error { return serveUntilStopped(inv, pageOptions(inv)) }
 
-func serveUntilStopped(c *invocation.Invocation, page web.Options) error {
+func serveUntilStopped(inv *invocation.Invocation, page web.Options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 
-	b, err := openSource(c, noStandIn)
+	b, err := openSource(inv, noStandIn)
 	if err == nil {
 		_, err = b.Main().Open()
 		_ = b.Close() // the page opens its own
@@ -48,22 +48,22 @@ func serveUntilStopped(c *invocation.Invocation, page web.Options) error {
 		return err
 	}
 
-	err = serve(ctx, c, page)
+	err = serve(ctx, inv, page)
 	if !errors.Is(err, http.ErrServerClosed) {
-		c.UI.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
+		inv.UI.Err("cannot serve the page: %v; choose another address with --listen HOST:PORT", err)
 		return invocation.ErrFailed
 	}
 	return nil
 }
 
-func serve(ctx context.Context, c *invocation.Invocation, page web.Options) error {
-	l, err := net.Listen("tcp", c.Cfg.Listen)
+func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) error {
+	l, err := net.Listen("tcp", inv.Cfg.Listen)
 	if err != nil {
 		return err
 	}
-	announce(c, page, l.Addr())
+	announce(inv, page, l.Addr())
 
-	page.Hosts = admittedHosts(c, l.Addr())
+	page.Hosts = admittedHosts(inv, l.Addr())
 
 	s := &http.Server{
 		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
@@ -77,32 +77,32 @@ func serve(ctx context.Context, c *invocation.Invocation, page web.Options) erro
 }
 
 // admittedHosts limits the page's names if it listens on loopback. This host's name, and the one in --listen, are not foreign.
-func admittedHosts(c *invocation.Invocation, addr net.Addr) web.Hosts {
+func admittedHosts(inv *invocation.Invocation, addr net.Addr) web.Hosts {
 	a, ok := addr.(*net.TCPAddr)
 	if !ok || !a.IP.IsLoopback() {
 		return web.Hosts{}
 	}
 
 	self, _ := os.Hostname()
-	return web.Hosts{Port: a.Port, Names: append([]string{self, c.Cfg.Listen}, c.Cfg.AllowHosts...)}
+	return web.Hosts{Port: a.Port, Names: append([]string{self, inv.Cfg.Listen}, inv.Cfg.AllowHosts...)}
 }
 
-func announce(c *invocation.Invocation, page web.Options, addr net.Addr) {
+func announce(inv *invocation.Invocation, page web.Options, addr net.Addr) {
 	if page.MetricsOnly {
-		c.UI.Notice("serving metrics on http://%s/metrics", addr)
+		inv.UI.Notice("serving metrics on http://%s/metrics", addr)
 		return
 	}
 
 	if a, ok := addr.(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
-		c.UI.Warn("anyone who can reach %s can view the dashboard, because it has no authentication", addr)
+		inv.UI.Warn("anyone who can reach %s can view the dashboard, because it has no authentication", addr)
 	}
-	c.UI.Notice("the page is at http://%s/", addr)
+	inv.UI.Notice("the page is at http://%s/", addr)
 }
 
-func pageOptions(c *invocation.Invocation) web.Options {
+func pageOptions(inv *invocation.Invocation) web.Options {
 	return web.Options{
-		Open:    func() (survey.Source, error) { return openSource(c, noStandIn) },
-		Timeout: c.Cfg.BackendTimeout, Zone: time.Local,
-		Prefix: c.Cfg.Prefix, Groups: c.Cfg.Groups, Advise: terminal.AdviserFor(c.Cfg),
+		Open:    func() (survey.Source, error) { return openSource(inv, noStandIn) },
+		Timeout: inv.Cfg.BackendTimeout, Zone: time.Local,
+		Prefix: inv.Cfg.Prefix, Groups: inv.Cfg.Groups, Advise: terminal.AdviserFor(inv.Cfg),
 	}
 }

@@ -37,34 +37,34 @@ func checkStatus(in *config.Input) {
 }
 
 // doStatus shows who holds what.
-func doStatus(c *invocation.Invocation) error {
-	if c.Cfg.Watch {
-		return showUntilStopped(c, terminal.Watch)
+func doStatus(inv *invocation.Invocation) error {
+	if inv.Cfg.Watch {
+		return showUntilStopped(inv, terminal.Watch)
 	}
 
 	counts := terminal.IsHeld
-	if c.Cfg.Mine {
-		counts = func(s backends.State) bool { return isMine(c, s) }
+	if inv.Cfg.Mine {
+		counts = func(s backends.State) bool { return isMine(inv, s) }
 	}
 
-	err := show(c, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+	err := show(inv, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		return terminal.Status(ctx, from, cfg, p, counts)
 	})
 	if err == nil || errors.Is(err, invocation.ErrFailed) {
-		noteLocalStore(c)
+		noteLocalStore(inv)
 	}
 
 	return err
 }
 
 // isMine reports whether a job of this holder has the lease.
-func isMine(c *invocation.Invocation, s backends.State) bool {
-	if !terminal.IsHeld(s) || s.Holder != c.Cfg.Holder || s.Ended {
+func isMine(inv *invocation.Invocation, s backends.State) bool {
+	if !terminal.IsHeld(s) || s.Holder != inv.Cfg.Holder || s.Ended {
 		return false
 	}
 
 	// A container that was killed starts again under the same name, and waits for the lease of its earlier self.
-	runs := runsInPod(c, s.Key)
+	runs := runsInPod(inv, s.Key)
 	ofAcquire := !s.Stoppable
 	if len(runs) == 0 || ofAcquire || s.AcquiredAt == nil {
 		return true
@@ -74,14 +74,14 @@ func isMine(c *invocation.Invocation, s backends.State) bool {
 	return slices.ContainsFunc(runs, mayHold)
 }
 
-func runsInPod(c *invocation.Invocation, key string) []pod.Run {
-	return pod.Runs(c.Env, key, c.Manual.Commands, c.Manual.ExitCodes)
+func runsInPod(inv *invocation.Invocation, key string) []pod.Run {
+	return pod.Runs(inv.Env, key, inv.Manual.Commands, inv.Manual.ExitCodes)
 }
 
 // noteLocalStore tells a person who may expect the whole fleet that no other host shares these locks.
-func noteLocalStore(c *invocation.Invocation) {
+func noteLocalStore(inv *invocation.Invocation) {
 	who := "this host"
-	for _, st := range c.Cfg.Backends {
+	for _, st := range inv.Cfg.Backends {
 		if st.URL == "" {
 			who = "this host and user"
 		} else if !strings.HasPrefix(st.URL, "sqlite:") {
@@ -90,8 +90,8 @@ func noteLocalStore(c *invocation.Invocation) {
 	}
 
 	remedy := "use --backend"
-	if c.Cfg.BackendsFlagged {
+	if inv.Cfg.BackendsFlagged {
 		remedy = "pass its URL or name instead"
 	}
-	c.UI.Notice("this store is local to %s; to see a shared store, %s", who, remedy)
+	inv.UI.Notice("this store is local to %s; to see a shared store, %s", who, remedy)
 }

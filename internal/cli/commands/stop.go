@@ -36,27 +36,27 @@ func checkStop(in *config.Input) {
 }
 
 // doStop asks the holders of a key to stop their jobs, and waits until they have.
-func doStop(c *invocation.Invocation) error { return withStores(c, stop) }
+func doStop(inv *invocation.Invocation) error { return withStores(inv, stop) }
 
-func stop(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	key := c.Cfg.Keys[0]
+func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	key := inv.Cfg.Keys[0]
 	jobs, err := set.Stop(ctx, storeset.StopRequest{
-		Key: key, Token: c.Cfg.Token, Reason: "asked to stop by " + c.Operator(), Wait: c.Cfg.Wait,
-		Asked: func(job backends.State) { tellAsked(c, job) },
+		Key: key, Token: inv.Cfg.Token, Reason: "asked to stop by " + inv.Operator(), Wait: inv.Cfg.Wait,
+		Asked: func(job backends.State) { tellAsked(inv, job) },
 	})
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
-	case notHeld && c.Cfg.Token != 0:
-		c.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, c.Cfg.Token, c.CommandLine("status"))
+	case notHeld && inv.Cfg.Token != 0:
+		inv.UI.Err("nothing to stop: %q is not running with token %d; see %s", key, inv.Cfg.Token, inv.CommandLine("status"))
 		return invocation.ErrFailed
 	case notHeld:
-		c.UI.Err("nothing to stop: %q is not running", key)
+		inv.UI.Err("nothing to stop: %q is not running", key)
 		return invocation.ErrFailed
 	}
 
 	var exitErr error
 	for _, job := range jobs {
-		if !tellFate(c, job) {
+		if !tellFate(inv, job) {
 			exitErr = invocation.ErrFailed
 		}
 	}
@@ -64,33 +64,33 @@ func stop(ctx context.Context, c *invocation.Invocation, set *storeset.Set) erro
 }
 
 // tellAsked says at once if a holder is unlikely to hear the request.
-func tellAsked(c *invocation.Invocation, job backends.State) {
-	c.UI.Notice("asked %s to stop %q", job.Holder, job.Key)
+func tellAsked(inv *invocation.Invocation, job backends.State) {
+	inv.UI.Notice("asked %s to stop %q", job.Holder, job.Key)
 
 	if job.Overdue {
-		c.UI.Warn("%s", terminal.AdviserFor(c.Cfg).Overdue(job, job.ExpiresAt.Add(-*job.ExpiresIn)))
+		inv.UI.Warn("%s", terminal.AdviserFor(inv.Cfg).Overdue(job, job.ExpiresAt.Add(-*job.ExpiresIn)))
 	}
 }
 
 // tellFate says what became of a job, and reports whether it is gone.
-func tellFate(c *invocation.Invocation, s storeset.Stopped) bool {
+func tellFate(inv *invocation.Invocation, s storeset.Stopped) bool {
 	switch job := s.Job; s.Fate {
 	case storeset.Ended:
-		c.UI.Notice("stopped %q on %s", job.Key, job.Holder)
+		inv.UI.Notice("stopped %q on %s", job.Key, job.Holder)
 		return true
 	case storeset.Crashed:
-		c.UI.Warn("%q on %s has crashed instead of stopping: %s; a host that is waiting with --standby may start the job again (see %s)",
-			job.Key, job.Holder, terminal.WhyCrashed, c.CommandLine("status"))
+		inv.UI.Warn("%q on %s has crashed instead of stopping: %s; a host that is waiting with --standby may start the job again (see %s)",
+			job.Key, job.Holder, terminal.WhyCrashed, inv.CommandLine("status"))
 		return true
 	case storeset.Unstoppable:
-		c.UI.Err("%s", terminal.AdviserFor(c.Cfg).Unstoppable(job))
+		inv.UI.Err("%s", terminal.AdviserFor(inv.Cfg).Unstoppable(job))
 	case storeset.Unlocked:
-		c.UI.Err("the lease of %q was %s in the meantime, so the job may still be running; check the processes on %s", job.Key, s.Reason, job.Holder)
+		inv.UI.Err("the lease of %q was %s in the meantime, so the job may still be running; check the processes on %s", job.Key, s.Reason, job.Holder)
 	case storeset.Vanished:
-		c.UI.Err("the lease of %q has disappeared without a history record, so the job may still be running; check the processes on %s", job.Key, job.Holder)
+		inv.UI.Err("the lease of %q has disappeared without a history record, so the job may still be running; check the processes on %s", job.Key, job.Holder)
 	default:
-		c.UI.Err("%q on %s has not stopped within %s, and the stop request remains in effect%s", job.Key, job.Holder, ui.Duration(c.Cfg.Wait),
-			terminal.AdviserFor(c.Cfg).ThenUnlock("if that host is dead, release the lock", job))
+		inv.UI.Err("%q on %s has not stopped within %s, and the stop request remains in effect%s", job.Key, job.Holder, ui.Duration(inv.Cfg.Wait),
+			terminal.AdviserFor(inv.Cfg).ThenUnlock("if that host is dead, release the lock", job))
 	}
 
 	return false

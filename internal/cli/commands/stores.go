@@ -14,8 +14,8 @@ import (
 func isUsage(err error) bool { return errors.As(err, new(*backends.UsageError)) }
 
 // openStores returns the stores for an operator's command, or the mistake in one of their URLs.
-func openStores(c *invocation.Invocation) (*storeset.Set, error) {
-	set, warn := c.Stores(c.Cfg), warnOnce(c)
+func openStores(inv *invocation.Invocation) (*storeset.Set, error) {
+	set, warn := inv.Stores(inv.Cfg), warnOnce(inv)
 	set.LeftOut = func(_ *storeset.Member, why error) { warn("skipping a store: %v", why) }
 	set.Skipped = func(key string, why error) { warn("ignoring %q: %v", key, why) }
 
@@ -27,32 +27,32 @@ func openStores(c *invocation.Invocation) (*storeset.Set, error) {
 }
 
 // withStores opens the stores for do.
-func withStores(c *invocation.Invocation, do func(context.Context, *invocation.Invocation, *storeset.Set) error) error {
-	set, err := openStores(c)
+func withStores(inv *invocation.Invocation, do func(context.Context, *invocation.Invocation, *storeset.Set) error) error {
+	set, err := openStores(inv)
 	if err != nil {
 		return err
 	}
 	defer set.Close()
 
-	return do(storeContext(c), c, set)
+	return do(storeContext(inv), inv, set)
 }
 
 // storeContext returns the context for a command's requests. DNS lookups may extend only the default timeout.
-func storeContext(c *invocation.Invocation) context.Context {
-	if c.Cfg.ExplicitBackendTimeout {
+func storeContext(inv *invocation.Invocation) context.Context {
+	if inv.Cfg.ExplicitBackendTimeout {
 		return context.Background()
 	}
 	return dial.WithAllowance(context.Background())
 }
 
 // warnOnce returns a function that prints each warning only the first time.
-func warnOnce(c *invocation.Invocation) func(format string, a ...any) {
+func warnOnce(inv *invocation.Invocation) func(format string, a ...any) {
 	said := map[string]bool{}
 
 	return func(format string, a ...any) {
 		text := fmt.Sprintf(format, a...)
 		if !said[text] {
-			c.UI.Warn("%s", text)
+			inv.UI.Warn("%s", text)
 		}
 		said[text] = true
 	}

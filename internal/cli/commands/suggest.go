@@ -30,10 +30,10 @@ func mayBeMistyped(row *config.Command, cfg *config.Config, result error) bool {
 }
 
 // hintAtKeys names a similar key for each one that no job has used. It changes no exit code, since the key may be new.
-func hintAtKeys(c *invocation.Invocation) {
-	for _, unused := range unusedKeys(c) {
+func hintAtKeys(inv *invocation.Invocation) {
+	for _, unused := range unusedKeys(inv) {
 		if unused.near != "" {
-			c.UI.Warn("%s", unused)
+			inv.UI.Warn("%s", unused)
 		}
 	}
 }
@@ -46,13 +46,13 @@ func (k unusedKey) String() string {
 }
 
 // unusedKeys returns those of the command's keys that no job has used, as far as the main store says so in time.
-func unusedKeys(c *invocation.Invocation) []unusedKey {
+func unusedKeys(inv *invocation.Invocation) []unusedKey {
 	return within(hintTime, func(ctx context.Context) (all []unusedKey) {
-		set := storeset.New(c.Stores(c.Cfg).Main())
+		set := storeset.New(inv.Stores(inv.Cfg).Main())
 		defer set.Close()
 
 		from := storeset.Report{Set: set}
-		for e, err := range from.Survey(ctx, backends.Selection{Keys: c.Cfg.Keys}, core.SurveyOptions{}) {
+		for e, err := range from.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}, core.SurveyOptions{}) {
 			if err == nil && !wasUsed(e) {
 				all = append(all, unusedKey{key: e.Key, near: nearestKey(e.Key, keysLike(ctx, from, e.Key))})
 			}

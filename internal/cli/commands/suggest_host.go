@@ -16,24 +16,24 @@ import (
 
 // doubtHost warns that the store does not know the host that was drained. If it knows one with nearly that name, --wait fails:
 // a script would take exit code 0 for leave to reboot, while the jobs of that host go on.
-func doubtHost(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
+func doubtHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	const mistyped = "%s has no recent run from the host %q; did you mean %q? The drain applies only to the host name that you typed. " +
 		"To undo the drain: %s"
 
-	host := c.Cfg.Host
-	undo := c.CommandLine("resume", "--host", host)
+	host := inv.Cfg.Host
+	undo := inv.CommandLine("resume", "--host", host)
 	near, err := hostLike(ctx, set, host)
 
 	switch {
-	case err != nil && c.Cfg.Wait > 0:
+	case err != nil && inv.Cfg.Wait > 0:
 		return err
 	case near == "":
-		c.UI.Warn("drained host %q %s, but %s has no recent run from a host of that name; %s lists the known names",
-			host, pauseEnd(c, undo), set.Name(), c.CommandLine("hosts"))
-	case c.Cfg.Wait == 0:
-		c.UI.Warn(mistyped, set.Name(), host, near, undo)
+		inv.UI.Warn("drained host %q %s, but %s has no recent run from a host of that name; %s lists the known names",
+			host, pauseEnd(inv, undo), set.Name(), inv.CommandLine("hosts"))
+	case inv.Cfg.Wait == 0:
+		inv.UI.Warn(mistyped, set.Name(), host, near, undo)
 	default:
-		c.UI.Err(mistyped, set.Name(), host, near, undo)
+		inv.UI.Err(mistyped, set.Name(), host, near, undo)
 		return invocation.ErrFailed
 	}
 	return nil

@@ -34,23 +34,23 @@ func checkUnlock(in *config.Input) {
 }
 
 // doUnlock breaks a lease.
-func doUnlock(c *invocation.Invocation) error { return withStores(c, unlock) }
+func doUnlock(inv *invocation.Invocation) error { return withStores(inv, unlock) }
 
-func unlock(ctx context.Context, c *invocation.Invocation, set *storeset.Set) error {
-	key := c.Cfg.Keys[0]
-	broken, err := set.Unlock(ctx, key, c.Cfg.Token, "broken by "+c.Operator())
+func unlock(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	key := inv.Cfg.Keys[0]
+	broken, err := set.Unlock(ctx, key, inv.Cfg.Token, "broken by "+inv.Operator())
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
-	case notHeld && c.Cfg.Token == 0:
-		c.UI.Err("nothing to unlock: %q is not held", key)
+	case notHeld && inv.Cfg.Token == 0:
+		inv.UI.Err("nothing to unlock: %q is not held", key)
 		return invocation.ErrFailed
 	case notHeld:
-		c.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, c.Cfg.Token, c.CommandLine("status"))
+		inv.UI.Err("nothing to unlock: %q has no lease with token %d; see %s", key, inv.Cfg.Token, inv.CommandLine("status"))
 		return invocation.ErrFailed
 	}
 
 	for _, s := range broken {
-		c.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
+		inv.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
 	}
 	return err
 }

@@ -14,6 +14,6 @@ var versionRow = &config.Command{
 	Since: config.FirstRelease,
 }
 
-func doVersion(c *invocation.Invocation) error {
-	return c.Print(fmt.Sprintf("lockrun %s\n", c.Manual.Version))
+func doVersion(inv *invocation.Invocation) error {
+	return inv.Print(fmt.Sprintf("lockrun %s\n", inv.Manual.Version))
 }

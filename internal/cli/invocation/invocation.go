@@ -48,14 +48,14 @@ type Invocation struct {
 }
 
 // Configure gives the invocation its options, and a printer that follows them.
-func (c *Invocation) Configure(cfg *config.Config) {
-	c.Cfg = cfg
-	c.UI = ui.New(c.Err, ui.Options{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
+func (inv *Invocation) Configure(cfg *config.Config) {
+	inv.Cfg = cfg
+	inv.UI = ui.New(inv.Err, ui.Options{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
 }
 
 // NewRun returns the run that the options describe. traceID may be "".
-func (c *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
-	cfg := c.Cfg
+func (inv *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
+	cfg := inv.Cfg
 	host, _ := os.Hostname() // only shown to people, so the run can do without it
 
 	spec := run.Spec{
@@ -66,58 +66,58 @@ func (c *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 		Attempts: cfg.Attempts, PauseAfter: cfg.PauseAfter, Rerun: cfg.Rerun, Replace: cfg.Replace,
 		Wait: cfg.Wait, Standby: cfg.Standby, CatchUp: cfg.CatchUp, Splay: cfg.Splay,
 		OnUnavailable: run.OnUnavailable(cfg.OnUnavail), ContinueIfLost: cfg.OnLost == "continue",
-		Script: cfg.Subcommand != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: c.UI.OnTerminal(),
+		Script: cfg.Subcommand != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: inv.UI.OnTerminal(),
 	}
 	if cfg.ExplicitBackendTimeout {
 		spec.BackendTimeout = cfg.BackendTimeout
 	}
 	if cfg.AutoTTL {
-		spec.AutoTTL = c.autoTTL
+		spec.AutoTTL = inv.autoTTL
 	}
-	spec.Enclosure = nested.Enclosure(c.Env, spec)
+	spec.Enclosure = nested.Enclosure(inv.Env, spec)
 
-	return run.New(spec, c.Stores(cfg), boottime.Now, shutdown)
+	return run.New(spec, inv.Stores(cfg), boottime.Now, shutdown)
 }
 
 // autoTTL derives the TTL from the key's history. If the store is down, the request for the lease will report it.
-func (c *Invocation) autoTTL(ctx context.Context, store core.Backend) time.Duration {
-	q := backends.Query{Key: c.Cfg.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: config.AutoTTLRuns}
-	runs, err := holder.Call(ctx, c.Cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) { return store.History(ctx, q) })
+func (inv *Invocation) autoTTL(ctx context.Context, store core.Backend) time.Duration {
+	q := backends.Query{Key: inv.Cfg.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: config.AutoTTLRuns}
+	runs, err := holder.Call(ctx, inv.Cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) { return store.History(ctx, q) })
 
 	ttl := config.TTLFor(runs)
 	if err != nil {
-		c.UI.Warn("cannot read the history, so --ttl auto falls back to %s: %v", ui.Duration(ttl), err)
+		inv.UI.Warn("cannot read the history, so --ttl auto falls back to %s: %v", ui.Duration(ttl), err)
 	} else {
-		c.UI.Info("--ttl auto is %s, based on the duration of %d successful runs", ui.Duration(ttl), len(runs))
+		inv.UI.Info("--ttl auto is %s, based on the duration of %d successful runs", ui.Duration(ttl), len(runs))
 	}
 
 	return ttl
 }
 
 // Fail prints err and returns its exit status.
-func (c *Invocation) Fail(err error) error {
-	c.PrintError(err)
+func (inv *Invocation) Fail(err error) error {
+	inv.PrintError(err)
 	return Status(run.ExitOf(err))
 }
 
 // PrintError prints err, with the key if there is one.
-func (c *Invocation) PrintError(err error) {
-	if c.Cfg.Key != "" {
-		c.UI.Err("%s (key %q)", c.StoreFailure(err), c.Cfg.Key)
+func (inv *Invocation) PrintError(err error) {
+	if inv.Cfg.Key != "" {
+		inv.UI.Err("%s (key %q)", inv.StoreFailure(err), inv.Cfg.Key)
 	} else {
-		c.UI.Err("%s", c.StoreFailure(err))
+		inv.UI.Err("%s", inv.StoreFailure(err))
 	}
 }
 
 // StoreFailure returns the text of an error. If a store is down, it says that first. Whether lockrun was reading the clock or
 // taking the lease just then is only a detail.
-func (c *Invocation) StoreFailure(err error) string {
+func (inv *Invocation) StoreFailure(err error) string {
 	failure, ofStore := errors.AsType[*backends.Error](err)
 	if !ofStore {
 		return err.Error()
 	}
 
-	text := strings.Replace(err.Error(), failure.Remedy, terminal.AdviserFor(c.Cfg).InRemedy(failure.Remedy), 1)
+	text := strings.Replace(err.Error(), failure.Remedy, terminal.AdviserFor(inv.Cfg).InRemedy(failure.Remedy), 1)
 	if failure.Permanent || errors.Is(err, backends.ErrLocal) {
 		return text
 	}
@@ -125,60 +125,62 @@ func (c *Invocation) StoreFailure(err error) string {
 }
 
 // WriteResult writes the file of --result-file, if there is one.
-func (c *Invocation) WriteResult(rec backends.Record, code int, message string) {
-	if c.Cfg.ResultFile == "" {
+func (inv *Invocation) WriteResult(rec backends.Record, code int, message string) {
+	if inv.Cfg.ResultFile == "" {
 		return
 	}
 
-	if err := observe.WriteResult(c.Cfg.ResultFile, rec, code, message); err != nil {
-		c.UI.Warn("cannot write the result file: %v", err)
+	if err := observe.WriteResult(inv.Cfg.ResultFile, rec, code, message); err != nil {
+		inv.UI.Warn("cannot write the result file: %v", err)
 	}
 }
 
 // Watched reports whether somebody follows the messages as they come: on a terminal, or in a log.
-func (c *Invocation) Watched() bool { return c.UI.Watched() || c.logged() }
+func (inv *Invocation) Watched() bool { return inv.UI.Watched() || inv.logged() }
 
 // logged reports whether this runs in CI or in a pod. Nothing is mailed there, and the log is all that a person sees.
-func (c *Invocation) logged() bool { return config.Variable(c.Env, "CI") != "" || pod.Inside(c.Env) }
+func (inv *Invocation) logged() bool {
+	return config.Variable(inv.Env, "CI") != "" || pod.Inside(inv.Env)
+}
 
 // Progress says why a run waits or does nothing. Unlike other notices, it goes into a log too.
-func (c *Invocation) Progress(format string, a ...any) {
-	if c.logged() {
-		c.UI.Announce(format, a...)
+func (inv *Invocation) Progress(format string, a ...any) {
+	if inv.logged() {
+		inv.UI.Announce(format, a...)
 	} else {
-		c.UI.Notice(format, a...)
+		inv.UI.Notice(format, a...)
 	}
 }
 
 // Print writes text to stdout.
-func (c *Invocation) Print(text string) error {
-	_, err := c.Out.WriteString(text)
-	return c.Printed(err, nil)
+func (inv *Invocation) Print(text string) error {
+	_, err := inv.Out.WriteString(text)
+	return inv.Printed(err, nil)
 }
 
 // Printed returns result, or ErrFailed if writing to stdout has failed with err.
-func (c *Invocation) Printed(err error, result error) error {
+func (inv *Invocation) Printed(err error, result error) error {
 	if err != nil {
-		c.UI.Err("cannot write to stdout: %v", ui.Cause(err))
+		inv.UI.Err("cannot write to stdout: %v", ui.Cause(err))
 		return ErrFailed
 	}
 	return result
 }
 
 // CommandLine returns the line for a subcommand that uses the same stores as this invocation.
-func (c *Invocation) CommandLine(name string, args ...string) string {
-	return terminal.AdviserFor(c.Cfg).Command(name, args...)
+func (inv *Invocation) CommandLine(name string, args ...string) string {
+	return terminal.AdviserFor(inv.Cfg).Command(name, args...)
 }
 
 // Operator returns the name to record for a pause or an unlock.
-func (c *Invocation) Operator() string {
-	if c.Cfg.Named {
-		return c.Cfg.Holder
+func (inv *Invocation) Operator() string {
+	if inv.Cfg.Named {
+		return inv.Cfg.Holder
 	}
-	for _, name := range []string{config.Variable(c.Env, "SUDO_USER"), config.Variable(c.Env, "USER")} {
-		if name != "" && backends.CheckHolder(name+"@"+c.Cfg.Holder) == nil {
-			return name + "@" + c.Cfg.Holder
+	for _, name := range []string{config.Variable(inv.Env, "SUDO_USER"), config.Variable(inv.Env, "USER")} {
+		if name != "" && backends.CheckHolder(name+"@"+inv.Cfg.Holder) == nil {
+			return name + "@" + inv.Cfg.Holder
 		}
 	}
-	return c.Cfg.Holder
+	return inv.Cfg.Holder
 }

@@ -9,13 +9,13 @@ import (
 
 // Without -b, the suggested command would initialize the local store instead.
 func TestRemedyNamesTheStore(t *testing.T) {
-	c := &Invocation{Cfg: &config.Config{Backends: []config.Store{{URL: "nats://jobs:hunter2@mq/locks"}}, BackendsFlagged: true}}
+	inv := &Invocation{Cfg: &config.Config{Backends: []config.Store{{URL: "nats://jobs:hunter2@mq/locks"}}, BackendsFlagged: true}}
 
 	for remedy, want := range map[string]string{
 		"run lockrun init": "no bucket; run lockrun init -b nats://jobs@mq/locks",
 		"":                 "no bucket",
 	} {
-		if got := c.StoreFailure(backends.Permanent("no bucket", remedy)); got != want {
+		if got := inv.StoreFailure(backends.Permanent("no bucket", remedy)); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -23,8 +23,8 @@ type Narrator struct {
 }
 
 // Follow makes a narrator the listener of a run, and returns the run.
-func Follow(c *invocation.Invocation, r *run.Run) *run.Run {
-	r.Listener = &Narrator{Invocation: c, run: r}
+func Follow(inv *invocation.Invocation, r *run.Run) *run.Run {
+	r.Listener = &Narrator{Invocation: inv, run: r}
 	return r
 }
 

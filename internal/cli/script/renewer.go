@@ -33,20 +33,20 @@ type renewerOrders struct {
 }
 
 // startRenewer has a renewer take the lease, and prints the token.
-func startRenewer(c *invocation.Invocation, signals *invocation.Signals) acquireResult {
-	orders := renewerOrders{Config: *c.Cfg, ScriptStart: process.StartOf(c.Cfg.WhilePID)}
+func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acquireResult {
+	orders := renewerOrders{Config: *inv.Cfg, ScriptStart: process.StartOf(inv.Cfg.WhilePID)}
 	if orders.ScriptStart == "" {
-		return failAcquire(c, run.Usage,
-			"--while-pid %d: there is no such process; use $$ for the script itself", c.Cfg.WhilePID)
+		return failAcquire(inv, run.Usage,
+			"--while-pid %d: there is no such process; use $$ for the script itself", inv.Cfg.WhilePID)
 	}
 
 	process.HideFiles()
-	cmd := &exec.Cmd{Args: []string{RenewerName, c.Cfg.Key}, Env: c.Env, Stderr: c.Err, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
+	cmd := &exec.Cmd{Args: []string{RenewerName, inv.Cfg.Key}, Env: inv.Env, Stderr: inv.Err, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
 
 	var answer *acquireResult
 	renewer, err := process.Start(cmd, orders, &answer)
 	if err != nil {
-		return failAcquire(c, run.Internal, "cannot start the background process that renews the lease: %v", err)
+		return failAcquire(inv, run.Internal, "cannot start the background process that renews the lease: %v", err)
 	}
 
 	dismiss := func(a acquireResult) acquireResult {
@@ -55,20 +55,20 @@ func startRenewer(c *invocation.Invocation, signals *invocation.Signals) acquire
 		return a
 	}
 	died := func() acquireResult {
-		return failAcquire(c, run.Internal,
-			"the background process died, so the lease is not being renewed; see %s", terminal.AdviserFor(c.Cfg).Command("status"))
+		return failAcquire(inv, run.Internal,
+			"the background process died, so the lease is not being renewed; see %s", terminal.AdviserFor(inv.Cfg).Command("status"))
 	}
 
 	switch sig := signals.Await(renewer.Answered, nil); {
 	case sig != 0:
-		return dismiss(refuse(newRun(c, signals), &run.InterruptedError{Request: invocation.Interruption(sig)}))
+		return dismiss(refuse(newRun(inv, signals), &run.InterruptedError{Request: invocation.Interruption(sig)}))
 	case answer == nil:
 		return died()
 	case !answer.granted():
 		return *answer // the renewer has said why
 	}
 
-	a := handOver(c, answer.Record)
+	a := handOver(inv, answer.Record)
 	if !a.granted() {
 		return dismiss(a)
 	}
@@ -79,7 +79,7 @@ func startRenewer(c *invocation.Invocation, signals *invocation.Signals) acquire
 }
 
 // RenewerMain is the main function of the renewer. The invocation gets its options from lockrun acquire.
-func RenewerMain(c *invocation.Invocation) error {
+func RenewerMain(inv *invocation.Invocation) error {
 	var o renewerOrders
 	orders := process.Orders()
 	if err := orders.Decode(&o); err != nil {
@@ -87,10 +87,10 @@ func RenewerMain(c *invocation.Invocation) error {
 	}
 	_ = os.Chdir("/") // so that it keeps no file system busy
 
-	c.Configure(&o.Config)
-	refusal := takeAndRenew(c, orders, o.ScriptStart)
+	inv.Configure(&o.Config)
+	refusal := takeAndRenew(inv, orders, o.ScriptStart)
 
-	c.UI.Flush()
+	inv.UI.Flush()
 	if refusal != nil {
 		process.Answer(refusal)
 	}
@@ -99,7 +99,7 @@ func RenewerMain(c *invocation.Invocation) error {
 
 // takeAndRenew takes the lease, and keeps it if lockrun acquire confirms that it has printed the token. It returns the refusal, if
 // there is one to report.
-func takeAndRenew(c *invocation.Invocation, orders *json.Decoder, scriptStart string) *acquireResult {
+func takeAndRenew(inv *invocation.Invocation, orders *json.Decoder, scriptStart string) *acquireResult {
 	invocation.Listen() // and ignore them
 
 	var confirmed bool
@@ -109,7 +109,7 @@ func takeAndRenew(c *invocation.Invocation, orders *json.Decoder, scriptStart st
 		_ = orders.Decode(&confirmed)
 	}()
 
-	r := newRun(c, &run.ContextShutdown{Context: ctx})
+	r := newRun(inv, &run.ContextShutdown{Context: ctx})
 	defer r.Close()
 
 	err := r.Ask(noJob{})
@@ -120,8 +120,8 @@ func takeAndRenew(c *invocation.Invocation, orders *json.Decoder, scriptStart st
 		return new(refuse(r, err))
 	}
 
-	script := process.Follow(c.Cfg.WhilePID, scriptStart)
-	c.UI.Flush()
+	script := process.Follow(inv.Cfg.WhilePID, scriptStart)
+	inv.UI.Flush()
 	process.Answer(acquireResult{Record: r.SoFar()})
 
 	<-ctx.Done()
@@ -131,7 +131,7 @@ func takeAndRenew(c *invocation.Invocation, orders *json.Decoder, scriptStart st
 	}
 
 	process.Detach()
-	renewWhile(r, c.Cfg.WhilePID, script.Working)
+	renewWhile(r, inv.Cfg.WhilePID, script.Working)
 	return nil
 }
 

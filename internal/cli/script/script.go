@@ -40,34 +40,34 @@ func (a acquireResult) granted() bool { return a.Record.Outcome == "" }
 type noJob struct{ run.Unprepared }
 
 // newRun returns the part of the script's run that this process has.
-func newRun(c *invocation.Invocation, shutdown run.Shutdown) *run.Run {
-	return messages.Follow(c, c.NewRun(shutdown, ""))
+func newRun(inv *invocation.Invocation, shutdown run.Shutdown) *run.Run {
+	return messages.Follow(inv, inv.NewRun(shutdown, ""))
 }
 
 // Acquire takes a lease for a shell script and prints its token.
-func Acquire(c *invocation.Invocation) error {
+func Acquire(inv *invocation.Invocation) error {
 	take := takeWithoutRenewer
-	if c.Cfg.WhilePID != 0 {
+	if inv.Cfg.WhilePID != 0 {
 		take = startRenewer
 	}
 
-	a := take(c, invocation.Listen())
+	a := take(inv, invocation.Listen())
 	if !a.granted() {
-		c.WriteResult(a.Record, c.ExitCode(c.Cfg, a.err()), a.Record.Reason)
+		inv.WriteResult(a.Record, inv.ExitCode(inv.Cfg, a.err()), a.Record.Reason)
 	}
 	return a.err()
 }
 
 // takeWithoutRenewer takes a lease that only the script renews.
-func takeWithoutRenewer(c *invocation.Invocation, signals *invocation.Signals) acquireResult {
-	r := newRun(c, signals)
+func takeWithoutRenewer(inv *invocation.Invocation, signals *invocation.Signals) acquireResult {
+	r := newRun(inv, signals)
 	defer r.Close()
 
 	if err := r.Ask(noJob{}); err != nil {
 		return refuse(r, err)
 	}
 
-	a := handOver(c, r.SoFar())
+	a := handOver(inv, r.SoFar())
 	if !a.granted() {
 		_ = r.Lease.Abandon() // without the token, nobody could release it
 	}
@@ -81,33 +81,33 @@ func refuse(r *run.Run, err error) acquireResult {
 }
 
 // failAcquire ends an acquire for a reason that is not the store's, and prints it.
-func failAcquire(c *invocation.Invocation, exit run.Exit, format string, a ...any) acquireResult {
+func failAcquire(inv *invocation.Invocation, exit run.Exit, format string, a ...any) acquireResult {
 	reason := fmt.Sprintf(format, a...)
-	c.UI.Err("%s", reason)
+	inv.UI.Err("%s", reason)
 
-	return acquireResult{Record: backends.Record{Key: c.Cfg.Key, Outcome: backends.NotStarted, Reason: reason}, Exit: exit}
+	return acquireResult{Record: backends.Record{Key: inv.Cfg.Key, Outcome: backends.NotStarted, Reason: reason}, Exit: exit}
 }
 
 // handOver tells the script about its lease. If that fails, the caller has to give the lease back. Unlike a run, acquire
 // depends on the result file: the script might read the slot of an earlier lease from it.
-func handOver(c *invocation.Invocation, lease backends.Record) acquireResult {
-	if c.Cfg.ResultFile != "" {
-		if err := observe.WriteResult(c.Cfg.ResultFile, lease, 0, ""); err != nil {
-			c.Cfg.ResultFile = "" // one complaint is enough
-			return failAcquire(c, run.No, "cannot write the result file, so the lease was released: %v", err)
+func handOver(inv *invocation.Invocation, lease backends.Record) acquireResult {
+	if inv.Cfg.ResultFile != "" {
+		if err := observe.WriteResult(inv.Cfg.ResultFile, lease, 0, ""); err != nil {
+			inv.Cfg.ResultFile = "" // one complaint is enough
+			return failAcquire(inv, run.No, "cannot write the result file, so the lease was released: %v", err)
 		}
 	}
 
-	if err := printToken(c, lease.Token); err != nil {
-		return failAcquire(c, run.No, "cannot print the token, so the lease was released: %v", err)
+	if err := printToken(inv, lease.Token); err != nil {
+		return failAcquire(inv, run.No, "cannot print the token, so the lease was released: %v", err)
 	}
 	return acquireResult{Record: lease}
 }
 
 // printToken avoids os.File, whose SIGPIPE would kill lockrun with the lease taken. A closed stdout counts as a failure,
 // although Go has opened /dev/null in its place.
-func printToken(c *invocation.Invocation, token int64) error {
-	fd := ui.FdOf(c.Out)
+func printToken(inv *invocation.Invocation, token int64) error {
+	fd := ui.FdOf(inv.Out)
 	if fd < 0 || (fd == 1 && supervise.WasClosed(fd)) {
 		return errors.New("stdout is closed")
 	}
@@ -116,44 +116,44 @@ func printToken(c *invocation.Invocation, token int64) error {
 }
 
 // Renew restarts the TTL of a lease.
-func Renew(c *invocation.Invocation) error {
-	return withLease(c, func(r *run.Run, store core.Backend) error {
-		ttl, err := r.RenewScript(store, c.Cfg.Token, c.Cfg.TTL)
+func Renew(inv *invocation.Invocation) error {
+	return withLease(inv, func(r *run.Run, store core.Backend) error {
+		ttl, err := r.RenewScript(store, inv.Cfg.Token, inv.Cfg.TTL)
 		if err != nil {
 			return err
 		}
 
-		c.UI.Info("renewed the lease of %q (token %d) on %s for %s", c.Cfg.Key, c.Cfg.Token, store.Name(), ui.Duration(ttl))
+		inv.UI.Info("renewed the lease of %q (token %d) on %s for %s", inv.Cfg.Key, inv.Cfg.Token, store.Name(), ui.Duration(ttl))
 		return nil
 	})
 }
 
 // Release ends a script's lease as a job with the exit code of --status would. Without that, it records a success.
-func Release(c *invocation.Invocation) error {
-	end := backends.End{Outcome: backends.Succeeded, ExitCode: c.Cfg.Status}
-	if c.Cfg.Status != nil && *c.Cfg.Status != 0 {
+func Release(inv *invocation.Invocation) error {
+	end := backends.End{Outcome: backends.Succeeded, ExitCode: inv.Cfg.Status}
+	if inv.Cfg.Status != nil && *inv.Cfg.Status != 0 {
 		end.Outcome = backends.Failed
 	}
 
-	return withLease(c, func(r *run.Run, store core.Backend) error {
-		held, err := r.ReleaseScript(store, c.Cfg.Token, end)
+	return withLease(inv, func(r *run.Run, store core.Backend) error {
+		held, err := r.ReleaseScript(store, inv.Cfg.Token, end)
 		if err != nil {
 			return err
 		}
 
-		c.UI.Info("released the lease of %q (token %d) on %s after %s", c.Cfg.Key, c.Cfg.Token, store.Name(), ui.Duration(held))
+		inv.UI.Info("released the lease of %q (token %d) on %s after %s", inv.Cfg.Key, inv.Cfg.Token, store.Name(), ui.Duration(held))
 		return nil
 	})
 }
 
 // withLease opens the store for do, and explains a refusal of the lease that --key and --token name.
-func withLease(c *invocation.Invocation, do func(*run.Run, core.Backend) error) error {
-	r := newRun(c, &run.ContextShutdown{Context: context.Background()})
+func withLease(inv *invocation.Invocation, do func(*run.Run, core.Backend) error) error {
+	r := newRun(inv, &run.ContextShutdown{Context: context.Background()})
 	defer r.Close()
 
 	store, err := r.Stores.Combined()
 	if err != nil {
-		return c.Fail(err)
+		return inv.Fail(err)
 	}
 
 	err = do(r, store)
@@ -162,17 +162,17 @@ func withLease(c *invocation.Invocation, do func(*run.Run, core.Backend) error) 
 
 	switch {
 	case lostFurther:
-		c.UI.Err("the lease of %q with token %d is no longer held, because its additional key %q was unlocked or has expired; "+
+		inv.UI.Err("the lease of %q with token %d is no longer held, because its additional key %q was unlocked or has expired; "+
 			"stop the work that depends on the lock",
-			c.Cfg.Key, c.Cfg.Token, further.Key)
+			inv.Cfg.Key, inv.Cfg.Token, further.Key)
 	case errors.Is(err, backends.ErrLost):
-		c.UI.Err("the lease of %q with token %d is no longer held: it was released or unlocked, or has expired; stop the work that depends on the lock",
-			c.Cfg.Key, c.Cfg.Token)
+		inv.UI.Err("the lease of %q with token %d is no longer held: it was released or unlocked, or has expired; stop the work that depends on the lock",
+			inv.Cfg.Key, inv.Cfg.Token)
 	case isHeld:
-		c.UI.Err("token %d belongs to a running job on %s%s",
-			held.Token, held.Holder, terminal.Then("; to stop that job", terminal.AdviserFor(c.Cfg).Stop(c.Cfg.Key, held.Token)))
+		inv.UI.Err("token %d belongs to a running job on %s%s",
+			held.Token, held.Holder, terminal.Then("; to stop that job", terminal.AdviserFor(inv.Cfg).Stop(inv.Cfg.Key, held.Token)))
 	case err != nil:
-		return c.Fail(err)
+		return inv.Fail(err)
 	}
 
 	return invocation.ErrorOf(run.Ending{Exit: run.ExitOf(err)})

@@ -38,7 +38,7 @@ func (j *Job) AdviceIsForFailure() bool { return j.Failure() != nil && j.Overdue
 
 // Failure returns the run that makes the job fail, with its output. It returns nil if the job does not fail.
 func (j *Job) Failure() *backends.Record {
-	if j.State != "failing" || j.keys > 0 {
+	if j.State != stateFailing || j.keys > 0 {
 		return nil
 	}
 	return j.failures()[0]

@@ -107,7 +107,7 @@ func (j *Job) Habit() string {
 	if j.Every > 0 && j.Schedule == "" {
 		s = append(s, "runs "+frequency(j.Every))
 	}
-	if j.Usual > 0 && j.State != "slow" {
+	if j.Usual > 0 && j.State != stateSlow {
 		s = append(s, "takes "+span(j.Usual))
 	}
 	if len(s) == 0 {
@@ -126,7 +126,7 @@ func (j *Job) Remarks(w Window) (all []string) {
 
 // Lapses returns the remarks about frequent failures and missed ticks.
 func (j *Job) Lapses(w Window) (all []string) {
-	if j.Unreliable() && j.State != "failing" {
+	if j.Unreliable() && j.State != stateFailing {
 		all = append(all, fmt.Sprintf("%d of its last %d runs did not succeed", j.Bad, j.Of))
 	}
 

@@ -68,7 +68,7 @@ func (j *Job) describeGroup() {
 	switch {
 	case j.Trouble():
 		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
-		j.Detail = j.worst + " is " + j.State
+		j.Detail = j.worst + " is " + j.State.String()
 	case j.Pause != nil:
 		j.Summary += ", all paused"
 	}

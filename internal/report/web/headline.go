@@ -24,7 +24,7 @@ func tallyOf(jobs []*Job) (t tally) {
 		case j.Pause != nil:
 			t.paused = append(t.paused, j)
 		case j.Health == health.Unknown: // other jobs may hold it as a further key
-		case j.State == "running":
+		case j.State == stateRunning:
 			t.fine++
 			t.running++
 		default:
@@ -41,7 +41,7 @@ func (p *Page) headline() {
 
 	switch {
 	case p.Err != nil:
-		p.Mood, p.Head, p.Sub = "failing", "The store is unavailable", "Every attempt to read the store has failed since lockrun serve started."
+		p.Mood, p.Head, p.Sub = moodFailing, "The store is unavailable", "Every attempt to read the store has failed since lockrun serve started."
 		if !p.At.IsZero() {
 			p.Sub = "This page shows the state as of " + p.At.Format("15:04:05") + ". Jobs may have run since."
 		}
@@ -50,18 +50,18 @@ func (p *Page) headline() {
 		p.Head, p.Sub = "Reading the store", "The initial load can take a moment if there are many runs."
 		return
 	case t.trouble > 0:
-		p.Mood, p.Head, p.Sub = p.Jobs[0].State, subject(t.trouble, p.Jobs[0], "needs", "need")+" attention", t.others()
+		p.Mood, p.Head, p.Sub = p.Jobs[0].State.mood(), subject(t.trouble, p.Jobs[0], "needs", "need")+" attention", t.others()
 	case unresolved > 0:
-		p.Mood, p.Head, p.Sub = "late", counted(unresolved, "run")+" unresolved", p.lastTrouble()
+		p.Mood, p.Head, p.Sub = moodLate, counted(unresolved, "run")+" unresolved", p.lastTrouble()
 	case t.fine == 0 && len(t.paused) == 0:
 		p.Head = "No runs yet"
 	case t.fine == 0:
-		p.Mood, p.Head = "late", allOf(len(t.paused), t.paused[0])+" paused"
+		p.Mood, p.Head = moodLate, allOf(len(t.paused), t.paused[0])+" paused"
 	case len(t.paused) > 0:
 		p.Head = counted(t.fine, "job") + " healthy"
 	default:
 		i := slices.IndexFunc(p.Jobs, func(j *Job) bool { return j.Health != health.Unknown })
-		p.Mood, p.Head, p.Sub = "calm", allOf(t.fine, p.Jobs[i])+" healthy", p.lastTrouble()
+		p.Mood, p.Head, p.Sub = moodCalm, allOf(t.fine, p.Jobs[i])+" healthy", p.lastTrouble()
 	}
 
 	if len(t.paused) > 0 && t.trouble+t.fine+unresolved > 0 {
@@ -78,7 +78,7 @@ func (p *Page) headline() {
 	if silent := p.fleet.In(roster.Silent); len(silent) > 0 {
 		p.Head += ", " + counted(len(silent), "host") + " silent"
 		if t.trouble == 0 {
-			p.Mood = "late"
+			p.Mood = moodLate
 		}
 	}
 	p.Sub = strings.TrimSpace(p.Sub + absent(p.fleet))

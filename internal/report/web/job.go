@@ -44,17 +44,14 @@ type Job struct {
 
 	unresolved []unresolved.Run
 
-	State   string // failing, late, slow: these need a look; running, paused, fine, rest
+	State   state
 	Summary string // the state in a few words
 	Detail  string // a second line for it
 	Output  string // summary of the output, if the last run failed
 }
 
-// states lists the values of Job.State, worst first.
-var states = []string{"failing", "late", "slow", "running", "paused", "fine", "rest"}
-
 // Trouble reports whether the job needs attention.
-func (j *Job) Trouble() bool { return slices.Index(states, j.State) < 3 }
+func (j *Job) Trouble() bool { return j.State <= stateSlow }
 
 // worst orders jobs by state, and newer trouble before older. Within a state, jobs with unresolved runs come first.
 func worst(a, b *Job) int {
@@ -62,7 +59,7 @@ func worst(a, b *Job) int {
 	if a.Trouble() {
 		since = b.Since.Compare(a.Since)
 	}
-	return cmp.Or(slices.Index(states, a.State)-slices.Index(states, b.State), since, len(b.unresolved)-len(a.unresolved),
+	return cmp.Or(cmp.Compare(a.State, b.State), since, len(b.unresolved)-len(a.unresolved),
 		strings.Compare(a.Name(), b.Name()), strings.Compare(a.Key, b.Key))
 }
 
@@ -100,7 +97,7 @@ func (j *Job) addMissed(e *backends.Entry) {
 
 // overdue reports whether a gap is what makes the job late now.
 func (j *Job) overdue(gap *backends.Record) bool {
-	return j.State == "late" && !j.NeverFinishes() && j.keys == 0 && !gap.StartedAt.Before(j.Since)
+	return j.State == stateLate && !j.NeverFinishes() && j.keys == 0 && !gap.StartedAt.Before(j.Since)
 }
 
 // missed returns the gaps that reach beyond from.
@@ -132,20 +129,22 @@ func (j *Job) addRunning(e *backends.Entry) {
 }
 
 // state refines the job's health.
-func (j *Job) state() string {
+func (j *Job) state() state {
 	switch {
 	case j.Health == health.Failed:
-		return "failing"
-	case !j.Health.Good():
-		return string(j.Health)
+		return stateFailing
+	case j.Health == health.Late:
+		return stateLate
+	case j.Health == health.Slow:
+		return stateSlow
 	case len(j.Held) > 0:
-		return "running"
+		return stateRunning
 	case j.Health == health.Paused:
-		return "paused"
+		return statePaused
 	case j.Last == nil || j.Last.Outcome != backends.Succeeded:
-		return "rest"
+		return stateRest
 	}
-	return "fine"
+	return stateFine
 }
 
 // describe puts the verdict into words.
@@ -155,13 +154,13 @@ func (j *Job) describe(now time.Time) {
 	switch {
 	case j.keys > 0:
 		j.describeGroup()
-	case j.State == "failing":
+	case j.State == stateFailing:
 		j.failing(now)
-	case j.State == "late":
+	case j.State == stateLate:
 		j.late(now)
-	case j.State == "paused":
+	case j.State == statePaused:
 		j.paused(now)
-	case j.State == "slow" && j.Overdue != nil:
+	case j.State == stateSlow && j.Overdue != nil:
 		j.Summary, j.Detail = "May have died on "+j.Overdue.Holder, upper(silence(j.Overdue, now))
 	case len(j.Held) > 0:
 		j.running(now)
@@ -173,7 +172,7 @@ func (j *Job) describe(now time.Time) {
 		j.Summary = upper(verb(j.Last)) + " " + span(now.Sub(j.Last.EndedAt)) + " ago"
 	}
 
-	if j.keys == 0 && j.State == "running" && j.Pause != nil {
+	if j.keys == 0 && j.State == stateRunning && j.Pause != nil {
 		j.Detail = "Paused by " + j.Pause.Holder + " " + sinceAndWhy(j.Pause, now)
 	}
 }

@@ -62,7 +62,7 @@ func TestJobStates(t *testing.T) {
 		{ago(backends.NotStarted, 9*day), "failing", "Could not start on 8 Dec at 08:14"},
 		{ago(backends.Crashed, hour), "failing", "Started at 07:14, and crashed"},
 	} {
-		if j := assessed(c.runs); j.State != c.state || j.Summary != c.says {
+		if j := assessed(c.runs); j.State.String() != c.state || j.Summary != c.says {
 			t.Errorf("%s: %q, want %s: %q", j.State, j.Summary, c.state, c.says)
 		}
 	}

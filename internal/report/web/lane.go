@@ -111,9 +111,9 @@ func jobLane(w Window, j *Job) template.HTML {
 		l.line("track", l.oldest, w.Now)
 	}
 	switch {
-	case j.State == "failing", j.State == "late" && j.NeverFinishes():
+	case j.State == stateFailing, j.State == stateLate && j.NeverFinishes():
 		l.line("since", j.Since, w.Now)
-	case j.State == "late":
+	case j.State == stateLate:
 		l.rect("late", j.Since, w.Now, j.Name()+"\nHas not started\nexpected "+moment(j.Since, w.Now))
 	}
 	for _, gap := range j.missed(w.From) {

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"html/template"
 	"maps"
 	"net/url"
@@ -24,8 +23,8 @@ type Page struct {
 	Title   string
 	Head    string
 	Sub     string
-	Mood    string // calm, or the state of the worst job
-	Trouble int    // jobs that need a look
+	Mood    mood
+	Trouble int // jobs that need a look
 
 	Look, Rest []*Job // rows that need attention, and the others
 	Folded     int    // jobs that are hidden
@@ -54,7 +53,7 @@ type Count struct {
 // functions returns the template functions.
 func functions(advise terminal.Adviser) template.FuncMap {
 	return template.FuncMap{
-		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "glyph": glyph, "took": took,
+		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
 		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "lastLines": lastLines,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
@@ -135,7 +134,7 @@ func (p *Page) rows() {
 	for _, j := range p.Jobs {
 		switch {
 		case !strings.Contains(strings.ToLower(j.Key+"\n"+j.About), find):
-		case find == "" && !all && (len(p.Jobs) > 40 && j.State == "fine" && j.Remarks(p.W) == nil || len(p.Look) == 40 || len(p.Rest) == 100):
+		case find == "" && !all && (len(p.Jobs) > 40 && j.State == stateFine && j.Remarks(p.W) == nil || len(p.Look) == 40 || len(p.Rest) == 100):
 			p.Folded++
 		case j.Trouble():
 			p.Look = append(p.Look, j)
@@ -230,23 +229,17 @@ func isHandover(r *backends.Record) bool { return health.AskedToEnd(r) && r.RunI
 // red reports whether a single run is shown as trouble.
 func red(r *backends.Record) bool { return r.Outcome.Bad() && !isHandover(r) }
 
-// glyph returns the symbol and CSS class of a state or an outcome.
-func glyph(name any) string {
-	switch fmt.Sprint(name) {
-	case "fine":
-		return "ok"
-	case "late", "missed":
-		return "late"
-	case "slow":
-		return "slow"
-	case "running":
-		return "run"
-	case "paused":
-		return "pause"
-	case "rest":
-		return "skip"
+// glyph returns the symbol and CSS class of an outcome.
+func glyph(outcome backends.Outcome) string {
+	switch outcome {
+	case backends.Missed:
+		return stateLate.Glyph()
+	case running:
+		return stateRunning.Glyph()
+	case backends.WasPaused:
+		return statePaused.Glyph()
 	}
-	return kindGlyphs[backends.Outcome(fmt.Sprint(name)).Kind()]
+	return kindGlyphs[outcome.Kind()]
 }
 
 var kindGlyphs = map[backends.OutcomeKind]string{

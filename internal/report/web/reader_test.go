@@ -104,8 +104,8 @@ func TestAMinimumHoldIsNotARunningJob(t *testing.T) {
 		m, o := newFlaky()
 		r := newReader(o)
 		l, _ := m.Acquire(t.Context(), backends.Request{Key: "k", Owner: "o", TTL: time.Minute, HoldAtLeast: time.Hour, Slots: 1})
-		for _, want := range []string{"running", "fine", "paused"} {
-			if _ = m.Resume(t.Context(), "k"); want != "fine" {
+		for _, want := range []state{stateRunning, stateFine, statePaused} {
+			if _ = m.Resume(t.Context(), "k"); want != stateFine {
 				_ = m.Pause(t.Context(), "k", backends.Pause{Reason: backends.MinimumHold})
 			}
 			if v, err := r.poll(t.Context()); err != nil || v.Jobs[0].State != want {

@@ -195,7 +195,11 @@ func (c *command) notStarted(earlier try, err error) run.Result {
 	return result
 }
 
-var descendantPolicies = map[string]supervise.Policy{"leave": supervise.Leave, "wait": supervise.Wait, "kill": supervise.Kill}
+var descendantPolicies = [...]supervise.Policy{
+	config.DescendantsLeave: supervise.Leave,
+	config.DescendantsWait:  supervise.Wait,
+	config.DescendantsKill:  supervise.Kill,
+}
 
 func (c *command) job(try int, timeout time.Duration) supervise.Job {
 	job := supervise.Job{

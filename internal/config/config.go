@@ -49,9 +49,9 @@ type Config struct {
 	Timeout, Splay time.Duration
 	Retries        int
 	RetryDelay     time.Duration
-	Descendants    string // leave, wait, kill
-	OnLost         string // kill, continue
-	OnUnavail      string // fail, skip, run, fallback
+	Descendants    Descendants
+	OnLost         OnLost
+	OnUnavailable  OnUnavailable
 
 	ExitCodes   map[string]int // by ExitCode.Name
 	KeepOutput  Size
@@ -102,7 +102,7 @@ type Config struct {
 
 	ConfigFile           string
 	Help, Quiet, Verbose bool
-	LogFormat            string   // text, json
+	LogFormat            LogFormat
 	Warnings             []string // for the caller to print on a terminal
 	Cautions             []string // for the caller to print without a terminal too
 
@@ -171,8 +171,8 @@ func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, 
 
 func defaults() *Config {
 	return &Config{
-		TTL: holder.DefaultTTL, Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail",
-		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text",
+		TTL: holder.DefaultTTL, Slots: 1,
+		BackendTimeout: backends.DefaultTimeout, RetryDelay: time.Second, HookTimeout: 10 * time.Second,
 		Interval: time.Second, ExitCodes: map[string]int{}, Hooks: map[string][]string{},
 	}
 }

@@ -31,10 +31,9 @@ type Option struct {
 	Arg     string // placeholder for the value; "" for a switch
 	Def     string // the default in words
 	Help    string
-	Choices string // allowed values, separated by spaces; "" for any
-	Many    bool   // repeatable; a variable has one value per line
-	Setting bool   // has no flag
-	zero    bool   // a duration that may be 0
+	Many    bool // repeatable; a variable has one value per line
+	Setting bool // has no flag
+	zero    bool // a duration that may be 0
 	min     int64
 	check   func(string) error // extra validation, or nil
 
@@ -112,11 +111,11 @@ var Options = []Option{
 		Help: "also hold this key exclusively. The run acquires all of its keys or none. Repeatable"},
 	{Name: "with-slot", at: func(c *Config) any { return &c.withSlots }, scope: ofLease, Many: true, Arg: "KEY=N", Def: "none", outer: true,
 		check: checkSlotKey, Help: "also lock KEY, which up to N runs can hold concurrently. Repeatable"},
-	{Group: "Failure handling", Name: "descendants", at: func(c *Config) any { return &c.Descendants }, scope: ofRun, Choices: "leave wait kill", Arg: "leave|wait|kill", Def: "leave",
+	{Group: "Failure handling", Name: "descendants", at: func(c *Config) any { return &c.Descendants }, scope: ofRun, Arg: "leave|wait|kill", Def: "leave",
 		Help: "how to handle processes that outlive the command"},
-	{Name: "on-lost", at: func(c *Config) any { return &c.OnLost }, scope: ofRun, Choices: "kill continue", Arg: "kill|continue", Def: "kill",
+	{Name: "on-lost", at: func(c *Config) any { return &c.OnLost }, scope: ofRun, Arg: "kill|continue", Def: "kill",
 		Help: "what to do if the lock is lost: `kill` stops the command and exits 79; `continue` lets it finish, but another run may overlap it"},
-	{Name: "on-unavailable", at: func(c *Config) any { return &c.OnUnavail }, scope: ofRun | ofOperator, Choices: "fail skip run fallback", Arg: "fail|skip|run|fallback", Def: "fail",
+	{Name: "on-unavailable", at: func(c *Config) any { return &c.OnUnavailable }, scope: ofRun | ofOperator, Arg: "fail|skip|run|fallback", Def: "fail",
 		Help:         "what to do if the store is unavailable: `fail` exits 69, `skip` exits 75, `run` runs without a lock, `fallback` uses the `--fallback` store",
 		operatorHelp: "set to `fallback` to use the `--fallback` store too"},
 	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, scope: ofRun | ofOperator, Arg: "URL|NAME", Def: "a local SQLite file",
@@ -231,7 +230,7 @@ var Options = []Option{
 		Help: "print only errors and serious warnings (a run is dropped, may be duplicated or has no lock)"},
 	{Name: "verbose", Short: "v", at: func(c *Config) any { return &c.Verbose }, scope: ofAll,
 		Help: "also print progress and debug messages"},
-	{Name: "log-format", at: func(c *Config) any { return &c.LogFormat }, scope: ofAll, Choices: "text json", Arg: "text|json", Def: "text",
+	{Name: "log-format", at: func(c *Config) any { return &c.LogFormat }, scope: ofAll, Arg: "text|json", Def: "text",
 		Help: "format of the messages on stderr"},
 	{Name: "history-keep", at: func(c *Config) any { return &c.Keep.Runs }, Setting: true, scope: ofStore, Arg: "N", Def: "1000", min: 1,
 		Help: "number of finished runs to keep in each key's history, not counting skipped runs"},

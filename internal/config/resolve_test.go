@@ -47,7 +47,7 @@ func good(t testing.TB, line string, env ...string) *Config {
 func TestDefaults(t *testing.T) {
 	c := good(t, "--key k -- true", "HOSTNAME=web-1")
 	want := &Config{Subcommand: "run", Key: "k", Command: []string{"true"}, TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second,
-		Holder: "web-1", Slots: 1, Descendants: "leave", OnLost: "kill", OnUnavail: "fail", BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, LogFormat: "text", Interval: time.Second,
+		Holder: "web-1", Slots: 1, BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, Interval: time.Second,
 		Backends: []Store{{}}, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)

@@ -91,7 +91,7 @@ func (s *resolver) resolveStores() {
 		c.Record = nil
 	}
 
-	if c.OnUnavail == "fallback" {
+	if c.OnUnavailable == OnUnavailableFallback {
 		c.Fallback = s.secondStore("fallback", c.fallbackName)
 	}
 }

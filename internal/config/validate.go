@@ -134,9 +134,9 @@ func (s *resolver) validateAttempts() {
 	switch {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
 		s.conflict("%s needs --schedule or --run-id, because attempts are counted per scheduled time or run id", []string{"attempts"}, from)
-	case c.OnUnavail == "run" || c.OnUnavail == "fallback":
+	case c.OnUnavailable == OnUnavailableRun || c.OnUnavailable == OnUnavailableFallback:
 		s.conflict("%s cannot be enforced with --on-unavailable %s, because runs are not counted while the store is down; use --on-unavailable fail, and add --wait to tolerate a store outage",
-			[]string{"attempts", "on-unavailable"}, from, c.OnUnavail)
+			[]string{"attempts", "on-unavailable"}, from, c.OnUnavailable)
 	case c.Attempts == 1 && c.Retries > 0:
 		s.conflict("%s 1 allows the command to start only once, but --retries %d would run the command again; use --retries 0, or allow more attempts",
 			[]string{"attempts", "retries"}, from, c.Retries)
@@ -198,7 +198,7 @@ func (s *resolver) validateStores() {
 		}
 	}
 	switch {
-	case c.OnUnavail != "fallback" && s.flagged("fallback"):
+	case c.OnUnavailable != OnUnavailableFallback && s.flagged("fallback"):
 		s.reject(exitUsage, "--fallback needs --on-unavailable fallback")
 	case c.Fallback != nil && slices.ContainsFunc(c.Backends, c.Fallback.Same):
 		s.conflict("the fallback is the same store as the backend (%s); choose a different store with --fallback", []string{"fallback", "on-unavailable", "backend"}, c.Fallback.Shown())

@@ -35,6 +35,8 @@ func (s *resolver) put(o *Option, text string, from level) (err error) {
 		}
 	case *string:
 		*at, err = text, o.accepts(text)
+	case choice:
+		return putChoice(at, text)
 	case *bool:
 		if *at, err = strconv.ParseBool(text); err != nil {
 			err = errors.New("is neither true nor false")
@@ -58,13 +60,27 @@ func (s *resolver) put(o *Option, text string, from level) (err error) {
 	return err
 }
 
+var errEmpty = errors.New("is empty; set a value, or omit the option")
+
+// putChoice sets field to the value named text, or to the default if there is no such value.
+func putChoice(field choice, text string) error {
+	value := slices.Index(field.names(), text)
+	field.set(max(value, 0))
+
+	switch {
+	case text == "":
+		return errEmpty
+	case value < 0:
+		return fmt.Errorf("is not one of %s", strings.Join(field.names(), ", "))
+	}
+	return nil
+}
+
 // accepts validates a string value.
 func (o *Option) accepts(text string) error {
 	switch {
 	case text == "":
-		return errors.New("is empty; set a value, or omit the option")
-	case o.Choices != "" && !slices.Contains(strings.Fields(o.Choices), text):
-		return fmt.Errorf("is not one of %s", strings.ReplaceAll(o.Choices, " ", ", "))
+		return errEmpty
 	case o.check == nil:
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
@@ -87,7 +88,7 @@ func outlivesLine(p *plan, _ *others) string {
 		}
 	}
 
-	if p.script.Background && p.settings.Descendants != "wait" {
+	if p.script.Background && p.settings.Descendants != config.DescendantsWait {
 		return "the job runs in the background, " + effect + `remove the &, or write "# lockrun: --descendants wait"`
 	}
 	return ""

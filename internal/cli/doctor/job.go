@@ -125,17 +125,17 @@ func (e *Exam) checkPod(grace time.Duration) {
 
 // checkRisks points out options that give up a guarantee.
 func (e *Exam) checkRisks() {
-	if e.Cfg.OnLost == "continue" {
+	if e.Cfg.OnLost == config.OnLostContinue {
 		e.pass("job", "on-lost", "the command keeps running if the lease is lost", "two runs may overlap; use the fencing token in LOCKRUN_TOKEN to reject stale writes")
 	}
-	switch e.Cfg.OnUnavail {
-	case "run":
+	switch e.Cfg.OnUnavailable {
+	case config.OnUnavailableRun:
 		e.pass("job", "on-unavailable", "the command runs without a lock if the store is down",
 			"every host may run the job during an outage; use this option only if that is safe")
-	case "fallback":
+	case config.OnUnavailableFallback:
 		e.pass("job", "on-unavailable", "the lock is acquired in the fallback store if the primary store is down",
 			"during an outage, hosts that use different fallback stores may each run the job")
-	case "skip":
+	case config.OnUnavailableSkip:
 		e.pass("job", "on-unavailable", "the run is skipped if the store is down", "monitor the job with lockrun check to detect skipped runs")
 	}
 }

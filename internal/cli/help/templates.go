@@ -87,7 +87,7 @@ func (m Manual) choices(o *config.Option) string {
 	case "wait":
 		return "forever"
 	}
-	return o.Choices
+	return strings.Join(o.Choices(), " ")
 }
 
 // lookup returns what to ask lockrun __complete for, if an option's values depend on the host or the store.

@@ -50,7 +50,16 @@ type Invocation struct {
 // Configure gives the invocation its options, and a printer that follows them.
 func (inv *Invocation) Configure(cfg *config.Config) {
 	inv.Cfg = cfg
-	inv.UI = ui.New(inv.Err, ui.Options{JSON: cfg.LogFormat == "json", Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
+	inv.UI = ui.New(inv.Err, ui.Options{JSON: cfg.LogFormat == config.LogFormatJSON, Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
+}
+
+// outagePolicies translates --on-unavailable. A fallback store is one of the run's stores, so the
+// run fails only if the fallback is unavailable too.
+var outagePolicies = [...]run.OnUnavailable{
+	config.OnUnavailableFail:     run.Fail,
+	config.OnUnavailableSkip:     run.Skip,
+	config.OnUnavailableRun:      run.RunAnyway,
+	config.OnUnavailableFallback: run.Fail,
 }
 
 // NewRun returns the run that the options describe. traceID may be "".
@@ -65,7 +74,7 @@ func (inv *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 		RunID: cfg.RunID, Schedule: cfg.Schedule, Zone: cfg.BackfillZone,
 		Attempts: cfg.Attempts, PauseAfter: cfg.PauseAfter, Rerun: cfg.Rerun, Replace: cfg.Replace,
 		Wait: cfg.Wait, Standby: cfg.Standby, CatchUp: cfg.CatchUp, Splay: cfg.Splay,
-		OnUnavailable: run.OnUnavailable(cfg.OnUnavail), ContinueIfLost: cfg.OnLost == "continue",
+		OnUnavailable: outagePolicies[cfg.OnUnavailable], ContinueIfLost: cfg.OnLost == config.OnLostContinue,
 		Script: cfg.Subcommand != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: inv.UI.OnTerminal(),
 	}
 	if cfg.ExplicitBackendTimeout {

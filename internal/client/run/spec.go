@@ -62,13 +62,13 @@ type Spec struct {
 
 // OnUnavailable selects what a run does if a store is unavailable, like the --on-unavailable option. The option's value
 // "fallback" has no constant here: to get that behaviour, add a fallback store to Run.Stores.
-type OnUnavailable string
+type OnUnavailable int
 
-// These are values of --on-unavailable. The empty string means Fail.
+// These are values of --on-unavailable.
 const (
-	Fail      OnUnavailable = "fail"
-	Skip      OnUnavailable = "skip"
-	RunAnyway OnUnavailable = "run"
+	Fail OnUnavailable = iota
+	Skip
+	RunAnyway
 )
 
 // Enclosure describes the enclosing runs of a nested run, which is a run started by another run's job.

@@ -18,7 +18,8 @@ import (
 // pingURL adds a run id if runs may overlap, so that Healthchecks can tell which start an end belongs to. It takes only a
 // UUID in lower case.
 func pingURL(cfg *config.Config, rec backends.Record) string {
-	overlaps := cfg.Slots > 1 || cfg.OnLost == "continue" || cfg.OnUnavail == "run" || cfg.OnUnavail == "fallback"
+	runsInOutage := cfg.OnUnavailable == config.OnUnavailableRun || cfg.OnUnavailable == config.OnUnavailableFallback
+	overlaps := cfg.Slots > 1 || cfg.OnLost == config.OnLostContinue || runsInOutage
 	to, err := url.Parse(cfg.Ping)
 	if !overlaps || err != nil || to.Query().Has("rid") {
 		return cfg.Ping

@@ -11,11 +11,13 @@ import (
 )
 
 var (
-	// foreignAccount matches the ways to name the account lockrun on GitHub, which is not this project's. GitHub ignores case.
+	// foreignAccount matches references to the GitHub account "lockrun", which does not belong to
+	// this project. GitHub account names are case-insensitive.
 	foreignAccount = regexp.MustCompile(`(?i)(github(usercontent)?\.com(/repos)?[/:]|ghcr\.io/|uses: *["']?)lockrun\b|` +
 		`\bowner: *["']?lockrun\b|(^|[^/\w.-])lockrun/lockrun($|[^.\w])`)
 
-	// modulePath matches the name where Go takes it for that of a package, and fetches nothing.
+	// modulePath matches the places where Go uses the same name as an import path, without
+	// downloading anything from it.
 	modulePath = regexp.MustCompile(`("|^module |-X |-require |-replace )github\.com/lockrun/lockrun\b`)
 )
 
@@ -38,7 +40,7 @@ func TestNothingLeadsToAForeignAccount(t *testing.T) {
 				line = modulePath.ReplaceAllString(line, "")
 			}
 
-			mentions := strings.Contains(strings.ToLower(line), "lockrun") // much faster than the pattern
+			mentions := strings.Contains(strings.ToLower(line), "lockrun") // much faster than the regexp
 			if mentions && foreignAccount.MatchString(line) {
 				t.Errorf("%s leads to somebody else's account; write OWNER, or take the name from the runner: %s", file, line)
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// step is what a workflow says of one.
+// step is a step of a GitHub Actions workflow.
 type step struct {
 	Uses, Run string
 	With, Env map[string]string
@@ -32,7 +32,8 @@ func TestGitHubAction(t *testing.T) {
 	newProject(example(t), githubJob).testDeployments()
 }
 
-// The command of run: gets the runner's signal, and none of the secrets that only actions have.
+// The command in the action's "run" input must receive the runner's signal, and must not inherit
+// the secrets that the runner gives only to actions.
 func TestGitHubActionIsCancelled(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -50,7 +51,8 @@ func TestGitHubActionIsCancelled(t *testing.T) {
 	h.lockrun(1, "status", "k")
 }
 
-// Without a lockrun on the PATH, the action takes the release of its own repository, which this machine serves.
+// If lockrun is not in PATH, the action downloads a release from its own repository. A local server
+// stands in for GitHub.
 func TestGitHubActionDownloads(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -80,7 +82,7 @@ func TestGitHubActionDownloads(t *testing.T) {
 	}
 }
 
-// action starts the main step of the action in a folder, for the key k.
+// action starts the main step of the action in dir, with the key "k".
 func (h *host) action(folder, command string) *run {
 	env := append(h.runnerVariables(), "INPUT_KEY=k", "INPUT_BACKEND="+h.backend, "INPUT_RUN="+command)
 	return h.with(env...).bash(`exec node "$1/packaging/github-action/main.mjs"`, folder)
@@ -91,7 +93,8 @@ func (h *host) runnerVariables() []string {
 		"GITHUB_REPOSITORY=me/app", "GITHUB_RUN_ID=1"}
 }
 
-// release serves this lockrun as GitHub does, and returns the release's folder and the server's URL.
+// serveRelease serves the binary under test as a GitHub release, and returns the release's
+// directory and the server's URL.
 func (h *host) release(version string) (folder, url string) {
 	h.t.Helper()
 	folder = h.file("www/Some-Fork/locks/releases/download/v" + version)
@@ -110,7 +113,7 @@ func (h *host) release(version string) (folder, url string) {
 	archive := strings.NewReplacer("{{ .ProjectName }}", "lockrun", "{{ .Version }}", version, "{{ .Os }}", runtime.GOOS,
 		"{{ .Arch }}", runtime.GOARCH).Replace(releaser.Archives[0].Name)
 
-	// The archive has a link, because each pipeline would take long to unpack the program.
+	// Archive a symlink, because unpacking the real binary in every pipeline would be slow.
 	check(h.t, os.Symlink(h.binary, filepath.Join(folder, "lockrun")))
 	pack := exec.Command("sh", "-c", `tar -czf "$1" lockrun && sha256sum "$1" >checksums.txt`, "sh", archive+".tar.gz")
 	pack.Dir = folder
@@ -122,7 +125,8 @@ func (h *host) release(version string) (folder, url string) {
 	return folder, server.URL
 }
 
-// githubJob returns the example's steps after the checkout as one script. The host's store is the secret.
+// githubJob returns the example's steps after the checkout as one script. The secret
+// LOCKRUN_BACKEND is set to h.backend.
 func githubJob(h *host, rollback string) (script string, env []string) {
 	var workflow struct {
 		Jobs map[string]struct {

@@ -10,15 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// After kill -9 of lockrun, its guard ends the lease only if no new orphan of the process that adopted it could be the job's.
-// On a host that process is init, which also adopts each daemon that any other test detaches. The guard cannot tell such a
-// daemon from a process that has slipped away from the job, and rightly lets the lease run out. So a lockrun that a test kills
-// gets an adopter of its own.
+// After lockrun is killed with SIGKILL, the guard releases the lease only if the process that
+// adopted the guard has no new orphan that could belong to the job. Normally that process is init,
+// which also adopts the daemons of every other test. The guard cannot distinguish such a daemon
+// from a process that escaped from the job, so it correctly lets the lease expire. A test that
+// kills lockrun therefore runs it under a dedicated subreaper, the adopter.
 
-// adopterName makes the test program act as an adopter.
+// adopterName is the argv[0] that makes the test binary act as an adopter.
 const adopterName = "adopter"
 
-// startAdopted is startProc below a process that adopts the orphans of cmd, and no others.
+// startAdopted is like startProc, but runs cmd under a subreaper that adopts only cmd's orphans.
 func startAdopted(cmd *exec.Cmd) (*proc, error) {
 	reports, reporter, err := os.Pipe()
 	if err != nil {
@@ -43,7 +44,7 @@ func startAdopted(cmd *exec.Cmd) (*proc, error) {
 		reports.Close()
 		return nil, fmt.Errorf("cannot start %s: %w", cmd.Path, err)
 	}
-	cmd.Process, _ = os.FindProcess(pid) // which cannot fail on Unix
+	cmd.Process, _ = os.FindProcess(pid) // cannot fail on Unix
 
 	go func() {
 		defer close(p.done)
@@ -55,8 +56,8 @@ func startAdopted(cmd *exec.Cmd) (*proc, error) {
 	return p, nil
 }
 
-// adopt runs a program in a session of its own, and reports its pid and then its exit code on descriptor 3. It returns when
-// all descendants are gone.
+// adopt runs a program in a new session, and writes its PID and later its exit code to file
+// descriptor 3. It returns when all descendants have exited.
 func adopt(path string, argv []string) {
 	const reporter = 3
 	syscall.CloseOnExec(reporter)

@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// The rules get what lockrun metrics prints while successes push failures out of a short history.
+// This test evaluates the alert rules on the output of "lockrun metrics" while successes push
+// failures out of a short history.
 func TestAlertsOnPrintedMetrics(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -33,7 +34,7 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 	}
 	second := time.Now().Unix()
 	h.await("the next second", func() bool { return time.Now().Unix() > second })
-	runAndPrint(1) // it takes the place of the last old failure
+	runAndPrint(1) // evicts the last old failure
 
 	for i, count := range []int{3, 3, 2, 1, 1} {
 		if want := fmt.Sprintf(`lockrun_runs_total{key="k",outcome="failed"} %d`, count); !strings.Contains(printed[i], want) {
@@ -41,7 +42,8 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 		}
 	}
 
-	// Each print stays for 15 minutes. The first one tells of its failures.
+	// Each output is scraped for 15 minutes. The alert must fire for the failures in the first
+	// output, and then only for the new failure in the last.
 	type object = map[string]any
 	failed := func(at string, samples ...object) object {
 		return object{"eval_time": at, "expr": `count(ALERTS{alertname="LockrunFailed"})`, "exp_samples": samples}
@@ -60,7 +62,8 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 	}
 }
 
-// seriesOf turns prints of metrics into promtool's input, in which each is scraped so many times.
+// seriesOf converts successive outputs of "lockrun metrics" to promtool input series, repeating
+// each value scrapes times.
 func seriesOf(printed []string, scrapes int) (series []map[string]string) {
 	values := map[string][]string{}
 	for i, text := range printed {

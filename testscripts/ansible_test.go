@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestAnsibleExample plays the example on this host. A host that is still on the last release has to find its tick done.
+// TestAnsibleExample runs the example playbook on localhost. A host that still has the
+// application's previous release must find the tick already done.
 func TestAnsibleExample(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -19,10 +20,12 @@ func TestAnsibleExample(t *testing.T) {
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 	h.program("manage.py", `echo "$LOCKRUN_KEY $1" >>ran`)
 
-	// Ansible would poll a thousand times a second, and write into the account's real home.
+	// By default, Ansible polls a thousand times a second and writes to the user's real home
+	// directory.
 	write(t, h.file("ansible.cfg"), []byte("[defaults]\ninternal_poll_interval = 0.05\nremote_tmp = "+h.file("ansible")+"\n"), 0o644)
 
-	// The play stops at any warning, so its folder has to be the one that cron reads.
+	// Mount the target directory on /etc/cron.d, because lockrun warns about a file that cron does
+	// not read, and the playbook fails on any warning.
 	const play = `mkdir cron.d; unshare --mount --propagation private sh -ec 'mount --bind cron.d /etc/cron.d; exec "$@"' sh \
 		ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/cron.d/shop" \
 		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`

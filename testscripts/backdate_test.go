@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// cmdRanAt is "ranat KEY FILE AGO". It gives the script's store a success at the last tick before so long ago. FILE has the
-// schedule, which is read in UTC.
+// cmdRanAt implements "ranat KEY FILE AGO", which records a success in the script's store for the
+// last tick that is at least AGO in the past. FILE contains the schedule, in UTC.
 func cmdRanAt(ts *testscript.TestScript, args []string) {
 	expr := strings.TrimSpace(ts.ReadFile(args[1]))
 	cron, err := schedule.ParseIn(expr, "UTC")
@@ -25,7 +25,7 @@ func cmdRanAt(ts *testscript.TestScript, args []string) {
 	ts.Check(ranAt(ts.Getenv("DB"), args[0], expr, tick))
 }
 
-// ranAt gives a SQLite file a success at a tick of the past.
+// ranAt records a backdated success for tick in the SQLite store at file.
 func ranAt(file, key, expr string, tick time.Time) error {
 	url, err := backends.ParseURL("sqlite://" + file)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// bareSteps run in order. JOB stands for the only command there is. The output is stdout and stderr together.
+// bareSteps run in order. JOB stands for "/lockrun version", because the root directory has no
+// other program. output is a regexp for the combined stdout and stderr.
 var bareSteps = []struct {
 	env, line string
 	code      int
@@ -28,7 +29,7 @@ var bareSteps = []struct {
 	{"", "--key s --schedule @yearly JOB", 0, jobRan},
 	{"", "--key s --schedule @yearly JOB", 76, "^$|which is done"},
 	{"TZ=Europe/Berlin", "--key z --schedule @yearly JOB", 0, jobRan},
-	{"", "history --json z", 0, `"run_id":"\d+-12-31T23:00:00Z"`}, // it must not pass for UTC
+	{"", "history --json z", 0, `"run_id":"\d+-12-31T23:00:00Z"`}, // must not fall back to UTC
 	{"LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 1 * * *", "--key b JOB", 0, jobRan},
 	{"TZ=UTC", "--key u --schedule @yearly JOB", 0, jobRan},
 	{"", "--key k -b redis://somewhere.invalid --backend-timeout 1s JOB", 69, "DNS lookup"},
@@ -41,8 +42,8 @@ const (
 	nested = "held by the enclosing job"
 )
 
-// lockrun needs nothing but its own file, as in an image built from scratch: no /proc, /tmp, /etc/passwd, time zones, shell or
-// environment.
+// lockrun must work with nothing but its own binary, as in a "FROM scratch" image: no /proc, /tmp,
+// /etc/passwd, time zone database, shell or environment variables.
 func TestBareRoot(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()

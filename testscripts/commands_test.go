@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// holdsWithin polls cond until it holds, or the time is over.
+// eventually polls cond and reports whether it became true within limit.
 func holdsWithin(limit time.Duration, cond func() bool) bool {
 	for start := time.Now(); !cond(); time.Sleep(10 * time.Millisecond) {
 		if time.Since(start) > limit {
@@ -27,7 +27,7 @@ func holdsWithin(limit time.Duration, cond func() bool) bool {
 	return true
 }
 
-// poll waits until cond holds, or fails with the message what.
+// poll waits until cond is true, and fails the script with the message what on timeout.
 func poll(ts *testscript.TestScript, within time.Duration, what string, cond func() bool) {
 	if !holdsWithin(within, cond) {
 		ts.Fatalf("after %v: %s", within, what)
@@ -47,7 +47,7 @@ func cmdExits(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// fill replaces {} in each argument.
+// fill replaces {} with n in each argument.
 func fill(args []string, n int) []string {
 	filled := make([]string, len(args))
 	for i, a := range args {
@@ -73,7 +73,8 @@ func cmdMany(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// together starts n commands at one instant and counts their exit codes.
+// runConcurrently starts n copies of a command simultaneously. It returns the count of each exit
+// code, and the combined output.
 func together(ts *testscript.TestScript, n int, args []string) (map[int]int, string) {
 	env := environ(ts)
 	var all sync.WaitGroup
@@ -141,7 +142,7 @@ func cmdJSON(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// matches compares a JSON value with what a script expects.
+// matches reports whether a JSON value matches want: "null", "*" (not null), ">N" or a literal.
 func matches(got any, want string) bool {
 	more, isMore := strings.CutPrefix(want, ">")
 	switch {

@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// builtCronJob is what the tests read of kustomize's output.
+// builtCronJob is the part of kustomize's output that the tests inspect.
 type builtCronJob struct {
 	Metadata struct{ Annotations map[string]string }
 	Spec     struct {
@@ -74,8 +74,9 @@ func TestComponentWrapsAnyCronJob(t *testing.T) {
 	}
 }
 
-// checkInstaller wants an init container that every quota and policy admits if it admits the job. OpenShift refuses a user id
-// that it has not chosen itself.
+// checkInstaller checks that the init container has the job's resources and security context, so
+// that any quota or policy that admits the job admits both. OpenShift, for example, rejects a user
+// ID that it did not assign.
 func checkInstaller(t *testing.T, installer, job container) {
 	t.Helper()
 
@@ -85,7 +86,8 @@ func checkInstaller(t *testing.T, installer, job container) {
 	}
 }
 
-// summary has the names of the pod's parts, and what its first container runs.
+// summary lists the pod's volumes and containers (with a "+" for each volume mount), followed by
+// what its first container runs.
 func (p podTemplate) summary() string {
 	var words []string
 	for _, v := range p.Spec.Volumes {

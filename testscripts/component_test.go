@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// podTemplate is what the tests read of a CronJob's pods.
+// podTemplate is the part of a CronJob's pod template that the tests inspect.
 type podTemplate struct {
 	Metadata struct{ Annotations map[string]string }
 	Spec     struct {
@@ -42,7 +42,8 @@ type container struct {
 	SecurityContext map[string]any `yaml:"securityContext"`
 }
 
-// start returns the command line and the variables that the kubelet would give a container. secret is the Secret "lockrun".
+// start returns the command line and environment that the kubelet would give container c. secret is
+// the data of the Secret "lockrun".
 func (p podTemplate) start(c container, secret map[string]string) (argv, env []string) {
 	var values []string
 	for _, e := range c.Env {
@@ -73,8 +74,8 @@ func needKustomize(t *testing.T) {
 	}
 }
 
-// followRecipe runs the commands in the comment of an example's kustomization. Its clusters are namespaces here, of which shop
-// is the current one.
+// followRecipe runs the kubectl commands in the comments of an example's kustomization.yaml.
+// Namespaces stand in for clusters, and "shop" for the current context.
 func followRecipe(h *host, name, store string) {
 	needKustomize(h.t)
 
@@ -88,7 +89,7 @@ func followRecipe(h *host, name, store string) {
 	h.bash(script, filepath.Join(repo, "examples/kubernetes")).wants(0)
 }
 
-// readWrapped returns the example's pod and its Secret, as the API server has them.
+// readWrapped reads the example's pod template and Secret from the API server.
 func readWrapped(h *host, k *testserver.Kubernetes, namespace string) (p podTemplate, spec string, secret map[string]string) {
 	const path = `jsonpath={.items[0].spec.jobTemplate.spec.template}{"\n"}{.items[0].spec.jobTemplate.spec.template.spec}{"\n"}{.items[1].data}`
 	lines := strings.Split(k.Kubectl("get", "-n", namespace, "cronjob/sales-report", "secret/lockrun", "-o", path), "\n")
@@ -103,7 +104,8 @@ func readWrapped(h *host, k *testserver.Kubernetes, namespace string) (p podTemp
 	return p, lines[1], secret
 }
 
-// testWrappedCronJob runs the pod's two commands as their users, each in a root that has nothing but what the pod provides.
+// testWrappedCronJob runs the pod's init container and job container, each as its own user in a
+// chroot that contains only what the pod provides.
 func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 	followRecipe(h, "wrapped", testserver.StartRedis(h.t, testserver.RedisConfig{}).URL())
 	p, spec, secret := readWrapped(h, k, "shop")
@@ -135,7 +137,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 		return string(out)
 	}
 
-	// The first root is the image of packaging/Dockerfile, with an emptyDir.
+	// The installer's root mimics the image of packaging/Dockerfile, with an emptyDir volume.
 	from, to := "installer"+installer.VolumeMounts[0].MountPath, "job"+job.VolumeMounts[0].MountPath
 	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, released(h.t)).wants(0)
 	argv, env := p.start(installer, secret)
@@ -143,7 +145,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 	check(h.t, os.Rename(h.file(from), h.file(to)))
 
 	argv, env = p.start(job, secret)
-	argv = append(argv[:slices.Index(argv, "report")], argv[0], "version") // the only program there is
+	argv = append(argv[:slices.Index(argv, "report")], argv[0], "version") // the chroot has no other program
 	first, second := runIn("job", job, argv, env), runIn("job", job, argv, env)
 	if !regexp.MustCompile(jobRan).MatchString(first) || strings.Contains(second, first) {
 		h.t.Errorf("the first pod of a tick printed %q, and the second %q", first, second)
@@ -155,7 +157,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 	}
 }
 
-// testTwoClusters has both clusters use up their backoffLimit on a job that fails.
+// testTwoClusters simulates two clusters that both exhaust their backoffLimit on a failing job.
 func testTwoClusters(h *host, k *testserver.Kubernetes) {
 	clusters := []string{"eu", "us"}
 	for _, name := range clusters {

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// shapes has the kinds of line that crontabs have. Cron starts them together, so each has a file of its own.
+// sampleCrontab has the common kinds of crontab line. Cron starts them concurrently, so each writes
+// to its own file.
 const shapes = `# a comment
 GREETING=hello there
 0 2 * * * /usr/local/bin/nightly
@@ -40,7 +41,8 @@ SHELL=/bin/bash
 0 2 * * * [[ -n $BASH ]] && echo bash >>shell
 `
 
-// busyBoxShapes has what that cron reads differently: % is text, and a line ends at its first #.
+// busyBoxCrontab has lines that BusyBox cron parses differently: % is literal, and a line ends at
+// its first #.
 const busyBoxShapes = `0 2 * * * /usr/local/bin/nightly
 0 2 * * * echo a >>"$(date -d @0 +%Y)"
 0 2 * * * date -d @0 +%F >day; echo uploaded >>uploads
@@ -49,13 +51,14 @@ const busyBoxShapes = `0 2 * * * /usr/local/bin/nightly
 0 2 * * * echo a >>marked # lockrun: --key marked
 `
 
-// cronAt moves the manual's 02:00 to another time of day.
+// cronAt replaces the manual's schedule of 02:00 in text with the time of day of when.
 func cronAt(when time.Time, text string) string {
 	return strings.ReplaceAll(text, "0 2 * * *", when.Format("4 15 * * *"))
 }
 
-// TestUnderCron runs the README's recipe and the manual's line on fleets of three hosts, with Redis and a real cron. Only cron can show how it
-// reads a line, and what it mails. All fleets wait for the same minute.
+// TestUnderCron runs the README's recipe and the manual's crontab line on fleets of up to three
+// hosts, with Redis and a real cron daemon, because only cron itself can show how it parses a line
+// and what it mails. All fleets share one tick, so the test waits only once.
 func TestUnderCron(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -67,7 +70,8 @@ func TestUnderCron(t *testing.T) {
 	line := strings.Replace(manual.block("crontab"), "./job", "/usr/local/bin/nightly", 1)
 	command := strings.SplitN(line, " ", 6)[5]
 
-	// The recipe may list what it does, and --adopt advises on numbered keys and on a job's own log. Any other warning is an error.
+	// The recipe may report what it installed, and --adopt may give advice about generated keys and
+	// redirected output. Any other warning fails the test.
 	const expected = "-e '^lockrun: installed' -e 'the generated key' -e 'redirects to a file'"
 	recipe := regexp.MustCompile(`(?m)^crontab -l .*\n.*`).FindString(readRepo(t, "README.md"))
 	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + recipe + "\n} 2>&1 >list | grep -v " + expected + " || true"
@@ -99,11 +103,12 @@ func TestUnderCron(t *testing.T) {
 	original.byHand("echo SETTING=on >/etc/settings")
 	converted.byHand("echo SETTING=on >/etc/settings")
 
-	// These hosts have run the job six hours ago. Since then, only the line's own time was changed.
+	// This fleet has run the tick of six hours ago. Afterwards the line's cron fields were changed,
+	// but not its --schedule.
 	earlier := cronAt(time.Now().UTC().Add(-6*time.Hour), command)
 	changedLine.hosts[0].byHand(earlier)
 
-	// If this takes so long that the crons might miss the minute, it is done again for the next one.
+	// If the setup takes so long that cron might miss the tick, repeat it for the next minute.
 	const bootTime = 5 * time.Second
 	var tick time.Time
 	for time.Until(tick) < bootTime {
@@ -118,7 +123,8 @@ func TestUnderCron(t *testing.T) {
 		fromSource.install(onlyFirstJob.Replace(readRepo(t, "examples/jobs.cron")))
 		fromSource.byHand("crontab -l | XDG_STATE_HOME=/var/lib lockrun crontab --apply --quiet - >/dev/null")
 
-		// The line's time comes in Tokyo. The hosts in UTC had it fifteen hours ago.
+		// Schedule the line so that it fires at tick in Tokyo. For the hosts in UTC, the same time
+		// of day passed fifteen hours ago.
 		inTokyo := tick.Add(9 * time.Hour)
 		otherZone.install(cronAt(inTokyo, line))
 		otherZone.hosts[0].byHand(cronAt(inTokyo, command) + "rm ~root/ran")

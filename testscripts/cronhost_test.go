@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-// cronHostFiles makes a host's own folders. Its etc and sbin have links to the few real files that cron needs.
+// cronHostFiles is a script that creates a host's private directories. Its etc and sbin contain
+// symlinks to the few real files that cron needs.
 const cronHostFiles = `home=$1 lockrun=$2
 mkdir -p real/etc real/sbin etc/lockrun etc/cron.d sbin bin lib spool/crontabs
 ln -s "$PWD"/real/etc/{pam.d,security,group,nsswitch.conf,ld.so.cache,alternatives} etc
@@ -22,7 +23,8 @@ ln -s /usr/share/zoneinfo/UTC etc/localtime
 echo "root:*:0:0:root:$home:/bin/sh" >etc/passwd
 touch etc/crontab etc/environment mail`
 
-// enterCronHost puts those folders in place, so that crontabs and the README's commands run unchanged.
+// enterCronHost is a script that mounts the host's private directories over the system's, so that
+// crontabs and the README's commands run unchanged.
 const enterCronHost = `mount --bind /etc real/etc
 mount --bind /usr/sbin real/sbin
 mount --bind etc /etc
@@ -34,16 +36,17 @@ mount -t tmpfs tmpfs /run
 hostname "$1"
 exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin sh -ec "$2"`
 
-// cronHost is a host with its own name, processes, config, time zone, cron and mail. It lives in namespaces.
+// cronHost uses Linux namespaces to simulate a host with its own host name, processes,
+// configuration, time zone, cron daemon and mail.
 type cronHost struct {
 	*host
 	name string
 	cron *exec.Cmd
 
-	busyBox bool // its cron is not Debian's
+	busyBox bool // runs BusyBox crond instead of Debian's cron
 }
 
-// newCronHost returns a host whose jobs start in the folder home.
+// newCronHost returns a host whose jobs start in the directory home.
 func newCronHost(t *testing.T, name, home, config string) *cronHost {
 	h := &cronHost{host: newHost(t, "", ""), name: name}
 	h.bash(cronHostFiles, home, released(t)).wants(0)
@@ -62,7 +65,7 @@ func (h *cronHost) inside(line string) *exec.Cmd {
 		"sh", "-ec", enterCronHost, "sh", h.name, line)
 }
 
-// byHand runs a shell line on the host. It has to succeed in silence.
+// mustRun runs a shell command on the host, and requires it to succeed without output.
 func (h *cronHost) byHand(line string) {
 	h.t.Helper()
 
@@ -72,7 +75,7 @@ func (h *cronHost) byHand(line string) {
 	}
 }
 
-// boot starts cron. One more line shows when the given time has come.
+// boot starts cron, with an extra crontab line that creates the file "fired" at the given minute.
 func (h *cronHost) boot(minute int) {
 	start := `echo "%d * * * * root touch %s" >/etc/crontab; chmod 644 /etc/crontab; exec cron -f`
 	if h.busyBox {
@@ -85,7 +88,7 @@ func (h *cronHost) boot(minute int) {
 	h.t.Cleanup(h.powerOff)
 }
 
-// powerOff kills all processes of the host at once.
+// powerOff kills all of the host's processes.
 func (h *cronHost) powerOff() {
 	_ = h.cron.Process.Kill()
 	_ = h.cron.Wait()
@@ -114,7 +117,7 @@ func livingChildren(parent int) (pids []int) {
 	return pids
 }
 
-// fleet is a few hosts that share a store and a home folder.
+// fleet is a group of hosts that share a store and a home directory.
 type fleet struct {
 	home  string
 	hosts []*cronHost
@@ -129,7 +132,7 @@ func newFleet(t *testing.T, size int, config string) fleet {
 	return f
 }
 
-// withBusyBox gives each host that cron in place of Debian's.
+// withBusyBox replaces Debian's cron with BusyBox crond on each host.
 func (f fleet) withBusyBox() fleet {
 	for _, h := range f.hosts {
 		h.busyBox = true
@@ -139,7 +142,7 @@ func (f fleet) withBusyBox() fleet {
 	return f
 }
 
-// install gives each host the crontab.
+// install writes root's crontab on each host.
 func (f fleet) install(crontab string) {
 	for _, h := range f.hosts {
 		write(h.t, h.file("spool/crontabs/root"), []byte(crontab), 0o600)
@@ -152,13 +155,14 @@ func (f fleet) byHand(line string) {
 	}
 }
 
-// ran returns what the jobs have noted, a word for each run.
+// ran returns the entries that the jobs have logged, one per run.
 func (f fleet) ran() []string {
 	text, _ := os.ReadFile(filepath.Join(f.home, "ran"))
 	return strings.Fields(string(text))
 }
 
-// wants waits for the hosts that are up. Then it checks the number of runs, and a pattern for all that cron has mailed.
+// wants waits for cron to finish on the hosts that are up. It then checks the number of runs, and
+// matches their combined mail against pattern.
 func (f fleet) wants(t *testing.T, runs int, pattern string) {
 	t.Helper()
 
@@ -176,7 +180,7 @@ func (f fleet) wants(t *testing.T, runs int, pattern string) {
 	}
 }
 
-// wantsFilesOf compares what the jobs of two fleets have written.
+// wantsFilesOf checks that the jobs of f wrote the same files as the jobs of other.
 func (f fleet) wantsFilesOf(t *testing.T, other fleet) {
 	t.Helper()
 

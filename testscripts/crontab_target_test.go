@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestTheTargetOfASystemCrontab needs a host with an /etc of its own, and a user beside root.
+// TestSystemCrontabTargetChecks needs a host with a private /etc and a non-root user.
 func TestTheTargetOfASystemCrontab(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -15,7 +15,8 @@ func TestTheTargetOfASystemCrontab(t *testing.T) {
 
 	const config = "[backends.prod]\nurl = 'sqlite:///var/lib/prod.db'\n[backends.secret]\nurl = 'redis://127.0.0.1:1'\npassword_file = '/etc/pass'\n"
 
-	// The folders of a test are closed to other users, so the host gets copies of all that they need.
+	// Other users cannot access the test's directories, so copy the files that they need into the
+	// host.
 	const setUp = `umask 022; cp -L /usr/local/bin/lockrun /run/lockrun; rm /etc/group /etc/nsswitch.conf; cd /run
 export HOME=/run PATH=/run:$PATH
 printf 'www:*:33:33::/:/bin/sh\n' >>/etc/passwd

@@ -12,8 +12,10 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// cmdDiedAt is "diedat KEY AGO KIND". It gives the script's store a lease of 45 minutes, which app-3 took so long ago and has
-// never renewed. KIND is "heartbeat", "lock-delay" for the same with a lock delay of an hour, or "script" for a lease that has none.
+// cmdDiedAt implements "diedat KEY AGO KIND", which stores a 45-minute lease that host app-3
+// acquired AGO in the past and never renewed. KIND is "heartbeat" for a lease with a heartbeat,
+// "lock-delay" for the same with a lock delay of an hour, or "script" for a lease without a
+// heartbeat.
 func cmdDiedAt(ts *testscript.TestScript, args []string) {
 	url, err := backends.ParseURL("sqlite://" + ts.Getenv("DB"))
 	ts.Check(err)

@@ -17,7 +17,7 @@ func TestGitLabExample(t *testing.T) {
 	newProject(example(t), gitlabJob).testDeployments()
 }
 
-// ciJob returns what a runner executes after the checkout.
+// ciJob returns the script that a CI runner executes after the checkout, and its environment.
 type ciJob func(h *host, rollback string) (script string, env []string)
 
 func gitlabJob(h *host, rollback string) (script string, env []string) {
@@ -27,7 +27,7 @@ func gitlabJob(h *host, rollback string) (script string, env []string) {
 	return strings.Join(file.Deploy.Script, "\n"), []string{"CI_DEFAULT_BRANCH=main", "ROLLBACK=" + rollback}
 }
 
-// project is a git repository that deploys by one of the examples in examples/ci.
+// project is a Git repository that is deployed by one of the pipelines in examples/ci.
 type project struct {
 	*host
 	job ciJob
@@ -44,19 +44,20 @@ func (p project) testDeployments() {
 	first := p.push("first")
 	p.deploys(p.pipeline(first, ""), "first")
 
-	// A failure can be tried again.
+	// A failed deployment can be retried.
 	second := p.push("second")
 	p.touch("broken")
 	p.pipeline(second, "").wants(9)
 	p.bash("rm broken").wants(0)
 	p.deploys(p.pipeline(second, ""), "second")
 
-	// An older commit is deployed only as a rollback, and one can go forward again.
+	// An older commit is deployed only as a rollback, after which the newest commit can be deployed
+	// again.
 	p.refuses(p.pipeline(first, ""), "ROLLBACK="+first)
 	p.deploys(p.pipeline(second, first), "first")
 	p.deploys(p.pipeline(second, ""), "second")
 
-	// A commit that is overtaken while it waits is not deployed.
+	// A commit that is superseded while its pipeline waits is not deployed.
 	holder := p.hold("deploy-production", 0)
 	overtaken := p.pipeline(p.push("third"), "")
 	p.await("the pipeline waits", func() bool { return strings.Contains(overtaken.stderr(), "waiting") })
@@ -80,7 +81,7 @@ git rev-parse HEAD`
 	return strings.TrimSpace(p.bash(commit, version).wants(0).stdout())
 }
 
-// pipeline starts the job in a shallow clone of a commit, as both runners do.
+// pipeline starts the job in a shallow clone of commit, as the GitHub and GitLab runners do.
 func (p project) pipeline(commit, rollback string) *run {
 	const checkout = `cd "$(mktemp -d ~/clone.XXXXXX)"
 git init -q -b main
@@ -100,7 +101,7 @@ func (p project) deploys(pipeline *run, version string) {
 	if live := p.read(p.file("live")); live != version {
 		p.t.Fatalf("%q is live, want %q", live, version)
 	}
-	p.touch("live") // empty, so that refuses sees any deployment
+	p.touch("live") // truncate, so that refuses detects any deployment
 }
 
 func (p project) refuses(pipeline *run, why string) {
@@ -112,7 +113,7 @@ func (p project) refuses(pipeline *run, why string) {
 	}
 }
 
-// bash starts a script that ends at its first error.
+// bash starts a Bash script with errexit and pipefail set.
 func (h *host) bash(script string, args ...string) *run {
 	shell := *h
 	shell.binary = "bash"

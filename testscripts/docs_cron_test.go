@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// crontabProgram keeps the crontab in the user's home.
+// crontabProgram is a fake crontab command that stores the crontab in ~/installed.
 const crontabProgram = `if test "$1" = -l; then cat ~/installed; else cat "${1:--}" >~/installed; fi`
 
 // recipeDefaults is the first line that the README's recipe writes.
@@ -16,7 +16,8 @@ const recipeDefaults = "# lockrun: defaults --prefix shop/ -b prod --ttl 10m --t
 
 func (d *document) home(name string) string { return filepath.Join(d.dir, "home", name) }
 
-// withProd defines that store. The holder is in the file, since retry does not pass on this shell's variables.
+// withProd configures the store "prod". The holder name is set in the configuration file, because
+// "lockrun retry" does not pass the shell's environment to the job.
 func (d *document) withProd() {
 	d.config("holder = 'web-1'\nbackend_timeout = '30s'\n[backends.prod]\nurl = 'sqlite://" + filepath.Join(d.dir, "prod.db") + "'\n")
 }
@@ -33,7 +34,7 @@ func (d *document) cron() {
 		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
 	}}
 
-	// The test's file stands in for one in /etc/cron.d.
+	// A temporary file stands in for /etc/cron.d/wiki, so drop the warning about its location.
 	d.asShown = strings.NewReplacer("lockrun: warning: this host's cron does not read "+d.home("wiki")+
 		"; to have cron run the jobs, use --to /etc/cron.d/NAME\n", "")
 
@@ -46,20 +47,21 @@ func (d *document) crontabCommand() {
 
 	d.run()
 
-	const mended = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // as the page's warning advises
+	const mended = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // follows the warning's advice
 	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + mended + "END"); said != "" {
 		d.t.Errorf("the mended line gets %s", said)
 	}
 }
 
-// install makes a text the reader's jobs.cron, and installs it. Its jobs run in the reader's home.
+// install writes source to jobs.cron and installs it. The jobs run in the test's home directory.
 func (d *document) install(source string) {
 	source = strings.Replace(source, "MAILTO=ops@example.org", "HOME="+d.home(""), 1)
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(source), 0o644)
 	d.shell("lockrun crontab jobs.cron >~/installed")
 }
 
-// source converts a part of a source file below the recipe's defaults. That must give no warning.
+// source converts a fragment of jobs.cron, preceded by recipeDefaults, and checks that lockrun
+// prints no warning.
 func (d *document) source(block string) {
 	if said := d.shell("lockrun crontab >/dev/null <<'END'\n" + recipeDefaults + block + "END"); said != "" {
 		d.t.Errorf("%s: %s gets %s", d.name, block, said)
@@ -71,7 +73,7 @@ func (d *document) comparison() {
 	d.run()
 }
 
-// edit changes jobs.cron as a diff shows. Without lines to remove, it adds to the end.
+// edit applies diff to jobs.cron. A diff that removes no lines is appended.
 func (d *document) edit(diff string) {
 	d.t.Helper()
 
@@ -92,7 +94,8 @@ func (d *document) edit(diff string) {
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(edited), 0o644)
 }
 
-// The crontabs of examples/ get no warning, neither as they are nor from the README's recipe.
+// The crontabs in examples/ must cause no warnings, either with --check or with the README's
+// recipe.
 func TestExampleCrontabsAreQuiet(t *testing.T) {
 	t.Parallel()
 	h := example(t).at("")
@@ -113,7 +116,8 @@ func TestExampleCrontabsAreQuiet(t *testing.T) {
 	}
 }
 
-// TestOneRecipe wants the README's way to adopt a crontab wherever one is shown.
+// TestAdoptRecipeIsConsistent checks that the manual, the examples and the help all show the
+// README's recipe for adopting a crontab.
 func TestOneRecipe(t *testing.T) {
 	t.Parallel()
 

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// operatedJobs is the source file that docs/operating.md follows.
+// operatedJobs is the jobs.cron that docs/operating.md assumes.
 const operatedJobs = recipeDefaults + `MAILTO=ops@example.org
 # lockrun: --key backup
 0 2 * * * ./backup
@@ -19,8 +19,8 @@ const operatedJobs = recipeDefaults + `MAILTO=ops@example.org
 0 2 * * * ./manage.py charge_cards
 `
 
-// operating starts after a night in which the backup has failed. The sections about the store's server come last, and
-// move the jobs to PostgreSQL.
+// operating starts from a state in which the nightly backup has failed. The jobs move to PostgreSQL
+// for the page's last sections, which are about the store's server.
 func (d *document) operating() {
 	d.withProd()
 	d.program("backup", "echo saved 214 tables")
@@ -61,7 +61,8 @@ func (d *document) operating() {
 	}
 }
 
-// crashPayment kills the payment's lockrun in its first attempt, and lets another run be refused, as a standby would be.
+// crashPayment kills the payment's lockrun during its first attempt, and then starts another run,
+// which is refused as a standby would be.
 func (d *document) crashPayment() {
 	d.shell(`lockrun forget -b prod shop/charge_cards || true
 touch ~/hang
@@ -73,7 +74,7 @@ until lockrun history -b prod shop/charge_cards | grep crashed; do sleep 0.05; d
 lockrun retry shop/charge_cards || test $? = 75`)
 }
 
-// moveToPostgres makes prod a server that admits lockrun only with its password.
+// moveToPostgres points the store "prod" at a PostgreSQL server that requires a password.
 func (d *document) moveToPostgres() *testserver.Postgres {
 	server := testserver.StartPostgres(d.t, testserver.PostgresConfig{Access: "host jobs lockrun 127.0.0.0/24 scram-sha-256\nhost all all all reject"})
 	server.Exec("CREATE ROLE lockrun LOGIN PASSWORD 'a secret'")
@@ -87,7 +88,8 @@ func (d *document) moveToPostgres() *testserver.Postgres {
 	return server
 }
 
-// interrupt runs a block while a job runs, which then has to exit with this code.
+// interrupt runs the code block of the given kind while a job is running, and checks that the job's
+// lockrun exits with code.
 func (d *document) interrupt(kind, code string) {
 	token := regexp.MustCompile(`\d{16}`)
 	stop := token.ReplaceAllString(d.block(kind), `"$$token"`)

@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// program writes a shell script into the reader's folder.
+// program writes a shell script to the document's working directory.
 func (d *document) program(name, text string) {
 	write(d.t, filepath.Join(d.dir, "work", name), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
 }
@@ -23,7 +23,7 @@ func (d *document) choosing() {
 	d.run()
 }
 
-// In waiting, the first deploy ends once the second one waits.
+// waiting provides a deploy script whose first run exits as soon as a second run is waiting.
 func (d *document) waiting() {
 	d.withProd()
 
@@ -62,7 +62,7 @@ func (d *document) ci() {
 	d.shell(d.block("shell steps"))
 }
 
-// troubleshooting also looks in the program for each phrase that the page quotes.
+// troubleshooting also checks that the binary contains every message that the page quotes.
 func (d *document) troubleshooting() {
 	d.run()
 
@@ -83,7 +83,7 @@ func (d *document) troubleshooting() {
 	}
 }
 
-// timeZones also works out the table of ticks.
+// timeZones also recomputes the page's table of ticks.
 func (d *document) timeZones() {
 	d.withProd()
 	d.run()
@@ -114,7 +114,8 @@ func (d *document) timeZones() {
 	}
 }
 
-// rowsThatQuote returns the cells of each row of a table that begins with text in backquotes. The first cell loses its outer ones.
+// rowsThatQuote returns the cells of each table row that starts with a backquote. It strips the
+// outer backquotes from the first cell.
 func (d *document) rowsThatQuote() (rows [][]string) {
 	for line := range strings.Lines(readRepo(d.t, d.name)) {
 		if strings.HasPrefix(line, "| `") {

@@ -19,22 +19,23 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// document runs what one document shows, from top to bottom, as a reader would who has nothing yet.
+// document runs the code blocks of one Markdown page from top to bottom, in the environment of a
+// new user.
 type document struct {
 	t       *testing.T
 	name    string
 	dir     string
 	env     []string
-	instead []string                // pairs: a text in the document, and its replacement
-	sql     func(statements string) // nil: nobody runs them
-	scenes  map[string]func()       // what has happened before a block whose kind ends with after=NAME
+	instead []string                // pairs of old and new text
+	sql     func(statements string) // nil skips SQL blocks
+	scenes  map[string]func()       // run before a block marked after=NAME
 
-	asShown *strings.Replacer // turns what only this test has into the words of a transcript; may be nil
+	asShown *strings.Replacer // maps test-specific output to the transcript's text; may be nil
 
 	terminals map[string]*terminal
 }
 
-// documents say how to run those that need more than lockrun.
+// documents has a function for each page that needs additional setup or checks.
 var documents = map[string]func(*document){
 	"README.md":                   (*document).readme,
 	"docs/tutorial.md":            (*document).tutorial,
@@ -84,7 +85,7 @@ func TestReadmeAndDocs(t *testing.T) {
 	}
 	for _, name := range names {
 		t.Run(filepath.Base(name), func(t *testing.T) {
-			if name == "docs/monitoring.md" { // it starts Prometheus
+			if name == "docs/monitoring.md" { // starts Prometheus
 				tier.Only(t, tier.Tools)
 			} else {
 				tier.Only(t, tier.Base)
@@ -110,7 +111,8 @@ var (
 	callsMake = regexp.MustCompile(`(?m)(^|sudo )make\b`)
 )
 
-// run runs all blocks. A command of lockrun must not stand where this does not find it.
+// run runs all code blocks. It fails the test if the page has a lockrun, make or go command in a
+// block that would not be run.
 func (d *document) run() {
 	d.t.Helper()
 	text := readRepo(d.t, d.name)
@@ -155,7 +157,7 @@ func (d *document) run() {
 	}
 }
 
-// shell returns what the block printed.
+// shell runs block with Bash and returns its combined output.
 func (d *document) shell(block string) string {
 	d.t.Helper()
 	if callsMake.MatchString(block) {
@@ -175,7 +177,8 @@ func (d *document) shell(block string) string {
 	return string(out)
 }
 
-// exits runs a block whose lines have these exit codes.
+// exits runs each line of block, and checks its exit code against the corresponding element of
+// codes.
 func (d *document) exits(block string, codes []string) {
 	d.t.Helper()
 	lines := strings.Split(strings.TrimSpace(block), "\n")
@@ -188,10 +191,12 @@ func (d *document) exits(block string, codes []string) {
 	}
 }
 
-// varies is what a transcript shows and what differs each time.
+// variableText matches the parts of a transcript that change between runs, such as timestamps,
+// durations and tokens.
 var varies = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+| +`)
 
-// console compares a transcript with what a terminal shows. Each command follows a dollar sign.
+// console runs a transcript's commands, the lines that start with "$ ", in a pseudo-terminal and
+// compares their output with the remaining lines.
 func (d *document) console(block string) {
 	need(d.t, "script")
 	var commands, want strings.Builder
@@ -221,7 +226,8 @@ func (d *document) console(block string) {
 	}
 }
 
-// crontab runs each line at once. --check must find nothing in them.
+// crontab checks that "lockrun crontab --check" accepts block without warnings, and then runs the
+// command of each line immediately.
 func (d *document) crontab(block string) {
 	if said := d.shell("lockrun crontab --check <<'END'\n" + block + "END"); said != "" {
 		d.t.Errorf("%s: %s gets %s", d.name, block, said)
@@ -234,7 +240,7 @@ func (d *document) crontab(block string) {
 	}
 }
 
-// config is the user's configuration from here on.
+// config installs block as the user's configuration file.
 func (d *document) config(block string) {
 	folder := filepath.Join(d.dir, "home", ".config", "lockrun")
 	check(d.t, os.MkdirAll(folder, 0o755))
@@ -245,8 +251,8 @@ func (d *document) config(block string) {
 	}
 }
 
-// readmeEnv returns a new user's environment. In it, make only prints its commands and go does not compile.
-// crontab installs nothing for cron.
+// readmeEnv returns the environment of a new user, with shims so that make only prints its
+// commands, go does not compile, and crontab does not touch the real crontab.
 func readmeEnv(t *testing.T, dir string) []string {
 	shims := filepath.Join(dir, "shims")
 	for _, d := range []string{shims, filepath.Join(dir, "work"), filepath.Join(dir, "home")} {
@@ -263,17 +269,18 @@ func readmeEnv(t *testing.T, dir string) []string {
 	}
 	return append(os.Environ(), "PATH="+shims+":"+binDir+":"+sandbox.Path(), "HOME="+filepath.Join(dir, "home"),
 		"CI=", "GITHUB_ACTIONS=", "LOCKRUN_BACKEND=sqlite://"+filepath.Join(dir, "lockrun.db"),
-		"LOCKRUN_BACKEND_TIMEOUT=30s") // new servers are slow
+		"LOCKRUN_BACKEND_TIMEOUT=30s") // newly started servers are slow
 }
 
-// on runs the document with other words in place of some.
+// runReplacing runs the document after replacing text in it. Its arguments are pairs of old and new
+// text.
 func (d *document) on(instead ...string) {
 	d.t.Helper()
 	d.instead = append(d.instead, instead...)
 	d.run()
 }
 
-// password writes the password of the examples, and returns the file.
+// password writes the examples' password to a file, and returns the file's path.
 func (d *document) password() string {
 	file := filepath.Join(d.dir, "password")
 	write(d.t, file, []byte("a secret\n"), 0o600)
@@ -292,7 +299,7 @@ func (d *document) readme() {
 	}
 }
 
-// The tutorial's job lasts until it is ended, except for the one that has to finish.
+// tutorial makes the job run until it is killed, except in its second attempt, which must finish.
 func (d *document) tutorial() {
 	need(d.t, "redis-server", "redis-cli")
 	d.on("6399", strconv.Itoa(testserver.FreePort(d.t)), "sleep 60", "test $LOCKRUN_ATTEMPT = 2 || sleep 600")
@@ -328,7 +335,8 @@ func (d *document) mysql() {
 	d.on("db.example:3306", m.Addr(), "/etc/lockrun/db.pass", d.password())
 }
 
-// The server admits the page's role only by the page's line, and so only with its password.
+// stores configures PostgreSQL with only the page's pg_hba.conf line, so that the page's role must
+// authenticate with its password.
 func (d *document) stores() {
 	access := strings.Replace(d.block("text pg_hba.conf"), "10.0.0.0", "127.0.0.0", 1) + "host all all all reject"
 	p := testserver.StartPostgres(d.t, testserver.PostgresConfig{Access: access})
@@ -381,7 +389,8 @@ func (d *document) aws(scheme, region string) {
 
 const failingBackup = "echo disk full >&2; exit 3"
 
-// catchUp moves the job's tick to six hours ago, and lets it have run four days before that.
+// catchUp moves the job's latest tick to six hours ago, and records a success four days before that
+// tick.
 func (d *document) catchUp() {
 	d.withProd()
 	d.program("report", "echo the report for $LOCKRUN_RUN_ID")
@@ -429,7 +438,7 @@ func (d *document) monitoring() {
 	h.answered(p, `ALERTS{alertname="LockrunFailed",key="nightly"}`)
 }
 
-// block is the text of the first block of this kind.
+// block returns the text of the first code block whose info string is kind.
 func (d *document) block(kind string) string {
 	d.t.Helper()
 	for _, b := range fence.FindAllStringSubmatch(readRepo(d.t, d.name), -1) {

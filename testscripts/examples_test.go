@@ -17,14 +17,14 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// example is a host on which the recipes of examples/ are tried, with the embedded store.
+// exampleHost returns a host with a SQLite store, for running the recipes in examples/.
 func example(t *testing.T) *host {
 	t.Helper()
 	h := newHost(t, "", "")
 	return h.at("sqlite://" + h.file("lockrun.db"))
 }
 
-// drill runs examples/drill.sh, and returns all that it says.
+// drill runs examples/drill.sh and returns its combined output.
 func (h *host) drill(parts ...string) (string, error) {
 	cmd, out := h.command(filepath.Join(repo, "examples/drill.sh"), parts...), h.stream()
 	cmd.Stdout, cmd.Stderr = out, out
@@ -39,7 +39,8 @@ func (h *host) drill(parts ...string) (string, error) {
 	return h.read(out.Name()), err
 }
 
-// program puts a program into the host's folder, where scripts find it first.
+// program writes a shell script to the host's directory, which is first in PATH, and returns the
+// script's path.
 func (h *host) program(name, text string) string {
 	h.t.Helper()
 	path := h.file(name)
@@ -47,7 +48,8 @@ func (h *host) program(name, text string) string {
 	return path
 }
 
-// TestHookExamples has lockrun run the three of them, for a key that tries to get out of every quoting.
+// TestHookExamples runs the mail, Slack and syslog hooks with a key that is crafted to break out of
+// each hook's quoting.
 func TestHookExamples(t *testing.T) {
 	t.Parallel()
 	need(t, "curl", "logger")
@@ -89,7 +91,7 @@ func TestHookExamples(t *testing.T) {
 	}
 	buf := make([]byte, 4096)
 	check(t, l.SetReadDeadline(time.Now().Add(patience)))
-	// cron is facility 9: 9*8 + 3 for an error.
+	// The syslog priority is 75: facility 9 (cron) * 8 + severity 3 (error).
 	if n, _, err := l.ReadFrom(buf); err != nil || !regexp.MustCompile(`^<75>.* lockrun: lockrun: a.* failed on web-1, exit code 3\s*$`).Match(buf[:n]) {
 		t.Errorf("logged %q, %v", buf[:n], err)
 	}
@@ -98,12 +100,13 @@ func TestHookExamples(t *testing.T) {
 	}
 }
 
-// TestDrillExample runs parts of the fault drill, which may call nothing broken but what is.
+// TestDrillExample runs parts of the failure drill, which must pass with the real lockrun and fail
+// with a broken one.
 func TestDrillExample(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "redis-server", "redis-cli")
-	placeholder := testserver.StartRedis(t, testserver.RedisConfig{}) // its port stays reserved for this test
+	placeholder := testserver.StartRedis(t, testserver.RedisConfig{}) // reserves a port for this test
 	placeholder.Kill()
 	_, port, _ := net.SplitHostPort(placeholder.Addr())
 	h := example(t).with("PORT=" + port)

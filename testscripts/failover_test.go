@@ -13,13 +13,13 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// victim is a lockrun with a TTL of an hour, whose script has begun.
+// victim is a lockrun process that the test will kill. Its lease has a TTL of an hour.
 type victim struct {
 	h   *host
 	key string
 }
 
-// doomed starts a victim.
+// startVictim starts a victim and waits until its job is running.
 func (h *host) doomed(key, script string, options ...string) victim {
 	h.t.Helper()
 	if runtime.GOOS != "linux" {
@@ -40,7 +40,8 @@ func (v victim) pid() int {
 
 func (v victim) kill() { check(v.h.t, syscall.Kill(v.pid(), syscall.SIGKILL)) }
 
-// wantCrash waits for the record of the crash, which the end of the TTL would bring only after an hour.
+// wantCrash waits until the run is recorded as crashed. Only the guard can record that in time,
+// because the lease would take an hour to expire.
 func (h *host) wantCrash(key string) {
 	h.t.Helper()
 	h.await("the run of "+key+" has crashed", func() bool {
@@ -48,7 +49,7 @@ func (h *host) wantCrash(key string) {
 	})
 }
 
-// checkFailover kills a lockrun that another waits for.
+// checkFailover kills the holder's lockrun, and checks that a waiting run takes over.
 func (h *host) checkFailover() {
 	v := h.doomed("failover", "exec sleep 600")
 	next := h.start("--key", "failover", "--wait", "10m", "--", "true")

@@ -16,27 +16,29 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// slack is added to each time limit, because an overloaded machine can take over a second to start a process. A run that waits
-// for the wrong timeout takes longer than that.
+// slack is added to each time limit, because an overloaded machine can take over a second to start
+// a process. A run that waits for the wrong timeout still exceeds the limit.
 const slack = 5 * time.Second
 
-// job runs under the lease until its file NAME.go appears, and then ends with CODE. Each round touches NAME.tick, whose
-// time is the job's last sign of life: the kernel writes it, so nothing is measured late.
+// holdScript is a job with the arguments NAME, CODE and optionally "stubborn", which ignores
+// SIGTERM. It runs until the file NAME.go exists, and then exits with CODE. Each iteration touches
+// NAME.tick, so the file's mtime shows when the job was last alive, without any delay from polling.
 const job = `name=$1 code=$2
 test "$3" != stubborn || trap "" TERM
 echo $$ >"$name.part" && mv "$name.part" "$name.pid"
 while ! test -e "$name.go"; do : >"$name.tick"; sleep 0.03; done
 exit $code`
 
-// host is where lockrun runs in front of one server: a folder and an environment. All that lockrun says on it is searched
-// for the server's password. Its methods end the test when they cannot do what they say, and are for one goroutine.
+// host is a directory and an environment in which lockrun runs against one store. run.wants checks
+// that lockrun's output does not contain secret. The methods end the test on errors, and are not
+// safe for concurrent use.
 type host struct {
 	t       *testing.T
 	binary  string
 	dir     string
 	backend string
 	secret  string
-	env     []string // more variables for lockrun
+	env     []string // additional environment variables
 }
 
 func newHost(t *testing.T, backend, secret string) *host {
@@ -45,14 +47,14 @@ func newHost(t *testing.T, backend, secret string) *host {
 	return h
 }
 
-// at is the same host with another backend.
+// at returns a copy of h that uses another store.
 func (h *host) at(backend string) *host {
 	other := *h
 	other.backend = backend
 	return &other
 }
 
-// with is the same host with these variables set as well.
+// with returns a copy of h with additional environment variables.
 func (h *host) with(env ...string) *host {
 	other := *h
 	other.env = append(slices.Clone(h.env), env...)
@@ -75,7 +77,7 @@ func (h *host) touch(name string) {
 	write(h.t, h.file(name), nil, 0o644)
 }
 
-// await waits for what has to happen.
+// await waits until cond is true, and ends the test after waitLimit. what describes cond.
 func (h *host) await(what string, cond func() bool) {
 	h.t.Helper()
 	if !holdsWithin(patience, cond) {
@@ -97,7 +99,7 @@ func (h *host) start(args ...string) *run {
 	return h.startWith(startProc, args...)
 }
 
-// startWith is start with a choice of startProc or startAdopted.
+// startWith is like start, but uses the given function: startProc or startAdopted.
 func (h *host) startWith(start func(*exec.Cmd) (*proc, error), args ...string) *run {
 	h.t.Helper()
 	cmd, out, errs := h.command(h.binary, args...), h.stream(), h.stream()
@@ -108,7 +110,7 @@ func (h *host) startWith(start func(*exec.Cmd) (*proc, error), args ...string) *
 	return &run{p, h, filepath.Base(h.binary) + " " + strings.Join(args[:min(len(args), 3)], " "), out, errs}
 }
 
-// command prepares a command in the host's folder and environment.
+// command returns a command that runs in the host's directory and environment.
 func (h *host) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = h.dir
@@ -125,13 +127,14 @@ func (h *host) stream() *os.File {
 	return f
 }
 
-// lockrun runs it to its end, which has to be this code.
+// lockrun runs lockrun to completion, and requires it to exit with code.
 func (h *host) lockrun(code int, args ...string) *run {
 	h.t.Helper()
 	return h.start(args...).wants(code)
 }
 
-// wants waits for the exit, and checks the code and that the password was not printed.
+// wants waits for the process to exit, and checks its exit code and that it did not print the
+// host's secret.
 func (r *run) wants(code int) *run {
 	r.h.t.Helper()
 	if !holdsWithin(patience, r.over) {
@@ -146,8 +149,9 @@ func (r *run) wants(code int) *run {
 	return r
 }
 
-// slow gives more time to a large program that is not lockrun. Among the other tests, one can take over ten times as long as
-// alone. Runs of lockrun must not get it, or a lease that merely expired would pass for one that was freed.
+// slow allows extra time for a large external program, which can take over ten times as long when
+// other tests run concurrently. Do not use it for lockrun, or a lease that merely expired could be
+// mistaken for one that was released.
 func (r *run) slow() *run {
 	holdsWithin(3*patience, r.over)
 	return r
@@ -172,7 +176,8 @@ func (r *run) silent() *run {
 	return r
 }
 
-// says checks for one line on stderr with this beginning and these parts, and nothing on stdout.
+// wantsMessage checks that stdout is empty, and that stderr is a single line that starts with begin
+// and contains all parts.
 func (r *run) says(begin string, parts ...string) *run {
 	r.h.t.Helper()
 	line := r.stderr()
@@ -187,7 +192,7 @@ func (r *run) says(begin string, parts ...string) *run {
 	return r
 }
 
-// within checks that the run ended at most bound after since.
+// within checks that the run exited at most bound, plus slack, after since.
 func (r *run) within(bound time.Duration, since time.Time) *run {
 	r.h.t.Helper()
 	if took := r.ended.Sub(since); took > bound+slack {
@@ -201,7 +206,8 @@ func (r *run) signal(s syscall.Signal) {
 	check(r.h.t, r.cmd.Process.Signal(s))
 }
 
-// asking waits until the run has opened a connection, and so is in the middle of asking a server that does not answer.
+// awaitConnection waits until the run has opened a socket, which indicates that it has started
+// contacting the store.
 func (r *run) asking() *run {
 	r.h.t.Helper()
 	folder := fmt.Sprintf("/proc/%d/fd/", r.cmd.Process.Pid)
@@ -220,7 +226,8 @@ func (r *run) asking() *run {
 	return r
 }
 
-// hold starts a job that keeps the key until release is called, and returns when the job runs.
+// hold starts a job that holds key until release is called, and waits until the job is running. If
+// the first option is "stubborn", the job ignores SIGTERM.
 func (h *host) hold(key string, code int, options ...string) *holding {
 	h.t.Helper()
 	mode := ""
@@ -256,20 +263,20 @@ func (c *holding) awaitJob() {
 	})
 }
 
-// release lets the job end.
+// release lets the job exit.
 func (c *holding) release() *holding {
 	c.h.t.Helper()
 	c.h.touch(c.key + ".go")
 	return c
 }
 
-// awaitReaped waits until lockrun has noticed that the job has ended.
+// awaitReaped waits until lockrun has reaped the job's process.
 func (c *holding) awaitReaped() {
 	c.h.t.Helper()
 	c.h.await("the job of "+c.key+" is reaped", func() bool { return syscall.Kill(c.pid, 0) == syscall.ESRCH })
 }
 
-// last is the job's last sign of life.
+// lastAlive returns the last time at which the job was known to be running.
 func (c *holding) last() time.Time { return c.h.touched(c.key + ".tick") }
 
 func (h *host) touched(name string) time.Time {
@@ -279,7 +286,7 @@ func (h *host) touched(name string) time.Time {
 	return info.ModTime()
 }
 
-// status returns the fields of lockrun status for a key, or nil if that fails.
+// status returns the decoded output of "lockrun status --json" for key, or nil on failure.
 func (h *host) status(key string) map[string]any {
 	h.t.Helper()
 	r := h.start("status", "--json", key)
@@ -291,7 +298,7 @@ func (h *host) status(key string) map[string]any {
 	return fields
 }
 
-// awaitBeat waits until the key's lease has been renewed from now on.
+// awaitRenewal waits for the next renewal of the lease.
 func (c *holding) awaitBeat() {
 	c.h.t.Helper()
 	var from any
@@ -307,7 +314,8 @@ func (c *holding) awaitBeat() {
 	})
 }
 
-// write holds off forks, because a file cannot be executed while some child still has it open for writing.
+// write writes a file while blocking forks, because exec fails with ETXTBSY if a forked child still
+// has the file open for writing.
 func write(t *testing.T, name string, text []byte, mode os.FileMode) {
 	t.Helper()
 	syscall.ForkLock.RLock()

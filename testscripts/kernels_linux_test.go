@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver/seccomp"
 )
 
-// onKernel runs lockrun on a kernel that refuses a system call, and returns its stdout and stderr. It has to exit 0.
+// onKernel runs lockrun under a seccomp filter that rejects a system call. It requires exit code 0,
+// and returns the combined output.
 func onKernel(h *host, refusal seccomp.Refusal, args ...string) string {
 	h.t.Helper()
 	cmd, out := h.command(h.binary, args...), h.stream()
@@ -29,7 +30,7 @@ func TestHooksWaitForTheirGroupWithoutASubreaper(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "sqlite://"+t.TempDir()+"/locks.db", "")
 
-	// The orphan closes its output, or lockrun would wait for that.
+	// The orphan redirects its output, because lockrun would otherwise wait for the pipe to close.
 	const hook = "succeeded=(sleep 0.5; touch finished) >/dev/null 2>&1 &"
 	said := onKernel(h, seccomp.Subreaper, "--key", "k", "--hook", hook, "--hook-timeout", "2m", "--", "true")
 

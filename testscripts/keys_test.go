@@ -7,10 +7,12 @@ import (
 	"testing"
 )
 
-// alone notes an overlap with another job in the same folder, and then that it has run.
+// exclusiveJob creates the file "overlap" if another copy is running in the same directory, and
+// then logs its run.
 const alone = `mkdir busy || touch overlap; sleep 0.02; rmdir busy; echo "$1" >>ran`
 
-// checkSeveralKeys starts sixteen runs at once, which name three keys in every order.
+// checkSeveralKeys starts sixteen concurrent runs that request the same three keys in every
+// possible order.
 func (h *host) checkSeveralKeys() {
 	orders := [][3]string{{"a", "b", "c"}, {"c", "b", "a"}, {"b", "a", "c"}, {"a", "c", "b"}, {"c", "a", "b"}, {"b", "c", "a"}}
 
@@ -37,7 +39,7 @@ func TestSixteenRunsWithThreeKeys(t *testing.T) {
 	})
 	for _, name := range []string{"redis", "postgres", "etcd"} {
 		t.Run(name, func(t *testing.T) {
-			h := newHost(t, stores[name](t).url, password).with("LOCKRUN_BACKEND_TIMEOUT=30s") // new servers are slow
+			h := newHost(t, stores[name](t).url, password).with("LOCKRUN_BACKEND_TIMEOUT=30s") // newly started servers are slow
 			h.lockrun(0, "init")
 			h.checkSeveralKeys()
 		})

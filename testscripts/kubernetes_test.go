@@ -15,8 +15,9 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestKubernetesExample applies the examples, unedited, to a namespace that admits only restricted pods. The API server
-// has no nodes, so the test runs each pod's command itself, with that pod's account and variables.
+// TestKubernetesExample applies the unmodified examples to a namespace that enforces the restricted
+// Pod Security Standard. The cluster has no nodes, so the test runs each pod's command itself, with
+// the pod's service account and environment.
 func TestKubernetesExample(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -61,7 +62,7 @@ func testCronJob(h *host, k *testserver.Kubernetes) {
 		h.t.Errorf("the doctor says nothing of the grace period: %s", findings)
 	}
 
-	// From here on it is the afternoon after the tick.
+	// Move the schedule so that the latest tick was twelve hours ago.
 	args[slices.Index(args, "--schedule")+1] = time.Now().UTC().Add(-12 * time.Hour).Format("CRON_TZ=UTC 4 15 * * *")
 	p.named("failing").with("CODE=3").lockrun(3, args...)
 	retry := p.named("retry").lockrun(0, args...).stdout()
@@ -101,13 +102,13 @@ exit 3`))
 	a := p.named("a").start(args...)
 	leads("a", a)
 
-	// The holder's pod is deleted.
+	// Simulate the deletion of the holder's pod.
 	b := standBy("b")
 	a.signal(syscall.SIGTERM)
 	a.wants(143)
 	leads("b", b)
 
-	// The command fails.
+	// Make the holder's command fail.
 	a = standBy("a")
 	h.touch("fail")
 	b.wants(3)
@@ -127,7 +128,7 @@ func testServePod(h *host, k *testserver.Kubernetes) {
 	})
 }
 
-// pod is a pod's spec, and a host that is logged in with its account.
+// pod is a pod's spec, and a host that authenticates as the pod's service account.
 type pod struct {
 	host *host
 
@@ -146,7 +147,7 @@ type pod struct {
 	}
 }
 
-// admit asks the API server whether it would create a pod.
+// admit creates a pod in dry-run mode, to test whether the API server admits spec.
 func admit(h *host, spec string) (string, error) {
 	cmd := h.command("kubectl", "create", "--raw", "/api/v1/namespaces/shop/pods?dryRun=All", "-f", "-")
 	cmd.Stdin = strings.NewReader(`{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a"}, "spec": ` + spec + "}")
@@ -155,7 +156,7 @@ func admit(h *host, spec string) (string, error) {
 	return string(out), err
 }
 
-// readPod returns the pod of a workload, which the namespace has to admit.
+// readPod returns the pod of a workload, and requires the namespace to admit the pod.
 func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
 	spec := k.Kubectl("get", "-n", "shop", workload, "-o", "jsonpath="+path)
 	if out, err := admit(h, spec); err != nil {
@@ -177,13 +178,13 @@ func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
 	return &p
 }
 
-// args returns lockrun's arguments, with another last one.
+// args returns the pod's arguments to lockrun, with the final argument replaced by last.
 func (p *pod) args(last string) []string {
 	all := slices.Concat(p.Containers[0].Command, p.Containers[0].Args)
 	return append(all[1:len(all)-1], last)
 }
 
-// named returns a host with the variables that the kubelet gives a pod of this name.
+// named returns a host with the environment that the kubelet would give a pod called name.
 func (p *pod) named(name string) *host {
 	fields := map[string]string{"metadata.name": name, "metadata.namespace": "shop"}
 

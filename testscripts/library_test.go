@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// buildService builds the program of docs/go.md with the commands of that page. They work without a download.
+// buildService builds the program in docs/go.md with that page's commands, which must work offline.
 func buildService(t *testing.T) string {
 	page := &document{t: t, name: "docs/go.md"}
 
@@ -70,7 +70,8 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 	}
 }
 
-// After its whole program, docs/go.md shows parts of the examples of package lock, whose output go test checks.
+// The Go blocks after the first one in docs/go.md must be excerpts from the examples of package
+// lock, whose output go test verifies.
 func TestGoPageQuotesTheExamples(t *testing.T) {
 	examples := readRepo(t, "lock/example_test.go")
 

@@ -23,7 +23,8 @@ func (f fleet) withLoggingJobs() fleet {
 	return f
 }
 
-// wantsOutputOn reads a successful, a hung and a crashed run of loggingJobs on a host that runs no jobs.
+// wantsOutputOn checks that reader, a host that runs no jobs, can read the output of a successful,
+// a hung and a crashed run of loggingJobs.
 func (f fleet) wantsOutputOn(t *testing.T, reader *cronHost) {
 	await := func(line, pattern string) {
 		t.Helper()

@@ -1,5 +1,5 @@
-// Package testscripts tests lockrun from outside: it builds the program once, and each script in scripts/ is one behaviour that a
-// user may rely on.
+// Package testscripts contains lockrun's end-to-end tests, which run against a binary that TestMain
+// builds. Each script in scripts/ tests one behaviour that users can rely on.
 package testscripts
 
 import (
@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// binDir holds the program and the helpers that scripts find in PATH; repo is the module's folder.
+// binDir contains the lockrun binary and the helpers in the scripts' PATH. repo is the module's
+// root directory.
 var binDir, repo string
 
 func TestMain(m *testing.M) {
@@ -34,7 +35,8 @@ func TestMain(m *testing.M) {
 		log.Fatal(err)
 	}
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
-		_ = p.Value.Set("8") // they wait most of the time, and the one with cron for up to a minute
+		// The tests spend most of their time waiting, TestUnderCron for up to a minute.
+		_ = p.Value.Set("8")
 	}
 	code, err := withProgram(func() int { return sandbox.Run(m.Run) })
 	if err != nil {
@@ -44,7 +46,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// withProgram builds lockrun, runs the tests and takes it away again.
+// withProgram builds lockrun in a temporary directory, calls run, and removes the directory.
 func withProgram(run func() int) (int, error) {
 	dir, err := os.MkdirTemp("", "lockrun-bin")
 	if err != nil {
@@ -65,14 +67,14 @@ func withProgram(run func() int) (int, error) {
 	if err := os.Symlink(filepath.Join(repo, "testscripts", "probe.sh"), filepath.Join(dir, "probe.sh")); err != nil {
 		return 0, err
 	}
-	// Others than root have to reach the program too.
+	// Some tests run the binary as a non-root user.
 	if err := os.Chmod(dir, 0o755); err != nil {
 		return 0, err
 	}
 	return run(), nil
 }
 
-// runMake makes a target that writes or reads the program at this path.
+// runMake runs make with OUT, the path of the lockrun binary, set to program.
 func runMake(program string, args ...string) error {
 	out, err := exec.Command("make", append([]string{"-s", "-C", repo, "OUT=" + program}, args...)...).CombinedOutput()
 	if err != nil {
@@ -83,8 +85,9 @@ func runMake(program string, args ...string) error {
 
 var buildReleased = sync.OnceValue(func() error { return runMake(filepath.Join(binDir, "released", "lockrun"), "build") })
 
-// released returns lockrun exactly as make builds it. That binary reads /etc/lockrun, so run it only
-// with a private /etc. It is a second build, so the caller belongs in the tier Tools.
+// releaseBinary returns the path of lockrun as built by "make build". That binary reads
+// /etc/lockrun, so run it only with a private /etc. Callers belong in tier.Tools, because the
+// additional build is slow.
 func released(t *testing.T) string {
 	t.Helper()
 	need(t, "make", "musl-gcc")
@@ -92,7 +95,7 @@ func released(t *testing.T) string {
 	return filepath.Join(binDir, "released", "lockrun")
 }
 
-// check ends the test if its setup has failed.
+// check ends the test if err is not nil.
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

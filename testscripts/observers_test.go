@@ -14,11 +14,11 @@ import (
 	"testing"
 )
 
-// pinged is a server that writes down who asked for what.
+// pingRecorder is an HTTP server that records the pings that it receives.
 type pinged struct {
 	*httptest.Server
 	mu    sync.Mutex
-	asked []string // METHOD path?query, in the order of coming
+	asked []string // "METHOD path?query", in order of arrival
 }
 
 func pingServer(t *testing.T, start func(*httptest.Server)) *pinged {
@@ -37,7 +37,7 @@ func pingServer(t *testing.T, start func(*httptest.Server)) *pinged {
 	return p
 }
 
-// took returns what was asked since the last time.
+// takeRequests returns the requests received since the previous call.
 func (p *pinged) took() (asked []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -45,7 +45,8 @@ func (p *pinged) took() (asked []string) {
 	return asked
 }
 
-// Healthchecks' protocol: /start, the URL itself, /N, /fail, /log.
+// Pings follow the Healthchecks protocol: /start, the bare URL for a success, /N for exit code N,
+// /fail and /log.
 func TestPing(t *testing.T) {
 	t.Parallel()
 	h, p := example(t), pingServer(t, (*httptest.Server).Start)
@@ -60,12 +61,12 @@ func TestPing(t *testing.T) {
 		want string
 	}{
 		{0, []string{"--key", "k", "--", "true"}, "/start "},
-		{75, []string{"--key", "k", "--", "sh", "-c", "exit 75"}, "/start /75"}, // COMMAND's own 75 is no skip
+		{75, []string{"--key", "k", "--", "sh", "-c", "exit 75"}, "/start /75"}, // the job's own 75 is not a skip
 		{143, []string{"--key", "k", "--", "sh", "-c", "kill -TERM $$"}, "/start /143"},
-		{0, []string{"--key", "k", "--timeout", "50ms", "--exit-code", "timeout=0", "--", "sleep", "1000"}, "/start /124"}, // what it is called changes nothing
+		{0, []string{"--key", "k", "--timeout", "50ms", "--exit-code", "timeout=0", "--", "sleep", "1000"}, "/start /124"}, // --exit-code does not affect pings
 		{127, []string{"--key", "k", "--", "/nonexistent"}, "/127"},
 		{0, []string{"--key", "held", "--exit-code", "skipped=0", "--", "true"}, "/log"},
-		{76, []string{"--key", "once", "--run-id", "r", "--", "true"}, ""}, // the run that had the id has reported it
+		{76, []string{"--key", "once", "--run-id", "r", "--", "true"}, ""}, // the earlier run reports this run id
 		{75, []string{"--key", "failed", "--run-id", "r", "--standby", "1m", "--", "true"}, ""},
 		{75, []string{"--key", "running", "--run-id", "r", "--", "true"}, ""},
 		{75, []string{"--key", "running", "--run-id", "other", "--", "true"}, "/log"},

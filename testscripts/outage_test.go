@@ -31,8 +31,8 @@ func TestOutageAtTheEndDoesNotRepeatARun(t *testing.T) {
 	h.lockrun(76, "--key", "script", "--", "true")
 }
 
-// The store is down from just before a job's end until its lease has run out. A standby has been waiting, and another host
-// comes during the outage.
+// The store is down from just before the job exits until after its lease expires. One standby is
+// already waiting, and another starts during the outage.
 func TestALateReportKeepsAStandbyFromRepeatingASuccess(t *testing.T) {
 	t.Parallel()
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The pages about platforms show excerpts of the examples, which other tests and make platforms run. So each excerpt has to
-// be in an example that its page links to.
+// Every YAML or INI block on a platform's page must be an excerpt from an example that the page
+// links to, because only the examples are run, by other tests and "make platforms".
 func TestPlatformPagesQuoteTheExamples(t *testing.T) {
 	link := regexp.MustCompile(`\(\.\./(examples/[^)]+\.\w+)\)`)
 
@@ -31,7 +31,8 @@ func TestPlatformPagesQuoteTheExamples(t *testing.T) {
 	}
 }
 
-// hasLinesInOrder ignores indentation.
+// hasLinesInOrder reports whether the lines of excerpt are a subsequence of the lines of text,
+// ignoring indentation.
 func hasLinesInOrder(text, excerpt string) bool {
 	wanted := strings.Split(strings.TrimSpace(excerpt), "\n")
 

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Proves that two jobs were never alive at the same time: the kernel drops the lock with the last process that has it, so
-# orphans count. $PROBE names the file; an overlap is written into $PROBE.log.
+# Detects overlapping jobs by locking the file $PROBE, and logs each overlap to $PROBE.log. Orphans
+# count too, because the kernel releases the lock only when the last process that shares it exits.
 exec 9>>"$PROBE"
 flock -n 9 || echo "OVERLAP $$" >>"$PROBE.log"
 sleep "$1"

@@ -42,7 +42,7 @@ type recipeFleet struct {
 	hosts     []*host
 	shared    *host    // the directory of the jobs and their logs
 	dailyTick string   // the latest tick of the daily jobs
-	instead   []string // pairs of a text in the manual and its replacement
+	instead   []string // pairs of old and new text for the manual's commands
 }
 
 func newRecipeFleet(t *testing.T, binary, config string) *recipeFleet {

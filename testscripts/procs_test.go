@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// patience bounds every wait for something that has to happen. It is generous, because machines that run tests are busy;
-// what has to be quick is measured where it matters.
+// waitLimit bounds every wait for an expected event. It is generous because test machines are busy;
+// tests that depend on timing measure it explicitly.
 const patience = 60 * time.Second
 
 type procsKey struct{}
@@ -24,7 +24,7 @@ type procsKey struct{}
 // proc is a background process.
 type proc struct {
 	cmd            *exec.Cmd
-	done           chan struct{} // closed when it has ended
+	done           chan struct{} // closed when the process has exited
 	started, ended time.Time
 	code           int
 }
@@ -55,19 +55,21 @@ func (p *proc) over() bool {
 	}
 }
 
-// processes lists those of its session, with what each waits for and the processor time that it got.
+// processes lists the processes in p's session, with their wait channels and CPU times, for use in
+// failure messages.
 func (p *proc) processes() string {
 	out, _ := exec.Command("ps", "-o", "pid,ppid,stat,wchan:20,etime,time,args", "--sid", strconv.Itoa(p.cmd.Process.Pid)).CombinedOutput()
 	return string(out)
 }
 
 func (p *proc) kill() {
-	_ = p.cmd.Process.Kill() // harmless if it has ended
+	_ = p.cmd.Process.Kill() // harmless if the process has exited
 	<-p.done
 }
 
-// killAllIn kills the processes that work in dir or below it, and waits until they are gone. The background process of
-// --while-pid works in /, so it is known by its home.
+// killAllIn kills the processes whose working directory is in or below dir, and waits until they
+// are gone. The background process of --while-pid changes to /, so it is identified by a HOME below
+// dir.
 func killAllIn(dir string) {
 	holdsWithin(patience, func() bool {
 		none := true
@@ -88,13 +90,13 @@ func procs(ts *testscript.TestScript) map[string]*proc {
 	return ts.Value(procsKey{}).(map[string]*proc)
 }
 
-// environ is the script's environment as it stands.
+// environ returns the script's current environment.
 func environ(ts *testscript.TestScript) []string {
 	ts.Check(ts.Exec("env", "-0"))
 	return strings.Split(strings.TrimSuffix(ts.ReadFile("stdout"), "\x00"), "\x00")
 }
 
-// command prepares a command in the script's folder and environment.
+// command returns a command that runs in the script's working directory, with the environment env.
 func command(ts *testscript.TestScript, env, args []string) *exec.Cmd {
 	name := args[0]
 	if !strings.Contains(name, "/") {
@@ -172,7 +174,7 @@ func cmdRunning(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// pidOf takes a spawned name, or a file that holds a pid.
+// pidOf returns the PID for arg, which is the name of a spawned process or of a PID file.
 func pidOf(ts *testscript.TestScript, arg string) int {
 	if p := procs(ts)[arg]; p != nil {
 		return p.cmd.Process.Pid
@@ -190,7 +192,7 @@ func cmdSignal(ts *testscript.TestScript, args []string) {
 	ts.Check(syscall.Kill(pidOf(ts, args[0]), sig))
 }
 
-// procFile reads a file of /proc/PID. It is empty if the process is gone.
+// procFile returns the contents of /proc/PID/name, or "" if the process is gone.
 func procFile(pid int, name string) string {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, name))
 	return string(text)

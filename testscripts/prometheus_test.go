@@ -18,8 +18,8 @@ import (
 
 const rulesFile = "examples/prometheus/lockrun.rules.yml"
 
-// TestPrometheusRules runs the cases of the rules, and wants each alert to have one in which it fires and one in which it
-// does not.
+// TestPrometheusRules runs the rules' unit tests with promtool, and checks that each alert has a
+// case in which it fires and a case in which it does not.
 func TestPrometheusRules(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -49,11 +49,12 @@ func readRepo(t *testing.T, name string) string {
 	return string(text)
 }
 
-// What the examples ask for is what lockrun writes: a metric that was renamed must not leave them asking for the old one.
+// The example rules and dashboard must query only metrics that lockrun exports, so that renaming a
+// metric cannot silently break them. They must also use every metric in metrics.Names.
 func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
-	known := map[string]bool{} // true once an example has asked for it, or if none has to
+	known := map[string]bool{} // false until an example uses a required metric
 	for _, f := range metrics.Families {
 		known[f.Name] = true
 	}
@@ -80,7 +81,8 @@ func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 	}
 }
 
-// TestDashboard has every query of the dashboard answered by a Prometheus that scrapes "lockrun serve" over the store of real runs.
+// TestDashboard checks that every dashboard query returns data from a Prometheus server that
+// scrapes "lockrun serve" after real runs.
 func TestDashboard(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -90,10 +92,10 @@ func TestDashboard(t *testing.T) {
 		"lockrun": h.start("serve", "--listen", "127.0.0.1:0", "-v").address(),
 	}})
 	h.lockrun(3, "--key", "k", "--", "sh", "-c", "exit 3")
-	h.hold("k", 0) // held, and waited for, while the queries are asked
+	h.hold("k", 0) // held, with a waiter, during the queries
 	h.lockrun(75, "--key", "k", "--", "true")
 	h.start("--key", "k", "--wait", "forever", "--", "true")
-	for range 2 { // counters rise while Prometheus looks
+	for range 2 { // increase the counters while Prometheus is scraping
 		h.lockrun(0, "--key", "other", "--", "true")
 		h.answered(p, `lockrun_runs_total{key="other"}`)
 	}
@@ -106,7 +108,7 @@ func TestDashboard(t *testing.T) {
 	}
 }
 
-// address waits until lockrun serve listens, and returns where.
+// address waits until "lockrun serve" is listening, and returns its address.
 func (r *run) address() string {
 	r.h.t.Helper()
 	url := regexp.MustCompile(`http://([0-9.:]+)/`)
@@ -114,7 +116,7 @@ func (r *run) address() string {
 	return url.FindStringSubmatch(r.stderr())[1]
 }
 
-// answered waits until a query has a result.
+// awaitResult waits until query returns a result.
 func (h *host) answered(p *testserver.Prometheus, query string) {
 	h.t.Helper()
 	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
@@ -128,7 +130,8 @@ func (h *host) answered(p *testserver.Prometheus, query string) {
 	}
 }
 
-// dashboardQueries are the queries of the dashboard, as Grafana asks them when everything is selected.
+// dashboardQueries returns the dashboard's queries as Grafana would send them with every variable
+// set to "All".
 func dashboardQueries(t *testing.T) []string {
 	t.Helper()
 	var dashboard struct {

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// These tests hold the Dockerfiles, the workflows, goreleaser.yaml and the Makefile together, without Docker or GitHub.
-// make package-test builds the packages and the images.
+// These tests check that the Dockerfiles, the workflows, goreleaser.yaml and the Makefile are
+// consistent, without using Docker or GitHub. "make package-test" builds the packages and images.
 
 const (
 	imageFile       = "packaging/Dockerfile"
@@ -36,7 +36,7 @@ type releaseJob struct {
 	}
 	Steps []struct {
 		Run  string
-		With struct{ Run string } // in a virtual machine
+		With struct{ Run string } // a script that runs in a virtual machine
 	}
 }
 
@@ -71,7 +71,8 @@ func firstMatch(t *testing.T, text, pattern string) string {
 	return found[1]
 }
 
-// printed returns what a command prints in a folder. It does not get the flags of a make that runs the tests.
+// commandOutput runs command in dir and returns its combined output. It clears MAKEFLAGS, because
+// the tests may be running under make.
 func printed(t *testing.T, dir string, command ...string) string {
 	t.Helper()
 
@@ -115,7 +116,8 @@ func TestImagesAndWorkflowsHaveTheGoOfTheModule(t *testing.T) {
 	}
 }
 
-// The images get their program from make build, and the packages from goreleaser.
+// The images get their binary from "make build" and the packages from goreleaser, so both must use
+// the same build flags.
 func TestLinuxPackagesAreBuiltLikeMakeBuild(t *testing.T) {
 	t.Parallel()
 	need(t, "make")
@@ -240,7 +242,8 @@ func TestATagOfAnotherVersionStopsTheRelease(t *testing.T) {
 	}
 }
 
-// No test can run the commands for Docker that the manual shows. scripts/image-test runs buildah on the same files.
+// The tests cannot run the documented "docker build" commands, so scripts/image-test must build the
+// same Dockerfiles with buildah.
 func TestShownImageBuildsNameATestedDockerfile(t *testing.T) {
 	tested := readRepo(t, "scripts/image-test")
 

@@ -8,13 +8,15 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// Three hosts start a tick while their store is down. One of them runs it when the store is back.
+// Three hosts start the same tick while their store is down. Exactly one must run it after the
+// store recovers.
 func TestARestartOfTheStoreCostsNoTick(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	h := newHost(t, server.URL(), "")
 
-	// No wait mends a missing table or a wrong password.
+	// A missing table or a wrong password must fail despite --wait, because waiting cannot fix
+	// either.
 	h.lockrun(69, "--key", "k", "--wait", "1h", "--", "true").says("lockrun: cannot", "lockrun init")
 	h.lockrun(0, "init")
 	h.at(server.URLFor("nobody", "wrong")).lockrun(69, "--key", "k", "--wait", "1h", "--", "true").says("lockrun: cannot", "password")

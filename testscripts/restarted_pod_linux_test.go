@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// A container that was killed starts again under the same name, and waits for the lease that it had before.
+// A killed container restarts under the same holder name. It must not be ready while it waits for
+// the lease of its previous instance.
 func TestRestartedPodIsNotReady(t *testing.T) {
 	t.Parallel()
 
@@ -22,7 +23,7 @@ func TestRestartedPodIsNotReady(t *testing.T) {
 	h.await("the service runs", func() bool { return first.stdout() == "started\n" })
 	h.lockrun(0, probe...)
 
-	// They are all frozen first, so that the guard cannot end the lease.
+	// Stop all processes before killing any, so that the guard cannot release the lease.
 	all := proctable.Trees(func(p proctable.Process) bool { return p.PID == first.cmd.Process.Pid })
 	for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
 		for _, p := range all {

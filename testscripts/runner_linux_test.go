@@ -14,17 +14,19 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// runnerJob plays one job as actions/runner does. Its steps share a process group and RUNNER_TRACKING_ID, and pass on variables
-// and state through files (ActionRunner.cs). A cancel signals only the step's own process (ProcessInvoker.cs), and what that
-// leaves behind lives until all post steps have run (JobExtension.cs).
+// runnerJob simulates how actions/runner executes a job. The steps share a process group and
+// RUNNER_TRACKING_ID, and pass variables and state through files (ActionRunner.cs). Cancellation
+// signals only the step's own process (ProcessInvoker.cs), and leftover processes survive until all
+// post steps have run (JobExtension.cs).
 type runnerJob struct {
 	*host
 	group  int
 	inputs []string
-	enter  []string // the command that starts a step inside the job's container, if it has one
+	enter  []string // command prefix that enters the job's container, if any
 }
 
-// newRunnerJob returns a job whose step for the action has these inputs, besides the key k and the host's store.
+// newRunnerJob returns a job that passes inputs to the action, in addition to the key "k" and the
+// host's store.
 func newRunnerJob(t *testing.T, inputs ...string) *runnerJob {
 	need(t, "bash", "node")
 
@@ -52,7 +54,7 @@ func newRunnerJob(t *testing.T, inputs ...string) *runnerJob {
 		j.inputs = append(j.inputs, "INPUT_"+strings.ToUpper(name)+"="+value)
 	}
 
-	j.group = j.step(nil, "sleep", "1000").cmd.Process.Pid // the runner itself
+	j.group = j.step(nil, "sleep", "1000").cmd.Process.Pid // stands in for the runner
 	return j
 }
 
@@ -67,7 +69,8 @@ func (j *runnerJob) step(env []string, program string, args ...string) *run {
 	return &run{p, j.host, program + " " + strings.Join(args, " "), out, errs}
 }
 
-// inContainer has the steps start as by docker exec: in a PID namespace that their parent is not in, and in a session of their own.
+// inContainer makes later steps start as under "docker exec": in a new session, and in a PID
+// namespace that does not contain their parent.
 func (j *runnerJob) inContainer() *runnerJob {
 	need(j.t, "root", "unshare", "nsenter")
 
@@ -98,13 +101,14 @@ func (j *runnerJob) post(status string) *run {
 
 func (j *runnerJob) script(text string) *run { return j.step(nil, "bash", "-ec", text) }
 
-// ask runs lockrun outside the job.
+// outside runs lockrun outside the job and returns its stdout.
 func (j *runnerJob) ask(code int, args ...string) string {
 	j.t.Helper()
 	return j.with("LOCKRUN_BACKEND="+j.backend).lockrun(code, args...).stdout()
 }
 
-// deploy is a job that notes its pid, and takes a moment to end after TERM. It fails if it no longer has the lock by then.
+// deploy writes a script that records its PID and takes a moment to exit after SIGTERM. The script
+// creates the file "ended-under-the-lock" only if the lock is still held at that point.
 func (j *runnerJob) deploy() {
 	j.program("deploy", `trap 'sleep 0.3; lockrun status -b `+j.backend+` k && touch ended-under-the-lock; exit 143' TERM
 echo $$ >deploy.part; mv deploy.part deploy.pid
@@ -142,7 +146,7 @@ func TestActionReleasesOnlyAfterTheCancelledProgram(t *testing.T) {
 	t.Parallel()
 
 	j := newRunnerJob(t)
-	earlier := j.script("exec sleep 1000") // a server from before the lock
+	earlier := j.script("exec sleep 1000") // a server started before the lock was acquired
 	j.main().wants(0)
 	j.deploy()
 
@@ -161,7 +165,8 @@ func TestActionReleasesOnlyAfterTheCancelledProgram(t *testing.T) {
 	j.wantsRecord(`"exit_code":130,`)
 }
 
-// sudo clears the environment, and the runner then does not know the process either.
+// A process with a cleared environment, as under sudo, lacks RUNNER_TRACKING_ID, so neither the
+// action nor the runner can identify it as part of the job.
 func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -180,7 +185,8 @@ func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 	j.ask(0, "status", "k")
 }
 
-// In a container job the runner signals only its docker exec, so the step goes on until the post step has run.
+// In a container job, the runner signals only its "docker exec" client, so the step is still
+// running when the post step starts.
 func TestActionStopsItsCommandIfTheCancelNeverArrives(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -205,7 +211,8 @@ func TestActionInAContainerWaitsForEveryNewProcess(t *testing.T) {
 	j := newRunnerJob(t).inContainer()
 	j.main().wants(0)
 
-	// Nothing marks this program as the job's. It ends a moment after the step that gets TERM.
+	// This program has no RUNNER_TRACKING_ID to identify it as part of the job. It exits shortly
+	// after the step that receives SIGTERM.
 	j.program("deploy", `until test -e stopping; do sleep 0.05; done
 sleep 0.5; `+j.binary+` status -b `+j.backend+` k && touch ended-under-the-lock`)
 	j.script("env -i ./deploy &").wants(0)
@@ -227,7 +234,7 @@ func TestActionAllowsAnEarlyRelease(t *testing.T) {
 	j.main().wants(0)
 	j.script(`. "$GITHUB_OUTPUT"; lockrun release -b ` + j.backend + ` --key k --token "$token"`).wants(0)
 
-	j.ask(0, "--key", "k", "--", "true") // the next job has come and gone
+	j.ask(0, "--key", "k", "--", "true") // another job acquires and releases the lock
 	j.post("success").wants(0).silent()
 }
 
@@ -276,14 +283,16 @@ func TestActionOptions(t *testing.T) {
 			t.Errorf("the leases are %s", lease)
 		}
 
-		j.post("success").wants(0) // or the renewer would record a crash while the store is being removed
+		// Release the lock, or the renewing process would record a crash while the test's cleanup
+		// is removing the store.
+		j.post("success").wants(0)
 	})
 
 	t.Run("with", func(t *testing.T) {
 		j := newRunnerJob(t, "with=cdn\n database \n", "wait=1h")
 		j.main().wants(0)
 		j.ask(0, "status", "k", "cdn", "database")
-		j.main("INPUT_KEY=database", "INPUT_WITH=").wants(75) // it would wait for its own job
+		j.main("INPUT_KEY=database", "INPUT_WITH=").wants(75) // must not wait for its own job
 
 		j.post("success").wants(0)
 		j.ask(0, "--key", "cdn", "--with", "database", "--", "true")

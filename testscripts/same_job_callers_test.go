@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// callerScripts keep running while their job runs, and share descriptors with it. "$@" is the job, which creates the
-// file started, waits for the file proceed, and fails.
+// callerScripts keep running while their job runs, and share file descriptors with it. "$@" is the
+// job, which creates the file "started", waits for the file "proceed", and fails.
 var callerScripts = map[string]string{
 	"reads its input during the job": `read -r first
 		"$@" <&0 & await started

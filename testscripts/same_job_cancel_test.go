@@ -22,8 +22,8 @@ const innermost = `exec perl -e '
 
 const cleanedUp = "started\nSIGTERM\ncleaned up\n"
 
-// jobShapes are the usual ways in which a job reaches its innermost program. Parents that relay
-// signals, such as make and sudo, add one of their own, as the manual says.
+// jobShapes are the usual ways in which a job starts its innermost program. They exclude parents
+// that relay signals, such as make and sudo, which cause a second SIGTERM, as the manual documents.
 var jobShapes = map[string][]string{
 	"the program itself":     {"innermost"},
 	"exec":                   {"sh", "-c", "exec innermost"},

@@ -6,27 +6,29 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// realJob is a job as people write them. It must do the same each time that it runs in the same place.
+// realJob is a realistic job. It must be deterministic for a given destination.
 type realJob struct {
-	name   string
-	shell  string   // "": sh
-	script string   // what lives on calls later, and then writes into the folder later
-	argv   []string // instead of a script
-	around string   // what the caller does first
+	name  string
+	shell string // defaults to sh
+	// A process in script that outlives the job calls later (see prelude), and then writes to the
+	// directory "later".
+	script string
+	argv   []string // used instead of script
+	around string   // shell commands that the caller runs first
 
-	rowsFile, rowsPipe string // its input
+	rowsFile, rowsPipe string // stdin, as a file or a pipe
 
 	needs      []string
-	only       *place // nil: all of them
-	everywhere bool   // it is tried in all places, also without -cross
+	only       *place // nil means all destinations
+	everywhere bool   // use all destinations, even without -cross
 	differs    difference
 }
 
-// difference is what lockrun changes about a job.
+// difference is a documented way in which lockrun changes a job's behaviour.
 type difference struct {
-	row  string // of the table in docs/options.md; "" if nothing differs
+	row  string // row of the table in docs/options.md; "" if nothing differs
 	in   []aspect
-	when func(*place, wrapping) bool // nil: always
+	when func(*place, wrapping) bool // nil means always
 }
 
 const (
@@ -95,7 +97,7 @@ c' TZ=Asia/Tokyo`, script: `env | grep -v '^LOCKRUN_\|^TRACEPARENT=\|PWD=' | sor
 	{name: "asks its terminal", only: onTerminal, script: `stty -echo </dev/tty; echo "Password:" >/dev/tty; stty echo </dev/tty`},
 }
 
-// differingJobs show the rows of the manual's table.
+// differingJobs demonstrate the rows of the table in docs/options.md.
 var differingJobs = []realJob{
 	{name: "looks for lockrun's variables", script: `env | grep -c ^LOCKRUN_ >count`,
 		differs: difference{row: "Variables", in: []aspect{ofFiles}}},

@@ -13,23 +13,23 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// place is where the output of a job goes.
+// destination is where a job's stdout and stderr go.
 type place struct {
 	name  string
-	usual bool // each job is tried there, also without -cross
+	usual bool // used for every job, even without -cross
 	open  func(t *testing.T, dir string) outlet
 }
 
-// outlet is a place that is open.
+// outlet is an open destination.
 type outlet struct {
 	stdout, stderr *os.File
-	printed        func() (stdout, stderr string) // call it when all writers are gone
+	printed        func() (stdout, stderr string) // call only after all writers have exited
 }
 
 var places = []*place{inCronsFile, inPipes, onTerminal, inLog, onFullDisk, inTwoFiles, inOnePipe, inJournal, inDevNull, inDevFull, inDeadPipe}
 
 var (
-	// Debian's cron has a temporary file without a name.
+	// Debian's cron collects output in an unlinked temporary file.
 	inCronsFile = &place{name: "cron's file", usual: true, open: func(t *testing.T, dir string) outlet {
 		f := openFile(t, dir+"/mail", os.O_RDWR|os.O_CREATE)
 		defer os.Remove(f.Name())
@@ -68,7 +68,7 @@ var (
 		return twoStreams(out, errs, stdout, inBackground(contentOf(fromErrs)))
 	}}
 
-	// cronie has this.
+	// cronie collects both streams through one pipe.
 	inOnePipe = &place{name: "one pipe", open: func(t *testing.T, _ string) outlet {
 		r, w := newPipe(t)
 		return oneStream(w, inBackground(contentOf(r)))
@@ -78,14 +78,17 @@ var (
 		r, w := newPipe(t)
 		r.Close()
 
-		holdsWithin(patience, func() bool { // a child of another test has the reader's end until its exec
+		// Wait for the read end to close, because a child forked by another test keeps it open
+		// until exec.
+		holdsWithin(patience, func() bool {
 			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(w.Fd())}}, 0)
 			return n == 1
 		})
 		return oneStream(w, nothing)
 	}}
 
-	// inHead is only for jobs that print for ever. For any other it would be a race.
+	// inHead is only for jobs that print forever. Any other job would race with the reader closing
+	// the pipe.
 	inHead = &place{name: "a reader that leaves", open: func(t *testing.T, _ string) outlet {
 		r, w := newPipe(t)
 
@@ -123,7 +126,7 @@ func inDevice(name string) *place {
 	}}
 }
 
-// oneStream returns an outlet that takes both streams. All counts as stdout.
+// oneStream returns an outlet that sends both streams to f, and reports all output as stdout.
 func oneStream(f *os.File, printed func() string) outlet { return twoStreams(f, f, printed, nothing) }
 
 func twoStreams(out, errs *os.File, stdout, stderr func() string) outlet {
@@ -134,7 +137,7 @@ func nothing() string { return "" }
 
 func contentOf(r io.Reader) func() string {
 	return func() string {
-		text, _ := io.ReadAll(r) // a terminal ends with an error
+		text, _ := io.ReadAll(r) // a pseudo-terminal returns an error instead of EOF
 		return string(text)
 	}
 }
@@ -163,7 +166,8 @@ func newPipe(t *testing.T) (r, w *os.File) {
 	return r, w
 }
 
-// tinyDisk returns the path of a file system with room for one page. It is mounted nowhere, and ends with the test.
+// tinyDisk returns the path of a tmpfs with room for one page. The mount is detached, so it
+// disappears when the test ends.
 func tinyDisk(t *testing.T) string {
 	context, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
 	if err != nil {

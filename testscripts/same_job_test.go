@@ -23,12 +23,12 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// These tests run a job without lockrun and with it, and compare. The run without lockrun says what is right. The only
-// differences that they allow are the rows of one table in the manual.
+// These tests run a job with and without lockrun, and compare the effects. The only differences
+// allowed are those listed under "What a job can notice" in docs/options.md.
 
 var wholeCross = flag.Bool("cross", false, "TestSameJob runs every job in every place with every option, which takes minutes")
 
-// aspect is one thing that is compared.
+// aspect is an observable effect of a job.
 type aspect string
 
 const (
@@ -37,23 +37,24 @@ const (
 	ofStderr aspect = "stderr"
 	ofInput  aspect = "the input that is left"
 	ofFiles  aspect = "the files"
-	ofLater  aspect = "what lives on" // the files that are written after the exit
+	ofLater  aspect = "what lives on" // files written after the exit
 )
 
-// effects are all that a job has done.
+// effects is everything observed about one run of a job.
 type effects map[aspect]string
 
-// wrapping is one way to start lockrun.
+// wrapping is a set of lockrun options to run a job with.
 type wrapping struct {
 	name    string
-	options string // SERVER is the URL of a server that accepts everything
+	options string // SERVER stands for a URL that accepts any request
 }
 
 func (w wrapping) keepsOutput() bool {
 	return strings.Contains(w.options, "--keep-output") || strings.Contains(w.options, "--live-output")
 }
 
-// readmeRecipe has the options that lockrun crontab gives a line, but for the store and the key.
+// readmeRecipe has the options that the README's recipe gives a crontab line, except for the store
+// and the key.
 var readmeRecipe = wrapping{"the recipe", "--schedule @hourly " + recipeDefaults[strings.Index(recipeDefaults, "--ttl"):]}
 
 var wrappings = []wrapping{
@@ -96,8 +97,8 @@ func TestSameJob(t *testing.T) {
 	}
 }
 
-// trials returns where and how the nth job is run. Without -cross that is the recipe in the usual places, and a part of the rest
-// that differs from job to job.
+// trials returns the destinations and wrappings to test the nth job with. Without -cross, it
+// returns readmeRecipe in the usual destinations, plus one other combination that rotates with n.
 func (j realJob) trials(n int) map[*place][]wrapping {
 	where := places
 	if j.only != nil {
@@ -120,14 +121,16 @@ func (j realJob) trials(n int) map[*place][]wrapping {
 	return trials
 }
 
-// message matches a line of lockrun's own.
+// message matches a line that lockrun itself prints.
 var message = regexp.MustCompile(`lockrun: .*\n`)
 
-// compare fails for each difference that the manual does not list, and for a listed one that is not there.
+// compare reports each difference that the manual does not list, and a listed difference that did
+// not occur.
 func (j realJob) compare(t *testing.T, p *place, w wrapping, plain, wrapped effects) {
 	t.Helper()
 
-	// Two rows apply to any job: a person at a terminal gets notices, and a death by a signal becomes an exit code.
+	// Two rows apply to every job: lockrun prints messages on a terminal, and death by a signal
+	// becomes an exit code.
 	if p == onTerminal && j.differs.row != rowMessages {
 		wrapped[ofStdout] = message.ReplaceAllString(wrapped[ofStdout], "")
 	}
@@ -160,7 +163,8 @@ func brief(text string) string {
 	return fmt.Sprintf("%d bytes that end in %q", len(text), text[len(text)-200:])
 }
 
-// Each row of the table needs a job that shows it, and each excuse of a job needs a row.
+// Each row of the manual's table must be demonstrated by a job, and each difference that a job
+// declares must have a row.
 func TestSameJobDiffersOnlyAsTheManualSays(t *testing.T) {
 	_, section, _ := strings.Cut(readRepo(t, "docs/options.md"), "\n## What a job can notice\n")
 	section, _, _ = strings.Cut(section, "\n## ")
@@ -182,10 +186,12 @@ func TestSameJobDiffersOnlyAsTheManualSays(t *testing.T) {
 	}
 }
 
-// prelude gives each job the function later, which returns once lockrun, or else the job, has exited.
+// prelude defines the shell function later, which blocks until lockrun (or the job, if it runs
+// without lockrun) has exited.
 const prelude = "later() { read -r _ <&3 || :; }\n"
 
-// run runs the job behind these words, and returns when all its processes are gone.
+// run runs the job with wrapper as a command prefix, and returns when all its processes have
+// exited.
 func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
 	t.Helper()
 
@@ -227,7 +233,7 @@ func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
 	return got
 }
 
-// input returns the job's stdin. Without rows that is an empty pipe, as under cron.
+// input returns the job's stdin. The default is an empty pipe, as under cron.
 func (j realJob) input(t *testing.T, dir string) *os.File {
 	if j.rowsFile != "" {
 		write(t, dir+"/rows", []byte(j.rowsFile), 0o644)
@@ -242,7 +248,7 @@ func (j realJob) input(t *testing.T, dir string) *os.File {
 	return r
 }
 
-// filesIn describes the regular files of a folder.
+// filesIn describes the name, mode, owner and contents of each regular file in dir.
 func filesIn(t *testing.T, dir string) string {
 	entries, err := os.ReadDir(dir)
 	check(t, err)
@@ -266,14 +272,14 @@ func filesIn(t *testing.T, dir string) string {
 	return all.String()
 }
 
-// callerName makes the test program stand in for cron, or for a person's shell.
+// callerName is the argv[0] that makes the test binary stand in for cron or an interactive shell.
 const callerName = "caller"
 
-// bySignal follows the exit code of a program that was killed.
+// bySignal is appended to the exit code of a program that a signal killed.
 const bySignal = ", by a signal"
 
-// callJob runs a program, and writes how it has ended to the file ../exit. It then closes the pipe that the program has as
-// descriptor 3, and returns when all descendants are gone.
+// callJob runs a program and writes its exit status to the file ../exit. It then closes the write
+// end of the pipe on the program's file descriptor 3, and returns when all descendants have exited.
 func callJob(argv []string) {
 	must := func(err error) {
 		if err != nil {

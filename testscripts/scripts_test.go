@@ -18,22 +18,27 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestScripts runs each file of scripts/. Their PATH has only lockrun and the programs that package sandbox lists. Beside the
-// standard commands they may use:
+// TestScripts runs each script in scripts/. A script's PATH contains only lockrun and the programs
+// that package sandbox lists. In addition to the standard testscript commands, scripts can use:
 //
-//	exits CODE[,CODE...] CMD...   CMD must end with one of these codes
-//	spawn NAME CMD...             starts CMD as startAdopted does; output goes to NAME.out and NAME.err, $NAME_pid is set
-//	ended NAME CODE               waits for it, and checks its code (128+N for a signal)
-//	running NAME                  it has not ended
-//	signal NAME|FILE SIG          sends a signal to it, or to the process whose pid is in FILE
-//	many N CODE=COUNT... -- CMD   starts CMD, with {} replaced by 1 to N, N times at one instant, and counts the codes
-//	until CMD...                  repeats CMD until it ends with 0
-//	waitfor FILE [REGEXP]         waits until FILE is there, and matches
-//	[!] dead NAME|FILE [D]        the process is gone, or a zombie, within D; negated: it is alive
-//	stamp NAME                    remembers this moment
-//	elapsed NAME MIN MAX          so much time has passed since then
-//	json FILE|stdout FIELD=VALUE  of the first line; VALUE may be null, * (anything but null) or >N
-//	ranat KEY FILE AGO            the store gets a success, so long ago, of the schedule in FILE
+//	exits CODE[,CODE...] CMD...   run CMD and require one of these exit codes
+//	spawn NAME CMD...             start CMD with startAdopted; write NAME.out and NAME.err,
+//	                              and set $NAME_pid
+//	ended NAME CODE               wait for NAME and check its exit code (128+N for signal N)
+//	running NAME                  check that NAME has not exited
+//	signal NAME|FILE SIG          signal NAME, or the process whose PID is in FILE
+//	many N CODE=COUNT... -- CMD   run N copies of CMD concurrently, with {} replaced by 1 to N,
+//	                              and check the count of each exit code
+//	until CMD...                  repeat CMD until it exits 0
+//	waitfor FILE [REGEXP]         wait until FILE exists and matches REGEXP
+//	[!] dead NAME|FILE [D]        wait up to D for the process to be gone or a zombie;
+//	                              if negated, check that it is alive
+//	stamp NAME                    record the current time as NAME
+//	elapsed NAME MIN MAX          check the time since stamp NAME
+//	json FILE|stdout FIELD=VALUE  check fields of the first line; VALUE may be null,
+//	                              * (anything but null) or >N
+//	ranat KEY FILE AGO            record a past success of the schedule in FILE; see cmdRanAt
+//	diedat KEY AGO KIND           store the lease of a dead host; see cmdDiedAt
 //
 // A script belongs to the base tier, unless its first line names others, as in "# tiers: tools".
 func TestScripts(t *testing.T) {
@@ -73,9 +78,11 @@ func scriptTiers(t *testing.T, file string) []tier.Tier {
 	return tiers
 }
 
-// setup gives each script a store, a home and nothing of the caller's lockrun.
+// setup gives each script its own store and home directory, isolated from the user's lockrun
+// configuration.
 func setup(env *testscript.Env) error {
-	syscall.ForkLock.RLock() // waits for children that were forked while the script's files were open; see write
+	// Wait for children that were forked while the script's files were open; see write.
+	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	env.Defer(func() { killAllIn(env.WorkDir) })
 	db := filepath.Join(env.WorkDir, "store.db")
@@ -84,7 +91,7 @@ func setup(env *testscript.Env) error {
 		return err
 	}
 
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody answers
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but never responds
 	if err != nil {
 		return err
 	}
@@ -106,7 +113,8 @@ func setup(env *testscript.Env) error {
 	return nil
 }
 
-// have reports whether this machine offers what a test needs beside Go: root, cgo, the right to unshare namespaces, or a program.
+// have reports whether a test prerequisite is available: root, cgo, permission to create
+// namespaces, or a program.
 func have(what string) bool {
 	switch what {
 	case "root":
@@ -125,7 +133,8 @@ func have(what string) bool {
 	return err == nil
 }
 
-// need skips a test, visibly, that lacks something, or fails it in CI.
+// need skips the test with a visible notice if a prerequisite is missing. In CI, it fails the test
+// instead.
 func need(t *testing.T, whats ...string) {
 	t.Helper()
 	for _, what := range whats {
@@ -135,7 +144,7 @@ func need(t *testing.T, whats ...string) {
 	}
 }
 
-// condition is what scripts may ask beside the standard set: [have:sqlite3].
+// condition implements the script condition [have:WHAT], as in [have:sqlite3].
 func condition(cond string) (bool, error) {
 	what, ok := strings.CutPrefix(cond, "have:")
 	if !ok {
@@ -152,7 +161,7 @@ func condition(cond string) (bool, error) {
 	return false, nil
 }
 
-// plain adapts a command that cannot be negated.
+// notNegatable adapts a script command that does not support the ! prefix.
 func plain(cmd func(*testscript.TestScript, []string)) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		if neg {

@@ -22,9 +22,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// These tests attack lockrun. docs/security.md describes what they establish.
+// These tests expose lockrun to hostile servers and data. docs/security.md describes the guarantees
+// that they verify.
 
-// modest checks that the run used far less memory than a hostile answer would take.
+// checkMemory checks that the run's peak RSS was at most 1 GiB, far less than buffering a hostile
+// response would take.
 func (r *run) modest() {
 	r.h.t.Helper()
 	if used := r.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss; used > 1<<20 { // KB
@@ -32,7 +34,8 @@ func (r *run) modest() {
 	}
 }
 
-// impostor pretends to be an empty Redis server. Once an answer is set, it gives that to every read and write.
+// fakeRedis imitates an empty Redis server. Once reply is set, it sends that reply to every GET and
+// EVAL.
 type impostor struct {
 	net.Listener
 	answer atomic.Pointer[string]
@@ -57,7 +60,7 @@ func newImpostor(t *testing.T) *impostor {
 
 func (i *impostor) set(answer string) { i.answer.Store(&answer) }
 
-// serve reads commands as arrays of strings.
+// serve handles one connection, whose commands must be arrays of bulk strings.
 func (i *impostor) serve(c net.Conn) {
 	defer c.Close()
 	r := bufio.NewReader(c)
@@ -95,18 +98,18 @@ func readCommand(r *bufio.Reader) (words []string, err error) {
 	return words, nil
 }
 
-// honest is how a server without documents answers, which takes every change.
+// defaultReplies are the replies of a server that has no documents and accepts every write.
 var honest = map[string]string{
 	"HELLO": "-ERR unknown command\r\n", "TIME": clockTime, "GET": "$-1\r\n", "PERSIST": ":0\r\n", "EVAL": "*1\r\n" + clockTime, "DEL": ":0\r\n", "ZREM": ":0\r\n", "PUBLISH": ":0\r\n",
 }
 
 const clockTime = "*2\r\n$10\r\n1796000000\r\n$1\r\n0\r\n"
 
-// bulk is a document as a server answers with it.
+// bulk encodes text as a RESP bulk string.
 func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), text) }
 
-// TestHostileRedis: whatever the server answers, it is not known who has the lease (69), and lockrun neither runs the job nor
-// falls over.
+// TestHostileRedis checks that an invalid reply makes lockrun exit 69, because the holder of the
+// lease is unknown, without running the job or crashing.
 func TestHostileRedis(t *testing.T) {
 	t.Parallel()
 	i := newImpostor(t)
@@ -123,7 +126,7 @@ func TestHostileRedis(t *testing.T) {
 	}
 }
 
-// safe checks that text has no control characters and no forged line.
+// checkSanitized checks that text has no control characters and no forged line.
 func safe(t *testing.T, what, text string) {
 	t.Helper()
 	for _, r := range text {
@@ -139,7 +142,8 @@ func safe(t *testing.T, what, text string) {
 	}
 }
 
-// TestPoisonedNames: another program has put line breaks, escape sequences and direction marks into the store.
+// TestControlCharactersInStore checks that lockrun sanitises line breaks, escape sequences and
+// bidirectional marks that another program wrote to the store.
 func TestPoisonedNames(t *testing.T) {
 	t.Parallel()
 	s := testserver.StartRedis(t, testserver.RedisConfig{})
@@ -154,7 +158,7 @@ func TestPoisonedNames(t *testing.T) {
 	h.lockrun(0, "pause", "other", "--reason", "harmless")
 	_, who, _ := strings.Cut(document(), `"holder":"`)
 	holder, _, _ := strings.Cut(who, `"`)
-	// The new version makes the run's next heartbeat read the document again.
+	// Prepending "x" changes the version, which makes the run's next heartbeat reread the document.
 	evil := "x" + strings.ReplaceAll(document(), `"`+holder+`"`, `"x\u001b[2J\u001b]0;t\u0007\nforged: line\r\u009b31m\u202e\u007f"`)
 	if s.Must("SET", name, evil); holder == "" {
 		t.Fatalf("no holder is in %q", evil)
@@ -181,7 +185,8 @@ func TestPoisonedNames(t *testing.T) {
 	}
 }
 
-// TestSecretsInProc: a password from a variable is in no command line, and only in lockrun's own environment.
+// TestSecretsInProc checks that a password from an environment variable appears in no command line,
+// and in no environment except lockrun's own.
 func TestSecretsInProc(t *testing.T) {
 	t.Parallel()
 	const secret = "s3cr3t-of-this-test"
@@ -208,7 +213,7 @@ func TestSecretsInProc(t *testing.T) {
 	c.release().wants(0)
 }
 
-// family returns a process and its descendants.
+// processTree returns pid followed by the PIDs of its descendants.
 func family(pid int) []int {
 	all := []int{pid}
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
@@ -222,7 +227,7 @@ func family(pid int) []int {
 	return all
 }
 
-// flood is an HTTP server whose answers do not end.
+// endlessServer starts an HTTP server whose responses start with head and never end.
 func flood(t *testing.T, head string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -235,7 +240,8 @@ func flood(t *testing.T, head string) *httptest.Server {
 	return s
 }
 
-// TestAnswersWithoutEnd: lockrun reads only a bounded answer from a ping server or from Firestore.
+// TestEndlessHTTPResponses checks that lockrun limits how much it reads from a ping server or from
+// Firestore.
 func TestAnswersWithoutEnd(t *testing.T) {
 	t.Parallel()
 	s := flood(t, `[{"found":[`)

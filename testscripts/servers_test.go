@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// server is what happens to a real one.
+// server is a real store server into which a test can inject faults.
 type server interface {
 	Addr() string
 	Restart()
@@ -23,16 +23,16 @@ type server interface {
 	Kill()
 }
 
-// password is that of a server that has one. No output may contain it.
+// password is the password of every server that requires one. No output may contain it.
 const password = "hunter2horse"
 
-// store is a server behind a proxy, as lockrun is told of it.
+// store is a server behind a proxy, with the URL and environment that lockrun needs to use it.
 type store struct {
 	server
 	proxy    *testserver.Proxy
 	url      string
 	env      []string
-	volatile bool // a stand-in that loses its data in a restart
+	volatile bool // an emulator that loses its data on restart
 }
 
 func behind(t *testing.T, url string, s server) *store {
@@ -86,8 +86,8 @@ var stores = map[string]func(t *testing.T) *store{
 	},
 }
 
-// TestServers finds what only a whole process shows: a host's wrong clock, a signal at a bad moment, and what a client library
-// prints, waits for, or keeps from ending.
+// TestServers tests each store for problems that appear only in a real process: clock skew, a badly
+// timed signal, and a client library that prints, blocks or prevents the process from exiting.
 func TestServers(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "lockrun")
@@ -97,7 +97,7 @@ func TestServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := start(t)
-			h := newHost(t, s.url, password).with(s.env...).with("LOCKRUN_BACKEND_TIMEOUT=30s") // new servers are slow
+			h := newHost(t, s.url, password).with(s.env...).with("LOCKRUN_BACKEND_TIMEOUT=30s") // newly started servers are slow
 			h.binary = program
 			h.lockrun(0, "init")
 			h.sub("wrong clocks", (*host).checkWrongClocks)
@@ -117,7 +117,8 @@ func TestServers(t *testing.T) {
 	}
 }
 
-// checkWrongClocks checks that a host which is ahead sees the lease of one that is behind, and that both name ticks alike.
+// checkWrongClocks checks that a host whose clock is ahead respects the lease of a host whose clock
+// is behind, and that both resolve ticks correctly.
 func (h *host) checkWrongClocks() {
 	need(h.t, "cgo")
 
@@ -130,7 +131,8 @@ func (h *host) checkWrongClocks() {
 	behind.checkTick("behind")
 }
 
-// checkTick reruns a daily job by hand, three minutes before its next tick. The run must be named after yesterday's.
+// checkTick runs a daily job three to four minutes before its next tick, and checks that the run id
+// is yesterday's tick.
 func (h *host) checkTick(key string) {
 	next := time.Now().UTC().Add(4 * time.Minute).Truncate(time.Minute)
 	schedule := fmt.Sprintf("CRON_TZ=UTC %d %d * * *", next.Minute(), next.Hour())
@@ -140,27 +142,30 @@ func (h *host) checkTick(key string) {
 	}
 }
 
-// checkSlowNetwork sends TERM when the store has granted the lease, but lockrun still waits for the answer.
+// checkSlowNetwork sends SIGTERM after the store has granted the lease but before lockrun has
+// received the response. lockrun must release the lease.
 func (h *host) checkSlowNetwork(p *testserver.Proxy) {
 	defer p.Heal()
 	p.Delay(25 * time.Millisecond)
 	before := p.Requests()
 	c := h.hold("measured", 0)
-	last := p.Requests() - before // the request that takes the lease
+	last := p.Requests() - before // number of the request that acquires the lease
 	c.release().wants(0)
 	before = p.Requests()
 	r := h.start("--key", "slow", "--", "sleep", "100")
 	h.await("lockrun asks for the lease", func() bool { return p.Requests()-before >= last || time.Since(r.started) > slack })
 	r.signal(syscall.SIGTERM)
 	sent := time.Now()
-	if r.wants(143).stderr() != "" && time.Since(sent) > time.Second/2 { // a busy machine may run out of time, but must say so
+	// On a busy machine the release may time out, but lockrun must then print a warning.
+	if r.wants(143).stderr() != "" && time.Since(sent) > time.Second/2 {
 		r.says("lockrun: warning: cannot release the lock")
 		return
 	}
 	h.lockrun(1, "status", "slow")
 }
 
-// checkLostData checks that the earlier holder is stopped long before its lease ends, and that the next token is higher.
+// checkLostData restarts the server without its data. The holder must be stopped long before its
+// lease would expire, and the next fencing token must be higher.
 func (h *host) checkLostData(s server) {
 	s.Thaw()
 	c := h.hold("forgotten", 0, "--ttl", "1h", "--heartbeat", "200ms")
@@ -174,26 +179,29 @@ func (h *host) checkLostData(s server) {
 	c.wants(79)
 }
 
-// checkFrozen has a server that takes connections and never answers. It changes no exit code and holds nobody up, and a job that does
-// not listen to TERM is dead before its lease could have run out.
+// checkFrozen freezes the server, so that it accepts connections but never responds. That must not
+// change a job's exit code or make lockrun hang, and a job that ignores SIGTERM must be dead before
+// its lease can expire.
 func (h *host) checkFrozen(s server) {
 	const ttl = 8 * time.Second
 	ending := h.hold("ending", 6, "--backend-timeout", "5s")
 	hurried := h.hold("hurried", 7, "--backend-timeout", "5m")
 	dying := h.hold("dying", 0, "stubborn", "--ttl", ttl.String(), "--heartbeat", "1s", "--grace", "500ms")
 	s.Freeze()
-	frozen := time.Now() // no later renewal can have been answered
+	frozen := time.Now() // no later renewal can have succeeded
 	ending.release().wants(6).says("lockrun: warning: cannot release the lock").within(6*time.Second, frozen)
 	h.refused("frozen")
 	h.interrupted()
 	hurried.release().awaitReaped()
 	asked := time.Now()
-	h.await("TERM ends the release", func() bool { // one that comes before the release has begun is still meant for the job
+	// Repeat the signal, because a SIGTERM that arrives before the release has begun is treated as
+	// a signal for the job.
+	h.await("TERM ends the release", func() bool {
 		_ = hurried.cmd.Process.Signal(syscall.SIGTERM)
 		return hurried.over()
 	})
 	hurried.wants(7).says("lockrun: warning: cannot release the lock").within(time.Second, asked)
-	// The release is tried too, and may have a line of its own.
+	// Check only the prefix, because the failed release may print another line.
 	if said := dying.wants(79).stderr(); !strings.HasPrefix(said, `lockrun: "dying": the command was stopped, because the lease was lost: `) {
 		h.t.Errorf("it said %s", said)
 	}
@@ -202,14 +210,16 @@ func (h *host) checkFrozen(s server) {
 	}
 }
 
-// refused wants that nothing is started, for the reason that nobody knows, within the backend timeout and a second.
+// checkUnavailable checks that lockrun exits 69 without starting the job, within the backend
+// timeout plus one second.
 func (h *host) refused(key string) {
 	h.t.Helper()
 	r := h.lockrun(69, "--key", key, "--backend-timeout", "1s", "--", "echo", "started").says("lockrun: ")
 	r.within(2*time.Second, r.started)
 }
 
-// interrupted checks that TERM ends an unanswered acquire at once. Nothing was written, so there is nothing to give back.
+// checkInterruptedAcquire checks that SIGTERM immediately cancels an acquisition that is waiting
+// for a response. Nothing was written, so there is no lease to release.
 func (h *host) interrupted() {
 	h.t.Helper()
 	r := h.start("--key", "interrupted", "--backend-timeout", "5m", "--", "echo", "started").asking()

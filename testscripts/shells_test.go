@@ -17,17 +17,19 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// lockScript says how to start a script that takes a lock. All of its steps are the program stepProgram.
+// lockScript describes how to run a script that takes a lock. Each of the script's steps is
+// replaced by stepProgram.
 type lockScript struct {
 	args, env []string
 
-	isPipeline bool // its lines are steps of CI, which starts none after a failure or a cancel
-	takesToken bool // it gets the token of the key order-1 before its arguments
-	stopsSteps bool // it passes a signal on, which takes its time
-	keepsLock  bool // it may end without a release, and leave that to somebody else or to the TTL
+	isPipeline bool // its lines are CI steps, which stop after a failure or cancellation
+	takesToken bool // its first argument is the token of the key order-1
+	stopsSteps bool // it forwards signals to its steps, after some delay
+	keepsLock  bool // it may exit without releasing, leaving that to another process or the TTL
 }
 
-// lockScripts are named after their files, and those of the manual after their page and the end of their first fence.
+// lockScripts is keyed by file name. A script in the manual has the key "PAGE NAME", where NAME
+// follows the language in the code block's info string.
 var lockScripts = map[string]lockScript{
 	"docs/ci.md steps":            {isPipeline: true, keepsLock: true},
 	"docs/scripts.md deploy.sh":   {},
@@ -41,12 +43,14 @@ var lockScripts = map[string]lockScript{
 	"examples/segments.sh":        {args: []string{"step"}, env: []string{"SEGMENTS=2", "SLOTS=1"}, stopsSteps: true},
 }
 
-// The drill locks nothing of its user's: it starts a server of its own, and breaks that. TestDrillExample runs it.
+// drillScript is exempt from these tests, because it takes locks only on a throwaway server that it
+// starts itself. TestDrillExample runs it.
 const drillScript = "examples/drill.sh"
 
 const stepNames = "step fetch migrate switch deploy extract transform load"
 
-// stepProgram works until the file go appears. A signal makes it fail, but no sooner, like a step that has to clean up.
+// stepProgram runs until the file "go" exists. A signal makes it fail, but not exit early, like a
+// step that must clean up.
 const stepProgram = `end=finished
 trap 'end=cut; echo signalled >>steps' INT TERM
 echo began >>steps
@@ -91,7 +95,7 @@ func findLockScripts(t *testing.T) map[string]string {
 	return found
 }
 
-// cancel is a signal for a script's shell, or for its whole group.
+// cancel is a signal to send to a script's shell, or to its whole process group.
 type cancel struct {
 	signal syscall.Signal
 	group  bool
@@ -107,7 +111,7 @@ func (c cancel) String() string {
 var cancels = []cancel{
 	{signal: syscall.SIGTERM}, {signal: syscall.SIGTERM, group: true},
 	{signal: syscall.SIGINT}, {signal: syscall.SIGINT, group: true},
-	{signal: syscall.SIGPIPE}, // as when the reader of its output has gone
+	{signal: syscall.SIGPIPE}, // as when the script's output pipe is closed
 }
 
 func TestEachScriptThatTakesALockIsKnown(t *testing.T) {
@@ -125,7 +129,8 @@ func TestEachScriptThatTakesALockIsKnown(t *testing.T) {
 	}
 }
 
-// TestCancelledScripts cancels each script in its first step. What the script does undisturbed says how much work a success needs.
+// TestCancelledScripts cancels each script during its first step. An uninterrupted run is the
+// baseline for how many steps a success requires.
 func TestCancelledScripts(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -154,15 +159,16 @@ func TestCancelledScripts(t *testing.T) {
 	}
 }
 
-// scriptEnd is what a script has done.
+// scriptResult is the observed result of running a script.
 type scriptEnd struct {
 	code                      int
-	began, finished, unlocked int // steps
-	successes                 int // in the history
+	began, finished, unlocked int // numbers of steps
+	successes                 int // successful runs in the history
 	said                      string
 }
 
-// faultAgainst judges a script that was cancelled in its first step.
+// violation describes what a script that was cancelled in its first step did wrong, or returns "".
+// baseline is the result of an uninterrupted run.
 func (e scriptEnd) faultAgainst(whole scriptEnd) string {
 	earned := e.finished * whole.successes / whole.finished
 
@@ -179,7 +185,8 @@ func (e scriptEnd) faultAgainst(whole scriptEnd) string {
 	return ""
 }
 
-// play runs the script until nothing of it is left, and its lock is free.
+// run runs the script, cancelling it if c is not nil. It waits until all the script's processes
+// have exited and, unless s.keepsLock is set, the lock is free.
 func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd {
 	h := newHost(t, "prod", "").with(s.env...)
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
@@ -215,7 +222,9 @@ func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd 
 		if s.stopsSteps {
 			h.await("the step gets a signal", func() bool { return steps("signalled") > 0 })
 		}
-		holdsWithin(200*time.Millisecond, script.over) // a safe script may wait for its step, so there is no event to wait for
+		// A correct script may wait for its step instead of exiting, so there is no event to wait
+		// for.
+		holdsWithin(200*time.Millisecond, script.over)
 	}
 
 	h.touch("go")
@@ -230,14 +239,14 @@ func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd 
 	}
 }
 
-// printed returns what a command of lockrun prints, whatever its exit code.
+// stdoutOf runs lockrun and returns its stdout, ignoring the exit code.
 func (h *host) printed(args ...string) string {
 	r := h.start(args...)
 	<-r.done
 	return r.stdout()
 }
 
-// processesIn returns those that work in a folder.
+// processesIn returns the /proc/PID/cwd links that point to dir.
 func processesIn(dir string) (found []string) {
 	links, _ := filepath.Glob("/proc/[0-9]*/cwd")
 	for _, link := range links {

@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A signal that would end the job without lockrun ends it with lockrun, and none prints a stack trace.
+// A signal that would kill the job without lockrun must also kill it under lockrun, without
+// printing a stack trace.
 func TestSignalsThatEndAJob(t *testing.T) {
 	const haltContainer = syscall.Signal(37)
 
@@ -28,7 +29,7 @@ func TestSignalsThatEndAJob(t *testing.T) {
 			holder.signal(sig)
 			holder.wants(128 + int(sig)).silent()
 
-			// The host has ended the job, so a standby takes over.
+			// A signal sent to lockrun counts as an interruption, so a standby takes over.
 			h.lockrun(0, "--key", "k", "--run-id", "1", "--standby", "1m", "--", "true").says("lockrun: warning: ", "was interrupted by ")
 		})
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestStandbyUnit starts the command of examples/systemd/order-relay.service on two hosts, with a socket in place of systemd's.
-// scripts/example_systemd.txtar has systemd check the unit itself.
+// TestStandbyUnit starts the command of examples/systemd/order-relay.service on two hosts, each
+// with a fake systemd notification socket. scripts/example_systemd.txtar checks the unit file
+// itself with systemd.
 func TestStandbyUnit(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -29,7 +30,7 @@ func TestStandbyUnit(t *testing.T) {
 	h := example(t)
 	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = '"+h.backend+"'\n"), 0o644)
 
-	// It decides as sd_watchdog_enabled does.
+	// The program uses the same test as sd_watchdog_enabled(3).
 	program := h.program("order-relay", `systemd-notify --no-block --ready
 test -n "$WATCHDOG_USEC" && test "${WATCHDOG_PID:-$$}" = $$ && systemd-notify --no-block WATCHDOG=1
 exec sleep 1000`)

@@ -6,10 +6,11 @@ import (
 	"testing"
 )
 
-// A job that survives KILL keeps the embedded store's lock after lockrun has exited. A frozen cgroup (v1) stands in for
-// a dead file server.
+// A job that survives SIGKILL must keep the SQLite store's lock after lockrun has exited. A frozen
+// cgroup (v1) simulates a process that is blocked on a dead file server.
 //
-// It runs alone. The guard would take a daemon that another test detaches meanwhile for a process of this job.
+// The test is not parallel, because the guard would mistake a daemon started by another test for
+// one of this job's processes.
 func TestSurvivorKeepsTheLock(t *testing.T) {
 	cgroup, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "lockrun-test-")
 	if err != nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestASystemCrontabWithoutItsPlace needs a host with an /etc of its own, since lockrun looks there for files to compare with.
+// TestSystemCrontabWithoutTarget needs a host with a private /etc, because without --to, lockrun
+// searches /etc for a crontab to compare with.
 func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -36,7 +37,7 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 	apply(source("wiki/", "pg_dump wiki # lockrun: -k dump"), 0, "nothing to compare with", "shop/")
 	apply(lostKey, 1, "compared with /etc/cron.d/shop", "warning")
 
-	// Debian's cron passes over a name with a dot, and cronie does not.
+	// Debian's cron ignores a file whose name contains a dot, but cronie does not.
 	check(t, os.Rename(h.file("etc/cron.d/shop"), h.file("etc/cron.d/shop.cron")))
 	apply(lostKey, 0, "nothing to compare with", "warning")
 	check(t, os.Rename(h.file("sbin/cron"), h.file("sbin/crond")))

@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// GitHub runs this script on macOS and FreeBSD.
+// The GitHub workflow runs this script on macOS and FreeBSD.
 func TestSmokeScript(t *testing.T) {
 	t.Parallel()
 	need(t, "ps")
@@ -22,7 +22,8 @@ func TestSmokeScript(t *testing.T) {
 	}
 }
 
-// With the tag netgo, a store behind a VPN with split DNS is "no such host" on macOS.
+// With the netgo build tag, resolving a store behind a VPN with split DNS fails with "no such host"
+// on macOS.
 func TestMacBuildsUseTheSystemsResolver(t *testing.T) {
 	t.Parallel()
 	need(t, "make")

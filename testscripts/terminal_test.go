@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// terminal is one of the terminals of a document. Its shell lives on from block to block.
+// terminal is a named terminal in a document. Its shell persists across code blocks.
 type terminal struct {
 	*document
 	keys   io.Writer
-	screen string // a file with all that it has shown
-	seen   int    // how many of those lines the document has been through
+	screen string // path of the file that receives the terminal's output
+	seen   int    // number of output lines consumed so far
 }
 
 func (d *document) terminal(name string) *terminal {
@@ -24,8 +24,8 @@ func (d *document) terminal(name string) *terminal {
 	}
 	need(d.t, "script", "mkfifo")
 
-	// The commands come through a pipe of their own, so that the terminal does not echo them. It is narrow, so that the
-	// columns of a table do not depend on how long a job took.
+	// Send commands through a FIFO, so that the terminal does not echo them. The terminal is
+	// narrow, so that a table's columns do not depend on how long a job took.
 	commands := filepath.Join(d.dir, "commands-"+name)
 	check(d.t, exec.Command("mkfifo", commands).Run())
 	keys, err := os.OpenFile(commands, os.O_RDWR, 0)
@@ -37,7 +37,7 @@ func (d *document) terminal(name string) *terminal {
 
 	cmd := exec.Command("script", "-qfc", "stty cols 66; bash "+commands, os.DevNull)
 	cmd.Dir, cmd.Env, cmd.Stdout = filepath.Join(d.dir, "work"), append(d.env, "NO_COLOR=1"), screen
-	p, err := startAdopted(cmd) // the tutorial kills a lockrun
+	p, err := startAdopted(cmd) // the tutorial kills lockrun
 	check(d.t, err)
 	d.t.Cleanup(func() {
 		keys.Close()
@@ -51,8 +51,9 @@ func (d *document) terminal(name string) *terminal {
 	return d.terminals[name]
 }
 
-// follow types each command of a transcript, and waits for each other line. If the transcript ends with a command,
-// or only has the rest of an earlier one's output, it waits for that command to succeed.
+// follow sends each command of a transcript to the shell, and waits for each line of output. If the
+// transcript ends with a command, or only continues an earlier command's output, follow also waits
+// for that command to succeed.
 func (t *terminal) follow(transcript string) {
 	typed := false
 	for line := range strings.Lines(transcript) {
@@ -70,7 +71,8 @@ func (t *terminal) follow(transcript string) {
 	}
 }
 
-// await skips lines until one is like this. Those before it are the shell's own, or of an earlier command.
+// await consumes output until a line matches want. The skipped lines come from the shell or from an
+// earlier command.
 func (t *terminal) await(want string) {
 	plain := func(line string) string { return strings.Join(strings.Fields(varies.ReplaceAllString(line, " ")), " ") }
 

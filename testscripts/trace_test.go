@@ -14,14 +14,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// export is a request with one span, as OpenTelemetry's decoder reads it.
+// export is an OTLP request with one span, decoded with OpenTelemetry's own protobuf types.
 type export struct {
 	*trace.Span
 	request *http.Request
 	values  map[string]any // the attributes of the span and of its resource
 }
 
-// traceServer returns its URL, and a function that takes the one export since the last call.
+// traceServer starts an OTLP receiver. It returns the URL, and a function that returns the only
+// export received since the previous call.
 func traceServer(t *testing.T) (string, func() export) {
 	exports := make(chan export, 10)
 

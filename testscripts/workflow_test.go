@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestWorkflowHoldsTheLock has act run examples/ci/github-actions-steps.yml, with its jobs on this host.
+// TestWorkflowHoldsTheLock runs examples/ci/github-actions-steps.yml with act, directly on this
+// host.
 func TestWorkflowHoldsTheLock(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -65,7 +66,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 		}
 	})
 
-	// act tells a post step inside a composite action only how that action has ended.
+	// act gives a post step inside a composite action the status of that action, not of the job.
 	t.Run("failure after a composite action", func(t *testing.T) {
 		t.Parallel()
 		h := example(t)
@@ -101,8 +102,9 @@ runs:
         backend: ${{ inputs.backend }}
 `
 
-// workflow starts the example with a local copy of the action. Each step notes whether the job holds the lock, and the last one
-// ends with a shell line. edits are pairs of old and new text.
+// workflow starts the example with a local copy of the action. Each step logs whether the job holds
+// the lock, and the final step also runs the shell command last. edits are pairs of old and new
+// text for the workflow file.
 func (h *host) workflow(last string, edits ...string) *run {
 	check(h.t, os.CopyFS(h.file("app/action/packaging"), os.DirFS(filepath.Join(repo, "packaging"))))
 	write(h.t, h.file("app/action/action.yml"), []byte(readRepo(h.t, "action.yml")), 0o644)
@@ -116,7 +118,7 @@ func (h *host) workflow(last string, edits ...string) *run {
 	h.program("app/deploy", note)
 	h.program("app/smoke-test", note+"\n"+last)
 
-	// act does the checkout itself, by copying the folder.
+	// act implements the checkout step by copying the working directory.
 	const act = `cd app
 exec act --workflows workflow.yml --platform ubuntu-latest=-self-hosted --secret LOCKRUN_BACKEND="$1" \
 	--action-offline-mode --no-cache-server --container-daemon-socket -`

@@ -42,7 +42,7 @@ func TestNothingLeadsToAForeignAccount(t *testing.T) {
 
 			mentions := strings.Contains(strings.ToLower(line), "lockrun") // much faster than the regexp
 			if mentions && foreignAccount.MatchString(line) {
-				t.Errorf("%s leads to somebody else's account; write OWNER, or take the name from the runner: %s", file, line)
+				t.Errorf("%s refers to a GitHub account that is not this project's; write OWNER, or take the name from the runner: %s", file, line)
 			}
 		}
 		return nil

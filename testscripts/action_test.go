@@ -46,7 +46,7 @@ func TestGitHubActionIsCancelled(t *testing.T) {
 	r.signal(syscall.SIGINT)
 	env := r.wants(7).stdout()
 	if strings.Contains(env, "INPUT_") || strings.Contains(env, "=secret") || !strings.Contains(env, "LOCKRUN_HOLDER=me/app#1\n") {
-		t.Errorf("the command has the variables\n%s", env)
+		t.Errorf("unexpected environment in the command:\n%s", env)
 	}
 	h.lockrun(1, "status", "k")
 }
@@ -78,7 +78,7 @@ func TestGitHubActionDownloads(t *testing.T) {
 	sums := h.read(release + "/checksums.txt")
 	write(t, release+"/checksums.txt", []byte(strings.Repeat("0", 64)+sums[64:]), 0o644)
 	if said := bare.action(h.file("action"), "exit 3").wants(1).stderr(); !strings.Contains(said, "is not the file that checksums.txt names") {
-		t.Errorf("of a changed archive it said %s", said)
+		t.Errorf("stderr does not report the checksum mismatch: %s", said)
 	}
 }
 

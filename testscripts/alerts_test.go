@@ -33,12 +33,12 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 		runAndPrint(code)
 	}
 	second := time.Now().Unix()
-	h.await("the next second", func() bool { return time.Now().Unix() > second })
+	h.await("the next second begins", func() bool { return time.Now().Unix() > second })
 	runAndPrint(1) // evicts the last old failure
 
 	for i, count := range []int{3, 3, 2, 1, 1} {
 		if want := fmt.Sprintf(`lockrun_runs_total{key="k",outcome="failed"} %d`, count); !strings.Contains(printed[i], want) {
-			t.Fatalf("print %d lacks %s", i, want)
+			t.Fatalf("metrics output %d lacks %s", i, want)
 		}
 	}
 

@@ -30,10 +30,10 @@ func TestAnsibleExample(t *testing.T) {
 		ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/cron.d/shop" \
 		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`
 	if said := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(said, "shop/invoices") || !strings.Contains(said, "changed=1") {
-		t.Errorf("the play says:\n%s", said)
+		t.Errorf("unexpected output from ansible-playbook:\n%s", said)
 	}
 	if said := h.lockrun(0, "crontab", "--system", "--check", "cron.d/shop").stderr(); said != "" {
-		t.Errorf("the check says %s", said)
+		t.Errorf("crontab --check printed %s", said)
 	}
 
 	played := regexp.MustCompile(`(?m)^0 2 \* \* \* \S+ (.*)\n`).FindStringSubmatch(h.read(h.file("cron.d/shop")))
@@ -41,12 +41,12 @@ func TestAnsibleExample(t *testing.T) {
 	write(t, h.file("edited"), []byte(edited), 0o644)
 	older := regexp.MustCompile(`(?m)^0 2 \* \* \* shop (.*)\n`).FindStringSubmatch(h.lockrun(0, "crontab", "--system", "edited").stdout())
 	if played == nil || older == nil {
-		t.Fatalf("the play has written:\n%s", h.read(h.file("cron.d/shop")))
+		t.Fatalf("a crontab lacks the 02:00 job; the playbook wrote:\n%s", h.read(h.file("cron.d/shop")))
 	}
 
 	h.bash(played[1]).wants(0)
 	h.bash(strings.ReplaceAll(older[1], "/srv/old", ".")).wants(76)
 	if ran := h.read(h.file("ran")); ran != "shop/invoices send_invoices\n" {
-		t.Errorf("the jobs have noted %q", ran)
+		t.Errorf("the jobs logged %q, want one run of shop/invoices", ran)
 	}
 }

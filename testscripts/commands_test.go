@@ -43,7 +43,7 @@ func duration(ts *testscript.TestScript, s string) time.Duration {
 func cmdExits(ts *testscript.TestScript, args []string) {
 	got := strconv.Itoa(codeOf(ts, ts.Exec(args[1], args[2:]...)))
 	if !slices.Contains(strings.Split(args[0], ","), got) {
-		ts.Fatalf("%s ended with %s, want %s", args[1], got, args[0])
+		ts.Fatalf("%s exited with %s, want %s", args[1], got, args[0])
 	}
 }
 
@@ -69,7 +69,7 @@ func cmdMany(ts *testscript.TestScript, args []string) {
 	}
 	got, messages := together(ts, n, args[cut+1:])
 	if fmt.Sprint(got) != fmt.Sprint(want) {
-		ts.Fatalf("codes and how often: %v, want %v; messages: %s", got, want, messages)
+		ts.Fatalf("exit code counts: got %v, want %v; output: %s", got, want, messages)
 	}
 }
 
@@ -96,7 +96,7 @@ func together(ts *testscript.TestScript, n int, args []string) (map[int]int, str
 }
 
 func cmdUntil(ts *testscript.TestScript, args []string) {
-	poll(ts, patience, "it does not succeed", func() bool { return codeOf(ts, ts.Exec(args[0], args[1:]...)) == 0 })
+	poll(ts, patience, "the command has not succeeded", func() bool { return codeOf(ts, ts.Exec(args[0], args[1:]...)) == 0 })
 }
 
 func cmdWaitfor(ts *testscript.TestScript, args []string) {
@@ -105,7 +105,7 @@ func cmdWaitfor(ts *testscript.TestScript, args []string) {
 		re = regexp.MustCompile("(?m)" + args[1])
 	}
 	file := ts.MkAbs(args[0])
-	poll(ts, patience, file+" is not there, or does not match", func() bool {
+	poll(ts, patience, file+" does not exist or does not match", func() bool {
 		text, err := os.ReadFile(file)
 		return err == nil && re.Match(text)
 	})

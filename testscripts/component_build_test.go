@@ -82,7 +82,7 @@ func checkInstaller(t *testing.T, installer, job container) {
 
 	got, want := fmt.Sprint(installer.Resources, installer.SecurityContext), fmt.Sprint(job.Resources, job.SecurityContext)
 	if got != want {
-		t.Errorf("the init container has %s, and the job %s", got, want)
+		t.Errorf("the init container has %s, want the job's %s", got, want)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestComponentRefusesByName(t *testing.T) {
 
 			said := h.bash("kubectl kustomize wrapped").slow().wants(1).stderr()
 			if !strings.Contains(said, "/sales-report.") || !strings.Contains(said, c.remedy) {
-				t.Errorf("it said %s", said)
+				t.Errorf("the error lacks the CronJob's name or the remedy: %s", said)
 			}
 		})
 	}
@@ -178,10 +178,10 @@ func TestComponentKnowsWhichSchedulesLockrunReadsAlike(t *testing.T) {
 	for _, cronJob := range built {
 		expr, verdict := cronJob.Spec.Schedule, cronJob.Metadata.Annotations["ticks"]
 		if verdict != verdictOf[expr] {
-			t.Errorf("%q counts as %s, want %s", expr, verdict, verdictOf[expr])
+			t.Errorf("%q is classified as %s, want %s", expr, verdict, verdictOf[expr])
 		}
 		if _, err := schedule.Parse("CRON_TZ=UTC " + expr); verdict == "same" && err != nil {
-			t.Errorf("%q is built, and each pod would say that it %v", expr, err)
+			t.Errorf("the component accepts %q, but lockrun rejects it: %v", expr, err)
 		}
 	}
 }

@@ -153,7 +153,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 
 	history := h.at(secret["backend"]).lockrun(0, "history", "--json", "--outcome", "succeeded", "sales-report").stdout()
 	if !regexp.MustCompile(`"run_id":"[-\d]+T0[45]:00:00Z".*"holder":"eu"`).MatchString(history) {
-		h.t.Errorf("the history is %s", history)
+		h.t.Errorf("the history lacks the tick's success on eu: %s", history)
 	}
 }
 

@@ -167,7 +167,7 @@ func TestUnderCron(t *testing.T) {
 		logging.wantsOutputOn(t, newCronHost(t, "laptop", t.TempDir(), first.read(first.file("etc/lockrun/config.toml"))))
 	})
 
-	t.Run("once and in silence", func(t *testing.T) {
+	t.Run("the job runs once and cron mails nothing", func(t *testing.T) {
 		healthy.wants(t, 1, "")
 
 		if got, want := strings.Join(healthy.ran(), " "), tick.Format(time.RFC3339); got != want {
@@ -175,15 +175,15 @@ func TestUnderCron(t *testing.T) {
 		}
 	})
 
-	t.Run("a host without the config says so", func(t *testing.T) {
+	t.Run("a host without a config file reports an error", func(t *testing.T) {
 		noConfig.wants(t, 1, `lockrun: .*"prod".*no config file.*\n`)
 	})
 
-	t.Run("a host in another zone says so", func(t *testing.T) {
+	t.Run("a host in another time zone warns", func(t *testing.T) {
 		otherZone.wants(t, 1, `lockrun: warning: .*UTC.*Asia/Tokyo.*\n`)
 	})
 
-	t.Run("a changed line says that nothing ran", func(t *testing.T) {
+	t.Run("a changed line warns that nothing ran", func(t *testing.T) {
 		changedLine.wants(t, 1, `(lockrun: warning: nothing ran: .*make --schedule .*\n){3}`)
 	})
 
@@ -199,13 +199,13 @@ func TestUnderCron(t *testing.T) {
 		}
 	})
 
-	t.Run("so it has under BusyBox", func(t *testing.T) {
+	t.Run("a converted crontab has the effects of the original under BusyBox", func(t *testing.T) {
 		originalBusyBox.wants(t, 1, "")
 		convertedBusyBox.wants(t, 1, "")
 		convertedBusyBox.wantsFilesOf(t, originalBusyBox)
 
 		if files, _ := os.ReadDir(convertedBusyBox.home); len(files) != 7 {
-			t.Errorf("the jobs have written %v", files)
+			t.Errorf("the jobs wrote %v, want 7 files", files)
 		}
 	})
 

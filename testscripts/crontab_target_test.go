@@ -30,15 +30,15 @@ set +e
 	const installed = `(new|changed) .*\nlockrun: installed.*\n`
 
 	for name, c := range map[string]struct{ script, says string }{
-		"an ordinary file": {`$apply /etc/cron.d/shop; $apply /etc/cron.d/shop`, installed + `nothing changes\n`},
-		"the main file":    {`echo '0 3 * * * www report' >/etc/crontab; $apply /etc/crontab`, installed},
-		"a linked folder":  {`ln -s /etc/cron.d live; $apply live/shop; $apply live/shop`, installed + `nothing changes\n`},
+		"an ordinary file":      {`$apply /etc/cron.d/shop; $apply /etc/cron.d/shop`, installed + `nothing changes\n`},
+		"the main file":         {`echo '0 3 * * * www report' >/etc/crontab; $apply /etc/crontab`, installed},
+		"a symlinked directory": {`ln -s /etc/cron.d live; $apply live/shop; $apply live/shop`, installed + `nothing changes\n`},
 
 		"a relative name": {`$apply shop`, `lockrun: warning: this host's cron does not read /run/shop; .*\n` + installed},
 		"a script": {`mkdir /etc/cron.daily; printf '#!/bin/sh\nreport\n' >/etc/cron.daily/shop; $apply /etc/cron.daily/shop; echo $?; cat /etc/cron.daily/shop`,
 			`lockrun: nothing was changed: /etc/cron.daily/shop is not a system crontab; .*\n1\n#!/bin/sh\nreport\n`},
 		"a file of variables": {`echo LANG=C >/etc/environment; $apply /etc/environment`, `.* is not a system crontab; .*\n`},
-		"by force": {`echo /bin/sh >/etc/shells; $apply /etc/shells --force >/dev/null`,
+		"with --force": {`echo /bin/sh >/etc/shells; $apply /etc/shells --force >/dev/null`,
 			`lockrun: warning: this host's cron does not read /etc/shells; .*\nlockrun: installed.*\n`},
 		"a user's crontab": {`$apply /var/spool/cron/crontabs/www; ls /var/spool/cron/crontabs`, `.* is a user's crontab, .*\n`},
 
@@ -66,7 +66,7 @@ set +e
 
 			said, _ := newCronHost(t, "web-1", "/", config).inside(setUp + c.script).CombinedOutput()
 			if !regexp.MustCompile(`\A` + c.says + `\z`).Match(said) {
-				t.Errorf("%s\nsays\n%swant\n%s", c.script, said, c.says)
+				t.Errorf("%s\nprinted\n%swant\n%s", c.script, said, c.says)
 			}
 		})
 	}

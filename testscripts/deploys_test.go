@@ -109,7 +109,7 @@ func (p project) refuses(pipeline *run, why string) {
 
 	said := pipeline.wants(1).stderr()
 	if live := p.read(p.file("live")); live != "" || !strings.Contains(said, why) {
-		p.t.Fatalf("it deployed %q and said %q, want only %q", live, said, why)
+		p.t.Fatalf("the pipeline deployed %q and printed %q, want no deployment and the message %q", live, said, why)
 	}
 }
 

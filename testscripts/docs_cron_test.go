@@ -49,7 +49,7 @@ func (d *document) crontabCommand() {
 
 	const mended = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // follows the warning's advice
 	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + mended + "END"); said != "" {
-		d.t.Errorf("the mended line gets %s", said)
+		d.t.Errorf("lockrun still warns about the corrected line: %s", said)
 	}
 }
 
@@ -64,7 +64,7 @@ func (d *document) install(source string) {
 // prints no warning.
 func (d *document) source(block string) {
 	if said := d.shell("lockrun crontab >/dev/null <<'END'\n" + recipeDefaults + block + "END"); said != "" {
-		d.t.Errorf("%s: %s gets %s", d.name, block, said)
+		d.t.Errorf("%s: converting %s printed %s", d.name, block, said)
 	}
 }
 
@@ -89,7 +89,7 @@ func (d *document) edit(diff string) {
 	}
 
 	if edited == text {
-		d.t.Errorf("%s: this changes nothing:\n%s", d.name, diff)
+		d.t.Errorf("%s: the diff does not change jobs.cron:\n%s", d.name, diff)
 	}
 	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(edited), 0o644)
 }

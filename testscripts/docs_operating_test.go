@@ -57,7 +57,7 @@ func (d *document) operating() {
 	d.on("6h12m ago", "1s ago", "2026-12-17T02:00:00Z", tick, "-o shop ", "", "/etc/lockrun/db.pass", d.password())
 
 	if installed := d.shell("crontab -l | grep -v '^#'"); strings.Contains(installed, "lockrun") {
-		d.t.Errorf("the crontab still has a lock:\n%s", installed)
+		d.t.Errorf("the crontab still uses lockrun:\n%s", installed)
 	}
 }
 

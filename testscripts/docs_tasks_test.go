@@ -77,7 +77,7 @@ func (d *document) troubleshooting() {
 	for _, cells := range rows {
 		for _, phrase := range regexp.MustCompile("`, `| \\.\\.\\. ").Split(cells[0], -1) {
 			if !bytes.Contains(program, []byte(phrase)) {
-				d.t.Errorf("%s quotes %q, which lockrun does not say", d.name, phrase)
+				d.t.Errorf("%s quotes %q, which is not in the lockrun binary", d.name, phrase)
 			}
 		}
 	}
@@ -108,7 +108,7 @@ func (d *document) timeZones() {
 			}
 
 			if got := strings.Join(ticks, ", "); got != cells[1+i] {
-				d.t.Errorf("%s: %s has the ticks %s, not %s", d.name, cells[0], got, cells[1+i])
+				d.t.Errorf("%s: %s has the ticks %s, but the page lists %s", d.name, cells[0], got, cells[1+i])
 			}
 		}
 	}

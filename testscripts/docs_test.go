@@ -118,7 +118,7 @@ func (d *document) run() {
 	text := readRepo(d.t, d.name)
 	for i := 0; i < len(d.instead); i += 2 {
 		if !strings.Contains(text, d.instead[i]) {
-			d.t.Errorf("%s does not say %q", d.name, d.instead[i])
+			d.t.Errorf("%s does not contain %q", d.name, d.instead[i])
 		}
 	}
 	text = strings.NewReplacer(d.instead...).Replace(text)
@@ -149,11 +149,11 @@ func (d *document) run() {
 			d.sql(block)
 		case strings.HasPrefix(kind, "shell "): // run by the document's own function
 		case ours.MatchString(block):
-			d.t.Errorf("%s: nothing runs this; begin the block with ```shell:\n%s", d.name, block)
+			d.t.Errorf("%s: no test runs this block; begin it with ```shell:\n%s", d.name, block)
 		}
 	}
 	for _, line := range regexp.MustCompile(`(?m)^    (lockrun|make|go) .*`).FindAllString(fence.ReplaceAllString(text, ""), -1) {
-		d.t.Errorf("%s: nothing runs this; put it between ```shell and ```: %s", d.name, line)
+		d.t.Errorf("%s: no test runs this command; put it between ```shell and ```: %s", d.name, line)
 	}
 }
 
@@ -171,7 +171,7 @@ func (d *document) shell(block string) string {
 	}
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		d.t.Errorf("%s: %v from:\n%s\nwhich said:\n%s", d.name, err, block, out)
+		d.t.Errorf("%s: %v from:\n%s\noutput:\n%s", d.name, err, block, out)
 	}
 	d.t.Logf("%s\n%s", block, out)
 	return string(out)
@@ -230,7 +230,7 @@ func (d *document) console(block string) {
 // command of each line immediately.
 func (d *document) crontab(block string) {
 	if said := d.shell("lockrun crontab --check <<'END'\n" + block + "END"); said != "" {
-		d.t.Errorf("%s: %s gets %s", d.name, block, said)
+		d.t.Errorf("%s: crontab --check on %s printed %s", d.name, block, said)
 	}
 
 	for line := range strings.Lines(block) {
@@ -295,7 +295,7 @@ func (d *document) readme() {
 	d.on("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
 
 	if said := d.shell("crontab -l | lockrun crontab --check"); said != "" {
-		d.t.Errorf("the recipe's crontab gets %s", said)
+		d.t.Errorf("crontab --check on the recipe's crontab printed %s", said)
 	}
 }
 
@@ -423,7 +423,7 @@ func (d *document) monitoring() {
 	d.on("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"),
 		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"), "/etc/lockrun/slack.url", webhook)
 	if posts.Load() != 4 {
-		d.t.Errorf("the chat has %d messages about the test alert, its recovery and two failed runs", posts.Load())
+		d.t.Errorf("the webhook received %d messages, want 4: the test alert, its recovery and two failed runs", posts.Load())
 	}
 	if text, err := os.ReadFile(mail); err != nil || !strings.Contains(string(text), "\nSubject: lockrun: nightly failed on ") {
 		d.t.Errorf("the mail is %q, %v", text, err)

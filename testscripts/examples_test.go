@@ -34,7 +34,7 @@ func (h *host) drill(parts ...string) (string, error) {
 	<-p.done
 
 	if p.code != 0 {
-		err = fmt.Errorf("the drill ended with %d", p.code)
+		err = fmt.Errorf("the drill exited with %d", p.code)
 	}
 	return h.read(out.Name()), err
 }
@@ -75,7 +75,7 @@ func TestHookExamples(t *testing.T) {
 		"--hook", hooks+"/mail.sh ops@example.com", "--hook", hooks+"/slack.sh "+h.file("slack.url"), "--hook", hooks+"/slack.sh "+h.file("refused.url"),
 		"--hook", hooks+"/syslog.sh -u "+socket, "--", "sh", "-c", "exit 3")
 	if said := r.stderr(); strings.Contains(said, "secret") || strings.Count(said, "lockrun: ") != 1 {
-		t.Errorf("of a webhook that cannot be reached they said %s", said)
+		t.Errorf("for an unreachable webhook, got %s, want one message without the URL's secret", said)
 	}
 	const subject = `lockrun: a\"b\\c\nTo: you@example.com \u003c!channel\u003e $(touch pwned) ü failed on web-1, exit code 3`
 	if mail := h.read(h.file("mail")); subjectOfHookMail(t, mail) != subject || !strings.Contains(mail, `"exit_code":3`) {
@@ -96,7 +96,7 @@ func TestHookExamples(t *testing.T) {
 		t.Errorf("logged %q, %v", buf[:n], err)
 	}
 	if _, err := os.Stat(h.file("pwned")); err == nil {
-		t.Error("a key was executed")
+		t.Error("a hook executed the key as shell code")
 	}
 }
 

@@ -23,7 +23,7 @@ type victim struct {
 func (h *host) doomed(key, script string, options ...string) victim {
 	h.t.Helper()
 	if runtime.GOOS != "linux" {
-		h.t.Skip("only on Linux can the guard be sure")
+		h.t.Skip("the guard can verify that a job is dead only on Linux")
 	}
 
 	args := append([]string{"--key", key, "--ttl", "1h"}, options...)
@@ -70,7 +70,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 		})
 	}
 
-	try("after the files have changed", func(h *host) {
+	try("after the binary, config and password have changed", func(h *host) {
 		config := fmt.Sprintf("[backends.prod]\nurl = 'redis://%s'\npassword_file = '%s'\n", redis.Addr(), h.file("password"))
 		write(h.t, h.file("config.toml"), []byte(config), 0o600)
 		write(h.t, h.file("password"), []byte(password), 0o600)
@@ -89,7 +89,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 
 	try("between tries, and keeps the minimum hold", func(h *host) {
 		v := h.doomed("retry", "echo $$ >try; exit 1", "--retries", "1", "--retry-delay", "1h", "--hold-at-least", "1h")
-		h.await("the first try is over", func() bool {
+		h.await("the first try has exited", func() bool {
 			text, _ := os.ReadFile(h.file("try"))
 			pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
 			return err == nil && syscall.Kill(pid, 0) == syscall.ESRCH
@@ -113,7 +113,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 		h.at(redis.URL()+"/1").lockrun(75, "--key", "stores", "--", "true")
 	})
 
-	try("of a lockrun inside the job too", func(h *host) {
+	try("for a nested lockrun", func(h *host) {
 		v := h.doomed("outer", `exec lockrun -b `+redis.URL()+` --key inner --ttl 1h -c 'touch inner; exec sleep 600'`)
 		h.await("the inner job runs", func() bool { _, err := os.Stat(h.file("inner")); return err == nil })
 

@@ -81,7 +81,7 @@ func (h *host) touch(name string) {
 func (h *host) await(what string, cond func() bool) {
 	h.t.Helper()
 	if !holdsWithin(patience, cond) {
-		h.t.Fatalf("not within %v: %s", patience, what)
+		h.t.Fatalf("timed out after %v waiting until %s", patience, what)
 	}
 }
 
@@ -141,10 +141,10 @@ func (r *run) wants(code int) *run {
 		r.h.t.Fatalf("%s is still running after %v: %s%s\n%s", r.name, patience, r.stdout(), r.stderr(), r.processes())
 	}
 	if got := r.code; got != code {
-		r.h.t.Fatalf("%s ended with %d, want %d: %s", r.name, got, code, r.stderr())
+		r.h.t.Fatalf("%s exited with %d, want %d: %s", r.name, got, code, r.stderr())
 	}
 	if r.h.secret != "" && strings.Contains(r.stdout()+r.stderr(), r.h.secret) {
-		r.h.t.Errorf("%s prints the password: %s%s", r.name, r.stdout(), r.stderr())
+		r.h.t.Errorf("%s printed the password: %s%s", r.name, r.stdout(), r.stderr())
 	}
 	return r
 }
@@ -171,7 +171,7 @@ func (h *host) read(name string) string {
 func (r *run) silent() *run {
 	r.h.t.Helper()
 	if out, err := r.stdout(), r.stderr(); out != "" || err != "" {
-		r.h.t.Errorf("%s printed %q and said %q", r.name, out, err)
+		r.h.t.Errorf("%s: stdout %q, stderr %q, want no output", r.name, out, err)
 	}
 	return r
 }
@@ -182,11 +182,11 @@ func (r *run) says(begin string, parts ...string) *run {
 	r.h.t.Helper()
 	line := r.stderr()
 	if r.stdout() != "" || strings.Count(line, "\n") != 1 || !strings.HasPrefix(line, begin) {
-		r.h.t.Errorf("%s printed %q and said %q, want one line %q", r.name, r.stdout(), line, begin)
+		r.h.t.Errorf("%s: stdout %q, stderr %q, want only one line on stderr, starting with %q", r.name, r.stdout(), line, begin)
 	}
 	for _, p := range parts {
 		if !strings.Contains(line, p) {
-			r.h.t.Errorf("%s does not say %q: %s", r.name, p, line)
+			r.h.t.Errorf("%s: stderr lacks %q: %s", r.name, p, line)
 		}
 	}
 	return r
@@ -213,7 +213,7 @@ func (r *run) asking() *run {
 	folder := fmt.Sprintf("/proc/%d/fd/", r.cmd.Process.Pid)
 	r.h.await(r.name+" connects", func() bool {
 		if r.over() {
-			r.h.t.Fatalf("%s ended with %d before it asked: %s", r.name, r.code, r.stderr())
+			r.h.t.Fatalf("%s exited with %d before connecting: %s", r.name, r.code, r.stderr())
 		}
 		open, _ := os.ReadDir(folder)
 		for _, e := range open {
@@ -252,7 +252,7 @@ func (c *holding) awaitJob() {
 	h.t.Helper()
 	h.await("the job of "+c.key+" runs", func() bool {
 		if c.over() {
-			h.t.Fatalf("%s ended with %d instead of running its job: %s", c.name, c.code, c.stderr())
+			h.t.Fatalf("%s exited with %d instead of running its job: %s", c.name, c.code, c.stderr())
 		}
 		text, err := os.ReadFile(h.file(c.key + ".pid"))
 		if err != nil {
@@ -304,7 +304,7 @@ func (c *holding) awaitBeat() {
 	var from any
 	c.h.await("the lease of "+c.key+" is renewed", func() bool {
 		if c.over() {
-			c.h.t.Fatalf("%s ended with %d: %s", c.name, c.code, c.stderr())
+			c.h.t.Fatalf("%s exited with %d: %s", c.name, c.code, c.stderr())
 		}
 		now := c.h.status(c.key)["renewed_at"]
 		if from == nil {

@@ -44,11 +44,11 @@ func TestDoctorNamesAGuardThatCannotStart(t *testing.T) {
 	h := newHost(t, "sqlite://"+t.TempDir()+"/locks.db", "")
 
 	if said := h.lockrun(0, "doctor").stdout(); strings.Contains(said, "cannot start the guard") {
-		t.Errorf("with a guard, doctor said: %s", said)
+		t.Errorf("with a working guard, doctor printed: %s", said)
 	}
 
 	said := onKernel(h, seccomp.Refusal{Call: unix.SYS_SOCKETPAIR, Errno: unix.EPERM}, "doctor")
 	if !strings.Contains(said, "cannot start the guard") || !strings.Contains(said, "allow socketpair(2)") {
-		t.Errorf("without a guard, doctor said: %s", said)
+		t.Errorf("with socketpair blocked, doctor printed: %s", said)
 	}
 }

@@ -27,7 +27,7 @@ func (h *host) checkSeveralKeys() {
 	}
 
 	if _, err := os.Stat(h.file("overlap")); err == nil || len(strings.Fields(h.read(h.file("ran")))) != len(runs) {
-		h.t.Errorf("overlap: %t; these have run:\n%s", err == nil, h.read(h.file("ran")))
+		h.t.Errorf("overlap: %t; completed runs:\n%s", err == nil, h.read(h.file("ran")))
 	}
 }
 

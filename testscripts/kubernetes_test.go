@@ -48,18 +48,18 @@ func testCronJob(h *host, k *testserver.Kubernetes) {
 
 	starts := k.Kubectl("get", "-n", "shop", "cronjob/order-reconcile", "-o", "jsonpath={.spec.schedule} {.spec.timeZone}")
 	if starts != option("--schedule")+" Etc/UTC" {
-		h.t.Errorf("lockrun names the ticks of %q, and the CronJob starts by %q", option("--schedule"), starts)
+		h.t.Errorf("--schedule is %q, but the CronJob's schedule is %q", option("--schedule"), starts)
 	}
 
 	grace, err := time.ParseDuration(option("--grace"))
 	if err != nil || p.TerminationGracePeriodSeconds < grace.Seconds()+5 {
-		h.t.Errorf("%v seconds to end, and a grace of %v, %v", p.TerminationGracePeriodSeconds, grace, err)
+		h.t.Errorf("terminationGracePeriodSeconds is %v, want at least 5 seconds more than --grace %v (error: %v)", p.TerminationGracePeriodSeconds, grace, err)
 	}
 
 	doctor := append([]string{"doctor", "--json"}, args[:slices.Index(args, "--")]...)
 	findings := h.with("KUBERNETES_SERVICE_HOST=127.0.0.1").lockrun(0, doctor...).stdout()
 	if !strings.Contains(findings, `"check":"terminationGracePeriodSeconds"`) {
-		h.t.Errorf("the doctor says nothing of the grace period: %s", findings)
+		h.t.Errorf("doctor does not mention the grace period: %s", findings)
 	}
 
 	// Move the schedule so that the latest tick was twelve hours ago.
@@ -166,7 +166,7 @@ func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
 	var p pod
 	check(h.t, json.Unmarshal([]byte(spec), &p))
 	if command := p.Containers[0].Command; command[0] != "lockrun" {
-		h.t.Errorf("PID 1 is %q", command)
+		h.t.Errorf("PID 1 is %q, want lockrun", command)
 	}
 
 	var token struct{ Status json.RawMessage }

@@ -39,12 +39,12 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 
 	job := cron.hold(key, 0)
 	if said := service.lockrun(0).stdout(); !strings.HasPrefix(said, "skipped: ") {
-		t.Errorf("beside the command, the service said %q", said)
+		t.Errorf("while the command held the key, the service printed %q, want a skip", said)
 	}
 	job.release().wants(0)
 
 	working := service.start()
-	cron.await("the service works", func() bool { return strings.HasPrefix(working.stdout(), "working with token") })
+	cron.await("the service starts working", func() bool { return strings.HasPrefix(working.stdout(), "working with token") })
 	cron.lockrun(75, "--key", key, "--", "true")
 
 	host, err := os.Hostname()
@@ -52,7 +52,7 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 	shown := regexp.MustCompile(`(?m)^\$ .*\n`).ReplaceAllString((&document{t: t, name: "docs/go.md"}).block("text transcript"), "")
 	said := strings.Replace(working.stdout()+service.lockrun(0).stdout(), "held by "+host, "held by web-1", 1)
 	if varies.ReplaceAllString(said, " ") != varies.ReplaceAllString(shown, " ") {
-		t.Errorf("two services said:\n%s\nbut docs/go.md shows:\n%s", said, shown)
+		t.Errorf("two services printed:\n%s\nbut docs/go.md shows:\n%s", said, shown)
 	}
 
 	cron.lockrun(0, "stop", key)
@@ -77,7 +77,7 @@ func TestGoPageQuotesTheExamples(t *testing.T) {
 
 	for _, block := range fence.FindAllStringSubmatch(readRepo(t, "docs/go.md"), -1)[1:] {
 		if kind, excerpt := block[1], block[2]; kind == "go" && !hasLinesInOrder(examples, excerpt) {
-			t.Errorf("docs/go.md shows what no example has:\n%s", excerpt)
+			t.Errorf("docs/go.md shows code that is not in lock/example_test.go:\n%s", excerpt)
 		}
 	}
 }

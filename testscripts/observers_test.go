@@ -29,7 +29,7 @@ func pingServer(t *testing.T, start func(*httptest.Server)) *pinged {
 		p.asked = append(p.asked, r.Method+" "+r.URL.RequestURI())
 		var record struct{ Key string }
 		if body, _ := io.ReadAll(r.Body); json.Unmarshal(body, &record) != nil || record.Key == "" {
-			t.Errorf("the body is %q", body)
+			t.Errorf("the ping's body is %q, want a JSON record with a key", body)
 		}
 	}))
 	start(p.Server)
@@ -80,7 +80,7 @@ func TestPing(t *testing.T) {
 			path, ok := strings.CutPrefix(a, "POST /ping/uuid")
 			path, ok2 := strings.CutSuffix(path, "?create=1")
 			if !ok || !ok2 {
-				t.Errorf("%v: asked for %s", c.args, a)
+				t.Errorf("%v: unexpected request %s", c.args, a)
 			}
 			got = append(got, path)
 		}
@@ -102,7 +102,7 @@ func TestPingPairsTheStartAndEndOfRunsThatMayOverlap(t *testing.T) {
 		asked := append(p.took(), "", "")
 		found := start.FindStringSubmatch(asked[0])
 		if found == nil || asked[1] != "POST /check/1?create=1&rid="+found[1] || used[found[1]] {
-			t.Fatalf("with %s it pinged %q", option, asked)
+			t.Fatalf("with %s, lockrun pinged %q, want a start and an end with the same new rid", option, asked)
 		}
 		used[found[1]] = true
 	}
@@ -113,7 +113,7 @@ func TestPingOverTLS(t *testing.T) {
 	h, p := example(t), pingServer(t, (*httptest.Server).StartTLS)
 	said := h.lockrun(0, "--key", "k", "--hook-timeout", "5s", "--ping", p.URL+"/hunter2", "--", "true").stderr()
 	if !strings.Contains(said, "certificate") || strings.Contains(said, "hunter2") {
-		t.Errorf("of a server that nobody vouches for it said %q", said)
+		t.Errorf("for an untrusted certificate, stderr is %q, want a certificate error without the URL's secret", said)
 	}
 	roots := filepath.Join(h.dir, "ca.pem")
 	write(t, roots, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Certificate().Raw}), 0o644)

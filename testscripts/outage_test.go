@@ -45,7 +45,7 @@ func TestALateReportKeepsAStandbyFromRepeatingASuccess(t *testing.T) {
 	redis.Kill()
 	job.release().awaitReaped()
 	latecomer := h.start("--key", "job", "--", "echo", "repeated")
-	h.await("the lease has run out", func() bool { return job.stderr() != "" })
+	h.await("the lease has expired", func() bool { return job.stderr() != "" })
 	redis.Restart()
 
 	job.wants(0).says("lockrun: warning: store unavailable: ", "keeps trying to record its result")
@@ -66,11 +66,11 @@ func TestASignalEndsALateReport(t *testing.T) {
 
 	redis.Kill()
 	job.release()
-	h.await("lockrun says that it goes on", func() bool { return strings.Contains(job.stderr(), "keeps trying to record its result") })
+	h.await("lockrun reports that it is retrying", func() bool { return strings.Contains(job.stderr(), "keeps trying to record its result") })
 	job.signal(syscall.SIGTERM)
 
 	if said := job.wants(0).stderr(); !strings.Contains(said, `"tonight" may then be repeated`) {
-		t.Errorf("it said:\n%s", said)
+		t.Errorf("stderr does not warn that the run may be repeated:\n%s", said)
 	}
 }
 

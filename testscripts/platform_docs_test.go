@@ -25,7 +25,7 @@ func TestPlatformPagesQuoteTheExamples(t *testing.T) {
 			quoted := func(example string) bool { return hasLinesInOrder(example, excerpt) }
 
 			if (kind == "yaml" || kind == "ini") && !slices.ContainsFunc(examples, quoted) {
-				t.Errorf("%s shows what none of its examples has:\n%s", name, excerpt)
+				t.Errorf("%s has a block that is not in any example that it links to:\n%s", name, excerpt)
 			}
 		}
 	}

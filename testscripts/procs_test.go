@@ -161,16 +161,16 @@ func lookup(ts *testscript.TestScript, name string) *proc {
 func cmdEnded(ts *testscript.TestScript, args []string) {
 	p := lookup(ts, args[0])
 	if !holdsWithin(patience, p.over) {
-		ts.Fatalf("%s is still running after %v; its messages: %s\n%s", args[0], patience, ts.ReadFile(args[0]+".err"), p.processes())
+		ts.Fatalf("%s is still running after %v; stderr: %s\n%s", args[0], patience, ts.ReadFile(args[0]+".err"), p.processes())
 	}
 	if got := strconv.Itoa(p.code); got != args[1] {
-		ts.Fatalf("%s ended with %s, want %s; its messages: %s", args[0], got, args[1], ts.ReadFile(args[0]+".err"))
+		ts.Fatalf("%s exited with %s, want %s; stderr: %s", args[0], got, args[1], ts.ReadFile(args[0]+".err"))
 	}
 }
 
 func cmdRunning(ts *testscript.TestScript, args []string) {
 	if p := lookup(ts, args[0]); p.over() {
-		ts.Fatalf("%s has ended with %d: %s", args[0], p.code, ts.ReadFile(args[0]+".err"))
+		ts.Fatalf("%s has exited with %d: %s", args[0], p.code, ts.ReadFile(args[0]+".err"))
 	}
 }
 
@@ -187,7 +187,7 @@ func pidOf(ts *testscript.TestScript, arg string) int {
 func cmdSignal(ts *testscript.TestScript, args []string) {
 	sig := unix.SignalNum("SIG" + args[1])
 	if sig == 0 {
-		ts.Fatalf("no signal is called %s", args[1])
+		ts.Fatalf("unknown signal %s", args[1])
 	}
 	ts.Check(syscall.Kill(pidOf(ts, args[0]), sig))
 }

@@ -34,10 +34,10 @@ func TestPrometheusRules(t *testing.T) {
 	cases := readRepo(t, "examples/prometheus/lockrun.rules.test.yml")
 	for _, m := range regexp.MustCompile(`(?m)- alert: (\w+)$`).FindAllStringSubmatch(readRepo(t, rulesFile), -1) {
 		if !regexp.MustCompile(`alertname: ` + m[1] + `\n\s+exp_alerts:\n\s+- exp_labels`).MatchString(cases) {
-			t.Errorf("%s fires in no case", m[1])
+			t.Errorf("%s has no test case in which it fires", m[1])
 		}
 		if !strings.Contains(cases, "alertname: "+m[1]+", exp_alerts: []}") {
-			t.Errorf("%s is silent in no case", m[1])
+			t.Errorf("%s has no test case in which it does not fire", m[1])
 		}
 	}
 }
@@ -69,14 +69,14 @@ func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 				name = base
 			}
 			if _, ok := known[name]; !ok {
-				t.Errorf("%s asks for %s, which nothing writes", file, name)
+				t.Errorf("%s queries %s, which lockrun does not export", file, name)
 			}
 			known[name] = true
 		}
 	}
 	for name, asked := range known {
 		if !asked {
-			t.Errorf("no example asks for %s", name)
+			t.Errorf("no example queries %s", name)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func dashboardQueries(t *testing.T) []string {
 	}
 	for _, p := range dashboard.Panels {
 		if p.Title == "" || len(p.Targets) == 0 || p.GridPos.X+p.GridPos.W > 24 {
-			t.Errorf("panel %+v", p)
+			t.Errorf("a panel has no title or query, or is too wide: %+v", p)
 		}
 		for _, target := range p.Targets {
 			queries = append(queries, all.Replace(target.Expr))
@@ -163,7 +163,7 @@ func dashboardQueries(t *testing.T) []string {
 	}
 	for _, q := range queries {
 		if strings.Contains(q, "$") {
-			t.Errorf("a variable that Grafana would have to fill: %s", q)
+			t.Errorf("a query has an unexpanded Grafana variable: %s", q)
 		}
 	}
 	return queries

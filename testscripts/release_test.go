@@ -48,7 +48,7 @@ func releaseJobs(t *testing.T, file string) map[string]releaseJob {
 	readYAML(t, file, &workflow)
 
 	if !maps.Equal(workflow.Permissions, map[string]string{"contents": "read"}) {
-		t.Errorf("%s gives all of its jobs %v", file, workflow.Permissions)
+		t.Errorf("%s has the default permissions %v, want only contents: read", file, workflow.Permissions)
 	}
 	return workflow.Jobs
 }
@@ -94,7 +94,7 @@ func TestDockerfilesCopyAllThatMakeBuildNeeds(t *testing.T) {
 	const upToTheBuild = `(?ms)^(FROM .*?^RUN make build)$`
 	stage := firstMatch(t, readRepo(t, imageFile), upToTheBuild)
 	if other := firstMatch(t, readRepo(t, jobImageFile), upToTheBuild); other != stage {
-		t.Errorf("%s compiles in another way than %s:\n%s", jobImageFile, imageFile, other)
+		t.Errorf("the build stage of %s differs from that of %s:\n%s", jobImageFile, imageFile, other)
 	}
 
 	dir := t.TempDir()
@@ -138,7 +138,7 @@ func TestLinuxPackagesAreBuiltLikeMakeBuild(t *testing.T) {
 
 		got := slices.Concat(b.Flags, []string{"-tags=" + strings.Join(b.Tags, ",")}, strings.Fields(strings.Join(b.Ldflags, " ")))
 		if !slices.Equal(got, want) || !slices.Contains(b.Env, "CGO_ENABLED=1") {
-			t.Errorf("goreleaser builds %s with %s %s, and make build has C and %s", b.Goarch, b.Env, got, want)
+			t.Errorf("goreleaser builds %s with %s %s, but make build uses cgo and %s", b.Goarch, b.Env, got, want)
 		}
 	}
 

@@ -34,19 +34,19 @@ func TestARestartOfTheStoreCostsNoTick(t *testing.T) {
 
 	skipper.wants(75).says("lockrun: warning: ", "--on-unavailable skip")
 	overtaken.wants(69)
-	h.await("the run in CI says that it waits", func() bool { return strings.Contains(auto.stderr(), "connection refused") })
+	h.await("the run with CI=true reports that it is waiting", func() bool { return strings.Contains(auto.stderr(), "connection refused") })
 
 	server.Restart()
 
 	auto.wants(0)
 	codes := map[int]int{}
 	for _, r := range fleet {
-		h.await("the end of a run", r.over)
+		h.await("the run exits", r.over)
 		r.silent()
 		codes[r.code]++
 	}
 
 	if runs := strings.Count(h.read(h.file("ran")), "\n"); runs != 1 || codes[0] != 1 || codes[76] != 2 {
-		t.Errorf("the job ran %d times; exit codes and how often: %v", runs, codes)
+		t.Errorf("the job ran %d times, want 1; exit code counts: %v", runs, codes)
 	}
 }

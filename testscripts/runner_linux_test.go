@@ -180,7 +180,7 @@ func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 
 	said := j.post("failure").wants(0).stderr()
 	if !strings.Contains(said, "::warning::") || !strings.Contains(said, strings.TrimSpace(pidText(deploy))) || !deploy.Lives() {
-		t.Errorf("it said %q", said)
+		t.Errorf("the post step printed %q, want a warning", said)
 	}
 	j.ask(0, "status", "k")
 }
@@ -246,7 +246,7 @@ func TestActionRecordsNoSuccessThatItIsNotSureOf(t *testing.T) {
 	j.main("LOCKRUN_RUN_ID=v1").wants(0)
 
 	if said := j.post("").wants(0).stderr(); !strings.Contains(said, "::warning::lockrun: the runner does not say how the job ended") {
-		t.Errorf("it said %q", said)
+		t.Errorf("the post step printed %q, want a warning", said)
 	}
 	j.wantsRecord(`"outcome":"failed"`)
 }
@@ -260,7 +260,7 @@ func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {
 
 	for _, again := range []*run{j.main(), j.script("lockrun -b " + j.backend + " --key k --wait 1h -- true")} {
 		if said := again.wants(75).stderr(); !strings.Contains(said, "is held by the enclosing job") {
-			t.Errorf("%s said %q", again.name, said)
+			t.Errorf("%s printed %q, want a message about the enclosing job", again.name, said)
 		}
 	}
 
@@ -302,7 +302,7 @@ func TestActionOptions(t *testing.T) {
 		newRunnerJob(t, "timeout=100ms", "run=sleep 1000").main().wants(124)
 
 		if said := newRunnerJob(t, "timeout=1h").main().wants(1).stderr(); !strings.Contains(said, "timeout-minutes") {
-			t.Errorf("without run it said %q", said)
+			t.Errorf("without the run input, the action printed %q, want a hint about timeout-minutes", said)
 		}
 	})
 }

@@ -25,19 +25,19 @@ const cleanedUp = "started\nSIGTERM\ncleaned up\n"
 // jobShapes are the usual ways in which a job starts its innermost program. They exclude parents
 // that relay signals, such as make and sudo, which cause a second SIGTERM, as the manual documents.
 var jobShapes = map[string][]string{
-	"the program itself":     {"innermost"},
-	"exec":                   {"sh", "-c", "exec innermost"},
-	"a script":               {"sh", "-c", "innermost; echo done"},
-	"a bash script":          {"bash", "-ec", "innermost; echo done"},
-	"nested scripts":         {"sh", "-c", "bash -c 'innermost; echo inner'; echo outer"},
-	"a subshell":             {"bash", "-c", "(cd / && innermost; echo done); echo done"},
-	"a pipeline":             {"bash", "-c", "innermost | tee output"},
-	"a background process":   {"sh", "-c", "innermost & wait"},
-	"a script with a trap":   {"sh", "-c", "trap 'exit 143' TERM; innermost"},
-	"a script that gives up": {"sh", "-c", "trap 'exit 143' TERM; innermost & wait"},
-	"xargs":                  {"sh", "-c", "echo one | xargs innermost"},
-	"another language":       {"perl", "-e", "system 'innermost'; print 'done'"},
-	"flock":                  {"flock", "file", "innermost"},
+	"the program itself":                  {"innermost"},
+	"exec":                                {"sh", "-c", "exec innermost"},
+	"a script":                            {"sh", "-c", "innermost; echo done"},
+	"a bash script":                       {"bash", "-ec", "innermost; echo done"},
+	"nested scripts":                      {"sh", "-c", "bash -c 'innermost; echo inner'; echo outer"},
+	"a subshell":                          {"bash", "-c", "(cd / && innermost; echo done); echo done"},
+	"a pipeline":                          {"bash", "-c", "innermost | tee output"},
+	"a background process":                {"sh", "-c", "innermost & wait"},
+	"a script with a trap":                {"sh", "-c", "trap 'exit 143' TERM; innermost"},
+	"a script that exits without waiting": {"sh", "-c", "trap 'exit 143' TERM; innermost & wait"},
+	"xargs":                               {"sh", "-c", "echo one | xargs innermost"},
+	"another language":                    {"perl", "-e", "system 'innermost'; print 'done'"},
+	"flock":                               {"flock", "file", "innermost"},
 }
 
 // compareCancellations sends one SIGTERM to a job's process group without lockrun, and to lockrun.

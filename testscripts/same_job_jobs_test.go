@@ -42,10 +42,10 @@ const (
 var realJobs = slices.Concat(printingJobs, readingJobs, lingeringJobs, inheritingJobs, differingJobs)
 
 var printingJobs = []realJob{
-	{name: "chats", everywhere: true, script: `echo starting; sleep 0.05; echo halfway >&2; echo finishing; touch finished`},
+	{name: "prints progress", everywhere: true, script: `echo starting; sleep 0.05; echo halfway >&2; echo finishing; touch finished`},
 	{name: "fails", everywhere: true, script: `echo connecting; echo "no route to host" >&2; exit 3`},
-	{name: "dumps", everywhere: true, script: `seq 200000 && touch dumped`},
-	{name: "says nothing", script: `seq 1000 | gzip -n >backup.gz`},
+	{name: "prints a large dump", everywhere: true, script: `seq 200000 && touch dumped`},
+	{name: "prints nothing", script: `seq 1000 | gzip -n >backup.gz`},
 	{name: "stops at the first error", shell: "bash", script: `set -euxo pipefail; echo one; ls missing; touch unreached`},
 	{name: "mixes its streams", script: `for i in 1 2 3 4 5 6 7 8 9; do echo out $i; echo err $i >&2; done`},
 	{name: "prints bytes without a newline", script: `printf '\0\377\033[2J10%%\r100%%'`},
@@ -53,10 +53,10 @@ var printingJobs = []realJob{
 		differs: difference{rowPipe, []aspect{ofStdout}, func(p *place, w wrapping) bool { return w.keepsOutput() && p == inJournal }}},
 	{name: "mails its own log", only: inLog, script: `echo "ERROR: no rows"; echo note >>../job.log; echo more; cp ../job.log mail`},
 	{name: "redirects itself", script: `echo before; exec >>own.log 2>&1; echo after; ls missing`},
-	{name: "runs steps side by side", script: `for i in 1 2 3; do (echo $i >part$i; echo step) & done; wait; cat part*`},
+	{name: "runs steps concurrently", script: `for i in 1 2 3; do (echo $i >part$i; echo step) & done; wait; cat part*`},
 	{name: "cuts a pipeline short", shell: "bash", script: `yes | head -n 2; echo "${PIPESTATUS[@]}" >codes`},
-	{name: "prints until its reader leaves", only: inHead, script: `while sleep 0.01; do (echo tick) || exit; done`},
-	{name: "floods a reader that leaves", only: inHead, script: `yes; echo $? >code`},
+	{name: "prints until its reader exits", only: inHead, script: `while sleep 0.01; do (echo tick) || exit; done`},
+	{name: "floods a reader that exits", only: inHead, script: `yes; echo $? >code`},
 	{name: "buffers its output", argv: []string{"perl", "-e", `print "row $_\n" for 1..3; warn "late\n"; close STDOUT or exit 9`},
 		differs: difference{rowPipe, []aspect{ofStdout}, keptFromTerminal}},
 	{name: "changes its user", needs: []string{"root", "setpriv"}, everywhere: true,
@@ -79,7 +79,7 @@ var lingeringJobs = []realJob{
 	{name: "logs through a slow filter", shell: "bash",
 		script: `exec > >(later; sed 's/^/stamp /' | tee -a later/log) 2>&1; seq 31; echo failed >&2; exit 1`},
 	{name: "starts a daemon", script: `setsid sh -c 'read -r _ <&3; echo serving; touch later/served' &`},
-	{name: "starts a daemon that lets go", script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
+	{name: "starts a daemon that redirects its streams", script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
 	{name: "uses nohup", script: `nohup sh -c 'read -r _ <&3; touch later/worked' >work.log 2>&1 & echo started`,
 		differs: difference{rowLeftovers, []aspect{ofFiles, ofLater}, func(p *place, _ wrapping) bool { return p == inDeadPipe }}},
 	{name: "cleans up at its exit", script: `trap 'kill $!; rm scratch; echo cleaned' EXIT; touch scratch; sleep 60 & exit 5`},
@@ -94,14 +94,14 @@ c' TZ=Asia/Tokyo`, script: `env | grep -v '^LOCKRUN_\|^TRACEPARENT=\|PWD=' | sor
 	{name: "has odd arguments", argv: []string{"printf", "<%s>", "", "--", "--key", "a b", "\xff", "$HOME"}},
 	{name: "limits a step", script: `timeout 0.05 sleep 60; echo "step: $?"; exit 75`},
 	{name: "takes a lock of its own", needs: []string{"flock"}, script: `exec 9>lock; flock -n 9 && echo mine`},
-	{name: "asks its terminal", only: onTerminal, script: `stty -echo </dev/tty; echo "Password:" >/dev/tty; stty echo </dev/tty`},
+	{name: "prompts on its terminal", only: onTerminal, script: `stty -echo </dev/tty; echo "Password:" >/dev/tty; stty echo </dev/tty`},
 }
 
 // differingJobs demonstrate the rows of the table in docs/options.md.
 var differingJobs = []realJob{
-	{name: "looks for lockrun's variables", script: `env | grep -c ^LOCKRUN_ >count`,
+	{name: "counts lockrun's variables", script: `env | grep -c ^LOCKRUN_ >count`,
 		differs: difference{row: "Variables", in: []aspect{ofFiles}}},
-	{name: "looks at its parent", script: `cat /proc/$PPID/comm >parent`,
+	{name: "inspects its parent", script: `cat /proc/$PPID/comm >parent`,
 		differs: difference{row: "Parent and group", in: []aspect{ofFiles}}},
 	{name: "starts a session", argv: []string{"perl", "-MPOSIX", "-e", `exit(setsid() < 0)`},
 		differs: difference{row: "Parent and group", in: []aspect{ofExit}}},
@@ -116,7 +116,7 @@ var differingJobs = []realJob{
 		differs: difference{row: "Closed streams", in: []aspect{ofExit}}},
 	{name: "has colours on a terminal", script: `if test -t 1; then touch colours; fi`,
 		differs: difference{rowPipe, []aspect{ofFiles}, keptFromTerminal}},
-	{name: "has no first line", around: `echo 'touch ran' >job; chmod +x job; exec 2>/dev/null`, argv: []string{"./job"},
+	{name: "has no shebang line", around: `echo 'touch ran' >job; chmod +x job; exec 2>/dev/null`, argv: []string{"./job"},
 		differs: difference{row: "A script without `#!`", in: []aspect{ofExit, ofFiles}}},
 	{name: "has little address space", only: inDevNull, around: `ulimit -v 200000`, argv: []string{"true"},
 		differs: difference{row: "Limits", in: []aspect{ofExit}}},

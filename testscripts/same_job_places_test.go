@@ -89,7 +89,7 @@ var (
 
 	// inHead is only for jobs that print forever. Any other job would race with the reader closing
 	// the pipe.
-	inHead = &place{name: "a reader that leaves", open: func(t *testing.T, _ string) outlet {
+	inHead = &place{name: "a reader that exits", open: func(t *testing.T, _ string) outlet {
 		r, w := newPipe(t)
 
 		return oneStream(w, inBackground(func() string {
@@ -171,7 +171,7 @@ func newPipe(t *testing.T) (r, w *os.File) {
 func tinyDisk(t *testing.T) string {
 	context, err := unix.Fsopen("tmpfs", unix.FSOPEN_CLOEXEC)
 	if err != nil {
-		testserver.Missing(t, "cannot make a file system: "+err.Error())
+		testserver.Missing(t, "cannot create a tmpfs: "+err.Error())
 	}
 	defer unix.Close(context)
 

@@ -26,7 +26,7 @@ import (
 // These tests run a job with and without lockrun, and compare the effects. The only differences
 // allowed are those listed under "What a job can notice" in docs/options.md.
 
-var wholeCross = flag.Bool("cross", false, "TestSameJob runs every job in every place with every option, which takes minutes")
+var wholeCross = flag.Bool("cross", false, "make TestSameJob run every job with every output destination and option, which takes minutes")
 
 // aspect is an observable effect of a job.
 type aspect string
@@ -220,7 +220,7 @@ func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
 	out.stderr.Close()
 
 	if !holdsWithin(patience, started.over) {
-		t.Fatalf("%q is not over after %v:\n%s", wrapper, patience, started.processes())
+		t.Fatalf("%q is still running after %v:\n%s", wrapper, patience, started.processes())
 	}
 
 	exit, err := os.ReadFile(filepath.Join(dir, "exit"))

@@ -30,7 +30,7 @@ import (
 func (r *run) modest() {
 	r.h.t.Helper()
 	if used := r.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss; used > 1<<20 { // KB
-		r.h.t.Errorf("%s took %d MB", r.name, used>>10)
+		r.h.t.Errorf("%s used %d MB of memory", r.name, used>>10)
 	}
 }
 
@@ -115,9 +115,9 @@ func TestHostileRedis(t *testing.T) {
 	i := newImpostor(t)
 	h := newHost(t, "redis://"+i.Addr().String(), "").with("LOCKRUN_BACKEND_TIMEOUT=2s")
 	for name, answer := range map[string]string{
-		"a number": ":1\r\n", "a word": "+OK\r\n", "a map": "%1\r\n+a\r\n+b\r\n", "no protocol": "HTTP/1.1 400 Bad Request\r\n\r\n",
-		"no document": bulk("x"), "another key's": bulk("v\n" + `{"lockrun":1,"key":"other"}`),
-		"of a later version": bulk("v\n" + `{"lockrun":9,"key":"k"}`), "no JSON": bulk("v\n{"),
+		"a number": ":1\r\n", "a word": "+OK\r\n", "a map": "%1\r\n+a\r\n+b\r\n", "another protocol": "HTTP/1.1 400 Bad Request\r\n\r\n",
+		"not a document": bulk("x"), "another key's document": bulk("v\n" + `{"lockrun":1,"key":"other"}`),
+		"a later format version": bulk("v\n" + `{"lockrun":9,"key":"k"}`), "invalid JSON": bulk("v\n{"),
 	} {
 		h.sub(name, func(h *host) {
 			i.set(answer)
@@ -151,7 +151,7 @@ func TestPoisonedNames(t *testing.T) {
 	c := h.hold("job", 0, "--ttl", "60s", "--heartbeat", "1s")
 	names, _ := s.Must("KEYS", "*"+lease.KeyName("job")).([]any)
 	if len(names) != 1 {
-		t.Fatalf("the lease is in %q", names)
+		t.Fatalf("the lease's Redis keys are %q, want exactly one", names)
 	}
 	name := names[0].(string)
 	document := func() string { text, _ := s.Must("GET", name).(string); return text }
@@ -161,7 +161,7 @@ func TestPoisonedNames(t *testing.T) {
 	// Prepending "x" changes the version, which makes the run's next heartbeat reread the document.
 	evil := "x" + strings.ReplaceAll(document(), `"`+holder+`"`, `"x\u001b[2J\u001b]0;t\u0007\nforged: line\r\u009b31m\u202e\u007f"`)
 	if s.Must("SET", name, evil); holder == "" {
-		t.Fatalf("no holder is in %q", evil)
+		t.Fatalf("the document has no holder: %q", evil)
 	}
 	for _, args := range [][]string{{"status"}, {"status", "--json"}, {"status", "job"}, {"history"}, {"history", "--json"}, {"doctor"}, {"doctor", "--json"}} {
 		r := h.start(args...)
@@ -172,7 +172,7 @@ func TestPoisonedNames(t *testing.T) {
 		skipped := h.lockrun(75, "-v", "--log-format", format, "--key", "job", "--result-file", h.file("result"), "--", "true")
 		safe(t, "a skip as "+format, skipped.says("", "forged").stderr())
 		waiter := h.start("-v", "--log-format", format, "--key", "job", "--wait", "1h", "--", "true")
-		h.await("it waits", func() bool { return strings.HasSuffix(waiter.stderr(), "\n") })
+		h.await("the second run waits", func() bool { return strings.HasSuffix(waiter.stderr(), "\n") })
 		waiter.says("", "waiting", "forged").signal(syscall.SIGTERM)
 		safe(t, "a wait as "+format, waiter.wants(143).stderr())
 		safe(t, "the result file", h.read(h.file("result")))
@@ -204,10 +204,10 @@ func TestSecretsInProc(t *testing.T) {
 	for _, pid := range all {
 		line, env := procFile(pid, "cmdline"), procFile(pid, "environ")
 		if strings.Contains(line, secret) {
-			t.Errorf("it is in the command line %q", line)
+			t.Errorf("the password is in the command line %q", line)
 		}
 		if has := strings.Contains(env, secret); has != (pid == all[0]) {
-			t.Errorf("it is in the environment of %q: %v", line, has)
+			t.Errorf("the password is in the environment of %q: %v, want true only for lockrun itself", line, has)
 		}
 	}
 	c.release().wants(0)

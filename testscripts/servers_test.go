@@ -138,7 +138,7 @@ func (h *host) checkTick(key string) {
 	schedule := fmt.Sprintf("CRON_TZ=UTC %d %d * * *", next.Minute(), next.Hour())
 	id := h.lockrun(0, "--key", key, "--schedule", schedule, "--", "printenv", "LOCKRUN_RUN_ID").stdout()
 	if want := next.AddDate(0, 0, -1).Format(time.RFC3339); id != want+"\n" {
-		h.t.Errorf("%s: the run is named %q, want %s", key, id, want)
+		h.t.Errorf("%s: the run id is %q, want %s", key, id, want)
 	}
 }
 
@@ -153,7 +153,7 @@ func (h *host) checkSlowNetwork(p *testserver.Proxy) {
 	c.release().wants(0)
 	before = p.Requests()
 	r := h.start("--key", "slow", "--", "sleep", "100")
-	h.await("lockrun asks for the lease", func() bool { return p.Requests()-before >= last || time.Since(r.started) > slack })
+	h.await("lockrun requests the lease", func() bool { return p.Requests()-before >= last || time.Since(r.started) > slack })
 	r.signal(syscall.SIGTERM)
 	sent := time.Now()
 	// On a busy machine the release may time out, but lockrun must then print a warning.
@@ -196,17 +196,17 @@ func (h *host) checkFrozen(s server) {
 	asked := time.Now()
 	// Repeat the signal, because a SIGTERM that arrives before the release has begun is treated as
 	// a signal for the job.
-	h.await("TERM ends the release", func() bool {
+	h.await("SIGTERM interrupts the release", func() bool {
 		_ = hurried.cmd.Process.Signal(syscall.SIGTERM)
 		return hurried.over()
 	})
 	hurried.wants(7).says("lockrun: warning: cannot release the lock").within(time.Second, asked)
 	// Check only the prefix, because the failed release may print another line.
 	if said := dying.wants(79).stderr(); !strings.HasPrefix(said, `lockrun: "dying": the command was stopped, because the lease was lost: `) {
-		h.t.Errorf("it said %s", said)
+		h.t.Errorf("stderr does not report the lost lease: %s", said)
 	}
 	if lived := dying.last().Sub(frozen); alive(dying.pid) || lived >= ttl || lived < ttl/4 {
-		h.t.Errorf("the job lived %v into a lease of %v", lived, ttl)
+		h.t.Errorf("the job survived for %v after the store froze, with a TTL of %v", lived, ttl)
 	}
 }
 

@@ -119,7 +119,7 @@ func TestEachScriptThatTakesALockIsKnown(t *testing.T) {
 
 	for name := range found {
 		if _, known := lockScripts[name]; !known {
-			t.Errorf("%s takes a lock; say in lockScripts how to start it", name)
+			t.Errorf("%s takes a lock; add it to lockScripts", name)
 		}
 	}
 	for name := range lockScripts {
@@ -145,7 +145,7 @@ func TestCancelledScripts(t *testing.T) {
 				whole := s.play(t, shell, text, nil)
 				isRecorded := whole.successes > 0 || s.keepsLock
 				if whole.code != 0 || whole.finished == 0 || whole.unlocked > 0 || !isRecorded {
-					t.Fatalf("undisturbed: %+v", whole)
+					t.Fatalf("unexpected result without cancellation: %+v", whole)
 				}
 
 				for _, c := range cancels {
@@ -228,7 +228,7 @@ func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd 
 	}
 
 	h.touch("go")
-	h.await("the script and its steps end", func() bool { return script.over() && len(processesIn(h.dir)) == 0 })
+	h.await("the script and its steps exit", func() bool { return script.over() && len(processesIn(h.dir)) == 0 })
 	if !s.keepsLock {
 		h.await("the lock is free", func() bool { return !strings.Contains(h.printed("status", "--json"), `"state":"held"`) })
 	}

@@ -24,7 +24,7 @@ func TestStandbyUnit(t *testing.T) {
 		return regexp.MustCompile(`(?m)^` + name + `=(.*)`).FindStringSubmatch(unit)[1]
 	}
 	if setting("NotifyAccess") != "all" || setting("TimeoutStartSec") != "infinity" || !strings.Contains(setting("After"), setting("WantedBy")) {
-		t.Error("systemd would ignore the program, end the standby, or wait for it at boot")
+		t.Error("the unit would make systemd ignore the program's notifications, time out the standby, or wait for the standby at boot")
 	}
 
 	h := example(t)

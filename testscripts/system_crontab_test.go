@@ -27,7 +27,7 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 		cmd := h.inside(source + "lockrun crontab --apply --system --print -")
 		out, _ := cmd.CombinedOutput()
 		if cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), wanted) || strings.Contains(string(out), unwanted) {
-			t.Errorf("%s exits %d, and says:\n%s", source, cmd.ProcessState.ExitCode(), out)
+			t.Errorf("%s exited with %d and printed:\n%s", source, cmd.ProcessState.ExitCode(), out)
 		}
 	}
 
@@ -60,6 +60,6 @@ func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {
 	h.lockrun(0, "-b", "prod", "--key", "backup", "--about", "pg_dump", "--", "true")
 	apply := h.bash(`echo "@daily $(id -un) mysqldump # lockrun: -b prod -k backup" | lockrun crontab --apply --system - --to wiki`).wants(0)
 	if !strings.Contains(apply.stderr(), `already has the key "backup" with the description "pg_dump"`) {
-		t.Errorf("it says %s", apply.stderr())
+		t.Errorf("stderr does not report the existing key: %s", apply.stderr())
 	}
 }

@@ -89,7 +89,7 @@ func (t *terminal) await(want string) {
 		}
 
 		if time.Now().After(end) {
-			t.t.Fatalf("%s: the terminal never shows %q:\n%s", t.name, want, text)
+			t.t.Fatalf("%s: timed out waiting for the terminal to show %q:\n%s", t.name, want, text)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func traceServer(t *testing.T) (string, func() export) {
 		body, _ := io.ReadAll(r.Body)
 		var decoded collector.ExportTraceServiceRequest
 		if err := proto.Unmarshal(body, &decoded); err != nil || r.Header.Get("Content-Type") != "application/x-protobuf" {
-			t.Errorf("a request of the type %q: %v", r.Header.Get("Content-Type"), err)
+			t.Errorf("invalid export with Content-Type %q: %v", r.Header.Get("Content-Type"), err)
 		}
 
 		for _, resource := range decoded.ResourceSpans {
@@ -80,7 +80,7 @@ func TestTrace(t *testing.T) {
 	endpoint, sent := traceServer(t)
 	const traceID, parent = "0123456789abcdef0123456789abcdef", "00000000000000a1"
 
-	h.sub("a run continues a trace, and hands it on", func(h *host) {
+	h.sub("a run continues a trace and propagates it", func(h *host) {
 		h = h.with("TRACEPARENT=00-"+traceID+"-"+parent+"-01", "TRACESTATE=a=b", "LOCKRUN_TRACE="+endpoint,
 			"OTEL_EXPORTER_OTLP_HEADERS=api-key=a%20b", "OTEL_RESOURCE_ATTRIBUTES=deployment.environment.name=staging")
 		job := h.lockrun(0, "--key", "k", "--run-id", "r", "-c", `echo $TRACEPARENT $LOCKRUN_TOKEN $LOCKRUN_TRACE`)
@@ -100,7 +100,7 @@ func TestTrace(t *testing.T) {
 			h.t.Errorf("the command's start is not within the span: %v", e.Span)
 		}
 		if e.request.URL.Path != "/v1/traces" || e.request.Header.Get("Api-Key") != "a b" {
-			h.t.Errorf("it went to %s with %v", e.request.URL, e.request.Header)
+			h.t.Errorf("the export was sent to %s with the headers %v", e.request.URL, e.request.Header)
 		}
 
 		h.lockrun(76, "--key", "k", "--run-id", "r", "--", "true")
@@ -137,7 +137,7 @@ func TestTrace(t *testing.T) {
 		wrong := h.lockrun(64, "--key", "k", "--trace", "grpc://hunter2", "--", "true")
 
 		if said := r.stderr() + wrong.stderr(); strings.Contains(said, "hunter2") {
-			h.t.Errorf("it said %q", said)
+			h.t.Errorf("stderr contains the URL's secret: %q", said)
 		}
 	})
 }

@@ -66,7 +66,7 @@ func TestPing(t *testing.T) {
 		{0, []string{"--key", "k", "--timeout", "50ms", "--exit-code", "timeout=0", "--", "sleep", "1000"}, "/start /124"}, // --exit-code does not affect pings
 		{127, []string{"--key", "k", "--", "/nonexistent"}, "/127"},
 		{0, []string{"--key", "held", "--exit-code", "skipped=0", "--", "true"}, "/log"},
-		{76, []string{"--key", "once", "--run-id", "r", "--", "true"}, ""}, // the earlier run reports this run id
+		{76, []string{"--key", "once", "--run-id", "r", "--", "true"}, ""}, // no ping: reporting was up to the earlier run
 		{75, []string{"--key", "failed", "--run-id", "r", "--standby", "1m", "--", "true"}, ""},
 		{75, []string{"--key", "running", "--run-id", "r", "--", "true"}, ""},
 		{75, []string{"--key", "running", "--run-id", "other", "--", "true"}, "/log"},

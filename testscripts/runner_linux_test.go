@@ -165,8 +165,9 @@ func TestActionReleasesOnlyAfterTheCancelledProgram(t *testing.T) {
 	j.wantsRecord(`"exit_code":130,`)
 }
 
-// A process with a cleared environment, as under sudo, lacks RUNNER_TRACKING_ID, so neither the
-// action nor the runner can identify it as part of the job.
+// A process with a cleared environment, as under sudo, lacks RUNNER_TRACKING_ID, so the runner
+// would not kill it and the action must not signal it either. The action still finds the process by
+// its process group, and keeps the lock.
 func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -180,7 +181,7 @@ func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 
 	said := j.post("failure").wants(0).stderr()
 	if !strings.Contains(said, "::warning::") || !strings.Contains(said, strings.TrimSpace(pidText(deploy))) || !deploy.Lives() {
-		t.Errorf("the post step printed %q, want a warning", said)
+		t.Errorf("the post step printed %q; it must warn with the deploy's PID and leave the deploy running", said)
 	}
 	j.ask(0, "status", "k")
 }

@@ -98,7 +98,9 @@ func TestSameJob(t *testing.T) {
 }
 
 // trials returns the destinations and wrappings to test the nth job with. Without -cross, it
-// returns readmeRecipe in the usual destinations, plus one other combination that rotates with n.
+// returns readmeRecipe for the usual destinations, or for all if j.everywhere is set. One
+// destination gets both readmeRecipe and a second wrapping; that destination and wrapping rotate
+// with n.
 func (j realJob) trials(n int) map[*place][]wrapping {
 	where := places
 	if j.only != nil {

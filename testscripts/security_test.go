@@ -22,8 +22,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// These tests expose lockrun to hostile servers and data. docs/security.md describes the guarantees
-// that they verify.
+// These tests expose lockrun to hostile servers and data, and look for leaked secrets.
+// docs/security.md describes the guarantees that they verify.
 
 // checkMemory checks that the run's peak RSS was at most 1 GiB, far less than buffering a hostile
 // response would take.

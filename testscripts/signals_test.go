@@ -29,7 +29,8 @@ func TestSignalsThatEndAJob(t *testing.T) {
 			holder.signal(sig)
 			holder.wants(128 + int(sig)).silent()
 
-			// A signal sent to lockrun counts as an interruption, so a standby takes over.
+			// A job that was killed by a signal to lockrun counts as interrupted, so a standby
+			// takes over.
 			h.lockrun(0, "--key", "k", "--run-id", "1", "--standby", "1m", "--", "true").says("lockrun: warning: ", "was interrupted by ")
 		})
 	}

@@ -52,7 +52,7 @@ var areas = []area{
 	{"holder", "internal/client/holder/*.go", slices.Concat(clientTests, simulator)},
 
 	{"storeset", "internal/client/storeset/*.go", slices.Concat(clientTests, simulator,
-		scripts("fallback", "fallback_shared", "fallback_verbs", "forget", "maintenance", "multi", "operator_stores", "record", "store_roles"))},
+		scripts("fallback", "fallback_shared", "fallback_subcommands", "forget", "maintenance", "multi", "operator_stores", "record", "store_roles"))},
 
 	{"catchup", "internal/client/catchup/*.go", slices.Concat(clientTests, simulator, scripts("catch_up", "example_catch_up"))},
 

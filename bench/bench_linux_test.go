@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// noLock runs its job at once.
+// noLock runs its job immediately, without any lock.
 var noLock = wrapper{"env"}
 
 func TestRowsWithoutAResult(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/lockrun/lockrun/lock"
 )
 
-// slowNameReady is when the name server begins to answer for slow.test.
+// slowNameReady returns the time from which the name server resolves slow.test.
 var slowNameReady = sync.OnceValue(func() time.Time { return time.Now().Add(backends.DefaultTimeout + 300*time.Millisecond) })
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestCalendarsTickAsInSystemd follows the advice for each calendar, and compares the ticks with systemd's own.
+// Parse rejects a systemd calendar expression and suggests a cron expression. The suggestion must
+// have the same ticks as systemd computes for the original.
 func TestCalendarsTickAsInSystemd(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "systemd-analyze")

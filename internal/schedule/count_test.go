@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Count and Has agree with a walk from tick to tick, also while clocks change by an hour or by half of one.
+// Count and Has must agree with iterating over the ticks, including across daylight saving time
+// changes of 30 or 60 minutes.
 func TestCountIsTheWalk(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 

@@ -20,8 +20,8 @@ func at(t testing.TB, s string) time.Time {
 func TestTickOf(t *testing.T) {
 	const berlin = "CRON_TZ=Europe/Berlin "
 	for _, c := range []struct{ expr, now, want string }{
-		// A host whose cron is less than a minute early agrees with the others. A rerun by hand repairs the run before it,
-		// until the next one is due.
+		// A run that starts less than a minute early belongs to the upcoming tick. Until then a
+		// run, such as a manual rerun, belongs to the previous tick.
 		{"CRON_TZ=UTC 0 1 * * *", "2026-11-30T00:59:00Z", "2026-11-29T01:00:00Z"},
 		{"CRON_TZ=UTC 0 1 * * *", "2026-11-30T00:59:01Z", "2026-11-30T01:00:00Z"},
 		{"CRON_TZ=UTC 0 1 * * *", "2026-11-30T01:00:00Z", "2026-11-30T01:00:00Z"},
@@ -30,7 +30,7 @@ func TestTickOf(t *testing.T) {
 		{"CRON_TZ=UTC */5 * * * *", "2026-11-30T10:07:00Z", "2026-11-30T10:05:00Z"},
 		{"CRON_TZ=UTC */5 * * * *", "2026-11-30T10:08:55Z", "2026-11-30T10:05:00Z"},
 		{"CRON_TZ=UTC */5 * * * *", "2026-11-30T10:09:01Z", "2026-11-30T10:10:00Z"},
-		{"CRON_TZ=UTC * * * * *", "2026-11-30T10:07:45Z", "2026-11-30T10:07:00Z"}, // a quarter of the interval
+		{"CRON_TZ=UTC * * * * *", "2026-11-30T10:07:45Z", "2026-11-30T10:07:00Z"}, // the margin is at most 1/4 of the interval
 		{"CRON_TZ=UTC * * * * *", "2026-11-30T10:07:46Z", "2026-11-30T10:08:00Z"},
 		{"CRON_TZ=UTC @daily", "2026-11-30T23:58:00Z", "2026-11-30T00:00:00Z"},
 		{"CRON_TZ=UTC @hourly", "2026-11-30T23:20:00Z", "2026-11-30T23:00:00Z"},
@@ -39,40 +39,43 @@ func TestTickOf(t *testing.T) {
 		{"CRON_TZ=UTC 0 0 29 2 *", "2101-06-01T00:00:00Z", "2096-02-29T00:00:00Z"},
 		{"CRON_TZ=UTC 0 0 29 2 *", "2099-06-01T00:00:00Z", "2096-02-29T00:00:00Z"},
 		{"CRON_TZ=UTC 0 12 * * 7", "2026-11-30T00:00:00Z", "2026-11-29T12:00:00Z"},
-		// Day of month and day of week are alternatives where both are restricted, as in every crontab: the 13th, and
-		// every Friday.
+		// As in cron, if both the day of the month and the day of the week are restricted, either
+		// may match.
 		{"CRON_TZ=UTC 0 12 13 * 5", "2026-11-06T12:30:00Z", "2026-11-06T12:00:00Z"},
 		{"CRON_TZ=UTC 0 12 15 * 5", "2026-11-15T13:00:00Z", "2026-11-15T12:00:00Z"},
-		{"CRON_TZ=UTC 0 12 */2 * 5", "2026-11-14T11:00:00Z", "2026-11-13T12:00:00Z"}, // a star: both have to match
+		{"CRON_TZ=UTC 0 12 */2 * 5", "2026-11-14T11:00:00Z", "2026-11-13T12:00:00Z"}, // with a star, both must match
 
-		// Zones, in winter and in summer.
+		// Time zones, in winter and in summer.
 		{berlin + "0 6 * * *", "2026-01-15T05:10:00Z", "2026-01-15T05:00:00Z"},
 		{berlin + "0 6 * * *", "2026-07-15T04:10:00Z", "2026-07-15T04:00:00Z"},
 		{"CRON_TZ=Asia/Kolkata 0 0 * * *", "2026-07-14T18:31:00Z", "2026-07-14T18:30:00Z"},
 
-		// 2026-03-29 02:00 becomes 03:00 in Berlin, at 01:00Z. A fixed job of the hour that is left out runs at once
-		// after it, and from whichever side one looks.
+		// On 2026-03-29 at 01:00Z, Berlin's clocks go from 02:00 to 03:00. A job with a fixed time
+		// in the skipped hour is due immediately after the change, whether the run starts before or
+		// after it.
 		{berlin + "30 2 * * *", "2026-03-29T00:59:30Z", "2026-03-29T01:00:00Z"},
 		{berlin + "30 2 * * *", "2026-03-29T01:00:00Z", "2026-03-29T01:00:00Z"},
 		{berlin + "30 2 * * *", "2026-03-29T01:29:00Z", "2026-03-29T01:00:00Z"},
 		{berlin + "30 2 * * *", "2026-03-29T01:31:00Z", "2026-03-29T01:00:00Z"},
 		{berlin + "30 2 * * *", "2026-03-28T01:31:00Z", "2026-03-28T01:30:00Z"},
 		{berlin + "30 2 * * *", "2026-03-30T00:31:00Z", "2026-03-30T00:30:00Z"},
-		// One with a star is not made up for: 01:45 is followed by 03:00.
+		// A schedule with a star in its time has no tick for the skipped hour: 03:00 follows 01:45.
 		{berlin + "*/15 * * * *", "2026-03-29T00:46:00Z", "2026-03-29T00:45:00Z"},
 		{berlin + "*/15 * * * *", "2026-03-29T00:59:30Z", "2026-03-29T01:00:00Z"},
 		{berlin + "30 * * * *", "2026-03-29T01:29:30Z", "2026-03-29T01:30:00Z"},
 
-		// 2026-10-25 03:00 becomes 02:00 in Berlin, at 01:00Z. A fixed job runs the first time only.
+		// On 2026-10-25 at 01:00Z, Berlin's clocks go from 03:00 back to 02:00. A job with a fixed
+		// time in the repeated hour is due only the first time.
 		{berlin + "30 2 * * *", "2026-10-25T00:31:00Z", "2026-10-25T00:30:00Z"},
 		{berlin + "30 2 * * *", "2026-10-25T01:31:00Z", "2026-10-25T00:30:00Z"},
 		{berlin + "30 * * * *", "2026-10-25T01:29:30Z", "2026-10-25T01:30:00Z"},
 		{berlin + "30 * * * *", "2026-10-25T00:29:30Z", "2026-10-25T00:30:00Z"},
-		// A midnight that did not exist: Cairo 2026-04-24 00:00 becomes 01:00, at 2026-04-23T22:00Z.
+		// A skipped midnight: Cairo goes from 00:00 to 01:00 on 2026-04-24, at 2026-04-23T22:00Z.
 		{"CRON_TZ=Africa/Cairo 0 0 * * *", "2026-04-23T22:10:00Z", "2026-04-23T22:00:00Z"},
-		// Half an hour: Lord Howe Island goes from 02:00 to 02:30 on 2026-10-04, at 15:30Z the day before.
+		// A 30-minute change: Lord Howe Island goes from 02:00 to 02:30 on 2026-10-04, at
+		// 2026-10-03T15:30Z.
 		{"CRON_TZ=Australia/Lord_Howe 15 2 * * *", "2026-10-03T15:31:00Z", "2026-10-03T15:30:00Z"},
-		// A day that did not exist: Samoa went from the 29th to the 31st of December 2011, at 10:00Z.
+		// A skipped day: Samoa went from 29 to 31 December 2011, at 10:00Z.
 		{"CRON_TZ=Pacific/Apia 0 12 30 12 *", "2011-12-30T11:00:00Z", "2011-12-30T10:00:00Z"},
 	} {
 		got, err := TickOf(c.expr, at(t, c.now))
@@ -82,7 +85,8 @@ func TestTickOf(t *testing.T) {
 	}
 }
 
-// Hosts must agree on the tick whenever they ask, even around clock changes.
+// Hosts must agree on the tick regardless of when they compute it, even around daylight saving time
+// changes.
 func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 	for _, expr := range []string{"CRON_TZ=Europe/Berlin 30 2 * * *", "CRON_TZ=America/New_York 15,45 1-3 * * *", "CRON_TZ=Africa/Cairo 0 0 * * *",
 		"CRON_TZ=Australia/Lord_Howe */20 * * * *"} {
@@ -173,7 +177,7 @@ func FuzzSchedule(f *testing.F) {
 	})
 }
 
-// Go treats an unknown zone as UTC, so hosts would name different runs.
+// Go treats an unknown time zone as UTC, so hosts would compute different run ids.
 func TestUnknownLocalZoneIsRejected(t *testing.T) {
 	if _, err := time.LoadLocation("Europe/Berlin"); err != nil {
 		testserver.Missing(t, "no time zone database here")

@@ -22,7 +22,7 @@ func TestShortDuration(t *testing.T) {
 	}
 }
 
-// What a terminal obeys is escaped in JSON as well, and means the same to whoever reads it.
+// JSON escapes terminal control characters too, without changing the decoded text.
 func TestPlainJSON(t *testing.T) {
 	for _, text := range []string{"plain", "\x1b[2J\r\n\t\x00\x7f", "\u0085\u009b31m", "a\u202eb\u200b\ufeff", "\U000e0041", "jöb \u00a0 ключ 😀"} {
 		b, err := JSON(map[string]string{"text": text})
@@ -41,7 +41,7 @@ func TestPlainJSON(t *testing.T) {
 	}
 }
 
-// Anybody who can write to the store chooses the keys that advice has.
+// Suggested commands contain keys, which anyone with write access to the store can choose.
 func TestAShellWordIsTextInEachShell(t *testing.T) {
 	words := []string{`\';touch ran;#`, `a\`, `\\`, `it's`, `''`, `$(id) (id) {a,b} *`, "`id` !! ~ %self", "=ls", "a\nb", ""}
 

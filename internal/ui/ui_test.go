@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// piped returns a printer that writes into a pipe, and the other end.
+// piped returns a printer that writes to a pipe, and a reader of the pipe.
 func piped(t *testing.T, m Options) (*Printer, *bufio.Reader) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -24,7 +24,7 @@ func piped(t *testing.T, m Options) (*Printer, *bufio.Reader) {
 	return New(w, m), bufio.NewReader(r)
 }
 
-// heard is what a printer with this configuration writes.
+// printed calls write with a printer that has the options m, and returns the output.
 func heard(t *testing.T, m Options, speak func(*Printer)) string {
 	u, in := piped(t, m)
 	speak(u)
@@ -96,7 +96,7 @@ func TestSilenceStartsNothing(t *testing.T) {
 func TestABusyHostLosesNoMessage(t *testing.T) {
 	u, in := piped(t, Options{})
 	u.once.Do(u.start)
-	u.writes <- func() { time.Sleep(2 * flushTime) } // as if the writer got no processor
+	u.writes <- func() { time.Sleep(2 * flushTime) } // as if the writer goroutine got no CPU time
 	u.Err("last words")
 	u.Flush()
 	u.File.Close()
@@ -105,7 +105,7 @@ func TestABusyHostLosesNoMessage(t *testing.T) {
 	}
 }
 
-// A pipe that nobody empties: neither speaking nor the flush blocks.
+// Neither printing nor Flush may block on a pipe that nobody reads.
 func TestReaderThatIsStuck(t *testing.T) {
 	u, in := piped(t, Options{})
 	line := strings.Repeat("x", 1000)
@@ -119,23 +119,24 @@ func TestReaderThatIsStuck(t *testing.T) {
 	if u.Flush(); time.Since(start) >= stallTime {
 		t.Errorf("it took %v", time.Since(start))
 	}
-	// Once somebody reads, what was kept arrives in whole lines.
+	// Once the pipe is read, the queued messages arrive as whole lines.
 	for range queue {
 		if got, err := in.ReadString('\n'); got != "lockrun: "+line+"\n" {
 			t.Fatalf("got %q, %v", got, err)
 		}
 	}
-	runtime.KeepAlive(u) // or its file is closed
+	runtime.KeepAlive(u) // otherwise the garbage collector closes u's file
 }
 
-// Stderr is often one open file with the job's stdout, and a job may have made it non-blocking.
+// Stderr often shares an open file description with the job's stdout, and the job may have made it
+// non-blocking.
 func TestNonBlockingStderrLosesNothing(t *testing.T) {
 	got := heard(t, Options{}, func(u *Printer) {
 		if err := unix.SetNonblock(u.fd, true); err != nil {
 			t.Fatal(err)
 		}
 		for range 200 {
-			u.Err("%s", strings.Repeat("y", 1000)) // more than a pipe holds in all
+			u.Err("%s", strings.Repeat("y", 1000)) // in total, more than the pipe's capacity
 		}
 	})
 	if n := strings.Count(got, "\n"); n != 200 {

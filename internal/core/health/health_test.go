@@ -9,12 +9,12 @@ import (
 
 const second, minute, hour, day = time.Second, time.Minute, time.Hour, 24 * time.Hour
 
-var noon = time.Date(2026, 12, 19, 12, 0, 0, 0, time.UTC) // of a Saturday
+var noon = time.Date(2026, 12, 19, 12, 0, 0, 0, time.UTC) // a Saturday
 
-// fact changes what is known about a key.
+// fact modifies the entry of the key under test.
 type fact func(*backends.Entry)
 
-// ran adds runs of one minute that started this long ago.
+// ran adds a one-minute run for each age, which is the time from the run's start until noon.
 func ran(o backends.Outcome, ages ...time.Duration) fact {
 	return func(e *backends.Entry) {
 		for _, age := range ages {
@@ -24,7 +24,7 @@ func ran(o backends.Outcome, ages ...time.Duration) fact {
 	}
 }
 
-// scheduled names the run that was added last after its full hour.
+// scheduled gives the last added run a schedule, and the hour in which it started as its run id.
 func scheduled(expr, zone string) fact {
 	return func(e *backends.Entry) {
 		r := &e.Recent[len(e.Recent)-1]
@@ -32,7 +32,7 @@ func scheduled(expr, zone string) fact {
 	}
 }
 
-// forTick names the run that was added last after the tick that is so long after noon.
+// forTick sets the run id of the last added run to the tick at noon plus d.
 func forTick(d time.Duration) fact {
 	return func(e *backends.Entry) { e.Recent[len(e.Recent)-1].RunID = noon.Add(d).Format(time.RFC3339) }
 }
@@ -56,7 +56,8 @@ func paused(until *time.Time) fact {
 	return func(e *backends.Entry) { e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until} }
 }
 
-// pausedOver lets the ticks between these ages have come during a pause that is over.
+// pausedOver records that the ticks between the ages first and last fell within a pause that has
+// since ended.
 func pausedOver(first, last time.Duration) fact {
 	return func(e *backends.Entry) {
 		e.Ticks = append(e.Ticks, backends.Stretch{Fate: backends.TickPaused, First: noon.Add(-first), Last: noon.Add(-last)})

@@ -2,7 +2,7 @@ package reason
 
 import "testing"
 
-// These reasons are as 1.0.0 has stored them.
+// These strings are as release 1.0.0 stored them.
 func TestStoredReasonsAreStillUnderstood(t *testing.T) {
 	for stored, understood := range map[string]func(string) bool{
 		"held by web-1: minimum hold":                                  func(s string) bool { return IsHeld(s) && !IsPaused(s) },

@@ -19,7 +19,7 @@ type countedConn struct {
 
 func (c countedConn) Close() error { c.open.Add(-1); return nil }
 
-// Each address is the time that it takes to connect.
+// Each fake address is the time that a connection to it takes, or "refused".
 func TestAddressRace(t *testing.T) {
 	for addrs, want := range map[string]string{
 		"10ms 0s":         "10ms: 1 tried, 1 open, <nil>",

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
-// Fallbacks have stored these, so they must never change.
+// Fallback stores keep hashes of these results, so the results must never change.
 func TestPlace(t *testing.T) {
 	for want, urls := range map[string][]string{
 		"redis://h?":                {"redis://h", "rediss://ann:secret@H:6379/0?ca=/ca.pem", "valkey://secret@h/"},

@@ -21,13 +21,14 @@ import (
 
 const module = "github.com/lockrun/lockrun"
 
-// inPrograms matches changes in main packages, which nobody can import.
+// inPrograms matches changes in main packages, which cannot be imported.
 var inPrograms = regexp.MustCompile(`^- ([A-Z(]|\./(bench|platforms|torture)[./]|package \S+/(bench|platforms|torture)[/:])`)
 
-// inHarness matches the packages of these very tests, which work only inside a clone of lockrun.
+// inHarness matches changes in the compat packages, which work only inside a clone of lockrun.
 var inHarness = regexp.MustCompile(`^- package \S+/compat[/:]`)
 
-// lostSinceOldest are the changes that CHANGELOG.md lists.
+// lostSinceOldest matches the incompatible changes since the oldest release that CHANGELOG.md
+// lists.
 var lostSinceOldest = regexp.MustCompile(strings.Join([]string{
 	`backends\.(Backend\.Wait|Lease\.Files|OpenFunc|SameRun|State):`,
 	`backends/(sqlite|redis|kafka|zookeeper|firestore)\.Open:`,
@@ -35,10 +36,12 @@ var lostSinceOldest = regexp.MustCompile(strings.Join([]string{
 	`backends/(paired|recorded|kafka/ledger|kafka/wire|sqlite/mattn|sqlite/modernc): removed`,
 }, "|"))
 
-// nowAnAlias is a type that has moved. apidiff calls that a change, so TestAMovedType checks it instead.
+// nowAnAlias is apidiff's report of a type that moved and left an alias behind. TestAMovedType
+// checks that the alias is compatible.
 const nowAnAlias = "- ./backends/objects.Store: changed from Store to " + module + "/backends/objects/internal/bucket.Store"
 
-// takesAnInternalType matches the functions whose *testserver.Proxy has moved. No other module could name or make one.
+// takesAnInternalType matches the functions whose parameter type *testserver.Proxy has moved. The
+// type is internal, so no other module could name or construct it.
 var takesAnInternalType = regexp.MustCompile(`^- \./backends/backendtest\.(Reconnects|RunNetwork|NoticeSuffices|SparesConnections): changed from .*/internal/testserver\.Proxy`)
 
 func TestAMovedType(t *testing.T) {
@@ -91,7 +94,7 @@ func TestGoAPI(t *testing.T) {
 	output(t, "../../..", apidiff, "-m", "-w", today, module)
 
 	for _, r := range releases.All {
-		// The format of the file depends on Go and on apidiff.
+		// The format of the cached file depends on the versions of Go and apidiff.
 		version := sha256.Sum256([]byte(runtime.Version() + read(t, "../../../tools/go.mod")))
 		released, err := r.Cached(fmt.Sprintf("api-%.4x", version), func(file string) error {
 			output(t, source(t, r), apidiff, "-m", "-w", file, module)
@@ -110,7 +113,8 @@ func TestGoAPI(t *testing.T) {
 	}
 }
 
-// The same source has to work with the oldest release and today, and find its data again after the migration.
+// The same program must work with both the oldest release and the current source, and must find its
+// data after the migration.
 func TestAProgramOfTheOldestRelease(t *testing.T) {
 	t.Parallel()
 	built(t, oldest)

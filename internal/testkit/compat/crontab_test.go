@@ -11,12 +11,13 @@ import (
 
 var convertedKey = regexp.MustCompile(`--key[ =](\S+)`)
 
-// withUsers turns a user's crontab into the system's.
+// withUsers converts a user's crontab to the system format by adding a user field.
 func withUsers(jobs string) string {
 	return regexp.MustCompile(`(?m)^(@\w+|[\d*]\S*(\s+\S+){4})\s`).ReplaceAllString(jobs, "$0 root ")
 }
 
-// A host that converts its crontab again has to get the keys that the other hosts have. It can also undo their conversion.
+// A host that converts its crontab with the current build must get the same keys as the hosts that
+// used an earlier release. It must also be able to undo their conversion.
 func TestKeysOfConvertedCrontabs(t *testing.T) {
 	t.Parallel()
 	jobs := read(t, "testdata/crontab")

@@ -12,7 +12,7 @@ import (
 // oddKey needs escaping in every store.
 const oddKey = "a/b:{ü} 100%'.\n"
 
-// leaveData stores one of each thing that a later run depends on.
+// seedData stores one example of each kind of state that later runs depend on.
 func (h host) leaveData() {
 	h.t.Helper()
 	h.exits(0, "--run-id done/1 -k", oddKey, "--", "true")
@@ -25,7 +25,7 @@ func (h host) leaveData() {
 	h.exits(75, "-k paused -- true")
 }
 
-// obeysData checks what leaveData has left.
+// checkData checks that the host honours the state that seedData stored.
 func (h host) obeysData() {
 	h.t.Helper()
 	h.exits(76, "--run-id done/1 -k", oddKey, "--", "true")
@@ -50,7 +50,8 @@ func (h host) history() []object {
 	return h.exits(0, "history --json").objects()
 }
 
-// readsWhole checks that the history has exactly these records, with the same value in each of their fields.
+// checkHistory checks that the history consists of exactly the records in want. The records may
+// have additional fields, and the values of the fields in except may differ.
 func (h host) readsWhole(want []object, except ...string) {
 	h.t.Helper()
 	got := h.history()
@@ -82,7 +83,8 @@ func covers(got, want object, except []string) bool {
 	return true
 }
 
-// Only after many runs do records and run ids leave the key's document. That is the same in all stores.
+// Records and run ids move from the key's document to the archive only after many runs. Archiving
+// is the same in every store, so this test uses only SQLite.
 func TestLongHistories(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases.All {
@@ -98,7 +100,8 @@ func TestLongHistories(t *testing.T) {
 		runAll(today, 0, 40, 80)
 		runAll(today, 76, 0, 40)
 
-		// Each release reads its own runs and today's. The first and the last that share a store read those of the others too.
+		// Read the history with r, which wrote part of it, and with the oldest and the newest
+		// release that can share a store with the current build.
 		for i, sharing := range releases.Sharing() {
 			if sharing != r && i > 0 && sharing != releases.Latest() {
 				continue

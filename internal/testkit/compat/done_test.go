@@ -11,7 +11,7 @@ func TestEarlierReleasesObeyAnOperatorsMark(t *testing.T) {
 	for _, r := range releases.Sharing() {
 		old, today := hosts(t, r, sqliteURL(t))
 
-		// A run of the old host cannot be marked until it has ended.
+		// A run on the old host cannot be marked as done until it has ended.
 		job := old.start("-k k --run-id pay").running()
 		today.exits(75, "done k --run-id pay")
 		job.kill()
@@ -22,7 +22,7 @@ func TestEarlierReleasesObeyAnOperatorsMark(t *testing.T) {
 		old.exits(0, "check k --succeeded-within 1h")
 		old.exits(0, "history k").says("anna").says("marked as done: paid")
 
-		// The mark outlasts the old host's writes, and either host undoes it.
+		// The done-mark survives the old host's writes, and either host can remove it.
 		old.exits(0, "-k k --run-id other -- true")
 		today.exits(76, "-k k --run-id pay -- true")
 		today.exits(0, "forget k --run-id pay")
@@ -34,7 +34,7 @@ func TestEarlierReleasesObeyAnOperatorsMark(t *testing.T) {
 			today.exits(0, "-k k --run-id unstarted -- true")
 		}
 
-		// The schedule comes from the old host's record.
+		// The done command reads the schedule from the old host's record.
 		const yearly = "CRON_TZ=UTC 0 0 1 1 *"
 		old.exits(1, "-k yearly --schedule", yearly, "--", "false")
 		tick := today.exits(0, "history yearly --json").objects()[0]["run_id"].(string)

@@ -8,15 +8,16 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// These tests cover what came with 1.2.0: runs that were interrupted or ended without their lease, and crontab --to.
+// These tests cover the features added in 1.2.0: runs that were interrupted or ended without their
+// lease, and crontab --to.
 
-// leaveInterruptedRun stores a run id whose job was ended by a shutdown of its host.
+// seedInterruptedRun stores a run whose lockrun received SIGTERM, as it would at a shutdown.
 func (h host) leaveInterruptedRun() {
 	h.t.Helper()
 	h.exits(143, "-k payment --run-id 7 --holder web-1 -- sh -c", "kill $PPID; exec sleep 60")
 }
 
-// obeysInterruptedRun checks what leaveInterruptedRun has left.
+// checkInterruptedRun checks that the host honours the state that seedInterruptedRun stored.
 func (h host) obeysInterruptedRun() {
 	h.t.Helper()
 	h.exits(75, "-k payment --run-id 7 --attempts 1 -- true").says("not started again").says("half done")
@@ -31,7 +32,8 @@ func TestAnInterruptedRunInAMixedFleet(t *testing.T) {
 	})
 }
 
-// The job ends before its first heartbeat, so only the release can find out.
+// The job ends before its first heartbeat, so lockrun detects the lost lease only when releasing
+// it.
 func TestAnUnlockedFurtherKeyInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
 		deploy := first.start("-k deploy --with db --ttl 1h").running()

@@ -8,12 +8,13 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// bothWays runs a test with each release for fleets and today's lockrun on one store, and again with their roles swapped.
+// bothWays runs test twice for each of releases.Fleets, on a store that the release shares with the
+// current build. The release is the first host in one run, and the second in the other.
 func bothWays(t *testing.T, test func(t *testing.T, first, second host)) {
 	bothWaysWith(t, releases.Fleets(), test)
 }
 
-// bothWaysWith is bothWays for a choice of releases.
+// bothWaysWith is like bothWays, but uses the chosen releases.
 func bothWaysWith(t *testing.T, chosen []releases.Release, test func(t *testing.T, first, second host)) {
 	t.Parallel()
 	for _, r := range chosen {
@@ -41,7 +42,7 @@ func TestAMixedQueue(t *testing.T) {
 		}
 
 		for _, w := range waiters {
-			w.stdin.Close() // so that a job that is out of turn does not block the others
+			w.stdin.Close() // so that a job that starts out of order does not block the others
 		}
 		holder.end().wants(0)
 		for _, w := range waiters {
@@ -74,7 +75,7 @@ func TestStopAndReplaceInAMixedFleet(t *testing.T) {
 		if old.name == "today" {
 			old, today = second, first
 		}
-		today.readsWhole(old.history()) // today's records have more fields
+		today.readsWhole(old.history()) // the current build's records have more fields
 	})
 }
 
@@ -101,7 +102,7 @@ func TestRangesOfTicks(t *testing.T) {
 		// Run ids count as ticks once the key has a schedule.
 		first.exits(0, "-k k --schedule", "CRON_TZ=UTC * * * * *", "--", "true")
 		first.exits(1, "-k k "+tick(failed)+" -- false")
-		for i, h := range []host{first, second} { // the second adds to the ranges of the first
+		for i, h := range []host{first, second} { // the second host extends the first one's ranges
 			for n := i * ticks; n < (i+1)*ticks; n++ {
 				if n != failed {
 					h.exits(0, "-k k "+tick(n)+" -- true")
@@ -118,7 +119,8 @@ func TestRangesOfTicks(t *testing.T) {
 		first.exits(0, "forget k "+tick(1))
 		second.exits(0, "-k k "+tick(1)+" -- true")
 
-		// Only a release that cannot read ranges shows that the ticks were in them.
+		// Confirm that the ticks were stored as ranges: a release that cannot read ranges runs them
+		// again.
 		unaware, _ := hosts(t, blind, "", first.env...)
 		unaware.exits(0, "-k k "+tick(0)+" -- true")
 		unaware.exits(0, "-k k "+tick(ticks+1)+" -- true")
@@ -136,7 +138,8 @@ func TestEarlierReleasesObeyAFurtherKey(t *testing.T) {
 			old.exits(75, "-k cdn -- true")
 			deploy.kill()
 
-			// The crash is the deploy's, so the old host records none under the key that it takes over.
+			// The crash belongs to the key deploy, so the old host must not record a crash for cdn
+			// when it takes that key over.
 			purge := old.start("-k cdn --wait 2m").running()
 			today.exits(75, "-k deploy --with cdn -- true")
 			purge.end().wants(0)

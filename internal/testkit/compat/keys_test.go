@@ -8,16 +8,18 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// These tests cover what came with 1.1.0: several keys, lock delays, a job that pauses itself, and source files of crontabs.
+// These tests cover the features added in 1.1.0: additional keys, lock delays, --pause-after, and
+// crontab source files.
 
-// leaveDelayAndStreak stores a lock delay on a job's own key and on a further one, and the first of two bad runs.
+// seedDelayAndStreak stores a lock delay on a job's own key and on an additional key, and the first
+// of the two failures that pause another job.
 func (h host) leaveDelayAndStreak() {
 	h.t.Helper()
 	h.exits(137, "-k delayed --with further --lock-delay 1h -c", "kill -9 $$")
 	h.exits(1, "-k streak --pause-after 2 -- false")
 }
 
-// obeysDelayAndStreak checks what leaveDelayAndStreak has left.
+// checkDelayAndStreak checks that the host honours the state that seedDelayAndStreak stored.
 func (h host) obeysDelayAndStreak() {
 	h.t.Helper()
 	h.exits(75, "-v -k delayed -- true").says("lock delay")
@@ -54,7 +56,7 @@ func TestSeveralKeysInAMixedFleet(t *testing.T) {
 	})
 }
 
-// A job keeps its key whichever release adopts its crontab, and whichever converts the source file.
+// A job's key must not depend on which release adopts its crontab or converts the source file.
 func TestKeysOfAdoptedCrontabs(t *testing.T) {
 	t.Parallel()
 	jobs := read(t, "testdata/crontab")
@@ -89,7 +91,7 @@ func TestKeysOfAdoptedCrontabs(t *testing.T) {
 	}
 }
 
-// keysOfJobs returns the keys in a converted crontab, without those in its comments.
+// keysOfJobs returns the keys in a converted crontab, ignoring comments.
 func keysOfJobs(crontab string) (keys []string) {
 	for line := range strings.Lines(crontab) {
 		if key := convertedKey.FindStringSubmatch(line); key != nil && !strings.HasPrefix(line, "#") {

@@ -13,24 +13,26 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// These tests cover what is stored since 1.0.0: the ledger of ticks, the pauses of many keys, and the hosts of a job.
+// These tests cover the data added in 1.0.0: the ledger of ticks, the pause rules and the host
+// roster.
 
 // daily is a job that runs once a day, and whose latest tick was about six hours ago.
 type daily struct{ latest time.Time }
 
 func newDaily() daily { return daily{latest: time.Now().UTC().Add(-6 * time.Hour).Truncate(time.Hour)} }
 
-// id returns the run id of the tick so many days before the latest.
+// id returns the run id of the tick daysAgo days before the latest tick.
 func (d daily) id(daysAgo int) string { return d.latest.AddDate(0, 0, -daysAgo).Format(time.RFC3339) }
 
 func (d daily) schedule() string { return fmt.Sprintf("CRON_TZ=UTC 0 %d * * *", d.latest.Hour()) }
 
-// args returns the schedule, and a command that prints its tick.
+// args returns the --schedule option and a command that prints its tick.
 func (d daily) args() []string {
 	return []string{"--schedule", d.schedule(), "--", "printenv", "LOCKRUN_RUN_ID"}
 }
 
-// ranDaysAgo stores a success of the key "k" in the past, which no program can do. Ticks count as missed only after a first run.
+// ranDaysAgo stores a backdated success for the key "k". It uses package lease, because the command
+// cannot backdate a run. Ticks count as missed only after a key's first run.
 func (h host) ranDaysAgo(job daily, days int) {
 	h.t.Helper()
 	url, err := backends.ParseURL(h.store())
@@ -83,7 +85,7 @@ func TestCountedAttemptsInAMixedFleet(t *testing.T) {
 	})
 }
 
-// None of these keys has a document, so only the shared one can refuse them.
+// None of these keys has its own document, so only the shared pause rules can refuse the runs.
 func TestSharedPausesInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
 		first.exits(0, "pause --prefix team/ --reason Umzüge")

@@ -1,4 +1,5 @@
-// Package compat checks today's lockrun against its releases, which it builds from the git history.
+// Package compat tests the current build of lockrun against the earlier releases, which are built
+// from the git history.
 package compat
 
 import (
@@ -27,7 +28,7 @@ var binDir string
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
-		_ = p.Value.Set("4") // much of their time is waiting for a server to start
+		_ = p.Value.Set("4") // the tests mostly wait for servers to start
 	}
 
 	var err error
@@ -53,7 +54,8 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// built returns a release that make ci-needs has built. Without it the test is skipped, except in CI.
+// built returns a release that make ci-needs has built. If the release is missing, the test fails
+// in CI and is skipped elsewhere.
 func built(t *testing.T, r releases.Release) releases.Built {
 	t.Helper()
 	if testing.Short() {
@@ -67,7 +69,7 @@ func built(t *testing.T, r releases.Release) releases.Built {
 	return b
 }
 
-// source returns the folder of a release.
+// source returns the source directory of a release.
 func source(t *testing.T, r releases.Release) string {
 	t.Helper()
 	return built(t, r).Source
@@ -81,7 +83,8 @@ type host struct {
 	env          []string
 }
 
-// hosts returns a host with the release and one with today's lockrun. They share a store and a folder.
+// hosts returns a host that runs release r and a host that runs the current build. They share a
+// store and a working directory.
 func hosts(t *testing.T, r releases.Release, url string, env ...string) (old, today host) {
 	t.Helper()
 	released := built(t, r).Program
@@ -101,7 +104,7 @@ func (h host) with(env ...string) host {
 	return h
 }
 
-// command takes the words of line, and then args as they are.
+// command returns a lockrun command whose arguments are the words of line, followed by args.
 func (h host) command(line string, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(h.t.Context(), 3*time.Minute)
 	h.t.Cleanup(cancel)
@@ -129,7 +132,7 @@ func (h host) try(line string, args ...string) result {
 	return h.result(cmd, out)
 }
 
-// exits ends the test unless lockrun exits with this code.
+// exits runs lockrun, and fails the test immediately unless the exit code is code.
 func (h host) exits(code int, line string, args ...string) result {
 	h.t.Helper()
 	return h.try(line, args...).wants(code)
@@ -155,7 +158,7 @@ func (r result) says(text string) result {
 	return r
 }
 
-// prints wants exactly this on stdout, and nothing on stderr.
+// prints checks that stdout is exactly text and that stderr is empty.
 func (r result) prints(text string) {
 	r.t.Helper()
 	if r.stdout != text || r.stderr != "" {
@@ -165,7 +168,7 @@ func (r result) prints(text string) {
 
 type object = map[string]any
 
-// objects parses one JSON object a line.
+// objects parses stdout as one JSON object per line.
 func (r result) objects() (all []object) {
 	r.t.Helper()
 	for line := range strings.Lines(r.stdout) {
@@ -176,7 +179,7 @@ func (r result) objects() (all []object) {
 	return all
 }
 
-// job is a run whose command succeeds when the test lets it.
+// job is a background run whose command succeeds when the test closes its stdin.
 type job struct {
 	host
 	cmd    *exec.Cmd
@@ -211,7 +214,7 @@ func (j job) end() result {
 	return j.result(j.cmd, out)
 }
 
-// stopped waits until lockrun has ended the job.
+// stopped waits until lockrun has terminated the job.
 func (j job) stopped() result {
 	_, _ = io.Copy(io.Discard, j.stdout)
 	return j.end()

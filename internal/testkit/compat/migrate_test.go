@@ -12,13 +12,15 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// The release with layout 0, and the one that could not see it.
+// oldest is 0.1.0, which uses layout 0. firstOfLayout1 is 0.2.0, which does not detect data in
+// layout 0.
 var oldest, blind = releases.All[0], releases.All[1]
 
-// varying are the fields that the old release did not show the same way each time or everywhere.
+// varying returns the history fields that the oldest release did not report consistently for this
+// store.
 func (s store) varying() []string {
 	switch {
-	case s.is("redis+quorum"): // each server has its own times
+	case s.is("redis+quorum"): // each server records its own times
 		return []string{"started_at", "ended_at", "reason", "backend"}
 	case s.is("mysql"):
 		return []string{"backend"}
@@ -26,7 +28,7 @@ func (s store) varying() []string {
 	return nil
 }
 
-// oldURL returns url as the old release gets it.
+// oldURL returns the form of url to pass to the oldest release.
 func (s store) oldURL(url string) string {
 	if s.is("redis+quorum") {
 		return withoutServer(url, 2)
@@ -34,7 +36,7 @@ func (s store) oldURL(url string) string {
 	return url
 }
 
-// testMigration migrates a store on which a job of the old release runs.
+// testMigration migrates a store while a job of the oldest release is running.
 func testMigration(t *testing.T, s store) {
 	url := s.url("migration")
 	if s.is("kafka") {
@@ -45,12 +47,13 @@ func testMigration(t *testing.T, s store) {
 	old.exits(0, "init")
 	old.leaveData()
 	old.leaveAccidents()
-	for i := range 10 { // more than a record of Kafka carries along
+	for i := range 10 { // more run ids than one Kafka record holds
 		old.exits(0, fmt.Sprintf("-k many --run-id %d -- true", i))
 	}
 
 	want := append(old.history(), object{"key": "busy", "run_id": "last", "outcome": "succeeded"})
-	if !slices.ContainsFunc(want, func(r object) bool { return r["key"] == oddKey }) { // on Firestore's emulator
+	// On Firestore's emulator, the oldest release's history omits oddKey.
+	if !slices.ContainsFunc(want, func(r object) bool { return r["key"] == oddKey }) {
 		want = append(want, object{"key": oddKey, "outcome": "succeeded"}, object{"key": oddKey, "outcome": "done"})
 	}
 
@@ -85,7 +88,8 @@ func testMigration(t *testing.T, s store) {
 	today.exits(0, "-k paused -- true").prints("")
 	today.exits(0, "-k resting -- true").prints("")
 
-	if s.is("firestore") { // which cannot fence a key that nobody has used
+	// On Firestore, the migration cannot fence a key that has never been used.
+	if s.is("firestore") {
 		old.exits(0, "-k late --run-id 1 -- true")
 		today.exits(69, "-k late --run-id 1 -- true").says("lockrun migrate")
 		today.exits(0, "migrate")
@@ -93,7 +97,7 @@ func testMigration(t *testing.T, s store) {
 	}
 }
 
-// leaveAccidents leaves a broken lease, and one that has run out.
+// seedLostLeases stores one lease that was forcibly unlocked and one whose holder crashed.
 func (h host) leaveAccidents() {
 	broken := h.start("-k broken").running()
 	h.exits(0, "unlock --force broken")
@@ -117,7 +121,8 @@ func (h host) refusesUnmigrated() {
 	h.try("doctor").wants(1, 69).says("run lockrun migrate")
 }
 
-// testBothLayouts merges into what the next release has written. On SQLite and MySQL that needed another URL.
+// testBothLayouts migrates layout 0 into a store to which 0.2.0 has already written layout 1. On
+// SQLite and MySQL, 0.2.0 needed a different URL from 0.1.0.
 func testBothLayouts(t *testing.T, s store) {
 	url, migrate := s.url("both"), "migrate"
 	old, _ := hosts(t, oldest, s.oldURL(url), s.env...)
@@ -153,7 +158,7 @@ func testBothLayouts(t *testing.T, s store) {
 	old.exits(69, "--backend-timeout 2s -k both -- true")
 }
 
-// testBatches migrates more than is read at once.
+// testBatches migrates more records than fit in one batch.
 func testBatches(t *testing.T, s store) {
 	url, runs := s.url("batches"), layout0.Batch+1
 	old, today := hosts(t, oldest, url, s.env...)
@@ -178,7 +183,8 @@ func TestSQLiteMigratesItself(t *testing.T) {
 
 	today.readsWhole(old.history())
 	today.exits(0, "doctor")
-	holder := old.start("-k busy --run-id last --holder veteran").running() // reading has shut nobody out
+	// Read-only commands have not locked out the oldest release.
+	holder := old.start("-k busy --run-id last --holder veteran").running()
 	today.exits(0, "status busy").says("veteran")
 	oldWaiter := old.start("-k busy --wait 2m --backend-timeout 2s")
 	old.await(`"waiters":1`, "status --json busy")
@@ -251,12 +257,12 @@ func TestSQLiteKeepsAnOldScriptsRenewal(t *testing.T) {
 	lease := " -k k --token " + old.exits(0, "acquire -k k --ttl 1h").stdout
 	today.exits(0, "renew --ttl 2h"+lease)
 
-	old.exits(0, "renew --ttl 3h"+lease) // as its minder would
+	old.exits(0, "renew --ttl 3h"+lease) // as the script's lockrun-minder would
 	if left := today.exits(0, "status --json k").objects()[0]["expires_in_s"].(float64); left <= 2*3600 {
 		t.Errorf("%.0f seconds are left of three hours", left)
 	}
 
-	old.exits(0, "renew --ttl 1s"+lease) // as if that time had passed
+	old.exits(0, "renew --ttl 1s"+lease) // simulate the passing of the three hours
 	old.await(`"free"`, "status --json k")
 
 	today.exits(75, "-k k -- true")
@@ -265,7 +271,7 @@ func TestSQLiteKeepsAnOldScriptsRenewal(t *testing.T) {
 	today.exits(0, "-k k -- true").prints("")
 }
 
-// The old release named a run after the nearest tick, here the one in two hours.
+// The oldest release assigned a run to the nearest tick, which here is two hours in the future.
 func TestATickThatWasNamedDifferently(t *testing.T) {
 	t.Parallel()
 	next := time.Now().UTC().Add(2 * time.Hour).Truncate(time.Minute)
@@ -328,7 +334,7 @@ func TestRedisRights(t *testing.T) {
 	today.obeysData()
 }
 
-// oldRights are those that the oldest release's manual gave to jobs.
+// oldACL is the Redis ACL that the oldest release's manual specified for jobs.
 const oldRights = `on >secret ~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel
 	+sadd +smembers +lpush +lrange +lindex +ltrim +rpop +zadd +zrem +zcard +zscore +zrange +zrevrange +zrangebyscore
 	+zremrangebyrank +zremrangebyscore +select +client|setname +cluster|slots`
@@ -352,7 +358,8 @@ func TestTheOldRightsOnRedis(t *testing.T) {
 	}
 }
 
-// Those rights do not let today's lockrun read anything. That is no outage while an old job may hold the key.
+// oldACL does not let the current build read anything. That error must not count as an outage,
+// because a job of the oldest release may hold the key.
 func TestTheOldRightsAreNoOutage(t *testing.T) {
 	t.Parallel()
 	q := testserver.StartQuorum(t, 3, testserver.RedisConfig{})
@@ -367,7 +374,7 @@ func TestTheOldRightsAreNoOutage(t *testing.T) {
 	}
 }
 
-// The old release told only the record store of run ids.
+// If a record store was configured, the oldest release stored run ids only there.
 func TestRunIDsOfTheRecordStore(t *testing.T) {
 	t.Parallel()
 	old, today := hosts(t, oldest, sqliteURL(t), "LOCKRUN_RECORD="+sqliteURL(t))

@@ -16,14 +16,15 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// Each release says in its help which commands and options it has. The tests give those to the release and to today's
-// lockrun, and compare the answers.
+// These patterns extract a release's subcommands and options from its completion script and its
+// help. The tests check that the current build still accepts them.
 
 var (
 	verbList   = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
 	optionLine = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
 
-	// Since 1.1.0, a command that takes the options of a run only names them. The heading was reworded in 1.4.0.
+	// Since 1.1.0, the help of a subcommand that accepts the options of run lists only their names.
+	// The list's heading was reworded in 1.4.0.
 	optionsOfARun = regexp.MustCompile(`(?m)^.* lockrun help run(?: explains|\)):\n(    .*\n)+`)
 )
 
@@ -46,21 +47,24 @@ func (h host) options(verb string) (all []option) {
 	return all
 }
 
-// required is what a command cannot do without. Each is left out if it has the option that is being tried.
+// required lists the mandatory arguments of each subcommand. commandLine omits an argument that
+// sets the option under test.
 var required = map[string][]string{
 	"run": {"--key k", "-- true"}, "acquire": {"--key loose", "--ttl 1s"}, "renew": {"--key k", "--token 1"},
 	"release": {"--key k", "--token 1"}, "unlock": {"k"}, "pause": {"paused"}, "resume": {"paused"}, "logs": {"k"},
 	"check": {"--succeeded-within 1h", "k"}, "completion": {"bash"}, "serve": {"--listen TAKEN"},
 	"stop": {"k"}, "forget": {"unknown"}, "install": {"bin"}, "done": {"k", "--run-id one"},
-	"retry": {"in-no-crontab"}, // or it could run a line of this host's /etc/cron.d
+	// With another key, retry could run a line from this host's /etc/cron.d.
+	"retry": {"in-no-crontab"},
 }
 
-// replaces has the required parts that an option stands in for.
+// replaces maps an option to the required arguments that it replaces.
 var replaces = map[string][]string{
 	"command": {"-- true"}, "all": {"paused"}, "host": {"paused", "unknown"}, "prefix": {"paused", "k", "--succeeded-within 1h"},
 }
 
-// companions are what an option cannot do without.
+// companions maps an option, or a subcommand and an option, to the other arguments that it
+// requires.
 var companions = map[string]string{
 	"fallback": "--on-unavailable fallback", "retry-delay": "--retries 1",
 	"run standby": "--run-id one", "acquire standby": "--run-id one",
@@ -69,11 +73,12 @@ var companions = map[string]string{
 	"status interval": "--watch", "history interval": "--follow",
 	"acquire heartbeat": "--while-pid " + samples["while-pid"],
 	"crontab print":     "--apply empty.cron", "crontab force": "--apply empty.cron", "crontab apply": "empty.cron",
-	"crontab to":  "--apply --system empty.cron",
-	"pushgateway": "--metrics-file totals.prom", // or root's totals would go into /var/lib/lockrun
+	"crontab to": "--apply --system empty.cron",
+	// Without a file, a run as root would write its totals to /var/lib/lockrun.
+	"pushgateway": "--metrics-file totals.prom",
 }
 
-// samples has values for options, by their names or by what the help calls their values.
+// samples maps an option's name, or the placeholder for its value in the help, to sample values.
 var samples = map[string]string{
 	"": "true", "D": "200ms", "N": "2", "NAME": "web-1", "KEY": "other", "ID": "one", "TEXT": "why", "CRON": "@daily",
 	"FILE": "file.out", "SIZE": "1KB", "LIST": "failed,lost", "NAME=N": "lost=9", "EVENT=COMMAND": "started=true",
@@ -86,11 +91,11 @@ func (o option) values() []string {
 	return strings.Split(cmp.Or(samples[o.name], samples[o.argument], o.argument), "|")
 }
 
-// trial tries options on today's lockrun and on the releases, each with stores of its own.
+// trial tests options on the current build and on every release. Each has its own stores.
 type trial struct {
 	today host
 	olds  []host // oldest first
-	taken string // the address of a web server, so that lockrun cannot listen there
+	taken string // the address of a test web server, so lockrun cannot listen on it
 }
 
 func newTrial(t *testing.T, env ...string) trial {
@@ -117,10 +122,11 @@ func (h host) write(name, text string) {
 	check(h.t, os.WriteFile(filepath.Join(h.dir, name), []byte(text), 0o600))
 }
 
-// use is one way to start lockrun.
+// invocation is a command line, with an optional environment variable and configuration file.
 type use struct{ line, variable, file string }
 
-// rejects reports whether lockrun finds fault with the use. Its stdout is full, which ends --watch and --follow.
+// rejects reports whether lockrun rejects u with a usage or configuration error. Stdout is
+// /dev/full, so that --watch and --follow exit.
 func (tr trial) rejects(h host, u use) (bool, result) {
 	fill := strings.NewReplacer("TAKEN", tr.taken, "DIR", h.dir).Replace
 	if u.file != "" {
@@ -143,13 +149,13 @@ func (tr trial) rejects(h host, u use) (bool, result) {
 	return (r.code == 64 || r.code == 78) && !strings.Contains(r.stderr, "address already in use"), r
 }
 
-// works reports whether today's lockrun takes the use.
+// works reports whether the current build accepts u and does not crash.
 func (tr trial) works(u use) (bool, result) {
 	rejected, r := tr.rejects(tr.today, u)
 	return !rejected && r.code >= 0 && r.code != 70, r
 }
 
-// taker returns the newest release that takes the use.
+// newestAccepting returns the newest release that accepts u.
 func (tr trial) taker(u use) (name string, found bool) {
 	for _, old := range slices.Backward(tr.olds) {
 		if rejected, _ := tr.rejects(old, u); !rejected {
@@ -159,8 +165,8 @@ func (tr trial) taker(u use) (name string, found bool) {
 	return "", false
 }
 
-// stillWorks checks that today's lockrun takes the use if a release did. They are asked only if it does not, which saves
-// thousands of starts.
+// stillWorks checks that the current build accepts u if any release did. It runs the releases only
+// if u fails in the current build, which saves thousands of process starts.
 func (tr trial) stillWorks(u use) {
 	works, r := tr.works(u)
 	if works {
@@ -178,7 +184,8 @@ func (tr trial) mustWork(u use) {
 	}
 }
 
-// isRead checks that a variable is not ignored: if one of these releases complains about its value, today's lockrun has to.
+// isRead checks that u's environment variable is not ignored: if one of olds rejects its value, the
+// current build must reject it too or mention the variable on stderr.
 func (tr trial) isRead(u use, olds []host) {
 	name, _, _ := strings.Cut(u.variable, "=")
 	rejected, r := tr.rejects(tr.today, u)
@@ -222,10 +229,11 @@ func (tr trial) flags(verb string, o option) {
 func (o option) key() string      { return strings.ReplaceAll(o.name, "-", "_") }
 func (o option) variable() string { return "LOCKRUN_" + strings.ToUpper(o.key()) }
 
-// settings tries the option as a variable and in a file. Not every option may stand there.
+// settings tests the option as an environment variable and in a configuration file. Not every
+// option is allowed there, so only the forms that a release accepted must work.
 func (tr trial) settings(verb string, o option) {
 	line, value := commandLine(verb, o, ""), o.values()[0]
-	if verb == "serve" { // which would go on for ever at its default address
+	if verb == "serve" { // without --listen, serve would run forever on its default address
 		line = commandLine(verb, option{}, "")
 	}
 	tr.stillWorks(use{line: line, variable: o.variable() + "=" + value})
@@ -236,13 +244,13 @@ func (tr trial) settings(verb string, o option) {
 	}
 }
 
-// listing is an option in the help of a command.
+// listing is an option in the help of a subcommand.
 type listing struct {
 	verb string
 	option
 }
 
-// listings returns all that the releases list, in order, and who lists each.
+// listings returns every option in any release's help, in order, and the releases that list each.
 func (tr trial) listings() (all []listing, by map[listing][]host) {
 	by = map[listing][]host{}
 	for _, old := range tr.olds {
@@ -282,15 +290,15 @@ func TestOptions(t *testing.T) {
 		seen[l.option] = true
 	}
 
-	for _, name := range []string{"history-keep", "history-days", "done-days"} { // which are not flags
+	for _, name := range []string{"history-keep", "history-days", "done-days"} { // settings that have no flag
 		o := option{name: name, argument: "N"}
 		tr.settings("run", o)
 		tr.isRead(use{line: "-k k -- true", variable: o.variable() + "=\x01"}, tr.olds)
 	}
 }
 
-// What the help does not list. One release at least took each of these. After an option, the name of a command is a job, which is
-// not on the PATH of these tests.
+// The help does not list these forms, but at least one release accepted each. After an option, the
+// name of a subcommand is a job's command, which the tests' PATH does not contain.
 func TestOtherSpellings(t *testing.T) {
 	t.Parallel()
 	const run = "-k k -- true"

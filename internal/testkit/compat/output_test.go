@@ -24,7 +24,7 @@ func read(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-// keepsNames checks that today's text has each name that the release's has.
+// keepsNames checks that every name that pattern matches in released also occurs in today.
 func keepsNames(t *testing.T, what string, pattern *regexp.Regexp, released, today string) {
 	t.Helper()
 	names := func(text string) (all []string) {
@@ -44,7 +44,8 @@ func keepsNames(t *testing.T, what string, pattern *regexp.Regexp, released, tod
 	}
 }
 
-// TestNamesInOutput checks what other programs read: JSON fields, variables, metrics and alerts.
+// TestNamesInOutput checks the names that other programs depend on: JSON fields, environment
+// variables, metrics and alerts.
 func TestNamesInOutput(t *testing.T) {
 	t.Parallel()
 	for i, r := range releases.All {

@@ -6,10 +6,11 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// Release 388f6f7 drops the fields that it does not know when its job ends, here in the middle of the maintenance.
+// Release 0.2.0 drops unknown fields from the key's document when its job ends, which here happens
+// while all keys are paused.
 func TestPausesOfManyKeysInAMixedFleet(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases.All[1:] { // the first release shares no store
+	for _, r := range releases.All[1:] { // the oldest release cannot share a store
 		old, today := hosts(t, r, sqliteURL(t))
 
 		job := old.start("-k k").running()
@@ -23,16 +24,16 @@ func TestPausesOfManyKeysInAMixedFleet(t *testing.T) {
 		today.exits(0, "-k k -- true")
 		old.exits(75, "-k named -- true")
 
-		// What the old host resumes or pauses counts for all.
+		// A pause or resume on the old host applies to every host.
 		resume := "resume k"
-		if r.Ledger { // it tells the kinds of pauses apart
+		if r.Ledger { // the release distinguishes prefix pauses from key pauses
 			resume = "resume --prefix k"
 		}
 		today.exits(0, "pause --prefix k")
 		old.exits(0, resume)
 		today.exits(0, "-k k -- true")
 		old.exits(0, "pause k")
-		if !r.Ledger { // the rule itself is still there
+		if !r.Ledger { // the old release did not remove the prefix rule
 			today.exits(0, "resume --prefix k")
 		}
 		today.exits(75, "-k k -- true")

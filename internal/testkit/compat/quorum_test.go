@@ -8,10 +8,11 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// withoutServer returns the URL of a quorum for a host that cannot reach its nth server.
+// withoutServer returns the URL of a quorum as seen by a host that cannot reach the server at index
+// n.
 //
-// The oldest release does not wait for more than a majority, so what a third server gets is left to chance. Without that
-// server, its data is the same each time.
+// The oldest release waits only for a majority, so it is random which writes reach the third
+// server. With that server unreachable, the data is deterministic.
 func withoutServer(url string, n int) string {
 	addrs, _, _ := strings.Cut(strings.TrimPrefix(url, "redis+quorum://"), "?")
 	return strings.Replace(url, strings.Split(addrs, ",")[n], "127.0.0.1:9", 1)
@@ -20,7 +21,7 @@ func withoutServer(url string, n int) string {
 func TestAQuorumWhoseServersDisagree(t *testing.T) {
 	t.Parallel()
 
-	// Each accident happens to a server that took part in the last run.
+	// Each fault affects a server that took part in the last run.
 	for name, accident := range map[string]func(s *testserver.Redis, hash string){
 		"none": func(*testserver.Redis, string) {},
 		"a late grant was given back": func(s *testserver.Redis, hash string) {

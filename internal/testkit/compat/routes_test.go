@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-// routes has what a release may serve, and the names in each answer that other programs read.
+// routes maps each path that a release serves to a pattern for the names in the response that other
+// programs depend on.
 var routes = map[string]*regexp.Regexp{
 	"": nil, "job?key=k&last=7d": nil, "healthz": nil, "style.css": nil,
 	"metrics": seriesNames, "api/status": fieldNames, "api/history?key=k&n=1": fieldNames, "any/prefix/api/status": fieldNames,

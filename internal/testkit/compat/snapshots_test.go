@@ -20,7 +20,7 @@ func TestLiveOutputInAMixedFleet(t *testing.T) {
 			today.readsWhole(old.history())
 			today.exits(0, "logs k").says("private")
 
-			if r.Fleet { // it has forget, which leaves the snapshot behind
+			if r.Fleet { // the release has forget, which leaves the snapshot behind
 				old.exits(0, "forget k")
 				today.exits(1, "logs k")
 			}

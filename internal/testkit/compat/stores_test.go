@@ -10,7 +10,7 @@ import (
 
 // store is a running server.
 type store struct {
-	pattern string // a URL, in which SPACE keeps tests apart
+	pattern string // a URL in which SPACE stands for a test's namespace
 	env     []string
 }
 
@@ -20,7 +20,7 @@ func (s store) is(scheme string) bool { return strings.HasPrefix(s.pattern, sche
 
 var stores = []struct {
 	name  string
-	since int // the first layout that had it
+	since int // the first layout that supported the store
 	start func(t *testing.T) store
 }{
 	{name: "sqlite", start: func(t *testing.T) store { return store{pattern: "sqlite://" + t.TempDir() + "/SPACE.db"} }},
@@ -71,7 +71,7 @@ var stores = []struct {
 	{name: "dynamodb", since: 1, start: cloud("dynamodb://SPACE?endpoint=http://ADDR")},
 }
 
-// cloudLogins keep the clients from looking for others.
+// cloudCredentials are fake credentials that stop the clients from searching for real ones.
 var cloudLogins = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_REGION=us-east-1",
 	"AWS_EC2_METADATA_DISABLED=true", "AZURE_STORAGE_KEY=" + testserver.AzureKey}
 
@@ -85,7 +85,7 @@ func cloud(url string) func(t *testing.T) store {
 
 func spaceOf(r releases.Release) string { return "r" + r.Commit }
 
-// TestStores starts each server once, for all releases that know it.
+// TestStores starts each server once, and uses it for every release that supports the store.
 func TestStores(t *testing.T) {
 	t.Parallel()
 	built(t, releases.Latest())
@@ -108,7 +108,8 @@ func TestStores(t *testing.T) {
 	}
 }
 
-// testSharing has today's lockrun open a release's data, and then work beside it.
+// testSharing checks that the current build can read the data of release r, and can share the store
+// with it.
 func testSharing(t *testing.T, s store, r releases.Release) {
 	old, today := hosts(t, r, s.url(spaceOf(r)), s.env...)
 	old.exits(0, "init")
@@ -132,13 +133,14 @@ func testSharing(t *testing.T, s store, r releases.Release) {
 		today.obeysInterruptedRun()
 	}
 
-	// A release between these two talks to the servers as one of them does. fleet_test.go runs it beside today's on one store.
+	// Every release in between uses the servers in the same way as one of these two. fleet_test.go
+	// runs those releases concurrently with the current build, on SQLite only.
 	if r == releases.Sharing()[0] || r == releases.Latest() {
 		testSideBySide(r, old, today)
 	}
 }
 
-// testSideBySide hands a key from each host to the other.
+// testSideBySide hands a key over from each host to the other.
 func testSideBySide(r releases.Release, old, today host) {
 	for _, pair := range [][2]host{{old, today}, {today, old}} {
 		first, second := pair[0], pair[1]
@@ -148,7 +150,7 @@ func testSideBySide(r releases.Release, old, today host) {
 		waiter := second.start("-k shared --wait 2m")
 		if r.Fleet {
 			first.await(`"waiters":1`, "status --json shared")
-		} else if second.name == today.name { // on some stores nobody can see an earlier release's waiter
+		} else if second.name == today.name { // on some stores, a waiter of 0.2.0 is invisible
 			today.await(`"waiters":1`, "status --json shared")
 		}
 		job.end().wants(0).prints("")

@@ -36,7 +36,8 @@ func TestUnresolvedRunsBesideEarlierReleases(t *testing.T) {
 			}
 			marker.exits(0, "done k --run-id marked")
 
-			// These runs move the records and marks above out of the key's document.
+			// These runs move the earlier records and done-marks from the key's document to the
+			// archive.
 			for i := range 20 {
 				old.exits(0, fmt.Sprintf("-k k --run-id %d -- true", i))
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// urls has each scheme and parameter of the releases.
+// urls covers every URL scheme and parameter that a release supported.
 var urls = []string{
 	"sqlite://DIR/a%20b.db",
 	"redis://user:secret@TAKEN/1?prefix=p:&client_name=cron&wait_replicas=1&tls=true&CERTS",
@@ -44,7 +44,7 @@ var urls = []string{
 	"gs://bucket/locks?endpoint=http://TAKEN&location=EU",
 	"tls://token@TAKEN/locks",
 
-	// As providers and other clients write them.
+	// The spellings of hosting providers and other client libraries.
 	"valkey://TAKEN?db=1&ssl=true&ssl_cert_reqs=none&clientName=cron",
 	"valkeys://TAKEN?tls=skip-verify&database=1",
 	"valkey+cluster://TAKEN?ssl=1&ssl_check_hostname=false&verifyPeer=ca&skip_verify=false",
@@ -83,10 +83,10 @@ var urls = []string{
 		hostRecheckSeconds reWriteBatchedInserts defaultRowFetchSize stringtype`),
 }
 
-// each returns a query with these parameters.
+// each returns a query string that sets each of the named parameters to 1.
 func each(names string) string { return strings.Join(strings.Fields(names), "=1&") + "=1" }
 
-// init --print reads the URL, and connects to nothing.
+// init --print parses the URL without connecting to the store.
 func TestURLs(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)

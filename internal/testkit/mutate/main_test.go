@@ -21,7 +21,8 @@ func TestTheSeedChoosesTheSample(t *testing.T) {
 	}
 }
 
-// A script that was renamed would be left out in silence, and its mutants would seem to survive.
+// A renamed script would be silently skipped, and the mutants that it kills would appear to
+// survive.
 func TestAreasNameWhatIsThere(t *testing.T) {
 	t.Chdir("../../..")
 

@@ -32,7 +32,7 @@ func TestJobsFindOnlyTheListedPrograms(t *testing.T) {
 	}
 }
 
-// Each misdeed would be harmless even if the canary did not contain it.
+// Each command would be harmless even if the canary failed to isolate it.
 func TestTheCanaryNotices(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "bash", "unshare")

@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// amnesia empties the main store behind the judge's back. So no limit excuses what follows.
+// wipeStore is a step that empties the main store without the checker's knowledge, so no exemption
+// applies to the resulting violations.
 type amnesia struct{ At time.Duration }
 
 func (a amnesia) start() time.Duration { return a.At }
 func (amnesia) play(w *world)          { clear(w.serversAt(0)[0].items) }
 
-// A judge that finds nothing may be blind. make sim-mutants tries each rule; this is the quick proof that it can speak at all.
+// This is a quick test that the checker can report violations at all. make sim-mutants tests every
+// rule.
 func TestTheJudgeReportsViolations(t *testing.T) {
 	for rule, steps := range map[Rule][2]Step{
 		NoOverlap:   {Run{TTL: 60 * s, Job: 5 * s}, Run{At: 2 * s}},
@@ -41,7 +43,8 @@ func TestTheJudgeExcusesTheOverlapOfAFrozenHost(t *testing.T) {
 	}
 }
 
-// The store confirms the copies of the marks and then loses them, so prune removes the originals.
+// The store confirms the archived copies of the done-marks and then loses them, so prune removes
+// the originals.
 func TestTheJudgeExcusesMarksThatAreLostWhileTheyMove(t *testing.T) {
 	var steps []Step
 	for i := range 20 {

@@ -1,6 +1,6 @@
 package sim
 
-// The packages that mistakes are made in.
+// The directories of the packages that the mutants modify.
 const (
 	inBackoff  = "internal/storekit/backoff"
 	inCatchup  = "internal/client/catchup"
@@ -14,9 +14,11 @@ const (
 	inStorage  = "lease/internal/storage"
 )
 
-// mistakes are lockruns that are broken on purpose. The fixed seeds have to find each, by its rule.
+// mutants are deliberate bugs in lockrun. For each mutant, at least one fixed seed must violate the
+// mutant's rule.
 //
-// If you change the code that one names, change its text too, and try it: make sim-mutants MISTAKE='part of its name'.
+// If you edit code that a mutant quotes, update the mutant and run make sim-mutants MISTAKE='part
+// of its name'.
 var mistakes = []mistake{
 	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(l.Expires)`, `at.Now.Before(l.Expires)`},
 	{"a step of the clock goes unnoticed", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// This file builds the lockruns of mutants_test.go, and plays the fixed seeds with each.
+// This file builds the mutants of mutants_test.go, and runs the fixed seeds against each.
 
 const (
 	repository = "../../.."
@@ -24,19 +24,22 @@ var (
 	until       = flag.String("until", "", "play the fixed seeds until one breaks this rule, and print it")
 )
 
-// mistake is one wrong expression or missing statement. It is made by an overlay, so the product holds nothing of it.
+// mutant replaces one expression or removes one statement. It is applied with a build overlay, so
+// the product's source contains no mutation code.
 type mistake struct {
 	name string
-	rule Rule   // that it breaks
-	dir  string // of its package
+	rule Rule   // the rule that the mutant violates
+	dir  string // the directory of the package to modify
 
-	// right must occur once in the package. If only a part of that text is meant, it stands between « and ».
+	// original must occur exactly once in the package. To mutate only a part of that text, enclose
+	// the part in « and ».
 	right string
-	wrong string // an expression to use instead; "" leaves out a statement
+	wrong string // an expression; "" removes the statement
 }
 
-// switches is added to each package with a mistake. All mistakes are compiled at once, and $MISTAKE names the one that is
-// made. Both expressions are evaluated, so neither should have an effect.
+// switches is the source of a file that is added to each mutated package. All mutants are compiled
+// into one binary, and $MISTAKE names the active mutant. Both the original and the replacement
+// expression are evaluated, so neither should have side effects.
 const switches = `package %s
 
 import "os"
@@ -51,10 +54,11 @@ func mistakeOr[T any](name string, right, wrong T) T {
 }
 `
 
-// sources are the product's files that mistakes are made in, by their paths.
+// sources maps the paths of the mutated packages' files to their contents.
 type sources map[string]string
 
-// sourcesWithMistakes reports each mistake whose text is no longer there, or is there twice.
+// mutatedSources applies all mutants. It fails the test for each mutant whose original text does
+// not occur exactly once.
 func sourcesWithMistakes(t *testing.T) sources {
 	all := sources{}
 	for _, m := range mistakes {
@@ -71,7 +75,7 @@ func sourcesWithMistakes(t *testing.T) sources {
 	return all
 }
 
-// load reads a package once, and adds the switches to it.
+// load reads the package in dir and adds the switches file, unless the package is already loaded.
 func (all sources) load(t *testing.T, dir string) {
 	added := filepath.Join(dir, "mistakes.go")
 	if all[added] != "" {
@@ -91,7 +95,7 @@ func (all sources) load(t *testing.T, dir string) {
 	}
 }
 
-// apply puts a mistake behind its switch, and returns how often its text was found.
+// apply inserts m behind its run-time switch, and returns how often m's original text occurs.
 func (all sources) apply(m mistake, dir string) (found int) {
 	before, code, after := "", m.right, ""
 	if left, rest, marked := strings.Cut(m.right, "«"); marked {
@@ -113,7 +117,7 @@ func (all sources) apply(m mistake, dir string) (found int) {
 	return found
 }
 
-// build compiles the simulator's tests with these sources, and returns the program.
+// build compiles the simulator's tests with these sources, and returns the binary's path.
 func (all sources) build(t *testing.T) string {
 	dir := t.TempDir()
 	write := func(name string, text []byte) string {
@@ -128,7 +132,7 @@ func (all sources) build(t *testing.T) string {
 	for path, text := range all {
 		replace[path] = write(fmt.Sprint(len(replace), ".go"), []byte(text))
 	}
-	overlay, _ := json.Marshal(map[string]any{"Replace": replace}) // it has only texts
+	overlay, _ := json.Marshal(map[string]any{"Replace": replace}) // strings always marshal
 
 	program := filepath.Join(dir, "sim")
 	out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", write("overlay.json", overlay), "-o", program).CombinedOutput()
@@ -157,7 +161,7 @@ func TestEachRuleHasAMistake(t *testing.T) {
 	}
 }
 
-// TestSeedsFindMistakes is make sim-mutants.
+// TestSeedsDetectMutants implements make sim-mutants.
 func TestSeedsFindMistakes(t *testing.T) {
 	if !*tryMistakes {
 		t.Skip("give -mistakes")
@@ -187,7 +191,8 @@ func TestSeedsFindMistakes(t *testing.T) {
 	}
 }
 
-// TestUntilBroken is run by TestSeedsFindMistakes, in a program with a mistake.
+// TestUntilBroken runs the fixed seeds until one violates the rule given by -until.
+// TestSeedsDetectMutants runs it in a child process with one mutant active.
 func TestUntilBroken(t *testing.T) {
 	if *until == "" {
 		t.Skip("give -until")

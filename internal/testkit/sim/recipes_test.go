@@ -14,10 +14,11 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// withoutEffect are the options that do not change who runs a job. No drawn job is long enough for a --timeout.
+// withoutEffect lists the options that do not affect which host runs a job. No generated job lasts
+// long enough to reach a --timeout.
 var withoutEffect = []string{"about", "exit-code", "holder", "keep-output", "key", "prefix", "timeout"}
 
-// option finds a long option, and its value if it has one.
+// option matches a long option and its value, if any.
 var option = regexp.MustCompile(`--([a-z][a-z-]*)(?: +("[^"]*"|'[^']*'|[^-\s]\S*))?`)
 
 func TestRecipesAreAsWritten(t *testing.T) {
@@ -40,7 +41,8 @@ func TestRecipesAreAsWritten(t *testing.T) {
 	}
 }
 
-// commandIn returns the first command of a file that begins with the mark, without the job.
+// commandIn returns the first command line in the file source that begins with prefix, without the
+// job's command.
 func commandIn(t *testing.T, source, mark string) string {
 	data, err := os.ReadFile(filepath.Join(repository, source))
 	if err != nil {
@@ -52,7 +54,7 @@ func commandIn(t *testing.T, source, mark string) string {
 		t.Fatalf("%s no longer has %q; correct generate_recipes.go", source, mark)
 	}
 
-	text = regexp.MustCompile(`"(--[a-z-]*)",\s+`).ReplaceAllString(mark+text, "$1 ") // a list in YAML
+	text = regexp.MustCompile(`"(--[a-z-]*)",\s+`).ReplaceAllString(mark+text, "$1 ") // a YAML list
 	text = regexp.MustCompile(`",\s+`).ReplaceAllString(text, `" `)
 
 	command, _, _ := strings.Cut(text, "\n")
@@ -60,7 +62,7 @@ func commandIn(t *testing.T, source, mark string) string {
 	return command
 }
 
-// convert returns the line that lockrun crontab writes for a job, given the options of a command.
+// convert returns the line that lockrun crontab writes for a job when given the options in command.
 func convert(t *testing.T, command string) string {
 	flags := config.Flags{"backend": {"prod"}}
 	for _, m := range option.FindAllStringSubmatch(command, -1) {
@@ -81,7 +83,7 @@ func convert(t *testing.T, command string) string {
 	return line
 }
 
-// runOf returns the Run that has the options of a command.
+// runOf converts the options in command to a Run.
 func runOf(t *testing.T, command string) (r Run) {
 	durations := map[string]*time.Duration{"catch-up": &r.CatchUp, "grace": &r.Grace, "standby": &r.Standby, "ttl": &r.TTL, "wait": &r.Wait}
 

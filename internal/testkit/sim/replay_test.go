@@ -8,8 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// twins is a process whose goroutines send the same request with the same deadline, and then each one of its own. The keys of
-// a run do that, and so do the quick and the patient tries of a late report.
+// identicalRequests is a process whose goroutines send the same request with the same deadline, and
+// then a different request each. This happens with the keys of one run, and with the short and the
+// normal retries of a late report.
 type twins struct{}
 
 func (twins) start() time.Duration { return 0 }

@@ -91,7 +91,8 @@ func TestStoriesOfDeadlines(t *testing.T) {
 	})
 }
 
-// The first run has only the fallback's lease. The main store responds to the second near the end of its timeout.
+// The first run holds only the fallback's lease. The main store responds to the second run shortly
+// before that run's timeout.
 func TestASlowMainStoreLeavesTheFallbackItsOwnTime(t *testing.T) {
 	for back := 4 * s; back < 5*s; back += 100 * ms {
 		tell(t, []story{{back.String(), "succeeded skipped",
@@ -103,7 +104,7 @@ func TestASlowMainStoreLeavesTheFallbackItsOwnTime(t *testing.T) {
 	}
 }
 
-// The second run has a fallback of its own, so only the main store's lease can exclude it.
+// The second run has its own fallback store, so only the main store's lease can exclude it.
 func TestASlowFallbackDoesNotCostTheMainLease(t *testing.T) {
 	for _, with := range []string{"", "web"} {
 		for back := 4 * s; back < 4500*ms; back += 100 * ms {

@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// underSudo is a run whose job lockrun may not signal.
+// underSudo is a run whose job lockrun has no permission to signal.
 type underSudo struct{ Run }
 
 func (u underSudo) play(w *world) { w.startRun(u.Run).job.outOfReach = true }

@@ -104,7 +104,8 @@ func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
 	})
 }
 
-// A further key has no record of the release, which would put the waiter right. The seed draws the readings of the clock.
+// An additional key stores no record of a release, so nothing corrects a waiter that wrongly
+// concludes that the store lost a renewal. The seed determines the clock's errors.
 func TestAWaiterTakesNoRenewalForLostBecauseTheClockIsUnsure(t *testing.T) {
 	for seed := range uint64(10) {
 		tell(t, []story{{fmt.Sprint("seed ", seed), "succeeded succeeded",

@@ -45,7 +45,8 @@ func TestStoriesOfLateReports(t *testing.T) {
 	})
 }
 
-// The disk is full when the job ends. Once there is room, the report and the waiter race, so the story tries several moments.
+// The disk is full when the job ends. Once space is available, the result report races with the
+// waiter, so the test tries outages of several lengths.
 func TestTheEmbeddedStoreTakesNoHostForDeadThatStillReports(t *testing.T) {
 	for full := 10 * s; full < 14*s; full += 370 * ms {
 		tell(t, []story{{fmt.Sprint(full), "succeeded done",

@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// The store is down when the job ends, and comes back after the lease has run out.
+// The store is down when the job ends, and recovers after the lease has expired.
 func TestATickIsMissedBetweenAJobAndItsLateReport(t *testing.T) {
 	result := Play(t, Plan{Strict: true, Steps: []Step{
 		Run{Schedule: everyMinute, TTL: 60 * s, Job: 25 * s},
@@ -15,7 +15,7 @@ func TestATickIsMissedBetweenAJobAndItsLateReport(t *testing.T) {
 	}
 }
 
-// The standby cannot know that the job has ended by itself, so its warning is right.
+// The standby cannot know that the job exited on its own, so the standby's warning is correct.
 func TestAStandbyTakesOverBeforeALateReport(t *testing.T) {
 	result := Play(t, Plan{Steps: []Step{
 		Run{RunID: "x", Fails: true, Mishap: Mishap{Harm: Cut, Request: 2, For: 13 * s}},
@@ -27,7 +27,7 @@ func TestAStandbyTakesOverBeforeALateReport(t *testing.T) {
 	}
 }
 
-// The quick and the patient tries of its report coincide every 15 seconds.
+// The short and the normal retries of the run's report coincide every 15 seconds.
 func TestALateReportReplays(t *testing.T) {
 	plan := Plan{Steps: []Step{
 		Run{RunID: "x", Job: 3552 * ms},

@@ -71,7 +71,8 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 	})
 }
 
-// The key is held when the runs come, but the store takes no write, so they get no places. Once it does, they would race.
+// The key is held when the waiters start, but the store rejects writes, so they get no queue
+// entries. They must not race when the store recovers.
 func TestRunsThatGotNoPlaceKeepTheirOrder(t *testing.T) {
 	for _, length := range []time.Duration{8200 * ms, 8500 * ms, 8800 * ms, 30 * s, 30300 * ms, 30600 * ms} {
 		tell(t, []story{{fmt.Sprint(length), "lost succeeded succeeded",

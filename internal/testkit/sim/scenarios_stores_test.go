@@ -137,7 +137,8 @@ func TestStoriesOfSeveralStores(t *testing.T) {
 	})
 }
 
-// A lease in only the first of two stores runs no job. So a tick that comes meanwhile is not skipped behind a run.
+// A run that holds a lease in only the first of two stores starts no job, so a tick that passes
+// meanwhile counts as missed rather than skipped.
 func TestATickIsMissedWhileTheSecondStoreIsDown(t *testing.T) {
 	result := Play(t, Plan{Stores: twoStores, Strict: true, Steps: []Step{
 		Run{Schedule: everyTenSeconds},
@@ -152,7 +153,8 @@ func TestATickIsMissedWhileTheSecondStoreIsDown(t *testing.T) {
 }
 
 func TestStoriesOfWaiters(t *testing.T) {
-	// The wait of the third run ends behind a dead waiter, whose place was renewed later than its own.
+	// The third run's wait time ends while it is behind a dead waiter, whose queue entry was
+	// renewed more recently than the third run's.
 	overdue := func(standby time.Duration) Plan {
 		return Plan{Stores: []Store{{Watches: true}}, Steps: []Step{
 			Run{TTL: 60 * s, Job: 12 * s},

@@ -14,7 +14,8 @@ const (
 	ms = time.Millisecond
 )
 
-// story is a plan that once broke a promise. The judge must find nothing, and the runs must end as written.
+// scenario is a regression test. The checker must find no violation in plan, and the runs'
+// space-separated outcomes must end with the string outcomes.
 type story struct {
 	name string
 	ends string
@@ -34,7 +35,7 @@ func tell(t *testing.T, stories []story) {
 	}
 }
 
-// ticks returns a run for each of the first n minutes, a second apart.
+// ticks returns runs for n consecutive ticks, started one second apart. The first run fails.
 func ticks(n int) (all []Step) {
 	for i := range n {
 		all = append(all, Run{At: time.Duration(i) * s, RunID: tick(i), Schedule: everyMinute, Fails: i == 0})
@@ -130,7 +131,8 @@ func TestAPlanIsWrittenAsGo(t *testing.T) {
 	}
 }
 
-// overtakenRun freezes a run after its read. Another does its run id, and so many follow that the mark is archived.
+// overtakenRun freezes a run after its first read. Meanwhile another run completes the same run id,
+// and enough runs follow for the done-mark to be archived.
 func overtakenRun() Plan {
 	steps := []Step{Run{RunID: "0", Mishap: Mishap{Harm: Freeze, Request: 1, For: 4 * s}}}
 	for n := range 30 {

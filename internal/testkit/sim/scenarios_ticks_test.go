@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// In these stories a job is due every ten seconds. Ticks are named by their seconds.
+// In these scenarios, a job is due every ten seconds. Each tick is written as its time in seconds.
 func TestStoriesOfCatchingUp(t *testing.T) {
 	first := Run{Schedule: everyTenSeconds}
 	line := func(at time.Duration, change func(*Run)) Run {
@@ -107,7 +107,7 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 			line(15*s, func(r *Run) { r.CatchUp, r.Anyway, r.Mishap = s, true, Mishap{Harm: Cut, Request: 1, For: 20 * s} })}},
 	} {
 		t.Run(story.name, func(t *testing.T) {
-			steps := append(story.steps, Command{At: time.Minute, Verb: History}) // the series has time to end
+			steps := append(story.steps, Command{At: time.Minute, Verb: History}) // gives the catch-up time to finish
 			result := Play(t, Plan{Stores: story.stores, Steps: steps})
 
 			var ticks []string
@@ -121,7 +121,8 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 	}
 }
 
-// month is a job on three hosts, four times a day, with the bad luck of a long month.
+// month returns a plan in which three hosts run a job four times a day for 30 days, with outages,
+// pauses, dead hosts and failures.
 func month(catchUp time.Duration) Plan {
 	const hour = time.Hour
 
@@ -157,7 +158,8 @@ func month(catchUp time.Duration) Plan {
 	return plan
 }
 
-// fatesIn returns all that a history says about a tick. A run settles it, whatever was in its way at first.
+// fatesIn returns every status that history gives to tick. The outcome of a run takes precedence
+// over whatever blocked the tick earlier.
 func fatesIn(history []backends.Record, tick time.Time) (fates []string) {
 	id := tick.Format(time.RFC3339)
 	has := func(f func(r backends.Record) bool) bool { return slices.ContainsFunc(history, f) }

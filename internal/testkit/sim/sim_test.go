@@ -20,7 +20,8 @@ var (
 	fixed   = flag.Uint64("fixed", 10, "how many seeds TestFixedSeeds plays")
 )
 
-// rareCases have to occur in the seeds of make ci. If one is missing, generate.go no longer leads there.
+// rareCases must each occur in the seeds that make ci runs. If a case is missing, the generator no
+// longer produces it.
 var rareCases = []string{
 	"a crash is told",
 	"a guess is wrong",
@@ -89,7 +90,7 @@ func TestFixedSeeds(t *testing.T) {
 	}
 }
 
-// TestSimulate is make simulate.
+// TestSimulate implements make simulate.
 func TestSimulate(t *testing.T) {
 	switch {
 	case *seed >= 0:
@@ -122,7 +123,7 @@ func showSeed(t *testing.T, seed uint64) {
 	}
 }
 
-// playSeeds returns how often each rare case was reached.
+// playSeeds runs count seeds, and returns how often each rare case occurred.
 func playSeeds(t *testing.T, first, count uint64, twice func(seed uint64) bool) map[string]int {
 	reached := map[string]int{}
 

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// asHelper makes this test binary start servers, print their pids, and wait to be killed.
+// asHelper is the environment variable that makes this test binary start servers, print their
+// process IDs, and wait to be killed.
 const asHelper = "LOCKRUN_TESTSERVER_HELPER"
 
 func TestServersDieWithTheTestProcess(t *testing.T) {

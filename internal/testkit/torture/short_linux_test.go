@@ -13,8 +13,9 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// TestTorture is the short form of the attack, on a file and on a server, and finds out one broken lockrun. Only here whole lockruns are
-// killed while others want their lease. make torture and make mutants are the long forms.
+// TestTorture is a short fault injection run on SQLite and on one server, and also checks that one
+// mutant is detected. It is the only test that kills real lockrun processes while others contend
+// for their lease. make torture and make mutants are the long versions.
 func TestTorture(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds lockrun twice, which -short leaves out")
@@ -37,7 +38,7 @@ func TestTorture(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// With a shorter TTL a guard that a busy machine runs 30 ms late has two holders.
+	// With a shorter TTL, two jobs would overlap if a busy machine scheduled a guard 30 ms late.
 	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
 		older: older, ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, leisure: time.Second}
 
@@ -61,11 +62,12 @@ func TestTorture(t *testing.T) {
 	})
 }
 
-// adopted is set in the process that runAdopted starts.
+// adopted is the environment variable that runAdopted sets in its child.
 const adopted = "TORTURE_ADOPTED"
 
-// runAdopted runs the test again in a child, and adopts its orphans. If init adopted them, a daemon that any other test detaches
-// would look like a stray of a killed job, and its guard would rightly not end the lease.
+// runAdopted reruns the test in a child process, and adopts the child's orphans as a subreaper. If
+// init adopted them, a daemon detached by any other test would look like a stray process of a
+// killed job, and that job's guard would correctly refuse to release the lease.
 func runAdopted(t *testing.T) {
 	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
 		t.Fatal(err)

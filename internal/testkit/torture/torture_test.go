@@ -10,13 +10,14 @@ import (
 
 const ms = time.Millisecond
 
-// The checker is shown histories that it has to accept, and those that it has to refuse, by exactly these rules.
+// Each case modifies a valid history of two runs. The checker must report violations of exactly the
+// rules in want.
 func TestChecker(t *testing.T) {
 	for name, c := range map[string]struct {
-		change  func(a, b *run) // b begins after a has ended
+		change  func(a, b *run) // before the change, b starts after a has ended
 		window  window
 		late    time.Duration
-		history []backends.Outcome // of a and b
+		history []backends.Outcome // the recorded outcomes of a and b
 		want    []string
 	}{
 		"one after the other":           {change: func(a, b *run) {}},
@@ -87,7 +88,7 @@ func stranded(a, b *run) { a.code, b.code, b.job, b.follows = 137, 75, nil, a.n 
 
 func sameID(a, b *run) { a.runID, b.runID = "id", "id" }
 
-// linger lets a stay beside b for longer than a heartbeat, but not for longer than its lease.
+// overlapLong makes a overlap with b for longer than a heartbeat interval, but less than a's TTL.
 func linger(harm act) func(a, b *run) {
 	return func(a, b *run) {
 		a.ttl, a.act, a.ended, a.gone = 8*time.Second, harm, 7*time.Second, 7*time.Second
@@ -95,19 +96,20 @@ func linger(harm act) func(a, b *run) {
 	}
 }
 
-// meet lets a stay for 30 ms after b has begun.
+// overlapBriefly keeps a running for 30 ms after b's job has started.
 func meet(a, b *run) {
 	a.ended, a.gone = 230*ms, 230*ms
 	b.job.met = []meeting{{1, 230 * ms}}
 }
 
-// meetAndWarn lets a end before its next heartbeat, so that only its release finds the lease gone.
+// overlapAndWarn is like overlapBriefly, but a warns that its lease was lost, as a run does if it
+// ends before its next heartbeat.
 func meetAndWarn(a, b *run) {
 	meet(a, b)
 	a.stderr = "the command has succeeded, but its lease was gone by then"
 }
 
-// reportedLate has a release repeat a run id before the first run's report has come.
+// reportedLate makes the release by repeat a run id before the first run's report arrives.
 func reportedLate(by release) func(a, b *run) {
 	return func(a, b *run) {
 		sameID(a, b)
@@ -159,7 +161,7 @@ func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {
 	}
 }
 
-// Every mutant can still be made: its text is there, once.
+// The original text of every mutant must occur exactly once in the source.
 func TestMutantsAreUpToDate(t *testing.T) {
 	for _, m := range mutants {
 		if _, err := m.overlay("../../..", t.TempDir()); err != nil {

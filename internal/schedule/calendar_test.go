@@ -27,7 +27,7 @@ func TestCalendarsTickAsInSystemd(t *testing.T) {
 		_, err := Parse(calendar)
 		advice := regexp.MustCompile(`OnCalendar; write '(.*)'$`).FindStringSubmatch(err.Error())
 		if advice == nil {
-			t.Errorf("%s: it %v", calendar, err)
+			t.Errorf("%s: got error %v, want a suggested cron expression", calendar, err)
 			continue
 		}
 
@@ -39,7 +39,7 @@ func TestCalendarsTickAsInSystemd(t *testing.T) {
 		last := at(t, "2026-01-01T00:00:00Z")
 		for _, want := range systemdTicks(t, calendar, last) {
 			if got := s.After(last); !got.Equal(want) {
-				t.Errorf("%s as %s: after %v comes %v, want %v", calendar, advice[1], last, got, want)
+				t.Errorf("%s as %s: After(%v) = %v, want %v", calendar, advice[1], last, got, want)
 				break
 			}
 			last = want

@@ -24,7 +24,7 @@ func TestCountIsTheWalk(t *testing.T) {
 				for tick := s.After(first); !tick.After(last); tick = s.After(tick) {
 					walked++
 					if !s.Has(tick) || s.Has(tick.Add(time.Second)) || s.Has(tick.Add(time.Millisecond)) || s.Count(tick, tick) != 1 {
-						t.Fatalf("%q in %s: Has or Count is wrong about %v", expr, zone, tick)
+						t.Fatalf("%q in %s: Has or Count is wrong for the tick %v", expr, zone, tick)
 					}
 				}
 

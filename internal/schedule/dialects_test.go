@@ -40,7 +40,7 @@ func TestFirstTicksOfTheYear(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", expr, got, tick)
 			}
 			if got := s.Before(tick.Add(-time.Millisecond)); i > 0 && !got.Equal(last) {
-				t.Errorf("%s: before %v comes %v", expr, tick, got)
+				t.Errorf("%s: wrong tick before %v: got %v", expr, tick, got)
 			}
 			last = tick
 		}
@@ -116,7 +116,7 @@ func TestNameOfAZoneFile(t *testing.T) {
 	const tokyo = "/usr/share/zoneinfo/Asia/Tokyo"
 	data, err := os.ReadFile(tokyo)
 	if err != nil {
-		testserver.Missing(t, "no time zone database here")
+		testserver.Missing(t, "the time zone database is missing")
 	}
 
 	dir := t.TempDir()

@@ -99,7 +99,7 @@ func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 			for range 60 {
 				next := s.After(tick)
 				if !next.After(tick) || !s.Before(next).Equal(next) || !s.Before(next.Add(-time.Second)).Equal(tick) {
-					t.Fatalf("%s: after %v comes %v, before which is %v", expr, tick, next, s.Before(next.Add(-time.Second)))
+					t.Fatalf("%s: the tick after %v is %v, but the tick before that is %v", expr, tick, next, s.Before(next.Add(-time.Second)))
 				}
 				early := min(time.Minute, next.Sub(tick)/4)
 				for now, want := range map[time.Time]time.Time{tick: tick, tick.Add(time.Second): tick, next.Add(-early): tick, next.Add(time.Second - early): next} {
@@ -180,7 +180,7 @@ func FuzzSchedule(f *testing.F) {
 // Go treats an unknown time zone as UTC, so hosts would compute different run ids.
 func TestUnknownLocalZoneIsRejected(t *testing.T) {
 	if _, err := time.LoadLocation("Europe/Berlin"); err != nil {
-		testserver.Missing(t, "no time zone database here")
+		testserver.Missing(t, "the time zone database is missing")
 	}
 	for _, tz := range []string{"Mars/Olympus", "CET-1CEST,M3", "/nonexistent/zone", "/etc/hostname", ":Mars/Olympus"} {
 		t.Setenv("TZ", tz)
@@ -188,7 +188,7 @@ func TestUnknownLocalZoneIsRejected(t *testing.T) {
 			t.Errorf("TZ=%s: %v", tz, err)
 		}
 		if _, err := Parse("CRON_TZ=UTC 0 1 * * *"); err != nil {
-			t.Errorf("TZ=%s, and a zone of its own: %v", tz, err)
+			t.Errorf("TZ=%s, with CRON_TZ in the schedule: %v", tz, err)
 		}
 	}
 	for _, tz := range []string{"", "UTC", "Europe/Berlin", ":Europe/Berlin", "/usr/share/zoneinfo/Europe/Berlin"} {

@@ -89,7 +89,7 @@ func TestSilenceStartsNothing(t *testing.T) {
 	u.Info("nobody asked")
 	u.Flush()
 	if u.ready.Load() {
-		t.Error("a goroutine was started for nothing")
+		t.Error("the writer goroutine was started although nothing was printed")
 	}
 }
 
@@ -117,7 +117,7 @@ func TestReaderThatIsStuck(t *testing.T) {
 	}
 	start := time.Now()
 	if u.Flush(); time.Since(start) >= stallTime {
-		t.Errorf("it took %v", time.Since(start))
+		t.Errorf("Flush blocked for %v", time.Since(start))
 	}
 	// Once the pipe is read, the queued messages arrive as whole lines.
 	for range queue {
@@ -140,6 +140,6 @@ func TestNonBlockingStderrLosesNothing(t *testing.T) {
 		}
 	})
 	if n := strings.Count(got, "\n"); n != 200 {
-		t.Errorf("%d lines arrived", n)
+		t.Errorf("got %d lines, want 200", n)
 	}
 }

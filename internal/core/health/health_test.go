@@ -97,26 +97,26 @@ func TestJudge(t *testing.T) {
 			e.Ticks = []backends.Stretch{{Fate: fate, Schedule: "0 3 * * *", Zone: "UTC", First: noon.Add(-age), Last: noon.Add(-age)}}
 		}
 	}
-	want("never got its further key", Late, 15*hour, unstarted(backends.TickMissed, 9*hour))
+	want("never got its additional key", Late, 15*hour, unstarted(backends.TickMissed, 9*hour))
 	want("never got its own key", Late, 15*hour, unstarted(backends.TickSkipped, 9*hour))
 	want("may still get its own key", Unknown, 0, unstarted(backends.TickSkipped, minute))
 	want("was paused at its first tick", Unknown, 0, unstarted(backends.TickPaused, 9*hour))
 	want("runs after a missed first tick", OK, 0, unstarted(backends.TickMissed, 9*hour), running(minute))
 	want("runs for the first time", OK, 0, running(9*day))
 	want("ran once, long ago", OK, 0, ran(ok, 500*day))
-	want("runs now and then", OK, 0, ran(ok, 9*day, 9*day+hour, 11*day))
+	want("runs irregularly", OK, 0, ran(ok, 9*day, 9*day+hour, 11*day))
 	want("succeeded after retries", OK, 0, ran(ok, day), ran(failed, day+hour, day+2*hour))
 	want("was stopped", OK, 0, ran(backends.Stopped, hour))
 	want("failed long ago", Failed, 0, ran(failed, 500*day))
 	want("failed, and runs again", Failed, 0, ran(failed, hour), running(minute))
 	want("crashed, and runs again a day later", Failed, 0, ran(backends.Crashed, day), running(minute))
-	want("hourly by habit", Late, 0, ran(ok, 2*hour, 3*hour, 4*hour))
-	want("hourly, and once for longer", OK, 0, ran(ok, 90*minute, 150*minute, 210*minute), took(70*minute))
+	want("inferred hourly schedule, overdue", Late, 0, ran(ok, 2*hour, 3*hour, 4*hour))
+	want("inferred hourly schedule, and a long last run", OK, 0, ran(ok, 90*minute, 150*minute, 210*minute), took(70*minute))
 	want("hangs", Slow, 0, ran(ok, 2*hour, 3*hour, 4*hour), running(hour))
 
-	want("by hand, about every ten minutes", OK, 0, ran(ok, day+17*second, day+10*minute+31*second, day+20*minute+9*second))
-	want("by hand, and by chance on the minute", OK, 0, ran(ok, day, day+10*minute, day+21*minute))
-	want("by a timer that is not punctual", Late, 0, ran(ok, 2*hour+17*second, 3*hour+40*second, 4*hour+minute, 5*hour+9*second, 6*hour+30*second))
+	want("manual runs about every ten minutes", OK, 0, ran(ok, day+17*second, day+10*minute+31*second, day+20*minute+9*second))
+	want("manual runs that happen to start on the minute", OK, 0, ran(ok, day, day+10*minute, day+21*minute))
+	want("started by an imprecise timer", Late, 0, ran(ok, 2*hour+17*second, 3*hour+40*second, 4*hour+minute, 5*hour+9*second, 6*hour+30*second))
 
 	hourly := func(age time.Duration) fact { return runningTick(age, "@hourly") }
 	want("hangs the first time", Slow, hour, hourly(3*day))
@@ -125,7 +125,7 @@ func TestJudge(t *testing.T) {
 	want("is past many ticks, for less than an hour", OK, minute, runningTick(59*minute, "* * * * *"))
 	want("hangs the second time", Slow, hour, ran(ok, 4*hour), hourly(3*hour))
 	want("has outlasted its interval before", OK, hour, ran(ok, 7*hour), took(3*hour), hourly(3*hour))
-	want("hangs in a run by hand", Slow, 15*hour, ran(ok, 4*day+9*hour), nightly, running(3*day))
+	want("hangs in a manual run", Slow, 15*hour, ran(ok, 4*day+9*hour), nightly, running(3*day))
 
 	replaced := func(age time.Duration) fact {
 		return func(e *backends.Entry) {
@@ -139,7 +139,7 @@ func TestJudge(t *testing.T) {
 	want("was replaced, and has succeeded since", OK, hour, ran(ok, minute), replaced(hour), replaced(2*hour))
 
 	want("nightly", OK, 15*hour, ran(ok, 9*hour), nightly)
-	want("nightly, and once by hand", OK, 15*hour, ran(ok, hour, 9*hour), nightly)
+	want("nightly, with one manual run", OK, 15*hour, ran(ok, hour, 9*hour), nightly)
 	want("dead for nine days", Late, 15*hour, ran(ok, 9*day+9*hour), nightly)
 	want("dead and paused", Paused, 0, ran(failed, 9*day+9*hour), nightly, paused(nil))
 	want("paused tonight", Paused, 39*hour, ran(ok, 9*hour), nightly, paused(new(noon.Add(day))))
@@ -148,7 +148,7 @@ func TestJudge(t *testing.T) {
 	want("was dead before its pause", Late, 15*hour, ran(ok, 2*day+9*hour), nightly, pausedOver(9*hour, 9*hour))
 	want("on weekdays in Tokyo", OK, 30*hour, ran(ok, 42*hour), scheduled("0 3 * * 1-5", "Asia/Tokyo"))
 	want("with a splay", OK, 3*hour, ran(ok, 4*hour+10*minute), scheduled("0 3-23/4 * * *", "UTC"))
-	want("made up for an old tick, and died", Late, minute, ran(ok, 10*minute), scheduled("* * * * *", "UTC"))
+	want("caught up on an old tick, and died", Late, minute, ran(ok, 10*minute), scheduled("* * * * *", "UTC"))
 	want("ran tonight's tick ahead", OK, 39*hour, ran(ok, hour), nightly, forTick(15*hour))
 	want("ran last night's tick ahead, and then an old one", OK, 15*hour, ran(ok, 20*hour), nightly, forTick(-9*day-9*hour), ran(ok, 21*hour), nightly, forTick(-9*hour))
 	want("ran a tick of next year, and died", Late, 15*hour, ran(ok, 3*day), nightly, forTick(365*day+15*hour))
@@ -163,22 +163,22 @@ func TestJudge(t *testing.T) {
 		}
 	}
 	const lastNight = 9 * hour
-	want("failed, and an older tick was made up", Failed, 15*hour, night(ok, hour, day+lastNight), night(failed, lastNight, lastNight))
+	want("failed, and an older tick was backfilled", Failed, 15*hour, night(ok, hour, day+lastNight), night(failed, lastNight, lastNight))
 	want("failed, and was repeated", OK, 15*hour, night(ok, hour, lastNight), night(failed, lastNight, lastNight))
 	want("failed, and was repeated a day later", OK, 15*hour,
 		night(ok, hour, day+lastNight), night(ok, lastNight, lastNight), night(failed, day+lastNight, day+lastNight))
-	want("died, and an older tick was made up", Late, 15*hour, night(ok, hour, day+lastNight), night(ok, 2*day+lastNight, 2*day+lastNight))
-	want("died, and each tick was made up", OK, 15*hour,
+	want("died, and an older tick was backfilled", Late, 15*hour, night(ok, hour, day+lastNight), night(ok, 2*day+lastNight, 2*day+lastNight))
+	want("died, and each tick was backfilled", OK, 15*hour,
 		night(ok, hour, lastNight), night(ok, 2*hour, day+lastNight), night(ok, 2*day+lastNight, 2*day+lastNight))
-	want("was making up a tick when the next came", OK, 15*hour,
+	want("was backfilling a tick when the next was due", OK, 15*hour,
 		night(ok, 10*hour, 5*day+lastNight), took(2*hour), night(ok, day+lastNight, day+lastNight))
-	want("failed to make up a tick", Failed, 15*hour, night(ok, lastNight-minute, lastNight), night(failed, lastNight, day+lastNight))
-	want("made up a tick at the second try", OK, 15*hour,
+	want("failed to backfill a tick", Failed, 15*hour, night(ok, lastNight-minute, lastNight), night(failed, lastNight, day+lastNight))
+	want("backfilled a tick at the second attempt", OK, 15*hour,
 		night(ok, hour, day+lastNight), night(ok, lastNight-minute, lastNight), night(failed, lastNight, day+lastNight))
-	want("failed to make up a tick before the last start", OK, 15*hour,
+	want("failed to backfill a tick before the last start", OK, 15*hour,
 		night(ok, lastNight, lastNight), night(ok, day+lastNight-minute, day+lastNight), night(failed, day+lastNight, 2*day+lastNight))
 
-	want("a service that was ended", Failed, 0, ran(failed, hour), terminated)
+	want("a service that was terminated", Failed, 0, ran(failed, hour), terminated)
 	want("a service that was handed over", OK, 0, ran(failed, hour), terminated, running(minute))
 	want("a service that exits 0 at each handover", OK, 0, ran(ok, 2*day, 3*day, 4*day), terminated, running(day))
 	want("a service whose standby took over", OK, 0, ran(backends.Crashed, 2*minute), running(minute))

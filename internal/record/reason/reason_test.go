@@ -11,7 +11,7 @@ func TestStoredReasonsAreStillUnderstood(t *testing.T) {
 		`"k": the command was stopped: replaced by web-2 (redis://r1)`: IsReplaced,
 	} {
 		if !understood(stored) {
-			t.Errorf("%q is misread", stored)
+			t.Errorf("the stored reason %q is not recognised correctly", stored)
 		}
 	}
 }

@@ -17,13 +17,13 @@ func TestOnlyAReaderOfTheLastVersionOpensANotice(t *testing.T) {
 		t.Errorf("Open = %+v, %v", got, ok)
 	}
 	if raw, _ := base64.StdEncoding.DecodeString(sealed); strings.Contains(string(raw), "sec") {
-		t.Errorf("anybody can read %q", raw)
+		t.Errorf("the sealed notification contains plaintext: %q", raw)
 	}
 
 	for why, c := range map[string][3]string{
 		"another version": {sealed, "k/a", "other"},
 		"another name":    {sealed, "k/b", "first"},
-		"cut short":       {sealed[:len(sealed)-4], "k/a", "first"},
+		"truncated":       {sealed[:len(sealed)-4], "k/a", "first"},
 		"empty":           {"", "k/a", "first"},
 		"plain text":      {"second\n{}", "k/a", "first"},
 	} {
@@ -37,9 +37,9 @@ func TestWritesWithoutANotice(t *testing.T) {
 	written := backends.Item{Name: "k/a", Version: "second"}
 
 	if sealed := Seal(t.Context(), "first", written); sealed != "" {
-		t.Errorf("nobody waits, and the notice is %q", sealed)
+		t.Errorf("Seal without a waiter = %q, want no notification", sealed)
 	}
 	if sealed := Seal(Awaited(t.Context()), "", written); sealed != "" {
-		t.Errorf("there is no secret version, and the notice is %q", sealed)
+		t.Errorf("Seal without a previous version = %q, want no notification", sealed)
 	}
 }

@@ -26,7 +26,7 @@ func TestPlace(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := urlparams.Place(u); got != want {
-				t.Errorf("%s is at %s, want %s", raw, got, want)
+				t.Errorf("Place(%s) = %s, want %s", raw, got, want)
 			}
 		}
 	}

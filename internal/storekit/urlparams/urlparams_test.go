@@ -50,7 +50,7 @@ func TestTranslate(t *testing.T) {
 		}
 
 		if got != want {
-			t.Errorf("%s gives %s, want %s", query, got, want)
+			t.Errorf("%s: got %s, want %s", query, got, want)
 		}
 	}
 }

@@ -16,7 +16,7 @@ func TestNowKeepsPace(t *testing.T) {
 	outer, began := time.Now(), Now()
 	time.Sleep(30 * time.Millisecond)
 	if d, most := Now()-began, time.Since(outer); d < 30*time.Millisecond || d > 2*most {
-		t.Errorf("%v passed on the boot clock, %v on Go's", d, most)
+		t.Errorf("%v elapsed on the boot clock, but %v on Go's clock", d, most)
 	}
 }
 
@@ -30,7 +30,7 @@ func TestNowIsTheHostsUptime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := math.Abs(up - Now().Seconds()); d > 5 {
-		t.Errorf("%.2f s away from /proc/uptime", d)
+		t.Errorf("Now differs from /proc/uptime by %.2f s", d)
 	}
 }
 

@@ -127,7 +127,7 @@ func TestAProgramOfTheOldestRelease(t *testing.T) {
 	prints := func(want, dir string, ids ...string) {
 		args := append([]string{"run", program, "mysql://jobs@" + server.Addr() + "/lockrun", "secret"}, ids...)
 		if got := output(t, dir, "go", args...); got != want {
-			t.Errorf("with %s it printed %q, want %q", dir, got, want)
+			t.Errorf("built in %s, the program printed %q, want %q", dir, got, want)
 		}
 	}
 

@@ -40,7 +40,7 @@ func TestKeysOfConvertedCrontabs(t *testing.T) {
 				t.Fatalf("%s converted too few lines:\n%s", old.name, converted)
 			}
 			if _, got := convert(today, c.text); !slices.Equal(got, want) {
-				t.Errorf("%s gives\n%q\nand %s gave\n%q", c.line, got, old.name, want)
+				t.Errorf("%s: got the keys\n%q\nbut %s gave\n%q", c.line, got, old.name, want)
 			}
 			if again, got := convert(today, converted); !slices.Equal(got, want) {
 				t.Errorf("%s changes the keys in the result of %s:\n%s", c.line, old.name, strings.TrimSpace(again))

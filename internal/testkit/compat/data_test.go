@@ -41,7 +41,7 @@ func (h host) obeysData() {
 	h.exits(0, "-k failing --run-id again -- printenv LOCKRUN_ATTEMPT").prints("2")
 	next, _ := strconv.ParseFloat(h.exits(0, "-k failing -- printenv LOCKRUN_TOKEN").stdout, 64)
 	if next <= last {
-		h.t.Errorf("token %.0f came after %.0f", next, last)
+		h.t.Errorf("got token %.0f, want more than %.0f", next, last)
 	}
 }
 
@@ -62,13 +62,13 @@ func (h host) readsWhole(want []object, except ...string) {
 	for _, w := range want {
 		i := slices.IndexFunc(got, func(g object) bool { return covers(g, w, except) })
 		if i < 0 {
-			h.t.Errorf("%s lacks %v", h.name, w)
+			h.t.Errorf("%s: the history lacks the record %v", h.name, w)
 			continue
 		}
 		got = slices.Delete(got, i, i+1)
 	}
 	for _, g := range got {
-		h.t.Errorf("%s also has %v", h.name, g)
+		h.t.Errorf("%s: the history has the unexpected record %v", h.name, g)
 	}
 }
 

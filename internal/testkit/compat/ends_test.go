@@ -50,7 +50,7 @@ func TestASystemCrontabInAMixedFleet(t *testing.T) {
 		first.exits(0, apply)
 		second.exits(0, apply)
 		if keys := keysOfJobs(read(t, first.dir, "shop")); strings.Join(keys, " ") != "shop/report" {
-			t.Errorf("the file has the keys %q", keys)
+			t.Errorf("got the keys %q, want only shop/report", keys)
 		}
 	})
 }

@@ -51,11 +51,11 @@ func TestAMixedQueue(t *testing.T) {
 
 		runs := first.exits(0, "history --json -n 4 k").objects()
 		if len(runs) != len(waiters) {
-			t.Fatalf("the history has %v", runs)
+			t.Fatalf("got the history %v, want one run per waiter", runs)
 		}
 		for i, run := range runs {
 			if want := fmt.Sprint("waiter-", len(runs)-1-i); run["holder"] != want {
-				t.Errorf("%v ran in the turn of %s", run["holder"], want)
+				t.Errorf("waiters ran out of order: got %v, want %s", run["holder"], want)
 			}
 		}
 	})
@@ -145,7 +145,7 @@ func TestEarlierReleasesObeyAFurtherKey(t *testing.T) {
 			purge.end().wants(0)
 
 			if runs := today.exits(0, "history --json --outcome succeeded,crashed cdn").objects(); len(runs) != 1 {
-				t.Errorf("the further key has the runs %v", runs)
+				t.Errorf("the additional key has the runs %v, want exactly one", runs)
 			}
 		})
 	}

@@ -84,7 +84,7 @@ func TestKeysOfAdoptedCrontabs(t *testing.T) {
 			}
 			for _, adopter := range []host{old, today} {
 				if got := keys(adopter, today); !slices.Equal(got, want) {
-					t.Errorf("after %s of %s, today's keys are\n%q\nand %s gave\n%q", c.adopt, adopter.name, got, old.name, want)
+					t.Errorf("after %s by %s, the current build gives the keys\n%q\nbut %s gave\n%q", c.adopt, adopter.name, got, old.name, want)
 				}
 			}
 		}

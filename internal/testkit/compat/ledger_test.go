@@ -122,7 +122,7 @@ func TestHostsInAMixedFleet(t *testing.T) {
 				states[o["holder"]] = o["state"]
 			}
 			if states["web-1"] != "active" || states["web-2"] != "silent" {
-				t.Errorf("%s sees the hosts as %v", h.name, states)
+				t.Errorf("%s: got the host states %v, want web-1 active and web-2 silent", h.name, states)
 			}
 		}
 

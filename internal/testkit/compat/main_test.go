@@ -59,7 +59,7 @@ func check(t *testing.T, err error) {
 func built(t *testing.T, r releases.Release) releases.Built {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("needs the earlier releases, which -short leaves out")
+		t.Skip("skipped with -short: needs the earlier releases")
 	}
 
 	b, err := r.Built()
@@ -234,7 +234,7 @@ func (h host) await(text, line string) {
 			return
 		}
 		if time.Now().After(end) {
-			h.t.Fatalf("never got %q from %v", text, r)
+			h.t.Fatalf("timed out waiting for %q from %v", text, r)
 		}
 	}
 }

@@ -259,7 +259,7 @@ func TestSQLiteKeepsAnOldScriptsRenewal(t *testing.T) {
 
 	old.exits(0, "renew --ttl 3h"+lease) // as the script's lockrun-minder would
 	if left := today.exits(0, "status --json k").objects()[0]["expires_in_s"].(float64); left <= 2*3600 {
-		t.Errorf("%.0f seconds are left of three hours", left)
+		t.Errorf("the lease expires in %.0f seconds, want about three hours", left)
 	}
 
 	old.exits(0, "renew --ttl 1s"+lease) // simulate the passing of the three hours

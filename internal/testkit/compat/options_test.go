@@ -174,13 +174,13 @@ func (tr trial) stillWorks(u use) {
 	}
 
 	if name, found := tr.taker(u); found {
-		r.t.Errorf("%s took %.200q, but %v", name, u, r)
+		r.t.Errorf("%s accepted %.200q, but %v", name, u, r)
 	}
 }
 
 func (tr trial) mustWork(u use) {
 	if works, r := tr.works(u); !works {
-		r.t.Errorf("%.200q has to work, but %v", u, r)
+		r.t.Errorf("%.200q must be accepted, but %v", u, r)
 	}
 }
 
@@ -324,7 +324,7 @@ func tryOnAllReleases(t *testing.T, uses []use) {
 	tr := newTrial(t, cloudLogins...)
 	for _, u := range uses {
 		if _, found := tr.taker(u); !found {
-			t.Errorf("%.200q is a bad sample: no release takes it", u)
+			t.Errorf("%.200q is a bad sample: no release accepts it", u)
 		}
 		tr.mustWork(u)
 	}

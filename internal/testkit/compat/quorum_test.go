@@ -24,10 +24,10 @@ func TestAQuorumWhoseServersDisagree(t *testing.T) {
 	// Each fault affects a server that took part in the last run.
 	for name, accident := range map[string]func(s *testserver.Redis, hash string){
 		"none": func(*testserver.Redis, string) {},
-		"a late grant was given back": func(s *testserver.Redis, hash string) {
+		"a late grant was released": func(s *testserver.Redis, hash string) {
 			s.Must("HINCRBY", hash, "token", "5000")
 		},
-		"it lost its data": func(s *testserver.Redis, _ string) { s.Must("FLUSHALL") },
+		"a server lost its data": func(s *testserver.Redis, _ string) { s.Must("FLUSHALL") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			q := testserver.StartQuorum(t, 3, testserver.RedisConfig{})

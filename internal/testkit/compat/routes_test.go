@@ -32,7 +32,7 @@ func (h host) listen(verb string) string {
 	line, _ := bufio.NewReader(stderr).ReadString('\n')
 	root := regexp.MustCompile(`http://[\d.:]+/`).FindString(line)
 	if root == "" {
-		h.t.Fatalf("%s: lockrun %s said %q", h.name, verb, line)
+		h.t.Fatalf("%s: lockrun %s printed %q, want its URL", h.name, verb, line)
 	}
 	return root
 }

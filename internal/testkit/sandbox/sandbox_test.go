@@ -28,7 +28,7 @@ func TestJobsFindOnlyTheListedPrograms(t *testing.T) {
 	job.Env = append(os.Environ(), "PATH="+sandbox.Path())
 
 	if found, _ := job.Output(); string(found) != sandbox.Path()+"/sleep\n" {
-		t.Errorf("the job finds %q", found)
+		t.Errorf("the job printed %q, want only the sandbox's sleep", found)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestTheCanaryNotices(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "bash", "unshare")
 	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
-		testserver.Missing(t, "the right to mount is missing here")
+		testserver.Missing(t, "the privilege to mount is missing")
 	}
 
 	for misdeed, want := range map[string]string{

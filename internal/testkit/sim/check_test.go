@@ -24,10 +24,10 @@ func TestTheJudgeReportsViolations(t *testing.T) {
 		TrueHistory: {Run{}, Run{At: 2 * s}},
 	} {
 		if result := Play(t, Plan{Steps: steps[:]}); len(result.Violations) > 0 {
-			t.Errorf("with a sound store:\n%s", result.Trace)
+			t.Errorf("violations without data loss:\n%s", result.Trace)
 		}
 		if result := Play(t, Plan{Steps: append(steps[:], amnesia{At: s})}); !result.Breaks(rule) {
-			t.Errorf("the judge misses that this is broken: %s\n%s", rule, result.Trace)
+			t.Errorf("the checker missed a violation of this rule: %s\n%s", rule, result.Trace)
 		}
 	}
 }
@@ -39,7 +39,7 @@ func TestTheJudgeExcusesTheOverlapOfAFrozenHost(t *testing.T) {
 	}})
 
 	if result.Reached["excused: "+string(frozenHost)] == 0 || len(result.Violations) > 0 {
-		t.Errorf("no overlap was excused:\n%s", result.Trace)
+		t.Errorf("want an exempted overlap and no violations:\n%s", result.Trace)
 	}
 }
 
@@ -56,6 +56,6 @@ func TestTheJudgeExcusesMarksThatAreLostWhileTheyMove(t *testing.T) {
 
 	result := Play(t, Plan{Steps: steps})
 	if result.Reached["excused: "+string(dataLoss)] == 0 || len(result.Violations) > 0 {
-		t.Errorf("no lost mark was excused:\n%s", result.Trace)
+		t.Errorf("want an exempted data loss and no violations:\n%s", result.Trace)
 	}
 }

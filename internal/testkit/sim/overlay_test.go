@@ -69,7 +69,7 @@ func sourcesWithMistakes(t *testing.T) sources {
 
 		all.load(t, dir)
 		if n := all.apply(m, dir); n != 1 {
-			t.Errorf("the mistake %q is out of date: %s has this text %d times: %s", m.name, m.dir, n, m.right)
+			t.Errorf("the mutant %q is out of date: %s contains its text %d times, want once: %s", m.name, m.dir, n, m.right)
 		}
 	}
 	return all
@@ -137,7 +137,7 @@ func (all sources) build(t *testing.T) string {
 	program := filepath.Join(dir, "sim")
 	out, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", write("overlay.json", overlay), "-o", program).CombinedOutput()
 	if err != nil {
-		t.Fatalf("the mistakes do not compile: %v\n%s", err, out)
+		t.Fatalf("the mutants do not compile: %v\n%s", err, out)
 	}
 	return program
 }
@@ -156,7 +156,7 @@ func TestEachRuleHasAMistake(t *testing.T) {
 	}
 	for _, declared := range strings.Split(string(text), ` Rule = "`)[1:] {
 		if rule, _, _ := strings.Cut(declared, `"`); !broken[Rule(rule)] {
-			t.Errorf("no mistake in mutants_test.go breaks the rule %q", rule)
+			t.Errorf("no mutant in mutants_test.go violates the rule %q", rule)
 		}
 	}
 }
@@ -164,7 +164,7 @@ func TestEachRuleHasAMistake(t *testing.T) {
 // TestSeedsDetectMutants implements make sim-mutants.
 func TestSeedsFindMistakes(t *testing.T) {
 	if !*tryMistakes {
-		t.Skip("give -mistakes")
+		t.Skip("requires -mistakes")
 	}
 
 	all := sourcesWithMistakes(t)
@@ -182,7 +182,7 @@ func TestSeedsFindMistakes(t *testing.T) {
 		cmd.Env = append(os.Environ(), "MISTAKE="+m.name, "GOMAXPROCS=1")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
-			t.Errorf("%s: NOT FOUND\n%s", m.name, out)
+			t.Errorf("mutant not detected: %s\n%s", m.name, out)
 			continue
 		}
 
@@ -195,7 +195,7 @@ func TestSeedsFindMistakes(t *testing.T) {
 // TestSeedsDetectMutants runs it in a child process with one mutant active.
 func TestUntilBroken(t *testing.T) {
 	if *until == "" {
-		t.Skip("give -until")
+		t.Skip("requires -until")
 	}
 
 	others := map[Rule]int{}
@@ -208,5 +208,5 @@ func TestUntilBroken(t *testing.T) {
 			others[v.Rule]++
 		}
 	}
-	t.Errorf("no seed breaks the rule %q; other violations: %v", *until, others)
+	t.Errorf("no seed violates the rule %q; other violations: %v", *until, others)
 }

@@ -36,7 +36,7 @@ func TestRecipesAreAsWritten(t *testing.T) {
 			written.Schedule = ""
 		}
 		if literal(written) != literal(r.line) {
-			t.Errorf("%s says %s, but generate_recipes.go has %s", r.source, literal(written), literal(r.line))
+			t.Errorf("%s has %s, but generate_recipes.go has %s", r.source, literal(written), literal(r.line))
 		}
 	}
 }
@@ -101,7 +101,7 @@ func runOf(t *testing.T, command string) (r Run) {
 		case name == "run-id":
 			r.RunID = strings.TrimPrefix(value, "$")
 		case !slices.Contains(withoutEffect, name):
-			t.Errorf("the simulator does not draw --%s, which is in: %s", name, command)
+			t.Errorf("the simulator does not generate --%s, which is used in: %s", name, command)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", command, err)

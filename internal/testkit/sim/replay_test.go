@@ -40,7 +40,7 @@ func TestEqualRequestsTimeOutInTheOrderOfTheirSending(t *testing.T) {
 	first := Play(t, plan).Trace
 	for range 20 {
 		if again := Play(t, plan).Trace; again != first {
-			t.Fatalf("the same plan has given two traces:\n%s\n%s", first, again)
+			t.Fatalf("the same plan produced different traces:\n%s\n%s", first, again)
 		}
 	}
 }

@@ -8,7 +8,7 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 	}
 
 	tell(t, []story{
-		{"a grant that nobody has heard of takes the number of a start that the store has lost", "lost unavailable succeeded",
+		{"an unacknowledged grant reuses the attempt number of a start that the store lost", "lost unavailable succeeded",
 			Plan{Seed: 10201946, Stores: []Store{{}}, Steps: []Step{
 				Run{At: 1 * ms, Schedule: "*/10 * * * * *", TTL: 12 * s, Job: 6628 * ms},
 				Run{At: 2 * ms, Schedule: "*/10 * * * * *", Mishap: Mishap{Flaky: 20}},
@@ -16,20 +16,20 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 				Outage{At: 19 * ms, For: 247 * ms, Silent: true, Loses: 1959 * ms},
 			}}},
 
-		{"a run that may wait outwaits it, and no other", "unavailable succeeded",
+		{"only a run with a wait time survives the outage", "unavailable succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 15 * s},
 				Run{At: 1 * s},
 				Run{At: 2 * s, Wait: 60 * s},
 			}}},
 
-		{"not for longer than it may wait", "unavailable",
+		{"a run waits for the store no longer than its wait time", "unavailable",
 			Plan{Steps: []Step{
 				Outage{For: 30 * s, Silent: true},
 				Run{At: 1 * s, Wait: 20 * s},
 			}}},
 
-		{"a standby keeps the tick of its start, and the next one runs too", "succeeded succeeded",
+		{"a standby keeps the tick at which it started, and the next tick runs too", "succeeded succeeded",
 			Plan{Steps: []Step{
 				Outage{At: 55 * s, For: 51 * s},
 				scheduled("a"),
@@ -43,7 +43,7 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 				scheduled("b"),
 			}}},
 
-		{"also if only its second store is down", "unavailable unavailable",
+		{"a scheduled run gives up at its next tick if only its second store is down", "unavailable unavailable",
 			Plan{Stores: twoStores, Steps: []Step{
 				Outage{At: 55 * s, Store: 1, For: 90 * s},
 				scheduled("a"),
@@ -57,7 +57,7 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 				scheduled("b"),
 			}}},
 
-		{"a standby that was refused after it does not give up over a lost answer", "succeeded",
+		{"a standby that was refused after an outage survives a lost response", "succeeded",
 			Plan{Seed: 1828, Stores: []Store{{Latency: 5 * ms}}, Steps: []Step{
 				Run{At: 62087 * ms, Hold: 9250 * ms},
 				Run{At: 69502 * ms, Replace: true, Mishap: Mishap{Harm: "kill-lockrun", After: 1829 * ms}},
@@ -66,7 +66,7 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 				Run{At: 77643 * ms, Schedule: everyMinute, Hold: 6111 * ms},
 			}}},
 
-		{"with --on-unavailable nothing waits", "succeeded",
+		{"a run with --on-unavailable does not wait for the store", "succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 600 * s},
 				Run{At: 1 * s, Wait: 60 * s, Anyway: true},
@@ -76,7 +76,7 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 
 func TestStoriesOfAttempts(t *testing.T) {
 	tell(t, []story{
-		{"a standby leaves a crash if that was the last attempt", "killed skipped succeeded",
+		{"a standby does not rerun a crashed last attempt", "killed skipped succeeded",
 			Plan{Steps: []Step{
 				Run{RunID: "r", Attempts: 1, Job: 5 * s, Mishap: killed},
 				Run{At: 500 * ms, RunID: "r", Attempts: 1, Standby: 60 * s},

@@ -48,7 +48,7 @@ func TestStoriesOfDeadlines(t *testing.T) {
 				Outage{At: 4 * s, For: 66 * s, Says: Login},
 			}}},
 
-		{"a run that logs in early to meet its limit does not repeat a finished job", "succeeded unavailable",
+		{"a run that authenticates early to meet its limit does not repeat a finished job", "succeeded unavailable",
 			Plan{Stores: []Store{{Watches: true}}, Steps: []Step{
 				Run{RunID: "x", TTL: 60 * s, Wait: 90 * s, Job: 5 * s},
 				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Wait: 90 * s},
@@ -62,7 +62,7 @@ func TestStoriesOfDeadlines(t *testing.T) {
 				Outage{At: 4 * s, For: 100 * s, Says: Login},
 			}}},
 
-		{"a silent store is back shortly before a waiting run gives up", "succeeded",
+		{"an unresponsive store recovers shortly before a waiting run gives up", "succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 28500 * ms, Silent: true},
 				Run{At: 10 * ms, Wait: 30 * s},
@@ -83,7 +83,7 @@ func TestStoriesOfDeadlines(t *testing.T) {
 				Outage{At: 4695 * ms, For: 4925 * ms, Silent: true},
 			}}},
 
-		{"a lost release without a run id is repeated", "succeeded succeeded",
+		{"a lost release is retried for a run without a run id", "succeeded succeeded",
 			Plan{Steps: []Step{
 				Run{TTL: 2700 * s, Job: 2 * s, Mishap: Mishap{Harm: Cut, After: 1900 * ms, For: 500 * ms}},
 				Run{At: 10 * s},

@@ -12,35 +12,35 @@ func TestStoriesOfMarks(t *testing.T) {
 	mark := Command{At: 10 * s, Verb: Done, RunID: "pay"}
 
 	tell(t, []story{
-		{"a mark is refused while a catch-up holds its tick for a moment", "succeeded",
+		{"done is refused while a catch-up briefly holds the tick", "succeeded",
 			Plan{Seed: 10200099, Stores: []Store{{Watches: true, Piecemeal: true, Latency: 30 * ms}, {Piecemeal: true, Offset: 43200000 * s}}, Steps: []Step{
 				Run{At: 110865 * ms, Schedule: "*/10 * * * * *", Job: 30 * s, Mishap: Mishap{Harm: "kill-lockrun", After: 10804 * ms}},
 				Run{At: 120798 * ms, Schedule: "*/10 * * * * *", CatchUp: 10 * s, Wait: 60 * s},
 				Command{At: 121589 * ms, Verb: "done", RunID: "2000-01-01T00:02:00Z"},
 			}}},
 
-		{"a crashed payment is marked", "killed done", Plan{Steps: []Step{payment, mark, again}}},
+		{"a crashed payment is marked as done", "killed done", Plan{Steps: []Step{payment, mark, again}}},
 
-		{"a payment whose mark is undone still has no attempt left", "killed skipped",
+		{"a payment whose done-mark is removed still has no attempt left", "killed skipped",
 			Plan{Steps: []Step{payment, mark, Command{At: 20 * s, Verb: Forget, RunID: "pay"}, again}}},
 
-		{"a mark is no attempt", "succeeded",
+		{"done does not count as an attempt", "succeeded",
 			Plan{Steps: []Step{mark, Command{At: 20 * s, Verb: Forget, RunID: "pay"}, again}}},
 
-		{"a run that holds the key is not marked", "failed succeeded",
+		{"a run that holds the key cannot be marked as done", "failed succeeded",
 			Plan{Steps: []Step{Run{RunID: "pay", Job: 20 * s, Fails: true}, mark, Run{At: 30 * s, RunID: "pay"}}}},
 
-		{"a mark reaches the fallback", "done",
+		{"done also writes to the fallback", "done",
 			Plan{Stores: []Store{{}, {Role: storeset.Fallback, Local: true}},
 				Steps: []Step{mark, Outage{At: 20 * s, For: 60 * s}, Run{At: 30 * s, RunID: "pay"}}}},
 
-		{"a mark is no run, so the first catch-up still runs its own tick", "succeeded",
+		{"done does not count as a run, so the first catch-up still runs its own tick", "succeeded",
 			Plan{Steps: []Step{
 				Command{At: 9601 * ms, Verb: Done, RunID: "pay"},
 				Run{At: 45310 * ms, Schedule: everyTenSeconds, CatchUp: 10 * s},
 			}}},
 
-		{"the mark of a tick that never started outlasts its move into the ranges", "done",
+		{"the done-mark of a tick that never started survives archiving", "done",
 			Plan{Steps: append(ticks(30), Command{At: 1500 * ms, Verb: Done, RunID: tick(-5)},
 				Run{At: 60 * s, RunID: tick(-5), Schedule: everyMinute})}},
 	})

@@ -8,7 +8,7 @@ import (
 
 func TestStoriesOfDrains(t *testing.T) {
 	tell(t, []story{
-		{"a drained waiter is not handed the lease, and the next one is", "succeeded drained succeeded",
+		{"the lease skips a drained waiter and goes to the next", "succeeded drained succeeded",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Job: 1800 * ms},
 				Run{At: 500 * ms, Holder: "web", Wait: 60 * s},
@@ -16,7 +16,7 @@ func TestStoriesOfDrains(t *testing.T) {
 				Drain{At: 1500 * ms, Holder: "web", Wait: 5 * s},
 			}}},
 
-		{"a drain in the fallback holds while the main store is down", "drained succeeded",
+		{"a drain in the fallback applies while the main store is down", "drained succeeded",
 			Plan{Stores: []Store{{}, {Role: storeset.Fallback, Local: true}}, Steps: []Step{
 				Drain{Holder: "web"},
 				Outage{At: 1 * s, For: 60 * s},

@@ -17,44 +17,44 @@ func TestStoriesOfGuards(t *testing.T) {
 	named.RunID = "1"
 
 	tell(t, []story{
-		{"a waiter starts at once, on a clock of whole seconds too", "succeeded",
+		{"a waiter starts immediately, even with a clock of one-second precision", "succeeded",
 			Plan{Stores: []Store{{Notifies: true, Blur: 1 * s}}, Steps: []Step{killed, waiter}}},
 
-		{"a host of 388f6f7 finds the key free", "succeeded",
+		{"a 0.2.0 host finds the key free", "succeeded",
 			Plan{Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
 
-		{"and so it does where the store knows who lives, and the guard writes nothing", "succeeded",
+		{"a 0.2.0 host finds the key free in a store that detects dead holders itself", "succeeded",
 			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
 
 		{"a standby takes over", "succeeded",
 			Plan{Steps: []Step{named, Run{At: 1 * s, RunID: "1", Standby: 5 * s}}}},
 
-		{"the minimum hold stays", "skipped succeeded",
+		{"the minimum hold still applies", "skipped succeeded",
 			Plan{Steps: []Step{held, Run{At: 10 * s}, Run{At: 61 * s}}}},
 
-		{"a lock delay holds its run id, although the minimum hold lasts longer", "stopped skipped",
+		{"a lock delay blocks its run id, although the minimum hold lasts longer", "stopped skipped",
 			Plan{Steps: []Step{
 				Run{RunID: "1", Slots: 2, Hold: 20 * s, Delay: 10 * s, Job: 9 * s},
 				Command{At: 1 * s, Verb: Stop},
 				Run{At: 6 * s, RunID: "1", Slots: 2},
 			}}},
 
-		{"a job that fails by itself has no lock delay for its run id", "failed succeeded",
+		{"an ordinary failure starts no lock delay for its run id", "failed succeeded",
 			Plan{Steps: []Step{
 				Run{RunID: "1", Slots: 2, Hold: 20 * s, Delay: 10 * s, Fails: true},
 				Run{At: 4 * s, RunID: "1", Slots: 2},
 			}}},
 
-		{"a lock delay holds an old host off too, and a standby outwaits it", "skipped succeeded",
+		{"a lock delay also blocks a 0.2.0 host, and a standby waits for its end", "skipped succeeded",
 			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{delayed, Run{At: 22 * s, Old: true}, Run{At: 22 * s, RunID: "1", Standby: 9 * s}}}},
 
-		{"a lease ends whose answer lockrun did not live to see", "succeeded",
+		{"a lease is released even if lockrun died before receiving the grant", "succeeded",
 			Plan{Steps: []Step{early, Run{At: 1 * s}}}},
 
-		{"all stores are freed", "succeeded",
+		{"the lease is released in every store", "succeeded",
 			Plan{Stores: []Store{{}, {}, {Role: storeset.Fallback}}, Steps: []Step{killed, Run{At: 4 * s}}}},
 
-		{"a store that is down for a moment is tried again", "succeeded",
+		{"the release is retried after a brief outage", "succeeded",
 			Plan{Steps: []Step{killed, Outage{At: 2 * s, For: 3 * s}, Run{At: 7 * s}}}},
 	})
 }

@@ -18,13 +18,13 @@ func TestStoriesOfALeaseThatComesTooLate(t *testing.T) {
 	held.Hold, held.Delay = 60*s, 60*s
 
 	tell(t, []story{
-		{"it costs no attempt", "not-started succeeded", Plan{Steps: []Step{late, retry}}},
-		{"the history says so even if the run is killed just after its release", "succeeded killed",
+		{"the run uses no attempt", "not-started succeeded", Plan{Steps: []Step{late, retry}}},
+		{"the history is accurate even if the run is killed just after its release", "succeeded killed",
 			Plan{Seed: 10108360, Steps: []Step{
 				Run{At: 14 * s},
 				Run{At: 8640063194 * ms, TTL: 5 * s, Mishap: Mishap{Flaky: 40, Harm: Kill, Request: 10}},
 			}}},
-		{"it leaves neither a minimum hold nor a lock delay", "not-started succeeded", Plan{Steps: []Step{held, retry}}},
+		{"the run leaves neither a minimum hold nor a lock delay", "not-started succeeded", Plan{Steps: []Step{held, retry}}},
 	})
 }
 
@@ -34,10 +34,10 @@ func TestStoriesOfAJobThatCannotBeStopped(t *testing.T) {
 	failing.Fails = true
 
 	tell(t, []story{
-		{"its success counts, although the lease was lost", "succeeded done",
+		{"the job's success counts, although the lease was lost", "succeeded done",
 			Plan{Steps: []Step{underSudo{job}, Run{At: 30 * s, RunID: "1"}}}},
 
-		{"a standby does not repeat its failure", "failed skipped",
+		{"a standby does not rerun the job after it fails", "failed skipped",
 			Plan{Steps: []Step{underSudo{failing}, Run{At: 30 * s, RunID: "1", Standby: 60 * s}}}},
 	})
 }

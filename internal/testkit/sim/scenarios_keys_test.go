@@ -21,7 +21,7 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 				Run{At: 467 * ms, Job: 114 * ms},
 			}}},
 
-		{"a host of 0.2.0 drops the note of a failure, and the retention its record", "failed succeeded succeeded",
+		{"a 0.2.0 host drops a run id's failure state, and retention drops its record", "failed succeeded succeeded",
 			Plan{Seed: 10304110, Stores: []Store{{}}, Keep: 1, Steps: []Step{
 				Run{At: 3 * ms, With: "cdn", RunID: "id0", Job: 7 * ms, Fails: true},
 				Run{At: 13 * ms, RunID: "id0", Standby: 5057 * ms},
@@ -45,13 +45,13 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 				Command{At: 19 * ms, Verb: Unlock, Key: "cdn"},
 			}}},
 
-		{"a host of 0.2.0 obeys a further key", "succeeded skipped",
+		{"a 0.2.0 host honours an additional key", "succeeded skipped",
 			Plan{Steps: []Step{
 				Run{With: "cdn", Job: 2 * s},
 				Run{At: 1 * s, Key: "cdn", Old: true},
 			}}},
 
-		{"the guard frees all keys", "killed succeeded",
+		{"the guard releases all keys", "killed succeeded",
 			Plan{Steps: []Step{
 				Run{With: "cdn", TTL: 600 * s, Job: 9 * s, Mishap: Mishap{Harm: KillLockrun, After: 1 * s}},
 				Run{At: 2 * s, Key: "cdn"},
@@ -61,14 +61,14 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 
 func TestStoriesOfFurtherKeysAfterAFault(t *testing.T) {
 	tell(t, []story{
-		{"a script frees a further key in the second store, although it was unlocked in the first", "lost succeeded",
+		{"a script releases an additional key in the second store, although it was unlocked in the first", "lost succeeded",
 			Plan{Stores: withLocal, Steps: []Step{
 				Run{Host: "c", Key: "job", With: "cdn", TTL: 60 * s, Script: true, Job: 3 * s},
 				Command{At: 1 * s, Verb: Unlock, Key: "cdn"},
 				Run{At: 6 * s, Host: "c", Key: "cdn"},
 			}}},
 
-		{"a crash is told although another job has held the key since", "killed succeeded succeeded succeeded",
+		{"a crash is reported although another job has held the key since", "killed succeeded succeeded succeeded",
 			Plan{Steps: []Step{
 				Run{Job: 9 * s, Mishap: killed},
 				Run{At: 10 * s, Key: "deploy", With: "db"},
@@ -80,14 +80,14 @@ func TestStoriesOfFurtherKeysAfterAFault(t *testing.T) {
 
 func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
 	tell(t, []story{
-		{"a run that is stopped before its start leaves no record at a further key", "skipped unavailable",
+		{"a run that is stopped before its job starts leaves no record under an additional key", "skipped unavailable",
 			Plan{Seed: 9306214, Steps: []Step{
 				Run{At: 1092 * ms, Key: "job", With: "cdn web db", Wait: 60 * s, Replace: true, Mishap: Mishap{Harm: Freeze, Request: 8, For: 18 * s}},
 				Run{At: 2441 * ms, Replace: true},
 				Outage{At: 6502 * ms, For: 8 * s},
 			}}},
 
-		{"a replacer keeps its place when it moves to the queue of a further key", "stopped succeeded succeeded succeeded",
+		{"a replacer keeps its position when it moves to the queue of an additional key", "stopped succeeded succeeded succeeded",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Key: "job", Job: 60 * s, Stubborn: true},
 				Run{At: 100 * ms, Key: "job", With: "cdn", Wait: 60 * s, Replace: true},
@@ -95,7 +95,7 @@ func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
 				Run{At: 300 * ms, Key: "cdn", Job: 20 * s},
 			}}},
 
-		{"a replacer that waits for a further key leaves its own to others", "succeeded succeeded stopped",
+		{"a replacer that waits for an additional key does not block its own key", "succeeded succeeded stopped",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Key: "cdn", Job: 5 * s},
 				Run{At: 1 * s, Key: "job", With: "cdn", Wait: 60 * s, Replace: true},
@@ -118,7 +118,7 @@ func TestAWaiterTakesNoRenewalForLostBecauseTheClockIsUnsure(t *testing.T) {
 
 func TestStoriesOfFurtherKeysAndClocks(t *testing.T) {
 	tell(t, []story{
-		{"a waiter takes no renewal for lost after the clock was set back", "succeeded succeeded",
+		{"a waiter does not mistake a clock that was set back for a lost renewal", "succeeded succeeded",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Key: "job", With: "cdn", Job: 1500 * ms},
 				ClockStep{At: 100 * ms, By: -8 * s},
@@ -129,14 +129,14 @@ func TestStoriesOfFurtherKeysAndClocks(t *testing.T) {
 
 func TestStoriesOfWhatSeveralKeysCannotPromise(t *testing.T) {
 	tell(t, []story{
-		{"a host of 0.2.0 skips because of a key that is taken for a moment", "skipped skipped",
+		{"a 0.2.0 host skips because of a provisional lease", "skipped skipped",
 			Plan{Seed: 14702, Steps: []Step{
 				Run{At: 11 * ms, Key: "web"},
 				Run{At: 12 * ms, Key: "cdn", With: "web db"},
 				Run{At: 15 * ms, Old: true},
 			}}},
 
-		{"a host of 0.2.0 starts late, with a token from beside a run that has two slots", "",
+		{"a 0.2.0 host starts its job late, with a lease granted concurrently with a two-slot run", "",
 			Plan{Seed: 9406142, Stores: []Store{{}, {Piecemeal: true}}, Steps: []Step{
 				Run{At: 4 * ms, Key: "web", Old: true, Mishap: Mishap{Harm: Freeze, Request: 8, For: 1754 * ms}},
 				Run{At: 6 * ms, Key: "cdn", With: "web=2 db"},
@@ -148,7 +148,7 @@ func TestStoriesOfWhatSeveralKeysCannotPromise(t *testing.T) {
 				Run{At: 245 * ms, Slots: 3, Job: 4842 * ms},
 			}}},
 
-		{"a run that could not give a key back passes a waiter", "succeeded succeeded succeeded",
+		{"a run that failed to release a key overtakes a waiter", "succeeded succeeded succeeded",
 			Plan{Seed: 9404150, Steps: []Step{
 				Run{At: 2317 * ms, Job: 1845 * ms},
 				Run{At: 2416 * ms, With: "web", Wait: 60 * s},

@@ -7,7 +7,7 @@ import (
 
 func TestStoriesOfLateReports(t *testing.T) {
 	tell(t, []story{
-		{"a run whose grant was not answered leaves a tick that a late report has done since", "succeeded done killed",
+		{"a run whose grant response was lost skips a tick that a late report has since marked as done", "succeeded done killed",
 			Plan{Seed: 10201675, Stores: []Store{{}}, Steps: []Step{
 				Command{At: 36711 * ms, Verb: "pause"},
 				Run{At: 40004 * ms, Wait: 60 * s, Job: 2020 * ms},
@@ -18,14 +18,14 @@ func TestStoriesOfLateReports(t *testing.T) {
 				Run{At: 80372 * ms, Wait: 60 * s, Mishap: Mishap{Harm: "kill-lockrun", After: 278 * ms}},
 			}}},
 
-		{"a run waits for a late report before it says that no attempt is left", "succeeded done",
+		{"a run waits for a late report before concluding that no attempt is left", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", Attempts: 1, Job: 2 * s},
 				Run{At: 500 * ms, Host: "b", RunID: "x", Attempts: 1, Standby: 600 * s},
 				Outage{At: 1 * s, For: 20 * s},
 			}}},
 
-		{"on the embedded store too, although another job has taken the slot", "succeeded succeeded done done done",
+		{"a standby waits for a late report on the embedded store, although another job has taken the slot", "succeeded succeeded done done done",
 			Plan{Seed: 7109729, Stores: []Store{{Witnesses: true}}, Steps: []Step{
 				Run{RunID: "id0", TTL: 12 * s, Job: 61 * s},
 				Run{At: 2 * ms, Wait: 3600 * s},
@@ -35,7 +35,7 @@ func TestStoriesOfLateReports(t *testing.T) {
 				Outage{At: 60 * s, For: 14211 * ms, Silent: true},
 			}}},
 
-		{"a late report takes no tick for missed that came during a pause of all keys", "succeeded skipped",
+		{"a late report does not count a tick during pause --all as missed", "succeeded skipped",
 			Plan{Steps: []Step{
 				Run{At: 4 * s, Schedule: everyTenSeconds, TTL: 12 * s, Job: 2 * s, Mishap: Mishap{Harm: Cut, After: 1800 * ms, For: 8 * s}},
 				Command{At: 6500 * ms, Verb: Pause, All: true},

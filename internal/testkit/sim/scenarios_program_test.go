@@ -9,13 +9,13 @@ func TestStoriesOfAProgramThatWritesFirst(t *testing.T) {
 	store := []Store{{Creates: true, Removes: true}}
 
 	tell(t, []story{
-		{"a pause of all keys covers one that nobody has seen", "skipped",
+		{"pause --all covers a key that has never been used", "skipped",
 			Plan{Stores: store, Steps: []Step{
 				Program{},
 				Command{At: 100 * ms, Verb: Pause, All: true},
 				Run{At: 200 * ms},
 			}}},
-		{"a pause that it remembers has been lifted", "succeeded",
+		{"a pause that the program has cached has been lifted", "succeeded",
 			Plan{Stores: store, Steps: []Step{
 				Command{Verb: Pause, All: true, Prefix: "d"},
 				Program{At: 100 * ms},

@@ -37,7 +37,7 @@ func TestALateReportReplays(t *testing.T) {
 	first := Play(t, plan).Trace
 	for range 3 {
 		if Play(t, plan).Trace != first {
-			t.Fatal("the same plan has given another trace")
+			t.Fatal("the same plan produced different traces")
 		}
 	}
 }

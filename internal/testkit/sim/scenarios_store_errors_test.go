@@ -10,7 +10,7 @@ import (
 
 func TestStoriesOfWrongAnswers(t *testing.T) {
 	tell(t, []story{
-		{"a wrong answer in the middle of an outage does not lengthen the wait", "unavailable",
+		{"a permanent error during an outage does not extend the wait", "unavailable",
 			Plan{Seed: 10307077, Stores: []Store{{}, {Role: storeset.Record}}, Strict: true, Steps: []Step{
 				Outage{At: 92290 * ms, Store: 1, For: 300 * s},
 				Outage{At: 160097 * ms, For: 180 * s},
@@ -18,7 +18,7 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Outage{At: 325837 * ms, For: 166 * ms, Says: Rights},
 			}}},
 
-		{"a run that waits for a store outlasts its start, and one that comes during the start needs a standby", "succeeded unavailable succeeded",
+		{"a waiting run survives the store's startup, but a run that begins during it needs --standby", "succeeded unavailable succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 10 * s},
 				Outage{At: 10 * s, For: 10 * s, Says: Starting},
@@ -27,7 +27,7 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Run{At: 13 * s, RunID: "x", Standby: 60 * s},
 			}}},
 
-		{"an error that lasts ends a wait after two minutes", "succeeded unavailable unavailable",
+		{"a persistent error ends a wait after two minutes", "succeeded unavailable unavailable",
 			Plan{Steps: []Step{
 				Run{TTL: 1200 * s, Job: 200 * s},
 				Run{At: 1 * s, Wait: 3600 * s},
@@ -35,13 +35,13 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Run{At: 3 * s, RunID: "x", Standby: 3600 * s},
 			}}},
 
-		{"a quota is an outage, however long it lasts", "succeeded",
+		{"an exceeded quota counts as an outage, however long it lasts", "succeeded",
 			Plan{Steps: []Step{
 				Outage{For: 150 * s, Says: Quota},
 				Run{At: 1 * s, Wait: 3600 * s},
 			}}},
 
-		{"a standby that has outwaited a dead waiter finds only then that the store takes no write", "succeeded killed unavailable",
+		{"a standby finds that the store rejects writes only after a dead waiter has expired", "succeeded killed unavailable",
 			Plan{Steps: []Step{
 				Run{Job: 1 * s},
 				Run{At: 100 * ms, Wait: 60 * s, Mishap: Mishap{Harm: Kill, After: 500 * ms}},
@@ -49,20 +49,20 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 				Run{At: 1300 * ms, RunID: "x", Standby: 1 * s},
 			}}},
 
-		{"a release outwaits a quota", "succeeded",
+		{"a release is retried while the quota is exceeded", "succeeded",
 			Plan{Steps: []Step{
 				Run{TTL: 180 * s, Job: 50 * s},
 				Outage{At: 17 * ms, For: 180 * s, Says: Quota},
 			}}},
 
-		{"a run whose first requests meet an outage and a refused login is not waiting yet", "unavailable",
+		{"a run whose first requests meet an outage and a rejected password is not yet waiting", "unavailable",
 			Plan{Seed: 9407950, Stores: []Store{{Latency: 5 * ms}}, Steps: []Step{
 				Run{At: 11 * ms, Key: "cdn", With: "db", Wait: 3600 * s},
 				Outage{At: 11 * ms, For: 322 * ms},
 				Outage{At: 13 * ms, For: 180 * s, Says: Login},
 			}}},
 
-		{"a job that ends without the right to write is not repeated", "succeeded done",
+		{"a job that ends while write permission is revoked is not repeated", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", Standby: 3600 * s, Job: 2 * s},
 				Run{At: 500 * ms, RunID: "x", Standby: 3600 * s},

@@ -29,7 +29,7 @@ func tell(t *testing.T, stories []story) {
 
 			ends := strings.Join(result.Outcomes, " ")
 			if len(result.Violations) > 0 || !strings.HasSuffix(ends, story.ends) {
-				t.Errorf("%sthe runs ended: %s\nwant: %s", result.Trace, ends, story.ends)
+				t.Errorf("%sgot outcomes: %s\nwant: %s", result.Trace, ends, story.ends)
 			}
 		})
 	}
@@ -49,7 +49,7 @@ func tick(minute int) string {
 
 func TestStoriesOfClocks(t *testing.T) {
 	tell(t, []story{
-		{"a standby leaves an old tick although an uncertain clock dates the newer one early", "succeeded skipped",
+		{"a standby skips an old tick although an imprecise clock dates the newer tick early", "succeeded skipped",
 			Plan{Seed: 10208075, Stores: []Store{{Piecemeal: true, Blur: 1 * s, Offset: 43200000 * s}}, Steps: []Step{
 				Run{At: 26074 * ms, Schedule: "*/10 * * * * *"},
 				ClockStep{At: 32408 * ms, By: 6282 * ms},
@@ -61,19 +61,19 @@ func TestStoriesOfClocks(t *testing.T) {
 				Run{At: 121625 * ms, Schedule: "*/10 * * * * *", Standby: 60 * s},
 			}}},
 
-		{"without the main store, the next one's clock says that a tick is too old", "skipped",
+		{"without the main store, the next store's clock determines that a tick is too old", "skipped",
 			Plan{Stores: []Store{{}, {Offset: 500 * day}, {Role: storeset.Fallback}}, Steps: []Step{
 				Outage{For: 60 * s},
 				Run{At: 37 * s, Schedule: everyTenSeconds, CatchUp: 4 * s},
 			}}},
 
-		{"a run is not held back by a lease of its own that has run out unused", "succeeded",
+		{"a run is not blocked by its own lease that expired unused", "succeeded",
 			Plan{Seed: 32034, Steps: []Step{
 				Run{Delay: 12791 * ms},
 				ClockStep{At: 1 * ms, By: 9566 * ms},
 			}}},
 
-		{"a waiter takes no live lease after the clock was set back", "succeeded succeeded",
+		{"a waiter does not take over a live lease after the clock was set back", "succeeded succeeded",
 			Plan{Seed: 1993, Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{At: 1156 * ms, Job: 7696 * ms},
 				Run{At: 2254 * ms, Wait: 3600 * s},
@@ -96,7 +96,7 @@ func TestStoriesOfClocks(t *testing.T) {
 				ClockStep{At: 5800 * ms, By: -60 * s},
 			}}},
 
-		{"a run that has waited for the store takes its place by a clock of whole seconds", "succeeded succeeded succeeded",
+		{"a run that has waited for the store is queued by a clock of one-second precision", "succeeded succeeded succeeded",
 			Plan{Seed: 7108436, Stores: []Store{{Piecemeal: true, Blur: 1 * s}}, Steps: []Step{
 				Run{At: 16 * ms, Key: "web", Delay: 26391 * ms, Job: 8576 * ms, Mishap: Mishap{Harm: Kill, After: 1307 * ms}},
 				Run{At: 114 * ms, Key: "web"},
@@ -115,10 +115,10 @@ func TestStoriesOfClocks(t *testing.T) {
 
 func TestStoriesOfArchives(t *testing.T) {
 	tell(t, []story{
-		{"a standby leaves a failed tick that has gone into the ranges", "skipped",
+		{"a standby does not rerun a failed tick that has been archived", "skipped",
 			Plan{Steps: append(ticks(30), Run{At: 60 * s, RunID: tick(0), Schedule: everyMinute, Standby: 60 * s})}},
 
-		{"a run whose write comes late finds the done-mark that was archived meanwhile", "succeeded", overtakenRun()},
+		{"a run whose write is delayed finds the done-mark that was archived meanwhile", "succeeded", overtakenRun()},
 	})
 }
 

@@ -32,74 +32,74 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 		steps       []Step
 	}{
 		{"nothing is owed from before the first run", "40", nil, []Step{line(40*s, nil)}},
-		{"only the last D is owed", "0 30 40 50", nil, []Step{first, line(50*s, func(r *Run) { r.CatchUp = 25 * s })}},
-		{"one interval reaches the tick before", "0 20 30", nil, []Step{first, line(31*s, func(r *Run) { r.CatchUp = 10 * s })}},
+		{"only the ticks within the catch-up window are owed", "0 30 40 50", nil, []Step{first, line(50*s, func(r *Run) { r.CatchUp = 25 * s })}},
+		{"a window of one interval includes the previous tick", "0 20 30", nil, []Step{first, line(31*s, func(r *Run) { r.CatchUp = 10 * s })}},
 		{"an early start waits for its tick", "0 10", nil, []Step{first, line(8*s, nil)}},
 		{"a tick that crashes during the wait comes first", "0 0 10", nil, []Step{
 			Run{Schedule: everyTenSeconds, Job: 20 * s, Mishap: Mishap{Harm: Kill, After: 11 * s}}, line(10*s, func(r *Run) { r.Wait = time.Minute })}},
-		{"a standby leaves its tick once a newer one has started", "0 10", nil, []Step{
+		{"a standby abandons its tick once a newer tick has started", "0 10", nil, []Step{
 			Run{Schedule: everyTenSeconds, Slots: 2, Job: 20 * s, Mishap: Mishap{Harm: Kill, After: 12 * s}},
 			Run{At: s, Schedule: everyTenSeconds, Slots: 2, Standby: time.Minute}, Run{At: 10 * s, Schedule: everyTenSeconds, Slots: 2}}},
-		{"but not for a backfill of a tick to come", "50 0 0", nil, []Step{Run{Schedule: everyTenSeconds, RunID: nameOf(50 * s)},
+		{"a standby keeps its tick after a backfill of a future tick", "50 0 0", nil, []Step{Run{Schedule: everyTenSeconds, RunID: nameOf(50 * s)},
 			Run{At: s, Schedule: everyTenSeconds, Job: 20 * s, Mishap: Mishap{Harm: Kill, After: 2 * s}},
 			Run{At: 2 * s, Schedule: everyTenSeconds, Standby: time.Minute}}},
 		{"a backfill may stand by", "10 0", nil, []Step{Run{At: 10 * s, Schedule: everyTenSeconds},
 			Run{At: 11 * s, Schedule: everyTenSeconds, RunID: nameOf(0), Standby: time.Minute}}},
-		{"a failure is passed, and not repeated", "0 10 20 30 40", nil, []Step{first, line(30*s, func(r *Run) { r.Fails = true }), line(40*s, nil)}},
-		{"nor by a host that has waited for it", "0 10 20", nil, []Step{first,
+		{"a failed tick is not repeated, and later ticks run", "0 10 20 30 40", nil, []Step{first, line(30*s, func(r *Run) { r.Fails = true }), line(40*s, nil)}},
+		{"a failed tick is not repeated by a host that waited for it", "0 10 20", nil, []Step{first,
 			line(20*s, func(r *Run) { r.Job, r.Fails, r.Wait = s, true, time.Minute }),
 			line(20*s+500*ms, func(r *Run) { r.Host, r.Wait = "b", time.Minute })}},
-		{"nor if that was the second failure of the tick", "0 0", nil, []Step{
+		{"a waiter does not repeat a tick after its second failure", "0 0", nil, []Step{
 			Run{Schedule: everyTenSeconds, Fails: true},
 			Run{At: s, Schedule: everyTenSeconds, Job: s, Fails: true},
 			line(1500*ms, func(r *Run) { r.Wait = time.Minute })}},
-		{"nor if both have waited behind the key's first run", "0", nil, []Step{
+		{"a waiter does not repeat a failure if both runs waited for the key's first run", "0", nil, []Step{
 			Run{At: 2 * s, Hold: 4 * s},
 			Run{At: 2500 * ms, Schedule: everyTenSeconds, Wait: time.Minute, Fails: true},
 			line(3500*ms, func(r *Run) { r.Wait = time.Minute })}},
-		{"nor if the tick's success was forgotten", "0 20 10 20", nil, []Step{first,
+		{"a waiter does not repeat a failure if the tick's success was forgotten", "0 20 10 20", nil, []Step{first,
 			Run{At: 20 * s, Schedule: everyTenSeconds},
 			Command{At: 21 * s, Verb: Forget, RunID: nameOf(20 * s)},
 			line(22*s, func(r *Run) { r.Job, r.Fails, r.Wait = s, true, time.Minute }),
 			line(22*s+500*ms, func(r *Run) { r.Host, r.Wait = "b", time.Minute })}},
-		{"nor if its mark was undone", "0 10 20", nil, []Step{first,
+		{"a waiter does not repeat a failure if the tick's manual done-mark was removed", "0 10 20", nil, []Step{first,
 			Command{At: 20 * s, Verb: Done, RunID: nameOf(20 * s)},
 			Command{At: 21 * s, Verb: Forget, RunID: nameOf(20 * s)},
 			line(22*s, func(r *Run) { r.Job, r.Fails, r.Wait = s, true, time.Minute }),
 			line(22*s+500*ms, func(r *Run) { r.Host, r.Wait = "b", time.Minute })}},
-		{"but a failure from before the undone mark is repeated", "0 0", nil, []Step{
+		{"a failure from before the removed done-mark is repeated", "0 0", nil, []Step{
 			Run{Schedule: everyTenSeconds, Fails: true},
 			Command{At: s, Verb: Done, RunID: nameOf(0)},
 			Command{At: 2 * s, Verb: Forget, RunID: nameOf(0)},
 			line(3*s, nil)}},
-		{"and so is one from before the wait", "0 0 0", nil, []Step{
+		{"a failure from before the wait is repeated", "0 0 0", nil, []Step{
 			Run{Schedule: everyTenSeconds, Fails: true},
 			Command{At: s, Verb: Pause, For: 4 * s},
 			Run{At: 2 * s, Schedule: everyTenSeconds, Wait: time.Minute, Fails: true},
 			line(3*s, func(r *Run) { r.Wait = time.Minute })}},
-		{"with --attempts, that host repeats the current tick", "0 10 10", nil, []Step{first,
+		{"with --attempts, a waiter repeats the current tick", "0 10 10", nil, []Step{first,
 			line(10*s, func(r *Run) { r.Job, r.Fails, r.Attempts = s, true, 2 }),
 			line(10*s+500*ms, func(r *Run) { r.Host, r.Wait, r.Attempts = "b", time.Minute, 2 })}},
-		{"a tick behind a long run is owed", "0 10 20", nil, []Step{Run{Schedule: everyTenSeconds, Job: 15 * s}, line(20*s, nil)}},
+		{"a tick that passes during a long run is owed", "0 10 20", nil, []Step{Run{Schedule: everyTenSeconds, Job: 15 * s}, line(20*s, nil)}},
 		{"a crashed tick is owed", "0 0 10", nil, []Step{
 			Run{Schedule: everyTenSeconds, Job: 9 * s, Mishap: Mishap{Harm: Kill, After: s}}, line(10*s, nil)}},
-		{"but not without an attempt", "0 10", nil, []Step{
+		{"a crashed tick is not owed if no attempt is left", "0 10", nil, []Step{
 			Run{Schedule: everyTenSeconds, Job: 9 * s, Mishap: Mishap{Harm: Kill, After: s}}, line(10*s, func(r *Run) { r.Attempts = 1 })}},
-		{"a pause by name", "0 10 40 50", nil, []Step{first, pause(Command{}), line(50*s, nil)}},
-		{"a pause by prefix", "0 10 40 50", nil, []Step{first, pause(Command{All: true, Prefix: "d"}), line(50*s, nil)}},
-		{"a start after a pause leaves the paused tick", "0 10", nil, []Step{first, pause(Command{All: true}), line(36*s, nil)}},
-		{"a start in a pause may wait for its end", "0 10 30", nil, []Step{first, pause(Command{}), line(30*s, func(r *Run) { r.Wait = time.Minute })}},
-		{"a drained host is no pause", "0 10 20 30", nil, []Step{first, Drain{At: s, Holder: "web"},
+		{"ticks during a pause of the key are not owed", "0 10 40 50", nil, []Step{first, pause(Command{}), line(50*s, nil)}},
+		{"ticks during a pause of a prefix are not owed", "0 10 40 50", nil, []Step{first, pause(Command{All: true, Prefix: "d"}), line(50*s, nil)}},
+		{"a run that starts after a pause skips the paused tick", "0 10", nil, []Step{first, pause(Command{All: true}), line(36*s, nil)}},
+		{"a run that starts during a pause may wait for the pause to end", "0 10 30", nil, []Step{first, pause(Command{}), line(30*s, func(r *Run) { r.Wait = time.Minute })}},
+		{"a drain does not count as a pause", "0 10 20 30", nil, []Step{first, Drain{At: s, Holder: "web"},
 			line(20*s, func(r *Run) { r.Holder = "web" }), line(30*s, nil)}},
-		{"TERM ends the series", "0 10", nil, []Step{first, line(40*s, func(r *Run) {
+		{"SIGTERM ends the catch-up", "0 10", nil, []Step{first, line(40*s, func(r *Run) {
 			r.Job, r.Stubborn, r.Mishap = 2*s, true, Mishap{Harm: Term, After: s}
 		})}},
-		{"a stop ends it, even if the job is too short to notice", "0 10", nil, []Step{first,
+		{"stop ends the catch-up, even if the job is too short to notice", "0 10", nil, []Step{first,
 			line(40*s, func(r *Run) { r.Job = 500 * ms }), Command{At: 40*s + 200*ms, Verb: Stop}}},
 		{"a minimum hold spaces the runs", "0 10 20 30", nil, []Step{first, line(30*s, func(r *Run) { r.Hold = 2 * s })}},
-		{"--rerun is for the current tick alone", "0 20 10 20", nil, []Step{first,
+		{"--rerun applies only to the current tick", "0 20 10 20", nil, []Step{first,
 			Run{At: 20 * s, Schedule: everyTenSeconds}, line(21*s, func(r *Run) { r.Rerun = true })}},
-		{"a free slot is no way past an owed tick", "0 10 20 30", nil, []Step{first,
+		{"a free slot does not let a run bypass an owed tick", "0 10 20 30", nil, []Step{first,
 			line(30*s, func(r *Run) { r.Slots, r.Job = 2, s }), line(30*s+500*ms, func(r *Run) { r.Slots, r.Host = 2, "b" })}},
 		{"a tick that ran in the fallback is not owed", "0 10 20 30", []Store{{}, {Role: storeset.Fallback, Local: true}}, []Step{first,
 			Outage{At: 9 * s, For: 9 * s}, line(10*s, nil), line(30*s, nil)}},
@@ -115,7 +115,7 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 				ticks = append(ticks, fmt.Sprint(tickOf(id).Seconds()))
 			}
 			if got := strings.Join(ticks, " "); got != story.ticks || len(result.Violations) > 0 {
-				t.Errorf("%sthe ticks that ran: %s\nwant: %s", result.Trace, got, story.ticks)
+				t.Errorf("%sgot ticks: %s\nwant: %s", result.Trace, got, story.ticks)
 			}
 		})
 	}
@@ -186,7 +186,7 @@ func fatesIn(history []backends.Record, tick time.Time) (fates []string) {
 
 func TestTheFatesOfAMonthAddUp(t *testing.T) {
 	if testing.Short() {
-		t.Skip("the stories are enough for a quick check")
+		t.Skip("skipped with -short, which runs only the scenarios")
 	}
 
 	for _, c := range []struct {
@@ -219,14 +219,14 @@ func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 				Command{At: 194972 * ms, Verb: Forget},
 			}}},
 
-		{"a run that has lost one key to unlock leaves a lock delay on the others", "lost skipped",
+		{"a run whose key is unlocked leaves a lock delay on its other keys", "lost skipped",
 			Plan{Steps: []Step{
 				Run{Key: "job", With: "db", Delay: 5 * s, Job: 160 * ms},
 				Command{At: 14 * ms, Verb: Unlock},
 				Run{At: 19 * ms, Key: "job", Wait: 4 * s},
 			}}},
 
-		{"a run falls back after the stop of a lease that it never got", "succeeded",
+		{"a run falls back after a stop request for a lease that it never received", "succeeded",
 			Plan{Seed: 40832, Stores: []Store{{}, {Role: storeset.Fallback}}, Steps: []Step{
 				Run{At: 402 * ms, Job: 817 * ms, Mishap: Mishap{Harm: Cut, Request: 8, For: 10468 * ms}},
 				Command{At: 490 * ms, Verb: Stop},
@@ -239,7 +239,7 @@ func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 				Run{At: 120 * ms, RunID: "r"},
 			}}},
 
-		{"a tick of a pause is owed once its own start has outlasted the pause, and has lost its lease", "",
+		{"a paused tick is owed if its run waited out the pause and then lost its lease", "",
 			Plan{Seed: 30139, Stores: withFallback, Steps: []Step{
 				Run{At: 10898 * ms, Schedule: everyTenSeconds},
 				Command{At: 22127 * ms, Verb: Pause, For: 33660 * ms},
@@ -257,10 +257,10 @@ func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
 		{"an early start with --catch-up waits for its tick", "succeeded",
 			Plan{Steps: []Step{Run{At: time.Hour - 20*s, Schedule: nightlyAtOne, CatchUp: 7 * day}}}},
 
-		{"a job of 0.2.0 notices no stop", "succeeded",
+		{"a 0.2.0 run ignores stop requests", "succeeded",
 			Plan{Steps: []Step{Run{Old: true, Job: 10 * s}, Command{At: 1 * s, Verb: Stop}}}},
 
-		{"a run that turns to the tick of a crash leaves time for its report", "succeeded succeeded",
+		{"a run that catches up on a crashed tick allows time for a late report", "succeeded succeeded",
 			Plan{Seed: 8283, Stores: []Store{{Witnesses: true}, {}}, Steps: []Step{
 				Run{At: 150495 * ms, Schedule: everyTenSeconds, Job: 30 * s, Mishap: Mishap{Harm: KillLockrun, After: 14889 * ms}},
 				Run{At: 160683 * ms, Schedule: everyTenSeconds, CatchUp: 10 * s, Wait: 60 * s},

@@ -14,7 +14,7 @@ func TestUnresolvedRunsOutlastLaterRuns(t *testing.T) {
 		"a refusal":          {Run{At: 20 * s, RunID: "pay", Attempts: 1}, 1},
 		"a failed retry":     {Run{At: 20 * s, RunID: "pay", Attempts: 2, Fails: true}, 1},
 		"a successful retry": {Run{At: 20 * s, RunID: "pay", Attempts: 2}, 0},
-		"a mark":             {Command{At: 20 * s, Verb: Done, RunID: "pay"}, 0},
+		"lockrun done":       {Command{At: 20 * s, Verb: Done, RunID: "pay"}, 0},
 	} {
 		steps := []Step{Run{RunID: "pay", Attempts: 1, Job: 20 * s, Mishap: Mishap{Harm: Kill, After: s}}, story.next}
 		for i := range 50 {

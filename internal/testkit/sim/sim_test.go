@@ -78,7 +78,7 @@ var rareCases = []string{
 
 func TestFixedSeeds(t *testing.T) {
 	if testing.Short() {
-		t.Skip("the stories are enough for a quick check")
+		t.Skip("skipped with -short, which runs only the scenarios")
 	}
 
 	reached := playSeeds(t, 0, *fixed, func(seed uint64) bool { return seed%5 == 0 })
@@ -101,7 +101,7 @@ func TestSimulate(t *testing.T) {
 			t.Logf("%7d %s", reached[what], what)
 		}
 	default:
-		t.Skip("give -seed or -seeds")
+		t.Skip("requires -seed or -seeds")
 	}
 }
 
@@ -163,5 +163,5 @@ func checkReplay(t *testing.T, seed uint64, trace string) {
 	for a[line] == b[line] {
 		line++
 	}
-	t.Errorf("seed %d does not replay, from line %d on:\n%s\n%s", seed, line+1, a[line], b[line])
+	t.Errorf("seed %d is not deterministic; its traces differ at line %d:\n%s\n%s", seed, line+1, a[line], b[line])
 }

@@ -44,7 +44,7 @@ func TestServersDieWithTheTestProcess(t *testing.T) {
 	for _, pid := range pids {
 		await(t, "a server to exit", func() error {
 			if stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil && !strings.Contains(string(stat), ") Z ") {
-				return fmt.Errorf("it is there: %s", stat)
+				return fmt.Errorf("the process still exists: %s", stat)
 			}
 			return nil
 		})
@@ -71,7 +71,7 @@ func TestRunCleansUpInReverseOrder(t *testing.T) {
 		t.Fatalf("no server")
 	})
 	if said != "failed: no server" || order != "ab" {
-		t.Errorf("%q, cleanups %q", said, order)
+		t.Errorf("got %q and the cleanup order %q, want a failure and ab", said, order)
 	}
 }
 
@@ -132,7 +132,7 @@ func (c *client) says(want string) {
 	c.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(patience))
 	if line, err := c.r.ReadString('\n'); strings.TrimSpace(line) != want {
-		c.Errorf("%q, %v, want %q", line, err, want)
+		c.Errorf("got %q, %v, want %q", line, err, want)
 	}
 }
 
@@ -166,7 +166,7 @@ func TestProxy(t *testing.T) {
 			began := time.Now()
 			c.send("PING")
 			if c.says("+PONG"); time.Since(began) < 60*time.Millisecond {
-				c.Error("no delay")
+				c.Error("the proxy did not delay the reply")
 			}
 		},
 	} {

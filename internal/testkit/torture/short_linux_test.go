@@ -18,7 +18,7 @@ import (
 // for their lease. make torture and make mutants are the long versions.
 func TestTorture(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds lockrun twice, which -short leaves out")
+		t.Skip("skipped with -short: builds lockrun twice")
 	}
 	older, err := earlierReleases()
 	if err != nil {

@@ -20,44 +20,44 @@ func TestChecker(t *testing.T) {
 		history []backends.Outcome // the recorded outcomes of a and b
 		want    []string
 	}{
-		"one after the other":           {change: func(a, b *run) {}},
-		"two at once":                   {change: meet, want: []string{ruleOverlap}},
-		"overlap with an unknown run":   {change: func(a, b *run) { b.hear("O ") }, want: []string{ruleOverlap}},
-		"two at once, one frozen whole": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 20 * ms, 220 * ms} }},
-		"two at once, one frozen later": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 210 * ms, 220 * ms} }, want: []string{ruleOverlap}},
-		"two at once, one stopped":      {change: func(a, b *run) { meet(a, b); a.act = act{stopRun, 20 * ms, 220 * ms} }, want: []string{ruleOverlap}},
-		"two at once, forgotten":        {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
-		"two at once, store frozen":     {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: false}, want: []string{ruleOverlap}},
-		"two at once, machine late":     {change: meet, late: 60 * ms},
-		"two at once, a little late":    {change: meet, late: 11 * ms, want: []string{ruleOverlap}},
-		"a token twice":                 {change: func(a, b *run) { b.job.token = a.job.token }, want: []string{ruleToken}},
-		"a token falls, in two slots":   {change: func(a, b *run) { b.job.token, b.job.slot = 1, "1" }},
-		"a token falls, forgotten":      {change: func(a, b *run) { b.job.token = 1 }, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
-		"an update is lost":             {change: func(a, b *run) { b.job.wrote = 1 }, want: []string{ruleUpdate}},
-		"a run id succeeds twice":       {change: func(a, b *run) { a.runID, b.runID = "id", "id" }, want: []string{ruleOnce}},
-		"a run id succeeds once":        {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
-		"a skip":                        {change: func(a, b *run) { b.code, b.job = 75, nil }},
-		"a skip without a holder":       {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
-		"a skip by an old release":      {change: func(a, b *run) { b.code, b.job, b.key, b.older.wary = 75, nil, "lonely-1-1", true }},
-		"a tree outlives lockrun":       {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
-		"a failover that never comes":   {change: stranded, window: window{key: "l"}, want: []string{ruleFailover}},
-		"no failover in an outage":      {change: stranded, window: window{fault: "x", from: 50 * ms, to: 160 * ms}},
+		"sequential runs":                       {change: func(a, b *run) {}},
+		"overlap":                               {change: meet, want: []string{ruleOverlap}},
+		"overlap with an unknown run":           {change: func(a, b *run) { b.hear("O ") }, want: []string{ruleOverlap}},
+		"overlap, process tree frozen":          {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 20 * ms, 220 * ms} }},
+		"overlap, process tree frozen too late": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 210 * ms, 220 * ms} }, want: []string{ruleOverlap}},
+		"overlap, only lockrun frozen":          {change: func(a, b *run) { meet(a, b); a.act = act{stopRun, 20 * ms, 220 * ms} }, want: []string{ruleOverlap}},
+		"overlap, data lost":                    {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
+		"overlap, store frozen":                 {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: false}, want: []string{ruleOverlap}},
+		"overlap, long machine stall":           {change: meet, late: 60 * ms},
+		"overlap, short machine stall":          {change: meet, late: 11 * ms, want: []string{ruleOverlap}},
+		"duplicate token":                       {change: func(a, b *run) { b.job.token = a.job.token }, want: []string{ruleToken}},
+		"token decreases across slots":          {change: func(a, b *run) { b.job.token, b.job.slot = 1, "1" }},
+		"token decreases, data lost":            {change: func(a, b *run) { b.job.token = 1 }, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
+		"an update is lost":                     {change: func(a, b *run) { b.job.wrote = 1 }, want: []string{ruleUpdate}},
+		"a run id succeeds twice":               {change: func(a, b *run) { a.runID, b.runID = "id", "id" }, want: []string{ruleOnce}},
+		"a run id succeeds once":                {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
+		"a skip":                                {change: func(a, b *run) { b.code, b.job = 75, nil }},
+		"a skip without a holder":               {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
+		"a skip by an old release":              {change: func(a, b *run) { b.code, b.job, b.key, b.older.wary = 75, nil, "lonely-1-1", true }},
+		"a job outlives lockrun":                {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
+		"missing failover":                      {change: stranded, window: window{key: "l"}, want: []string{ruleFailover}},
+		"no failover in an outage":              {change: stranded, window: window{fault: "x", from: 50 * ms, to: 160 * ms}},
 
-		"two at once, another key lost":       {change: meet, window: window{to: 160 * ms, forgets: true, key: "l"}, want: []string{ruleOverlap}},
-		"two for long, forgotten":             {change: linger(act{}), window: window{fault: "x", to: 160 * ms, forgets: true}, want: []string{ruleOverlap}},
-		"two for long, forgotten and stopped": {change: linger(act{stopRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, forgets: true}},
-		"an entry lost, and nobody told":      {change: meet, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}, want: []string{ruleOverlap}},
-		"an entry lost, told at the end":      {change: meetAndWarn, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}},
-		"told at the end, but nothing lost":   {change: meetAndWarn, want: []string{ruleOverlap}},
-		"two at once after forget":            {change: meet, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
-		"again after forget":                  {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
-		"again after prune":                   {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
-		"again before a late report":          {change: reportedLate(release{}), want: []string{ruleOnce}},
-		"the same by a release before 1.1.0":  {change: reportedLate(release{hasty: true})},
-		"stop returns early":                  {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
-		"a true history":                      {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
-		"a run is missing":                    {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
-		"a crash that never was":              {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded", "crashed"}, want: []string{ruleHistory, ruleHistory}},
+		"overlap, another key lost":              {change: meet, window: window{to: 160 * ms, forgets: true, key: "l"}, want: []string{ruleOverlap}},
+		"long overlap, data lost":                {change: linger(act{}), window: window{fault: "x", to: 160 * ms, forgets: true}, want: []string{ruleOverlap}},
+		"long overlap, data lost, frozen":        {change: linger(act{stopRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, forgets: true}},
+		"entry lost, no warning":                 {change: meet, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}, want: []string{ruleOverlap}},
+		"entry lost, warning at exit":            {change: meetAndWarn, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}},
+		"warning at exit, nothing lost":          {change: meetAndWarn, want: []string{ruleOverlap}},
+		"overlap after forget":                   {change: meet, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
+		"repeat after forget":                    {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
+		"repeat after prune":                     {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
+		"repeat before a late report":            {change: reportedLate(release{}), want: []string{ruleOnce}},
+		"repeat before a late report, pre-1.1.0": {change: reportedLate(release{hasty: true})},
+		"stop returns early":                     {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
+		"an accurate history":                    {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
+		"a run is missing":                       {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
+		"a falsely recorded crash":               {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded", "crashed"}, want: []string{ruleHistory, ruleHistory}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := run{n: 1, plan: plan{key: "k", ttl: time.Second}, began: 5 * ms, ended: 100 * ms, gone: 100 * ms,
@@ -78,7 +78,7 @@ func TestChecker(t *testing.T) {
 				got = append(got, v.rule)
 			}
 			if !slices.Equal(got, c.want) {
-				t.Errorf("broken: %q, want %q; %v", got, c.want, k.found)
+				t.Errorf("violated rules: got %q, want %q; %v", got, c.want, k.found)
 			}
 		})
 	}
@@ -126,7 +126,7 @@ func TestACrashMayBeShownOnlyUntilTheLateReport(t *testing.T) {
 		k.compareRecords(&r, []shown{{crash, askedAt}})
 
 		if len(k.found) != want {
-			t.Errorf("asked at %v: %v", askedAt, k.found)
+			t.Errorf("history read at %v: wrong violations: %v", askedAt, k.found)
 		}
 	}
 }
@@ -140,7 +140,7 @@ func TestASlowReleaseMayShowACrashThoughItSaysNothing(t *testing.T) {
 		k.compareRecords(&r, []shown{crash})
 
 		if len(k.found) != want {
-			t.Errorf("ended at %v: %v", ended, k.found)
+			t.Errorf("run ended at %v: wrong violations: %v", ended, k.found)
 		}
 	}
 }
@@ -156,7 +156,7 @@ func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {
 	for _, s := range shared {
 		basic, fleet := asked[[2]string{"basic", s.key}], asked[[2]string{"fleet", s.key}]
 		if basic == s.fleet || !fleet {
-			t.Errorf("%s: the basic release asks: %v, the later one: %v", s.key, basic, fleet)
+			t.Errorf("key %s: used by the basic release: %v, by the fleet release: %v", s.key, basic, fleet)
 		}
 	}
 }

@@ -219,7 +219,7 @@ simulate: ## simulate SEEDS seeds twice each; SEED=7 prints one trace, and SHRIN
 mistakes: sim-mutants # an alias
 
 sim-mutants: ## check that the fixed seeds detect each mutant (MISTAKE='part of a name' selects some)
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsFindMistakes -mistakes | $(MUST_MATCH)
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsDetectMutants -mistakes | $(MUST_MATCH)
 
 purego: ci-needs # without cgo: the Go SQLite driver, the guard, and the supervision code of macOS and FreeBSD
 	CGO_ENABLED=0 $(TEST) -count=1 -short $(TESTFLAGS) ./backends/sqlite ./internal/proc/supervise

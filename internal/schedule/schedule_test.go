@@ -20,8 +20,8 @@ func at(t testing.TB, s string) time.Time {
 func TestTickOf(t *testing.T) {
 	const berlin = "CRON_TZ=Europe/Berlin "
 	for _, c := range []struct{ expr, now, want string }{
-		// A run that starts less than a minute early belongs to the upcoming tick. Until then a
-		// run, such as a manual rerun, belongs to the previous tick.
+		// A run that starts less than a minute early belongs to the upcoming tick. Any earlier run,
+		// such as a manual rerun, belongs to the previous tick.
 		{"CRON_TZ=UTC 0 1 * * *", "2026-11-30T00:59:00Z", "2026-11-29T01:00:00Z"},
 		{"CRON_TZ=UTC 0 1 * * *", "2026-11-30T00:59:01Z", "2026-11-30T01:00:00Z"},
 		{"CRON_TZ=UTC 0 1 * * *", "2026-11-30T01:00:00Z", "2026-11-30T01:00:00Z"},

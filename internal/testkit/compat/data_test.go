@@ -100,8 +100,8 @@ func TestLongHistories(t *testing.T) {
 		runAll(today, 0, 40, 80)
 		runAll(today, 76, 0, 40)
 
-		// Read the history with r, which wrote part of it, and with the oldest and the newest
-		// release that can share a store with the current build.
+		// Read the history with the oldest and the newest release that can share a store with the
+		// current build, and with r if it can too.
 		for i, sharing := range releases.Sharing() {
 			if sharing != r && i > 0 && sharing != releases.Latest() {
 				continue

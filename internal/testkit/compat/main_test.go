@@ -28,7 +28,8 @@ var binDir string
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
-		_ = p.Value.Set("4") // the tests mostly wait for servers to start
+		// The tests spend much of their time waiting for servers to start.
+		_ = p.Value.Set("4")
 	}
 
 	var err error

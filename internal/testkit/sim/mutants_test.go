@@ -17,8 +17,9 @@ const (
 // mutants are deliberate bugs in lockrun. For each mutant, at least one fixed seed must violate the
 // mutant's rule.
 //
-// If you edit code that a mutant quotes, update the mutant and run make sim-mutants MISTAKE='part
-// of its name'.
+// If you edit code that a mutant quotes, update the mutant and run:
+//
+//	make sim-mutants MISTAKE='part of its name'
 var mistakes = []mistake{
 	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(l.Expires)`, `at.Now.Before(l.Expires)`},
 	{"a clock step is not detected", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},
@@ -41,7 +42,7 @@ var mistakes = []mistake{
 	{"the archive is not read after a write conflict", DoneOnce, inStorage, `conflict && «runID == ""»`, `true`},
 	{"a run without a lock does not check the other stores", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},
-	{"a result report is not retried after the lease expires", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
+	{"a result report is not retried after its first timeout", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
 	{"a standby does not wait for a late report", StaysFinished, inWaiting, `«answeredFor < reportTime» {`, `false`},
 	{"a report gives up before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
 	{"a report is retried for too long", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},

@@ -20,8 +20,8 @@ const (
 )
 
 var (
-	tryMistakes = flag.Bool("mistakes", false, "play the fixed seeds with each lockrun that is broken on purpose")
-	until       = flag.String("until", "", "play the fixed seeds until one breaks this rule, and print it")
+	tryMistakes = flag.Bool("mistakes", false, "run the fixed seeds against each mutant")
+	until       = flag.String("until", "", "run the fixed seeds until one violates this rule, and print the violation")
 )
 
 // mutant replaces one expression or removes one statement. It is applied with a build overlay, so

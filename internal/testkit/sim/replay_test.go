@@ -9,8 +9,8 @@ import (
 )
 
 // identicalRequests is a process whose goroutines send the same request with the same deadline, and
-// then a different request each. This happens with the keys of one run, and with the short and the
-// normal retries of a late report.
+// then a different request each. This happens with the keys of one run, and with the two retry
+// loops of a late report.
 type twins struct{}
 
 func (twins) start() time.Duration { return 0 }

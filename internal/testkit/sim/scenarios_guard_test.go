@@ -23,7 +23,7 @@ func TestStoriesOfGuards(t *testing.T) {
 		{"a 0.2.0 host finds the key free", "succeeded",
 			Plan{Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
 
-		{"a 0.2.0 host finds the key free in a store that detects dead holders itself", "succeeded",
+		{"a 0.2.0 host finds the key free without a write by the guard, if the store detects dead holders", "succeeded",
 			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
 
 		{"a standby takes over", "succeeded",

@@ -27,7 +27,8 @@ func TestAStandbyTakesOverBeforeALateReport(t *testing.T) {
 	}
 }
 
-// The short and the normal retries of the run's report coincide every 15 seconds.
+// The requests of the report's two retry loops (short and normal timeout) coincide every 15
+// seconds.
 func TestALateReportReplays(t *testing.T) {
 	plan := Plan{Steps: []Step{
 		Run{RunID: "x", Job: 3552 * ms},

@@ -186,7 +186,7 @@ func fatesIn(history []backends.Record, tick time.Time) (fates []string) {
 
 func TestTheFatesOfAMonthAddUp(t *testing.T) {
 	if testing.Short() {
-		t.Skip("skipped with -short, which runs only the scenarios")
+		t.Skip("skipped with -short: the scenarios are enough for a quick check")
 	}
 
 	for _, c := range []struct {

@@ -14,10 +14,10 @@ var (
 	seed    = flag.Int64("seed", -1, "print the trace of this seed")
 	shrink  = flag.Bool("shrink", false, "with -seed: print the smallest plan that still fails, and its trace")
 	first   = flag.Uint64("first", 0, "the first seed")
-	seeds   = flag.Uint64("seeds", 0, "play so many seeds, and print those that fail")
-	replay  = flag.Bool("replay", true, "with -seeds: play each twice, and compare")
+	seeds   = flag.Uint64("seeds", 0, "run this many seeds, and print those that fail")
+	replay  = flag.Bool("replay", true, "with -seeds: run each seed twice, and compare the traces")
 	digests = flag.Bool("digests", false, "with -seeds: print a checksum of each trace, to compare two commits")
-	fixed   = flag.Uint64("fixed", 10, "how many seeds TestFixedSeeds plays")
+	fixed   = flag.Uint64("fixed", 10, "how many seeds TestFixedSeeds runs")
 )
 
 // rareCases must each occur in the seeds that make ci runs. If a case is missing, the generator no
@@ -78,7 +78,7 @@ var rareCases = []string{
 
 func TestFixedSeeds(t *testing.T) {
 	if testing.Short() {
-		t.Skip("skipped with -short, which runs only the scenarios")
+		t.Skip("skipped with -short: the scenarios are enough for a quick check")
 	}
 
 	reached := playSeeds(t, 0, *fixed, func(seed uint64) bool { return seed%5 == 0 })

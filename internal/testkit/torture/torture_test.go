@@ -88,7 +88,8 @@ func stranded(a, b *run) { a.code, b.code, b.job, b.follows = 137, 75, nil, a.n 
 
 func sameID(a, b *run) { a.runID, b.runID = "id", "id" }
 
-// overlapLong makes a overlap with b for longer than a heartbeat interval, but less than a's TTL.
+// overlapLong makes the runs a and b overlap for longer than a heartbeat interval, but less than
+// a's TTL.
 func linger(harm act) func(a, b *run) {
 	return func(a, b *run) {
 		a.ttl, a.act, a.ended, a.gone = 8*time.Second, harm, 7*time.Second, 7*time.Second
@@ -96,20 +97,21 @@ func linger(harm act) func(a, b *run) {
 	}
 }
 
-// overlapBriefly keeps a running for 30 ms after b's job has started.
+// overlapBriefly keeps run a alive for 30 ms after b's job has started.
 func meet(a, b *run) {
 	a.ended, a.gone = 230*ms, 230*ms
 	b.job.met = []meeting{{1, 230 * ms}}
 }
 
-// overlapAndWarn is like overlapBriefly, but a warns that its lease was lost, as a run does if it
-// ends before its next heartbeat.
+// overlapAndWarn is like overlapBriefly, but run a ends before its next heartbeat, so it detects
+// the lost lease only when releasing it, and prints a warning.
 func meetAndWarn(a, b *run) {
 	meet(a, b)
 	a.stderr = "the command has succeeded, but its lease was gone by then"
 }
 
-// reportedLate makes the release by repeat a run id before the first run's report arrives.
+// reportedLate makes run b, which uses the given lockrun release, repeat a's run id before a's
+// report arrives.
 func reportedLate(by release) func(a, b *run) {
 	return func(a, b *run) {
 		sameID(a, b)

@@ -44,13 +44,13 @@ const switches = `package %s
 
 import "os"
 
-var mistakeMade = os.Getenv("MISTAKE")
+var activeMutant = os.Getenv("MISTAKE")
 
-func mistakeOr[T any](name string, right, wrong T) T {
-	if name == mistakeMade {
-		return wrong
+func mutantOr[T any](name string, original, replacement T) T {
+	if name == activeMutant {
+		return replacement
 	}
-	return right
+	return original
 }
 `
 
@@ -103,9 +103,9 @@ func (all sources) apply(m mistake, dir string) (found int) {
 		code, after, _ = strings.Cut(rest, "»")
 	}
 
-	switched := fmt.Sprintf("mistakeOr(%q, %s, %s)", m.name, code, m.wrong)
+	switched := fmt.Sprintf("mutantOr(%q, %s, %s)", m.name, code, m.wrong)
 	if m.wrong == "" {
-		switched = fmt.Sprintf("if mistakeMade != %q { %s }", m.name, code)
+		switched = fmt.Sprintf("if activeMutant != %q { %s }", m.name, code)
 	}
 
 	for path, text := range all {

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// adviceForAddress says which URL to write for a store's address in another program's notation. It returns "" for
-// anything else. The advice has no password.
+// adviceForAddress suggests the lockrun URL for a store address written in another program's
+// notation, or returns "" if raw is not such an address. The advice never includes the password.
 func adviceForAddress(raw string) string {
 	same, hasPassword := fromKeywords(raw)
 	if same == "" {
@@ -25,7 +25,7 @@ func adviceForAddress(raw string) string {
 	return "use " + same
 }
 
-// fromKeywords translates libpq's "host=db dbname=ops".
+// fromKeywords converts a libpq connection string, such as "host=db dbname=ops", to a URL.
 func fromKeywords(raw string) (same string, hasPassword bool) {
 	if !strings.Contains(raw, "=") || strings.Contains(raw, "://") {
 		return "", false
@@ -56,7 +56,7 @@ func fromKeywords(raw string) (same string, hasPassword bool) {
 			kept[name] = values[name]
 		}
 	}
-	if host := values.Get("host"); host != "" && !strings.ContainsAny(host, "/:,") { // not a socket, nor IPv6, nor a list
+	if host := values.Get("host"); host != "" && !strings.ContainsAny(host, "/:,") { // a single host name or IPv4 address
 		u.Host = strings.TrimSuffix(host+":"+values.Get("port"), ":")
 		kept.Del("host")
 		kept.Del("port")
@@ -66,7 +66,8 @@ func fromKeywords(raw string) (same string, hasPassword bool) {
 	return u.String(), values.Has("password")
 }
 
-// fromSocketURL translates unix:///run/redis.sock?db=2, as the clients of Redis write it.
+// fromSocketURL converts a Redis client's socket URL, such as unix:///run/redis.sock?db=2, to
+// lockrun's form.
 func fromSocketURL(raw string) (same string, hasPassword bool) {
 	scheme, _, found := strings.Cut(raw, ":")
 	if !found || !slices.Contains([]string{"unix", "redis+unix", "redis+socket", "redis-socket", "valkey+unix"}, scheme) {

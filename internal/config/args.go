@@ -11,7 +11,6 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// commandLine is a parsed command line.
 type commandLine struct {
 	subcommand  *Command
 	options     map[string][]string // by Option.Name
@@ -62,7 +61,8 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 // reserved reports whether cmd has always been a subcommand. Any other word after --key is the job's command.
 func reserved(cmd *Command) bool { return cmd != nil && cmd.Since == FirstRelease }
 
-// read collects the options and returns the other words. For run it stops at the first other word, which starts the job's command.
+// read collects the options and returns the positional arguments. For run, it stops at the first
+// positional argument, which starts the job's command.
 func (w *commandLine) read(words []string) (rest []string, err error) {
 	for len(words) > 0 {
 		if words, err = w.parse(words); err != nil || w.subcommand == RunCommand {
@@ -75,7 +75,8 @@ func (w *commandLine) read(words []string) (rest []string, err error) {
 	return rest, nil
 }
 
-// parse collects options up to the first other word. The library is set up never to print or exit.
+// parse collects options up to the first positional argument. It configures urfave/cli never to
+// print or exit.
 func (w *commandLine) parse(words []string) (rest []string, err error) {
 	app := &cli.App{
 		Name: "lockrun", HideHelp: true, HideHelpCommand: true, HideVersion: true, Writer: io.Discard, ErrWriter: io.Discard,
@@ -96,7 +97,8 @@ func (w *commandLine) parse(words []string) (rest []string, err error) {
 	return rest, err
 }
 
-// reword replaces the library's error. It omits the value, which may be a secret.
+// reword replaces an error from urfave/cli with lockrun's own message, which omits the option's
+// value because that may be a secret.
 func (w *commandLine) reword(err error) error {
 	_, name, _ := strings.Cut(err.Error(), ": -")
 	name, _, _ = strings.Cut(strings.TrimLeft(name, "-"), "=")
@@ -113,7 +115,8 @@ func (w *commandLine) reword(err error) error {
 	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(w.subcommand, flag))
 }
 
-// collector keeps each value of an option as text. The library's own types split lists at commas.
+// collector records each value of an option verbatim, whereas urfave/cli's own flag types split
+// lists at commas.
 type collector struct {
 	option *Option
 	all    map[string][]string
@@ -128,5 +131,5 @@ func (c *collector) Set(v string) error {
 // String implements cli.Generic.
 func (c *collector) String() string { return "" }
 
-// IsBoolFlag tells the library which options have no value.
+// IsBoolFlag reports to urfave/cli whether the option takes no value.
 func (c *collector) IsBoolFlag() bool { return c.option.Arg == "" }

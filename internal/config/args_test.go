@@ -54,7 +54,7 @@ func TestParseArgs(t *testing.T) {
 	}
 }
 
-// written are the options of a command line, sorted by name.
+// formatOptions formats the options of a command line, sorted by name.
 func written(w commandLine) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(w.options)) {

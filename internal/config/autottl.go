@@ -12,7 +12,7 @@ import (
 const (
 	minAutoTTL  = 30 * time.Second
 	maxAutoTTL  = 24 * time.Hour
-	AutoTTLRuns = 100 // how many recent successes count
+	AutoTTLRuns = 100 // number of recent successes to consider
 )
 
 // WithTTL returns a copy of c with this TTL, and with defaults for heartbeat and grace derived from it.
@@ -27,7 +27,8 @@ func (c *Config) WithTTL(ttl time.Duration) *Config {
 	return &n
 }
 
-// TTLFor is one and a half times the 99th percentile (nearest rank) of the runs' durations, in whole milliseconds.
+// TTLFor returns the TTL that --ttl auto chooses: 1.5 times the 99th percentile (nearest rank) of
+// the runs' durations, clamped to the limits above and rounded to milliseconds.
 func TTLFor(runs []backends.Record) time.Duration {
 	var took []time.Duration
 	for _, run := range runs {

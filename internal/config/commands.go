@@ -12,8 +12,8 @@ type Command struct {
 	Name  string
 	Needs string // required options, for the usage line
 	Args  string // arguments, for the usage line
-	Help  string // one line
-	Long  string // more help, one paragraph per line
+	Help  string // one-line summary
+	Long  string // detailed help, one paragraph per line
 
 	MinArgs, MaxArgs int  // MaxArgs may be Unlimited
 	PlainArgs        bool // the arguments are not keys
@@ -21,16 +21,19 @@ type Command struct {
 	Access Access
 	Since  Release
 
-	// Options names what it takes besides the general options, and those that come with its Access.
+	// Options lists the options that the subcommand takes in addition to the general options and
+	// those implied by Access, separated by spaces.
 	Options    string
-	FlagsOnly  string             // those of them that it does not read from a variable or a file, which are meant for runs
-	Variants   map[string]Variant // by option
+	FlagsOnly  string             // options whose variables and file settings apply only to runs
+	Variants   map[string]Variant // by Option.Name
 	RunOptions RunOptions
 
-	// Insists names the options, of record and fallback, whose store it cannot leave out if the setting is unusable.
+	// RequiredStores lists the options ("record", "fallback") whose store must be usable. For an
+	// unlisted option, an unusable store set by a variable or a config file only causes a warning.
 	Insists string
 
-	// Check rejects what makes no sense for this command, and fills in its defaults. It may be nil.
+	// Check performs validation specific to the subcommand, and fills in its defaults. It may be
+	// nil.
 	Check func(*Input)
 
 	scope scope // of a subcommand that takes a lease, whose options are marked in the table
@@ -39,10 +42,10 @@ type Command struct {
 // Unlimited is Command.MaxArgs for any number of arguments.
 const Unlimited = -1
 
-// Access is what a command does with the stores.
+// Access specifies whether a subcommand reads or writes the stores.
 type Access int
 
-// With --print, a command that writes only reads.
+// With --print, a subcommand with Writes access opens the stores read-only.
 const (
 	NoStore Access = iota
 	Reads
@@ -52,23 +55,24 @@ const (
 // Release says when a name became a command. Before that, it could be the program of somebody's job.
 type Release int
 
-// A new command leaves Since at its zero value.
+// A new subcommand leaves Command.Since at its zero value.
 const (
 	Later         Release = iota // it is still the job's program if a key is set
 	FirstRelease                 // 73b7790: it never was a job's program
 	SecondRelease                // 388f6f7: it is the job's program after --key
 )
 
-// RunOptions is why a command takes the options of a run, although it starts none.
+// RunOptions specifies why a subcommand accepts the options of run although it starts no job.
 type RunOptions int
 
-// Most commands do not take them.
+// The zero value means that the subcommand does not accept the options of run.
 const (
-	ExaminesRun RunOptions = iota + 1 // a conflict between them is a finding
-	WrapsRuns                         // it passes them on to jobs, which may be for other hosts
+	ExaminesRun RunOptions = iota + 1 // reports conflicting options as findings
+	WrapsRuns                         // passes the options to jobs, possibly on other hosts
 )
 
-// Variant describes an option that means something else for one command. An empty field changes nothing.
+// Variant overrides an option's help and documented default for one subcommand. An empty field
+// overrides nothing.
 type Variant struct{ Help, Default string }
 
 // Commands is a list of commands in the order of the manual page. The first is RunCommand.
@@ -106,7 +110,7 @@ func (cmd *Command) Has(o *Option) bool {
 	return o.scope&has != 0 || lists(cmd.Options, o.Name)
 }
 
-// lists reports whether a name is among words that are separated by spaces.
+// lists reports whether the space-separated list words contains name.
 func lists(words, name string) bool {
 	for word := range strings.FieldsSeq(words) {
 		if word == name {
@@ -129,14 +133,14 @@ func (cmd *Command) Flags() (all []*Option) {
 	return all
 }
 
-// Origin is why a command has an option.
+// Origin classifies the reason why a subcommand takes an option.
 type Origin int
 
 // The help lists the options in this order.
 const (
 	Own       Origin = iota
-	FromRun          // it examines or wraps runs
-	FromStore        // all commands that use a store have it
+	FromRun          // the subcommand examines or wraps runs
+	FromStore        // common to all subcommands that use a store
 	FromAll
 )
 
@@ -166,7 +170,7 @@ func (o *Option) HelpIn(cmd *Command) string {
 	return cmp.Or(cmd.Variants[o.Name].Help, o.Help)
 }
 
-// FlagsOnly lists the options that have no variable.
+// FlagsOnly lists the options that have no environment variable.
 func FlagsOnly() (flags []string) {
 	for _, o := range Options {
 		if o.flagOnly && o.Name != "help" {

@@ -16,7 +16,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// A row names its options in words, which the compiler cannot check.
+// A Command refers to its options by name in strings, which the compiler cannot check.
 func TestRowsAndOptionsFit(t *testing.T) {
 	taken := map[string]bool{}
 	for _, v := range config.AllCommands {

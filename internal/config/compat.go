@@ -19,7 +19,7 @@ func (s *resolver) keepOlderJob(subcommands Commands, argv []string) (kept bool)
 		return false
 	}
 
-	if !slices.Equal(run.options["config"], s.options["config"]) { // that flag was the program's
+	if !slices.Equal(run.options["config"], s.options["config"]) { // that --config belongs to the program
 		s.commandLine, s.files, s.problems = run, nil, nil
 		s.readFiles()
 	}

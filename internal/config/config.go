@@ -1,4 +1,5 @@
-// Package config reads the command line, the environment and the config files. One table, in options.go, defines all options.
+// Package config reads the command line, environment variables and config files. A single table in
+// options.go defines all options.
 package config
 
 import (
@@ -9,7 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Config is the validated settings of one invocation. Options explains each field. A zero value means "not set", unless noted.
+// Config holds the validated settings of one invocation. The Options table documents each field,
+// and comments here list the subcommands that use a field. A zero value means "not set", unless
+// noted.
 type Config struct {
 	Subcommand string
 	Keys       []string // arguments of all subcommands but run
@@ -19,30 +22,30 @@ type Config struct {
 	Backends         []Store // never empty
 	Record, Fallback *Store
 	BackendTimeout   time.Duration
-	Keep             backends.Keep // only what the user has set
+	Keep             backends.Keep // only the limits that the user set
 
-	ReadOnly   bool // the stores are opened without the right to write
+	ReadOnly   bool // open the stores read-only
 	KeepLayout bool // opening a store must not migrate it
 
-	JobKeep map[string]backends.Keep // prune: Keep for the keys that have a table of their own
+	JobKeep map[string]backends.Keep // prune: Keep for each key that has a [jobs.KEY] table
 
 	ExplicitBackendTimeout bool // BackendTimeout was set by the user
-	BackendsFlagged        bool // the command line names Backends
-	ConfigFlagged          bool // and ConfigFile
+	BackendsFlagged        bool // Backends was set on the command line
+	ConfigFlagged          bool // ConfigFile was set on the command line
 
 	TTL, Heartbeat, Grace time.Duration // for renew, a TTL of 0 keeps the granted length
-	AutoTTL               bool          // the three above are provisional until WithTTL is called
+	AutoTTL               bool          // TTL, Heartbeat and Grace are provisional until WithTTL
 	LockDelay             time.Duration
 	Wait, HoldAtLeast     time.Duration
 	Holder                string
 	Named                 bool // Holder was set by the user
 	About                 string
 	Schedule, RunID       string
-	BackfillZone          string // in which Schedule was read, if RunID is one of its ticks
+	BackfillZone          string // time zone of Schedule, if RunID is one of its ticks
 	CatchUp               time.Duration
 	PauseAfter            int
 	Slots, Attempts       int
-	With                  []holder.Key // of --with, and then of --with-slot
+	With                  []holder.Key // keys of --with, followed by those of --with-slot
 	Rerun, Replace        bool
 	Standby               time.Duration
 
@@ -62,7 +65,7 @@ type Config struct {
 	Hooks       map[string][]string // commands by event; secret
 	Ping        string              // secret
 	Trace       string              // secret
-	HookTimeout time.Duration       // for each observer, and for all of them together at the end
+	HookTimeout time.Duration       // limits each hook, ping and export
 
 	Token     int64         // unlock, renew, release, logs, stop
 	Latest    bool          // logs
@@ -70,22 +73,22 @@ type Config struct {
 	Force     bool          // unlock, crontab
 	WhilePID  int           // acquire
 	For       time.Duration // pause
-	Reason    string        // pause
-	JSON      bool          // status, history, doctor
+	Reason    string        // pause, resume, forget, done
+	JSON      bool          // status, history, hosts, doctor
 	Limit     int           // history
 	Since     string        // history; see ParseSince
 	Outcomes  []string      // history; see OutcomesOf
 	Within    time.Duration // check
-	Print     bool          // init, prune, migrate
+	Print     bool          // init, prune, migrate, crontab
 	Listen    string        // serve, metrics
 	Host      string        // pause, resume, forget
 	All       bool          // pause, resume
-	Prefix    string        // selects keys, and is never set together with them; for crontab, the start of each key
+	Prefix    string        // selects keys, and is empty if Keys is set; crontab prepends it to keys
 	Groups    []string      // metrics, serve
 	Mine      bool          // status
 	Watch     bool          // status
 	Follow    bool          // history
-	Interval  time.Duration // of Watch and Follow
+	Interval  time.Duration // polling interval for Watch and Follow
 	Idle      time.Duration // prune
 	From      *Store        // migrate
 	System    bool          // crontab
@@ -109,11 +112,11 @@ type Config struct {
 	backendNames             []string // URLs or names, as written
 	recordName, fallbackName string
 	fromName                 string
-	withKeys, withSlots      []string // as written at all levels; resolveFurtherKeys picks from them
+	withKeys, withSlots      []string // raw values from all levels; see resolveAdditionalKeys
 	shellLine                string
 }
 
-// ShellLine returns the line of -c, or "".
+// ShellLine returns the argument of -c, or "".
 func (c *Config) ShellLine() string { return c.shellLine }
 
 // WaitForever is Config.Wait for --wait forever.
@@ -121,18 +124,18 @@ const WaitForever = holder.Forever
 
 // ExitCode is one of lockrun's own exit codes.
 type ExitCode struct {
-	Name string // as --exit-code takes it
+	Name string // the NAME in --exit-code NAME=N
 	Code int
-	Help string // when it is used
+	Help string // describes when lockrun exits with Code
 }
 
-// CodeNamed returns the code that has this name, which must be among codes.
+// CodeNamed returns the exit code with the given name. It panics if codes has no such entry.
 func CodeNamed(codes []ExitCode, name string) int {
 	i := slices.IndexFunc(codes, func(e ExitCode) bool { return e.Name == name })
 	return codes[i].Code
 }
 
-// Problem is one thing that is wrong with an invocation.
+// Problem is an error in an invocation's arguments or configuration.
 type Problem struct {
 	Exit string // name of the exit code
 	Text string // without secrets
@@ -140,7 +143,7 @@ type Problem struct {
 
 // The values of Problem.Exit.
 const (
-	exitUsage  = "usage" // the command line, or a variable
+	exitUsage  = "usage" // an error on the command line or in a variable
 	exitConfig = "config"
 )
 

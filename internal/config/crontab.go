@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// Call is what a command line says by itself, without variables and files.
+// Call is the content of a command line alone, without environment variables or config files.
 type Call struct {
 	Subcommand, Key, Schedule string
 	Flags                     Flags
@@ -24,13 +24,13 @@ func Inspect(subcommands Commands, argv []string) (Call, error) {
 	return Call{Subcommand: w.subcommand.Name, Key: s.written("key"), Schedule: s.written("schedule"), Flags: w.options, Command: w.args}, err
 }
 
-// Flags are options of a run as they were written, by Option.Name.
+// Flags holds the raw values of a run's options, by Option.Name.
 type Flags map[string][]string
 
 // markedRun has the options of a comment in a crontab.
 var markedRun = &Command{Name: "run", Access: Writes, Options: "prefix", scope: ofRun}
 
-// ParseFlags parses words that are options of a run or --prefix, and nothing else.
+// ParseFlags parses words, which must consist only of run's options and --prefix.
 func ParseFlags(words []string) (Flags, error) {
 	w := commandLine{subcommand: markedRun, options: Flags{}}
 
@@ -41,13 +41,14 @@ func ParseFlags(words []string) (Flags, error) {
 	return w.options, err
 }
 
-// IsPerJob reports whether no two jobs can share a value of the option with this name.
+// IsPerJob reports whether the named option is specific to one job, so that jobs cannot share its
+// value.
 func IsPerJob(name string) bool {
 	o := findOption(RunCommand, name)
 	return o != nil && o.perJob
 }
 
-// Last returns the value that counts for an option, or "".
+// Last returns the effective (last) value of an option, or "".
 func (f Flags) Last(name string) string {
 	if values := f[name]; len(values) > 0 {
 		return values[len(values)-1]
@@ -55,8 +56,8 @@ func (f Flags) Last(name string) string {
 	return ""
 }
 
-// Over returns base with the options of f in place of its own, as a flag takes the place of a variable.
-// Hooks, exit codes and further keys add up.
+// Over returns base overridden by f, in the same way that flags override variables. Hooks, exit
+// codes and additional keys are merged instead of replaced.
 func (f Flags) Over(base Flags) Flags {
 	merged := Flags{}
 	maps.Copy(merged, base)
@@ -89,7 +90,7 @@ func (f Flags) Over(base Flags) Flags {
 	return merged
 }
 
-// Words returns the flags as arguments, in the order of the help.
+// Words returns the flags as command-line arguments, in the order of the help.
 func (f Flags) Words() (words []string) {
 	for _, o := range RunCommand.Flags() {
 		flag := o.Flag()
@@ -111,7 +112,8 @@ func (f Flags) Words() (words []string) {
 	return words
 }
 
-// Jobs is what the jobs of a crontab have in common: the options to pass on, and this host's config files.
+// Jobs holds what all jobs of a crontab share: the options to pass to them, and this host's config
+// files.
 type Jobs struct {
 	Flags Flags
 
@@ -119,13 +121,13 @@ type Jobs struct {
 	codes []ExitCode
 }
 
-// ForJobs returns what the command line and the config files say about runs.
+// ForJobs returns the run options given on the command line, together with the config files.
 func (in *Input) ForJobs() Jobs {
 	flags := Flags{}
 	for _, o := range RunCommand.Flags() {
 		for _, value := range in.s.options[o.Name] {
 			if whole, err := filepath.Abs(value); err == nil && o.Arg == "FILE" {
-				value = whole // cron starts in another folder
+				value = whole // cron uses a different working directory
 			}
 			flags[o.Name] = append(flags[o.Name], value)
 		}
@@ -137,7 +139,8 @@ func (in *Input) ForJobs() Jobs {
 // wrappedRun is a run that may be for another host, so its store need not be defined here.
 var wrappedRun = &Command{Name: "run", Access: Writes, RunOptions: WrapsRuns, scope: ofRun}
 
-// Resolve returns the settings of a run with these flags and variables, and the first reason to reject them.
+// Resolve returns the settings of a run with the given flags and environment. If they are invalid,
+// it also returns the first problem as an error.
 func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 	s := &resolver{
 		commandLine: commandLine{subcommand: wrappedRun, options: flags},
@@ -157,8 +160,8 @@ func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 	return in, nil
 }
 
-// StoresOf returns the stores of a run with these flags and variables, which may be another user's. It reads the config
-// files that such a run would, but no password.
+// StoresOf returns the stores of a run with the given flags and environment, which may be another
+// user's. It reads the config files that such a run would read, but no password files.
 func StoresOf(flags Flags, env []string) ([]Store, error) {
 	s := &resolver{
 		commandLine: commandLine{subcommand: wrappedRun, options: flags},

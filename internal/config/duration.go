@@ -22,12 +22,13 @@ func parseDuration(s string) (time.Duration, error) {
 	return parseWithDays(respell(s))
 }
 
-// respell translates a duration to the units of parseWithDays. It leaves alone what it does not know.
+// respell converts a duration to the units that parseWithDays accepts, leaving unrecognised text
+// unchanged.
 func respell(s string) string {
 	s = strings.TrimSpace(s)
 
 	if m := regexp.MustCompile(`(?i)^P?(\d+) *(?:w|weeks?)$`).FindStringSubmatch(s); m != nil {
-		weeks, _ := strconv.ParseFloat(m[1], 64) // too many are refused as days
+		weeks, _ := strconv.ParseFloat(m[1], 64) // parseWithDays rejects an excessive value
 		return fmt.Sprintf("%.0fd", 7*weeks)
 	}
 
@@ -42,7 +43,7 @@ func respell(s string) string {
 	})
 }
 
-// parseWithDays accepts Go's syntax with optional days in front.
+// parseWithDays accepts the syntax of time.ParseDuration, optionally preceded by a number of days.
 func parseWithDays(s string) (time.Duration, error) {
 	if s != "" && s != "0" && strings.Trim(s, "0123456789.") == "" {
 		return 0, fmt.Errorf("has no unit; write %ss, or use ms, m, h or d", s)
@@ -68,7 +69,8 @@ func parseWithDays(s string) (time.Duration, error) {
 	return sum, nil
 }
 
-// ParseSince parses either an age or a time, by default in the local zone. Both are zero for "".
+// ParseSince parses either a duration before now or a timestamp, which defaults to the local time
+// zone. Both results are zero if s is empty.
 func ParseSince(s string) (ago time.Duration, at time.Time, err error) {
 	if ago, _ = parseDuration(s); s == "" || ago > 0 {
 		return ago, at, nil

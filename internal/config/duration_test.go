@@ -44,7 +44,7 @@ func FuzzDuration(f *testing.F) {
 		if err == nil && (d < 0 || d > maxDuration) {
 			t.Errorf("%q gives %v", s, d)
 		}
-		// What Go reads is read alike, as far as it is in range.
+		// An in-range value that time.ParseDuration accepts must give the same result.
 		if want, goErr := time.ParseDuration(s); goErr == nil && want > 0 && want <= maxDuration && (err != nil || d != want) {
 			t.Errorf("%q gives %v, %v; Go reads %v", s, d, err, want)
 		}

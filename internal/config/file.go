@@ -18,11 +18,10 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// configFile is one configuration file.
 type configFile struct {
 	path     string
 	lines    map[string]int          // line number of each name
-	top      layer                   // for all jobs
+	top      layer                   // top-level settings, for all jobs
 	jobs     map[string]layer        // by key
 	backends map[string]namedBackend // by NAME
 	problems []Problem
@@ -37,10 +36,12 @@ type namedBackend struct {
 	from         string // file and line
 }
 
-// SystemFile is the configuration of the host.
+// SystemFile is the path of the host-wide config file.
 var SystemFile = "/etc/lockrun/config.toml"
 
-// userFile returns the path of the user's own config file, or "". It warns if that passes over one which somebody may rely on.
+// userFile returns the path of the user's own config file, or "". It warns if HOME or
+// XDG_CONFIG_HOME points to an existing file in another user's home directory, which lockrun
+// ignores.
 func (s *resolver) userFile() string {
 	own, named := configIn(home.Own(s.getenv, os.Geteuid())), configIn(s.getenv)
 	if named == own || named == s.written("config") {
@@ -66,7 +67,8 @@ func configIn(getenv func(string) string) string {
 	return filepath.Join(folder, "lockrun", "config.toml")
 }
 
-// readConfig reads a config file, which may be missing unless the user named it. Problems never show values, which may be secrets.
+// readConfig reads a config file. A missing file is an error only if the user named it explicitly.
+// The reported problems never include values, which may be secrets.
 func readConfig(path string, named bool) *configFile {
 	text, err := readBounded(path)
 	switch {
@@ -78,10 +80,10 @@ func readConfig(path string, named bool) *configFile {
 	return &configFile{problems: []Problem{{exitConfig, fmt.Sprintf("cannot read the config file %s: %v%s", path, ui.Cause(err), readHint(err))}}}
 }
 
-// maxFileSize limits config files and password files.
+// maxFileSize limits the size of config files and password files.
 const maxFileSize = 1 << 20
 
-// readBounded limits the size, in case the path is a huge or endless file.
+// readBounded reads at most maxFileSize bytes, in case path is a huge or endless file.
 func readBounded(path string) (string, error) {
 	data, err := secret.ReadAtMost(path, maxFileSize)
 	return string(data), err
@@ -102,7 +104,7 @@ func readHint(err error) string {
 	return ""
 }
 
-// parseConfig reads the text of a file and finds everything that is wrong with it.
+// parseConfig parses the text of a config file, and collects all errors in the result's problems.
 func parseConfig(path, text string) *configFile {
 	text = strings.TrimPrefix(text, "\ufeff")
 	f := &configFile{path: path, jobs: map[string]layer{}, backends: map[string]namedBackend{}}
@@ -136,7 +138,8 @@ func parseConfig(path, text string) *configFile {
 	return f
 }
 
-// pasted reports whether a line has the characters that web pages and word processors put in.
+// hasPastedCharacters reports whether the line contains a no-break space or curly quotes, which
+// text copied from a web page or word processor often does.
 func pasted(text string, line int) bool {
 	lines := strings.Split(text, "\n")
 	return line > 0 && line <= len(lines) && strings.ContainsAny(lines[line-1], "\u00a0“”‘’")
@@ -188,7 +191,7 @@ func (f *configFile) read(prefix string, table map[string]any) layer {
 		o := optionByKey(key)
 		_, isTable := table[key].(map[string]any)
 		switch {
-		case o == nil && isTable && prefix != "": // TOML reads [jobs.a.b] as a table b in [jobs.a]
+		case o == nil && isTable && prefix != "": // TOML parses [jobs.a.b] as table b inside [jobs.a]
 			f.reject(prefix+key, "a job name that contains a dot must be quoted: [jobs.%q]", strings.TrimPrefix(prefix, "jobs.")+key)
 			continue
 		case o == nil, o.notInFile, prefix != "" && key == "key":
@@ -231,7 +234,8 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 	f.backends[name] = b
 }
 
-// texts converts a TOML value to command line form, or returns nil if its type is wrong. Every option accepts the empty string.
+// texts converts a TOML value to command-line form, or returns nil if it has the wrong type. want
+// describes the expected type. Every option accepts the empty string.
 func (o *Option) texts(v any) (all []string, want string) {
 	if v == "" {
 		return []string{""}, ""
@@ -276,7 +280,8 @@ func listOf(v any) (all []string) {
 	return append(all, one[string](v)...)
 }
 
-// commandsOf converts the hooks of one event. An empty list turns them off, like an empty string.
+// commandsOf converts the hook commands of one event. Like an empty string, an empty list disables
+// the event's hooks.
 func commandsOf(v any) []string {
 	if list, ok := v.([]any); ok && len(list) == 0 {
 		return []string{""}
@@ -317,7 +322,8 @@ func (f *configFile) at(name string) string {
 	return fmt.Sprintf("%s:%d", f.path, max(f.lines[name], 1))
 }
 
-// linesOf finds the first line of each name, because the library gives line numbers only for syntax errors.
+// linesOf maps each name to the line where it first appears, because the TOML library reports line
+// numbers only for syntax errors.
 func linesOf(text string) map[string]int {
 	lines, table, n := map[string]int{}, "", 0
 	for line := range strings.Lines(text) {
@@ -337,7 +343,8 @@ func linesOf(text string) map[string]int {
 	return lines
 }
 
-// clip bounds the cost of a name. It leaves room for the longest key and an option.
+// clip truncates a name to bound the cost of indexing it. The limit leaves room for the longest
+// lock key plus an option name.
 func clip(name string) string { return name[:min(len(name), 400)] }
 
 // parent returns the name of the enclosing table.

@@ -2,29 +2,32 @@ package config
 
 import "strings"
 
-// The TOML parser recurses into nested values, and keeps the full name of each key. So a small file can cost it gigabytes.
+// Limits that tooCostly enforces. The TOML parser recurses into nested values and stores the full
+// dotted name of each key, so even a small file can make it allocate gigabytes.
 const (
-	maxDepth     = 16       // a job's list of hooks is 5 deep
-	maxNameBytes = 32 << 20 // the full names of all keys together
+	maxDepth     = 16       // a job's list of hooks has depth 5
+	maxNameBytes = 32 << 20 // total length of all full key names
 )
 
-// position is a place in the tree of a TOML file.
+// position is a location in the tree of a TOML document.
 type position struct {
 	depth   int
-	name    int  // bytes of the full name
-	inArray bool // so a value follows a comma, and not a key
+	name    int  // length of the full name, in bytes
+	inArray bool // a comma is followed by a value, not a key
 }
 
-// shape follows the tables, dotted keys and arrays of a file. It leaves the syntax to the parser.
+// shape tracks the nesting of a file's tables, dotted keys and arrays. It does not validate the
+// syntax.
 type shape struct {
 	at      position
-	table   position   // of the last header
-	open    []position // inside each open bracket and brace
+	table   position   // position of the last table header
+	open    []position // position inside each unclosed bracket or brace
 	inValue bool
-	names   int // bytes of all full names so far
+	names   int // total length of the full names so far
 }
 
-// tooCostly says why text must not get to the parser and from which line on, or returns "".
+// tooCostly checks whether text would be too expensive to parse. It returns the line at which a
+// limit is exceeded and the reason, or 0 and "".
 func tooCostly(text string) (line int, why string) {
 	var s shape
 	for rest := text; rest != ""; {
@@ -96,7 +99,8 @@ func tokenLength(text string) int {
 	return 1
 }
 
-// stringLength includes the quotes. A string that lacks its end takes all the text, since the parser stops there.
+// stringLength returns the length of the string at the start of text, including its quotes. An
+// unterminated string extends to the end of text, because the parser fails there anyway.
 func stringLength(text string) int {
 	quote := text[:1]
 	if triple := strings.Repeat(quote, 3); strings.HasPrefix(text, triple) {
@@ -107,7 +111,7 @@ func stringLength(text string) int {
 		switch {
 		case text[i] == '\\' && quote[0] == '"':
 			i++
-		case strings.HasPrefix(text[i:], quote): // a string of several lines may end with quotes of its own
+		case strings.HasPrefix(text[i:], quote): // a multi-line string's content may end in quotes
 			return len(text) - len(strings.TrimLeft(text[i:], quote))
 		}
 	}

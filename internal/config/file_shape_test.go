@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// parseCheaply fails if the text costs much memory.
+// parseCheaply parses text, and fails the test if that allocates more than 10 MB.
 func parseCheaply(t *testing.T, text string) []Problem {
 	t.Helper()
 	var before, after runtime.MemStats
@@ -21,7 +21,7 @@ func parseCheaply(t *testing.T, text string) []Problem {
 }
 
 func TestCostlyConfigFilesAreRefused(t *testing.T) {
-	// Enough to see the cost, and little enough that a failure does not exhaust the machine.
+	// Deep enough to be measurably expensive, but not to exhaust memory if the limit is broken.
 	deep := func(part string) string { return strings.Repeat(part, 2000) }
 	long := strings.Repeat("a", 100_000)
 	const nested, named = "f.toml:2: tables or lists are nested too deeply; ", "the file is too large to parse"

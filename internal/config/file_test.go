@@ -107,7 +107,7 @@ func TestConfigFileIsBounded(t *testing.T) {
 			t.Errorf("a missing default file: %+v", f)
 		}
 	}
-	if got := readHint(syscall.EACCES); got != "; make the file readable by this user" { // root can read any real file
+	if got := readHint(syscall.EACCES); got != "; make the file readable by this user" { // tested directly, because root can read any file
 		t.Error(got)
 	}
 }
@@ -124,8 +124,7 @@ func FuzzConfigFile(f *testing.F) {
 	})
 }
 
-// The cost of a file grows with its size, and not with its square. What is counted is memory, which a busy machine does not
-// change.
+// The test measures allocations instead of time, because they do not depend on the machine's load.
 func TestTheCostOfAConfigFileGrowsWithItsSize(t *testing.T) {
 	for what, line := range map[string]string{"settings": `ttl = "45m"`, "mistakes": `ttk = "45m"`} {
 		cost := func(n int) uint64 {

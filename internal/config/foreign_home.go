@@ -13,8 +13,8 @@ import (
 
 func (s *resolver) getenv(name string) string { return Variable(s.env, name) }
 
-// checkForeignHome keeps a run from silently taking a different lock because lockrun ignores another user's home directory.
-// It is called when no backend is configured.
+// checkForeignHome prevents a run from silently locking in a different store because lockrun
+// ignores files in another user's home directory. It is called only if no backend is configured.
 func (s *resolver) checkForeignHome() {
 	if usesLease := s.subcommand.scope != 0 && s.subcommand.RunOptions != WrapsRuns; !usesLease && s.subcommand.RunOptions != ExaminesRun {
 		return

@@ -15,7 +15,7 @@ func FuzzCommandLine(f *testing.F) {
 	}
 
 	f.Fuzz(func(t *testing.T, line string) {
-		if strings.Contains(line, "config") { // it would read any file
+		if strings.Contains(line, "config") { // --config could read an arbitrary file
 			return
 		}
 

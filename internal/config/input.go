@@ -12,10 +12,10 @@ func (in *Input) Given(option string) bool { return in.s.given(option) }
 // Flagged reports whether the command line sets the option.
 func (in *Input) Flagged(option string) bool { return in.s.flagged(option) }
 
-// Source says where the option was set, like "LOCKRUN_TTL".
+// Source returns where the option was set, such as "LOCKRUN_TTL".
 func (in *Input) Source(option string) string { return in.s.chosen[option].from }
 
-// Reject makes the invocation a usage error.
+// Reject records a usage error.
 func (in *Input) Reject(format string, a ...any) { in.s.reject(exitUsage, format, a...) }
 
 // MissingArgument rejects the invocation with the subcommand's usage line.
@@ -23,5 +23,6 @@ func (in *Input) MissingArgument() {
 	in.Reject("an argument is missing; usage: %s", in.s.subcommand.Usage(""))
 }
 
-// Caution warns of a valid setting that may do silent harm. The remedy follows a semicolon.
+// Caution warns about a valid setting that may silently cause harm. The message must give the
+// remedy after a semicolon.
 func (in *Input) Caution(format string, a ...any) { in.s.caution(format, a...) }

@@ -6,14 +6,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// ResolveJobKeep finds the retention that a run of each job would have.
+// ResolveJobKeep fills in JobKeep with the retention that a run of each configured job would use.
 func (in *Input) ResolveJobKeep() {
 	s := in.s
 	s.cfg.JobKeep = map[string]backends.Keep{}
 
 	for _, f := range s.files {
 		for key := range f.jobs {
-			if len(s.problems) == 0 { // or a wrong setting would be reported for each job
+			if len(s.problems) == 0 { // avoid reporting an invalid setting once per job
 				s.cfg.JobKeep[key] = s.keepOf(key)
 			}
 		}

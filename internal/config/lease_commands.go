@@ -2,7 +2,7 @@ package config
 
 import "path"
 
-// The commands that take, renew or release a lease. Package main carries them out.
+// The subcommands that acquire, renew or release a lease. Package main implements them.
 var (
 	RunCommand = &Command{
 		Name: "run", Needs: "--key KEY", Args: "-- COMMAND [ARG...]", MaxArgs: Unlimited, PlainArgs: true,
@@ -67,7 +67,8 @@ func checkRun(in *Input) {
 	}
 }
 
-// shellOf returns $SHELL, unless that is the mark of an account without a login. systemd's User= passes it on.
+// shellOf returns $SHELL, or /bin/sh if $SHELL is unset or is a placeholder such as nologin.
+// systemd's User= sets $SHELL even for accounts that cannot log in.
 func shellOf(env []string) string {
 	shell := Variable(env, "SHELL")
 	if shell == "" || lists("false true nologin sync null git-shell", path.Base(shell)) {

@@ -12,8 +12,8 @@ type scope uint8
 
 const (
 	ofAll      scope = 1 << iota
-	ofStore          // all that use a store
-	ofOperator       // those of them that have no lease
+	ofStore          // subcommands that use a store
+	ofOperator       // subcommands that use a store but no lease
 	ofRun
 	ofAcquire
 	ofHolder // renew and release
@@ -21,15 +21,16 @@ const (
 	ofLease = ofRun | ofAcquire
 )
 
-// Option defines one setting. Its flag, variable, file key, help and completion are all derived from it.
+// Option defines one setting. Its flag, environment variable, config file key, help and shell
+// completion are all derived from this definition.
 type Option struct {
-	Group   string            // starts a group with this title in the help of run
+	Group   string            // if set, starts a section with this title in run's help
 	Name    string            // the flag without dashes
 	Short   string            // one letter; "" for none
-	at      func(*Config) any // where the value goes; its type says how it is read
+	at      func(*Config) any // returns the destination field, whose type selects the parser
 	scope   scope
 	Arg     string // placeholder for the value; "" for a switch
-	Def     string // the default in words
+	Def     string // the default, as shown in the help
 	Help    string
 	Many    bool // repeatable; a variable has one value per line
 	Setting bool // has no flag
@@ -40,7 +41,7 @@ type Option struct {
 	outer     bool // ignore the variable inside a job, where it belongs to the enclosing run
 	flagOnly  bool
 	notInFile bool
-	perJob    bool // crontab does not take it, since no two jobs can share a value
+	perJob    bool // jobs cannot share a value, so lockrun crontab does not take it
 
 	operatorHelp string // replaces Help for the subcommands of ofOperator
 }
@@ -244,7 +245,7 @@ var Options = []Option{
 
 const recordsHelp = "store that has a copy of the run history"
 
-// key is the option's name in a file.
+// key returns the option's name in a config file.
 func (o *Option) key() string { return strings.ReplaceAll(o.Name, "-", "_") }
 
 func (o *Option) variable() string { return "LOCKRUN_" + strings.ToUpper(o.key()) }
@@ -267,7 +268,8 @@ func findOption(cmd *Command, flag string) *Option {
 	return nil
 }
 
-// optionByKey returns the option for a key like run_id, or nil if there is none or it is only a flag.
+// optionByKey returns the option for a config file key such as run_id, or nil if the option does
+// not exist or is available only as a flag.
 func optionByKey(key string) *Option {
 	name := strings.ReplaceAll(key, "_", "-")
 	for i := range Options {
@@ -280,7 +282,7 @@ func optionByKey(key string) *Option {
 
 // Defaults and bounds.
 const (
-	// DefaultListen is where serve listens.
+	// DefaultListen is the default listen address of lockrun serve.
 	DefaultListen = "127.0.0.1:9170"
 
 	// maxDuration keeps sums of durations far from overflow.

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// level is where a setting comes from; a higher one wins.
+// level is the kind of source that a setting comes from. A higher level takes precedence.
 type level int
 
 const (
@@ -21,25 +21,27 @@ const (
 	fromFlag
 )
 
-// setting is a value as it was written, and where: "--ttl", "LOCKRUN_TTL", "/etc/lockrun/config.toml:3".
+// setting is an option's raw value and its source, such as "--ttl", "LOCKRUN_TTL" or
+// "/etc/lockrun/config.toml:3".
 type setting struct {
 	values []string
 	from   string
 	level  level
-	rank   int // of its source: 0 for a flag, 1 for a variable, and then the tables of the files
+	rank   int // order of precedence: 0 for a flag, 1 for a variable, 2 and up for file tables
 }
 
 // layer holds the settings from one source, by Option.Name.
 type layer map[string]setting
 
-// resolver finds the value of each option. A flag beats a variable, which beats the files. Within a file, the job's table wins.
+// resolver determines the value of each option. Flags override environment variables, which
+// override config files. Within a file, the job's table overrides the top level.
 type resolver struct {
 	commandLine
 	env       []string
 	files     []*configFile
 	variables layer
 	job       string // selects the [jobs.KEY] tables
-	chosen    layer  // the winning settings; defaults are absent
+	chosen    layer  // the effective settings, excluding defaults
 	problems  []Problem
 	cfg       *Config
 	codes     []ExitCode
@@ -75,7 +77,8 @@ func (s *resolver) reject(exit, format string, a ...any) {
 	s.problems = append(s.problems, Problem{exit, fmt.Sprintf(format, a...)})
 }
 
-// readFiles reads the configuration files: the one that is named, the user's, and the host's.
+// readFiles reads the config files in order of precedence: the file named by --config, the user's
+// file and SystemFile.
 func (s *resolver) readFiles() {
 	if path := s.written("config"); path != "" {
 		s.files = append(s.files, readConfig(path, true))
@@ -89,7 +92,7 @@ func (s *resolver) readFiles() {
 	}
 }
 
-// written returns the raw value of an option, or "".
+// rawValue returns the effective value of an option without parsing it, or "".
 func (s *resolver) written(name string) string {
 	if o := findOption(s.subcommand, name); o != nil {
 		if found := s.settings(o); len(found) > 0 {
@@ -99,7 +102,8 @@ func (s *resolver) written(name string) string {
 	return ""
 }
 
-// settings returns all settings of an option, highest level first. An empty string in a file hides the levels below it.
+// settings returns all settings of an option in order of precedence. An empty string in a config
+// file cancels all settings of lower precedence.
 func (s *resolver) settings(o *Option) (all []setting) {
 	if v := s.options[o.Name]; len(v) > 0 {
 		all = append(all, setting{values: v, from: o.Flag(), level: fromFlag})
@@ -126,7 +130,8 @@ func (s *resolver) settings(o *Option) (all []setting) {
 	return all
 }
 
-// resolveOption applies the highest setting of an option. NAME=VALUE pairs and further keys are merged across all levels.
+// resolveOption applies the option's setting with the highest precedence. NAME=VALUE pairs and
+// additional keys are instead merged across all levels.
 func (s *resolver) resolveOption(o *Option) {
 	found := s.settings(o)
 	if len(found) == 0 {
@@ -157,7 +162,7 @@ func (s *resolver) apply(o *Option, set setting) {
 	if !o.Many {
 		set.values = set.values[len(set.values)-1:]
 	}
-	if o.Name == "hook" { // they replace the hooks of lower levels for the same event
+	if o.Name == "hook" { // replace lower levels' hooks for the same events
 		for _, pair := range set.values {
 			event, _, _ := strings.Cut(pair, "=")
 			delete(s.cfg.Hooks, event)
@@ -179,7 +184,8 @@ func (s setting) exit() string {
 	return exitUsage
 }
 
-// shown names a setting and its value, unless that may be a secret.
+// shown formats the setting's source and value for a message, omitting a value that may be a
+// secret.
 func (s setting) shown(o *Option, value string) string {
 	text := s.from
 	if s.level == fromFile {

@@ -14,7 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// file writes a configuration file and gives its path.
+// file writes text to a temporary file and returns its path.
 func file(t testing.TB, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
@@ -24,7 +24,7 @@ func file(t testing.TB, name, text string) string {
 	return path
 }
 
-// resolved reads a command line that is split at spaces.
+// resolved splits line at spaces and passes it to Read.
 func resolved(t testing.TB, line string, env ...string) (*Config, []Problem) {
 	t.Helper()
 	return Read(AllCommands, strings.Fields(line), env, testCodes)
@@ -34,7 +34,7 @@ var testCodes = []ExitCode{
 	{Name: "skipped", Code: 75}, {Name: "done", Code: 76}, {Name: "config", Code: 78}, {Name: "lost", Code: 79}, {Name: "timeout", Code: 124}, {Name: "cannot-execute", Code: 126},
 }
 
-// good is resolved for a command line that must be valid.
+// good is like resolved, but fails the test if there are any problems.
 func good(t testing.TB, line string, env ...string) *Config {
 	t.Helper()
 	cfg, problems := resolved(t, line, env...)
@@ -123,7 +123,7 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 	}
 }
 
-// tomlOf writes an option as a configuration file does.
+// tomlOf formats an option as a line of a config file.
 func tomlOf(o *Option, text string) string {
 	switch o.at(&Config{}).(type) {
 	case *bool, *int, *int64, *days:
@@ -136,7 +136,8 @@ func tomlOf(o *Option, text string) string {
 	return o.key() + " = \"" + text + "\""
 }
 
-// That flags and variables come first is shown by config.txtar and env_options.txtar in testscripts/scripts.
+// config.txtar and env_options.txtar in testscripts/scripts check that flags and variables override
+// files.
 func TestPrecedence(t *testing.T) {
 	old := SystemFile
 	defer func() { SystemFile = old }()
@@ -186,7 +187,7 @@ func TestRenewAcceptsAConfiguredAutoTTL(t *testing.T) {
 	}
 }
 
-// testscripts/scripts/env_options.txtar shows the same for the key and the run id.
+// testscripts/scripts/env_options.txtar checks the same for the key and the run id.
 func TestOuterTokenIsNotInherited(t *testing.T) {
 	c, problems := resolved(t, "renew --key k", "LOCKRUN_OWNER="+backends.NewOwner(), "LOCKRUN_TOKEN=7", "LOCKRUN_TTL=5m")
 	if len(problems) != 1 || !strings.Contains(problems[0].Text, "no token") || c.TTL != 5*time.Minute {
@@ -194,7 +195,8 @@ func TestOuterTokenIsNotInherited(t *testing.T) {
 	}
 }
 
-// Every problem is found at once; each says what, where, why, and what to do.
+// A single call reports all problems, and each message gives the location, the reason and the
+// remedy.
 func TestProblems(t *testing.T) {
 	conf := file(t, "c.toml", "ttl = 'x'\n[backends.a]\nurl = 'sqlite:///a'\n[backends.b]\nurl = 'sqlite:///b'\n")
 	short := file(t, "s.toml", "ttl = '10s'\nheartbeat = '6s'\n")

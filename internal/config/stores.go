@@ -13,14 +13,14 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Store is a backend as it was configured.
+// Store is the configuration of one store.
 type Store struct {
-	URL          string // "" is the embedded default
-	Name         string // of its [backends.NAME]; "" for a bare URL
+	URL          string // "" selects the default embedded store
+	Name         string // the NAME of [backends.NAME]; "" for a bare URL
 	PasswordFile string // "" for none
-	Password     string // from its password_file; never printed
-	File         string // the config file, if URL is written there with a password
-	From         string // where URL was written: "--backend", "LOCKRUN_RECORD", "/etc/lockrun/config.toml:3"; "" without
+	Password     string // content of PasswordFile; never printed
+	File         string // the config file that contains URL, if URL includes a password
+	From         string // source of URL, such as "--backend" or "/etc/lockrun/config.toml:3", or ""
 }
 
 // Shown returns the store's name for messages, without secrets.
@@ -34,7 +34,8 @@ func (st Store) Shown() string {
 	return backends.Redact(st.URL)
 }
 
-// IsUndefined reports whether the store is a name that no config file defines. Only a crontab for other hosts may have one.
+// IsUndefined reports whether the store is a name that no config file defines. That is allowed only
+// in a crontab, which may be meant for other hosts.
 func (st Store) IsUndefined() bool { return st.URL != "" && !isURL(st.URL) }
 
 // Same reports whether both URLs point to the same store, ignoring credentials.
@@ -45,10 +46,11 @@ func (st Store) place() string {
 	if err != nil {
 		return st.URL
 	}
-	return fmt.Sprint(u.Scheme, u.Hosts, path.Clean("/"+strings.TrimSuffix(u.Path, "/0")), u.Query) // database 0 is the default of Redis
+	return fmt.Sprint(u.Scheme, u.Hosts, path.Clean("/"+strings.TrimSuffix(u.Path, "/0")), u.Query) // Redis defaults to database 0
 }
 
-// Origin lets a store read a password again that is written in its URL in a config file.
+// Origin returns the means to reload a password that is part of a URL in a config file. It returns
+// the zero Origin for any other store.
 func (st Store) Origin() secret.Origin {
 	if st.File == "" {
 		return secret.Origin{}
@@ -57,7 +59,8 @@ func (st Store) Origin() secret.Origin {
 	return secret.Origin{File: st.File, Read: st.rereadLogin}
 }
 
-// rereadLogin returns the login that the config file has now. One for another server or user is never taken.
+// rereadLogin returns the credentials that the config file contains now. It ignores them if the URL
+// has changed in more than its secrets, such as the server or the user.
 func (st Store) rereadLogin() (now secret.Login, found bool) {
 	b := parseConfig(st.File, string(secret.Reread(st.File))).backends[st.Name]
 
@@ -66,7 +69,7 @@ func (st Store) rereadLogin() (now secret.Login, found bool) {
 		return now, false
 	}
 
-	u.PasswordFile = b.passwordFile // the password may have moved there
+	u.PasswordFile = b.passwordFile // the password may have moved to a password_file
 	return secret.Login{User: u.User, Password: u.CurrentPassword()}, true
 }
 
@@ -87,7 +90,7 @@ func (s *resolver) resolveStores() {
 	if c.recordName != "" {
 		c.Record = s.secondStore("record", c.recordName)
 	}
-	if c.Record != nil && slices.ContainsFunc(c.Backends, c.Record.Same) { // those have the record anyway
+	if c.Record != nil && slices.ContainsFunc(c.Backends, c.Record.Same) { // every backend already records the run
 		c.Record = nil
 	}
 
@@ -147,7 +150,7 @@ func (s *resolver) store(option, raw string) Store {
 		}
 	}
 
-	if slices.ContainsFunc(s.files, (*configFile).broken) { // that is reported, and the name may be in there
+	if slices.ContainsFunc(s.files, (*configFile).broken) { // already reported; the file may define the name
 		return Store{URL: raw}
 	}
 
@@ -171,14 +174,15 @@ func (s *resolver) store(option, raw string) Store {
 	return Store{URL: raw}
 }
 
-// ResolveStoreNames fills in the names of all [backends.NAME].
+// ResolveStoreNames fills in StoreNames from all [backends.NAME] tables.
 func (in *Input) ResolveStoreNames() {
 	for _, f := range in.s.files {
 		in.StoreNames = slices.AppendSeq(in.StoreNames, maps.Keys(f.backends))
 	}
 }
 
-// rejectAddress reports whether raw is an address in another program's notation, and says what to write.
+// rejectAddress reports whether raw is an address in another program's notation. If so, it records
+// a problem that suggests the equivalent URL.
 func (s *resolver) rejectAddress(exit, from, raw string) bool {
 	advice := adviceForAddress(raw)
 	if advice != "" {
@@ -187,13 +191,13 @@ func (s *resolver) rejectAddress(exit, from, raw string) bool {
 	return advice != ""
 }
 
-// readPassword reads a password file, without the line breaks that editors add.
+// readPassword reads the backend's password file, and strips the line breaks that editors add.
 func (s *resolver) readPassword(b namedBackend) string {
 	if b.passwordFile == "" || s.subcommand.RunOptions == WrapsRuns {
 		return ""
 	}
 
-	timeout := max(s.cfg.BackendTimeout, time.Second) // a busy disk is slower than a fast store
+	timeout := max(s.cfg.BackendTimeout, time.Second) // a busy disk can be slower than the store
 	data, err := secret.ReadWithin(b.passwordFile, maxFileSize, timeout)
 	text := backends.TrimPassword(string(data))
 
@@ -211,10 +215,11 @@ func (s *resolver) readPassword(b namedBackend) string {
 	return text
 }
 
-// WithPassword returns a store of a crontab with its password, which a conversion does not read, if this user can read it.
+// WithPassword returns st with Password loaded from PasswordFile, if this user can read the file.
+// Stores resolved for a crontab need this, because converting a crontab reads no passwords.
 func (st Store) WithPassword() Store {
 	if st.PasswordFile != "" {
-		data, _ := secret.ReadWithin(st.PasswordFile, maxFileSize, time.Second) // the store will refuse the login
+		data, _ := secret.ReadWithin(st.PasswordFile, maxFileSize, time.Second) // on error, authentication fails later
 		st.Password = backends.TrimPassword(string(data))
 	}
 	return st

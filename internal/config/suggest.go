@@ -8,14 +8,15 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Translation says what becomes of an option of another tool.
+// Translation gives lockrun's equivalent of another tool's option.
 type Translation struct {
 	Tool    string
-	Options string // its spellings, separated by spaces
+	Options string // all spellings of the option, separated by spaces
 	Advice  string // Markdown
 }
 
-// Translations are for people who come from another tool. docs/comparison.md has the same table.
+// Translations provides hints for users who migrate from another tool. docs/comparison.md contains
+// the same table.
 var Translations = []Translation{
 	{"flock", "-n --nonblock --nb", "omit the option, because lockrun does not wait unless you pass `--wait`"},
 	{"flock", "-w", "use `--wait` with a unit, like `--wait 10s`"},
@@ -33,7 +34,7 @@ var Translations = []Translation{
 	{"ShedLock", "usingDbTime", "omit the option, because lockrun always uses the store's clock"},
 }
 
-// otherWords are what people call an option or a command before they know its name.
+// synonyms maps an option or subcommand to other names that users are likely to try.
 var otherWords = map[string]string{
 	"--backend": "store url db database dsn server",
 	"--print":   "dry-run dryrun noop diff",
@@ -54,7 +55,7 @@ var otherWords = map[string]string{
 	"crontab": "cron convert adopt apply",
 }
 
-// meant returns the name that a word probably stands for, or "".
+// closestName returns the element of names that the user probably meant by word, or "".
 func meant(word string, names []string) string {
 	var longer []string
 	for _, name := range names {
@@ -150,7 +151,8 @@ func optionAdvice(cmd *Command, flag string) string {
 	return "see lockrun help " + cmd.Name
 }
 
-// translationOf finds ShedLock's names as flags too: --lock-at-most-for is lockAtMostFor.
+// translationOf returns the Translation for flag, or nil. It also matches ShedLock's names written
+// as flags, such as --lock-at-most-for for lockAtMostFor.
 func translationOf(flag string) *Translation {
 	asName := strings.NewReplacer("-", "", "_", "").Replace(flag)
 
@@ -164,7 +166,7 @@ func translationOf(flag string) *Translation {
 	return nil
 }
 
-// fileAdvice says what to do about a name in a config file that is no option.
+// fileAdvice returns the advice for an unknown key in a config file.
 func fileAdvice(key string) string {
 	var keys []string
 	for _, o := range Options {

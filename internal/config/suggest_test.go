@@ -43,7 +43,7 @@ func TestWrongGuessesGetAHint(t *testing.T) {
 	}
 }
 
-// An option that lockrun has itself would never be translated.
+// The hint for a flag that lockrun itself defines would never be shown.
 func TestTranslatedOptionsAreUnknown(t *testing.T) {
 	for _, o := range RunCommand.Flags() {
 		if translationOf(o.Flag()) != nil || translationOf("-"+o.Short) != nil {

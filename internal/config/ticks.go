@@ -8,10 +8,11 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// validateTicks settles which ticks a run is for.
+// validateTicks determines which ticks (scheduled times) a run is for.
 //
-// --schedule and --run-id are a backfill if they come from the same level, which earlier releases refused. Otherwise the
-// higher level wins, as it always has: a run id then stays as it is written, and need not be a tick.
+// If --schedule and --run-id come from the same level, the run is a backfill of that one tick;
+// earlier releases rejected this combination. Otherwise the option from the higher level wins, as
+// in earlier releases, and a winning run id is used verbatim and need not be a tick.
 func (s *resolver) validateTicks() {
 	c, hadSchedule := s.cfg, s.cfg.Schedule != ""
 
@@ -29,21 +30,22 @@ func (s *resolver) validateTicks() {
 	s.validateCatchUp(hadSchedule)
 }
 
-// TimeOfTick reads a time that a run can be named after.
+// TimeOfTick parses a run id as an RFC 3339 time between 1970 and 9999.
 func TimeOfTick(id string) (_ time.Time, ok bool) {
-	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1)) // RFC 3339 allows both
+	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1)) // RFC 3339 allows lower case and a space
 	return t, err == nil && t.Unix() >= 0 && t.UTC().Year() <= 9999
 }
 
 func nameOfTick(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// validateBackfill writes the run id as the schedule would, so that it is the same run.
+// validateBackfill checks that the run id is a tick of the schedule, and normalises it to the id
+// that the scheduled run would use, so that both count as the same run.
 func (s *resolver) validateBackfill() {
 	c, both := s.cfg, []string{"schedule", "run-id"}
 
 	cron, err := schedule.Parse(c.Schedule)
 	if err != nil {
-		return // its own check has said why
+		return // checkSchedule has reported the error
 	}
 
 	switch t, isTime := TimeOfTick(c.RunID); {
@@ -58,7 +60,8 @@ func (s *resolver) validateBackfill() {
 	}
 }
 
-// cautionSpelling warns of a run id that seems meant as a tick of the schedule that it overrides, and is another run.
+// cautionSpelling warns if the run id denotes a tick of the schedule that it overrides, but is
+// spelled differently from the tick's id and therefore counts as a separate run.
 func (s *resolver) cautionSpelling() {
 	c := s.cfg
 	t, isTime := TimeOfTick(c.RunID)
@@ -73,8 +76,9 @@ func (s *resolver) cautionSpelling() {
 	}
 }
 
-// validateCatchUp needs a schedule. A variable or a file may set catch-up for all jobs, also those without one. A run id
-// asks for one run, so it can be added to a line that catches up.
+// validateCatchUp disables catch-up for a run without a schedule. That is an error only for the
+// flag, because a variable or config file may set catch-up for all jobs. A run id also disables
+// catch-up, so that --run-id can be added to an existing command line to request a single run.
 func (s *resolver) validateCatchUp(hadSchedule bool) {
 	c := s.cfg
 	if c.CatchUp > 0 && (c.Schedule == "" || c.RunID != "") && s.subcommand.RunOptions != WrapsRuns {

@@ -54,7 +54,7 @@ func (s *resolver) resolveLiveOutput() {
 	c.LiveOutput = c.LiveOutput && c.KeepOutput > 0
 }
 
-// fillDefaults sets what depends on the host.
+// fillDefaults sets the defaults that depend on the host, and notes which settings were explicit.
 func (s *resolver) fillDefaults() {
 	c := s.cfg
 	c.ExplicitBackendTimeout = s.given("backend-timeout")
@@ -106,7 +106,8 @@ func (s *resolver) validateSelection() {
 	}
 }
 
-// validateStandby needs a run with a name. A variable or a file may set standby for all jobs, also those without one.
+// validateStandby disables standby for a run with neither a schedule nor a run id. That is an error
+// only for the flag, because a variable or config file may set standby for all jobs.
 func (s *resolver) validateStandby() {
 	c := s.cfg
 	if c.Standby > 0 && c.Schedule == "" && c.RunID == "" && s.subcommand.RunOptions != WrapsRuns {
@@ -119,7 +120,8 @@ func (s *resolver) validateStandby() {
 	s.exclusive("standby", "replace", c.Standby > 0 && c.Replace, func() { c.Standby = 0 }, func() { c.Replace = false })
 }
 
-// validateAttempts rejects whatever would start a job without counting it. No level wins here: a limit must not lapse in silence.
+// validateAttempts rejects options that would start a job without counting the attempt. Precedence
+// does not resolve these conflicts, because the limit must never be dropped silently.
 func (s *resolver) validateAttempts() {
 	c, from := s.cfg, s.chosen["attempts"].from
 	if c.Attempts == 0 {
@@ -143,14 +145,15 @@ func (s *resolver) validateAttempts() {
 	}
 }
 
-// validateTimes rejects a lease that cannot be kept, or that could expire before the job is stopped. With --ttl auto it assumes the
-// shortest lease, so that a job is not rejected one day for having become faster.
+// validateTimes rejects a TTL, heartbeat and grace period with which the lease cannot be renewed
+// reliably, or could expire before the job is stopped. With --ttl auto it assumes the minimum TTL,
+// so that a job is not rejected later because it has become faster.
 func (s *resolver) validateTimes() {
 	c := s.cfg
 	ttl, lease := c.TTL, s.describe("ttl", c.TTL)
 	if c.AutoTTL = ttl == 0; c.AutoTTL {
 		ttl, lease = minAutoTTL, "the "+ui.Duration(minAutoTTL)+" that --ttl auto may choose"
-		c.TTL = holder.DefaultTTL // until the history is known
+		c.TTL = holder.DefaultTTL // provisional until the history is read
 	}
 	w := c.WithTTL(ttl)
 	switch {
@@ -177,7 +180,7 @@ func roundDown(d time.Duration) time.Duration {
 	return d.Truncate(time.Millisecond)
 }
 
-// describe describes a duration setting and its source, for messages.
+// describe formats a duration setting and its source for a message.
 func (s *resolver) describe(name string, d time.Duration) string {
 	set := s.chosen[name]
 	switch set.level {
@@ -189,7 +192,8 @@ func (s *resolver) describe(name string, d time.Duration) string {
 	return set.from + " " + ui.Duration(d)
 }
 
-// validateStores rejects a store that is named twice, since it would block itself, or that is its own fallback.
+// validateStores rejects a store that is listed twice, because the run would block itself, and a
+// store that is its own fallback.
 func (s *resolver) validateStores() {
 	c := s.cfg
 	for i, st := range c.Backends {
@@ -219,7 +223,9 @@ func (s *resolver) exclusive(a, b string, both bool, dropA, dropB func()) {
 	}
 }
 
-// conflict reports a problem between options. It blames the file only if no flag or variable is involved. For doctor it is a finding.
+// conflict records a conflict between options. It is a config error if none of them comes from a
+// flag or a variable, and a usage error otherwise. For doctor, it goes into Config.Conflicts
+// instead of failing the invocation.
 func (s *resolver) conflict(format string, options []string, a ...any) {
 	exit := exitConfig
 	if slices.ContainsFunc(options, func(o string) bool { return s.chosen[o].level > fromFile }) {

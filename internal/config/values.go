@@ -21,7 +21,8 @@ type Size int
 // days is a duration that is written as a number of days.
 type days time.Duration
 
-// put parses one value into the configuration. Its errors continue a sentence that starts with the option and the value.
+// put parses one value and stores it in the configuration. Its errors are phrased to follow the
+// option's name and value, as in `--json "maybe" is neither true nor false`.
 func (s *resolver) put(o *Option, text string, from level) (err error) {
 	var n int64
 	switch at := o.at(s.cfg).(type) {
@@ -113,7 +114,7 @@ func (o *Option) duration(text string) (time.Duration, error) {
 	return d, err
 }
 
-// parseSize reads a number of bytes, or of KB.
+// parseSize parses a size in bytes or KB, up to 64KB.
 func parseSize(text string) (Size, error) {
 	number, unit := strings.TrimSuffix(strings.ToUpper(text), "B"), 1
 	if kilos, found := strings.CutSuffix(strings.Replace(number, "KI", "K", 1), "K"); found {
@@ -165,20 +166,20 @@ func ExitNames(codes []ExitCode) (names []string) {
 
 // Events that can trigger a hook.
 const (
-	EventStarted     = "started"     // COMMAND was started
-	EventSucceeded   = "succeeded"   // COMMAND exited 0
-	EventFailed      = "failed"      // COMMAND exited otherwise, or could not be executed
-	EventSkipped     = "skipped"     // held by another, or paused
+	EventStarted     = "started"     // the command started
+	EventSucceeded   = "succeeded"   // the command exited 0
+	EventFailed      = "failed"      // the command exited nonzero or could not be executed
+	EventSkipped     = "skipped"     // the key was held by another run, or paused
 	EventDone        = "done"        // the run id had already succeeded
-	EventUnavailable = "unavailable" // the store did not answer, and there was no fallback
-	EventFallback    = "fallback"    // the fallback's lease was taken instead
+	EventUnavailable = "unavailable" // the store was unavailable and there was no fallback
+	EventFallback    = "fallback"    // the lease was acquired from the fallback store
 	EventLost        = "lost"        // the lease was lost
-	EventTimeout     = "timeout"     // --timeout ended COMMAND
-	EventStopped     = "stopped"     // lockrun stop, or --replace, ended COMMAND
+	EventTimeout     = "timeout"     // --timeout ended the command
+	EventStopped     = "stopped"     // lockrun stop or --replace ended the command
 
-	EventProblem   = "problem"   // the run went wrong in any way, or found that an earlier one had crashed
+	EventProblem   = "problem"   // the run went wrong in any way, or detected an earlier run's crash
 	EventRecovered = "recovered" // the first success after a problem
-	EventSlow      = "slow"      // the run was skipped because of a holder that is slow or may be dead
+	EventSlow      = "slow"      // the run was skipped because the holder is slow or may be dead
 )
 
 // Events lists all events.
@@ -187,7 +188,8 @@ var Events = []string{
 	EventUnavailable, EventFallback, EventLost, EventTimeout, EventStopped, EventSlow,
 }
 
-// putHook adds a hook. In a file, an empty command turns the event's hooks off. Errors omit the command, which may hold a secret.
+// putHook adds a hook. In a config file, an empty command disables the event's hooks. Errors omit
+// the command, which may contain a secret.
 func (s *resolver) putHook(pair string, from level) error {
 	event, command, found := strings.Cut(pair, "=")
 	switch {
@@ -206,10 +208,10 @@ func (s *resolver) putHook(pair string, from level) error {
 // Watched reports whether there are hooks or a ping URL.
 func (c *Config) Watched() bool { return len(c.Hooks) > 0 || c.Ping != "" }
 
-// AllOutcomes is what --outcome takes.
+// AllOutcomes lists the values that --outcome accepts.
 var AllOutcomes = slices.Concat(backends.Outcomes, backends.Notes)
 
-// outcomes is AllOutcomes for help and messages.
+// outcomes is AllOutcomes formatted for help and messages.
 var outcomes = func() string {
 	var words []string
 	for _, o := range AllOutcomes {
@@ -218,7 +220,7 @@ var outcomes = func() string {
 	return strings.Join(words, ", ")
 }()
 
-// checkOutcomes refuses a word that would select nothing.
+// checkOutcomes rejects an unknown outcome, which would match no runs.
 func checkOutcomes(list string) error {
 	for _, o := range OutcomesOf(list) {
 		if !slices.Contains(AllOutcomes, o) {
@@ -248,7 +250,7 @@ func checkSchedule(text string) error {
 	return err
 }
 
-// checkHTTP does not show the URL, since the path of a ping is its password.
+// checkHTTP omits the URL from its error, because a ping URL's path is a secret.
 func checkHTTP(text string) error {
 	if u, err := url.Parse(text); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return errors.New("is not a URL like https://host/path")
@@ -256,7 +258,7 @@ func checkHTTP(text string) error {
 	return nil
 }
 
-// checkHostName lets a port pass, since people copy it from the address bar.
+// checkHostName tolerates a port, because users copy the name from the browser's address bar.
 func checkHostName(text string) error {
 	if !regexp.MustCompile(`^([\w.-]+|\[[\w:.]+\])(:\d+)?$`).MatchString(text) {
 		return errors.New("is not a host name; use a name such as jobs.example.com, and repeat the option for each additional name")

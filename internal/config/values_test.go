@@ -32,7 +32,8 @@ func TestParseSince(t *testing.T) {
 	}
 }
 
-// took are n successful runs, of which the last few took longer.
+// successes returns n successful runs. The last ones have the durations in longer, and the rest
+// have the usual duration.
 func took(n int, usual time.Duration, longer ...time.Duration) (all []backends.Record) {
 	for range n - len(longer) {
 		all = append(all, backends.Record{Outcome: backends.Succeeded, Duration: &usual})
@@ -54,9 +55,9 @@ func TestTTLByTheHistory(t *testing.T) {
 		{took(1, time.Hour), 90 * time.Minute},
 		{took(2, time.Hour, 2*time.Hour), 3 * time.Hour},
 		{took(99, time.Minute, time.Hour), 90 * time.Minute},
-		{took(100, time.Minute, time.Hour), 90 * time.Second},              // one of a hundred is beyond the percentile
+		{took(100, time.Minute, time.Hour), 90 * time.Second},              // one outlier in 100 is ignored
 		{took(100, time.Minute, time.Hour, 2*time.Hour), 90 * time.Minute}, // two are not
-		{took(50, 20*time.Second), 30 * time.Second},                       // exactly the least
+		{took(50, 20*time.Second), 30 * time.Second},                       // exactly the minimum
 		{took(50, 20*time.Second+time.Millisecond), 30*time.Second + 2*time.Millisecond},
 		{took(3, 16*time.Hour), 24 * time.Hour},
 		{took(3, 400*24*time.Hour), 24 * time.Hour},

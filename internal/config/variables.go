@@ -17,11 +17,13 @@ func Variable(env []string, name string) string {
 	return ""
 }
 
-// nested reports whether env is that of a job.
+// nested reports whether env is the environment of a job started by lockrun.
 func nested(env []string) bool { return Variable(env, "LOCKRUN_OWNER") != "" }
 
-// outerSchedule tells a lockrun inside a job which value of LOCKRUN_SCHEDULE was the enclosing run's. Unlike a run id, a
-// schedule is also something that a job sets for the runs that it starts, and to ignore that one would repeat their ticks.
+// outerSchedule names the variable that passes the enclosing run's LOCKRUN_SCHEDULE to a nested
+// lockrun. The nested run cannot simply ignore LOCKRUN_SCHEDULE as it ignores the run id, because a
+// job may set that variable for the runs that it starts, and those runs would then repeat their
+// ticks.
 const outerSchedule = "LOCKRUN_ENCLOSING_SCHEDULE"
 
 // inherited reports whether the value of an option's variable belongs to the enclosing run.
@@ -32,7 +34,7 @@ func inherited(o *Option, value string, env []string) bool {
 // variableSettings returns the options that are set in env. For a repeatable option, each line is a value.
 func variableSettings(env []string) layer {
 	found := layer{}
-	for _, kv := range slices.Backward(env) { // the first of two wins, as in getenv
+	for _, kv := range slices.Backward(env) { // the first duplicate wins, as in getenv
 		variable, value, _ := strings.Cut(kv, "=")
 		name, ours := strings.CutPrefix(variable, "LOCKRUN_")
 		if !ours || value == "" {
@@ -48,8 +50,8 @@ func variableSettings(env []string) layer {
 	return found
 }
 
-// ChildEnv returns the job's environment: env without secrets, plus grant. It drops inherited values of the grant's variables, because
-// programs disagree on which duplicate wins.
+// ChildEnv returns the job's environment: env without secrets, plus the variables in grant. It
+// drops inherited values of those variables, because programs disagree on which duplicate wins.
 func ChildEnv(env, grant []string) []string {
 	if expr := Variable(env, "LOCKRUN_SCHEDULE"); expr != "" {
 		grant = append(slices.Clip(grant), outerSchedule+"="+expr)
@@ -94,7 +96,7 @@ func withoutPasswords(value string) string {
 // isURL reports whether text is meant as a URL, valid or not, rather than the name of a [backends.NAME] table.
 func isURL(text string) bool { return strings.ContainsAny(text, ":/") }
 
-// IsVariable reports whether a variable of this name sets an option.
+// IsVariable reports whether the named environment variable sets an option.
 func IsVariable(name string) bool {
 	key, ours := strings.CutPrefix(name, "LOCKRUN_")
 	if !ours {

@@ -16,9 +16,9 @@ func TestChildEnvHidesThePassword(t *testing.T) {
 		"prod":                        "LOCKRUN_BACKEND=prod",
 		"redis://u:pw@h\nlocal\nmysql://v:pw@i/d": "LOCKRUN_BACKEND=redis://u@h\nlocal\nmysql://v@i/d",
 		"redis://u@h\nredis://u:p#w@h":            "",
-		"redis://u:p#w@h":                         "", // ambiguous: not shown at all
+		"redis://u:p#w@h":                         "", // ambiguous, so the variable is dropped
 		"redis://u:p@w@h":                         "",
-		"redis:/u:pw@h":                           "", // no URL, but meant as one
+		"redis:/u:pw@h":                           "", // a malformed URL
 		"u:pw@h/x":                                "",
 		"local\nu:pw@h":                           "",
 	} {

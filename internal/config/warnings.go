@@ -12,13 +12,14 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// caution notes a valid setting that may do silent harm, like running a job twice or not at all. The remedy follows a
-// semicolon.
+// caution records a warning about a valid setting that may silently cause harm, such as running a
+// job twice or not at all. The message must give the remedy after a semicolon.
 func (s *resolver) caution(format string, a ...any) {
 	s.cfg.Cautions = append(s.cfg.Cautions, fmt.Sprintf(format, a...))
 }
 
-// cautionEmbedded warns if the embedded store is used only because the choice of a shared one has gone missing.
+// cautionEmbedded warns if the embedded store is used by default although the user appears to have
+// intended a shared store.
 func (s *resolver) cautionEmbedded() {
 	if s.subcommand.Access == NoStore || s.subcommand.RunOptions == WrapsRuns || s.given("backend") {
 		return
@@ -39,7 +40,7 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 			return link + " is a dangling symbolic link", "repair or remove it"
 		}
 		if f.top["backend"].values != nil || f.jobs[s.job]["backend"].values != nil {
-			return "", "" // backend = "" asks for the embedded store
+			return "", "" // backend = "" explicitly selects the embedded store
 		}
 	}
 
@@ -58,12 +59,14 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 	return "", ""
 }
 
-// isEmbedded reports whether the name of an open store is that of some user's default.
+// isEmbedded reports whether name, the name of an open store, looks like the default store of any
+// user.
 func isEmbedded(name string) bool {
 	return strings.HasPrefix(name, "sqlite:") && strings.HasSuffix(name, "/lockrun/lockrun.db")
 }
 
-// secondary reports whether a [backends.NAME] is there for another purpose than the lock.
+// secondary reports whether the named backend is used anywhere as a record store, a fallback or a
+// migration source.
 func (s *resolver) secondary(name string) bool {
 	layers := []layer{s.chosen, s.variables}
 	for _, f := range s.files {
@@ -75,7 +78,7 @@ func (s *resolver) secondary(name string) bool {
 	})
 }
 
-// danglingLink returns the part of path that is a symbolic link to nothing, or "".
+// danglingLink returns the prefix of path that is a dangling symbolic link, or "".
 func danglingLink(path string) string {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if _, err := os.Stat(path); err == nil {
@@ -88,7 +91,7 @@ func danglingLink(path string) string {
 	return ""
 }
 
-// cautionSchedule warns if the scheduler may start the job at other times than --schedule says.
+// cautionSchedule warns if the scheduler may start the job at times that differ from --schedule.
 func (s *resolver) cautionSchedule() {
 	expr := s.cfg.Schedule
 	if len(s.options["schedule"]) > 1 {
@@ -96,7 +99,8 @@ func (s *resolver) cautionSchedule() {
 			ui.Quoted(expr))
 	}
 
-	// cronie and supercronic obey the variable, and Debian's cron does not. A zone in the expression settles it.
+	// cronie and supercronic honour CRON_TZ, but Debian's cron does not. A time zone in the
+	// expression removes the ambiguity.
 	zone := Variable(s.env, "CRON_TZ")
 	if zone == "" || schedule.HasZone(expr) {
 		return

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// parseSlotKey reads a value of --with-slot. A key may have equals signs itself, so the last one counts.
+// parseSlotKey parses a KEY=N value of --with-slot. It splits at the last equals sign, because a
+// key may contain equals signs.
 func parseSlotKey(text string) (holder.Key, error) {
 	i := strings.LastIndexByte(text, '=')
 	slots, err := strconv.ParseInt(text[i+1:], 10, 31)
@@ -28,10 +29,11 @@ func checkSlotKey(text string) error {
 	return err
 }
 
-// FurtherKeys are the options that add up, wherever they are given. For one key, the setting that overrides the others counts.
+// AdditionalKeyOptions lists the options that name additional keys. Their values are merged across
+// all levels. If several levels name the same key, the one with the highest precedence wins.
 var FurtherKeys = []string{"with", "with-slot"}
 
-// furtherKey returns the key in a value of one of those options.
+// additionalKey extracts the key from a value of --with or --with-slot.
 func furtherKey(option, value string) string {
 	if i := strings.LastIndexByte(value, '='); i >= 0 && option == "with-slot" {
 		return value[:i]
@@ -39,14 +41,14 @@ func furtherKey(option, value string) string {
 	return value
 }
 
-// namesFurtherKey reports whether one of those options has the key.
+// hasAdditionalKey reports whether --with or --with-slot names key.
 func (f Flags) namesFurtherKey(key string) bool {
 	return slices.ContainsFunc(FurtherKeys, func(option string) bool {
 		return slices.ContainsFunc(f[option], func(value string) bool { return furtherKey(option, value) == key })
 	})
 }
 
-// addFurtherKeys adds the further keys of base that are not among those of f.
+// addAdditionalKeys copies to f the additional keys of base that f does not already name.
 func (f Flags) addFurtherKeys(base Flags) {
 	own := maps.Clone(f)
 
@@ -59,7 +61,8 @@ func (f Flags) addFurtherKeys(base Flags) {
 	}
 }
 
-// resolveFurtherKeys joins --with and --with-slot of all levels, and rejects keys that a run cannot hold together.
+// resolveAdditionalKeys merges --with and --with-slot from all levels, and rejects keys that a run
+// cannot hold together.
 func (s *resolver) resolveFurtherKeys() {
 	c := s.cfg
 
@@ -72,7 +75,7 @@ func (s *resolver) resolveFurtherKeys() {
 		c.With = append(c.With, holder.Key{Name: name, Slots: 1})
 	}
 	for _, text := range all["with-slot"] {
-		key, _ := parseSlotKey(text) // the option's check has passed it
+		key, _ := parseSlotKey(text) // checkSlotKey has validated text
 		c.With = append(c.With, key)
 	}
 
@@ -84,8 +87,9 @@ func (s *resolver) resolveFurtherKeys() {
 	}
 }
 
-// furtherKeysBySource returns the further keys of the flags, the variables and each table of the files, in this order.
-// A variable or a file may name a key for all jobs, so there the run's own key is left out.
+// additionalKeysBySource returns the additional keys from the flags, the variables and each config
+// file table, indexed by setting.rank. A variable or config file may name a key for all jobs, so
+// the run's own key is removed from those sources.
 func (s *resolver) furtherKeysBySource() []Flags {
 	bySource := make([]Flags, 2+2*len(s.files))
 	for i := range bySource {
@@ -106,7 +110,8 @@ func (s *resolver) furtherKeysBySource() []Flags {
 	return bySource
 }
 
-// SlipInFurtherKeys describes a key that was probably meant as something else, and so would keep nobody out. Or it returns "".
+// SuspiciousAdditionalKey returns a warning about an additional key that looks like a list of keys
+// or a KEY=N pair, or "". Such a key would not exclude the runs that the user intended.
 func SlipInFurtherKeys(f Flags) string {
 	for _, option := range FurtherKeys {
 		for _, value := range f[option] {

@@ -1,8 +1,10 @@
-// Package core names all that a backend of package lease can do.
+// Package core defines the complete internal interface of a backend created by package lease.
 //
-// The exported interfaces of package backends must never gain a method, so they describe a backend in many small parts. But
-// every backend comes from lease.New, and has them all. lockrun converts it once, where it opens a store. From there on the
-// compiler sees to it that no wrapper forgets a method. A new ability is a method here, and needs no exported interface.
+// The exported interfaces of package backends can never gain a method, so they describe a backend
+// as many small optional interfaces. However, every backend comes from lease.New and implements all
+// of them. lockrun therefore converts a backend to [Backend] once, when it opens the store, and
+// from then on the compiler ensures that no wrapper omits a method. A new capability needs only a
+// method here, not an exported interface.
 package core
 
 import (
@@ -13,8 +15,9 @@ import (
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
-// Backend is a backends.Backend with all abilities but [backends.Initer], which only some stores need. It differs in the
-// methods that take a [Request] or [SurveyOptions]. The leases that it grants are each a [Lease].
+// Backend is a backends.Backend with every optional interface except [backends.Initer], which only
+// some stores need. Its method signatures differ where they take a [Request] or [SurveyOptions].
+// Every lease that it grants implements [Lease].
 type Backend interface {
 	Acquire(ctx context.Context, r Request) (backends.Lease, error)
 	Wait(ctx context.Context, r Request) error
@@ -24,7 +27,7 @@ type Backend interface {
 	Abilities
 }
 
-// Basics are the other methods of backends.Backend.
+// Basics holds the methods that [Backend] and backends.Backend have in common.
 type Basics interface {
 	Name() string
 	Abandon(ctx context.Context, r backends.Request) error
@@ -39,7 +42,7 @@ type Basics interface {
 	Close() error
 }
 
-// Abilities are what a [Backend] has beyond backends.Backend.
+// Abilities holds the methods that [Backend] adds to backends.Backend.
 type Abilities interface {
 	backends.BulkResumer
 	backends.Claimer
@@ -57,53 +60,61 @@ type Abilities interface {
 	Surveyor
 	TickKeeper
 
-	// CloseIdleConnections gives a server that allows few connections all of them back, unless a run of this process has a
-	// lease or a place in a queue. It does not block.
+	// CloseIdleConnections frees connections for a server that allows only a few. It does nothing
+	// while a run in this process has a lease or a queue entry, and it does not block.
 	CloseIdleConnections()
 
-	// Enqueue gives a refused request its place in the queue at once, as Wait would, and returns the number of its ticket.
+	// Enqueue immediately adds a refused request to the queue, as Wait would, and returns its
+	// ticket number, which determines the order.
 	Enqueue(ctx context.Context, r backends.Request) (ticket int64, _ error)
 
-	// FirstToWarn reports true to only one of the runs of a key that ask with the same subject.
+	// FirstToWarn returns true for only one owner per key and subject, so that only one run prints
+	// a given warning.
 	FirstToWarn(ctx context.Context, key, subject, owner string) (bool, error)
 
-	// MarkDone records a success that an operator declares, and marks its run id as done. It refuses with *backends.DoneError,
-	// or with *backends.HeldError while that run has a slot. A request with the same Owner may be repeated.
+	// MarkDone records a success declared by an operator, and marks its run id as done. It returns
+	// a *backends.DoneError if the run id is already done, or a *backends.HeldError while a run
+	// with that id occupies a slot. It is idempotent for the same mark.Owner.
 	MarkDone(ctx context.Context, mark backends.Record) error
 }
 
-// Lease is a backends.Lease with all abilities.
+// Lease is a backends.Lease with its optional interfaces and lockrun's internal methods.
 type Lease interface {
 	backends.Lease
 	backends.StopChecker
 	backends.Stoppable
 
-	// Request returns what the lease itself says of its request: whose it is, and of which run.
+	// Request returns the parts of the original request that the lease records, which identify its
+	// owner and its run.
 	Request() backends.Request
 
-	// Interrupted returns the attempt of the same run id before this lease, if that was interrupted. Otherwise it returns nil.
+	// Interrupted returns the previous attempt of the same run id if that attempt was interrupted,
+	// or nil.
 	Interrupted() *backends.Record
 
-	// FirstRepeat returns the success of another host in the same minute, if this run seems to repeat that, and the key's last
-	// runs show no such repeat. Otherwise it returns nil.
+	// FirstRepeat returns a successful run that another host started in the same minute, if this
+	// run appears to duplicate it. It returns nil otherwise, or if the key's recent runs already
+	// include such a duplicate.
 	FirstRepeat() *backends.Record
 
 	// Syncers returns the stores that counted this lease as an attempt and could lose that write in
 	// a power failure.
 	Syncers() []backends.Syncer
 
-	// Report tells the store how a job has ended, so long ago, and frees the lease. Unlike Release, it also works if the
-	// lease is gone. It returns backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
+	// Report records the result of a job that ended the duration ago before the call, and releases
+	// the lease. Unlike Release, it also works if the lease is no longer held. It returns
+	// backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
 	Report(ctx context.Context, end backends.End, ago time.Duration) (Receipt, error)
 }
 
-// Receipt is what a store has found when it took a report.
+// Receipt describes the state of the store when [Lease.Report] recorded a result.
 type Receipt struct {
-	Gone     bool // the lease had run out, or the store had lost it
-	Repeated bool // another attempt of the job's run id had begun
+	Gone     bool // the lease had expired, or the store had lost it
+	Repeated bool // a later attempt of the same run id had started
 }
 
-// NoPlaceError is the failure of a wait whose place in the queue has never been written. No other run knows of this one.
+// NoPlaceError wraps the error of a wait whose queue entry was never written, so no other run knows
+// about the waiter.
 type NoPlaceError struct{ Err error }
 
 func (e *NoPlaceError) Error() string { return e.Err.Error() }
@@ -111,13 +122,14 @@ func (e *NoPlaceError) Unwrap() error { return e.Err }
 
 // BrokenError is backends.ErrLost for a lease that an operator has broken.
 type BrokenError struct {
-	By string // the operator's words
+	By string // the recorded reason for the unlock
 }
 
 func (e *BrokenError) Error() string { return backends.ErrLost.Error() }
 func (e *BrokenError) Unwrap() error { return backends.ErrLost }
 
-// Of converts what lease.New has returned, unless that is done already. It panics for any other backend, which is a bug.
+// Of converts a result of lease.New to a [Backend], and returns a Backend unchanged. It panics for
+// any other value, which indicates a bug.
 func Of(b Basics) Backend {
 	if public, ok := b.(interface{ Full() Backend }); ok {
 		return public.Full()
@@ -125,7 +137,8 @@ func Of(b Basics) Backend {
 	return b.(Backend)
 }
 
-// Public undoes [Of], for the exported functions of package lease. It returns nil for a wrapper.
+// Public is the inverse of [Of], for calling the exported functions of package lease. It returns
+// nil if b is a wrapper.
 func Public(b Backend) backends.Backend {
 	if own, ok := b.(interface{ Public() backends.Backend }); ok {
 		return own.Public()
@@ -133,5 +146,5 @@ func Public(b Backend) backends.Backend {
 	return nil
 }
 
-// LeaseOf converts what a [Backend] has granted. It panics like [Of].
+// LeaseOf converts a lease granted by a [Backend] to a [Lease]. It panics for any other lease.
 func LeaseOf(l backends.Lease) Lease { return l.(Lease) }

@@ -2,30 +2,35 @@ package core
 
 import "github.com/lockrun/lockrun/backends"
 
-// Request is a backends.Request with what only lockrun's own code sets. A new field belongs here, because each field of
-// backends.Request is promised for ever.
+// Request extends backends.Request with the fields that only lockrun's own code sets. A new field
+// belongs here, because a field of backends.Request can never be removed.
 //
-// The functions may be nil. They may be called many times and from any goroutine, promise no lease, and must not block.
+// The callbacks may be nil. They may be called repeatedly and from any goroutine, and must not
+// block. A call does not guarantee that the lease will be granted.
 type Request struct {
 	backends.Request
 
-	// ShowsPlace says that the caller shows backends.HeldError.Place. To find that out, the whole queue is listed.
+	// ShowsPlace requests backends.HeldError.Place, the position in the queue. Computing it
+	// requires listing the whole queue.
 	ShowsPlace bool
 
-	// OnReserve allows a standby to wait in reserve, where it reads the key only now and then. The goroutine that waits calls
-	// it before each time in which it does not watch the store.
+	// OnReserve, if set, allows a standby to wait in reserve, which means polling the key
+	// occasionally instead of watching it. The waiting goroutine calls OnReserve before each period
+	// in which it does not watch the store.
 	OnReserve func()
 
-	// OnFront hears that a waiter is at the front of the queue, so that it can get ready for its start.
+	// OnFront is called when the waiter reaches the front of the queue, so that the caller can
+	// prepare to start the job.
 	OnFront func()
 
-	// OnFree hears that the key was seen free, and that the write which takes it is next.
+	// OnFree is called when the key is found free, just before the write that acquires it.
 	OnFree func()
 
-	// OnCrash hears of a run whose lease has ended without a release. The first request with this function that
-	// finds the crash hears of it, whether it is granted or not.
+	// OnCrash is called with the record of a run whose lease ended without a release. Each crash is
+	// reported to the first request that detects it and has OnCrash set, whether or not that
+	// request is granted.
 	OnCrash func(backends.Record)
 }
 
-// Plain returns the request of a caller that needs none of these fields.
+// Plain returns a Request with none of the internal fields set.
 func Plain(r backends.Request) Request { return Request{Request: r} }

@@ -1,7 +1,9 @@
-// Package drivers links all stores into the command, and opens those that a configuration names.
+// Package drivers links all store drivers into the lockrun command, and opens the stores that a
+// configuration names.
 //
-// It is a package of its own to shorten the first build. Go compiles a program's imports in the order of their paths. Package
-// main imports only the embedded store by its own path, so SQLite's C starts early, and not last and alone.
+// It is a separate package to shorten a clean build. Go compiles a program's imports in order of
+// import path, and package main imports only the SQLite driver directly, so the slow compilation of
+// SQLite's C code starts early instead of running alone at the end.
 package drivers
 
 import (
@@ -20,7 +22,7 @@ import (
 	"github.com/lockrun/lockrun/backends/zookeeper"
 )
 
-// ByScheme maps the schemes of URLs to stores.
+// ByScheme maps each URL scheme to its driver.
 var ByScheme = map[string]backends.OpenFunc{
 	"sqlite":          sqlite.Open,
 	"redis":           redis.Open,
@@ -44,8 +46,9 @@ var ByScheme = map[string]backends.OpenFunc{
 	"etcd":            etcd.Open,
 	"kubernetes":      kubernetes.Open,
 	"nats":            nats.Open,
-	"tls":             nats.Open, // as the tools of NATS write it
+	"tls":             nats.Open, // the NATS tools use this scheme
 }
 
-// keepOldVersions are the schemes of the stores whose servers retain every write until it is compacted or expires.
+// keepOldVersions lists the schemes of stores whose servers retain every write until it is
+// compacted or expires.
 var keepOldVersions = []string{"etcd", "kafka", "kubernetes"}

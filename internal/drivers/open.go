@@ -20,10 +20,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// Opener opens the first store that a configuration names. It does not use the network. Tests bring their own.
+// Opener opens the store cfg.Backends[0] without using the network. Tests substitute their own
+// Opener.
 type Opener func(cfg *config.Config) (core.Backend, error)
 
-// Stores returns the stores that a configuration names. None of them is open yet.
+// Stores returns the set of stores that cfg names. Each store is opened on first use.
 func (open Opener) Stores(cfg *config.Config) *storeset.Set {
 	set := &storeset.Set{Timeout: cfg.BackendTimeout}
 	add := func(st config.Store, roles storeset.Role) {
@@ -32,7 +33,7 @@ func (open Opener) Stores(cfg *config.Config) *storeset.Set {
 		if m.Embedded {
 			m.Shown = "sqlite"
 		}
-		if u, err := urlOf(st); err == nil { // else opening it fails
+		if u, err := urlOf(st); err == nil { // an invalid URL is reported when the store is opened
 			m.Place = urlparams.Place(u)
 			m.KeepsOldVersions = slices.Contains(keepOldVersions, u.Scheme)
 		}
@@ -58,7 +59,7 @@ func (open Opener) Stores(cfg *config.Config) *storeset.Set {
 	return set
 }
 
-// One opens a store with the settings of a configuration.
+// One opens st with the settings in cfg.
 func (open Opener) One(cfg *config.Config, st config.Store) (core.Backend, error) {
 	alone := *cfg
 	alone.Backends, alone.Record, alone.Fallback = []config.Store{st}, nil, nil
@@ -66,7 +67,8 @@ func (open Opener) One(cfg *config.Config, st config.Store) (core.Backend, error
 	return open(&alone)
 }
 
-// Open is the Opener of the command. If its URL is wrong, the error says where the URL was written.
+// Open is the Opener of the lockrun command. An error about an invalid URL includes where the URL
+// was set.
 func Open(cfg *config.Config) (_ core.Backend, err error) {
 	st := cfg.Backends[0]
 	defer func() {
@@ -98,13 +100,13 @@ func Open(cfg *config.Config) (_ core.Backend, err error) {
 	}
 
 	b := reopen.Enable(lease.New(store, o), again)
-	if !cfg.KeepLayout { // a large old file takes longer than the timeout of the first request
+	if !cfg.KeepLayout { // migrating a large file could exceed the first request's timeout
 		lease.Upgrade(context.Background(), b)
 	}
 	return core.Of(b), nil
 }
 
-// urlOf returns the store's URL, by default that of the embedded store.
+// urlOf returns the parsed URL of st, which defaults to the embedded store.
 func urlOf(st config.Store) (*backends.URL, error) {
 	if st.URL != "" {
 		return backends.ParseURL(st.URL)

@@ -16,7 +16,7 @@ type Run struct {
 	Token     int64
 	Holder    string
 	StartedAt time.Time
-	Reported  bool // its holder may have reported a result, so its record can have output
+	Reported  bool // the holder may have reported a result, so the record may have output
 
 	Attempts  int    // used so far, including later attempts that an operator allowed
 	RunningOn string // the holder of a later attempt that is running now, or ""

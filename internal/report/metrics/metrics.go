@@ -1,5 +1,6 @@
-// Package metrics defines lockrun's metrics (table.go) and writes them in Prometheus' text format (text.go). A Set derives them
-// from the records and states in a store. Totals add up what the runs of one host report.
+// Package metrics defines lockrun's metrics and writes them in the Prometheus text format. A [Set]
+// derives the metrics from the records and states in a store, whereas [Totals] accumulates what the
+// runs on one host report.
 package metrics
 
 import (
@@ -16,41 +17,42 @@ import (
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
-// Set holds the metrics of all jobs. A job is a key, or a group of keys. The zero value is ready.
+// Set holds the metrics of all jobs, where a job is a key or a group of keys. The zero value is
+// ready to use.
 type Set struct {
 	jobs    map[string]*series
-	crashed map[string][]int64 // by key, the tokens of expired leases that nobody has taken over yet
+	crashed map[string][]int64 // by key, the tokens of expired leases not yet taken over
 }
 
-// series holds the metrics of one job. There may be 100,000, so it is small.
+// series holds one job's metrics. Keep it compact: a store can have 100,000 jobs.
 type series struct {
-	runs               [16]uint32 // in the order of backends.Outcomes
-	endedAt            [16]uint32 // of the last run with each outcome, in whole seconds
+	runs               [16]uint32 // indexed like backends.Outcomes
+	endedAt            [16]uint32 // Unix time at which the last run with each outcome ended
 	wait, hold         histogram
 	takeovers, blocked uint32
-	succeededAt        float64 // 0 if unknown, like all times here
+	succeededAt        float64 // Unix time, or 0 if unknown, like all times here
 	exitedAt           float64
 	exitCode           int
 	gauges
 }
 
-// gauges describe the present. Each reading of the store sets them anew.
+// gauges holds a job's current state, which is recomputed on each scan of the store.
 type gauges struct {
 	held, waiters                     uint32
 	hosts, missed, unresolved         uint32
 	expiresAt                         float64
-	markedAt                          float64 // of lockrun done, which forget can undo
+	markedAt                          float64 // time of lockrun done, which lockrun forget can undo
 	read, unhealthy, paused, hasHosts bool
 }
 
-// Begin starts a new reading of the store.
+// Begin starts a new scan of the store by resetting all gauges.
 func (s *Set) Begin() {
 	for _, job := range s.jobs {
 		job.gauges = gauges{}
 	}
 }
 
-// Add counts a key and its news towards a job.
+// Add adds the state of key e and its new records to the metrics of the named job.
 func (s *Set) Add(name string, e *backends.Entry, news []survey.News, good bool, hosts []roster.Host) {
 	if s.jobs == nil {
 		s.jobs, s.crashed = map[string]*series{}, map[string][]int64{}
@@ -78,7 +80,8 @@ func (s *Set) Add(name string, e *backends.Entry, news []survey.News, good bool,
 	job.gauges.addHosts(hosts)
 }
 
-// End drops the jobs that a complete reading did not find. It returns a copy to print while the next one goes on.
+// End finishes a complete scan, and drops the jobs that the scan did not find. It returns a copy
+// that can be printed while the next scan is in progress.
 func (s *Set) End() *Set {
 	maps.DeleteFunc(s.jobs, func(_ string, job *series) bool { return !job.read })
 
@@ -90,7 +93,8 @@ func (s *Set) End() *Set {
 	return frozen
 }
 
-// count adds a run. Of a correction (crashed, then lost) it adds only the new outcome.
+// count adds a run to the counters and histograms. For a correction, such as from crashed to lost,
+// it counts the new outcome but does not observe the durations again.
 func (job *series) count(n survey.News) {
 	if i := slices.Index(backends.Outcomes, n.Outcome); i >= 0 {
 		job.runs[i]++
@@ -106,7 +110,7 @@ func (job *series) count(n survey.News) {
 	}
 }
 
-// remember keeps when each outcome last occurred, and the last exit code.
+// remember records when each outcome last occurred, and the last exit code.
 func (job *series) remember(r *backends.Record) {
 	if i := slices.Index(backends.Outcomes, r.Outcome); i >= 0 {
 		job.endedAt[i] = max(job.endedAt[i], uint32(max(r.EndedAt.Unix(), 0)))
@@ -121,10 +125,11 @@ func (job *series) remember(r *backends.Record) {
 	}
 }
 
-// lastSuccess returns when the job has last succeeded or was marked as done, or 0.
+// lastSuccess returns when the job last succeeded or was marked as done, or 0.
 func (job *series) lastSuccess() float64 { return max(job.succeededAt, job.markedAt) }
 
-// takeovers returns how many crashes of a key a higher token has followed since the last call.
+// takeovers returns how many of the key's crashed leases have been succeeded by a lease with a
+// higher token since the previous call.
 func (s *Set) takeovers(e *backends.Entry) uint32 {
 	before := len(s.crashed[e.Key])
 	left := slices.DeleteFunc(s.crashed[e.Key], func(token int64) bool {
@@ -168,7 +173,8 @@ func (g *gauges) add(e *backends.Entry, good bool) {
 	}
 }
 
-// addHosts keeps the count of the key that has the fewest, of those in which any host takes part.
+// addHosts tracks the lowest number of active hosts among the job's keys, ignoring keys that have
+// no hosts.
 func (g *gauges) addHosts(hosts []roster.Host) {
 	var active uint32
 	for _, h := range hosts {
@@ -182,11 +188,12 @@ func (g *gauges) addHosts(hosts []roster.Host) {
 	}
 }
 
-// together is how far apart hosts start the same cron line.
+// sameStartWindow is the maximum difference between the times at which hosts start the same cron
+// line.
 const together = 30 * time.Second
 
-// blocked reports whether a run was skipped because an earlier one still had the lease. If several hosts start the same
-// run, all but one are skipped as well, but nothing is lost.
+// blocked reports whether a run was skipped because an earlier run still held the lease. It
+// excludes hosts that lose the race to start the same run, because no work is missed then.
 func blocked(r *backends.Record, e *backends.Entry) bool {
 	refused := r.Outcome == backends.Skipped && reason.IsHeld(r.Reason)
 	if !refused || strings.HasSuffix(r.Reason, backends.SameRun) || strings.HasSuffix(r.Reason, backends.MinimumHold) {

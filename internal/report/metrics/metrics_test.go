@@ -24,7 +24,7 @@ func filled() *Set {
 	return s
 }
 
-// add counts a run of a key that is held.
+// add adds the run r to s, with its key in the held state.
 func add(s *Set, r backends.Record) {
 	held := backends.State{State: backends.Held, ExpiresAt: new(time.Now())}
 	e := &backends.Entry{Key: r.Key, States: []backends.State{held}, Records: []backends.Record{r}}

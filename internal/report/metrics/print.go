@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// ofStore says how each metric that follows from a store is read from a job.
+// ofStore maps each metric that is derived from a store to the function that prints one job's
+// samples.
 var ofStore = map[*Family]func(*printer, *series){
 	runs:           (*printer).runs,
 	waitTime:       func(p *printer, s *series) { s.wait.samples(waitTime, p.sample) },
@@ -28,7 +29,7 @@ var ofStore = map[*Family]func(*printer, *series){
 	waiters:        func(p *printer, s *series) { p.value(float64(s.waiters)) },
 }
 
-// Names returns the names of the metrics that a Set has.
+// Names returns the names of the metrics that a Set provides.
 func Names() (names []string) {
 	for _, f := range Families {
 		if ofStore[f] != nil {
@@ -38,7 +39,8 @@ func Names() (names []string) {
 	return names
 }
 
-// Print writes the set, sorted by job. Each write is whole lines. It stops at the first one that fails.
+// Print writes the set to w, sorting each metric's samples by job. Each write consists of whole
+// lines, and Print stops at the first write error.
 func (s *Set) Print(w io.Writer) {
 	names := slices.Sorted(maps.Keys(s.jobs))
 
@@ -79,15 +81,17 @@ func (p *printer) valueIf(known bool, v float64) {
 	}
 }
 
-// runs prints zeros too. A counter that first appears at 1 shows no increase.
+// runs also prints zero counts, because Prometheus sees no increase in a counter that first appears
+// with the value 1.
 func (p *printer) runs(s *series) {
 	for i, o := range backends.Outcomes {
 		p.sample("", outcomeLabel(o), float64(s.runs[i]))
 	}
 }
 
-// lastRuns prints what the alerts go by. A count falls when old runs leave the history, and stays the same if a new run
-// takes an old one's place. The time of the last one rises with each new run, and with nothing else.
+// lastRuns prints the time of the last run with each outcome. Alerts use these times instead of the
+// counts, because a count drops when old runs leave the history, and stays constant if a new run
+// displaces an old one. The time increases with each new run, and only then.
 func (p *printer) lastRuns(s *series) {
 	for i, o := range backends.Outcomes {
 		if s.endedAt[i] > 0 {

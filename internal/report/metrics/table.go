@@ -7,15 +7,16 @@ import (
 	"time"
 )
 
-// Family is one metric. Its help and its buckets must not change: a collector refuses files that disagree on them, and some of
-// those were written by earlier releases.
+// Family is a metric family. Its help text and buckets must never change, because a collector
+// rejects files that disagree on them, and earlier releases may have written some of the files.
 type Family struct {
 	Name       string
 	kind, help string
-	bounds     []float64 // of a histogram's buckets, in seconds
+	bounds     []float64 // upper bounds of a histogram's buckets, in seconds
 }
 
-// The metrics. Set has those that follow from a store, and Totals those that a run knows of itself.
+// The metric families. Set provides those derived from a store, and Totals those that a run
+// measures itself.
 var (
 	runs = &Family{Name: "lockrun_runs_total", kind: "counter",
 		help: "Runs by outcome, refused ones included."}
@@ -68,7 +69,8 @@ var Families = []*Family{
 	healthy, paused, jobHosts, missedTicks, unresolvedRuns, lastSuccess, lastRun, lastExitCode, held, expires, waiters,
 }
 
-// familyOf returns the metric of a sample's name, or nil if that is a newer lockrun's.
+// familyOf returns the family that a sample name belongs to, or nil for an unknown name, such as
+// one written by a newer release.
 func familyOf(sample string) *Family {
 	for _, f := range Families {
 		suffix, found := strings.CutPrefix(sample, f.Name)
@@ -97,7 +99,8 @@ func (h *histogram) observe(f *Family, d time.Duration) {
 	}
 }
 
-// samples calls each with what follows the family's name, what follows the key's label, and the value.
+// samples calls each once per sample of the histogram, with the suffix of the metric name, the
+// labels that follow the key label, and the value.
 func (h *histogram) samples(f *Family, each func(suffix, label string, v float64)) {
 	for i, bound := range f.bounds {
 		each("_bucket", `,le="`+strconv.FormatFloat(bound, 'f', -1, 64)+`"`, float64(h.buckets[i]))

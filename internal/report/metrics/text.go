@@ -9,13 +9,15 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// writer collects samples in Prometheus' text format. Those of a family must follow each other.
+// writer buffers samples in the Prometheus text format. The samples of a family must be written
+// consecutively.
 type writer struct {
 	bytes.Buffer
 	last *Family
 }
 
-// sample writes one line, and before a family's first one its help and type. f is nil for an unknown metric.
+// sample writes one sample, preceded by the HELP and TYPE lines if it is the first of its family. f
+// is nil for an unknown metric.
 func (w *writer) sample(f *Family, name, labels string, v float64) {
 	if f != w.last && f != nil {
 		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s %[3]s\n", f.Name, f.help, f.kind)
@@ -31,7 +33,7 @@ func (w *writer) sample(f *Family, name, labels string, v float64) {
 
 var labelEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`)
 
-// keyLabel is the first label of every sample.
+// keyLabel formats the key label, which comes first in every sample.
 func keyLabel(key string) string { return `key="` + labelEscapes.Replace(key) + `"` }
 
 func outcomeLabel(o backends.Outcome) string { return `,outcome="` + string(o) + `"` }

@@ -10,22 +10,23 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Measures are what a run knows of itself beyond its record.
+// Measures holds the measurements of a run that are not part of its record.
 type Measures struct {
-	Acquire       time.Duration // the last attempt to take the lease, without waiting; 0 if there was none
+	Acquire       time.Duration // duration of the last lease request, excluding waiting; 0 if none
 	RenewFailures int
-	ReleaseFailed bool // the release was not answered, or found the lease gone
+	ReleaseFailed bool // the release got no response, or the lease was already lost
 	FellBack      bool
 	TookOver      bool
 }
 
-// Totals are the samples of a metrics file, to which each run adds itself. Those of a newer lockrun are kept as they are.
+// Totals holds the samples of a metrics file, which each run updates. Unknown samples, such as
+// those written by a newer release, are preserved.
 type Totals struct {
 	order  []sampleID
 	values map[sampleID]float64
 }
 
-// sampleID is a sample's name, and its labels as they are written between the braces.
+// sampleID identifies a sample by its name and the raw text between its braces.
 type sampleID struct{ name, labels string }
 
 func (t *Totals) set(id sampleID, value float64) {
@@ -40,13 +41,14 @@ func (t *Totals) add(name, labels string, amount float64) {
 	t.set(id, t.values[id]+amount)
 }
 
-// Count adds a run. It writes the zeros too: a counter that first appears at 1 shows no increase.
+// Count adds a run to the totals. It also writes zero counts, because Prometheus sees no increase
+// in a counter that first appears with the value 1.
 func (t *Totals) Count(rec backends.Record, m Measures) {
 	key := keyLabel(rec.Key)
 
 	outcome := rec.Outcome
 	if outcome == backends.Unlocked {
-		outcome = backends.Lost // as for hooks
+		outcome = backends.Lost // hooks also treat an unlocked run as lost
 	}
 	for _, o := range backends.Outcomes {
 		t.add(runs.Name, key+outcomeLabel(o), oneIf(o == outcome))
@@ -70,7 +72,8 @@ func (t *Totals) Count(rec backends.Record, m Measures) {
 	}
 }
 
-// observe adds d to a histogram if it counts, and zeros otherwise.
+// observe adds d to the histogram f if counts is true. Either way, it creates any missing samples
+// with the value 0.
 func (t *Totals) observe(f *Family, key string, d time.Duration, counts bool) {
 	var h histogram
 	if counts {
@@ -109,7 +112,8 @@ func (t *Totals) text(firstLabel string) []byte {
 	return w.Bytes()
 }
 
-// ParseTotals refuses all but lockrun's samples, so that nobody's file is overwritten.
+// ParseTotals parses a metrics file. It rejects any sample that is not lockrun's, so that another
+// program's file is never overwritten.
 func ParseTotals(text string) (*Totals, error) {
 	t := &Totals{values: map[sampleID]float64{}}
 

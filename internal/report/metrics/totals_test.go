@@ -26,7 +26,7 @@ func wantLines(t *testing.T, text string, lines ...string) {
 	}
 }
 
-// Release 73b7790 wrote this file after a success and a failure of the key k.
+// Release 0.1.0 (73b7790) wrote the test file after one success and one failure of the key k.
 func TestFileOfTheFirstReleaseKeepsCounting(t *testing.T) {
 	old, err := os.ReadFile("testdata/73b7790.prom")
 	if err != nil {
@@ -62,7 +62,7 @@ func TestFileOfTheFirstReleaseKeepsCounting(t *testing.T) {
 		`lockrun_last_exit_code{key="k"} 0`)
 }
 
-// A newer lockrun may give a metric a name that begins like a known one.
+// A newer release may add a metric whose name has a known metric's name as its prefix.
 func TestUnknownSamplesStayOutOfKnownFamilies(t *testing.T) {
 	const unknown = `lockrun_runs_total_bytes{key="k"} 7` + "\n"
 	totals, err := ParseTotals(unknown)

@@ -39,7 +39,7 @@ func prefetch(ctx context.Context, target *url.URL) error {
 	return dialer.Prefetch(ctx, cmp.Or(proxy, target).Hostname())
 }
 
-// unreachable explains the error of an HTTP client without its URL.
+// unreachable describes an HTTP client's error without the request URL, which may be secret.
 func unreachable(ctx context.Context, server string, err error) error {
 	var why *backends.Error
 	errors.As(backends.Unreachable(ctx, server, err), &why)

@@ -16,7 +16,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// slowLookup is how long the name server ignores queries. It exceeds exportTime.
+// slowLookup is how long the name server ignores queries. It exceeds exportTimeout.
 const slowLookup = exportTime + 100*time.Millisecond
 
 // nameServer is an in-memory name server that resolves every name to 127.0.0.1, but drops the

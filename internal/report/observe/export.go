@@ -19,10 +19,11 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// This file sends a span to a collector, by the rules of OTLP/HTTP.
+// This file exports a span to a collector over OTLP/HTTP.
 
 const (
-	// exportTime keeps the cost of a dead collector under two seconds, since lockrun's exit waits for the span.
+	// exportTimeout keeps the delay caused by a dead collector under two seconds, because lockrun
+	// waits for the export before it exits.
 	exportTime = 1900 * time.Millisecond
 
 	exportTries = 4
@@ -31,23 +32,25 @@ const (
 	maxAnswer   = 64 << 10
 )
 
-// retryable are the only answers after which OTLP allows the same request again.
+// retryable lists the only HTTP status codes after which OTLP allows a retry.
 var retryable = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
-// collector is a receiver of spans. Its errors name only the server, because the rest of the URL may be secret.
+// collector is an OTLP/HTTP endpoint. Its errors name only the server, because the rest of the URL
+// may be secret.
 type collector struct {
 	url      *url.URL
-	header   http.Header   // may hold a login
-	patience time.Duration // for all tries together
+	header   http.Header   // may contain credentials
+	patience time.Duration // covers all attempts together
 }
 
-// temporaryError is a failure that another try may get past.
+// temporaryError is a failure that may be retried.
 type temporaryError struct {
 	error
-	retryAfter time.Duration // that the collector has asked for; 0 if it has not
+	retryAfter time.Duration // from the Retry-After header; 0 if absent
 }
 
-// newCollector adds the usual path to a URL that has none. Any other is used as it is.
+// newCollector returns the collector at endpoint. It appends tracesPath only if the URL has no
+// path.
 func newCollector(endpoint string, header http.Header) (collector, error) {
 	to, err := url.Parse(endpoint)
 	if err != nil {
@@ -62,9 +65,10 @@ func newCollector(endpoint string, header http.Header) (collector, error) {
 
 func (c collector) String() string { return c.url.Scheme + "://" + c.url.Host }
 
-// export sends an encoded ExportTraceServiceRequest. It gives up at once if the next try would come too late.
+// export sends an encoded ExportTraceServiceRequest, and retries temporary failures. It gives up
+// immediately if the next retry would start after the deadline.
 func (c collector) export(ctx context.Context, body []byte) error {
-	// Bypassing an unresponsive name server takes longer than c.patience, so only ctx limits the
+	// Bypassing an unresponsive name server takes longer than c.timeout, so only ctx limits the
 	// first lookup. Errors other than a timeout are left to the retries below.
 	if err := prefetch(ctx, c.url); dial.IsTimeout(err) {
 		return unreachable(ctx, c.String(), err)
@@ -93,7 +97,7 @@ func (c collector) export(ctx context.Context, body []byte) error {
 func (c collector) post(ctx context.Context, body []byte) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url.String(), bytes.NewReader(body))
 	if err != nil {
-		return errors.Unwrap(err) // without the URL
+		return errors.Unwrap(err) // omit the URL, which may be secret
 	}
 	maps.Copy(req.Header, c.header)
 	req.Header.Set("Content-Type", protobuf)
@@ -111,8 +115,9 @@ func (c collector) post(ctx context.Context, body []byte) error {
 	return c.judge(answer)
 }
 
-// checkRedirect follows only a redirect that repeats the request. Others would turn it into a GET, whose success means nothing.
-// A login is never sent on.
+// checkRedirect follows only redirects that preserve the POST, because the success of a GET would
+// not mean that the span was accepted. It follows none if there are custom headers, so that
+// credentials are never forwarded.
 func (c collector) checkRedirect(next *http.Request, earlier []*http.Request) error {
 	const maxRedirects = 5
 
@@ -122,13 +127,13 @@ func (c collector) checkRedirect(next *http.Request, earlier []*http.Request) er
 	return nil
 }
 
-// judge returns nil if the collector has taken the span.
+// checkResponse returns nil if the collector accepted the span.
 func (c collector) judge(answer *http.Response) error {
 	kind := answer.Header.Get("Content-Type")
 
 	var body []byte
 	if strings.HasPrefix(kind, protobuf) {
-		body, _ = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // the status alone says enough
+		body, _ = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // on error, the status code suffices
 	}
 
 	if answer.StatusCode/100 != 2 {
@@ -159,7 +164,8 @@ func (c collector) failure(answer *http.Response, why string) error {
 	return fmt.Errorf("%w; lockrun does not modify a URL that already has a path, so append %s yourself", err, tracesPath)
 }
 
-// quote returns the collector's explanation for the end of an error, without a login that it may repeat.
+// quote formats the collector's explanation as a suffix for an error message, masking any
+// credentials that the collector echoed.
 func (c collector) quote(why string) string {
 	if why == "" {
 		return ""
@@ -173,7 +179,8 @@ func (c collector) quote(why string) string {
 	return fmt.Sprintf(" (%.200s)", ui.OneLine(why))
 }
 
-// retryAfter reads the header of that name, which has seconds or a date. It returns 0 without one.
+// retryAfter parses the Retry-After header, which contains either seconds or a date. It returns 0
+// if the header is missing or invalid.
 func retryAfter(header http.Header) time.Duration {
 	value := header.Get("Retry-After")
 

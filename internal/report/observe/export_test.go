@@ -22,7 +22,7 @@ func partialSuccess(rejected int64, why string) string {
 	return string(body)
 }
 
-// The collector gives each answer once, and then takes the span.
+// The collector sends each response once, and accepts any later request.
 func TestAnswersOfACollector(t *testing.T) {
 	const status = "\x08\x10\x12\x0fbad key hunter2" // a google.rpc.Status with a code and a message
 
@@ -78,7 +78,7 @@ func TestAnswersOfACollector(t *testing.T) {
 				header.Set("Api-Key", "hunter2")
 			}
 			to, _ := newCollector(server.URL+c.path, header)
-			to.patience = 4 * time.Second // for a busy machine
+			to.patience = 4 * time.Second // allow for a busy machine
 
 			said := fmt.Sprint(to.export(t.Context(), []byte("span")))
 			if !strings.Contains(said, cmp.Or(c.says, "<nil>")) || strings.Contains(said, "hunter2") || requests.Load() != c.requests {
@@ -88,7 +88,7 @@ func TestAnswersOfACollector(t *testing.T) {
 	}
 }
 
-// The context would allow more, as --hook-timeout does.
+// The export must give up before the context's deadline, which stands for --hook-timeout.
 func TestASilentCollectorIsGivenUp(t *testing.T) {
 	t.Parallel()
 

@@ -20,33 +20,36 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// HookHelper is the name of the process that stands between lockrun and a hook. It protects the run in these ways:
+// HookHelper is the name of the helper process that supervises a hook. It protects the run in these
+// ways:
 //
-//   - It stays in lockrun's process group and adopts the hook's orphans, so package supervise does not mistake any of them for
-//     a part of the job.
-//   - It kills everything that the hook started when lockrun hangs up or dies.
-//   - It limits the hook's output, and passes on none of lockrun's descriptors.
+//   - It stays in lockrun's process group and adopts the hook's orphans, so package supervise does
+//     not mistake them for part of the job.
+//   - It kills everything that the hook started when lockrun closes its connection to the helper,
+//     or dies.
+//   - It limits the hook's output, and keeps the hook from inheriting lockrun's file descriptors.
 //
-// Only Linux lets it adopt orphans. Elsewhere, a process that leaves the hook's group survives.
+// Adopting orphans works only on Linux. Elsewhere, a process that leaves the hook's process group
+// survives.
 const HookHelper = "hook-minder"
 
 const (
-	maxOutput = 64 << 10        // how much of a hook's output is passed on
+	maxOutput = 64 << 10        // how much of a hook's output is forwarded
 	killTime  = 2 * time.Second // how long the helper may take to kill a hook on an overloaded host
 )
 
-// errSignalled is the cause of a context that a signal ended.
+// errSignalled is the cause with which the observers' context is cancelled after a signal.
 var errSignalled = errors.New("stopped because lockrun received a signal to exit")
 
 type hookOrders struct {
 	Command, Stdin []byte        // JSON would change a string that is not UTF-8
-	Slack          time.Duration // of timers; the helper inherits only lockrun's relaxed one
+	Slack          time.Duration // original timer slack; the helper inherits lockrun's relaxed value
 }
 
-// runHook runs command with sh -c. It returns when all its processes are gone, or shortly after the deadline of ctx. The error
-// leaves out the command, which may contain a password.
+// runHook runs command with sh -c. It returns when all of the hook's processes have exited, or
+// shortly after the deadline of ctx. The error omits the command, which may contain a password.
 func runHook(ctx context.Context, command string, env []string, stdin []byte, stderr *os.File) error {
-	problems := []string{"the lockrun process that supervises the hook was killed"} // unless the helper answers
+	problems := []string{"the lockrun process that supervises the hook was killed"} // replaced by the helper's response
 	orders := hookOrders{Command: []byte(command), Stdin: stdin, Slack: supervise.InheritedSlack()}
 	h, err := process.Start(&exec.Cmd{Args: []string{HookHelper}, Env: env, Stderr: stderr}, orders, &problems)
 	if err != nil {
@@ -61,7 +64,7 @@ func runHook(ctx context.Context, command string, env []string, stdin []byte, st
 		}
 		return nil
 	case <-ctx.Done():
-	case <-time.After(left - min(left/10, 200*time.Millisecond)): // the kill has to fit in too
+	case <-time.After(left - min(left/10, 200*time.Millisecond)): // leave time for the kill
 	}
 	h.HangUp()
 	if !closedWithin(h.Answered, killTime) {
@@ -74,9 +77,10 @@ func runHook(ctx context.Context, command string, env []string, stdin []byte, st
 	return errors.New("exceeded --hook-timeout and was stopped")
 }
 
-// HookMain is the main function of the process called HookHelper.
+// HookMain is the main function of the [HookHelper] process.
 func HookMain() error {
-	// A signal to lockrun's group must not kill us before the hook. If we ignored it, the hook would inherit that.
+	// A signal sent to lockrun's process group must not kill the helper before the hook. Catch the
+	// signals instead of ignoring them, because the hook would inherit an ignored signal.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT, syscall.SIGABRT, syscall.SIGPIPE)
 	var o hookOrders
 	orders := process.Orders()
@@ -86,7 +90,7 @@ func HookMain() error {
 	hungUp := inBackground(func() { orders.More() })
 	process.HideFiles()
 	cmd := &exec.Cmd{Path: "/bin/sh", Args: []string{"sh", "-c", string(o.Command)}, SysProcAttr: supervise.Adopt()}
-	guard.SetTimerSlack(o.Slack) // Adopt has locked the thread
+	guard.SetTimerSlack(o.Slack) // applies per thread; Adopt has locked this one
 	cmd.Stdin = bytes.NewReader(append(o.Stdin, '\n'))
 	out, err := cmd.StdoutPipe()
 	cmd.Stderr, cmd.Err = cmd.Stdout, err
@@ -98,14 +102,14 @@ func HookMain() error {
 	return nil
 }
 
-// awaitHook waits until all processes of a hook are gone. It kills them if lockrun hangs up.
+// awaitHook waits until all of a hook's processes have exited. It kills them when hungUp is closed.
 func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []string) {
 	var code int
 	var dropped atomic.Bool
 	gone := inBackground(func() { code = supervise.ReapAdopted(pid) })
 	copied := inBackground(func() {
 		_, err := io.CopyN(os.Stderr, out, maxOutput)
-		n, _ := io.Copy(io.Discard, out) // so that the hook does not block
+		n, _ := io.Copy(io.Discard, out) // drain the pipe so that the hook does not block
 		dropped.Store(err == nil && n > 0)
 	})
 	select {
@@ -114,14 +118,14 @@ func awaitHook(pid int, out io.Reader, hungUp <-chan struct{}) (problems []strin
 			problems = []string{fmt.Sprintf("exited with code %d", code)}
 		}
 	case <-hungUp:
-		for range 100 { // after that, a process is stuck in the kernel
+		for range 100 { // a process that survives this long is stuck in the kernel
 			supervise.KillAdopted(pid)
 			if closedWithin(gone, killTime/200) {
 				break
 			}
 		}
 	}
-	if !closedWithin(copied, killTime/20) && !ui.Full(2) { // the host is busy
+	if !closedWithin(copied, killTime/20) && !ui.Full(2) { // stderr is writable, so the host is just busy
 		closedWithin(copied, killTime/2)
 	}
 	if dropped.Load() {

@@ -16,8 +16,9 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// Measured adds a finished run to --metrics-file, and sends its key's totals to --pushgateway. Ended waits for that.
-// defaultStore is the path of the embedded store, or "". Without --metrics-file, the totals are kept beside it.
+// Measured adds a finished run to --metrics-file, and pushes the totals of its key to
+// --pushgateway, both in the background. defaultStore is the path of the embedded store, or "".
+// Without --metrics-file, the totals are kept in that store's directory.
 func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultStore string) {
 	if o.cfg.MetricsFile == "" && o.cfg.Pushgateway == "" {
 		return
@@ -47,7 +48,8 @@ func (o *Observers) Measured(rec backends.Record, m metrics.Measures, defaultSto
 	})
 }
 
-// totalsFile is needed for a Pushgateway too, which adds nothing up itself.
+// totalsFile returns the file that accumulates the totals. --pushgateway needs one too, because a
+// Pushgateway does not aggregate values.
 func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 	if o.cfg.MetricsFile != "" {
 		return findTotals(o.cfg.MetricsFile)
@@ -66,8 +68,9 @@ func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 	return findTotals(filepath.Join(dir, "pushed.prom"))
 }
 
-// push sends the totals of rec's key. The runs of a host take turns: if smaller totals overtook larger ones, Prometheus
-// would see a restart and count everything again.
+// push sends the totals of rec's key. A file lock serialises the pushes of a host, because if
+// smaller totals arrived after larger ones, Prometheus would see a counter reset and count
+// everything again.
 func push(ctx context.Context, gateway string, file totalsFile, rec backends.Record) error {
 	turn, err := file.lock("turn")
 	if err != nil {
@@ -85,8 +88,8 @@ func push(ctx context.Context, gateway string, file totalsFile, rec backends.Rec
 	return r.send(ctx, gateway, group)
 }
 
-// groupLabel writes a label as a part of a Pushgateway's path. All but plain names are encoded, because proxies clean
-// up paths.
+// groupLabel formats a grouping label as part of a Pushgateway URL path. Any value but a plain name
+// is base64-encoded, because proxies normalise paths.
 func groupLabel(name, value string) string {
 	if value == "" {
 		return "/" + name + "@base64/="
@@ -101,7 +104,8 @@ func groupLabel(name, value string) string {
 
 var errTooSlow = errors.New("exceeded --hook-timeout; another run has locked the metrics file, or the disk is not responding")
 
-// bounded gives up on do shortly after ctx ends, because a lock or a file system can block for ever.
+// bounded calls do, and stops waiting for it shortly after ctx ends, because a file lock or a file
+// system can block indefinitely.
 func bounded(ctx context.Context, do func() error) error {
 	var err error
 	done := inBackground(func() {
@@ -112,7 +116,7 @@ func bounded(ctx context.Context, do func() error) error {
 	select {
 	case <-done:
 	case <-ctx.Done():
-		if !closedWithin(done, 100*time.Millisecond) { // do's own error explains more
+		if !closedWithin(done, 100*time.Millisecond) { // prefer do's own, more specific error
 			return errTooSlow
 		}
 	}

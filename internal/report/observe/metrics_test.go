@@ -24,7 +24,7 @@ func success(key string) backends.Record {
 	}
 }
 
-// measure reports one run, and returns the warnings.
+// measure reports one run to the observers, and returns the warnings that they print.
 func measure(t *testing.T, cfg config.Config, rec backends.Record, defaultStore string) string {
 	cfg.HookTimeout = ample
 	return captured(t, func(f *os.File) {

@@ -1,5 +1,5 @@
-// Package observe reports a run to others: hooks, pings, metrics, traces and the result file. Nothing here can delay a run
-// or change its exit code.
+// Package observe reports a run to external systems through hooks, pings, metrics, traces and the
+// result file. None of them can delay the job or change the exit code.
 package observe
 
 import (
@@ -20,30 +20,30 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Observers are the hooks and pings of one run. They work in the background, so they cannot delay a kill, a renewal or the
-// release. --hook-timeout limits each of them. Only Wait blocks.
+// Observers runs the hooks, pings and exports of one run. They run in the background, each limited
+// by --hook-timeout, so they cannot delay a kill, a renewal or the release. Only Wait blocks.
 type Observers struct {
 	cfg *config.Config
 	ui  *ui.Printer
-	env func(more ...string) []string // the job's environment, with more variables
+	env func(more ...string) []string // returns the job's environment plus more
 
-	crashEnv []string // made beforehand, because a crash is found while the run still changes what env reads
+	crashEnv []string // built in advance, because a crash can be detected while the run modifies env's inputs
 
 	ctx       context.Context
 	stop      context.CancelCauseFunc
-	startedAt time.Time // when the command was started, by this host's clock
+	startedAt time.Time // when the command started, by this host's clock
 
-	startPing     <-chan struct{} // closed when it is over; nil if there was none
+	startPing     <-chan struct{} // closed when the ping has finished; nil if none was sent
 	stopStartPing context.CancelFunc
 	endPing       <-chan struct{} // like startPing
-	measured      <-chan struct{} // closed when the metrics are written; nil if there are none
-	traced        <-chan struct{} // closed when the span is sent; nil if there is none
+	measured      <-chan struct{} // closed when Measured has finished; nil without metrics
+	traced        <-chan struct{} // closed when the span's export has finished; nil without a span
 
 	mu    sync.Mutex
-	hooks map[string][]<-chan struct{} // by event; each is closed when its hook is over
+	hooks map[string][]<-chan struct{} // by event; each is closed when its hook has finished
 }
 
-// New returns the observers that cfg asks for, which may be none.
+// New returns the observers configured in cfg, which may be none.
 func New(cfg *config.Config, u *ui.Printer, env func(more ...string) []string) *Observers {
 	ctx, stop := context.WithCancelCause(context.Background())
 	o := &Observers{cfg: cfg, ui: u, env: env, ctx: ctx, stop: stop, hooks: map[string][]<-chan struct{}{}}
@@ -70,7 +70,8 @@ func (o *Observers) start(ctx context.Context, what string, do func(context.Cont
 // Wants reports whether an event has a hook.
 func (o *Observers) Wants(event run.Event) bool { return len(o.cfg.Hooks[string(event)]) > 0 }
 
-// Event starts the hooks of an event that stands alone.
+// Event starts the hooks of a single event, and the start ping for run.EventStarted. The events of
+// a run's outcome go through Ended instead.
 func (o *Observers) Event(event run.Event, rec backends.Record) {
 	var earlier []<-chan struct{}
 	if event == run.EventRecovered {
@@ -83,7 +84,8 @@ func (o *Observers) Event(event run.Event, rec backends.Record) {
 	}
 }
 
-// startHooks starts the hooks of an event, once in a run. They wait for the earlier ones, for half of their time at most.
+// startHooks starts the hooks of an event, at most once per run. Each hook first waits for the
+// earlier hooks, for at most half of --hook-timeout.
 func (o *Observers) startHooks(event string, rec backends.Record, earlier []<-chan struct{}) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -113,12 +115,12 @@ func (o *Observers) runHooks(event string, env []string, rec backends.Record, ea
 	return done
 }
 
-// Crash reports another run's crash as a problem.
+// Crash starts the problem hooks for another run's crash.
 func (o *Observers) Crash(crash backends.Record) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	name := fmt.Sprint("the crash of ", crash.Token) // the run may have a problem of its own too
+	name := fmt.Sprint("the crash of ", crash.Token) // distinct from this run's own problem event
 	if o.hooks[name] == nil && o.Wants(run.EventProblem) {
 		o.hooks[name] = o.runHooks(config.EventProblem, o.crashEnv, crash, nil)
 	}
@@ -131,7 +133,7 @@ func (o *Observers) startedHooks() []<-chan struct{} {
 }
 
 func recordJSON(rec backends.Record) []byte {
-	text, _ := json.Marshal(rec) // every record can be encoded
+	text, _ := json.Marshal(rec) // encoding a Record cannot fail
 	return text
 }
 
@@ -147,14 +149,14 @@ func (o *Observers) pingStart(rec backends.Record) {
 	})
 }
 
-// pingEnd starts the ping of the end, with path appended to its URL.
+// pingEnd sends the completion ping in the background, with path appended to its URL.
 func (o *Observers) pingEnd(rec backends.Record, path string) {
 	if o.cfg.Ping == "" {
 		return
 	}
 
 	o.endPing = o.start(o.ctx, "completion ping", func(ctx context.Context) error {
-		// If the start arrived last, the job would seem to be still running.
+		// If the start ping arrived after this one, the job would appear to be still running.
 		if o.startPing != nil && !closedWithin(o.startPing, o.cfg.HookTimeout/2) {
 			o.stopStartPing()
 			<-o.startPing
@@ -163,15 +165,17 @@ func (o *Observers) pingEnd(rec backends.Record, path string) {
 	})
 }
 
-// Ended starts the ping and the hooks of a run's end. code is its exit code, before --exit-code. Without events,
-// the end was told already.
+// Ended starts the completion ping and the hooks for the events of a run's outcome. code is the
+// exit code before --exit-code remaps it. If events is empty, the outcome has already been
+// reported.
 func (o *Observers) Ended(e run.Ending, code int, rec backends.Record, events []run.Event) {
-	// The run that has the tick reports it, and a ping from every host would exceed the service's rate limit.
+	// Leave the ping to the run that executes the tick, because a ping from every host would exceed
+	// the service's rate limit.
 	if !e.Taken() && len(events) > 0 {
 		o.pingEnd(rec, pingPath(e, code))
 	}
 
-	earlier := o.startedHooks() // the hooks of the end may need what the hook for started has made
+	earlier := o.startedHooks() // these hooks may depend on what the started hook created
 	for _, event := range events {
 		o.startHooks(string(event), rec, earlier)
 	}
@@ -190,7 +194,8 @@ func pingPath(e run.Ending, code int) string {
 	return "/" + strconv.Itoa(code)
 }
 
-// Wait waits for all observers. A signal that asks lockrun to exit leaves them one more second.
+// Wait waits for all observers to finish. After a termination signal, it cancels those that are
+// still running one second later.
 func (o *Observers) Wait(signals *supervise.Signals) {
 	pending := o.startedHooks()
 	for _, done := range []<-chan struct{}{o.measured, o.endPing, o.traced} {

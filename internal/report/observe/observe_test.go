@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 
 const ample = time.Minute
 
-// patient returns a context that times out when the test says so.
+// manualTimeout returns a context that times out when the test calls timeOut.
 func patient(t *testing.T) (ctx context.Context, timeOut func()) {
 	ctx, stop := context.WithTimeout(t.Context(), ample)
 	t.Cleanup(stop)
@@ -40,7 +40,7 @@ func patient(t *testing.T) (ctx context.Context, timeOut func()) {
 	return ctx, func() { cancel(context.DeadlineExceeded) }
 }
 
-// tries returns a context that has time for n HTTP requests, and times out during the next.
+// tries returns a context that allows n HTTP requests, and times out during the next one.
 func tries(t *testing.T, n int) context.Context {
 	ctx, timeOut := patient(t)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(string) {

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// This file writes one span as an ExportTraceServiceRequest of opentelemetry-proto, and reads the answers. Their field
-// numbers never change. It is written by hand because the protobuf library registers all its types at the start of every
-// run, traced or not.
+// This file encodes one span as an opentelemetry-proto ExportTraceServiceRequest, and decodes the
+// responses. The field numbers of these messages never change. The code avoids the protobuf
+// library, which would register all its types at the start of every run, even without tracing.
 
 // otlpSpan is a span that has ended.
 type otlpSpan struct {
 	trace, id, parent     []byte
-	flags                 byte // of W3C's Trace Context
+	flags                 byte // W3C Trace Context flags
 	state, name           string
-	began, started, ended time.Time // started is an event, unless it is zero
+	began, started, ended time.Time // started becomes a span event unless it is zero
 	attributes, resource  []attribute
-	failure               string // "" if there was none
+	failure               string // error message, or "" if the run did not fail
 }
 
-// attribute has a string, an int64 or a float64.
+// attribute is a key-value pair whose value is a string, an int64 or a float64.
 type attribute struct {
 	key   string
 	value any
@@ -96,7 +96,8 @@ func decodeStatus(status message) string {
 	return string(text)
 }
 
-// message is a message in protobuf's wire format. Each method but find appends the field with a number.
+// message is a message in the protobuf wire format. Each method except find appends the field with
+// the given number.
 type message []byte
 
 // The wire types.
@@ -130,7 +131,8 @@ func (m *message) bytes(field uint64, value []byte) {
 	*m = append(*m, value...)
 }
 
-// text mends invalid UTF-8, for which a receiver would drop the whole request.
+// text appends a string field. It replaces invalid UTF-8, which would make a receiver drop the
+// whole request.
 func (m *message) text(field uint64, value string) {
 	m.bytes(field, []byte(strings.ToValidUTF8(value, "\uFFFD")))
 }
@@ -156,7 +158,8 @@ func (m *message) attributes(field uint64, all []attribute) {
 	}
 }
 
-// find returns the value of a field, which is a varint or has bytes. Both are zero if it is missing, or the message is broken.
+// find returns the value of a varint field as number, or of a length-delimited field as content.
+// Both are zero if the field is missing or the message is malformed.
 func (m message) find(field uint64) (number uint64, content message) {
 	varint := func() uint64 {
 		value, size := binary.Uvarint(m)

@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// pingURL adds a run id if runs may overlap, so that Healthchecks can tell which start an end belongs to. It takes only a
-// UUID in lower case.
+// pingURL returns the ping URL, with a rid parameter if runs may overlap, so that Healthchecks can
+// match each completion ping to its start ping. Healthchecks requires rid to be a lower-case UUID.
 func pingURL(cfg *config.Config, rec backends.Record) string {
 	runsInOutage := cfg.OnUnavailable == config.OnUnavailableRun || cfg.OnUnavailable == config.OnUnavailableFallback
 	overlaps := cfg.Slots > 1 || cfg.OnLost == config.OnLostContinue || runsInOutage
@@ -26,7 +26,7 @@ func pingURL(cfg *config.Config, rec backends.Record) string {
 	}
 
 	id := sha256.Sum256([]byte(rec.Owner))
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // the version and the variant of a random UUID
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // version and variant bits of a version 4 UUID
 
 	rid := fmt.Sprintf("rid=%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16])
 	to.RawQuery = strings.TrimPrefix(to.RawQuery+"&"+rid, "&")
@@ -43,8 +43,9 @@ type request struct {
 	body                []byte
 }
 
-// send goes to base with path appended. It retries until ctx ends, which must have a deadline, so the body may arrive
-// twice. The error names only the server, because the rest of the URL may be secret.
+// send sends the request to base with path appended. It retries until ctx ends, so the body may
+// arrive twice, and ctx must have a deadline. The error names only the server, because the rest of
+// the URL may be secret.
 func (r request) send(ctx context.Context, base, path string) error {
 	to, err := url.Parse(base)
 	if err != nil {
@@ -56,7 +57,7 @@ func (r request) send(ctx context.Context, base, path string) error {
 	var last error
 	for pause := 200 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
 		retry, err := r.try(ctx, to)
-		if last == nil || !errors.Is(err, context.DeadlineExceeded) { // a timeout explains less than an earlier error
+		if last == nil || !errors.Is(err, context.DeadlineExceeded) { // prefer an earlier error to a timeout
 			last = err
 		}
 		if !retry || !backends.Sleep(ctx, pause) {
@@ -65,14 +66,15 @@ func (r request) send(ctx context.Context, base, path string) error {
 	}
 }
 
-// try sends once. It uses half of the remaining time, so that a dead connection leaves time for another.
+// try sends the request once. It uses only half of the remaining time, so that a dead connection
+// leaves time for a retry.
 func (r request) try(ctx context.Context, to *url.URL) (retry bool, err error) {
 	deadline, _ := ctx.Deadline()
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, 50*time.Millisecond))
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.method, to.String(), bytes.NewReader(r.body))
 	if err != nil {
-		return false, errors.Unwrap(err) // without the URL
+		return false, errors.Unwrap(err) // omit the URL, which may be secret
 	}
 	req.Header.Set("Content-Type", r.contentType)
 	req.Header.Set("User-Agent", "lockrun")

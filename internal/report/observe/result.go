@@ -14,8 +14,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// WriteResult writes the run record, lockrun's exit code and its message as one JSON object. It replaces a symbolic link
-// instead of following it, so nobody can make root overwrite a file of their choice.
+// WriteResult writes the run record, lockrun's exit code and its message to path as one JSON
+// object. It replaces a symbolic link instead of following it, so that another user cannot make
+// root overwrite an arbitrary file.
 func WriteResult(path string, rec backends.Record, code int, message string) error {
 	if err := checkTarget(path); err != nil {
 		return err
@@ -32,7 +33,8 @@ func WriteResult(path string, rec backends.Record, code int, message string) err
 	return explain(path, err)
 }
 
-// ownFile recognises the files that hold leases and totals, which a mistyped option must not replace.
+// protectedKind describes the file at path if it is a SQLite database or a lockrun metrics file,
+// which a mistyped option must not overwrite. Otherwise it returns "".
 func ownFile(path string) string {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
@@ -56,9 +58,9 @@ func ownFile(path string) string {
 	return ""
 }
 
-// explain adds the path and a remedy to an error of writing a file.
+// explain adds the path and a remedy to an error from writing a file.
 func explain(path string, err error) error {
-	cause := cmp.Or(errors.Unwrap(err), err) // without the name of the temporary file
+	cause := cmp.Or(errors.Unwrap(err), err) // omit the temporary file's name
 	switch {
 	case err == nil:
 		return nil
@@ -70,7 +72,8 @@ func explain(path string, err error) error {
 	return fmt.Errorf("%s: %w", path, cause)
 }
 
-// checkTarget refuses to replace anything but a file, such as a device or /dev/stdout.
+// checkTarget returns an error if path must not be replaced, such as a directory, a device or
+// /dev/stdout. It accepts regular files, and symbolic links outside /dev and /proc.
 func checkTarget(path string) error {
 	fi, err := os.Lstat(path)
 	whole, _ := filepath.Abs(path)
@@ -85,17 +88,19 @@ func checkTarget(path string) error {
 	return nil
 }
 
-// replaceFile replaces a file atomically, even across a power cut. The temporary file is in the same folder, so it gets the
-// folder's protection and group. Its name leaves out the file's, which may already have the maximum length.
+// replaceFile replaces a file atomically, even across a power failure. The temporary file is
+// created in the same directory, so it gets that directory's access control and group. Its name
+// does not include the target's name, which may already have the maximum length.
 func replaceFile(path string, data []byte) error {
 	name := filepath.Join(filepath.Dir(path), ".lockrun-"+rand.Text())
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(name) // renamed, if all went well
+	defer os.Remove(name) // does nothing after a successful rename
 	defer f.Close()
-	// Keep the mode of our own file. Another user's file must not decide who may write ours.
+	// Preserve the mode only if this user owns the old file, so that another user cannot choose who
+	// may write the new one.
 	if old, err := os.Lstat(path); err == nil && old.Mode().IsRegular() && int(old.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
 		if err := f.Chmod(old.Mode().Perm()); err != nil {
 			return err

@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// Span is a run's part of a trace. It is nil without --trace, and its methods then do nothing.
+// Span is the trace span of a run. It is nil without --trace, and its methods then do nothing.
 type Span struct {
 	trace, id []byte
 	parent    []byte // nil if the run begins a trace
@@ -29,10 +29,10 @@ type Span struct {
 	began     time.Time // by this host's clock, like the job's own spans
 }
 
-// The flags of W3C's Trace Context. Those that are not known must not be passed on.
+// W3C Trace Context flags. Unknown flags must not be propagated.
 const (
-	flagSampled  = 1 // the span is recorded, as a run's always is
-	flagRandomID = 2 // the trace's id is random, which stays true for the whole trace
+	flagSampled  = 1 // the span is recorded; always set for a run
+	flagRandomID = 2 // the trace ID is random; applies to the whole trace
 )
 
 // StartSpan begins the span of a run. It continues the trace of TRACEPARENT in env, if that is valid.
@@ -56,7 +56,8 @@ func randomID(size int) []byte {
 	return id
 }
 
-// parseTraceparent reads the header of W3C's Trace Context. A later version may have more fields.
+// parseTraceparent parses a W3C traceparent header, and returns zero values if it is invalid.
+// Versions after 00 may have additional fields.
 func parseTraceparent(text string) (trace, parent []byte, flags byte) {
 	fields := strings.Split(strings.TrimSpace(text), "-")
 	tooLong := fields[0] == "00" && len(fields) > 4
@@ -77,7 +78,7 @@ func parseTraceparent(text string) (trace, parent []byte, flags byte) {
 	return values[1], values[2], values[3][0]
 }
 
-// TraceID returns the trace's id for the record, or "".
+// TraceID returns the trace ID for the run's record, or "".
 func (s *Span) TraceID() string {
 	if s == nil {
 		return ""
@@ -85,20 +86,20 @@ func (s *Span) TraceID() string {
 	return hex.EncodeToString(s.trace)
 }
 
-// Variables make the job's spans children of this one.
+// Variables returns the environment variables that make the job's spans children of s.
 func (s *Span) Variables() []string {
 	if s == nil {
 		return nil
 	}
 
 	variables := []string{fmt.Sprintf("TRACEPARENT=00-%x-%x-%02x", s.trace, s.id, s.flags)}
-	if s.parent == nil && config.Variable(s.env, "TRACESTATE") != "" { // it belongs to another trace
+	if s.parent == nil && config.Variable(s.env, "TRACESTATE") != "" { // TRACESTATE belongs to another trace
 		variables = append(variables, "TRACESTATE=")
 	}
 	return variables
 }
 
-// Traced ends the span of a run, and starts to send it. Ended waits for that.
+// Traced ends the run's span and exports it in the background.
 func (o *Observers) Traced(s *Span, rec backends.Record) {
 	if s == nil {
 		return
@@ -125,14 +126,15 @@ func (o *Observers) Traced(s *Span, rec backends.Record) {
 	})
 }
 
-// end describes the run. started is when its command was, or zero.
+// end returns the finished span of the run rec. started is when the command started, or zero if it
+// never did.
 func (s *Span) end(rec backends.Record, started time.Time) otlpSpan {
 	span := otlpSpan{
 		trace: s.trace, id: s.id, parent: s.parent, flags: s.flags,
 		name:       rec.Key,
 		began:      s.began,
 		started:    started,
-		ended:      s.began.Add(time.Since(s.began)), // not before its start, even if the clock was set back
+		ended:      s.began.Add(time.Since(s.began)), // monotonic, in case the clock was set back
 		attributes: attributesOf(rec),
 	}
 
@@ -145,17 +147,18 @@ func (s *Span) end(rec backends.Record, started time.Time) otlpSpan {
 	return span
 }
 
-// attributesOf returns the fields of a record that apply. What the job has printed stays out: it may hold secrets.
+// attributesOf converts the record's non-null fields to span attributes. It omits the job's output,
+// which may contain secrets.
 func attributesOf(rec backends.Record) (all []attribute) {
 	rec.Output, rec.TraceID = "", ""
 
 	var fields map[string]any
-	_ = json.Unmarshal(recordJSON(rec), &fields) // it was just encoded
+	_ = json.Unmarshal(recordJSON(rec), &fields) // freshly encoded JSON is valid
 
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		value := fields[name]
 		if number, is := value.(float64); is && !strings.HasSuffix(name, "_s") {
-			value = int64(number) // even a token fits into a float
+			value = int64(number) // a float64 represents even a token exactly
 		}
 		if value != nil {
 			all = append(all, attribute{"lockrun." + name, value})
@@ -164,7 +167,8 @@ func attributesOf(rec backends.Record) (all []attribute) {
 	return all
 }
 
-// resourceOf returns the attributes that say where a span comes from. If their variable is wrong, it returns an error and the others.
+// resourceOf returns the resource attributes, which identify the source of a span. If
+// OTEL_RESOURCE_ATTRIBUTES is invalid, it returns an error together with the remaining attributes.
 func resourceOf(env []string, host string) (all []attribute, err error) {
 	values := map[string]string{"service.name": "lockrun", "host.name": host}
 
@@ -186,7 +190,8 @@ func resourceOf(env []string, host string) (all []attribute, err error) {
 	return all, err
 }
 
-// exporterHeader reads the variables in which OpenTelemetry's exporters expect a login, like "api-key=abc,team=ops".
+// exporterHeader parses the standard OTLP exporter header variables, which typically carry
+// credentials, such as "api-key=abc,team=ops".
 func exporterHeader(env []string) (http.Header, error) {
 	list := cmp.Or(config.Variable(env, "OTEL_EXPORTER_OTLP_TRACES_HEADERS"), config.Variable(env, "OTEL_EXPORTER_OTLP_HEADERS"))
 	pairs, valid := parsePairs(list)
@@ -206,7 +211,8 @@ func exporterHeader(env []string) (http.Header, error) {
 
 type pair struct{ name, value string }
 
-// parsePairs reads a list in OpenTelemetry's variables, in which names and values may be percent-encoded.
+// parsePairs parses the name=value list of an OpenTelemetry environment variable. Names and values
+// may be percent-encoded.
 func parsePairs(list string) (pairs []pair, valid bool) {
 	for item := range strings.SplitSeq(list, ",") {
 		if strings.TrimSpace(item) == "" {

@@ -17,11 +17,12 @@ import (
 // maxTotalsSize is enough for more than ten thousand keys.
 const maxTotalsSize = 64 << 20
 
-// totalsFile is a file for node_exporter's textfile collector, to which many runs add. It is replaced as a whole, so
-// its locks are on hidden files beside it.
+// totalsFile is a file for node_exporter's textfile collector that many runs update. Each update
+// replaces the file, so the locks are taken on hidden files in the same directory.
 type totalsFile struct{ path string }
 
-// findTotals follows symbolic links, except those that another user has put into a shared folder such as /tmp.
+// findTotals resolves path to a totalsFile. It follows symbolic links, but rejects one that another
+// user has created in a shared directory such as /tmp.
 func findTotals(path string) (totalsFile, error) {
 	const maxLinks = 40
 
@@ -39,7 +40,7 @@ func findTotals(path string) (totalsFile, error) {
 		}
 
 		if !filepath.IsAbs(target) {
-			dir, _ := filepath.Split(path) // Join would resolve ".." without regard to links
+			dir, _ := filepath.Split(path) // filepath.Join would resolve ".." lexically, ignoring links
 			target = dir + target
 		}
 		path = target
@@ -61,7 +62,7 @@ func isPlanted(path string) bool {
 
 func ownerOf(info os.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 
-// update changes the totals while no other run does.
+// update applies change to the totals under an exclusive lock.
 func (f totalsFile) update(ctx context.Context, change func(*metrics.Totals)) error {
 	lock, err := f.lock("lock")
 	if err != nil {
@@ -85,7 +86,7 @@ func (f totalsFile) update(ctx context.Context, change func(*metrics.Totals)) er
 	return explain(f.path, f.replace(text))
 }
 
-// beside returns the name of a hidden file that belongs to this one.
+// sibling returns the path of a hidden auxiliary file in the same directory as f.
 func (f totalsFile) beside(suffix string) string {
 	const maxName = 255
 
@@ -98,9 +99,11 @@ func (f totalsFile) beside(suffix string) string {
 
 const readOnly = os.O_RDONLY | syscall.O_NOFOLLOW | syscall.O_NONBLOCK
 
-// lock waits for a lock, which lasts until the result is closed. It needs no right to write, so users can share it.
+// lock waits for an exclusive lock, which is held until the returned file is closed. It opens the
+// lock file read-only, so that different users can share it.
 func (f totalsFile) lock(suffix string) (*os.File, error) {
-	// In a shared folder, the kernel refuses O_CREATE for another user's file.
+	// Try without O_CREATE first, because in a shared directory the kernel rejects that flag for
+	// another user's file.
 	file, err := os.OpenFile(f.beside(suffix), readOnly, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		file, err = os.OpenFile(f.beside(suffix), readOnly|os.O_CREATE, 0o644)
@@ -149,16 +152,17 @@ func (f totalsFile) tooLarge() error {
 		"move it to another directory, and use fewer lock keys, because each key adds to the file", f.path, maxTotalsSize>>20)
 }
 
-// replace does not wait for the disk, because other runs are waiting for the lock.
+// replace atomically replaces the file's content. It does not call fsync, because other runs are
+// waiting for the lock.
 func (f totalsFile) replace(text []byte) error {
 	name := f.beside("new")
-	os.Remove(name) // a killed run may have left it
+	os.Remove(name) // a killed run may have left the file behind
 
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(name) // renamed, if all went well
+	defer os.Remove(name) // does nothing after a successful rename
 
 	_, err = file.Write(text)
 	err = cmp.Or(err, f.copyRights(file), file.Close())
@@ -168,8 +172,8 @@ func (f totalsFile) replace(text []byte) error {
 	return os.Rename(name, f.path)
 }
 
-// copyRights gives the new file the mode and owner of the old. Everybody may read a first file, because the collector
-// runs as another user.
+// copyPermissions gives the new file the mode and owner of the old file. If there is no old file,
+// the new one is world-readable, because the collector runs as another user.
 func (f totalsFile) copyRights(to *os.File) error {
 	old, err := os.Lstat(f.path)
 	if err != nil {
@@ -179,7 +183,7 @@ func (f totalsFile) copyRights(to *os.File) error {
 	mode := old.Mode().Perm()
 	err = to.Chown(ownerOf(old), int(old.Sys().(*syscall.Stat_t).Gid))
 	if err != nil && ownerOf(old) != os.Geteuid() {
-		mode &^= 0o022 // another user's file must not decide who may write ours
+		mode &^= 0o022 // another user must not choose who may write the new file
 	}
 	return to.Chmod(mode)
 }

@@ -27,7 +27,7 @@ func TestRowsAndOptionsFit(t *testing.T) {
 
 		for _, name := range named {
 			if !slices.ContainsFunc(v.Flags(), func(o *config.Option) bool { return o.Name == name }) {
-				t.Errorf("the row of %s names --%s, which it does not take", v.Name, name)
+				t.Errorf("the definition of %s refers to --%s, which the subcommand does not take", v.Name, name)
 			}
 		}
 		for _, o := range v.Flags() {

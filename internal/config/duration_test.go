@@ -46,7 +46,7 @@ func FuzzDuration(f *testing.F) {
 		}
 		// An in-range value that time.ParseDuration accepts must give the same result.
 		if want, goErr := time.ParseDuration(s); goErr == nil && want > 0 && want <= maxDuration && (err != nil || d != want) {
-			t.Errorf("%q gives %v, %v; Go reads %v", s, d, err, want)
+			t.Errorf("parseDuration(%q) = %v, %v; want %v", s, d, err, want)
 		}
 	})
 }

@@ -126,7 +126,7 @@ func FuzzConfigFile(f *testing.F) {
 
 // The test measures allocations instead of time, because they do not depend on the machine's load.
 func TestTheCostOfAConfigFileGrowsWithItsSize(t *testing.T) {
-	for what, line := range map[string]string{"settings": `ttl = "45m"`, "mistakes": `ttk = "45m"`} {
+	for what, line := range map[string]string{"settings": `ttl = "45m"`, "unknown options": `ttk = "45m"`} {
 		cost := func(n int) uint64 {
 			text := lines(n, "[jobs.job%d]\n"+line+"\n")
 			var before, after runtime.MemStats
@@ -139,7 +139,7 @@ func TestTheCostOfAConfigFileGrowsWithItsSize(t *testing.T) {
 			return after.TotalAlloc - before.TotalAlloc
 		}
 		if few, many := cost(200), cost(3200); many > 32*few {
-			t.Errorf("%s: 200 jobs cost %d bytes, and 16 times as many %d", what, few, many)
+			t.Errorf("%s: allocated %d bytes for 200 jobs and %d for 3200, want linear growth", what, few, many)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 			t.Helper()
 			got, was := reflect.ValueOf(o.at(c)).Elem().Interface(), reflect.ValueOf(o.at(base)).Elem().Interface()
 			if reflect.DeepEqual(got, was) {
-				t.Errorf("%s by %s changes nothing: %v", o.Name, how, got)
+				t.Errorf("setting %s by %s had no effect: got %v", o.Name, how, got)
 			}
 		}
 		if !o.Setting {
@@ -150,7 +150,7 @@ func TestPrecedence(t *testing.T) {
 		t.Errorf("user before system, job before file: %q %v %d %v", c.Holder, c.TTL, c.Slots, c.Wait)
 	}
 	if c := good(t, "--key other -- x", env...); c.Holder != "user" || c.Slots != 2 || c.Wait != 0 {
-		t.Errorf("another key has no job: %q %d %v", c.Holder, c.Slots, c.Wait)
+		t.Errorf("key without a job table: got %q %d %v", c.Holder, c.Slots, c.Wait)
 	}
 	if c := good(t, "--key k --config "+given+" -- x", env...); c.Holder != "given" || c.TTL != 62*time.Second {
 		t.Errorf("--config before user: %q %v", c.Holder, c.TTL)
@@ -161,7 +161,7 @@ func TestPrecedence(t *testing.T) {
 	}
 	// A subcommand with one key uses that job's table, so that it asks the job's store.
 	if c := good(t, "unlock k --force", "HOME="+home); c.Holder != "user job" {
-		t.Errorf("unlock k takes the job's settings: %q", c.Holder)
+		t.Errorf("unlock k: got holder %q, want the one from [jobs.k]", c.Holder)
 	}
 }
 
@@ -316,7 +316,7 @@ func TestProblems(t *testing.T) {
 			}
 		}
 		if cfg == nil {
-			t.Errorf("%s: no configuration beside the problems", c.line)
+			t.Errorf("%s: got a nil Config, want a partial one along with the problems", c.line)
 		}
 	}
 }

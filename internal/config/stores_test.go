@@ -38,17 +38,17 @@ func TestStoresByFlagVariableAndFile(t *testing.T) {
 		t.Errorf("%+v %+v %+v", c.Backends, c.Record, c.Fallback)
 	}
 	if c := good(t, "--key k -- x", conf); !slices.Equal(c.Backends, []Store{one}) {
-		t.Errorf("a job's: %+v", c.Backends)
+		t.Errorf("backends from a job table: got %+v", c.Backends)
 	}
 	c = good(t, "--key k -- x", conf, "LOCKRUN_BACKEND=sqlite:///b\none\n")
 	if !slices.Equal(c.Backends, []Store{b("LOCKRUN_BACKEND"), one}) {
-		t.Errorf("a variable's: %+v", c.Backends)
+		t.Errorf("backends from a variable: got %+v", c.Backends)
 	}
 	c = good(t, "--key k -b sqlite:///b -b one -- x", conf, "LOCKRUN_BACKEND=sqlite:///c")
 	if !slices.Equal(c.Backends, []Store{b("--backend"), one}) {
-		t.Errorf("flags: %+v", c.Backends)
+		t.Errorf("backends from flags: got %+v", c.Backends)
 	}
 	if c := good(t, "--key k -- x", conf, "LOCKRUN_ON_UNAVAILABLE=fail"); c.Fallback != nil {
-		t.Errorf("a fallback that is not asked for: %+v", c.Fallback)
+		t.Errorf("with on-unavailable fail: got fallback %+v, want nil", c.Fallback)
 	}
 }

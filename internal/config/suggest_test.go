@@ -47,7 +47,7 @@ func TestWrongGuessesGetAHint(t *testing.T) {
 func TestTranslatedOptionsAreUnknown(t *testing.T) {
 	for _, o := range RunCommand.Flags() {
 		if translationOf(o.Flag()) != nil || translationOf("-"+o.Short) != nil {
-			t.Errorf("%s is in the table", o.Flag())
+			t.Errorf("%s is lockrun's own option, but is in Translations", o.Flag())
 		}
 	}
 }

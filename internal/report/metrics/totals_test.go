@@ -37,7 +37,7 @@ func TestFileOfTheFirstReleaseKeepsCounting(t *testing.T) {
 		t.Fatal(err)
 	}
 	if text := totals.Text(); string(text) != string(old) {
-		t.Errorf("it is written back as\n%s", text)
+		t.Errorf("the file changed in a round trip; got:\n%s", text)
 	}
 
 	before := len(totals.order)
@@ -72,6 +72,6 @@ func TestUnknownSamplesStayOutOfKnownFamilies(t *testing.T) {
 
 	totals.Count(success("k"), Measures{})
 	if text := string(totals.Text()); !strings.HasSuffix(text, unknown) {
-		t.Errorf("it is written back as\n%s", text)
+		t.Errorf("want the unknown sample last; got:\n%s", text)
 	}
 }

@@ -29,31 +29,31 @@ func TestAnswersOfACollector(t *testing.T) {
 	for name, c := range map[string]struct {
 		code               int
 		header, body, path string
-		login              bool
+		credentials        bool
 		requests           int32
-		says               string
+		wantErr            string
 	}{
 		"success": {code: 200, requests: 1},
 		"429":     {code: 429, requests: 2},
 		"502":     {code: 502, requests: 2},
 		"503":     {code: 503, requests: 2},
 		"504":     {code: 504, requests: 2},
-		"500":     {code: 500, requests: 1, says: "responded with 500"},
-		"501":     {code: 501, requests: 1, says: "responded with 501"},
+		"500":     {code: 500, requests: 1, wantErr: "responded with 500"},
+		"501":     {code: 501, requests: 1, wantErr: "responded with 501"},
 
-		"a long Retry-After":   {code: 503, header: "Retry-After: 5", requests: 1, says: "responded with 503"},
-		"a date to retry at":   {code: 429, header: "Retry-After: Fri, 01 Jan 2100 00:00:00 GMT", requests: 1, says: "responded with 429"},
-		"a reason":             {code: 401, body: status, login: true, requests: 1, says: "401 Unauthorized (bad key xxxxx)"},
-		"a broken reason":      {code: 400, body: status[:6], requests: 1, says: "400 Bad Request"},
-		"a rejected span":      {code: 200, body: partialSuccess(1, "too\nold"), requests: 1, says: "rejected the span (too"},
-		"mere advice":          {code: 200, body: partialSuccess(0, "upgrade"), requests: 1},
-		"a web page":           {code: 200, header: "Content-Type: text/html", requests: 1, says: "usually on port 4318"},
-		"a path that is short": {code: 404, path: "/hunter2", requests: 1, says: "append /v1/traces"},
-		"no receiver":          {code: 404, requests: 1, says: "for /v1/traces"},
+		"a long Retry-After": {code: 503, header: "Retry-After: 5", requests: 1, wantErr: "responded with 503"},
+		"a Retry-After date": {code: 429, header: "Retry-After: Fri, 01 Jan 2100 00:00:00 GMT", requests: 1, wantErr: "responded with 429"},
+		"a reason":           {code: 401, body: status, credentials: true, requests: 1, wantErr: "401 Unauthorized (bad key xxxxx)"},
+		"a truncated reason": {code: 400, body: status[:6], requests: 1, wantErr: "400 Bad Request"},
+		"a rejected span":    {code: 200, body: partialSuccess(1, "too\nold"), requests: 1, wantErr: "rejected the span (too"},
+		"only a warning":     {code: 200, body: partialSuccess(0, "upgrade"), requests: 1},
+		"a web page":         {code: 200, header: "Content-Type: text/html", requests: 1, wantErr: "usually on port 4318"},
+		"an incomplete path": {code: 404, path: "/hunter2", requests: 1, wantErr: "append /v1/traces"},
+		"no receiver":        {code: 404, requests: 1, wantErr: "for /v1/traces"},
 
-		"a redirect":              {code: 308, header: "Location: /new", requests: 2},
-		"a redirect to a GET":     {code: 302, header: "Location: /new", requests: 1, says: "target of the redirect"},
-		"a redirect with a login": {code: 308, header: "Location: /new", login: true, requests: 1, says: "target of the redirect"},
+		"a redirect":                  {code: 308, header: "Location: /new", requests: 2},
+		"a redirect to a GET":         {code: 302, header: "Location: /new", requests: 1, wantErr: "target of the redirect"},
+		"a redirect with credentials": {code: 308, header: "Location: /new", credentials: true, requests: 1, wantErr: "target of the redirect"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -74,15 +74,15 @@ func TestAnswersOfACollector(t *testing.T) {
 			defer server.Close()
 
 			header := http.Header{}
-			if c.login {
+			if c.credentials {
 				header.Set("Api-Key", "hunter2")
 			}
 			to, _ := newCollector(server.URL+c.path, header)
 			to.patience = 4 * time.Second // allow for a busy machine
 
 			said := fmt.Sprint(to.export(t.Context(), []byte("span")))
-			if !strings.Contains(said, cmp.Or(c.says, "<nil>")) || strings.Contains(said, "hunter2") || requests.Load() != c.requests {
-				t.Errorf("%d requests ended with %q", requests.Load(), said)
+			if !strings.Contains(said, cmp.Or(c.wantErr, "<nil>")) || strings.Contains(said, "hunter2") || requests.Load() != c.requests {
+				t.Errorf("export sent %d requests and returned %q", requests.Load(), said)
 			}
 		})
 	}
@@ -99,6 +99,6 @@ func TestASilentCollectorIsGivenUp(t *testing.T) {
 
 	to, _ := newCollector(server.URL, nil)
 	if err := to.export(ctx, nil); err == nil || ctx.Err() != nil || to.patience > 2*time.Second {
-		t.Errorf("with a patience of %s it ended with %v", to.patience, err)
+		t.Errorf("export with a timeout of %s returned %v, want an error within 2s", to.patience, err)
 	}
 }

@@ -54,7 +54,7 @@ func TestPushgatewayGetsTheTotalsOfEachKey(t *testing.T) {
 	// This run is counted, although its push fails.
 	said := measure(t, config.Config{Pushgateway: cfg.Pushgateway + "/secret"}, success("k"), store)
 	if !strings.Contains(said, "404") || strings.Contains(said, "secret") {
-		t.Errorf("it said %q", said)
+		t.Errorf("got warning %q, want a 404 without the URL's path", said)
 	}
 
 	var all sync.WaitGroup

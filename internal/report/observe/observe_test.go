@@ -111,7 +111,7 @@ func TestPanicIsAWarning(t *testing.T) {
 		o.ui.Flush()
 	})
 	if said != "lockrun: warning: the ping: internal error, please report it: oops\n" {
-		t.Errorf("said %q", said)
+		t.Errorf("got output %q, want a warning about the panic", said)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestPingRetries(t *testing.T) {
 			var asked atomic.Int32
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if _, password, _ := r.BasicAuth(); password != "secret" || r.RequestURI != "/a%2Fsecret/3?secret" {
-					t.Errorf("asked for %s with password %q", r.RequestURI, password)
+					t.Errorf("got a request for %s with password %q", r.RequestURI, password)
 				}
 				if n := int(asked.Add(1)); n <= len(answers) {
 					w.WriteHeader(answers[n-1])

@@ -45,7 +45,7 @@ func TestWhatTheJobInherits(t *testing.T) {
 	} {
 		span := StartSpan(&config.Config{Trace: "http://127.0.0.1:1"}, []string{"TRACEPARENT=" + inherited, "TRACESTATE=a=b"})
 		if got := strings.Join(span.Variables(), " "); !strings.HasSuffix(got, want) {
-			t.Errorf("after %q it gets %q, want %q at the end", inherited, got, want)
+			t.Errorf("with TRACEPARENT=%q: got %q, want suffix %q", inherited, got, want)
 		}
 	}
 }

@@ -16,7 +16,7 @@ type commandLine struct {
 	options     map[string][]string // by Option.Name
 	args        []string            // positional arguments
 	unknown     string              // a command without "--" before it, which may be a mistyped subcommand
-	subcommands Commands            // to look for the one that was meant
+	subcommands Commands            // all subcommands, for suggestions
 }
 
 // parseArgs parses a command line without the program name. The default subcommand is run. Nothing after "--" or the job's first word is parsed.

@@ -57,9 +57,9 @@ type Release int
 
 // A new subcommand leaves Command.Since at its zero value.
 const (
-	Later         Release = iota // it is still the job's program if a key is set
-	FirstRelease                 // 73b7790: it never was a job's program
-	SecondRelease                // 388f6f7: it is the job's program after --key
+	Later         Release = iota // names the job's program if a key is set
+	FirstRelease                 // 0.1.0: never named a job's program
+	SecondRelease                // 0.2.0: names the job's program after --key
 )
 
 // RunOptions specifies why a subcommand accepts the options of run although it starts no job.
@@ -120,7 +120,7 @@ func lists(words, name string) bool {
 	return false
 }
 
-// describesRun reports whether the options mean what they mean for a run.
+// describesRun reports whether the subcommand interprets its options as run does.
 func (cmd *Command) describesRun() bool { return cmd == RunCommand || cmd.RunOptions != 0 }
 
 // Flags returns the subcommand's command line options, in the order of the help.

@@ -11,7 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
+	config.SystemFile = "/nonexistent/lockrun/config.toml" // ignore the host's own config file
 	config.AllCommands = commands.Rows()
 	os.Exit(m.Run())
 }

@@ -16,7 +16,7 @@ import (
 type Config struct {
 	Subcommand string
 	Keys       []string // arguments of all subcommands but run
-	Command    []string // arguments of run, or the shell with the line of -c
+	Command    []string // arguments of run, or the shell invocation for -c
 
 	Key              string
 	Backends         []Store // never empty
@@ -72,7 +72,7 @@ type Config struct {
 	Status    *int          // release
 	Force     bool          // unlock, crontab
 	WhilePID  int           // acquire
-	For       time.Duration // pause
+	For       time.Duration // pause, resume, forget, done
 	Reason    string        // pause, resume, forget, done
 	JSON      bool          // status, history, hosts, doctor
 	Limit     int           // history
@@ -106,8 +106,8 @@ type Config struct {
 	ConfigFile           string
 	Help, Quiet, Verbose bool
 	LogFormat            LogFormat
-	Warnings             []string // for the caller to print on a terminal
-	Cautions             []string // for the caller to print without a terminal too
+	Warnings             []string // to be printed only on a terminal
+	Cautions             []string // serious warnings, to be printed even without a terminal
 
 	backendNames             []string // URLs or names, as written
 	recordName, fallbackName string

@@ -16,7 +16,7 @@ type Call struct {
 	Command                   []string
 }
 
-// Inspect parses a command line that stands in a crontab, without the program name.
+// Inspect parses a lockrun command line found in a crontab. argv excludes the program name.
 func Inspect(subcommands Commands, argv []string) (Call, error) {
 	w, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: w}
@@ -27,7 +27,7 @@ func Inspect(subcommands Commands, argv []string) (Call, error) {
 // Flags holds the raw values of a run's options, by Option.Name.
 type Flags map[string][]string
 
-// markedRun has the options of a comment in a crontab.
+// directiveRun defines the options allowed in a crontab's "# lockrun:" comments.
 var markedRun = &Command{Name: "run", Access: Writes, Options: "prefix", scope: ofRun}
 
 // ParseFlags parses words, which must consist only of run's options and --prefix.
@@ -136,7 +136,8 @@ func (in *Input) ForJobs() Jobs {
 	return Jobs{Flags: flags, files: in.s.files, codes: in.s.codes}
 }
 
-// wrappedRun is a run that may be for another host, so its store need not be defined here.
+// wrappedRun describes a run that may execute on another host, so its named store need not be
+// defined on this one.
 var wrappedRun = &Command{Name: "run", Access: Writes, RunOptions: WrapsRuns, scope: ofRun}
 
 // Resolve returns the settings of a run with the given flags and environment. If they are invalid,

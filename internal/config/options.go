@@ -33,8 +33,8 @@ type Option struct {
 	Def     string // the default, as shown in the help
 	Help    string
 	Many    bool // repeatable; a variable has one value per line
-	Setting bool // has no flag
-	zero    bool // a duration that may be 0
+	Setting bool // has no flag; set only by a variable or a config file
+	zero    bool // the duration may be 0
 	min     int64
 	check   func(string) error // extra validation, or nil
 

@@ -151,7 +151,8 @@ func (s *resolver) resolveOption(o *Option) {
 	for _, set := range slices.Backward(found) {
 		s.apply(o, set)
 		if o.Name == "exit-code" && set.level != fromFlag && s.subcommand != RunCommand && s.subcommand.RunOptions != ExaminesRun {
-			// Otherwise skipped=0 would let a script go on without its lease.
+			// Ignore remappings to 0. Otherwise skipped=0, configured for runs, would let a script
+			// continue after acquire failed to get the lease.
 			maps.DeleteFunc(s.cfg.ExitCodes, func(_ string, code int) bool { return code == 0 })
 		}
 	}

@@ -87,7 +87,7 @@ func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
 		case AllCommands.Find("serve").Has(o):
 			subcommand, tail = "serve ", ""
 		case AllCommands.Find("check").Has(o):
-			subcommand, tail = "check --help ", "" // which does not ask for what has no default
+			subcommand, tail = "check --help ", "" // --help skips the check for required options
 		case AllCommands.Find("release").Has(o):
 			subcommand, tail = "release --key k ", ""
 		}

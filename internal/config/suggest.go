@@ -82,7 +82,7 @@ func meant(word string, names []string) string {
 	return ""
 }
 
-// Meant returns the name of the command that a word probably stands for, or "".
+// Suggest returns the name of the subcommand that the user probably meant by word, or "".
 func (all Commands) Meant(word string) string {
 	var names []string
 	for _, cmd := range all {
@@ -123,7 +123,7 @@ func (s *resolver) isProgram(word string) bool {
 	return strings.HasPrefix(word, "/") || strings.HasPrefix(word, "./") || inPath(s.env, word)
 }
 
-// optionAdvice says what to do about an option that a command does not have.
+// optionAdvice returns the advice for a flag that cmd does not take.
 func optionAdvice(cmd *Command, flag string) string {
 	takesLease := findOption(cmd, "slots") != nil
 	if t := translationOf(flag); t != nil && takesLease {

@@ -17,7 +17,7 @@ func (s *resolver) validate() {
 
 	s.validateArguments()
 	s.validateSelection()
-	if s.subcommand.Check != nil && len(s.problems) == 0 { // otherwise the usage line has said it
+	if s.subcommand.Check != nil && len(s.problems) == 0 { // Check would repeat the usage error
 		s.subcommand.Check(&Input{Config: c, s: s})
 	}
 	s.validateKeys()

@@ -82,7 +82,8 @@ func (s *resolver) resolveFurtherKeys() {
 	if err := holder.CheckKeys(c.Key, c.With); err != nil {
 		s.conflict("%v", FurtherKeys, err)
 	}
-	if slip := SlipInFurtherKeys(all); slip != "" && s.subcommand.RunOptions != WrapsRuns { // a crontab's warning names the line
+	// crontab has its own warning
+	if slip := SlipInFurtherKeys(all); slip != "" && s.subcommand.RunOptions != WrapsRuns {
 		s.caution("%s", slip)
 	}
 }

@@ -15,7 +15,7 @@ type commandLine struct {
 	subcommand  *Command
 	options     map[string][]string // by Option.Name
 	args        []string            // positional arguments
-	unknown     string              // a command without "--" before it, which may be a mistyped subcommand
+	unknown     string              // the job's program if there is no "--"; may be a mistyped subcommand
 	subcommands Commands            // all subcommands, for suggestions
 }
 
@@ -58,7 +58,8 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 	return w, nil
 }
 
-// reserved reports whether cmd has always been a subcommand. Any other word after --key is the job's command.
+// reserved reports whether cmd has been a subcommand since the first release. After --key, any
+// other word is taken as the job's program.
 func reserved(cmd *Command) bool { return cmd != nil && cmd.Since == FirstRelease }
 
 // read collects the options and returns the positional arguments. For run, it stops at the first

@@ -25,7 +25,7 @@ func TestParseArgs(t *testing.T) {
 		{"run --key k run -- x", "run", "--key=k", "run -- x"},
 		{"--key -k -- x", "run", "--key=-k", "x"},
 		{"--exit-code a=1,b=2 --exit-code=c=3 -k a,b -- x", "run", "--exit-code=a=1,b=2 --exit-code=c=3 --key=a,b", "x"},
-		// Options of subcommands may stand anywhere before --.
+		// Options of subcommands other than run may appear anywhere before --.
 		{"unlock k --token 3", "unlock", "--token=3", "k"},
 		{"status --json a b", "status", "--json=true", "a b"},
 		{"status a --json=false b", "status", "--json=false", "a b"},
@@ -33,7 +33,7 @@ func TestParseArgs(t *testing.T) {
 		{"history -n 5 k", "history", "--limit=5", "k"},
 		{"status -", "status", "", "-"},
 		{"pause k --for 1d --reason _", "pause", "--for=1d --reason=", "k"},
-		// A subcommand after options, if it can be nothing else.
+		// A subcommand may follow options if it cannot be the job's program.
 		{"--config f status a --json", "status", "--config=f --json=true", "a"},
 		{"-v status -- --", "status", "--verbose=true", "--"},
 		{"--version", "version", "", ""},

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// Command is the row of one of lockrun's commands: all that is needed to read its command line and to print its help.
-// lease_commands.go has those that take a lease, and package commands the others.
+// Command describes one of lockrun's subcommands, with everything needed to parse its command line
+// and print its help. lease_commands.go defines the subcommands that operate on a lease, and
+// package commands defines the rest.
 type Command struct {
 	Name  string
 	Needs string // required options, for the usage line
@@ -30,16 +31,17 @@ type Command struct {
 
 	// RequiredStores lists the options ("record", "fallback") whose store must be usable. For an
 	// unlisted option, an unusable store set by a variable or a config file only causes a warning.
+	// It has no effect on run or with RunOptions, where both stores are always required.
 	Insists string
 
 	// Check performs validation specific to the subcommand, and fills in its defaults. It may be
 	// nil.
 	Check func(*Input)
 
-	scope scope // of a subcommand that takes a lease, whose options are marked in the table
+	scope scope // nonzero only for subcommands that operate on a lease; see Option.scope
 }
 
-// Unlimited is Command.MaxArgs for any number of arguments.
+// Unlimited is the value of Command.MaxArgs that allows any number of arguments.
 const Unlimited = -1
 
 // Access specifies whether a subcommand reads or writes the stores.
@@ -52,7 +54,8 @@ const (
 	Writes
 )
 
-// Release says when a name became a command. Before that, it could be the program of somebody's job.
+// Release identifies the release that introduced a subcommand. With older releases, the same name
+// could run a program as a job, and such command lines must keep working.
 type Release int
 
 // A new subcommand leaves Command.Since at its zero value.
@@ -75,10 +78,10 @@ const (
 // overrides nothing.
 type Variant struct{ Help, Default string }
 
-// Commands is a list of commands in the order of the manual page. The first is RunCommand.
+// Commands is a list of subcommands in the order of the manual page, starting with RunCommand.
 type Commands []*Command
 
-// Find returns the subcommand of this name, or nil.
+// Find returns the subcommand with the given name, or nil.
 func (all Commands) Find(name string) *Command {
 	for _, cmd := range all {
 		if cmd.Name == name {
@@ -144,7 +147,7 @@ const (
 	FromAll
 )
 
-// OriginIn says why a subcommand has the option.
+// OriginIn returns the reason why cmd takes the option.
 func (o *Option) OriginIn(cmd *Command) Origin {
 	switch {
 	case lists(cmd.Options, o.Name):
@@ -159,10 +162,10 @@ func (o *Option) OriginIn(cmd *Command) Origin {
 	return Own
 }
 
-// DefaultIn describes the option's default for a subcommand.
+// DefaultIn returns the option's default as shown in the help of cmd.
 func (o *Option) DefaultIn(cmd *Command) string { return cmp.Or(cmd.Variants[o.Name].Default, o.Def) }
 
-// HelpIn describes the option for a subcommand.
+// HelpIn returns the option's description in the help of cmd.
 func (o *Option) HelpIn(cmd *Command) string {
 	if cmd.scope == 0 && cmd.RunOptions == 0 {
 		return cmp.Or(cmd.Variants[o.Name].Help, o.operatorHelp, o.Help)

@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// keepOlderJob keeps a line like "LOCKRUN_KEY=db lockrun migrate up" working, which ran the program migrate before
-// lockrun had that subcommand. It makes argv a run if a variable or a file gives the key, and the program exists.
+// reinterpretAsJob preserves the meaning of a line like "LOCKRUN_KEY=db lockrun migrate up", which
+// ran the program migrate before lockrun had a subcommand of that name. It reparses argv as a run
+// if a variable or a config file sets the key and the program is in PATH.
 func (s *resolver) keepOlderJob(subcommands Commands, argv []string) (kept bool) {
 	name := s.subcommand.Name
 	if s.subcommand.Since != Later || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {

@@ -15,7 +15,7 @@ import (
 // noted.
 type Config struct {
 	Subcommand string
-	Keys       []string // arguments of all subcommands but run
+	Keys       []string // arguments of any subcommand except run
 	Command    []string // arguments of run, or the shell invocation for -c
 
 	Key              string
@@ -72,7 +72,7 @@ type Config struct {
 	Status    *int          // release
 	Force     bool          // unlock, crontab
 	WhilePID  int           // acquire
-	For       time.Duration // pause, resume, forget, done
+	For       time.Duration // pause
 	Reason    string        // pause, resume, forget, done
 	JSON      bool          // status, history, hosts, doctor
 	Limit     int           // history
@@ -153,7 +153,9 @@ func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, 
 	w, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: defaults()}
 
-	if s.subcommand.Access != NoStore || s.subcommand.Since == Later { // a key in them makes a later subcommand the job's program
+	// A LaterRelease subcommand needs the variables and files even if it uses no store, because
+	// reinterpretAsJob looks for a key in them.
+	if s.subcommand.Access != NoStore || s.subcommand.Since == Later {
 		s.variables = variableSettings(env)
 		s.readFiles()
 	}

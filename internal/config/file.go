@@ -39,9 +39,9 @@ type namedBackend struct {
 // SystemFile is the path of the host-wide config file.
 var SystemFile = "/etc/lockrun/config.toml"
 
-// userFile returns the path of the user's own config file, or "". It warns if HOME or
-// XDG_CONFIG_HOME points to an existing file in another user's home directory, which lockrun
-// ignores.
+// userFile returns the path of the user's own config file, or "". If HOME or XDG_CONFIG_HOME
+// selects an existing config file in another user's home directory, it ignores that file with a
+// warning.
 func (s *resolver) userFile() string {
 	own, named := configIn(home.Own(s.getenv, os.Geteuid())), configIn(s.getenv)
 	if named == own || named == s.written("config") {
@@ -83,7 +83,7 @@ func readConfig(path string, named bool) *configFile {
 // maxFileSize limits the size of config files and password files.
 const maxFileSize = 1 << 20
 
-// readBounded reads at most maxFileSize bytes, in case path is a huge or endless file.
+// readBounded reads a file, and fails if it exceeds maxFileSize, in case path is huge or endless.
 func readBounded(path string) (string, error) {
 	data, err := secret.ReadAtMost(path, maxFileSize)
 	return string(data), err

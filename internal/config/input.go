@@ -1,6 +1,6 @@
 package config
 
-// Input is an invocation as a subcommand's Check sees it: the settings, and where each came from.
+// Input is the argument of Command.Check: the settings of an invocation, and the source of each.
 type Input struct {
 	*Config
 	s *resolver
@@ -18,7 +18,7 @@ func (in *Input) Source(option string) string { return in.s.chosen[option].from 
 // Reject records a usage error.
 func (in *Input) Reject(format string, a ...any) { in.s.reject(exitUsage, format, a...) }
 
-// MissingArgument rejects the invocation with the subcommand's usage line.
+// MissingArgument records a usage error that shows the subcommand's usage line.
 func (in *Input) MissingArgument() {
 	in.Reject("an argument is missing; usage: %s", in.s.subcommand.Usage(""))
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// scope is a set of kinds of subcommands that take an option. Any subcommand can also name an option in its row.
+// scope is a bit set of the kinds of subcommand that take an option. A subcommand can also list an
+// option in Command.Options.
 type scope uint8
 
 const (
@@ -43,7 +44,7 @@ type Option struct {
 	notInFile bool
 	perJob    bool // jobs cannot share a value, so lockrun crontab does not take it
 
-	operatorHelp string // replaces Help for the subcommands of ofOperator
+	operatorHelp string // replaces Help for ofOperator subcommands
 }
 
 // Options lists all options, in the order of the help.
@@ -258,7 +259,7 @@ func (o *Option) Flag() string {
 	return "--" + o.Name
 }
 
-// findOption returns the option of this subcommand that has this flag, long or short, or nil.
+// findOption returns the option of cmd with the given long or short flag name, or nil.
 func findOption(cmd *Command, flag string) *Option {
 	for i := range Options {
 		if o := &Options[i]; cmd.Has(o) && !o.Setting && flag != "" && (o.Name == flag || o.Short == flag) {

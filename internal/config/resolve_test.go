@@ -159,7 +159,7 @@ func TestPrecedence(t *testing.T) {
 	if c := good(t, "--key k -- x", "HOME="+home, "XDG_CONFIG_HOME="+xdg); c.Holder != "xdg" {
 		t.Errorf("XDG_CONFIG_HOME before ~/.config: %q", c.Holder)
 	}
-	// A subcommand with one key uses that job's table, so that it asks the job's store.
+	// A subcommand with a single key uses that job's table, so that it connects to the job's store.
 	if c := good(t, "unlock k --force", "HOME="+home); c.Holder != "user job" {
 		t.Errorf("unlock k: got holder %q, want the one from [jobs.k]", c.Holder)
 	}

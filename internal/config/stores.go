@@ -99,8 +99,9 @@ func (s *resolver) resolveStores() {
 	}
 }
 
-// secondStore resolves the record store or the fallback. A variable or a file names them for runs. Other subcommands go on
-// without one that they cannot use, for example because their user may not read its password.
+// secondStore resolves the record store or the fallback store. Variables and config files set these
+// stores mainly for runs, so most other subcommands warn and continue without a store that they
+// cannot use, for example because the user cannot read its password file.
 func (s *resolver) secondStore(option, raw string) *Store {
 	before := len(s.problems)
 

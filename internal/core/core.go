@@ -101,8 +101,8 @@ type Lease interface {
 	// a power failure.
 	Syncers() []backends.Syncer
 
-	// Report records the result of a job that ended the duration ago before the call, and releases
-	// the lease. Unlike Release, it also works if the lease is no longer held. It returns
+	// Report records the result of a job and releases the lease. ago is the time since the job
+	// ended. Unlike Release, Report also works if the lease is no longer held. It returns
 	// backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
 	Report(ctx context.Context, end backends.End, ago time.Duration) (Receipt, error)
 }

@@ -70,8 +70,8 @@ func (o *Observers) start(ctx context.Context, what string, do func(context.Cont
 // Wants reports whether an event has a hook.
 func (o *Observers) Wants(event run.Event) bool { return len(o.cfg.Hooks[string(event)]) > 0 }
 
-// Event starts the hooks of a single event, and the start ping for run.EventStarted. The events of
-// a run's outcome go through Ended instead.
+// Event starts the hooks of a single event, and the start ping for run.EventStarted. Unlike Ended,
+// it sends no completion ping.
 func (o *Observers) Event(event run.Event, rec backends.Record) {
 	var earlier []<-chan struct{}
 	if event == run.EventRecovered {

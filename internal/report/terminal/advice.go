@@ -13,15 +13,17 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Adviser writes the shell lines that reports advise.
+// Adviser builds the shell commands that reports suggest to the operator.
 //
-// Such a line may be pasted hours later, when another host or person has long done the work. So none has --rerun, and
-// --attempts allows just the next start. Most methods return "" if the line could not be pasted safely.
+// A command may be pasted hours later, after another host or operator has done the work, so no
+// command uses --rerun, and --attempts allows only one more attempt. Most methods return "" if the
+// command cannot be pasted safely.
 type Adviser struct {
-	stores []string // the options that choose them
+	stores []string // the options that select the stores
 }
 
-// AdviserFor returns an adviser whose lines name the stores as this command line does.
+// AdviserFor returns an Adviser whose commands select the stores with the same options as the
+// current command line.
 func AdviserFor(cfg *config.Config) Adviser {
 	var stores []string
 	for _, st := range cfg.Backends {
@@ -31,13 +33,15 @@ func AdviserFor(cfg *config.Config) Adviser {
 	}
 
 	a := AdviserOf(stores)
-	if path, err := filepath.Abs(cfg.ConfigFile); cfg.ConfigFlagged && err == nil { // it may choose the store, or define its name
+	// The configuration file may select the store, or define the store's name.
+	if path, err := filepath.Abs(cfg.ConfigFile); cfg.ConfigFlagged && err == nil {
 		a.stores = append([]string{"--config", path}, a.stores...)
 	}
 	return a
 }
 
-// AdviserOf returns an adviser whose lines name these stores, without their passwords.
+// AdviserOf returns an Adviser whose commands select the given stores. It removes passwords and
+// tokens from URLs.
 func AdviserOf(namesOrURLs []string) (a Adviser) {
 	for _, store := range namesOrURLs {
 		if strings.ContainsAny(store, ":/") {
@@ -50,28 +54,30 @@ func AdviserOf(namesOrURLs []string) (a Adviser) {
 	return a
 }
 
-// Retry returns the line that runs this tick of a job in a crontab, or for "" the latest.
+// Retry returns the command that runs a tick of a crontab job. An empty tick means the latest one.
 func (a Adviser) Retry(key, tick string, attempts int) string {
 	return a.line("retry", key, runOptions(tick, attempts)...)
 }
 
-// Run returns the line that runs a job without a schedule. The store does not know the command.
+// Run returns the command that runs an unscheduled job. It has a placeholder for the job's own
+// command, which the store does not record.
 func (a Adviser) Run(key, runID string, attempts int) string {
 	return shellLine(slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", key}, runOptions(runID, attempts), []string{"--", "COMMAND"}))
 }
 
-// MarkDone returns the line that records a success for a tick or run id, without starting its job.
+// MarkDone returns the command that records a success for a tick or run id without starting the
+// job.
 func (a Adviser) MarkDone(key, runID string) string { return a.line("done", key, "--run-id", runID) }
 
-// ForgetRun returns the line that undoes that of [Adviser.MarkDone].
+// ForgetRun returns the command that undoes [Adviser.MarkDone].
 func (a Adviser) ForgetRun(key, runID string) string { return a.line("forget", key, "--run-id", runID) }
 
-// OwnLine returns what to add to a job's own line, so that it runs this tick at once.
+// OwnLine returns the options that make a job's own lockrun command run the given tick immediately.
 func OwnLine(tick string, attempts int) string {
 	return "--standby 0 " + shellLine(runOptions(tick, attempts))
 }
 
-// runOptions leaves out an option whose value is "" or 0.
+// runOptions returns --run-id and --attempts, omitting an option whose value is empty or zero.
 func runOptions(runID string, attempts int) (options []string) {
 	if runID != "" {
 		options = append(options, "--run-id", runID)
@@ -82,27 +88,28 @@ func runOptions(runID string, attempts int) (options []string) {
 	return options
 }
 
-// Stop returns the line that ends the run with this lease, and no later one.
+// Stop returns the command that stops the run with this fencing token, and cannot affect a later
+// run.
 func (a Adviser) Stop(key string, token int64) string {
 	return a.line("stop", key, "--token", fmt.Sprint(token))
 }
 
-// StopRisk is the possible consequence of running the line of [Adviser.Stop].
+// StopRisk is the warning that accompanies the command from [Adviser.Stop].
 const StopRisk = "this may leave its work incomplete"
 
-// Forget returns the line that removes a retired job.
+// Forget returns the command that removes a retired job.
 func (a Adviser) Forget(key string) string { return a.line("forget", key) }
 
-// Check returns the line that says what is wrong with a job, and what can be done.
+// Check returns the command that diagnoses a job and suggests remedies.
 func (a Adviser) Check(key string) string {
 	return shellLine(slices.Concat([]string{"lockrun", "check"}, a.stores, []string{"--prefix", key}))
 }
 
-// History returns the line that lists the runs of a job.
+// History returns the command that lists the runs of a job.
 func (a Adviser) History(key string) string { return a.line("history", key) }
 
-// Logs returns the line that prints the output of the run with this token. A run without a lease
-// has the token 0, and its line selects the newest output.
+// Logs returns the command that prints the output of the run with this token. A run without a lease
+// has the token 0, for which the command omits --token.
 func (a Adviser) Logs(key string, token int64) string {
 	if token == 0 {
 		return a.line("logs", key)
@@ -110,11 +117,11 @@ func (a Adviser) Logs(key string, token int64) string {
 	return a.line("logs", key, "--token", fmt.Sprint(token))
 }
 
-// Doctor returns the line that examines the stores.
+// Doctor returns the command that diagnoses the stores.
 func (a Adviser) Doctor() string { return a.Command("doctor") }
 
-// Command returns the line for a subcommand with these arguments, for use within a sentence. If the
-// line cannot be pasted safely, it returns only the name of the subcommand.
+// Command returns the command line for the subcommand name, for use within a sentence. If the line
+// cannot be pasted safely, it omits the options and arguments.
 func (a Adviser) Command(name string, args ...string) string {
 	return cmp.Or(shellLine(slices.Concat([]string{"lockrun", name}, a.stores, args)), "lockrun "+name)
 }
@@ -128,7 +135,7 @@ func (a Adviser) InRemedy(remedy string) string {
 	return remedy
 }
 
-// Resume returns the line that ends the pause of a key.
+// Resume returns the command that resumes a paused key.
 func (a Adviser) Resume(key string) string { return a.line("resume", key) }
 
 func (a Adviser) line(verb, key string, options ...string) string {
@@ -139,7 +146,8 @@ func (a Adviser) line(verb, key string, options ...string) string {
 	return shellLine(slices.Concat(words, []string{key}, options))
 }
 
-// shellLine returns "" if a word has a character that a report would have to escape. Such a line would name another key.
+// shellLine quotes and joins words. It returns "" if a word contains a character that a report
+// would escape, because the escaped command could refer to a different key.
 func shellLine(words []string) string {
 	for i, word := range words {
 		if ui.OneLine(word) != word {
@@ -150,7 +158,8 @@ func shellLine(words []string) string {
 	return strings.Join(words, " ")
 }
 
-// Then ends a message with a line of an [Adviser], after its introduction. Without a line it returns "".
+// Then returns "intro: line" to end a message with a command from an [Adviser]. It returns "" if
+// line is empty.
 func Then(intro, line string) string {
 	if line == "" {
 		return ""
@@ -158,7 +167,7 @@ func Then(intro, line string) string {
 	return intro + ": " + line
 }
 
-// WhereOutputIs says where to look for the output of a run whose record has none.
+// WhereOutputIs suggests where to find the output of a run whose record has none.
 func WhereOutputIs(r *backends.Record) string {
 	_, file, silent := reason.CutNoOutput(r.Reason)
 

@@ -15,15 +15,16 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Checked is what Check has found.
+// CheckResult summarizes the findings of [Check].
 type Checked struct {
-	Jobs, Troubled int // a key that has neither run nor let a tick pass is no job
+	Jobs, Troubled int // Jobs excludes keys that have neither run nor missed a tick
 
-	SilentHosts []string // not looked for with --succeeded-within
+	SilentHosts []string // empty with --succeeded-within
 }
 
-// Check prints a line for each job that needs a look, and below it the facts and the advice, indented. Unresolved runs follow.
-// With --succeeded-within it names the jobs without a recent success, and a script gets only one line for each.
+// Check prints a heading for each job that needs attention, followed by indented details and
+// advice, and then lists the unresolved runs. With --succeeded-within it instead reports the jobs
+// that have no recent success, on one line each unless p is a terminal.
 func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (found Checked, _ error) {
 	sel := backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true, Outputs: true,
 		Roster: roster.Always, History: failureAndHosts}
@@ -79,7 +80,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 	return found, nil
 }
 
-// heading names a job, and says what is wrong with it.
+// heading returns the lines that identify a job and state its problem.
 func heading(key, about, complaint string) []string {
 	if KnownByAbout(key, about) {
 		return []string{about + " " + complaint, "key: " + shownKey(key)}
@@ -94,11 +95,13 @@ func byKey(key, about, complaint string) []string {
 	return []string{shownKey(key) + " " + complaint, "about: " + about}
 }
 
-// KnownByAbout reports whether people know a job by its description, because its key is a hash.
+// KnownByAbout reports whether a job should be shown by its description because its key is a hash.
 func KnownByAbout(key, about string) bool { return about != "" && config.IsDefaultKey(key) }
 
-// failureAndHosts reads the records that tell which hosts have asked lately. It also reads the runs back to the one that
-// has failed, because only Entry.Records have the output. The skips show if that run has no attempt left, or why a job is late.
+// checkDepth selects the history that Check reads, starting with the records that the host roster
+// does not include yet. For a failed job it adds the runs back to the failure, because only
+// Entry.Records carry output. It also adds the refusals, which show whether the failed run has no
+// attempt left, or why a job is late.
 func failureAndHosts(e *backends.Entry, keys int) backends.Depth {
 	depth := roster.Unsummed(e, keys)
 
@@ -112,7 +115,7 @@ func failureAndHosts(e *backends.Entry, keys int) backends.Depth {
 	return depth
 }
 
-// backTo returns a depth that reaches at least to this time.
+// extendDepth returns the earlier of since and depth, or since if depth is nil.
 func backTo(since time.Time, depth *time.Time) *time.Time {
 	if depth == nil || depth.After(since) {
 		return &since
@@ -120,7 +123,7 @@ func backTo(since time.Time, depth *time.Time) *time.Time {
 	return depth
 }
 
-// unhealthy says why a job needs a look, or returns "".
+// whyUnhealthy explains why a job needs attention, or returns "" if it does not.
 func unhealthy(e *backends.Entry, v health.Verdict) string {
 	switch {
 	case v.Health == health.Failed && EndIsUnknown(v.Last):
@@ -153,7 +156,8 @@ func ago(t, now time.Time) string {
 	return fmt.Sprintf("%s ago, at %s", ui.Duration(max(now.Sub(t), 0)), utc(t))
 }
 
-// successWithin wants a success that is no older than this.
+// successWithin implements --succeeded-within. Its value is the maximum age of a job's last
+// success.
 type successWithin time.Duration
 
 func (d successWithin) met(e *backends.Entry) bool {
@@ -161,7 +165,7 @@ func (d successWithin) met(e *backends.Entry) bool {
 	return good != nil && e.At.Sub(good.EndedAt) <= time.Duration(d)
 }
 
-// depth reads what happened since the last success, if that is too old.
+// depth selects the records since the last success, or none if that success is recent enough.
 func (d successWithin) depth(e *backends.Entry, _ int) backends.Depth {
 	if d.met(e) {
 		return backends.Depth{}
@@ -175,7 +179,8 @@ func (d successWithin) depth(e *backends.Entry, _ int) backends.Depth {
 	return backends.Depth{Runs: &since, Refusals: &since}
 }
 
-// complaint describes when the key last succeeded, how later runs ended, and whether it is held or paused now.
+// complaint describes when the key last succeeded, how later runs ended, and whether the key is
+// held or paused now. It returns "" if the last success is recent enough.
 func (d successWithin) complaint(e *backends.Entry, _ health.Verdict) string {
 	if d.met(e) {
 		return ""
@@ -199,7 +204,8 @@ func (d successWithin) complaint(e *backends.Entry, _ health.Verdict) string {
 	return fmt.Sprintf("has not succeeded within %s: %s", ui.Duration(time.Duration(d)), strings.Join(parts, ", "))
 }
 
-// sinceSuccess counts the outcomes after the last success, the newest first.
+// sinceSuccess counts the records after the last success by outcome, listing the most recent
+// outcome first.
 func sinceSuccess(records []backends.Record) (parts []string) {
 	var seen []backends.Outcome
 	counts := map[backends.Outcome]int{}

@@ -11,19 +11,20 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// This file decides what an operator can do about a job. check and the page both show that, so they offer the same.
+// This file selects the actions that an operator can take for a job. The check command and the web
+// page share it, so that they give the same advice.
 
-// Choice is one thing that an operator can do.
+// Choice is an action that an operator can take.
 type Choice struct {
-	Caution string // what to know first; may be ""
-	Title   string // when or why to do it, in lower case
-	Where   string // completes the title; may be ""
-	Line    string // "" if it is not done with lockrun, or could not be pasted safely
+	Caution string // a warning to show first; may be ""
+	Title   string // when or why to take the action, in lower case
+	Where   string // where or how to run Line; may be ""
+	Line    string // the lockrun command; "" if there is none or it cannot be pasted safely
 
-	OwnLine string // instead of Line, a job without a crontab can add these options to its own
+	OwnLine string // for a job without a crontab: options to add to its own command instead
 }
 
-// noSafeLine stands in for the line of a [Choice] that cannot be printed.
+// noSafeLine replaces the command of a [Choice] if the command cannot be printed safely.
 const noSafeLine = "the command cannot be shown because the key or run id contains an unprintable character"
 
 // The titles of the two choices after an interruption.
@@ -32,7 +33,7 @@ const (
 	ifWorkIsDone   = "if the run completed its work, mark it as succeeded"
 )
 
-// choose returns a choice that is done with a line.
+// choose returns a choice whose command is line. If line is empty, the title explains why.
 func choose(title, where, line string) Choice {
 	if line == "" {
 		return Choice{Title: title + " (" + noSafeLine + ")"}
@@ -40,19 +41,20 @@ func choose(title, where, line string) Choice {
 	return Choice{Title: title, Where: where, Line: line}
 }
 
-// Job is what the choices depend on.
+// Job holds the information from which the choices are derived.
 type Job struct {
 	health.Verdict
 
 	Key     string
 	States  []backends.State
-	Records []*backends.Record // runs and refusals, as far as they were read; the newest of each first
+	Records []*backends.Record // the runs and refusals that were read, each newest first
 	Ticks   []backends.Stretch
 
 	Unresolved []unresolved.Run
 }
 
-// Choices returns what can be done about a job that needs a look. For a holder that may be dead, that is all.
+// Choices returns the actions for a job that needs attention. If the holder may be dead, the only
+// choice returned is the one about that holder.
 func (a Adviser) Choices(j Job) (all []Choice) {
 	switch {
 	case j.Overdue != nil && !j.Health.Good():
@@ -74,7 +76,8 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 	case j.Health == health.Late:
 		all = append(all, a.toRun("to run it now", j, j.Schedule, "", 0))
 		mayBeRetired := BusySkip(j) == nil
-		if mayBeRetired && len(j.Unresolved) == 0 { // forget would erase the unresolved runs and their attempts
+		// Do not suggest forget if it would erase unresolved runs and their attempt counts.
+		if mayBeRetired && len(j.Unresolved) == 0 {
 			all = append(all, choose("if the job is retired or its key has changed", "", a.Forget(j.Key)))
 		}
 	}
@@ -82,7 +85,7 @@ func (a Adviser) Choices(j Job) (all []Choice) {
 	return all
 }
 
-// ChoicesAfter returns what can be done about a run that went wrong, or a tick that was missed.
+// ChoicesAfter returns the actions for an unsuccessful run or a missed tick.
 func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 	if run.Outcome == backends.Missed {
 		return []Choice{a.toRun("to run the missed tick "+run.RunID, j, run.Schedule, run.RunID, 0)}
@@ -100,13 +103,14 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 
 	again := a.toRun(ifSafeToRepeat, j, run.Schedule, run.RunID, repeat.Attempts())
 	again.Caution = caution
-	if run.RunID == "" { // there is nothing to mark
+	if run.RunID == "" { // lockrun done needs a run id
 		return []Choice{again}
 	}
 	return []Choice{again, choose(ifWorkIsDone, "", a.MarkDone(j.Key, run.RunID))}
 }
 
-// toRun returns how to start a job. Only a command has a line that lockrun could run.
+// toRun returns the choice that starts a job. It offers no command if the job is a Go function,
+// which only its own program can start.
 func (a Adviser) toRun(title string, j Job, schedule, runID string, attempts int) Choice {
 	switch {
 	case isFunction(j) && runID != "":
@@ -124,8 +128,8 @@ func (a Adviser) toRun(title string, j Job, schedule, runID string, attempts int
 	return retry
 }
 
-// isFunction reports whether the job is a function of a Go program. Its last run that has ended by itself shows that, since a
-// function has no exit code.
+// isFunction reports whether the job is a function in a Go program. It inspects the latest run that
+// succeeded or failed, because a function, unlike a command, has no exit code.
 func isFunction(j Job) bool {
 	i := slices.IndexFunc(j.Records, func(r *backends.Record) bool {
 		return (r.Outcome == backends.Succeeded || r.Outcome == backends.Failed) && !health.IsMark(r)
@@ -133,7 +137,7 @@ func isFunction(j Job) bool {
 	return i >= 0 && j.Records[i].Tries > 0 && j.Records[i].ExitCode == nil
 }
 
-// BusySkip returns the run that found a key busy at the latest tick of a late job, or nil.
+// BusySkip returns the run that skipped a late job's latest tick because a key was busy, or nil.
 func BusySkip(j Job) *backends.Record {
 	since := j.Since
 	for _, s := range j.Ticks {
@@ -150,5 +154,5 @@ func BusySkip(j Job) *backends.Record {
 	return nil
 }
 
-// earlyHost is how long before a tick, by the store's clock, a host may ask for it.
+// maxEarlyRequest is how long before a tick, on the store's clock, a host may request that tick.
 const earlyHost = 5 * time.Second

@@ -9,9 +9,11 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// The store hears of a job only through its lease. This file says no more than that about a run that has gone silent.
+// The store observes a job only through its lease. This file describes runs whose heartbeats have
+// stopped, without claiming to know what happened to the job.
 
-// WhyCrashed names both causes of a crash. The store knows only that nobody has reported the end of the run.
+// WhyCrashed names both possible causes of a crash, because the store knows only that the end of
+// the run was never reported.
 const WhyCrashed = "the host or the lockrun process died, or could not reach the store"
 
 // Reason returns the reason of a record. For a crash without one, it returns [WhyCrashed].
@@ -22,18 +24,19 @@ func Reason(r *backends.Record) string {
 	return r.Reason
 }
 
-// EndIsUnknown reports whether nobody has seen the job of a run end. Its EndedAt is then only the end of its lease.
+// EndIsUnknown reports whether the end of the run's job was never reported. In that case r.EndedAt
+// is only the time when the lease ended.
 func EndIsUnknown(r *backends.Record) bool {
 	return (r.Outcome == backends.Crashed || r.Outcome == backends.Unlocked) && r.Duration == nil
 }
 
-// HasDuration reports whether the times of a record say how long a job has taken.
+// HasDuration reports whether the timestamps of r measure how long its job ran.
 func HasDuration(r *backends.Record) bool {
 	return r.Outcome.Started() && !EndIsUnknown(r) && !health.IsMark(r)
 }
 
-// LastSign returns when a run whose end is unknown was last heard of. It returns the zero time for any other run, and for
-// one that an earlier release has recorded.
+// LastHeartbeat returns the time of the last heartbeat of a run whose end is unknown. It returns
+// the zero time for other runs, and for runs recorded by an older lockrun version.
 func LastSign(r *backends.Record) time.Time {
 	if !EndIsUnknown(r) {
 		return time.Time{}
@@ -41,7 +44,7 @@ func LastSign(r *backends.Record) time.Time {
 	return r.LastSeen
 }
 
-// lastSign is LastSign in words, or "".
+// lastHeartbeat formats [LastHeartbeat] as a phrase, or returns "" if the time is zero.
 func lastSign(r *backends.Record) string {
 	if at := LastSign(r); !at.IsZero() {
 		return "last heartbeat at " + utc(at)
@@ -54,10 +57,11 @@ func MayBeDead(holder string, silence time.Duration, until time.Time) string {
 	return fmt.Sprintf("%s may be dead: its last heartbeat was %s ago, and its lease expires at %s", holder, ui.Duration(silence), utc(until))
 }
 
-// IfDead introduces the advice to unlock such a holder.
+// IfDead introduces the advice to unlock a key whose holder may be dead.
 const IfDead = "if you are sure that the holder is dead, release the lock now"
 
-// Overdue says of a lease whose holder has missed a heartbeat that it may be dead, and what to do then.
+// Overdue warns that the holder of l has missed a heartbeat and may be dead, and advises what to
+// do.
 func (a Adviser) Overdue(l backends.State, now time.Time) string {
 	return mayBeDead(l, now) + a.ThenUnlock(IfDead, l)
 }

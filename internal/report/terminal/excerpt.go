@@ -46,8 +46,9 @@ func summaryIndex(lines []string) int {
 	return len(lines) - 1
 }
 
-// quoted returns the lines in which check quotes output after intro, or nil if output is blank. With room it quotes an excerpt
-// and names the command that prints the rest. Otherwise it quotes only the summary.
+// quoted returns the lines in which check quotes output after intro, or nil if output is blank. If
+// multiline is set, it quotes an excerpt and names the command that prints the rest. Otherwise it
+// quotes only the summary.
 func quoted(output, intro, command string, room bool) []string {
 	lines := Excerpt(output, 5)
 	if len(lines) == 0 {

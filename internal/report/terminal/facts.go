@@ -13,11 +13,11 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// indent sets off what a job printed, and the lines to paste.
+// indent precedes the details of a job, quoted output and suggested commands.
 const indent = "    "
 
-// facts returns what an operator needs to know about a job in trouble, and what to do.
-// output has the lines that quote the output of the failed or slow run.
+// facts returns the details and advice for a job that needs attention. output holds the lines that
+// quote the output of the failed or slow run.
 func facts(e *backends.Entry, v health.Verdict, output []string, advise Adviser) (all []string) {
 	j := jobOf(e, v)
 
@@ -61,7 +61,8 @@ func leaseEnd(l backends.State) string {
 	return fmt.Sprintf("its lease expires at %s, in %s", utc(*l.ExpiresAt), ui.Duration(max(*l.ExpiresIn, 0)))
 }
 
-// leaseFacts says who has the key of a job that has failed, if that changes what can be done.
+// leaseFacts describes the current lease of a failed job, if that lease affects what the operator
+// can do.
 func leaseFacts(j Job, now time.Time) []string {
 	if j.Overdue != nil {
 		return wrapped("the job was started again, but " + mayBeDead(*j.Overdue, now))
@@ -78,7 +79,8 @@ func leaseFacts(j Job, now time.Time) []string {
 	return nil
 }
 
-// lateFacts tells a job that hosts still ask for, but whose keys are busy, from one that may be retired.
+// lateFacts distinguishes a late job that is still scheduled, but blocked by a busy key, from a job
+// that may have been retired.
 func lateFacts(j Job) []string {
 	all := []string{"the job has never run"}
 	if i := slices.IndexFunc(j.Records, func(r *backends.Record) bool { return r.Outcome.Started() && !health.IsMark(r) }); i >= 0 {
@@ -92,7 +94,7 @@ func lateFacts(j Job) []string {
 	return all
 }
 
-// withOutput returns the copy of a run that has its output, if there is one.
+// withOutput returns the copy of run in records that includes its output, or else run itself.
 func withOutput(run *backends.Record, records []backends.Record) *backends.Record {
 	same := func(r backends.Record) bool { return r.Output != "" && r.Token == run.Token && r.Owner == run.Owner }
 	if i := slices.IndexFunc(records, same); i >= 0 {
@@ -121,7 +123,7 @@ func failureFacts(r *backends.Record, output []string) (all []string) {
 // textWidth leaves room for the indent in a line of 100 columns.
 const textWidth = 96
 
-// wrapped breaks a text between its words.
+// wrapped word-wraps text at textWidth.
 func wrapped(text string) (lines []string) {
 	for word := range strings.FieldsSeq(text) {
 		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < textWidth {

@@ -13,8 +13,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Follow prints the last records, oldest first, and then each new one. It returns nil when ctx ends or stdout fails.
-// A store that does not answer the first time ends it too. Later, Follow warns and asks again.
+// Follow prints the latest records, oldest first, and then polls for new ones until ctx is
+// cancelled or stdout fails. It returns a store error if the initial read fails or the error is
+// permanent. After other errors it prints a warning and retries.
 func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, printer Printer) error {
 	f := &follower{from: from, early: map[uint64]backends.Outcome{}}
 	past, err := f.start(ctx, cfg)
@@ -37,7 +38,7 @@ func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 		down.note(err)
 
 		pause = cfg.Interval
-		if err == nil { // do not keep a large store busy
+		if err == nil { // poll less often if polls are slow, to limit the load on a large store
 			pause = max(pause, time.Since(began))
 		}
 	}
@@ -45,13 +46,13 @@ func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	return nil
 }
 
-// Printer is where a report that goes on says that the store is down, and that it is back.
+// Printer receives the outage and recovery messages of [Follow] and [Watch].
 type Printer interface {
 	Warn(format string, a ...any)
 	Notice(format string, a ...any)
 }
 
-// outage reports each outage once.
+// outage reports the start and the end of each store outage once.
 type outage struct {
 	printer Printer
 	going   bool
@@ -73,13 +74,14 @@ type follower struct {
 	query backends.Query
 	feed  survey.Feed
 	gaps  survey.Gaps
-	early map[uint64]backends.Outcome // printed at the start, perhaps before the feed had them
-	acts  map[uint64]bool             // as of the last poll
+	early map[uint64]backends.Outcome // records printed by start, which the feed may deliver later
+	acts  map[uint64]bool             // IDs of the audit entries seen by the last poll
 
-	repeats bool // they are printed besides what the query matches
+	repeats bool // also print repeats (see isRepeat), which the query excludes
 }
 
-// start returns the records to print first, oldest first. The feed starts before they are read, so none is missed.
+// start returns the initial records, oldest first. It polls the feed before reading them, so that
+// no record written in between is missed.
 func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backends.Record, err error) {
 	f.query, err = queryOf(ctx, f.from, cfg)
 	if err != nil {
@@ -104,7 +106,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 	return past, err
 }
 
-// poll returns the new records, oldest first. There may be some besides an error.
+// poll returns the new records, oldest first. It may return both records and an error.
 func (f *follower) poll(ctx context.Context) (records []backends.Record, err error) {
 	err = f.feed.Poll(ctx, f.from, func(e *backends.Entry, news []survey.News) {
 		for _, gap := range f.gaps.News(e) {
@@ -132,7 +134,8 @@ func (f *follower) poll(ctx context.Context) (records []backends.Record, err err
 	return records, err
 }
 
-// newActs returns what operators have done since the last poll. It belongs to no key's records, so the feed lacks it.
+// newAuditEntries returns the operator actions since the last poll. The feed does not deliver them,
+// because they are not part of any key's records.
 func (f *follower) newActs(ctx context.Context) (news []backends.Record, _ error) {
 	q := f.query
 	q.Limit = 0
@@ -159,8 +162,8 @@ func (f *follower) newActs(ctx context.Context) (news []backends.Record, _ error
 	return news, nil
 }
 
-// recordPrinter prints the heading, and returns a function that prints records below it. The columns leave room for
-// records that are still to come.
+// recordPrinter prints the table header, and returns a function that prints records below it. The
+// columns have minimum widths, so that later records fit.
 func recordPrinter(t *historyTable, p *Page, first []backends.Record) func([]backends.Record) {
 	if p.asJSON {
 		return func(records []backends.Record) { JSONLines(p, records) }
@@ -183,7 +186,7 @@ func recordPrinter(t *historyTable, p *Page, first []backends.Record) func([]bac
 		for _, r := range records {
 			cells := oneLineEach(t.cells(r))
 			for i, cell := range cells {
-				if p.width == 0 { // only a terminal needs cells cut
+				if p.width == 0 { // not a terminal, so widen the column instead of truncating
 					widths[i] = max(widths[i], ui.Width(cell))
 				}
 			}

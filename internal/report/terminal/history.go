@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// History prints finished and refused runs, newest first. The table also has the gaps, and what operators did.
+// History prints finished and refused runs, newest first. The table also includes missed ticks and
+// operator actions.
 func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (bool, error) {
 	q, err := queryOf(ctx, from, cfg)
 	if err != nil {
@@ -34,7 +35,7 @@ func History(ctx context.Context, from survey.Source, cfg *config.Config, p *Pag
 
 	if len(t.rows) > 0 {
 		t.print(p)
-	} else if !p.asJSON { // name the store, since it may be the wrong one
+	} else if !p.asJSON { // name the store, because it may be the wrong one
 		fmt.Fprintln(p, "no matching runs in", from.Name())
 	}
 
@@ -52,14 +53,13 @@ func queryOf(ctx context.Context, from survey.Source, cfg *config.Config) (backe
 
 	ago, since, err := config.ParseSince(cfg.Since)
 	if ago > 0 {
-		since, err = from.Now(ctx) // records are dated by the store's clock
+		since, err = from.Now(ctx) // records are timestamped by the store's clock
 	}
 	q.Since = since.Add(-ago)
 
 	return q, err
 }
 
-// historyTable has a row for each record.
 type historyTable struct {
 	table
 	timeLayout string
@@ -67,7 +67,8 @@ type historyTable struct {
 	page       *Page
 }
 
-// newHistoryTable makes room on a narrow terminal: it leaves out the year, and a key that was asked for by name.
+// newHistoryTable returns an empty table for records. On a narrow terminal it omits the year, and
+// also the key if the user specified one.
 func newHistoryTable(cfg *config.Config, p *Page) *historyTable {
 	t := &historyTable{timeLayout: time.RFC3339, page: p}
 	t.table = table{head: []string{"STARTED", leadHeading, "KEY", "OUTCOME", "EXIT", "TOOK", "WAITED", "ATTEMPT", "HOLDER", "TOKEN", "RUN ID", "REASON", "ABOUT"}}
@@ -96,7 +97,8 @@ func (t *historyTable) cells(r backends.Record) []string {
 	}
 
 	switch {
-	case r.Outcome == backends.Missed && r.Ticks > 1: // the number has to survive a narrow terminal
+	// The count comes first, so that truncation on a narrow terminal does not remove it.
+	case r.Outcome == backends.Missed && r.Ticks > 1:
 		reason = fmt.Sprintf("%d ticks, the last at %s", r.Ticks, r.EndedAt.UTC().Format(time.RFC3339))
 	case r.Outcome == backends.Missed:
 		reason = "1 tick"
@@ -108,7 +110,7 @@ func (t *historyTable) cells(r backends.Record) []string {
 	}
 
 	subject, lead, about := subjectOf(r), "", ""
-	if KnownByAbout(r.Key, r.About) { // any other key says enough
+	if KnownByAbout(r.Key, r.About) { // other keys need no description
 		lead, about = t.page.namesOf(r.Key, r.About)
 	}
 	if t.hidesKey {
@@ -119,7 +121,8 @@ func (t *historyTable) cells(r backends.Record) []string {
 		r.Holder, nonZero(r.Token), r.RunID, reason, about}
 }
 
-// subjectOf returns the key, or the host that an act was for. A key with a space would be in quotes.
+// subjectOf returns the record's key, or "host NAME" for an operator action on a host. The two
+// cannot be confused, because a key that contains a space is quoted.
 func subjectOf(r backends.Record) string {
 	if holder, ofHost := r.Scope.Host(); ofHost {
 		return "host " + holder

@@ -14,26 +14,27 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
-// hostLine is one line of hosts --json. Its fields are part of the contract with users.
+// hostLine is one line of hosts --json. Its JSON fields are part of lockrun's stable interface.
 type hostLine struct {
 	Holder      string       `json:"holder"`
 	LastAskedAt *string      `json:"last_asked_at"`
 	Jobs        int          `json:"jobs"`
 	State       roster.State `json:"state"`
-	SilentIn    []string     `json:"silent_in"` // the keys
-	Reason      *string      `json:"reason"`    // of a drain
-	Lacks       []string     `json:"lacks"`     // the keys of jobs that only other hosts run
+	SilentIn    []string     `json:"silent_in"` // keys of the jobs in which the host is silent
+	Reason      *string      `json:"reason"`    // why the host is drained
+	Lacks       []string     `json:"lacks"`     // keys of the jobs that only other hosts run
 
 	lastAsked time.Time
 }
 
-// HostSource also knows which hosts are drained.
+// HostSource is a [survey.Source] that can also list the drained hosts.
 type HostSource interface {
 	survey.Source
 	Drains(ctx context.Context) []backends.PauseRule
 }
 
-// Hosts prints who takes part in the scheduled jobs, and who is drained. It returns the hosts that are silent in any job.
+// Hosts prints the hosts that are members of scheduled jobs or are drained. It returns the hosts
+// that are silent in any job.
 func Hosts(ctx context.Context, from HostSource, cfg *config.Config, p *Page) (silent []string, _ error) {
 	fleet, coverage := roster.Fleet{}, roster.Coverage{}
 
@@ -49,7 +50,7 @@ func Hosts(ctx context.Context, from HostSource, cfg *config.Config, p *Page) (s
 		coverage.AddJob(e, hosts)
 	}
 
-	for _, drain := range from.Drains(ctx) { // also of hosts that take part in no job
+	for _, drain := range from.Drains(ctx) { // includes hosts that are members of no job
 		fleet.AddDrain(drain)
 	}
 
@@ -76,7 +77,7 @@ func lineOfHost(m *roster.Member, coverage *roster.Coverage) *hostLine {
 	}
 
 	l.Lacks = []string{}
-	if m.Drain != nil { // it asks for no job, so nobody knows which it has
+	if m.Drain != nil { // a drained host requests no jobs, so its missing jobs are unknown
 		l.Reason = new(drainReason(m.Drain))
 	} else {
 		l.Lacks = append(l.Lacks, coverage.LackedBy(m.Holder)...)

@@ -31,7 +31,7 @@ type Log struct {
 
 	query    LogQuery
 	run      *backends.Record   // the selected run, or nil
-	snapshot *snapshot.Snapshot // of run; nil if it has none, or if its record has the output
+	snapshot *snapshot.Snapshot // nil if run has no snapshot, or if its record has the output
 	runs     []backends.Record  // the runs that were read: finished ones, newest first, and then running ones
 	now      time.Time          // on the store's clock
 }
@@ -117,7 +117,7 @@ func (l *Log) readLeases(ctx context.Context, from survey.Source) error {
 	return nil
 }
 
-// selectRun answers the query without snapshots.
+// selectRun selects the run that matches the query, ignoring snapshots.
 func (l *Log) selectRun() {
 	switch {
 	case l.query.Latest:
@@ -162,7 +162,8 @@ func (l *Log) readSnapshot(ctx context.Context, from snapshot.Reader) error {
 	return nil
 }
 
-// snapshotCandidates returns the tokens whose snapshots would answer the query better than l.Output does, best first.
+// snapshotCandidates returns the tokens whose snapshots would match the query better than l.Output
+// does, best first.
 func (l *Log) snapshotCandidates(ctx context.Context, from snapshot.Reader) (tokens []int64, _ error) {
 	switch {
 	case l.query.namesRun() && l.Output != "":

@@ -45,7 +45,8 @@ func (l *Log) WhyEmpty(advise Adviser) string {
 	return fmt.Sprintf("no output was kept for %q: its latest run %s; %s", key, describeRun(l.newest()), l.remedy(l.newest(), advise))
 }
 
-// remedy is true with or without --live-output, because the store does not record whether a run had that option.
+// remedy suggests where to find the output of r. The text must be correct with or without
+// --live-output, because the store does not record whether a run used that option.
 func (l *Log) remedy(r *backends.Record, advise Adviser) string {
 	ifRedirected := "; if the job redirects its output, check for a log file on " + r.Holder
 
@@ -62,7 +63,8 @@ func (l *Log) remedy(r *backends.Record, advise Adviser) string {
 	return WhereOutputIs(r)
 }
 
-// describeRun completes a sentence whose subject is a run.
+// describeRun returns a phrase that follows "the run", such as "started at TIME on HOST and
+// failed".
 func describeRun(r *backends.Record) string {
 	outcome := r.Outcome.Traits().Phrase
 

@@ -57,7 +57,8 @@ func (j loggedJob) end(l backends.Lease, outcome backends.Outcome, output string
 	return l.Grant().Token
 }
 
-// wantLog checks the output, and a part of the message that a script sees. An empty part means no message.
+// wantLog checks that q selects output, and that the message printed for a script contains part. An
+// empty part means that no message is expected.
 func (j loggedJob) wantLog(q LogQuery, output, part string) {
 	j.t.Helper()
 	q.Key = "k"

@@ -1,4 +1,5 @@
-// Package terminal prints the output of status, history, logs, check and doctor: tables for people, JSON for scripts.
+// Package terminal prints the reports of the status, history, hosts, logs, check and doctor
+// commands, as text for people or as JSON for scripts.
 package terminal
 
 import (
@@ -13,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Page is buffered stdout. Flush reports any write error.
+// Page is buffered standard output, together with the properties of its terminal. Flush reports any
+// write error.
 type Page struct {
 	*bufio.Writer
 	asJSON        bool // one object per line, for scripts
@@ -33,7 +35,7 @@ func NewPage(out *os.File, env []string, asJSON bool) *Page {
 	return p
 }
 
-// measure asks a terminal for its size.
+// measure detects whether p is a terminal, and reads the window size if it is.
 func (p *Page) measure() {
 	size, err := unix.IoctlGetWinsize(p.fd, unix.TIOCGWINSZ)
 	if err == nil {
@@ -46,7 +48,7 @@ func JSONLines[T any](w io.Writer, all []T) {
 	for _, v := range all {
 		line, err := ui.JSON(v)
 		if err != nil {
-			panic(err) // a bug: they consist of strings and finite numbers
+			panic(err) // unreachable: the values contain only strings and finite numbers
 		}
 		fmt.Fprintf(w, "%s\n", line)
 	}

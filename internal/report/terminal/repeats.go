@@ -11,27 +11,29 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// At each tick, all hosts but one are told that it is done. The table hides those rows, unless --outcome asks for them.
-// It keeps a repeat: the host that had done a run asked for it again.
+// At each tick, every host but one records the outcome done. The history table hides those records
+// unless --outcome selects them. The exception is a repeat: a done record from the same host that
+// completed the run id, which means that the host requested it again.
 
-// tableOutcomes lacks done.
+// tableOutcomes lists every outcome except done.
 var tableOutcomes = slices.DeleteFunc(slices.Clone(config.AllOutcomes), func(o backends.Outcome) bool { return o == backends.Done })
 
 func hidesDone(cfg *config.Config) bool { return len(cfg.Outcomes) == 0 && !cfg.JSON }
 
-// doer is a holder with a run id of a key.
+// holderRun identifies one holder's runs of a key and run id.
 type doer struct{ key, runID, holder string }
 
 func doerOf(r *backends.Record) doer { return doer{r.Key, r.RunID, r.Holder} }
 
-// isRepeat reports whether r is the repeat of one of these runs.
+// isRepeat reports whether r is a done record whose holder completed the same run id in runs.
 func isRepeat(r *backends.Record, runs []backends.Record) bool {
 	return r.Outcome == backends.Done && slices.ContainsFunc(runs, func(run backends.Record) bool {
 		return run.Outcome == backends.Succeeded && doerOf(&run) == doerOf(r)
 	})
 }
 
-// recordsOf yields the records of a query from queryOf, newest first.
+// recordsOf yields the records that match q, which must come from queryOf, newest first. It adds
+// repeats if done records are hidden.
 func recordsOf(ctx context.Context, from survey.Source, cfg *config.Config, q backends.Query) iter.Seq2[backends.Record, error] {
 	if !hidesDone(cfg) {
 		return from.Records(ctx, q, backends.Selection{Outputs: cfg.JSON})
@@ -52,7 +54,7 @@ func recordsOf(ctx context.Context, from survey.Source, cfg *config.Config, q ba
 	}
 }
 
-// withRepeats returns the records of q, and the repeats of the successes among them.
+// withRepeats returns the records that match q, plus the repeats of the successful runs among them.
 func withRepeats(ctx context.Context, from survey.Source, q backends.Query) ([]backends.Record, error) {
 	all, err := survey.Collect(from.Records(ctx, q, backends.Selection{}))
 	if err != nil {

@@ -6,16 +6,16 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// Repeat is what a person has to know before they repeat a run that went wrong.
+// Rerun holds what an operator must know before rerunning an unsuccessful run.
 type Repeat struct {
 	Run *backends.Record
 
-	RunningOn     string // the holder that repeats it now, if there is one
+	RunningOn     string // the holder that is repeating Run now, if any
 	NoAttemptLeft bool   // known only if the run is unresolved, or a later run was refused
-	Done          bool   // its tick or run id has succeeded since
+	Done          bool   // the tick or run id has since succeeded
 }
 
-// RepeatOf looks at what has followed a run of a job.
+// RerunOf examines what has happened to j since run.
 func RepeatOf(j Job, run *backends.Record) *Repeat {
 	r := &Repeat{Run: run}
 
@@ -50,7 +50,7 @@ func (r *Repeat) Attempts() int {
 	return r.Run.Attempt + 1
 }
 
-// Caution says what to do before the run is repeated, or returns "".
+// Caution returns the warning to show before a rerun, or "" if none is needed.
 func (r *Repeat) Caution() string {
 	switch {
 	case r.NoAttemptLeft:

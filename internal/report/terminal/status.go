@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Status prints who holds what, and reports whether each of the given keys has a state that counts.
+// Status prints the state and health of the selected keys. It reports whether every key in cfg.Keys
+// has a state for which match returns true.
 func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, counts func(backends.State) bool) (bool, error) {
 	t := statusTable()
 
@@ -45,17 +46,17 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	return allHeld || len(cfg.Keys) == 0, nil
 }
 
-// IsHeld reports whether the state is that of a lease.
+// IsHeld reports whether s is a held lease.
 func IsHeld(s backends.State) bool { return s.State == backends.Held }
 
-// StatusLine is one lease of a key, or a key that is not held.
+// StatusLine is one line of the status report: a lease, or a key that is not held.
 type StatusLine struct {
 	state   backends.State
 	verdict health.Verdict
 	advise  Adviser
 }
 
-// StatusLines returns the lines of a key.
+// StatusLines returns one line for each state of a key.
 func StatusLines(states []backends.State, v health.Verdict) (lines []StatusLine) {
 	for _, s := range states {
 		lines = append(lines, StatusLine{state: s, verdict: v})
@@ -64,7 +65,8 @@ func StatusLines(states []backends.State, v health.Verdict) (lines []StatusLine)
 	return lines
 }
 
-// statusTable keeps on a narrow screen what says whether a job works. The details of its lease go first.
+// statusTable returns an empty status table. On a narrow terminal it hides the lease details before
+// the columns that show whether the job works.
 func statusTable() *table {
 	t := &table{head: []string{leadHeading, "KEY", "STATE", "HOLDER", "AGE", "LEFT", "ATTEMPT", "WAITERS", "TOKEN", "HEALTH",
 		"LAST RUN", "AGO", "ON", "FAILED", "NEXT", "RUN ID", "REASON", "ABOUT"}}
@@ -104,7 +106,7 @@ func (l StatusLine) cells(t *table, p *Page, now time.Time) []string {
 		[]string{failed, next, s.RunID, l.reason(t, p, now), about})
 }
 
-// reason explains a lease or a pause, or else a crash.
+// reason returns the REASON cell, which explains a lease or a pause, or else the last run's crash.
 func (l StatusLine) reason(t *table, p *Page, now time.Time) string {
 	s, last := l.state, l.verdict.Last
 
@@ -122,7 +124,7 @@ func (l StatusLine) reason(t *table, p *Page, now time.Time) string {
 	return joined("started at "+utc(last.StartedAt), t.reasonOf(last, p))
 }
 
-// lastRunCells says how, when and where a run ended.
+// lastRunCells returns the LAST RUN, AGO and ON cells for r, which may be nil.
 func lastRunCells(r *backends.Record, now time.Time) []string {
 	if r == nil {
 		return make([]string, 3)
@@ -143,7 +145,7 @@ func lastRunCells(r *backends.Record, now time.Time) []string {
 	return []string{how, roughly(now.Sub(when)), r.Holder}
 }
 
-// roughly formats a duration with one unit.
+// roughly formats a duration, truncated to its largest unit.
 func roughly(d time.Duration) string {
 	for _, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute} {
 		if d >= unit {
@@ -153,7 +155,8 @@ func roughly(d time.Duration) string {
 	return ui.Duration(max(d, 0).Truncate(time.Second))
 }
 
-// verdictJSON follows the fields of the state. Its names are part of the contract with users.
+// verdictJSON holds the fields that status --json appends to those of backends.State. Their names
+// are part of lockrun's stable interface.
 type verdictJSON struct {
 	Health      health.Health     `json:"health"`
 	LastOutcome *backends.Outcome `json:"last_outcome"`
@@ -169,7 +172,7 @@ type queuedJSON struct {
 	Since  *string `json:"since"`
 }
 
-// MarshalJSON writes one object.
+// MarshalJSON encodes the state and the job's health as a single object.
 func (l StatusLine) MarshalJSON() ([]byte, error) {
 	more := verdictJSON{Health: l.verdict.Health, NextAt: timestamp(l.verdict.Next), Queue: []queuedJSON{}}
 	if l.verdict.Last != nil {
@@ -201,7 +204,7 @@ func orNull[T comparable](v T) *T {
 	return &v
 }
 
-// timestamp writes a time as the state's own fields do.
+// timestamp formats t like the JSON fields of backends.State, or returns nil for the zero time.
 func timestamp(t time.Time) *string {
 	if t.IsZero() {
 		return nil

@@ -10,18 +10,19 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// table is a listing for people. Scripts use --json.
+// table is a human-readable listing. Scripts should use --json instead.
 type table struct {
 	head     []string
-	rows     []string // the cells of each, joined by newlines, which takes a fraction of the memory
+	rows     []string // each row's cells joined by newlines, to save memory
 	shrink   []int    // columns to truncate on a narrow terminal, in this order
-	least    []int    // the width that each of those keeps while there are columns to hide; nil: 8
-	optional []int    // columns to hide if they are empty or truncating is not enough, in this order
-	colored  []int    // columns with a state or an outcome
+	least    []int    // per shrink column, the width below which hiding is preferred; nil means 8
+	optional []int    // columns to hide, in this order, if truncating is not enough; also hidden if empty
+	colored  []int    // columns that show a state or an outcome
 	notes    []string // lines below the rows
 }
 
-// leadHeading is that of the column for the lead of namesOf. Most tables do without it.
+// leadHeading is the heading of the column for the lead cell of namesOf. The column is usually
+// empty, and therefore hidden.
 const leadHeading = "JOB"
 
 // columns returns the positions of these headings.
@@ -34,9 +35,9 @@ func (t *table) columns(headings ...string) (all []int) {
 
 func (t *table) row(cells ...string) { t.rows = append(t.rows, strings.Join(oneLineEach(cells), "\n")) }
 
-// namesOf returns the cells that name a job and describe it.
-//
-// On a terminal, a job whose key is a hash leads with its description. Elsewhere a script may be reading the key.
+// namesOf returns the cells that precede and follow a job's key. On a terminal, the description
+// precedes a key that is a hash. Otherwise the description follows, because a script may rely on
+// the position of the key.
 func (p *Page) namesOf(key, about string) (lead, description string) {
 	if p.terminal && KnownByAbout(key, about) {
 		return about, ""
@@ -65,15 +66,16 @@ func (t *table) print(p *Page) {
 	}
 }
 
-// note adds a line below the rows, once. It is for what a terminal must not cut off.
+// note adds a line below the rows, unless it is a duplicate. Unlike cells, notes are never
+// truncated.
 func (t *table) note(text string) {
 	if !slices.Contains(t.notes, text) {
 		t.notes = append(t.notes, text)
 	}
 }
 
-// reasonOf returns the cell that explains a record. A terminal would cut off what is known of a crash, so there it stands below
-// the table.
+// reasonOf returns the REASON cell for r. On a terminal, the details of a crash go into notes below
+// the table, because the cell would be truncated.
 func (t *table) reasonOf(r *backends.Record, p *Page) string {
 	if !p.terminal {
 		return joined(lastSign(r), Reason(r))
@@ -88,7 +90,7 @@ func (t *table) reasonOf(r *backends.Record, p *Page) string {
 	return r.Reason
 }
 
-// joined puts those of the texts on one line that are not empty.
+// joined joins the non-empty texts with semicolons.
 func joined(texts ...string) string {
 	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "; ")
 }
@@ -137,7 +139,8 @@ func colorOf(word string) string {
 	return red
 }
 
-// layout returns the column widths for a screen of this width. A hidden column has width 0.
+// layout returns the column widths for a screen of the given width, where 0 means unlimited. A
+// hidden column has width 0.
 func (t *table) layout(screen int) []int {
 	widths := make([]int, len(t.head))
 	for _, row := range t.rows {
@@ -173,7 +176,8 @@ func (t *table) layout(screen int) []int {
 	return shown
 }
 
-// fit narrows the shrinkable columns, down to their least widths, and reports whether that was enough.
+// fit narrows the shrinkable columns in widths, but not below minWidths, and reports whether the
+// table then fits the screen.
 func (t *table) fit(widths []int, screen int, least []int) bool {
 	excess := -2 - screen
 	for _, w := range widths {

@@ -9,7 +9,7 @@ import (
 	"github.com/creack/pty"
 )
 
-// printed returns the output of print on a page like p.
+// printed returns what print writes to a copy of p.
 func printed(p Page, print func(*Page)) string {
 	var b strings.Builder
 	p.Writer = bufio.NewWriter(&b)

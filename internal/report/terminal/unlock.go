@@ -8,8 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// unlock is the only source of advice to run lockrun unlock. It offers no line for a holder with a lock delay, because the delay
-// covers work that outlives the holder, such as an SQL statement. Knowing that the host is dead does not make unlocking safe then.
+// unlock is the only source of advice to run lockrun unlock. It offers no command if the lease has
+// a lock delay, because the delay covers work that outlives the holder, such as an SQL statement.
+// Unlocking such a lease is unsafe even if the host is known to be dead.
 func (a Adviser) unlock(title string, l backends.State) Choice {
 	if delay := refusal.LockDelay(&l); delay > 0 {
 		return Choice{Title: fmt.Sprintf("wait until the lock is free: the job's --lock-delay of %s lets remote work such as an SQL query finish, "+
@@ -18,7 +19,8 @@ func (a Adviser) unlock(title string, l backends.State) Choice {
 	return choose(title, "", a.line("unlock", l.Key, "--token", fmt.Sprint(l.Token)))
 }
 
-// ThenUnlock returns the last clause of a message: intro and the line that breaks the lease l, or the reason not to break it.
+// ThenUnlock returns the last clause of a message: either intro and the command that unlocks l, or
+// the reason not to unlock it.
 func (a Adviser) ThenUnlock(intro string, l backends.State) string {
 	advice := a.unlock(intro, l)
 	return "; " + advice.Title + Then("", advice.Line)
@@ -31,7 +33,7 @@ func LeaseOf(held *backends.HeldError) backends.State {
 	return l
 }
 
-// Unstoppable explains a holder that does not watch for stop requests.
+// Unstoppable explains what to do about a holder that does not support stop requests.
 func (a Adviser) Unstoppable(l backends.State) string {
 	return fmt.Sprintf("%q is held on %s by a script, or by a lockrun version that does not support stop requests; "+
 		"stop the job on that host first", l.Key, l.Holder) +

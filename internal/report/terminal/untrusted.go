@@ -7,7 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Untrusted returns a writer for whole lines that come from other hosts. Only a terminal needs protection from them.
+// Untrusted returns a writer for text that comes from other hosts. It escapes control characters if
+// p is a terminal. Each write must consist of whole lines.
 func (p *Page) Untrusted() io.Writer {
 	if p.terminal {
 		return defuser{to: p}
@@ -22,7 +23,8 @@ func (d defuser) Write(lines []byte) (int, error) {
 	return len(lines), err
 }
 
-// defused escapes all control characters except newlines and tabs, so that a job's output cannot control the terminal.
+// sanitize escapes all control characters except newlines and tabs, so that a job's output cannot
+// control the terminal.
 func defused(text string) string {
 	lines := strings.Split(strings.TrimSuffix(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), "\n")
 	for i, line := range lines {

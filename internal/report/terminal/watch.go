@@ -16,8 +16,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Watch prints the status again and again: in place on a terminal, and otherwise one below the other. It ends as
-// Follow does.
+// Watch prints the status repeatedly, redrawing it in place on a terminal and appending it
+// otherwise. It runs until ctx is cancelled or stdout fails, and returns a store error only if the
+// initial read fails.
 func Watch(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, printer Printer) error {
 	w := &watcher{Page: p, from: from, cfg: cfg, down: outage{printer: printer}, signals: make(chan os.Signal, 2)}
 	if err := w.read(ctx); err != nil {
@@ -51,9 +52,9 @@ type watcher struct {
 	cfg     *config.Config
 	down    outage
 	signals chan os.Signal
-	status  string // the last answer
-	at      string // its time
-	gap     string // before the next table
+	status  string // the output of the last successful read
+	at      string // when status was read
+	gap     string // printed before the next table
 }
 
 func (w *watcher) read(ctx context.Context) error {
@@ -85,7 +86,8 @@ func (w *watcher) drawBelow(err error) {
 	fmt.Fprint(w, w.status)
 }
 
-// The alternate screen keeps what the user had on the terminal. On it, there is no cursor and lines do not wrap.
+// ANSI escape sequences. enterScreen switches to the alternate screen, which preserves the
+// terminal's contents, and also hides the cursor and disables line wrapping.
 const (
 	enterScreen = "\x1b[?7l\x1b[?1049h\x1b[?25l"
 	leaveScreen = "\x1b[?7h\x1b[?25h\x1b[?1049l"
@@ -105,14 +107,15 @@ func (w *watcher) drawInPlace(err error) {
 		lines = append(lines[:room], fmt.Sprintf("... and %d more", len(lines)-room))
 	}
 
-	// Clearing after a line that fills the screen's width would erase its last character.
+	// Clear before writing each line, because clearing after a full-width line would erase its last
+	// character.
 	lines[len(lines)-1] = clearBelow + lines[len(lines)-1]
 	fmt.Fprint(w, home+clearLine+strings.Join(lines, "\n"+clearLine))
 }
 
 func (w *watcher) takeScreen() {
 	signal.Notify(w.signals, unix.SIGWINCH)
-	if !signal.Ignored(unix.SIGTSTP) { // as under a shell without job control
+	if !signal.Ignored(unix.SIGTSTP) { // ignored under a shell without job control
 		signal.Notify(w.signals, unix.SIGTSTP)
 	}
 
@@ -122,10 +125,10 @@ func (w *watcher) takeScreen() {
 func (w *watcher) returnScreen() {
 	signal.Stop(w.signals)
 	fmt.Fprint(w, leaveScreen)
-	_ = w.Flush() // the next one returns the same error
+	_ = w.Flush() // the next Flush returns the same error
 }
 
-// wait returns when it is time for a new picture.
+// wait blocks until the next redraw is due, a signal arrives or ctx is cancelled.
 func (w *watcher) wait(ctx context.Context) {
 	select {
 	case <-ctx.Done():
@@ -137,7 +140,8 @@ func (w *watcher) wait(ctx context.Context) {
 	}
 }
 
-// suspend gives the terminal back for as long as Ctrl-Z has lockrun stopped.
+// suspend handles Ctrl-Z. It restores the terminal, stops the process, and returns to the alternate
+// screen after SIGCONT.
 func (w *watcher) suspend(ctx context.Context) {
 	continued, stop := signal.NotifyContext(ctx, unix.SIGCONT)
 	defer stop()

@@ -18,7 +18,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// shaky is a store that fails its second and third survey, and ends the report at its fifth.
+// flakyStore fails its second and third surveys, and calls end at the fifth. It also serves as the
+// Printer.
 type shaky struct {
 	survey.Source
 	surveys int
@@ -41,7 +42,8 @@ func (s *shaky) Survey(ctx context.Context, sel backends.Selection, o core.Surve
 func (s *shaky) Warn(format string, a ...any)   { s.said = append(s.said, fmt.Sprintf(format, a...)) }
 func (s *shaky) Notice(format string, a ...any) { s.Warn(format, a...) }
 
-// watched returns what Watch prints and says about five keys, on a screen of this height.
+// watched runs Watch for five keys on a screen of the given height, and returns its output and its
+// messages.
 func watched(t *testing.T, height int) (printed, said string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

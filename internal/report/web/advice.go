@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// facts returns what the choices depend on, for one key of the job.
+// facts returns the input of [terminal.Adviser] for one key of the job.
 func (j *Job) facts(key string) terminal.Job {
 	records := slices.Concat(j.Runs, j.Skips)
 	records = slices.DeleteFunc(records, func(r *backends.Record) bool { return r.Key != key })
@@ -15,7 +15,7 @@ func (j *Job) facts(key string) terminal.Job {
 	return terminal.Job{Verdict: j.Verdict, Key: key, States: j.states, Records: records, Ticks: j.ticks, Unresolved: j.unresolved}
 }
 
-// choices returns what can be done about a job, as check does.
+// choices returns the same actions for j as the check command, or nil for a group.
 func choices(advise terminal.Adviser, j *Job) []terminal.Choice {
 	if j.keys > 0 {
 		return nil
@@ -36,7 +36,8 @@ func choicesToResolve(advise terminal.Adviser, r UnresolvedRun) []terminal.Choic
 // below the output of that run.
 func (j *Job) AdviceIsForFailure() bool { return j.Failure() != nil && j.Overdue == nil }
 
-// Failure returns the run that makes the job fail, with its output. It returns nil if the job does not fail.
+// Failure returns the run that caused the job's failing state, including its output. It returns nil
+// if the job is not failing or is a group.
 func (j *Job) Failure() *backends.Record {
 	if j.State != stateFailing || j.keys > 0 {
 		return nil

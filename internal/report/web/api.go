@@ -16,7 +16,8 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// api serves the endpoints for programs. If the store is down, they get an error instead of stale data.
+// api serves the machine-readable endpoints. If the store is unavailable, they respond with 503
+// instead of stale data.
 func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 	v := s.reader.view(r.Context())
 	if v.Err != nil || v.At.IsZero() {
@@ -43,7 +44,7 @@ func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 	}
 }
 
-// historyQuery reads the parameters that do what --outcome and --limit do.
+// historyQuery parses the URL parameters outcome and n, which correspond to --outcome and --limit.
 func historyQuery(params url.Values) (q backends.Query, err error) {
 	q.Outcomes = config.OutcomesOf(slices.DeleteFunc(params["outcome"], func(list string) bool { return list == "" })...)
 	for _, o := range q.Outcomes {
@@ -99,11 +100,11 @@ func (v *View) history(key string, q backends.Query) (all []*backends.Record) {
 // events notifies the browser after each poll, so that it refreshes the page.
 func (s *server) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
-	w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	w.Header().Set("X-Accel-Buffering", "no") // disable nginx's response buffering
 	c := http.NewResponseController(w)
 	for text := ": hello\n\n"; ; text = "data: new\n\n" {
 		next := s.reader.request().replaced
-		_ = c.SetWriteDeadline(time.Now().Add(time.Minute)) // fails only if the server has no deadlines
+		_ = c.SetWriteDeadline(time.Now().Add(time.Minute)) // fails only if deadlines are unsupported
 		if _, err := fmt.Fprint(w, text); err != nil || c.Flush() != nil {
 			return
 		}

@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestInChromium has a real browser look at the page, on a phone and on large screens. LOCKRUN_TEST_PICTURES names a folder for pictures.
+// TestInChromium checks the page in a real browser, at phone and desktop widths. If
+// LOCKRUN_TEST_PICTURES names a directory, it saves screenshots there.
 func TestInChromium(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "chromium")
@@ -22,7 +23,7 @@ func TestInChromium(t *testing.T) {
 	store, options := newFlaky()
 	mux := http.NewServeMux()
 	mux.Handle("/ops/lockrun/", page)
-	// The script makes things happen in a second store, and watches that meanwhile.
+	// The browser script triggers events in a second store while it watches that store's page.
 	mux.Handle("/live/", New(t.Context(), options))
 	mux.HandleFunc("/live/news", func(http.ResponseWriter, *http.Request) { run(t, store, "fresh-trouble", backends.Failed) })
 	mux.HandleFunc("/live/die", func(http.ResponseWriter, *http.Request) { store.dead.Store(true) })

@@ -16,25 +16,27 @@ import (
 // HostRow is a row of the overview by host.
 type HostRow struct {
 	Name, State     string
-	Absence         string // why it is silent or drained
+	Absence         string // describes a silent or drained host; otherwise ""
 	Running, Detail string
 	Lane            template.HTML
-	Folded          bool // it stands for many holders
+	Folded          bool // the row combines several holders
 }
 
-// mostHosts is how many holders get a row of their own. In Kubernetes, each run may have a new name.
+// maxHostRows is the number of holders above which rows are combined. In Kubernetes, every run can
+// have a new holder name.
 const mostHosts = 30
 
-// holder is what one name has done within a window.
+// holder is the activity of one holder name within a window.
 type holder struct {
 	name    string
-	member  *roster.Member // nil if it takes part in no job
+	member  *roster.Member // nil unless the host is a job's member or is drained
 	runs    []*backends.Record
-	slow    []*backends.Record // those of them that still run, and take too long
-	running []string           // keys
+	slow    []*backends.Record // the runs in progress that are slow
+	running []string           // names of the running jobs
 }
 
-// hostRows returns the rows by host. Unless each is wanted, the least active holders share the last one.
+// hostRows returns the rows of the overview by host. If there are many holders, the least active
+// ones share the last row unless showAll is set.
 func hostRows(v *View, w Window, each bool) (rows []HostRow) {
 	holders, runs := holdersIn(v, w)
 	w.Many = runs > 600
@@ -69,7 +71,7 @@ func holdersIn(v *View, w Window) (_ []*holder, runs int) {
 
 	for _, j := range v.Jobs {
 		for _, r := range slices.Concat(j.Runs, j.Held) {
-			if !r.EndedAt.After(w.From) || health.IsMark(r) { // an operator is no host
+			if !r.EndedAt.After(w.From) || health.IsMark(r) { // a done-mark's holder is an operator
 				continue
 			}
 
@@ -96,7 +98,8 @@ func (h *holder) add(r *backends.Record, slow bool) {
 	}
 }
 
-// rank puts the hosts first that need a look, and then the others that take part in a job. All of those get a row.
+// rank is highest for silent hosts, followed by drained hosts, active hosts and other holders. A
+// host with a positive rank always gets its own row.
 func (h *holder) rank() int {
 	if h.member == nil {
 		return 0
@@ -104,7 +107,7 @@ func (h *holder) rank() int {
 	return 1 + slices.Index([]roster.State{roster.Active, roster.Drained, roster.Silent}, h.member.State)
 }
 
-// passing reports whether the name looks like that of a pod that has ended.
+// isEphemeral reports whether h has only one run, which has finished, as is typical of a pod.
 func (h *holder) passing() bool { return len(h.runs) == 1 && h.running == nil }
 
 func mostActive(a, b *holder) int {
@@ -140,7 +143,7 @@ func foldedRow(holders []*holder, w Window) HostRow {
 	return row
 }
 
-// some lists the first few names.
+// fewNames joins names with commas, abbreviating a long list with "and N more".
 func some(names []string) string {
 	const most = 3
 

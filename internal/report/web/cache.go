@@ -15,7 +15,7 @@ const (
 	maxRefusals = 10_000
 	minPerKey   = 30
 	maxPerGroup = 1000
-	maxOutputs  = 20 // of a job
+	maxOutputs  = 20 // per job
 )
 
 // cache holds the records of each job, newest first. Refusals are kept separately, so that they cannot crowd out runs.
@@ -28,9 +28,9 @@ type bucket struct {
 
 func newest(a, b *backends.Record) int { return b.EndedAt.Compare(a.EndedAt) }
 
-// add appends records to those of a job. They are out of order until tidy.
+// add appends records to a job's buckets, which remain unsorted until tidy is called.
 func (c cache) add(job string, records []backends.Record) {
-	for _, r := range slices.Backward(records) { // copied, so that one cached record does not pin the whole slice
+	for _, r := range slices.Backward(records) { // r is a copy, so it does not pin the whole slice
 		at := bucket{job: job, refused: r.Outcome.Refusal()}
 		c[at] = append(c[at], &r)
 
@@ -41,7 +41,8 @@ func (c cache) add(job string, records []backends.Record) {
 	}
 }
 
-// tidy puts the records in order. It drops those that are gone, and the oldest if there are too many.
+// tidy sorts each bucket, and drops the records for which gone returns true. If the cache exceeds
+// its limits, it also drops the oldest records.
 func (c cache) tidy(gone func(*backends.Record) bool) {
 	for at, records := range c {
 		c[at] = slices.DeleteFunc(tidied(records), gone)
@@ -54,7 +55,8 @@ func (c cache) tidy(gone func(*backends.Record) bool) {
 	c.trim(true, maxRefusals)
 }
 
-// tidied returns the records in order, each as it was added last.
+// tidied returns records sorted newest first, keeping only the most recently added record of each
+// run and only the newest maxOutputs outputs.
 func tidied(records []*backends.Record) (all []*backends.Record) {
 	seen := map[uint64]bool{}
 	for _, r := range slices.Backward(records) {
@@ -74,7 +76,7 @@ func tidied(records []*backends.Record) (all []*backends.Record) {
 
 		outputs++
 		if outputs > maxOutputs {
-			all[i] = new(*r) // viewers may be reading r
+			all[i] = new(*r) // copy, because a request may be reading r
 			all[i].Output = ""
 		}
 	}
@@ -82,7 +84,8 @@ func tidied(records []*backends.Record) (all []*backends.Record) {
 	return all
 }
 
-// trim drops the oldest records if there are too many.
+// trim drops the oldest runs or refusals once their number exceeds limit by an eighth. The newest
+// minPerKey records of each job are exempt, and are not counted.
 func (c cache) trim(refused bool, limit int) {
 	var ends []int64
 	for at, records := range c {

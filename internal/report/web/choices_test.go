@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// offered returns all that the page offers for a job, as one text.
+// adviceText returns the text of all choices that the page offers for j.
 func offered(j *Job) (text string) {
 	for _, c := range choices(terminal.Adviser{}, j) {
 		text += strings.Join([]string{c.Caution, c.Title, c.Line}, "\n") + "\n"
@@ -20,7 +20,7 @@ func offered(j *Job) (text string) {
 	return text
 }
 
-// pagesOf returns the overview, the job's page and that of its newest run, without their markup.
+// pagesOf returns the text of the overview, the job's page and the page of its newest run.
 func pagesOf(t *testing.T, j *Job) (all string) {
 	query := url.Values{"key": {"k"}, "at": {j.Runs[0].StartedAt.Format(time.RFC3339Nano)}}
 	templates := template.Must(template.New("").Funcs(functions(terminal.Adviser{})).ParseFS(files, "page/*.html"))
@@ -79,7 +79,7 @@ func TestAFunctionHasNoCrontab(t *testing.T) {
 	}
 }
 
-// Without its store, a pasted line would change the local file instead.
+// A suggested command that omitted the store would act on the default local store instead.
 func TestTheLinesNameTheStore(t *testing.T) {
 	store, o := newFlaky()
 	o.Advise = terminal.AdviserOf([]string{"redis://jobs:hunter2@leases.internal"})

@@ -11,16 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// chart draws how long runs took, under the same axis as their lane.
+// chart draws run durations as SVG, on the same time axis as the job's lane.
 type chart struct {
 	strings.Builder
 	w         Window
-	top, step time.Duration // of the scale
+	top, step time.Duration // the maximum and the grid interval of the vertical axis
 }
 
 const chartHeight = 150
 
-// tookChart draws one bar per run.
+// tookChart draws the duration of each run in w as a bar.
 func tookChart(w Window, j *Job) template.HTML {
 	var runs []block
 	for _, r := range slices.Concat(j.Runs, j.Held) {
@@ -51,7 +51,8 @@ func tookChart(w Window, j *Job) template.HTML {
 	return template.HTML(c.String())
 }
 
-// scale finds two or three round steps that reach beyond the longest run.
+// scale chooses a round grid interval, normally at least a third of longest, and rounds the top of
+// the axis up to a multiple of that interval.
 func (c *chart) scale(longest time.Duration) {
 	c.step = 24 * time.Hour
 	for _, s := range []time.Duration{1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 14400, 28800} {
@@ -67,7 +68,8 @@ func (c *chart) height(d time.Duration) float64 {
 	return max(1, (chartHeight-24)*float64(d)/float64(c.top))
 }
 
-// rules draws a line for each step. It omits a label that would collide with that of the usual duration.
+// rules draws a horizontal grid line at each step. It omits a label that would overlap the label of
+// the usual duration.
 func (c *chart) rules(usual time.Duration) {
 	for d := time.Duration(0); d <= c.top; d += c.step {
 		y := -c.height(d)

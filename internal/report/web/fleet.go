@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
-// addHosts takes the hosts and the drains of one key into a fleet.
+// addHosts adds the hosts of one key, and the drains that are in effect, to f.
 func addHosts(f roster.Fleet, e *backends.Entry, hosts []roster.Host) {
 	for _, rule := range e.Drains {
 		if rule.Until.IsZero() || rule.Until.After(e.At) {
@@ -20,7 +20,8 @@ func addHosts(f roster.Fleet, e *backends.Entry, hosts []roster.Host) {
 	f.AddJob(e.Key, hosts)
 }
 
-// absent says in a sentence each who is silent and who is drained.
+// describeAbsentHosts returns one sentence that lists the silent hosts and one that lists the
+// drained hosts, omitting an empty list.
 func absent(f roster.Fleet) (text string) {
 	for _, state := range []roster.State{roster.Silent, roster.Drained} {
 		if holders := f.In(state); len(holders) > 0 {
@@ -30,7 +31,7 @@ func absent(f roster.Fleet) (text string) {
 	return text
 }
 
-// describeHost returns two lines about a host. The first is empty if it is active.
+// describeHost returns two lines about a host. absence is empty if the host is active.
 func describeHost(m *roster.Member, now time.Time) (absence, detail string) {
 	if !m.LastAsked.IsZero() {
 		detail = "Last seen " + moment(m.LastAsked, now)

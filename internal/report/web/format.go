@@ -21,10 +21,10 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// lastLines returns as much of an output as a job's page has room for.
+// lastLines returns the excerpt of a run's output that the job's page shows.
 func lastLines(s string) string { return strings.Join(terminal.Excerpt(s, 8), "\n") }
 
-// lastSign says when a run whose end is unknown was last heard of, or returns "".
+// lastHeartbeat describes the last heartbeat of a run whose end is unknown, or returns "".
 func lastSign(r *backends.Record, now time.Time) string {
 	if at := terminal.LastSign(r); !at.IsZero() {
 		return "last heartbeat " + moment(at, now)
@@ -32,13 +32,13 @@ func lastSign(r *backends.Record, now time.Time) string {
 	return ""
 }
 
-// silence describes the lease of a holder that has missed a heartbeat.
+// describeOverdue describes a lease whose holder has missed a heartbeat.
 func silence(l *backends.State, now time.Time) string {
 	return fmt.Sprintf("the run started %s and has sent no heartbeat for %s. Its lease expires %s",
 		moment(*l.AcquiredAt, now), span(now.Sub(*l.RenewedAt)), moment(*l.ExpiresAt, now))
 }
 
-// whenAndWhere begins the description of a record.
+// whenAndWhere describes a record's start time, holder and duration, as the start of a sentence.
 func whenAndWhere(r *backends.Record, now time.Time) string {
 	text := moment(r.StartedAt, now)
 
@@ -59,7 +59,7 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 	return upper(text)
 }
 
-// said returns one line about a run for a table.
+// runSummary returns the "Output or reason" cell of a run.
 func said(r *backends.Record) string {
 	text := cmp.Or(terminal.Summary(r.Output), terminal.Reason(r))
 	if text == "" && health.AskedToEnd(r) {
@@ -68,7 +68,7 @@ func said(r *backends.Record) string {
 	return text
 }
 
-// verb returns the outcome as a phrase that follows the job's name.
+// outcomePhrase returns the outcome as a phrase that follows the job's name.
 func verb(r *backends.Record) string {
 	switch {
 	case health.AskedToEnd(r):
@@ -116,7 +116,8 @@ func (j *Job) Habit() string {
 	return "Usually " + strings.Join(s, " and ") + "."
 }
 
-// Remarks returns what is worth knowing about a job even if it needs no look now.
+// Remarks returns the warnings that apply even to a healthy job: unresolved runs, frequent failures
+// and missed ticks.
 func (j *Job) Remarks(w Window) (all []string) {
 	if remark := j.UnresolvedRemark(w.Now); remark != "" {
 		all = append(all, remark)

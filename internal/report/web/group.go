@@ -10,10 +10,11 @@ import (
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
-// groups are the prefixes of keys that are shown as one job.
+// groups lists key prefixes. All keys with the same prefix are shown as one job.
 type groups []string
 
-// jobOf returns the name of a key's job: the longest prefix that fits and a star, or else the key.
+// jobOf returns the name of a key's job: the longest matching prefix followed by "*", or the key
+// itself if no prefix matches.
 func (all groups) jobOf(key string) (name string, grouped bool) {
 	for _, prefix := range all {
 		if strings.HasPrefix(key, prefix) && len(prefix) >= len(name) {
@@ -27,16 +28,18 @@ func (all groups) jobOf(key string) (name string, grouped bool) {
 	return name, true
 }
 
-// group counts the keys of a job that has many.
+// group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
 	keys, troubled int
-	worst          string // the key whose verdict the job has
+	worst          string // the key whose verdict represents the group
 }
 
-// urgency orders verdicts. A group is only paused if all its keys are.
+// urgency orders health states from least to most urgent. Paused ranks below OK, so that a group
+// with any working key is not shown as paused.
 var urgency = []health.Health{health.Unknown, health.Paused, health.OK, health.Slow, health.Late, health.Failed}
 
-// addToGroup adds a key. The job takes the worst verdict, and of equal ones that with the newest run.
+// addToGroup adds a key to a grouped job. The job takes the worst verdict of its keys, breaking
+// ties in favour of the key with the newest run.
 func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
 	j.keys++
 	if !v.Health.Good() {
@@ -47,7 +50,7 @@ func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
 	newer := v.Last != nil && (j.Last == nil || v.Last.EndedAt.After(j.Last.EndedAt))
 	if worse > 0 || worse == 0 && newer {
 		j.worst, j.Verdict, j.Pause = e.Key, v, health.PauseOf(e)
-		j.Every, j.Schedule, j.About, j.Bad = 0, "", "", 0 // what holds for one key need not for the group
+		j.Every, j.Schedule, j.About, j.Bad = 0, "", "", 0 // these describe one key, not the group
 	}
 
 	j.unresolved = append(j.unresolved, unresolved.Of(e)...)
@@ -58,7 +61,7 @@ func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
 	}
 }
 
-// describeGroup sets the description of a job with many keys, and its states for /api/status.
+// describeGroup sets the summary and detail of a grouped job, and its states for /api/status.
 func (j *Job) describeGroup() {
 	j.Summary = plural(j.keys, "key")
 	if len(j.Held) > 0 {

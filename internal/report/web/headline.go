@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
-// tally counts the jobs of a view. A key that has never run is only counted while it is paused.
+// tally counts the jobs of a view by health. A key whose health is unknown is counted only if it is
+// paused.
 type tally struct {
 	trouble, fine, running int
 	paused                 []*Job
@@ -35,7 +36,7 @@ func tallyOf(jobs []*Job) (t tally) {
 	return t
 }
 
-// headline answers the question: is everything fine?
+// headline sets the overview's heading, subheading and mood from the health of all jobs and hosts.
 func (p *Page) headline() {
 	t, unresolved := tallyOf(p.Jobs), p.countUnresolved()
 
@@ -84,10 +85,11 @@ func (p *Page) headline() {
 	p.Sub = strings.TrimSpace(p.Sub + absent(p.fleet))
 }
 
-// Clauses returns the parts of the headline, between which a line may break.
+// Clauses splits the headline at its commas, which are the preferred line breaks.
 func (p *Page) Clauses() []string { return strings.SplitAfter(p.Head, ", ") }
 
-// subject begins a sentence about n jobs. A single one has its name, unless that is long.
+// subject returns the subject and verb of a sentence about n jobs. It refers to a single job by
+// name, unless the name is long.
 func subject(n int, first *Job, singular, plural string) string {
 	switch {
 	case n > 1:
@@ -98,7 +100,7 @@ func subject(n int, first *Job, singular, plural string) string {
 	return "1 job " + singular
 }
 
-// allOf is subject for jobs that are all alike.
+// allOf returns "All N jobs are", or the singular form from subject if n is 1.
 func allOf(n int, first *Job) string {
 	if n > 1 {
 		return "All " + subject(n, first, "is", "are")
@@ -106,7 +108,7 @@ func allOf(n int, first *Job) string {
 	return subject(n, first, "is", "are")
 }
 
-// counted begins a sentence about n things.
+// counted returns "1 NOUN is" or "N NOUNs are".
 func counted(n int, noun string) string {
 	if n == 1 {
 		return plural(n, noun) + " is"
@@ -114,7 +116,7 @@ func counted(n int, noun string) string {
 	return plural(n, noun) + " are"
 }
 
-// others sums up the jobs that are fine, beside those that are not.
+// others summarizes the healthy jobs, for use below a headline about unhealthy ones.
 func (t tally) others() string {
 	text := fmt.Sprintf("The other %d jobs are healthy", t.fine)
 	switch t.fine {

@@ -10,16 +10,19 @@ import (
 	"strings"
 )
 
-// Hosts says by which names the page may be asked for. The zero value admits all.
+// AllowedHosts restricts the Host header of requests, to prevent DNS rebinding. The zero value
+// allows every host.
 //
-// A website can point its own name at 127.0.0.1, and then read from a port there as if it were its own (DNS rebinding). Such
-// a request has the website's name and our port in its Host header. A proxy passes on its own port, or our address.
+// In a DNS rebinding attack, a website resolves its own name to 127.0.0.1 so that its scripts can
+// read from a local port. Such a request has the website's name and this server's port in its Host
+// header. A reverse proxy is unaffected, because it sends either its own port or this server's
+// address.
 type Hosts struct {
-	Port  int      // on which the page listens, if that is on loopback only
-	Names []string // admitted beside localhost and addresses
+	Port  int      // the listening port if the server is bound to loopback; otherwise 0
+	Names []string // allowed in addition to localhost and IP addresses
 }
 
-// admits reports whether a request with this Host header is answered.
+// admits reports whether a request with this Host header is allowed.
 func (h Hosts) admits(header string) bool {
 	authority := url.URL{Host: header}
 	port, err := strconv.Atoi(authority.Port())
@@ -34,13 +37,14 @@ func (h Hosts) admits(header string) bool {
 	return isLocal(name) || slices.ContainsFunc(h.Names, func(admitted string) bool { return plainName(admitted) == name })
 }
 
-// isLocal reports whether no name server has a say in where name leads. HTTP/1.0 may send no name at all.
+// isLocal reports whether name is independent of DNS, and therefore cannot be rebound. An empty
+// name counts, because HTTP/1.0 does not require a Host header.
 func isLocal(name string) bool {
 	_, err := netip.ParseAddr(name)
 	return err == nil || name == "" || name == "localhost" || strings.HasSuffix(name, ".localhost")
 }
 
-// plainName leaves out what does not distinguish hosts: a port, case, and the dot of the root.
+// normalizeHost returns host in lower case, without a port or a trailing dot.
 func plainName(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -48,7 +52,7 @@ func plainName(host string) string {
 	return strings.TrimSuffix(strings.ToLower(host), ".")
 }
 
-// refuseHost does not repeat the name, since it is the sender's text.
+// refuseHost responds with 403. It does not echo the host name, which is untrusted input.
 func refuseHost(w http.ResponseWriter) {
 	http.Error(w, "lockrun: this server listens on loopback and rejects requests for this host name; "+
 		"use localhost, or start lockrun serve with --allow-host NAME", http.StatusForbidden)

@@ -8,14 +8,14 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
-// rebooted returns a tick that a shutdown has ended.
+// rebooted returns the record of a scheduled run that SIGTERM ended, as during a shutdown.
 func rebooted() []*backends.Record {
 	runs := scheduled(ago(backends.Failed, 5*hour+13*time.Minute))
 	runs[0].Signal, runs[0].Attempt = "TERM", 1
 	return runs
 }
 
-// holding returns a job with these runs, and with a lease that began so long ago.
+// jobWithLease returns a job with the given runs, and a lease that was acquired age ago.
 func holding(runs []*backends.Record, lease backends.State, age time.Duration) *Job {
 	lease.Key, lease.State, lease.Slot, lease.AcquiredAt = "k", backends.Held, new(0), new(morning.Add(-age))
 

@@ -18,7 +18,7 @@ import (
 // running is the placeholder outcome of a run in progress.
 const running backends.Outcome = "running"
 
-// overdue is the reason of such a run if its holder has missed a heartbeat.
+// overdueReason is the Reason of a run in progress whose holder has missed a heartbeat.
 const overdue = "may be dead"
 
 func mayBeDead(r *backends.Record) bool { return r.Outcome == running && r.Reason == overdue }
@@ -29,14 +29,14 @@ type Job struct {
 	group
 
 	Key    string
-	Runs   []*backends.Record // newest first, with those that got no answer from the store
-	Skips  []*backends.Record // skipped, or done already
+	Runs   []*backends.Record // newest first; includes runs that could not reach the store
+	Skips  []*backends.Record // skipped or already done, and revoked done-marks
 	Gaps   []*backends.Record // missed ticks
-	Held   []*backends.Record // running now
-	slow   []*backends.Record // those of them that take too long
+	Held   []*backends.Record // runs in progress
+	slow   []*backends.Record // the slow runs in Held
 	Pause  *backends.State
 	Pauses []backends.PastPause
-	Hosts  []roster.Host // that take part
+	Hosts  []roster.Host // the job's members
 	Slots  int
 	Queue  []backends.Queued
 	states []backends.State
@@ -53,7 +53,8 @@ type Job struct {
 // Trouble reports whether the job needs attention.
 func (j *Job) Trouble() bool { return j.State <= stateSlow }
 
-// worst orders jobs by state, and newer trouble before older. Within a state, jobs with unresolved runs come first.
+// worstFirst orders jobs by state, then by how recently they became unhealthy, then by their number
+// of unresolved runs, and finally by name.
 func worst(a, b *Job) int {
 	since := 0
 	if a.Trouble() {
@@ -86,7 +87,8 @@ func newJob(e *backends.Entry, v health.Verdict) *Job {
 	return j
 }
 
-// addMissed adds the gaps in a key's ticks. They change, so each poll has them anew.
+// addMissed adds the key's ranges of missed ticks. They are rebuilt at every poll instead of
+// cached, because they can change.
 func (j *Job) addMissed(e *backends.Entry) {
 	for _, r := range e.Missed() {
 		if len(j.Gaps) < maxPerGroup {
@@ -95,17 +97,17 @@ func (j *Job) addMissed(e *backends.Entry) {
 	}
 }
 
-// overdue reports whether a gap is what makes the job late now.
+// causesLateState reports whether gap is the reason why the job is currently late.
 func (j *Job) overdue(gap *backends.Record) bool {
 	return j.State == stateLate && !j.NeverFinishes() && j.keys == 0 && !gap.StartedAt.Before(j.Since)
 }
 
-// missed returns the gaps that reach beyond from.
+// missed returns the ranges of missed ticks that end at or after from.
 func (j *Job) missed(from time.Time) []*backends.Record {
 	return slices.DeleteFunc(slices.Clone(j.Gaps), func(r *backends.Record) bool { return r.EndedAt.Before(from) })
 }
 
-// addRunning adds the holders of a key, and the runs that wait for it.
+// addRunning adds the key's runs in progress and its waiters.
 func (j *Job) addRunning(e *backends.Entry) {
 	j.Queue = append(j.Queue, e.States[0].Queue...)
 
@@ -147,7 +149,7 @@ func (j *Job) state() state {
 	return stateFine
 }
 
-// describe puts the verdict into words.
+// describe sets State and the text that describes the job's health.
 func (j *Job) describe(now time.Time) {
 	j.State = j.state()
 
@@ -164,7 +166,7 @@ func (j *Job) describe(now time.Time) {
 		j.Summary, j.Detail = "May have died on "+j.Overdue.Holder, upper(silence(j.Overdue, now))
 	case len(j.Held) > 0:
 		j.running(now)
-	case j.Last == nil && len(j.states) > 0 && j.states[0].Token > 0: // it was held, but only as a further key
+	case j.Last == nil && len(j.states) > 0 && j.states[0].Token > 0: // held before, but not by its own job
 		j.Summary = "Not held; used only as an additional key by other jobs"
 	case j.Last == nil:
 		j.Summary = "Has not run yet"
@@ -177,10 +179,11 @@ func (j *Job) describe(now time.Time) {
 	}
 }
 
-// hole is a period in which the job should have run but did not.
+// gap is a period in which an unscheduled job was expected to run but did not.
 type hole struct{ from, to time.Time }
 
-// holes guesses the gaps of a job that has no schedule. Two missed runs do not count, because a daily job may skip weekends.
+// inferGaps infers the gaps of an unscheduled job from its usual interval. It ignores up to two
+// consecutive missed runs, because a daily job may skip weekends.
 func (j *Job) holes() (all []hole) {
 	for i := 1; i < len(j.Runs) && j.Every > 0 && j.Schedule == ""; i++ {
 		h := hole{j.Runs[i].StartedAt.Add(j.Every), j.Runs[i-1].StartedAt}
@@ -192,7 +195,8 @@ func (j *Job) holes() (all []hole) {
 	return all
 }
 
-// failures returns the runs that went wrong in a row, newest first. The last run may be older than the history.
+// failures returns the latest consecutive unsuccessful runs, newest first. It falls back to j.Last,
+// which may be older than the cached history.
 func (j *Job) failures() []*backends.Record {
 	n := 0
 	for n < len(j.Runs) && j.Runs[n].Outcome.Bad() {
@@ -226,7 +230,7 @@ func (j *Job) failing(now time.Time) {
 
 	j.Output = terminal.Summary(last.Output)
 	j.Detail = "On " + last.Holder
-	if n > 1 && last.Outcome == backends.Failed && last.ExitCode != nil { // otherwise the summary has it
+	if n > 1 && last.Outcome == backends.Failed && last.ExitCode != nil { // if n is 1, Summary has the code
 		j.Detail = fmt.Sprintf("Exit code %d on %s", *last.ExitCode, last.Holder)
 	}
 
@@ -273,7 +277,7 @@ func (j *Job) running(now time.Time) {
 	}
 }
 
-// heldFor names the jobs that hold the key as a further one, or returns "".
+// heldFor names the jobs that hold this key as an additional key, or returns "".
 func (j *Job) heldFor() string {
 	var jobs []string
 	for _, h := range j.Held {
@@ -288,7 +292,8 @@ func (j *Job) heldFor() string {
 	return "Held " + strings.Join(jobs, ", ")
 }
 
-// waiting counts the queue. A run that waits for the tick which is running is no backlog: it only stands by.
+// waiting describes the queue, as a suffix for a sentence. Waiters for a run id that is already
+// running are counted separately, because they are standbys and not a backlog.
 func (j *Job) waiting() (text string) {
 	standbys := 0
 	for _, q := range j.Queue {

@@ -13,7 +13,7 @@ import (
 
 const hour, day = time.Hour, 24 * time.Hour
 
-// ago returns a two-minute run for each of these ages.
+// ago returns a two-minute run with the outcome o for each of the given ages.
 func ago(o backends.Outcome, ages ...time.Duration) (all []*backends.Record) {
 	for _, age := range ages {
 		at := morning.Add(-age)
@@ -22,7 +22,7 @@ func ago(o backends.Outcome, ages ...time.Duration) (all []*backends.Record) {
 	return all
 }
 
-// scheduled names the runs after the nightly tick.
+// scheduled gives each run the nightly schedule, and its preceding tick as the run id.
 func scheduled(all []*backends.Record) []*backends.Record {
 	for _, r := range all {
 		r.Schedule, r.RunID = nightly, r.StartedAt.Add(-3*hour).Truncate(day).Add(3*hour).Format(time.RFC3339)
@@ -34,7 +34,7 @@ func TestJobStates(t *testing.T) {
 	const ok, failed = backends.Succeeded, backends.Failed
 	night := 5*hour + 13*time.Minute // since 03:01
 	elsewhere := scheduled(ago(ok, night+day, night+2*day, night+3*day))
-	for _, r := range elsewhere { // in a zone where it is 3 o'clock at other times
+	for _, r := range elsewhere { // as if the schedule were in another time zone
 		r.RunID = r.StartedAt.Truncate(hour).Add(-2 * hour).Format(time.RFC3339)
 	}
 	for _, c := range []struct {
@@ -68,7 +68,7 @@ func TestJobStates(t *testing.T) {
 	}
 }
 
-// assessed returns a job with these records.
+// jobWithRecords returns a job with the given records, evaluated at the time morning.
 func assessed(records ...[]*backends.Record) *Job {
 	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}}}
 	for _, r := range slices.Concat(records...) {
@@ -112,7 +112,7 @@ func TestALateJobNamesThePauseThatCausedIt(t *testing.T) {
 	wants(t, "the detail", j.Detail, "At that time the job was paused by maria: new API")
 }
 
-// A job that did not run all night is fine again in the morning, but somebody wants to know.
+// A job that did not run all night is healthy again by morning, so the timeline must show the gap.
 func TestHolesAreShown(t *testing.T) {
 	const ok = backends.Succeeded
 	runs := func(ages ...int) (all []*backends.Record) {
@@ -124,7 +124,7 @@ func TestHolesAreShown(t *testing.T) {
 	for _, c := range []struct {
 		what  string
 		runs  []*backends.Record
-		pause time.Duration // that long ago
+		pause time.Duration // how long ago a pause began; 0 for none
 		holes int
 	}{
 		{"hourly, but not for 5 hours", runs(1, 6, 7, 8, 9, 10), 0, 1},

@@ -18,11 +18,12 @@ import (
 type block struct {
 	*backends.Record
 	from, to time.Time
-	class    string // ok, run, stop, bad, cut, none
+	class    string // CSS class: ok, run, stop, bad, cut or none (never started)
 	row      int
 }
 
-// bad reports whether the block gets a mark above it, so that trouble is not shown by colour alone.
+// bad reports whether the block gets a marker above it, so that problems are not shown by colour
+// alone.
 func (b *block) bad() bool { return b.class != "ok" && b.class != "run" && b.class != "stop" }
 
 // runURL returns the link to a run. Colons are escaped, or html/template would see an unknown scheme and drop the link.
@@ -35,10 +36,10 @@ func runURL(r *backends.Record) string {
 
 func blockOf(r *backends.Record, w Window) block {
 	b := block{Record: r, from: r.StartedAt, to: r.EndedAt, class: runGlyph(r)}
-	if b.class == "none" { // it never started, so it has no length of its own
+	if b.class == "none" { // never started, so use a fixed width
 		b.to = b.from.Add(5 * w.pixel())
 	}
-	if sign := terminal.LastSign(r); !sign.IsZero() { // the rest of its lease would look like work
+	if sign := terminal.LastSign(r); !sign.IsZero() { // do not draw the rest of the lease as running time
 		b.to = sign
 	}
 	return b
@@ -66,20 +67,21 @@ type lane struct {
 	w      Window
 	oldest time.Time // start of the oldest known run
 	blocks []block
-	rows   int     // runs that overlap share the height
-	height float64 // of a row
+	rows   int     // overlapping runs are stacked in rows
+	height float64 // per row, in pixels
 	byHost bool
-	slow   []*backends.Record // in the lane of a job, its row has the colour
+	slow   []*backends.Record // host lanes only; a job's lane is coloured by the job's state
 	drawn  map[spot]bool
 }
 
-// spot is a place in a lane. A second run of the same kind there would not be seen.
+// spot is a position in a lane. A second block of the same class at that position would be
+// invisible.
 type spot struct {
 	class  string
 	row, x int
 }
 
-// take reports whether a spot was free.
+// take marks a spot as drawn, and reports whether it was free.
 func (l *lane) take(class string, row int, at time.Time) bool {
 	s := spot{class, row, int(3 * l.w.at(at))}
 	free := !l.drawn[s]
@@ -88,7 +90,7 @@ func (l *lane) take(class string, row int, at time.Time) bool {
 	return free
 }
 
-// gap draws missed ticks.
+// gap draws a range of missed ticks.
 func (l *lane) gap(r *backends.Record) {
 	if r.StartedAt.After(l.w.To) || !l.take("late", 0, r.StartedAt) {
 		return
@@ -104,10 +106,10 @@ func (l *lane) gap(r *backends.Record) {
 	l.WriteString("<title>" + html.EscapeString(nameOf(r)+"\n"+upper(verb(r))+"\n"+when) + "</title></a>")
 }
 
-// jobLane draws the runs of a job. The thin line is the lease, and each block on it is a holder.
+// jobLane draws the timeline of a job, with a block for each run on a thin track line.
 func jobLane(w Window, j *Job) template.HTML {
 	l := newLane(w, slices.Concat(j.Runs, j.Held), 23)
-	if !l.oldest.IsZero() && l.rows < 2 { // no line before that, because older runs are not kept
+	if !l.oldest.IsZero() && l.rows < 2 { // the track starts at the oldest known run
 		l.line("track", l.oldest, w.Now)
 	}
 	switch {
@@ -185,7 +187,8 @@ func (l *lane) join() {
 	l.blocks = all
 }
 
-// stack puts each block in the first free row, and divides height among the rows. If they run out, blocks overlap.
+// stack puts each block in the first free row, and divides height among the rows. If no more rows
+// fit, blocks overlap.
 func (l *lane) stack(height float64) {
 	var ends []time.Time
 	for i := range l.blocks {
@@ -223,14 +226,15 @@ func (l *lane) rect(class string, from, to time.Time, title string) {
 	fmt.Fprintf(l, `<rect class="%s" x="%s" y="-7" width="%s" height="14">%s</rect>`, class, percent(x), percent(max(.3, l.w.at(to)-x)), title)
 }
 
-// path draws many shapes as one element, to keep the page small. Its unit is a thousandth of the width.
+// path draws many shapes as one SVG element, to keep the page small. draw must use x coordinates in
+// thousandths of the lane's width.
 func (l *lane) path(class string, y, height float64, draw func()) {
 	fmt.Fprintf(l, `<svg y="%g" height="%g" viewBox="0 0 1000 1" preserveAspectRatio="none"><path class="%s" d="`, y, height, class)
 	draw()
 	l.WriteString(`"/></svg>`)
 }
 
-// skips draws a tick mark for each skipped run, at most one per position.
+// skips draws a small mark for each skipped run, at most one per position.
 func (l *lane) skips(all []*backends.Record) {
 	l.path("skip", 11, 4, func() {
 		last := 0
@@ -263,7 +267,8 @@ func (l *lane) draw() template.HTML {
 	return template.HTML(l.String())
 }
 
-// standsOut reports whether a block adds to those drawn so far. In a crowded lane, one of each kind has to do for each time.
+// standsOut reports whether x would be distinguishable from the blocks drawn so far. A crowded lane
+// gets only one finished block of each class per position, regardless of row.
 func (l *lane) standsOut(x block) bool {
 	if len(l.blocks) > 300 && l.rows > 4 && x.class != "run" {
 		return l.take(x.class, 0, x.from)
@@ -293,7 +298,8 @@ func (l *lane) successes(row int) {
 	}
 }
 
-// drawBlock draws a run with its link, mark and label. For a success this only adds a hover target, since successes has drawn it.
+// drawBlock draws a run with its link, marker and label. For a successful run the rectangle is only
+// a hover target, because lane.successes has already drawn the run.
 func (l *lane) drawBlock(x block) {
 	from := l.w.at(x.from)
 	width, y, height := max(.35, l.w.at(x.to)-from), l.top(x.row), l.height

@@ -21,7 +21,7 @@ func TestEveryOutcomeIsExplained(t *testing.T) {
 	}
 }
 
-// counter is a reader whose clock can be moved.
+// metricsReader is a reader of a memory store whose clock the test controls.
 type counter struct {
 	*reader
 	t   *testing.T
@@ -36,7 +36,8 @@ func newCounter(t *testing.T, keep int) *counter {
 	return c
 }
 
-// wants looks again, after two minutes so that refusals are read too.
+// wants polls the store and checks that the metrics contain lines. It first advances the clock by
+// two minutes, so that the poll also rereads refusals.
 func (c *counter) wants(lines ...string) {
 	c.t.Helper()
 	c.now = c.now.Add(2 * time.Minute)
@@ -56,7 +57,7 @@ func (c *counter) acquire(last bool) backends.Lease {
 	return l
 }
 
-// A counter must not fall when the store forgets, nor count anything twice.
+// A counter must not decrease when the store deletes old records, and must not count a run twice.
 func TestCountersOutliveTheHistory(t *testing.T) {
 	c, total := newCounter(t, 5), 0
 	for _, n := range []int{3, 0, 1, 5, 2, 0} {
@@ -68,13 +69,14 @@ func TestCountersOutliveTheHistory(t *testing.T) {
 	}
 }
 
-// A crash counts as a takeover when another has the key, and a correction of its record shows.
+// A crash counts as a takeover once another run acquires the key. A later correction of the outcome
+// is counted too.
 func TestMetricsFollowACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCounter(t, 1000)
 		l := c.acquire(false)
 		for range 3 {
-			c.acquire(true) // is refused
+			c.acquire(true) // refused
 		}
 		c.wants(`lockrun_held{key="k"} 1`, `lockrun_waiters{key="k"} 0`, `lockrun_runs_total{key="k",outcome="skipped"} 3`, `lockrun_wait_duration_seconds_sum{key="k"} 6`)
 		c.now = c.now.Add(2 * time.Hour)
@@ -91,7 +93,7 @@ func TestMetricsFollowACrash(t *testing.T) {
 	})
 }
 
-// Hosts that start the same cron line skip it, which is no contention.
+// Skips by hosts that start the same crontab entry simultaneously are not contention.
 func TestOnlyALaterRunIsBlocked(t *testing.T) {
 	c := newCounter(t, 1000)
 	for range 3 {

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// nameOf returns what people call the job of a record.
+// nameOf returns the display name of a record's job.
 func nameOf(r *backends.Record) string { return name(r.Key, r.About) }
 
 // name returns a job's key, or its description if the key is a hash.
@@ -23,7 +23,8 @@ func name(key, about string) string {
 	return what
 }
 
-// aside returns the rest of the key and the description.
+// aside returns the line below a job's name: the parts of the key and the description that the name
+// omits.
 func aside(key, about string) string {
 	if about == key {
 		return ""
@@ -36,7 +37,8 @@ func aside(key, about string) string {
 	return key + where
 }
 
-// cutFolder splits the description of a converted job before its folder, which would make each name two lines long.
+// cutDirectory splits the " in /DIRECTORY" suffix off the description of a job converted from a
+// crontab. With the suffix, every name would take two lines.
 func cutFolder(about string) (what, where string) {
 	if i := strings.LastIndex(about, " in /"); i > 0 {
 		return about[:i], about[i:]
@@ -44,16 +46,17 @@ func cutFolder(about string) (what, where string) {
 	return about, ""
 }
 
-// Name returns what people call the job.
+// Name returns the job's display name.
 func (j *Job) Name() string { return name(j.Key, j.About) }
 
 // shownSchedule is a schedule as the page shows it.
 type shownSchedule struct {
 	Times string
-	Zone  string // "" if it is the page's own
+	Zone  string // "" if equivalent to the page's time zone
 }
 
-// showSchedule takes the zone out of an expression. now is in the page's zone.
+// showSchedule splits a cron expression into its times and its time zone. now must be in the page's
+// time zone.
 func showSchedule(expr, zone string, now time.Time) shownSchedule {
 	shown := shownSchedule{Times: expr, Zone: zone}
 	if schedule.HasZone(expr) {
@@ -72,7 +75,8 @@ func showSchedule(expr, zone string, now time.Time) shownSchedule {
 	return shown
 }
 
-// sameClocks reports whether a zone shows the same time as that of now, in summer and in winter.
+// sameClocks reports whether zone has the same UTC offset as the location of now, in both summer
+// and winter.
 func sameClocks(zone *time.Location, now time.Time) bool {
 	for months := 0; months < 12; months += 3 {
 		t := now.AddDate(0, months, 0)

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// newConvertedShop has 30 jobs of a converted crontab in Denver. Half of them have a hash for a key, and two are failing.
+// newConvertedShop returns a store with 30 jobs converted from a crontab in Denver's time zone.
+// Half of their keys are hashes, and two jobs are failing.
 func newConvertedShop(now time.Time) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: now}
 

@@ -19,7 +19,7 @@ type Page struct {
 	*View
 	W       Window
 	Query   url.Values
-	Name    string // of the template
+	Name    string // the template's name
 	Title   string
 	Head    string
 	Sub     string
@@ -27,19 +27,19 @@ type Page struct {
 	Trouble int // jobs that need a look
 
 	Look, Rest []*Job // rows that need attention, and the others
-	Folded     int    // jobs that are hidden
+	Folded     int    // number of hidden jobs
 	Hosts      []HostRow
 
 	Job    *Job
-	List   []*backends.Record // its runs
+	List   []*backends.Record // the job's runs to list
 	More   bool
 	Counts []Count
 
 	Run, Before, After *backends.Record
-	Beside             template.HTML // what else ran on its host
+	Beside             template.HTML // the lane of other jobs on Run's host
 
 	Unresolved []UnresolvedRun
-	Failure    *Output   // of the run that makes the job fail, unless that run is in Unresolved
+	Failure    *Output   // of Job.Failure, unless that run is in Unresolved
 	Others     []*Output // of the running jobs or the latest run; on a run's page, of that run
 	outputs    []*Output // all of the above
 }
@@ -101,12 +101,12 @@ func newPage(v *View, name string, q url.Values) *Page {
 	return p
 }
 
-// Bad reports whether the tab's icon should signal trouble.
+// Bad reports whether the favicon should indicate a problem.
 func (p *Page) Bad() bool {
 	return p.Err != nil || p.Trouble > 0 || p.countUnresolved() > 0 || len(p.fleet.In(roster.Silent)) > 0
 }
 
-// With returns this page's URL with one parameter changed. An empty value removes it.
+// With returns this page's URL with one parameter changed. An empty value removes the parameter.
 func (p *Page) With(name, value string) string {
 	q := maps.Clone(p.Query)
 	if q.Set(name, value); value == "" {
@@ -128,7 +128,8 @@ func (p *Page) overview() {
 	p.W.Many = len(p.Rest)+len(p.Look) > 60
 }
 
-// rows selects the jobs to list. If there are many, it hides the healthy ones unless the viewer asks for them.
+// rows selects the jobs to list. If there are many, it hides the healthy ones and limits the number
+// of rows, unless the request is a search or has the parameter "all".
 func (p *Page) rows() {
 	find, all := strings.ToLower(p.Query.Get("q")), p.Query.Get("all") != ""
 	for _, j := range p.Jobs {
@@ -144,7 +145,7 @@ func (p *Page) rows() {
 	}
 }
 
-// job lists the runs of the window.
+// job prepares a job's page, which lists the runs within the window.
 func (p *Page) job() {
 	p.Name, p.Title = "job", p.Job.Name()
 	if p.Query.Get("last") == "" {
@@ -174,7 +175,7 @@ func (p *Page) job() {
 	}
 }
 
-// run shows one run, and what else happened around that time.
+// run prepares a run's page, which also shows what else ran around that time.
 func (p *Page) run() {
 	all := p.history(p.Query.Get("key"), backends.Query{Notes: true})
 	i := slices.IndexFunc(all, func(r *backends.Record) bool { return r.StartedAt.UTC().Format(time.RFC3339Nano) == p.Query.Get("at") })
@@ -193,7 +194,7 @@ func (p *Page) run() {
 		}
 	}
 	half, middle := max(30*time.Minute, took(r)), r.StartedAt.Add(took(r)/2)
-	if r.Outcome == backends.Missed { // with the runs before and after it
+	if r.Outcome == backends.Missed { // include the runs before and after the gap
 		half = max(half, 3*p.Job.Every)
 	}
 	p.W.From, p.W.To = middle.Add(-half), middle.Add(half)
@@ -223,10 +224,11 @@ func runGlyph(r *backends.Record) string {
 	return glyph(r.Outcome)
 }
 
-// isHandover reports whether a run has ended as a service does. A tick or run id that a signal has ended is unfinished work.
+// isHandover reports whether a signal ended a run that has no run id, which is how a service
+// normally stops. With a run id, such a run is unfinished work instead.
 func isHandover(r *backends.Record) bool { return health.AskedToEnd(r) && r.RunID == "" }
 
-// red reports whether a single run is shown as trouble.
+// red reports whether r is highlighted as a problem.
 func red(r *backends.Record) bool { return r.Outcome.Bad() && !isHandover(r) }
 
 // glyph returns the symbol and CSS class of an outcome.

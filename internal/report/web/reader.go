@@ -18,18 +18,20 @@ import (
 
 const (
 	pollInterval = 5 * time.Second
-	scanInterval = 50 * time.Second // between looks for new refusals, so that a scrape each minute has them
+	// scanInterval is the time between scans for new refusals. It is below a minute, so that a
+	// scraper with a one-minute interval sees them.
+	scanInterval = 50 * time.Second
 )
 
 // View is an immutable copy of a store's state.
 type View struct {
 	Store string
-	At    time.Time // of the last answer, by the store's clock; zero before the first
+	At    time.Time // of the last successful poll, on the store's clock; zero before the first
 	Err   error     // set if the last poll failed
 	Jobs  []*Job    // worst first
 
 	fleet   roster.Fleet
-	acts    []backends.Record // of operators, newest first
+	acts    []backends.Record // operator actions, newest first
 	groups  groups
 	metrics *metrics.Set
 }
@@ -51,19 +53,20 @@ type reader struct {
 // result is what a poll publishes.
 type result struct {
 	View
-	expires  time.Time     // by this host's clock
+	expires  time.Time     // when View becomes stale, on this host's clock
 	replaced chan struct{} // closed after the next poll
 }
 
 func newReader(o Options) *reader {
-	// With the default timeout, a dead store then shows within 10 seconds, the poll interval included.
+	// Use 4/5 of the timeout, so that by default the page reports an outage within 10 seconds,
+	// including the poll interval.
 	r := &reader{o: o, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
 	r.snapshots.timeout = r.timeout
 	r.feed = survey.Feed{
 		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
 		First:     firstDepth, Rescan: scanInterval, Hosts: true, Unresolved: true,
 	}
-	if o.MetricsOnly { // no open page keeps polling, so each scrape can afford to be exact
+	if o.MetricsOnly { // only scrapes cause polls, so every poll can afford a full rescan
 		r.feed.Rescan = 0
 	}
 
@@ -84,7 +87,7 @@ func (r *reader) run(ctx context.Context) {
 		v, err := r.poll(ctx)
 		took := time.Since(began)
 		pause := max(pollInterval-took, 4*took)
-		if err != nil { // keep showing the last answer
+		if err != nil { // keep showing the last successful view
 			r.close()
 			v, pause = r.latest.Load().View, pollInterval-took
 			v.Err = err
@@ -98,12 +101,12 @@ func (r *reader) run(ctx context.Context) {
 func (r *reader) close() {
 	if r.source != nil {
 		r.snapshots.detach()
-		_ = r.source.Close() // nothing was written
+		_ = r.source.Close() // the source is read-only, so nothing can be lost
 		r.source = nil
 	}
 }
 
-// request asks for another poll, and returns the result that it will replace.
+// request schedules another poll, and returns the current result, which that poll will replace.
 func (r *reader) request() *result {
 	latest := r.latest.Load()
 	select {
@@ -113,7 +116,8 @@ func (r *reader) request() *result {
 	return latest
 }
 
-// view returns the latest View. If that is stale, it first waits for the next poll.
+// view returns the latest View. If the View is stale, it first waits up to Options.Timeout for the
+// next poll.
 func (r *reader) view(ctx context.Context) *View {
 	if latest := r.request(); time.Now().After(latest.expires) {
 		select {
@@ -168,7 +172,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 	return v, nil
 }
 
-// acts reads what operators did, which takes one request.
+// readAudit reads the audit log of operator actions, which takes one request.
 func (r *reader) acts(ctx context.Context) ([]backends.Record, error) {
 	if r.o.MetricsOnly {
 		return nil, nil
@@ -176,7 +180,7 @@ func (r *reader) acts(ctx context.Context) ([]backends.Record, error) {
 	return survey.Collect(r.source.Records(ctx, backends.Query{Prefix: r.o.Prefix, Outcomes: backends.Acts}, backends.Selection{}))
 }
 
-// add takes in one key of a poll.
+// add adds one polled key to the metrics, the cache, jobs and fleet.
 func (r *reader) add(jobs map[string]*Job, all roster.Fleet, e *backends.Entry, news []survey.News) {
 	name, grouped := groups(r.o.Groups).jobOf(e.Key)
 	verdict, hosts := health.Judge(e), roster.Hosts(e)
@@ -200,8 +204,9 @@ func (r *reader) add(jobs map[string]*Job, all roster.Fleet, e *backends.Entry, 
 	jobs[name].addToGroup(e, verdict)
 }
 
-// firstDepth is how much to read of a key at first. It changes in big steps, so that the counters of lockrun metrics
-// rarely jump.
+// firstDepth limits how many records to read on the first poll of a key. The limit shrinks by
+// halves as the number of keys grows, so that it rarely changes, because a change makes the
+// counters of lockrun metrics jump.
 func firstDepth(e *backends.Entry, keys int) backends.Depth {
 	d := survey.Everything(e, keys)
 	d.Limit = 1000
@@ -212,7 +217,8 @@ func firstDepth(e *backends.Entry, keys int) backends.Depth {
 	return d
 }
 
-// WriteMetrics prints the text of /metrics once. It returns only errors of the store, and then has printed nothing.
+// WriteMetrics reads the store once and writes the body of /metrics to w. It ignores write errors.
+// If it returns a store error, it has written nothing.
 func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 	source, err := o.Open()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// flaky is a store that can stop answering. It counts polls.
+// flaky is a store that counts polls, and hangs while dead is set.
 type flaky struct {
 	backends.Backend
 	core.Surveyor
@@ -55,7 +55,7 @@ func run(t *testing.T, b backends.Backend, key string, o backends.Outcome) {
 	}
 }
 
-// viewer is a browser that counts the updates it gets.
+// viewer is a client of /events that counts the updates it receives.
 type viewer struct {
 	*httptest.ResponseRecorder
 	updates atomic.Int32
@@ -145,7 +145,7 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 	})
 }
 
-// A store that was dead from the start must not look empty.
+// A store that has been unreachable from the start must not appear empty.
 func TestAStoreThatNeverAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
@@ -230,7 +230,7 @@ func TestForgottenRunsLeaveThePage(t *testing.T) {
 			}
 		}
 		run(t, store, "again", backends.Succeeded)
-		for range 24 { // the key's document then has as few records as it ever does
+		for range 24 { // enough runs to shrink the key's document to its minimum of records
 			run(t, store, "busy", backends.Failed)
 		}
 

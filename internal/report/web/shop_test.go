@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// shop is a store with a week of a shop's jobs, believable enough to judge the page by. It is a Source.
+// shop is a fake survey.Source with a week of an online shop's jobs, realistic enough for reviewing
+// the page's design.
 type shop struct {
 	r      *rand.Rand
 	now    time.Time
@@ -36,7 +37,7 @@ func (s *shop) SnapshotTokens(context.Context, string) ([]int64, error) { return
 func (s *shop) Snapshot(context.Context, string, int64) (*snapshot.Snapshot, error) { return nil, nil }
 
 func (s *shop) Records(context.Context, backends.Query, backends.Selection) iter.Seq2[backends.Record, error] {
-	return func(func(backends.Record, error) bool) {} // the page only asks for what operators did
+	return func(func(backends.Record, error) bool) {} // the page uses Records only for the audit log
 }
 
 func (s *shop) Survey(context.Context, backends.Selection, core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
@@ -54,7 +55,7 @@ func (s *shop) Survey(context.Context, backends.Selection, core.SurveyOptions) i
 	}
 }
 
-// roster has each host ask at each tick, although the records leave out most of that.
+// roster reports every host as active, although the records omit most of their requests.
 func (s *shop) roster(last backends.Record) *backends.Roster {
 	if last.Schedule == "" {
 		return nil
@@ -69,7 +70,7 @@ func (s *shop) roster(last backends.Record) *backends.Roster {
 
 var hosts = []string{"web-1", "web-2", "worker-1", "worker-2", "jobs-7d9f4-x2klp"}
 
-// newShop has a morning on which three jobs need a look.
+// newShop returns a shop in which three jobs need attention at the time now.
 func newShop(now time.Time) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: now}
 	s.quiet()
@@ -88,7 +89,7 @@ func newShop(now time.Time) *shop {
 	return s
 }
 
-// schedule names the runs of most jobs after their ticks.
+// schedule gives most jobs a schedule, and sets the run ids of their runs to their ticks.
 func (s *shop) schedule() {
 	schedules := map[string]string{
 		"backup": "0 3 * * *", "supplier-invoices": "0 6 * * *", "daily-report": "30 5 * * *", "mail-digest": "0 7 * * *",
@@ -130,7 +131,7 @@ func (s *shop) hold(key, host string, since time.Duration, slot, waiters int) {
 		Queue: slices.Repeat([]backends.Queued{{Holder: "web-2", Since: s.now.Add(-10 * time.Minute)}}, waiters)})
 }
 
-// at is a time of the page's day, or of an earlier one.
+// at returns a time of day, where day is 0 for today and negative for earlier days.
 func (s *shop) at(day, hour, minute int) time.Time {
 	return s.now.Truncate(24 * time.Hour).Add(time.Duration(24*day+hour)*time.Hour + time.Duration(minute)*time.Minute)
 }
@@ -146,7 +147,8 @@ func (s *shop) run(key, host string, at time.Time, took time.Duration, outcome b
 	return &s.all[len(s.all)-1]
 }
 
-// every adds a run at each tick, except the listed ones. skips is the share of ticks that another host skips.
+// every adds a week of runs at intervals of step, omitting the times in except. skips is the
+// probability that another host records a skip for the same time.
 func (s *shop) every(key string, step, offset, took time.Duration, skips float64, except ...time.Time) {
 	for t := s.now.Add(-7 * 24 * time.Hour).Truncate(step).Add(offset); t.Before(s.now); t = t.Add(step) {
 		h, d := s.r.Intn(len(hosts)), time.Duration(float64(took)*math.Exp(s.r.NormFloat64()*.16))

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
-// maxShownSnapshots limits the requests and the size of the page of a job with many slots or many
+// maxShownSnapshots limits the store requests and the page size for a job with many slots or many
 // unresolved runs.
 const maxShownSnapshots = 4
 
@@ -20,9 +20,9 @@ const maxShownSnapshots = 4
 type snapshotCache struct {
 	timeout time.Duration
 
-	mu     sync.Mutex      // held during a read, so that the source cannot be closed meanwhile
+	mu     sync.Mutex      // held during a read, so that the source cannot be closed concurrently
 	source snapshot.Reader // nil while the store is closed
-	err    error           // of a failed read; it suspends reading until the next poll
+	err    error           // set by a failed read; suspends reading until the next poll
 	loaded map[runRef]*snapshot.Snapshot
 }
 
@@ -73,7 +73,7 @@ func (c *snapshotCache) get(ctx context.Context, run runRef) (*snapshot.Snapshot
 	return s, nil
 }
 
-// Output is what the store has of one run's output. It is either in Run or in Snapshot.
+// Output is the stored output of one run, which is either in Run.Output or in Snapshot.
 type Output struct {
 	Run      *backends.Record
 	Snapshot *snapshot.Snapshot // nil if there is none
@@ -92,7 +92,7 @@ func (o *Output) Running() bool { return o.Run.Outcome == running }
 
 func (o *Output) found() bool { return o.Run.Output != "" || o.Snapshot != nil }
 
-// outputOf returns the output of r, and adds it to those whose snapshots the page loads.
+// outputOf returns the Output for r, and registers it with the page for loadSnapshots.
 func (p *Page) outputOf(r *backends.Record) *Output {
 	o := &Output{Run: r, Now: p.At}
 	p.outputs = append(p.outputs, o)

@@ -48,7 +48,7 @@ func (j *Job) recordOf(run unresolved.Run) *backends.Record {
 	return nil
 }
 
-// isFailure reports whether r is the run that makes the job fail.
+// isFailure reports whether r is the run that caused the job's failing state.
 func (r UnresolvedRun) isFailure() bool { return r.Record != nil && r.Record == r.job.Failure() }
 
 // OutputIsKnown reports whether r.Output either has the run's output or proves that none is stored.

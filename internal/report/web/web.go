@@ -1,11 +1,14 @@
-// Package web is the page of lockrun serve. It shows which jobs are running, failing or late on all hosts that share a store.
+// Package web implements the web page of lockrun serve. It shows which jobs are running, failing or
+// late on all hosts that share a store.
 //
-// The page is read-only. It is rendered on the server, charts included, so it works without JavaScript. Links are relative and only
-// the last element of a path counts, so it also works behind a proxy and under any prefix.
+// The page is read-only. It is rendered on the server, including its charts, so it works without
+// JavaScript. Links are relative and routing uses only the last path element, so the page also
+// works behind a reverse proxy and under any prefix.
 //
-// One reader polls the store for all viewers, at most every 5 seconds and only on demand (reader.go). It
-// fetches new records and caches the rest (cache.go). job.go puts each job's health into words, and pages.go and lane.go render it.
-// A request itself reads only the output snapshots that its page shows (snapshots.go).
+// One reader polls the store for all viewers, on demand and at most every 5 seconds (reader.go). It
+// fetches only new records and caches them (cache.go). job.go describes each job's health, and
+// pages.go and lane.go render the result. An HTTP request accesses the store only to read the
+// output snapshots that its page shows (snapshots.go).
 package web
 
 import (
@@ -28,15 +31,16 @@ import (
 
 // Options configures the page.
 type Options struct {
-	Open    func() (survey.Source, error) // called again after an error
-	Timeout time.Duration                 // for each exchange with the source
-	Zone    *time.Location                // in which times are shown
-	Prefix  string                        // only keys that begin with it
-	Groups  []string                      // prefixes; the keys of each are shown as one job
-	Hosts   Hosts                         // by which names it may be asked for
-	Advise  terminal.Adviser              // writes the lines to paste
+	Open    func() (survey.Source, error) // opens the store; called again after an error
+	Timeout time.Duration                 // for each store request
+	Zone    *time.Location                // the time zone for displayed times
+	Prefix  string                        // show only keys with this prefix
+	Groups  []string                      // key prefixes, each shown as one job
+	Hosts   Hosts                         // the accepted Host headers
+	Advise  terminal.Adviser              // builds the suggested commands
 
-	// MetricsOnly leaves out the page and the records, which may show more than the metrics do.
+	// MetricsOnly serves only /metrics and /healthz, because the page and the records can reveal
+	// more than the metrics do.
 	MetricsOnly bool
 }
 
@@ -48,7 +52,8 @@ type server struct {
 	pages  *template.Template
 }
 
-// New returns the page and its API: /metrics, /healthz, /api/status and /api/history. It reads the store until ctx ends.
+// New returns a handler for the page and its API: /metrics, /healthz, /api/status and /api/history.
+// The handler polls the store in the background until ctx is cancelled.
 func New(ctx context.Context, o Options) http.Handler {
 	s := &server{reader: newReader(o)}
 	s.pages = template.Must(template.New("").Funcs(functions(o.Advise)).ParseFS(files, "page/*.html"))
@@ -73,7 +78,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_, name := path.Split(r.URL.Path)
 	switch {
-	case name == "metrics" || name == "healthz": // scrapers and probes know the host by many names
+	case name == "metrics" || name == "healthz": // scrapers and probes may use any host name
 	case s.reader.o.MetricsOnly:
 		pointToMetrics(w, name)
 		return
@@ -121,7 +126,8 @@ func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
 	send(w, r, code, "text/html; charset=utf-8", func(w io.Writer) { _, _ = w.Write(bytes.Map(visible, b.Bytes())) })
 }
 
-// visible replaces control characters and text direction overrides, so that a key or a job's output cannot disguise itself.
+// visible replaces control characters and bidirectional text controls with printable symbols, so
+// that a key or a job's output cannot spoof other text.
 func visible(r rune) rune {
 	switch {
 	case r == '\n' || r == '\t':
@@ -136,7 +142,8 @@ func visible(r rune) rune {
 	return r
 }
 
-// send responds with the output of write, compressed if possible. Writing fails only if the client is gone.
+// send responds with the output of write, compressed if the client accepts gzip. It ignores write
+// errors, which occur only if the client has disconnected.
 func send(w http.ResponseWriter, r *http.Request, code int, contentType string, write func(io.Writer)) {
 	w.Header().Set("Vary", "Accept-Encoding")
 	w.Header().Set("Content-Type", contentType)

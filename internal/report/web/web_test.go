@@ -24,7 +24,8 @@ import (
 
 var morning = time.Date(2026, 12, 17, 8, 14, 0, 0, time.UTC)
 
-// source is a store that others go on using when the page has closed it.
+// unclosableSource ignores Close, so that a test can keep using the store after the page has closed
+// it.
 type source struct{ survey.Source }
 
 func (source) Close() error { return nil }
@@ -43,7 +44,7 @@ func get(t testing.TB, h http.Handler, path string) *httptest.ResponseRecorder {
 	return w
 }
 
-// text is what a person reads on a page.
+// text returns the visible text of an HTML page.
 func text(page string) string {
 	page = regexp.MustCompile(`(?s)<title>.*?</title>`).ReplaceAllString(page, "")
 	return strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, " ")), " ")
@@ -128,7 +129,7 @@ func TestAMonthIsShown(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	w := newWindow(windowFor(31*day), time.Date(2026, 11, 10, 9, 0, 0, 0, berlin)) // the clocks changed on 25 October
+	w := newWindow(windowFor(31*day), time.Date(2026, 11, 10, 9, 0, 0, 0, berlin)) // DST ended on 25 October
 	if axis := text(string(w.Axis())); w.Name != "30d" || axis != "12 Oct 19 Oct 26 Oct 2 Nov now" || strings.Contains(string(w.Grid()), "tick") {
 		t.Errorf("the window %s has the axis %s and the grid %s", w.Name, axis, w.Grid())
 	}
@@ -148,7 +149,8 @@ func TestPodsShareARow(t *testing.T) {
 	}
 }
 
-// Somebody who asks why a job did not run at night finds out that it was paused.
+// The timeline must show that a job did not run because it was paused, even after the pause has
+// ended.
 func TestPastPausesAreDrawn(t *testing.T) {
 	now := morning
 	b := lease.New(memory.New(func() time.Time { return now }), backends.Options{})
@@ -202,7 +204,7 @@ func TestTextStaysText(t *testing.T) {
 	}
 }
 
-// Behind a proxy the page may be anywhere, with or without the proxy cutting off the prefix.
+// A reverse proxy may serve the page under any prefix, and may or may not strip that prefix.
 func TestAnyPrefixWorks(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
 	for _, path := range []string{"/", "/job?key=backup", "/?by=host"} {
@@ -241,7 +243,7 @@ func TestNothingCanBeChanged(t *testing.T) {
 	}
 }
 
-// testscripts/scripts/serve.txtar compares the lines with those of --json.
+// The format of the lines is tested in testscripts/scripts/serve.txtar, against that of --json.
 func TestTheAPISelectsRecords(t *testing.T) {
 	h := New(t.Context(), optionsFor(crowd(2, 3)))
 	all := get(t, h, "/api/history?key=job-001").Body.String()
@@ -256,7 +258,7 @@ func TestTheAPISelectsRecords(t *testing.T) {
 	}
 }
 
-// crowd is a store with many jobs.
+// newLargeShop returns a store with the given number of jobs, and of successful runs per job.
 func crowd(jobs, runs int) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: morning}
 	for i := range jobs {

@@ -8,16 +8,16 @@ import (
 	"time"
 )
 
-// Window is the stretch of time that a page shows.
+// Window is the time range that a page shows.
 type Window struct {
 	Name     string // value of the "last" parameter
 	From, To time.Time
-	Now      time.Time // in the zone that times are shown in
-	Stale    bool      // the store has not answered since Now
+	Now      time.Time // in the page's time zone
+	Stale    bool      // the store has been unavailable since Now
 	Many     bool      // too many lanes to give each success a link
 }
 
-// windows are the lengths to choose from.
+// windows lists the selectable time ranges.
 var windows = []struct {
 	Name, Text string
 	Length     time.Duration
@@ -46,7 +46,7 @@ func windowFor(every time.Duration) string {
 	return windows[len(windows)-1].Name
 }
 
-// at returns the position of t in percent of the width, at least 0.
+// at returns the position of t as a percentage of the window's width, and 0 for earlier times.
 func (w Window) at(t time.Time) float64 {
 	return max(0, 100*float64(t.Sub(w.From))/float64(w.To.Sub(w.From)))
 }
@@ -66,14 +66,14 @@ func (w Window) step() time.Duration {
 	return (w.To.Sub(w.From)/week/8 + 1) * week
 }
 
-// ticks returns the round wall clock times within the window.
+// gridTimes returns the round wall-clock times within the window, at which grid lines are drawn.
 func (w Window) ticks() (all []time.Time) {
 	step := w.step()
 	_, seconds := w.From.In(w.Now.Location()).Zone()
 	zone := time.Duration(seconds) * time.Second
 	for t := w.From.Add(zone).Truncate(step).Add(step - zone); t.Before(w.To); t = t.Add(step) {
 		at := t.In(w.Now.Location())
-		if step >= 24*time.Hour { // the clocks may have changed since From
+		if step >= 24*time.Hour { // snap to midnight, in case DST has changed since From
 			year, month, day := at.Add(3 * time.Hour).Date()
 			at = time.Date(year, month, day, 0, 0, 0, 0, at.Location())
 		}
@@ -101,7 +101,7 @@ func (w Window) Grid() template.HTML {
 	return template.HTML(b.String())
 }
 
-// Axis draws the time labels. Their classes let narrow screens hide some.
+// Axis draws the time labels, with CSS classes that let narrow screens hide some of them.
 func (w Window) Axis() template.HTML {
 	var b strings.Builder
 	text := func(class string, t time.Time, s string) {

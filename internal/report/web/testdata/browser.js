@@ -1,4 +1,4 @@
-// node browser.js CHROMIUM URL RUN [FOLDER]: looks at the page as people do. With FOLDER it leaves pictures there.
+// node browser.js CHROMIUM URL RUN [DIR] tests the page in Chromium, and saves screenshots in DIR.
 'use strict';
 const {chromium} = require('playwright-core');
 const axe = require('axe-core').source;
@@ -6,7 +6,7 @@ const [executablePath, url, run, folder] = process.argv.slice(2);
 const wrong = [];
 const patience = 120000;
 
-// open returns a tab that gets no updates. One would replace the page under the test's hands.
+// open returns a tab without live updates, which would replace the page's elements during a check.
 async function open(browser, options) {
   const page = await browser.newPage(options);
   page.setDefaultTimeout(patience);
@@ -16,7 +16,7 @@ async function open(browser, options) {
   return page;
 }
 
-// look notes what is wrong with a page for any reader.
+// look checks a page for horizontal overflow and serious accessibility violations.
 async function look(page, name, width, colorScheme) {
   await page.setViewportSize({width, height: 900});
   await page.emulateMedia({colorScheme});
@@ -75,8 +75,8 @@ async function readOutput(browser) {
 
 async function main() {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync']});
-  const watched = Promise.all([watch(browser), readOutput(browser)]); // they mostly wait for the next poll
-  const page = await open(browser, {bypassCSP: true, reducedMotion: 'reduce'}); // axe is not part of the page
+  const watched = Promise.all([watch(browser), readOutput(browser)]); // run concurrently, because they mostly wait for polls
+  const page = await open(browser, {bypassCSP: true, reducedMotion: 'reduce'}); // the CSP would block the injected axe script
   for (const [name, path] of [['overview', ''], ['hosts', '?by=host'], ['job', 'job?key=search-index'], ['run', run], ['incident', '../../incident/job']]) {
     await page.goto(url + path);
     await page.evaluate(axe);

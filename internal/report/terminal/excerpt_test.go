@@ -30,7 +30,7 @@ func TestSummaryAndExcerpt(t *testing.T) {
 func TestCheckQuotesTheException(t *testing.T) {
 	for _, terminal := range []bool{false, true} {
 		if got := strings.Join(quoted(javaTrace, "it printed", "lockrun logs", terminal), "\n"); !strings.Contains(got, "disk full") {
-			t.Errorf("terminal=%v: check quotes %q", terminal, got)
+			t.Errorf("terminal=%v: got quote %q, want it to include the exception", terminal, got)
 		}
 	}
 }

@@ -14,6 +14,6 @@ func TestFindings(t *testing.T) {
 	}
 	lines := strings.Split(printed(Page{width: 40}, func(p *Page) { Findings(p, checks) }), "\n")
 	if len(lines) != 4 || strings.Count(lines[1], "long") != 20 || lines[2] != `FAILED  job    ttl    wrong\x1b[2J` {
-		t.Errorf("%q", lines)
+		t.Errorf("got lines %q, want a header and two untruncated, escaped rows", lines)
 	}
 }

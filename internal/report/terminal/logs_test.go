@@ -138,7 +138,7 @@ func TestLogsPrintsAFailureIfSnapshotsAreUnreadable(t *testing.T) {
 		log, err := FindLog(j.t.Context(), unlistableSnapshots{j}, LogQuery{Key: "k"})
 		j.must(err)
 		if log.Output != "failure" || log.Incomplete == nil {
-			j.t.Errorf("got %q and the error %v", log.Output, log.Incomplete)
+			j.t.Errorf("got output %q and Incomplete %v, want the failure's output and an error", log.Output, log.Incomplete)
 		}
 	})
 }
@@ -206,7 +206,7 @@ func TestCheckLeadsToTheOutputOfAnUnresolvedRun(t *testing.T) {
 
 			for _, report := range []string{asFailure, j.check()} {
 				if strings.Contains(report, fmt.Sprint("lockrun logs -b prod k --token ", token)) != test.want {
-					j.t.Errorf("%s: the logs command should be offered: %t\n%s", name, test.want, report)
+					j.t.Errorf("%s: want logs command suggested = %t, got:\n%s", name, test.want, report)
 				}
 			}
 		})

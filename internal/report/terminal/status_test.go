@@ -26,7 +26,7 @@ func TestStatusAt80Columns(t *testing.T) {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if got := printed(Page{}, tab.print); !strings.Contains(got, " 3/4 ") || !strings.Contains(got, " Fetches") {
-		t.Errorf("without a terminal:\n%s", got)
+		t.Errorf("without a terminal, want the FAILED and ABOUT columns, got:\n%s", got)
 	}
 }
 
@@ -54,6 +54,6 @@ func TestAHashedKeyFollowsItsDescription(t *testing.T) {
 	}
 
 	if got := heading(key, about, "has failed"); got[0] != about+" has failed" || got[1] != "key: "+key {
-		t.Errorf("check says %q", got)
+		t.Errorf("heading = %q, want the description followed by the key", got)
 	}
 }

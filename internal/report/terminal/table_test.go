@@ -26,15 +26,15 @@ func TestTableFitsATerminal(t *testing.T) {
 		got := printed(Page{width: width}, tab.print)
 		lines := strings.Split(strings.TrimSuffix(got, "\n"), "\n")
 		if len(lines) != 3 {
-			t.Fatalf("%d columns: %q", width, got)
+			t.Fatalf("width %d: got %q, want 3 lines", width, got)
 		}
 		for _, l := range lines {
 			if n := utf8.RuneCountInString(l); n > width || strings.ContainsAny(l, "\x1b") || strings.HasSuffix(l, " ") {
-				t.Errorf("%d columns: %d in %q", width, n, l)
+				t.Errorf("width %d: line of %d characters is too long, unescaped or has trailing space: %q", width, n, l)
 			}
 		}
 		if cut := strings.Contains(got, "…"); cut != (width < 130) {
-			t.Errorf("%d columns: %q", width, got)
+			t.Errorf("width %d: got %q, want truncation only below 130 columns", width, got)
 		}
 	}
 	if got := printed(Page{width: 0}, tab.print); strings.Contains(got, "…") {
@@ -52,7 +52,7 @@ func TestTableHidesOptionalColumns(t *testing.T) {
 		3:  "KEY  STATE\nk    held\n", // too narrow for anything
 	} {
 		if got := printed(Page{width: width}, tab.print); got != want {
-			t.Errorf("%d columns: %q", width, got)
+			t.Errorf("width %d: unexpected table %q", width, got)
 		}
 	}
 }
@@ -62,7 +62,7 @@ func TestTableInColours(t *testing.T) {
 	tab.row("k", "held")
 	got := printed(Page{color: true}, tab.print)
 	if want := "\x1b[1mKEY\x1b[0m  \x1b[1mSTATE\x1b[0m\nk    \x1b[32mheld\x1b[0m\n"; got != want {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
@@ -81,7 +81,7 @@ func TestScreen(t *testing.T) {
 		want bool
 	}{{nil, true}, {[]string{"NO_COLOR=1"}, false}, {[]string{"NO_COLOR="}, true}, {[]string{"TERM=dumb"}, false}, {[]string{"TERM=xterm"}, true}} {
 		if got := NewPage(slave, c.env, false); got.color != c.want || got.width != 77 || !got.terminal {
-			t.Errorf("%q: %+v", c.env, got)
+			t.Errorf("environment %q: unexpected page %+v", c.env, got)
 		}
 	}
 }

@@ -10,7 +10,7 @@ func TestDefused(t *testing.T) {
 		"\xff\u009b2J":          `\xff\u009b2J` + "\n",
 	} {
 		if got := defused(text); got != want {
-			t.Errorf("%q becomes %q, want %q", text, got, want)
+			t.Errorf("sanitize(%q) = %q, want %q", text, got, want)
 		}
 	}
 }

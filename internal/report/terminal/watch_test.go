@@ -63,7 +63,7 @@ func TestWatchOutlastsAnOutage(t *testing.T) {
 	out, said := watched(t, 0)
 
 	if strings.Count(out, "KEY") != 2 || strings.Contains(out, "\x1b") || said != "trying again: no answer; the store is available again" {
-		t.Errorf("it printed %q and said %q", out, said)
+		t.Errorf("unexpected output %q or messages %q", out, said)
 	}
 }
 
@@ -72,6 +72,6 @@ func TestWatchFitsATerminalAndGivesItBack(t *testing.T) {
 
 	if !strings.HasPrefix(out, enterScreen) || !strings.HasSuffix(out, leaveScreen) || said != "" ||
 		strings.Count(out, "... and 3 more") != 4 || strings.Count(out, "not up to date: no answer") != 2 {
-		t.Errorf("it printed %q and said %q", out, said)
+		t.Errorf("unexpected output %q or messages %q", out, said)
 	}
 }

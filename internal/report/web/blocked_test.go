@@ -15,7 +15,7 @@ func TestPageCountsBlockedTicks(t *testing.T) {
 	withPayments(t, func(p payments) {
 		p.end(p.start(""), time.Second, success)
 		if page := p.page(""); strings.Contains(page, "was busy") {
-			p.t.Errorf("no tick was blocked:\n%s", page)
+			p.t.Errorf("the page reports a blocked tick, want none:\n%s", page)
 		}
 
 		p.end(p.start(""), 4*time.Minute, success)
@@ -39,7 +39,7 @@ func TestBlockedTicksMayHaveBeenDropped(t *testing.T) {
 
 		wants(p.t, "the last day", p.page(""), "At least 32 ticks did not run")
 		if page := p.page("&last=1h"); strings.Contains(page, "At least") || !strings.Contains(page, "30 ticks did not run") {
-			p.t.Errorf("the ledger covers the whole hour:\n%s", page)
+			p.t.Errorf("want an exact count of 30 ticks, because the ledger covers the whole hour:\n%s", page)
 		}
 	})
 }

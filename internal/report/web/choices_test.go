@@ -54,7 +54,7 @@ func TestAMarkIsNoRun(t *testing.T) {
 	j := assessed(mark, crash)
 	wants(t, "the pages", pagesOf(t, j), "Was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
 	if left := (terminal.Adviser{}).ChoicesAfter(j.facts("k"), crash[0]); j.Usual != 0 || left != nil {
-		t.Errorf("it usually takes %v, and the crash still has the choices %v", j.Usual, left)
+		t.Errorf("got usual duration %v and choices %v for the crash, want neither", j.Usual, left)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestAHolderWithoutHeartbeatMayBeDead(t *testing.T) {
 	wants(t, "the pages", pagesOf(t, j), "k needs attention", "May have died on app-3", "Its lease expires at 08:15",
 		"may start the job from the beginning", "lockrun unlock k --token 7")
 	if strings.Contains(offered(j), "lockrun stop") {
-		t.Error("a dead host cannot obey a stop")
+		t.Error("the page suggests lockrun stop for a holder that may be dead")
 	}
 }
 
@@ -75,7 +75,7 @@ func TestAFunctionHasNoCrontab(t *testing.T) {
 	failure[0].Tries = 1
 
 	if got := offered(assessed(failure)); strings.Contains(got, "retry") || !strings.Contains(got, "Go program") {
-		t.Errorf("the page offers: %s", got)
+		t.Errorf("want advice to use the Go program instead of lockrun retry, got: %s", got)
 	}
 }
 

@@ -73,10 +73,10 @@ func TestActsAreListedWhenAskedFor(t *testing.T) {
 
 	job := body("/job?key=db-1")
 	wants(t, "the job", text(job), "paused maria new disks")
-	wants(t, "the act", text(body("/"+newestRun(t, job))), "db-1 was paused", "by maria")
+	wants(t, "the audit entry", text(body("/"+newestRun(t, job))), "db-1 was paused", "by maria")
 	wants(t, "the API", body("/api/history?outcome=paused,forgotten"), `"key":"db-*"`, `"key":"other"`)
 	wants(t, "the API", body("/api/history?outcome=paused&key=db-1"), `"key":"db-1"`)
 	if strings.Contains(job, "noor") || strings.Contains(body("/api/history"), "maria") {
-		t.Error("an act is listed that was not asked for")
+		t.Error("an audit entry is listed that the request did not select")
 	}
 }

@@ -27,7 +27,7 @@ func TestAGroupIsOneJob(t *testing.T) {
 		wants(t, "the run", text(body("/"+newestRun(t, body("/job?key=order-*")))), "order-2 failed")
 		wants(t, "/metrics", body("/metrics"), `lockrun_job_healthy{key="order-*"} 0`)
 		if status := body("/api/status"); strings.Count(status, "\n") != 3 {
-			t.Errorf("/api/status is\n%s", status)
+			t.Errorf("want 3 lines from /api/status, got:\n%s", status)
 		}
 
 		time.Sleep(time.Second)

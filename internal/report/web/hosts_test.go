@@ -19,7 +19,7 @@ func TestHostsThatAreAdmitted(t *testing.T) {
 		"notlocalhost:9170": false, "a.jobs.example:9170": false,
 	} {
 		if hosts.admits(header) != want {
-			t.Errorf("%q is admitted: %v", header, !want)
+			t.Errorf("admits(%q) = %v, want the opposite", header, !want)
 		}
 	}
 
@@ -27,7 +27,7 @@ func TestHostsThatAreAdmitted(t *testing.T) {
 		t.Error("a name without a port is admitted on port 80")
 	}
 	if !(Hosts{}).admits("any.example:9170") {
-		t.Error("a name is refused beyond loopback")
+		t.Error("the zero value rejects a host name")
 	}
 }
 
@@ -43,7 +43,7 @@ func TestOnlyProbesTakeAForeignHost(t *testing.T) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://rebind.example:9170"+path, nil))
 		if w.Code != want {
-			t.Errorf("%s: %d, want %d", path, w.Code, want)
+			t.Errorf("%s: got status %d, want %d", path, w.Code, want)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestNoAdviceWhileATickRunsAgain(t *testing.T) {
 
 	wants(t, "the detail", j.Detail, "died, or could not reach the store", "Running again on web-3")
 	if offered(j) != "" {
-		t.Errorf("the advice is %s", offered(j))
+		t.Errorf("want no advice, got %s", offered(j))
 	}
 }
 
@@ -73,6 +73,6 @@ func TestAHungJobShowsOnItsHost(t *testing.T) {
 
 func TestANameIsShownOnce(t *testing.T) {
 	if below := aside("backup", "backup"); below != "" {
-		t.Errorf("below the name stands %q", below)
+		t.Errorf("aside = %q, want an empty string", below)
 	}
 }

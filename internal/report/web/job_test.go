@@ -128,9 +128,9 @@ func TestHolesAreShown(t *testing.T) {
 		holes int
 	}{
 		{"hourly, but not for 5 hours", runs(1, 6, 7, 8, 9, 10), 0, 1},
-		{"paused meanwhile", runs(1, 6, 7, 8, 9, 10), 4 * hour, 0},
+		{"paused during the gap", runs(1, 6, 7, 8, 9, 10), 4 * hour, 0},
 		{"hourly", runs(1, 2, 3, 4), 0, 0},
-		{"whenever somebody wants", runs(1, 6, 7, 20, 28, 29, 50), 0, 0},
+		{"irregular", runs(1, 6, 7, 20, 28, 29, 50), 0, 0},
 		{"daily, but not at the weekend", runs(24, 96, 120, 144), 0, 0},
 	} {
 		j := assessed(c.runs)
@@ -138,7 +138,7 @@ func TestHolesAreShown(t *testing.T) {
 			j.Pauses = []backends.PastPause{{From: morning.Add(-c.pause), To: morning.Add(-hour)}}
 		}
 		if strings.Count(string(jobLane(newWindow("7d", morning), j)), "Did not run\nusually ") != c.holes {
-			t.Errorf("%s: %v, every %v", c.what, j.holes(), j.Every)
+			t.Errorf("%s: wrong number of gaps drawn; inferred %v from the interval %v", c.what, j.holes(), j.Every)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func TestAHandoverIsNotRed(t *testing.T) {
 		wants(t, "the page", strings.ToLower(text(page)), "was terminated by term")
 		for _, red := range []string{`class="x"`, `class="failing"`, "itself ended with an error"} {
 			if strings.Contains(page, red) {
-				t.Errorf("a page has %s", red)
+				t.Errorf("the page shows the handover as a failure: it contains %s", red)
 			}
 		}
 	}

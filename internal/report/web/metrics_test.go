@@ -16,7 +16,7 @@ import (
 func TestEveryOutcomeIsExplained(t *testing.T) {
 	for _, o := range backends.Outcomes {
 		if explain(&backends.Record{Outcome: o}) == "" {
-			t.Errorf("%s is not known", o)
+			t.Errorf("outcome %s has no explanation", o)
 		}
 	}
 }

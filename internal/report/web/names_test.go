@@ -61,13 +61,13 @@ func TestConvertedJobsCanBeRead(t *testing.T) {
 	overview := get(t, there, "/").Body.String()
 	wants(t, "the overview", overview, ">manage.py clearsessions</a>", ">manage-afa42d86 in /srv/shop<", ">send_invoices</a>", "<code>0 2 * * *</code><td")
 	if strings.Contains(overview, "Denver") {
-		t.Error("the page names its own zone")
+		t.Error("a schedule shows its time zone, although the page uses the same zone")
 	}
 	wants(t, "a page in UTC", text(get(t, elsewhere, "/").Body.String()), "0 2 * * * America/Denver")
 
 	job := text(get(t, there, "/job?key=send_invoices").Body.String())
 	wants(t, "the job", job, "Schedule 15 * * * * .", "output was redirected to /var/log/shop/cron.log on w")
 	if strings.Contains(job, "--keep-output") {
-		t.Error("the page advises an option that the job has")
+		t.Error("the page suggests --keep-output, which the job already uses")
 	}
 }

@@ -79,13 +79,13 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if n := m.polls.Load(); n < 10 || n > 13 {
-			t.Errorf("100 viewers had the store asked %d times in a minute", n)
+			t.Errorf("100 viewers caused %d polls in a minute, want 10 to 13", n)
 		}
 		run(t, m.Backend, "news", backends.Failed)
 		time.Sleep(10 * time.Second)
 		for _, v := range all {
 			if v.updates.Load() < 10 {
-				t.Errorf("a viewer got %d updates", v.updates.Load())
+				t.Errorf("a viewer got %d updates, want at least 10", v.updates.Load())
 			}
 		}
 		wants(t, "the page", text(get(t, h, "/").Body.String()), "news needs attention")
@@ -94,7 +94,7 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 		m.polls.Store(0)
 		time.Sleep(time.Hour)
 		if n := m.polls.Load(); n > 1 {
-			t.Errorf("nobody looks, and the store was asked %d times", n)
+			t.Errorf("got %d polls without viewers, want at most 1", n)
 		}
 	})
 }
@@ -130,17 +130,17 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 			before := v.updates.Load()
 			time.Sleep(10 * time.Second)
 			if v.updates.Load() == before {
-				t.Error("the viewer was not told")
+				t.Error("the viewer got no update after the store failed")
 			}
 			wants(t, "the page of a dead store", text(get(t, h, "/").Body.String()), "The store is unavailable This page shows the state as of 00:", "store unavailable, last read at 00:", "Succeeded")
 			for _, path := range []string{"/healthz", "/metrics", "/api/status", "/api/history"} {
 				if w := get(t, h, path); w.Code != 503 || !strings.Contains(w.Body.String(), "no answer") {
-					t.Errorf("%s: %d %s", path, w.Code, w.Body)
+					t.Errorf("%s: got %d %s, want 503 with the store's error", path, w.Code, w.Body)
 				}
 			}
 			m.dead.Store(false)
 			time.Sleep(10 * time.Second)
-			wants(t, "the page after that", text(get(t, h, "/").Body.String()), "k is healthy")
+			wants(t, "the page after recovery", text(get(t, h, "/").Body.String()), "k is healthy")
 		}
 	})
 }
@@ -154,7 +154,7 @@ func TestAStoreThatNeverAnswered(t *testing.T) {
 		page := text(get(t, New(ctx, o), "/").Body.String())
 		wants(t, "the page", page, "The store is unavailable Every attempt to read the store has failed")
 		if strings.Contains(page, "No runs") {
-			t.Errorf("it seems to be empty: %s", page)
+			t.Errorf("the page shows an unreachable store as empty: %s", page)
 		}
 	})
 }
@@ -162,7 +162,7 @@ func TestAStoreThatNeverAnswered(t *testing.T) {
 func TestTheAPIFailsUntilTheFirstPollEnds(t *testing.T) {
 	w := get(t, &server{reader: newReader(Options{})}, "/healthz")
 	if w.Code != 503 || w.Body.String() != "the store is still being read; try again\n" {
-		t.Errorf("%d %s", w.Code, w.Body)
+		t.Errorf("got %d %s, want 503 until the first poll ends", w.Code, w.Body)
 	}
 }
 
@@ -185,7 +185,7 @@ func TestOldRecordsAreForgotten(t *testing.T) {
 		}
 	}
 	if sum < maxRuns || sum > maxRuns+maxRuns/8+50*minPerKey {
-		t.Errorf("%d records are kept", sum)
+		t.Errorf("the cache kept %d records, want about maxRuns", sum)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestAKeyThatIsGoneLeavesThePage(t *testing.T) {
 
 		for _, path := range []string{"/", "/metrics", "/api/status", "/api/history"} {
 			if strings.Contains(get(t, h, path).Body.String(), "retired") {
-				t.Errorf("%s still has it", path)
+				t.Errorf("%s still lists the deleted key", path)
 			}
 		}
 	})
@@ -237,7 +237,7 @@ func TestForgottenRunsLeaveThePage(t *testing.T) {
 		text := history()
 		wants(t, "the history", text, "order-1", "again", `"timeout"`)
 		if strings.Count(text, `"failed"`) != 24 {
-			t.Errorf("the history is\n%s", text)
+			t.Errorf("want 24 failed runs in the history, got:\n%s", text)
 		}
 	})
 }

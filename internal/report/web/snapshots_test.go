@@ -83,7 +83,7 @@ func TestPagesShowSnapshots(t *testing.T) {
 		wants(t, "the crashed job", job, "Output of the run that crashed", "card 2")
 		wants(t, "the crashed run", body("/"+newestRun(t, job)), "card 2", "Captured 2 h")
 		if strings.Contains(job, "No output was kept") || !utf8.ValidString(job) {
-			t.Errorf("the page denies the snapshot, or is not valid UTF-8:\n%s", job)
+			t.Errorf("the page claims that no output was kept, or is not valid UTF-8:\n%s", job)
 		}
 
 		next, save := store.start(t)

@@ -54,7 +54,7 @@ func wants(t *testing.T, where, page string, all ...string) {
 	t.Helper()
 	for _, want := range all {
 		if !strings.Contains(page, want) {
-			t.Errorf("%s does not say %q:\n%s", where, want, page)
+			t.Errorf("%s does not contain %q:\n%s", where, want, page)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestPagesSayWhatIsWrong(t *testing.T) {
 		"Previous run, 06:00", "Exit code 2 Attempt 2", "Other jobs on web-1")
 	for _, path := range []string{"/job?key=nosuch", "/run?key=backup&at=now", "/nosuch"} {
 		if w := get(t, h, path); w.Code != 404 || !strings.Contains(w.Body.String(), "Show all jobs") {
-			t.Errorf("%s: %d %s", path, w.Code, w.Body)
+			t.Errorf("%s: got %d %s, want the 404 page", path, w.Code, w.Body)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestMissedTicksAreShown(t *testing.T) {
 
 	wants(t, "the API", body("/api/history?key=cart-cleanup&outcome=failed,missed"), `"ticks":4`)
 	if strings.Contains(body("/api/history?key=cart-cleanup"), "missed") || get(t, h, "/api/history?outcome=mist").Code != 400 {
-		t.Error("the API lists a gap that was not asked for, or takes any word for an outcome")
+		t.Error("the API lists missed ticks by default, or accepts an unknown outcome")
 	}
 }
 
@@ -145,7 +145,7 @@ func TestPodsShareARow(t *testing.T) {
 	page := get(t, New(t.Context(), optionsFor(s)), "/?by=host").Body.String()
 	wants(t, "the hosts", text(page), "web-1 Nothing running", "2900 other holders")
 	if len(page) > 150_000 {
-		t.Errorf("the page has %d bytes", len(page))
+		t.Errorf("the page has %d bytes, want at most 150,000", len(page))
 	}
 }
 
@@ -165,7 +165,7 @@ func TestPastPausesAreDrawn(t *testing.T) {
 	}
 	states, err := b.Status(t.Context(), "p")
 	if err != nil || len(states) != 1 || len(states[0].Pauses) != 3 || states[0].Pauses[0].To.Sub(states[0].Pauses[0].From) != time.Hour {
-		t.Fatalf("%v, %+v", err, states)
+		t.Fatalf("got error %v and states %+v, want one key with three past pauses", err, states)
 	}
 	page := get(t, New(t.Context(), optionsFor(core.Of(b))), "/").Body.String()
 	wants(t, "the overview", page, "Paused by maria until", "new API", "Paused by noor until")
@@ -199,7 +199,7 @@ func TestTextStaysText(t *testing.T) {
 		w := get(t, h, path)
 		page := w.Body.String()
 		if w.Code != 200 || !strings.Contains(page, "&lt;img src=x") || strings.Contains(page, "<img") || strings.ContainsAny(page, "\x1b\u202e\u009b") {
-			t.Errorf("%s: %d\n%s", path, w.Code, page)
+			t.Errorf("%s: got status %d, want 200 with all untrusted text escaped:\n%s", path, w.Code, page)
 		}
 	}
 }
@@ -218,15 +218,15 @@ func TestAnyPrefixWorks(t *testing.T) {
 			}
 		}
 		if regexp.MustCompile(` style=| on\w+=|<style|<script>`).MatchString(page.Body.String()) {
-			t.Errorf("%s has what its policy forbids", path)
+			t.Errorf("%s has an inline style or script, which its Content-Security-Policy forbids", path)
 		}
 		if p := page.Header().Get("Content-Security-Policy"); !strings.Contains(p, "default-src 'none'") || strings.Contains(p, "unsafe") {
-			t.Errorf("the policy is %q", p)
+			t.Errorf("Content-Security-Policy %q is too permissive", p)
 		}
 	}
 	for _, name := range []string{"style.css", "script.js", "ok.svg", "bad.svg", "healthz", "metrics", "api/status", "api/history"} {
 		if w := get(t, h, "/ops/lockrun/"+name); w.Code != 200 || w.Body.Len() == 0 {
-			t.Errorf("%s: %d", name, w.Code)
+			t.Errorf("%s: got status %d, want 200 with a body", name, w.Code)
 		}
 	}
 }
@@ -237,7 +237,7 @@ func TestNothingCanBeChanged(t *testing.T) {
 		for _, path := range []string{"/", "/job?key=backup", "/api/status", "/metrics", "/style.css"} {
 			w := httptest.NewRecorder()
 			if h.ServeHTTP(w, httptest.NewRequest(method, path, nil)); w.Code != http.StatusMethodNotAllowed || !strings.Contains(w.Body.String(), "read-only") {
-				t.Errorf("%s %s: %d", method, path, w.Code)
+				t.Errorf("%s %s: got status %d, want 405 with the read-only message", method, path, w.Code)
 			}
 		}
 	}
@@ -253,7 +253,7 @@ func TestTheAPISelectsRecords(t *testing.T) {
 	}
 	for _, n := range []string{"0", "x", "-1"} {
 		if w := get(t, h, "/api/history?n="+n); w.Code != 400 || w.Body.String() != "n must be a positive integer, like n=20\n" {
-			t.Errorf("n=%s: %d %s", n, w.Code, w.Body)
+			t.Errorf("n=%s: got %d %s, want 400 with a usage message", n, w.Code, w.Body)
 		}
 	}
 }
@@ -283,7 +283,7 @@ func TestManyJobsFitIntoASmallPage(t *testing.T) {
 	}
 	page, err := io.ReadAll(z)
 	if err != nil || size > 20_000 {
-		t.Errorf("the page has %d bytes, %v", size, err)
+		t.Errorf("got %d compressed bytes and error %v, want at most 20,000 and no error", size, err)
 	}
 	wants(t, "the overview", text(string(page)), "All 600 jobs are healthy", "Show the other 600 jobs")
 }

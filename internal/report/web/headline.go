@@ -24,7 +24,7 @@ func tallyOf(jobs []*Job) (t tally) {
 			t.trouble++
 		case j.Pause != nil:
 			t.paused = append(t.paused, j)
-		case j.Health == health.Unknown: // other jobs may hold it as a further key
+		case j.Health == health.Unknown: // may be only an additional key of other jobs
 		case j.State == stateRunning:
 			t.fine++
 			t.running++

@@ -24,7 +24,7 @@ type Page struct {
 	Head    string
 	Sub     string
 	Mood    mood
-	Trouble int // jobs that need a look
+	Trouble int // number of jobs that need attention
 
 	Look, Rest []*Job // rows that need attention, and the others
 	Folded     int    // number of hidden jobs

@@ -109,7 +109,8 @@ func (a Adviser) Check(key string) string {
 func (a Adviser) History(key string) string { return a.line("history", key) }
 
 // Logs returns the command that prints the output of the run with this token. A run without a lease
-// has the token 0, for which the command omits --token.
+// has the token 0, for which the command omits --token and so selects the default run (see
+// [LogQuery]).
 func (a Adviser) Logs(key string, token int64) string {
 	if token == 0 {
 		return a.line("logs", key)

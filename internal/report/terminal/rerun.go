@@ -10,7 +10,7 @@ import (
 type Repeat struct {
 	Run *backends.Record
 
-	RunningOn     string // the holder that is repeating Run now, if any
+	RunningOn     string // the holder that is rerunning Run now, if any
 	NoAttemptLeft bool   // known only if the run is unresolved, or a later run was refused
 	Done          bool   // the tick or run id has since succeeded
 }

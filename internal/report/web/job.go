@@ -46,7 +46,7 @@ type Job struct {
 
 	State   state
 	Summary string // the state in a few words
-	Detail  string // a second line for it
+	Detail  string // a second line, shown below Summary
 	Output  string // summary of the output, if the last run failed
 }
 
@@ -179,7 +179,7 @@ func (j *Job) describe(now time.Time) {
 	}
 }
 
-// gap is a period in which an unscheduled job was expected to run but did not.
+// inferredGap is a period in which an unscheduled job was expected to run but did not.
 type hole struct{ from, to time.Time }
 
 // inferGaps infers the gaps of an unscheduled job from its usual interval. It ignores up to two

@@ -109,7 +109,8 @@ func (l *lane) gap(r *backends.Record) {
 // jobLane draws the timeline of a job, with a block for each run on a thin track line.
 func jobLane(w Window, j *Job) template.HTML {
 	l := newLane(w, slices.Concat(j.Runs, j.Held), 23)
-	if !l.oldest.IsZero() && l.rows < 2 { // the track starts at the oldest known run
+	// Start the track at the oldest known run, because older runs are no longer stored.
+	if !l.oldest.IsZero() && l.rows < 2 {
 		l.line("track", l.oldest, w.Now)
 	}
 	switch {

@@ -66,7 +66,8 @@ func newReader(o Options) *reader {
 		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
 		First:     firstDepth, Rescan: scanInterval, Hosts: true, Unresolved: true,
 	}
-	if o.MetricsOnly { // only scrapes cause polls, so every poll can afford a full rescan
+	// With MetricsOnly no open page polls continuously, so every poll can scan for new refusals.
+	if o.MetricsOnly {
 		r.feed.Rescan = 0
 	}
 

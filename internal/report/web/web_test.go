@@ -243,7 +243,7 @@ func TestNothingCanBeChanged(t *testing.T) {
 	}
 }
 
-// The format of the lines is tested in testscripts/scripts/serve.txtar, against that of --json.
+// testscripts/scripts/serve.txtar checks that the API's JSON lines match the output of --json.
 func TestTheAPISelectsRecords(t *testing.T) {
 	h := New(t.Context(), optionsFor(crowd(2, 3)))
 	all := get(t, h, "/api/history?key=job-001").Body.String()

@@ -53,11 +53,11 @@ type Count struct {
 // functions returns the template functions.
 func functions(advise terminal.Adviser) template.FuncMap {
 	return template.FuncMap{
-		"span": span, "frequency": frequency, "verb": verb, "upper": upper, "runURL": runURL, "took": took,
+		"span": span, "frequency": frequency, "outcomePhrase": verb, "upper": upper, "runURL": runURL, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
-		"happened": explain, "red": red, "runGlyph": runGlyph, "said": said, "lastLines": lastLines,
+		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": said, "lastLines": lastLines,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
-		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastSign": terminal.LastSign, "whenAndWhere": whenAndWhere,
+		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastSign, "whenAndWhere": whenAndWhere,
 		"mayBeDead":    mayBeDead,
 		"doctor":       advise.Doctor,
 		"choices":      func(j *Job) []terminal.Choice { return choices(advise, j) },

@@ -12,7 +12,7 @@ import (
 // maxAbout keeps a description short enough for a table.
 const maxAbout = 80
 
-// dispatchers take the name of a task as their first argument.
+// dispatchers are programs that take a task name or subcommand as their first argument.
 const dispatchers = `manage django-admin flask artisan console occ drush wp magento yii cake composer rake rails bundle npm yarn
 	pnpm npx mix make just poetry uv pipenv celery airflow dbt git svn docker podman compose docker-compose kubectl helm
 	systemctl service supervisorctl certbot restic borg rclone pgbackrest barman aws gcloud gsutil az apt apt-get dnf yum zfs
@@ -41,8 +41,9 @@ var (
 type namePatterns struct{ program, script, folder func() *regexp.Regexp }
 
 var (
-	// asciiNames is the basis of adopted keys, which must be the same in every release. Releases up to 1.3.0 also used it for
-	// descriptions, which remain in installed crontabs and in stores.
+	// asciiNames is the basis of adopted keys, which must be the same in every release. Releases up
+	// to 1.3.0 also used it for descriptions, and those descriptions remain in installed crontabs
+	// and in stores.
 	asciiNames = namePatterns{program: programName, script: scriptName, folder: folderName}
 
 	unicodeNames = namePatterns{
@@ -52,8 +53,9 @@ var (
 	}
 )
 
-// about says what a job is, for people who see only its key. The store keeps that text, and any argument may be a
-// password. So it has only programs, and words whose place and form show that they are something else.
+// about returns the job's default description (--about). Descriptions are saved in the store and
+// any argument may be a password, so the result contains only program names and words whose
+// position and form show that they are not secrets.
 func about(s shellscript.Script, vars *variables) string { return unicodeNames.about(s, vars) }
 
 func (n namePatterns) about(s shellscript.Script, vars *variables) string {
@@ -77,20 +79,21 @@ func (n namePatterns) about(s shellscript.Script, vars *variables) string {
 	return text
 }
 
-// describe returns "" for a command that does not say what the job is.
+// describe returns the description of one command, or "" if c does not help to identify the job.
 func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
 	name := c.Name()
 	if c.Substituted || slices.Contains(shellscript.Harmless, name) || slices.Contains(shellscript.Launchers, name) || !n.program().MatchString(name) {
 		return ""
 	}
 
-	// The folder tells one run.sh from another, unless all programs live there.
+	// Keep the directory, which distinguishes one run.sh from another, unless it is a bin
+	// directory.
 	kept := []string{name}
 	if folder := path.Dir(c.Words[c.At]); n.folder().MatchString(folder) && !strings.HasSuffix(folder, "bin") {
 		kept[0] = c.Words[c.At]
 	}
 
-	last := name // the program whose first argument comes next, if any
+	last := name // the program whose first argument is next, or ""
 	for _, arg := range c.Args() {
 		shown := n.showable(arg, last)
 		if shown != "" && !vars.givesAway(arg) && len(strings.Join(kept, " ")+shown) < maxAbout {
@@ -100,7 +103,8 @@ func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
 		switch {
 		case isDispatcher(shown), n.script().MatchString(shown):
 			last = shown
-		case among("run exec", shown), strings.HasPrefix(arg, "--") && strings.Contains(arg, "="): // the task comes next
+		// The task name is still to come, so keep last.
+		case among("run exec", shown), strings.HasPrefix(arg, "--") && strings.Contains(arg, "="):
 		default:
 			last = ""
 		}
@@ -108,9 +112,10 @@ func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
 	return strings.Join(kept, " ")
 }
 
-// showable returns the part of an argument that is no secret. It follows the program last, or else last is "".
+// safePart returns the part of arg that cannot be a secret, or "". last is the program whose first
+// argument arg is, or "" if arg is in another position.
 func (n namePatterns) showable(arg, last string) string {
-	if m := webAddress().FindStringSubmatch(arg); m != nil { // the path of a ping is its password
+	if m := webAddress().FindStringSubmatch(arg); m != nil { // the path of a ping URL is a secret
 		if page := pageName().FindStringSubmatch(strings.SplitN(arg, "?", 2)[0]); page != nil {
 			return m[1] + "/" + page[1]
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// The keys are those that release 1.3.0 generates.
+// The expected keys are those that release 1.3.0 generates.
 func TestNonASCIINamesAreDescribedAndKeepTheirKeys(t *testing.T) {
 	for _, c := range []struct{ command, key, about string }{
 		{"/opt/脚本/备份.sh 密码", "job", "/opt/脚本/备份.sh"},

@@ -13,10 +13,11 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Adopt returns a source file for a crontab: its plain lines, with the options once and a key above each job.
+// Adopt converts a crontab to a source file for --apply: the jobs without their lockrun calls, with
+// the shared options in a defaults directive and a key directive above each job.
 //
-// If a finding is fatal, it returns "", and the findings have the lines of the crontab. Otherwise they have those of the
-// source file, since that is the one to edit.
+// If a finding is fatal, Adopt returns "" and the line numbers refer to text. Otherwise they refer
+// to the source file, which is the file that the user will edit.
 func Adopt(text string, o Options) (string, []Finding) {
 	if converted, findings := Wrap(text, o); converted == "" {
 		return "", findings
@@ -26,7 +27,8 @@ func Adopt(text string, o Options) (string, []Finding) {
 	bare.Jobs.Flags, bare.Prefix = nil, ""
 
 	source, a := sourceOf(text, o)
-	plans := plansOf(source, bare) // with their new keys, for which a config file may have settings
+	// Plan the jobs with their new keys, because a config file may have settings for those keys.
+	plans := plansOf(source, bare)
 	if !a.converted {
 		o.Jobs.Flags = o.Jobs.Flags.Over(safeguards(plans))
 		source, _ = sourceOf(text, o)
@@ -40,7 +42,7 @@ func Adopt(text string, o Options) (string, []Finding) {
 	return source, slices.Concat(a.sharedKeys(plans), a.numberedKeys(plans), uncapturedLogs(plans), findings)
 }
 
-// plansOf returns the jobs of a crontab that have a lock, or get one.
+// plansOf returns the plans of all jobs that are not marked "skip".
 func plansOf(text string, o Options) []*plan {
 	f := &filter{Options: o}
 	_, jobs := f.parse(text)
@@ -77,10 +79,12 @@ func sourceOf(text string, o Options) (string, *adoption) {
 	return strings.Join(append(lines, ""), "\n"), a
 }
 
-// adoptedTTL lets a running job outlast a restart of the store, which plain cron would not even have noticed.
+// adoptedTTL lets a running job survive a restart of the store, which could not have affected the
+// job before it had a lock.
 const adoptedTTL = 10 * time.Minute
 
-// safeguards returns a TTL and a standby for the defaults, unless somebody has chosen them for more than one job's mark.
+// failoverDefaults returns --ttl and --standby values for the defaults directive. It omits an
+// option that is already set anywhere other than in a job's own directive.
 func safeguards(plans []*plan) config.Flags {
 	plans = slices.Clone(plans)
 	for i, p := range plans {
@@ -102,23 +106,24 @@ func safeguards(plans []*plan) config.Flags {
 	for _, p := range plans {
 		timeout, blocked = max(timeout, p.settings.Timeout), max(blocked, p.blockedFor())
 	}
-	if isOpen("standby") && isOpen("replace") { // the two exclude each other
+	if isOpen("standby") && isOpen("replace") { // the options are mutually exclusive
 		flags["standby"] = []string{ui.Duration(standbyFor(timeout, blocked))}
 	}
 	return flags
 }
 
-// adoption is what the jobs of one crontab have in common while they are adopted.
+// adoption holds the state of adopting one crontab. The keys in its maps include their prefix.
 type adoption struct {
-	converted bool            // lockrun has put one of them under its lock before
+	converted bool            // the crontab has at least one converted job
 	shared    config.Flags    // options of converted jobs that become defaults
-	taken     map[string]bool // keys
-	named     map[string]bool // those that the adoption has chosen
-	numbered  map[string]bool // chosen keys that needed a number to be unique
-	numbers   map[string]int  // the last that a name with its prefix has got
+	taken     map[string]bool // keys in use
+	named     map[string]bool // keys that newKey returned
+	numbered  map[string]bool // generated keys that needed a numeric suffix
+	numbers   map[string]int  // the last suffix used for each name
 }
 
-// sharedKeys warns of new keys without a prefix. They are short, so another application is likely to get the same.
+// warnUnprefixedKeys warns about generated keys without a prefix. Such keys are short, so they are
+// likely to collide with another application's keys.
 func (a *adoption) sharedKeys(plans []*plan) []Finding {
 	i := slices.IndexFunc(plans, func(p *plan) bool { return p.prefix == "" && a.named[p.key()] })
 	if i < 0 {
@@ -130,7 +135,7 @@ func (a *adoption) sharedKeys(plans []*plan) []Finding {
 	return []Finding{{Line: plans[i].line, Text: text, Doubt: true}}
 }
 
-// adopt returns a job's line without the lock, and above it the mark that it needs.
+// adopt returns the job's line for the source file, preceded by a directive if the job needs one.
 func (a *adoption) adopt(p *plan, line string) string {
 	var mark config.Flags
 
@@ -159,7 +164,7 @@ func keysInUse(plans []*plan) map[string]bool {
 	return taken
 }
 
-// newKey returns a readable key that no other job of the crontab has, without the prefix.
+// newKey returns a readable key that is unique within the crontab. The result excludes the prefix.
 func (a *adoption) newKey(p *plan) string {
 	name := cmp.Or(readableName(p.script, p.vars), p.name)
 
@@ -173,8 +178,8 @@ func (a *adoption) newKey(p *plan) string {
 	return key
 }
 
-// restorable reports whether a line with a lock can be written as a plain line and a mark, and still mean the same.
-// Any other stays as it is.
+// restorable reports whether a converted line can be rewritten as a plain line and a directive
+// without changing its meaning. Adopt leaves other lockrun lines unchanged.
 func (p *plan) restorable() bool {
 	if p.locked == nil || p.byHand || p.flags["run-id"] != nil || p.flags["rerun"] != nil {
 		return false
@@ -183,7 +188,7 @@ func (p *plan) restorable() bool {
 	if _, quotedMark := cutMark(p.command); quotedMark != "" {
 		return false
 	}
-	for name, values := range p.mark.flags { // somebody may have edited the line or the mark
+	for name, values := range p.mark.flags { // the line or directive may have been edited
 		edited := !among("key prefix hook exit-code with with-slot", name) && !slices.Equal(values, p.flags[name])
 		if edited || (name == "key" && p.key() != p.prefix+p.mark.flags.Last("key")) {
 			return false
@@ -197,7 +202,8 @@ func (p *plan) restorable() bool {
 	return sameZone && schedule.Same(p.flags.Last("schedule"), p.times)
 }
 
-// keeping returns the mark with which a converted job keeps its key and its options, if it has those of base already.
+// preservingDirective returns the directive options that preserve a converted job's key and
+// options. It omits those that base already provides.
 func (p *plan) keeping(base config.Flags) config.Flags {
 	mark := p.chosen()
 
@@ -211,7 +217,8 @@ func (p *plan) keeping(base config.Flags) config.Flags {
 	return mark
 }
 
-// sharedOptions returns the options that all converted jobs have. Plain jobs beside them get only the store.
+// sharedOptions returns the options that all converted jobs have in common. If the crontab also has
+// plain jobs, which would inherit these options, it returns only --backend and --config.
 func sharedOptions(plans []*plan) (shared config.Flags) {
 	hasPlain := slices.ContainsFunc(plans, func(p *plan) bool { return p.locked == nil })
 
@@ -234,9 +241,10 @@ func sharedOptions(plans []*plan) (shared config.Flags) {
 
 func isDefaults(line string) bool { return defaultsForm().MatchString(strings.Trim(line, blanks)) }
 
-// withDefaults returns a comment of defaults with more options. It keeps its spelling if it has them already.
+// withDefaults merges more into the defaults directive in line. If that changes no option, line is
+// returned as written.
 func withDefaults(line string, more config.Flags) string {
-	had, _ := defaultsIn(strings.Trim(line, blanks)) // the conversion has checked it
+	had, _ := defaultsIn(strings.Trim(line, blanks)) // already validated by Wrap
 
 	if all := more.Over(had); !maps.EqualFunc(all, had, slices.Equal) {
 		return comment("defaults ", all)
@@ -244,7 +252,7 @@ func withDefaults(line string, more config.Flags) string {
 	return line
 }
 
-// comment writes options as a mark.
+// formatDirective formats flags as a "# lockrun:" comment. kind is "" or "defaults ".
 func comment(kind string, flags config.Flags) string {
 	var words []string
 	for _, name := range []string{"key", "prefix"} {

@@ -9,7 +9,7 @@ import (
 
 // The advice in this file is given once, by --adopt, and is not repeated by each --apply.
 
-// numberedKeys suggests better keys while they are still easy to change.
+// warnNumberedKeys suggests replacing numbered keys while they are still easy to change.
 func (a *adoption) numberedKeys(plans []*plan) []Finding {
 	numbered := slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool { return !a.numbered[p.key()] })
 	if len(numbered) == 0 {
@@ -20,8 +20,8 @@ func (a *adoption) numberedKeys(plans []*plan) []Finding {
 		"choose descriptive keys before --apply, because changing a key later needs --force", numbered[0].key()))
 }
 
-// uncapturedLogs finds jobs whose output lockrun cannot store, because the line redirects it to a
-// file.
+// warnUncapturedLogs warns about jobs whose output lockrun cannot store, because the line redirects
+// it to a file.
 func uncapturedLogs(plans []*plan) (findings []Finding) {
 	const (
 		notKept = "--keep-output does not store output that the job redirects to a file"
@@ -65,7 +65,7 @@ func (p *plan) writesLog() bool {
 	return isLog && redirected
 }
 
-// adviseOnce returns one finding for the first job, which lists the lines of the others.
+// adviseOnce returns a single warning at the first job's line, which lists the other jobs' lines.
 func adviseOnce(plans []*plan, text string) []Finding {
 	var lines []int
 	for _, p := range plans[1:] {

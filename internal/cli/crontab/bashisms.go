@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// otherDialect finds a line that was written for bash, and that this host's shell reads differently.
+// checkBashisms warns about bash syntax that the shell running the line interprets differently.
 func otherDialect(p *plan, _ *others) string {
 	for _, b := range p.script.Bashisms {
 		shell := path.Base(cmp.Or(b.Shell, p.vars.get("SHELL"), "sh"))

@@ -8,7 +8,7 @@ import (
 
 const shortLine = "0 2 * * * lockrun --key order-reconcile --ttl 45m -- ./job.sh"
 
-// withoutFlags has no options for the jobs.
+// withoutFlags returns Options that set no flags for the jobs.
 func withoutFlags() Options {
 	return Options{Zone: options.Zone, Program: options.Program, Commands: options.Commands}
 }

@@ -13,50 +13,55 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Verb says what happens to a job or a variable when a crontab is installed.
+// ChangeKind is the effect of installing a crontab on one job or environment variable.
 type Verb string
 
-// The words are those of the list that --apply prints.
+// --apply prints these values in its list of changes.
 const (
 	Comes   Verb = "new"
 	Changes Verb = "changed"
 	Goes    Verb = "gone"
 )
 
-// Change is one difference between an installed crontab and the next. It shows no argument and no value of a variable.
+// Change is one difference between the installed crontab and its replacement. Name and Detail omit
+// variable values and arguments that may be secret.
 type Change struct {
 	Verb   Verb
-	Name   string // the key, or else what the line is
+	Name   string // the key, the variable's name, or a description of the line
 	Detail string
 
-	Key, About string        // "" for a line without a lock
-	NewKey     bool          // the installed crontab does not have it
-	Adopted    bool          // it has had the job without a lock, and About is made from that same command
-	Retired    bool          // it goes, and is not under another prefix, where it may be another application's
-	Backends   []string      // as the line names them
-	Store      *config.Store // the main one, if it is known
+	Key, About string // "" for a line without a lock
+	NewKey     bool   // Key is not in the installed crontab
+	Adopted    bool   // an installed job gains a lock, and About is generated
+	// Retired is set for a removed job whose key can be deleted from the store. A key under another
+	// prefix is not retired, because another application may use it.
+	Retired  bool
+	Backends []string      // the line's --backend values
+	Store    *config.Store // the main store; nil if unknown
 
 	generatedAbouts []string
 }
 
-// IsDescribedAs reports whether about is the job's description, or what an earlier release generated in its place.
+// IsDescribedAs reports whether about is the job's description, or the description that an earlier
+// release generated for the job.
 func (c Change) IsDescribedAs(about string) bool {
 	isGenerated := slices.Contains(c.generatedAbouts, c.About)
 	return about == c.About || (isGenerated && slices.Contains(c.generatedAbouts, about))
 }
 
-// entry is a line of an installed crontab that starts a command.
+// entry is a crontab line that runs a command, in the form that Compare uses.
 type entry struct {
 	line                      int
 	text                      string
-	key, user, times, command string // command is without the lock
-	about                     string // made from the command
-	variables                 uint64 // a digest of those above it
-	plan                      *plan  // nil for @reboot and bad lines
+	key, user, times, command string // command excludes the lockrun call
+	about                     string // generated from command
+	variables                 uint64 // digest of the variables set above the line
+	plan                      *plan  // nil for @reboot and invalid lines
 }
 
-// Compare returns what changes if the converted crontab next is installed in place of old. Its findings are about jobs that
-// would run twice. Risky ones are changes of a key, and locks that go by accident.
+// Compare returns the changes that result from replacing the crontab old with the converted crontab
+// next. The findings report jobs that would run twice, and are Risky if a key changes or a job
+// loses its lock by accident.
 func Compare(old, next string, o Options) ([]Change, []Finding) {
 	before, varsBefore := entriesOf(old, o)
 	after, varsAfter := entriesOf(next, o)
@@ -91,7 +96,8 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 	return append(changes, variables...), r.sorted()
 }
 
-// isUnder reports whether a job has one of the prefixes of a crontab, if that has any job with a key.
+// isUnder reports whether e's key has one of prefixes. It is also true if prefixes is empty, which
+// means that the new crontab has no locked jobs.
 func (e *entry) isUnder(prefixes map[string]bool) bool {
 	return len(prefixes) == 0 || prefixes[e.plan.common.Last("prefix")] && strings.HasPrefix(e.key, e.plan.prefix)
 }
@@ -106,7 +112,7 @@ func HasJobs(text string) bool {
 	return false
 }
 
-// entriesOf returns the commands of a crontab, and the values that each variable gets.
+// entriesOf returns the entries of a crontab, and every value assigned to each variable.
 func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) {
 	f := &filter{Options: o, lenient: true}
 	lines, jobs := f.parse(text)
@@ -168,7 +174,7 @@ func (f *filter) entryOf(line int, text string, p *plan) *entry {
 	return e
 }
 
-// replacing returns the change that puts e in the place of was, which may be nil.
+// replacing returns the Change for replacing was with e. was is nil for a new job.
 func (e *entry) replacing(was *entry) Change {
 	c := e.change(Comes, e.when())
 	if was != nil {
@@ -201,7 +207,7 @@ func (e *entry) when() string {
 	return e.times
 }
 
-// differences says in which parts two lines of one job differ.
+// differences describes how two versions of a job's line differ.
 func differences(was, e *entry) string {
 	var parts []string
 	if was.key == "" && e.key != "" {

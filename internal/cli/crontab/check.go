@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Check returns what keeps the jobs of a crontab from running once across hosts, and the doubts that Wrap has.
+// Check returns the problems that prevent a crontab's jobs from running once across all hosts,
+// together with the lint warnings that Wrap would report.
 func Check(text string, o Options) []Finding {
 	f := &filter{Options: o}
 	_, jobs := f.parse(text)
@@ -33,7 +34,8 @@ func Check(text string, o Options) []Finding {
 	return f.sorted()
 }
 
-// IsSource reports whether a crontab is one to apply: it has defaults or keys in its marks, and no converted line.
+// IsSource reports whether text is a source file for --apply: it has a defaults or key directive,
+// and no converted line.
 func IsSource(text string, o Options) bool {
 	plans := plansOf(text, o)
 
@@ -42,7 +44,8 @@ func IsSource(text string, o Options) bool {
 	})
 }
 
-// IsSystem reports whether a text has jobs, each with its times and a user, and beside them only variables and comments.
+// IsSystem reports whether text looks like a system crontab: it has at least one job, and every job
+// has time fields, a user and a command.
 func IsSystem(text string) bool {
 	for line := range strings.Lines(forUnix(text)) {
 		times, rest := cutTimes(strings.TrimPrefix(line, "-"))
@@ -58,7 +61,7 @@ func IsSystem(text string) bool {
 
 var timesStart = pattern(`^(@[a-z]|[\d*~]\S* [\d*~]\S* [\d*~])`)
 
-// checkWrapped checks a line that calls lockrun already.
+// checkWrapped checks a line that already calls lockrun.
 func (f *filter) checkWrapped(j *job) {
 	const remedy = "pass the whole command line to lockrun with -c '...'"
 
@@ -67,7 +70,7 @@ func (f *filter) checkWrapped(j *job) {
 		f.note(j.line, `%v; cron ends the command at the first %%, so escape each one as \%%`, sh.err)
 	case sh.err != nil:
 		f.note(j.line, "%v", sh.err)
-	case sh.acquires: // the script decides what is under the lock
+	case sh.acquires: // with lockrun acquire, the script decides what the lock covers
 	case len(sh.outside) > 0:
 		f.note(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
 	case sh.truncates != "":
@@ -90,7 +93,8 @@ func needsShell(word string) bool {
 	return word == "cd" || word == "." || word == "source" || strings.Contains(word, "=")
 }
 
-// checkSchedule compares --schedule with the times at which cron starts the line. One that catches up may start at any time.
+// checkSchedule verifies that the --schedule value expr matches the line's time fields and time
+// zone. With --catch-up, cron may start the line at any time, so the time fields may differ.
 func (f *filter) checkSchedule(j *job, expr string, catchesUp bool) {
 	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), f.Zone))
 	if err != nil {

@@ -1,5 +1,10 @@
-// Package crontab puts the jobs of a crontab under lockrun and takes them out again. It checks lines that were wrapped
-// by hand, says where the lock may change what a job means, and compares two crontabs. Package installed does the I/O.
+// Package crontab wraps the jobs of a crontab in lockrun calls and unwraps them again. It also
+// checks hand-written lockrun lines, warns where a lock may change a job's behaviour, and compares
+// two crontabs. Package installed reads and writes the crontab files.
+//
+// A converted line has the form that [Wrap] generates, and a plain line does not call lockrun. A
+// directive is a "# lockrun:" comment, which sets options for the next job or, with "defaults", for
+// all following jobs. A source file contains plain lines and directives.
 package crontab
 
 import (
@@ -14,57 +19,61 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// The largest crontab. Debian's cron takes 10,000 lines, and cronie as many jobs of a user.
+// Limits on the size of a crontab. Debian's cron accepts 10,000 lines, and cronie accepts 10,000
+// jobs per user.
 const (
 	MaxJobs  = 10_000
 	MaxLines = 100_000
 	MaxBytes = 16 << 20
 )
 
-// few is how many others a line is compared with, so that a huge crontab takes no quadratic time.
+// maxCandidates limits the number of jobs or variables that a line is compared with, so that a huge
+// crontab does not take quadratic time.
 const few = 50
 
-// maxCommand is the longest command that Debian's cron takes. Other crons cut a longer one off.
+// maxCommand is the length of the longest command that Debian's cron accepts. Other cron
+// implementations truncate longer commands.
 const maxCommand = shellscript.MaxLine
 
-// maxExpanded is the longest command with the values of its variables: twice what Linux takes in one argument.
+// maxExpanded limits the length of a command after variable expansion. It is twice Linux's limit
+// for a single argument.
 const maxExpanded = 256 << 10
 
-// Options says how a crontab is read and wrapped.
+// Options controls how a crontab is parsed and converted.
 type Options struct {
 	System      bool   // the lines have a user column
-	SystemFile  bool   // the file lies where cron expects one
+	SystemFile  bool   // the file is at the path of a system crontab
 	Zone        string // cron's time zone
 	Host        Host
-	ForThisHost bool // the result will be installed here
-	NeedsUsers  bool // at once, so the accounts of its user column have to exist
+	ForThisHost bool // the result will be installed on this host
+	NeedsUsers  bool // it is installed immediately, so its users must exist
 
 	Program  string          // the path of lockrun
 	Commands config.Commands // its commands
 	Jobs     config.Jobs     // the options for each job, without line breaks
 	Prefix   string          // of each key
 
-	CheckStores func([]config.Store) error // finds a misspelt URL; may be nil
+	CheckStores func([]config.Store) error // validates store URLs; may be nil
 }
 
-// Finding is something that is wrong with a line, or may be.
+// Finding is an error or a warning about one line.
 type Finding struct {
 	Line  int
-	Text  string // what is wrong, and the remedy
-	Fatal bool   // the crontab cannot be wrapped
-	Doubt bool   // only its author can tell
-	Risky bool   // the crontab is installed only by force
+	Text  string // the problem and its remedy
+	Fatal bool   // the crontab cannot be converted
+	Doubt bool   // a lint warning: the line may be correct as written
+	Risky bool   // installing the crontab requires --force
 }
 
-// filter is one pass over a crontab.
+// converter makes one pass over a crontab, to convert or inspect it, and collects the findings.
 type filter struct {
 	Options
-	lenient  bool // mistakes count only in lines that have a lock
+	lenient  bool // report errors only in lines that call lockrun
 	findings []Finding
-	said     map[string]bool // by doubtOnce
+	said     map[string]bool // texts that warnOnce has reported
 }
 
-// Wrap returns the crontab with each job under a lock, or "" if a finding is fatal.
+// Wrap returns the crontab with each job wrapped in a lockrun call, or "" if a finding is fatal.
 func Wrap(text string, o Options) (string, []Finding) {
 	f := &filter{Options: o}
 	lines, jobs := f.parse(text)
@@ -91,7 +100,8 @@ func (f *filter) result(lines []string) (string, []Finding) {
 	return strings.Join(append(lines, ""), "\n"), f.sorted()
 }
 
-// wrap returns the job's new line. It leaves out what lockrun adds of its own accord if cron has no room for that.
+// wrap returns the job's converted line. It omits the automatically added options and redirection
+// if they would make the command too long for cron.
 func (f *filter) wrap(p *plan) string {
 	if _, err := schedule.Parse(p.flags.Last("schedule")); err != nil {
 		f.fail(p.line, "%s %v", ui.Quoted(p.flags.Last("schedule")), err)
@@ -120,7 +130,8 @@ func (f *filter) doubt(line int, text string) {
 
 func (f *filter) fail(line int, format string, a ...any) {
 	finding := Finding{Line: line, Text: fmt.Sprintf(format, a...), Fatal: true}
-	if n := len(f.findings); n == 0 || f.findings[n-1] != finding { // wrong defaults fail for each job below them
+	// Drop a repeated finding, because an invalid defaults directive fails for every job below it.
+	if n := len(f.findings); n == 0 || f.findings[n-1] != finding {
 		f.findings = append(f.findings, finding)
 	}
 }
@@ -133,7 +144,7 @@ func (f *filter) note(line int, format string, a ...any) {
 	f.findings = append(f.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...)})
 }
 
-// doubtOnce is for what many lines have in common.
+// warnOnce is like warn, but reports each text only for the first line that has the problem.
 func (f *filter) doubtOnce(line int, text string) {
 	if f.said == nil {
 		f.said = map[string]bool{}

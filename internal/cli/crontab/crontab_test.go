@@ -13,7 +13,7 @@ import (
 
 var options = Options{Zone: "Europe/Berlin", Program: "/opt/lockrun"}
 
-// given returns the options with more flags of a run.
+// optionsWith returns the default test options with the run flags in words added.
 func given(t *testing.T, words ...string) Options {
 	flags, err := config.ParseFlags(words)
 	if err != nil {
@@ -156,7 +156,8 @@ func TestALineWithoutItsUser(t *testing.T) {
 	}
 }
 
-// supercronic has one set of variables for the whole file, and reports each exit code but 0 as a failure.
+// supercronic applies one set of variables to the whole file, and reports every non-zero exit code
+// as a failure.
 func TestRulesOfSupercronic(t *testing.T) {
 	const text = "DB=a\n28 19 * * * dump $DB\nCRON_TZ=Asia/Tokyo\nDB=b\n"
 	supercronic := on(Host{Cron: Supercronic})
@@ -210,7 +211,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// FuzzQuoting has a real shell read the wrapped line, as each kind of cron passes it on.
+// FuzzQuoting unescapes a converted line as each cron implementation would, and checks how a real
+// shell parses the result.
 func FuzzQuoting(f *testing.F) {
 	for _, s := range []string{`a`, `'a' "$b" #c`, `\%`, `\\%in`, `\\\%`, `\'`, `\\'\\`, `a\`, "`a` \xe9", `%'%\%`,
 		`a  # it's%in`, `a\  #c`, `\\" #"`, "`a #c`", `a -c b`} {

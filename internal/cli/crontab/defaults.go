@@ -10,9 +10,10 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// defaults is what the comments "# lockrun: defaults ..." above a job say. A later one overrides single options.
+// defaults holds the options of all "# lockrun: defaults" directives above a job. A later directive
+// overrides only the options that it names.
 type defaults struct {
-	line  int // of the last one; 0 if there is none
+	line  int // line of the last directive; 0 if there is none
 	flags config.Flags
 }
 
@@ -50,7 +51,7 @@ func (f *filter) readDefaults(d *defaults, line int, comment string) {
 	*d = defaults{line: line, flags: flags}
 }
 
-// commandLine returns the options that lockrun crontab was given for the jobs.
+// commandLine returns the job options that were passed to lockrun crontab.
 func (o *Options) commandLine() config.Flags {
 	if o.Prefix == "" {
 		return o.Jobs.Flags
@@ -58,7 +59,8 @@ func (o *Options) commandLine() config.Flags {
 	return config.Flags{"prefix": {o.Prefix}}.Over(o.Jobs.Flags)
 }
 
-// settle gives a job its options. The command line overrides the defaults, and the job's own mark overrides both.
+// mergeFlags computes j's options. The command line overrides the defaults, and the job's own
+// directive overrides both.
 func (f *filter) settle(j *job) {
 	j.common = f.commandLine().Over(j.defaults.flags)
 	j.asked = j.mark.flags.Over(j.common)

@@ -10,19 +10,21 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// lockrun reads more than a cron does, like the times of Spring. After one line that it refuses, Debian's cron drops the
-// whole file, and nothing else checks a file for /etc/cron.d. The rules here follow entry.c and env.c of that cron and of
-// cronie, and crond.c of BusyBox.
+// lockrun accepts more schedule syntax than cron does, such as Spring's extensions, so this file
+// checks lines against the host's cron. Debian's cron ignores a whole file if it rejects one line,
+// and nothing else validates a file in /etc/cron.d. The rules follow entry.c and env.c in Debian's
+// cron and cronie, and crond.c in BusyBox.
 
-// isDebian reports whether the host has Debian's cron. The BSDs have relatives of it, which take more.
+// isDebian reports whether the host has Debian's cron. The related implementations in the BSDs
+// accept more syntax.
 func (h Host) isDebian() bool { return h.Cron == Vixie && runtime.GOOS == "linux" }
 
-// refuse reports what the host's cron does not take in a line, with the remedy.
+// reportRejected adds a Risky finding for syntax that the host's cron rejects.
 func (f *filter) refuse(line int, format string, a ...any) {
 	f.risk(line, "%s does not accept %s", f.Host.Cron, fmt.Sprintf(format, a...))
 }
 
-// checkVariableLine reports what the host's cron does not take in the line of a variable.
+// checkVariableLine reports a variable assignment that the host's cron would reject.
 func (f *filter) checkVariableLine(line int, text string) {
 	const empty = `an environment variable without a value; write an empty string, as in MAILTO=""`
 
@@ -39,14 +41,15 @@ func (f *filter) checkVariableLine(line int, text string) {
 	case value != "", f.Host.Cron == Cronie:
 	case f.System:
 		f.refuse(line, empty)
-	default: // a later release may take it, and the crontab program knows
+	default: // only warn: later releases may accept it, and crontab(1) validates the file
 		f.doubt(line, "Debian 12's cron does not accept "+empty)
 	}
 }
 
 const nicknames = "@reboot @yearly @annually @monthly @weekly @daily @midnight @hourly"
 
-// checkJobLine reports what the host's cron does not take in the line of a job, unless that has failed already.
+// checkJobLine reports a job line that the host's cron would reject or misread, unless the line
+// already has a fatal finding.
 func (f *filter) checkJobLine(line int, text string) {
 	const remedy = "write numbers, names like mon, ranges like 1-5, or steps like 5-59/10"
 
@@ -89,7 +92,8 @@ func (f *filter) checkJobLine(line int, text string) {
 
 const weekdays = "sun mon tue wed thu fri sat"
 
-// backwardDays returns the first range of weekdays that has Sunday at the wrong end, like mon-sun, and the same days in order.
+// backwardDays returns the first weekday range that has Sunday at the wrong end, such as mon-sun,
+// and the equivalent ascending range.
 func backwardDays(times string) (entry, forwards string) {
 	fields := strings.Fields(times)
 	if len(fields) != 5 {
@@ -119,17 +123,17 @@ func backwardDays(times string) (entry, forwards string) {
 	return "", ""
 }
 
-// busyBoxStarts matches times whose fields each begin well. BusyBox keeps what it has read of a field up to a mistake, and
-// starts the job at those times.
+// busyBoxStarts matches time fields that each begin with valid syntax. BusyBox keeps the part of a
+// field that precedes a syntax error, and runs the job at those times.
 var busyBoxStarts = pattern(`(?i)^(?:(?:[\d*]|[a-z]{3})\S*(?: |$)){5}$`)
 
-// timeField is what one of the five fields may have.
+// timeField describes the valid values of one of the five time fields.
 type timeField struct {
 	low, high int
 	names     string
 }
 
-// refusedField returns the first field of the times that the cron cannot read, or "".
+// refusedField returns the first field of times that c cannot parse, or "".
 func (c Cron) refusedField(times string) string {
 	if among(nicknames, times) {
 		return ""
@@ -137,7 +141,7 @@ func (c Cron) refusedField(times string) string {
 
 	fields := []timeField{{high: 59}, {high: 23}, {low: 1, high: 31},
 		{low: 1, high: 12, names: "jan feb mar apr may jun jul aug sep oct nov dec"}, {high: 7, names: weekdays}}
-	if c == BusyBox { // for a 7 it logs an error, and starts the job each day
+	if c == BusyBox { // given 7, BusyBox logs an error and runs the job every day
 		fields[4].high = 6
 	}
 
@@ -147,7 +151,8 @@ func (c Cron) refusedField(times string) string {
 	}
 
 	for i, word := range words {
-		// cronie picks a time for a ~. Debian's cron passes over what follows that, or a #.
+		// In cronie, ~ selects a random time. Debian's cron ignores the rest of a field after ~ or
+		// #.
 		unread := c == Cronie && strings.Contains(word, "~") || c == Vixie && strings.IndexAny(word, "~#") > 0
 		if !unread && slices.ContainsFunc(strings.Split(word, ","), fields[i].refuses) {
 			return word

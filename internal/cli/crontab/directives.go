@@ -11,16 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// mark is what the comments "# lockrun: ..." say about a job.
+// directive holds the combined contents of a job's "# lockrun:" comments.
 type mark struct {
-	line     int // of the last one; 0 if there is none
+	line     int // line of the last comment; 0 if there is none
 	skip, ok bool
 	flags    config.Flags
 
 	optionsAfterSkip, twoKeys bool
 }
 
-// skipsAndLocks reports whether the job is to get no lock, and has options for one as well.
+// skipsAndLocks reports whether the job is marked "skip" but also has lock options.
 func (m mark) skipsAndLocks() bool { return m.skip && (m.flags != nil || m.optionsAfterSkip) }
 
 var (
@@ -35,7 +35,8 @@ const markForms = `write "# lockrun: skip", "# lockrun: ok", options like "# loc
 
 var errTooLong = errors.New(`the "# lockrun:" comment is too long for a crontab line; move its options to the config file`)
 
-// isMark reports whether a comment is a mark, or was meant as one. Prose and a call of lockrun are neither.
+// isDirective reports whether comment is a directive, or looks like a malformed one. It is false
+// for prose and for a commented-out lockrun call.
 func isMark(comment string) bool {
 	m := lookAlike().FindStringSubmatch(asTyped(comment))
 	if m == nil || m[1] == "" {
@@ -46,14 +47,15 @@ func isMark(comment string) bool {
 	return err == nil && flags["command"] == nil && flags["help"] == nil
 }
 
-// read adds what a comment says for which isMark holds. Its errors repeat no value, which may be a secret.
+// read merges comment, which must satisfy isDirective, into the directive. Its errors omit option
+// values, which may be secret.
 func (m *mark) read(line int, comment string) error {
 	m.line = line
 	if len(comment) > maxCommand {
 		return errTooLong
 	}
 
-	_, size := utf8.DecodeRuneInString(comment) // of the #
+	_, size := utf8.DecodeRuneInString(comment) // the #, which may be a multibyte lookalike
 	first, next := cutMark(comment[size:])
 	if err := m.readOne(comment[:size] + first); err != nil || next == "" {
 		return err
@@ -72,7 +74,7 @@ func (m *mark) readOne(comment string) error {
 	m.ok = m.ok || word == "ok"
 
 	switch hasFlags := flagStart().MatchString(rest); {
-	case word == "skip", word == "ok" && !hasFlags: // a reason may follow
+	case word == "skip", word == "ok" && !hasFlags: // the rest may be a free-text reason
 		m.optionsAfterSkip = m.optionsAfterSkip || hasFlags
 		return nil
 	case !hasFlags:
@@ -91,7 +93,7 @@ func (m *mark) readOne(comment string) error {
 	return err
 }
 
-// addUp returns the options of a comment over those of earlier ones. After an error, it returns only the comment's own.
+// mergeOverEarlier returns earlier overridden by flags. On error, it returns flags alone.
 func addUp(flags, earlier config.Flags) (config.Flags, error) {
 	all := flags.Over(earlier)
 	if len(all["with"])+len(all["with-slot"]) > holder.MaxKeys {
@@ -101,7 +103,7 @@ func addUp(flags, earlier config.Flags) (config.Flags, error) {
 	return all, nil
 }
 
-// optionsIn returns the options of a mark.
+// optionsIn parses and validates the options of a directive.
 func optionsIn(text string) (config.Flags, error) {
 	flags, err := flagsIn(text)
 	if err != nil {
@@ -128,14 +130,16 @@ func flagsIn(text string) (config.Flags, error) {
 	return config.ParseFlags(words)
 }
 
-// cutMark splits a job's text in front of the mark at its end, and of the blanks before that.
+// cutDirective splits a trailing directive, with the blanks before it, from a job's text.
 func cutMark(text string) (rest, tail string) {
 	starts := markStart().FindAllStringIndex(text, 10)
 	if starts == nil {
 		return text, ""
 	}
 
-	comment := commentAt(text) // in a line for another shell, all that looks like a mark is one
+	// commentAt returns -1 if the line cannot be parsed, as may happen with another shell's syntax.
+	// Anything that looks like a directive then counts as one.
+	comment := commentAt(text)
 	for _, start := range starts {
 		tail = text[start[0]:]
 		bare := strings.TrimLeft(tail, blanks)

@@ -2,13 +2,15 @@ package crontab
 
 import "strings"
 
-// Twin is a job that one crontab has under a lock, and another without. Cron runs both lines.
+// Duplicate is a job that has a lock in one crontab and also appears without a lock in another.
+// Cron runs both lines.
 type Twin struct {
 	Key  string
-	Line int // of the plain one
+	Line int // number of the line without a lock
 }
 
-// Twins returns a function that finds the jobs of the converted crontab among the plain lines of another.
+// Duplicates returns a function that finds the jobs of converted among the plain lines of another
+// crontab.
 func Twins(converted string, o Options) func(other string) []Twin {
 	jobOf := func(e *entry) [2]string { return [2]string{e.user, strings.Join(strings.Fields(e.command), " ")} }
 

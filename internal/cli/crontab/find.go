@@ -17,13 +17,14 @@ type Line struct {
 	Number int
 	User   string // "" in a user's own crontab
 	Key    string
-	Flags  config.Flags // as far as they are known before the line runs
+	Flags  config.Flags // may contain shellscript.Unknown
 
 	job    *job
 	filter *filter
 }
 
-// Lines returns the lines that have a key. It passes over bad lines and @reboot.
+// Lines returns the lockrun calls in text that run a job with a key. It ignores invalid lines and
+// @reboot lines.
 func Lines(text string, o Options) (found []Line) {
 	f := &filter{Options: o, lenient: true}
 	_, jobs := f.parse(text)
@@ -42,20 +43,22 @@ func Lines(text string, o Options) (found []Line) {
 	return found
 }
 
-// Variables returns those that the crontab sets for the line.
+// Variables returns the environment variables that the crontab sets for the line.
 func (l Line) Variables() map[string]string { return l.job.vars.all() }
 
-// Literal reports whether the line says what an option has, or that it lacks it, without a variable from elsewhere.
+// Literal reports whether the option's value, or its absence, can be determined from the crontab
+// without running the line.
 func (l Line) Literal(option string) bool {
 	return !strings.Contains(strings.Join(l.Flags[option], " "), shellscript.Unknown)
 }
 
 var inFolder = pattern(`^cd\s+[^;&|]+&&\s*`)
 
-// CallsDirectly reports whether lockrun gets cron's variables unchanged, and not from a profile, env or sudo.
+// CallsDirectly reports whether lockrun receives cron's environment unchanged, rather than through
+// a shell profile, env or sudo.
 func (l Line) CallsDirectly() bool { return l.filter.callsDirectly(l.job) }
 
-// Calls reports whether the line starts the lockrun at this path.
+// Calls reports whether the line invokes lockrun by the path program.
 func (l Line) Calls(program string) bool { return strings.Contains(l.job.command, escape(program)+" ") }
 
 func (f *filter) callsDirectly(j *job) bool {
@@ -77,7 +80,7 @@ func (f *filter) callsDirectly(j *job) bool {
 	return len(words) > 0 && f.isLockrun(words[0])
 }
 
-// Schedule returns the line's --schedule, or "" if it has none that can be read without running it.
+// Schedule returns the line's --schedule, or "" if it is absent or known only at run time.
 func (l Line) Schedule() string {
 	if expr := l.Flags.Last("schedule"); !strings.Contains(expr, shellscript.Unknown) {
 		return expr
@@ -85,8 +88,9 @@ func (l Line) Schedule() string {
 	return ""
 }
 
-// With returns what cron would give to the shell, and as its input, if lockrun had these options after its own.
-// They must need no quotes, since the call may stand inside the quotes of sh -c.
+// With returns the shell command and standard input that cron would use if options were appended to
+// lockrun's own options. The options must not need quoting, because the lockrun call may be inside
+// the quotes of sh -c.
 func (l Line) With(options []string) (command, input string, _ error) {
 	j, f := l.job, l.filter
 	if len(j.shell.calls) > 1 {
@@ -120,7 +124,8 @@ func withoutErrorLog(suffix string, job shellscript.Script) string {
 	return errorLogSuffix().ReplaceAllString(suffix, "")
 }
 
-// gainsOptions reports whether a changed line gives these options to lockrun, and none of them to the job.
+// gainsOptions reports whether the changed line passes options to lockrun and leaves the job's
+// command as in the original line.
 func gainsOptions(was, is shellLine, options []string) bool {
 	want, err := config.ParseFlags(options)
 	if err != nil || is.err != nil || len(was.calls) != 1 || len(is.calls) != 1 {
@@ -135,7 +140,7 @@ func gainsOptions(was, is shellLine, options []string) bool {
 	return slices.Equal(is.calls[0].Command, was.calls[0].Command)
 }
 
-// endOfOptions returns where the last option of lockrun ends in a shell line.
+// endOfOptions returns the offset in line just after lockrun's last option.
 func (f *filter) endOfOptions(line string, vars *variables) (at int, found bool) {
 	file := parseInPlace(line)
 	if file == nil {
@@ -167,7 +172,7 @@ func (f *filter) endOfOptionsIn(line string, args []*syntax.Word, vars *variable
 	return int(own[end-1].End().Offset()), true
 }
 
-// endOfOptionsInQuotes looks into the line of sh -c '...'.
+// endOfOptionsInQuotes is endOfOptions for a lockrun call inside sh -c '...'.
 func (f *filter) endOfOptionsInQuotes(line string, args []*syntax.Word) (at int, found bool) {
 	for i := 1; i < len(args); i++ {
 		start, end := int(args[i].Pos().Offset()), int(args[i].End().Offset())

@@ -8,7 +8,7 @@ import (
 func TestALineWithMoreOptions(t *testing.T) {
 	for _, c := range []struct {
 		cron              Cron
-		text, want, input string // want is "" for a line that is refused
+		text, want, input string // want is "" if the line is rejected
 	}{
 		{text: "@daily lockrun -k k -- a -- b", want: "lockrun -k k --rerun -- a -- b"},
 		{text: "@daily nice lockrun -k k a é | b >>log 2>&1", want: "nice lockrun -k k --rerun a é | b >>log 2>&1"},
@@ -24,7 +24,7 @@ func TestALineWithMoreOptions(t *testing.T) {
 		{cron: Cronie, text: `@daily lockrun -k k -- a \\ \%F`, want: `lockrun -k k --rerun -- a \\ %F`},
 		{cron: BusyBox, text: `@daily lockrun -k k -- a %F`, want: `lockrun -k k --rerun -- a %F`},
 
-		// The job would get the option.
+		// The option would be passed to the job instead of lockrun.
 		{text: "L=lockrun -k k --\n@daily $L a"},
 		{text: "@daily lockrun -k k -- 'a"},
 	} {

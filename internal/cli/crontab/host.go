@@ -12,7 +12,8 @@ import (
 // Cron is a family of cron daemons.
 type Cron string
 
-// The zero value is a host without a cron. Its crontabs are read as Debian's cron does.
+// The known cron implementations. The zero value means that the host has no cron, in which case
+// crontabs are parsed as Debian's cron would parse them.
 const (
 	Vixie       Cron = "this host's cron" // Debian, Ubuntu, the BSDs
 	Cronie      Cron = "cronie"
@@ -20,13 +21,13 @@ const (
 	Supercronic Cron = "supercronic"
 )
 
-// literal reports whether the cron gives % and the backslash no meaning.
+// literal reports whether c treats % and backslash as ordinary characters.
 func (c Cron) literal() bool { return c == BusyBox || c == Supercronic }
 
-// obeysZone reports whether the cron is known to obey CRON_TZ.
+// supportsCronTZ reports whether c is known to honour CRON_TZ.
 func (c Cron) obeysZone() bool { return c == Cronie || c == Supercronic }
 
-// split returns what the cron gives to the shell for the text of a job, and what it feeds to the command.
+// split returns the shell command and the standard input that c derives from a job's text.
 func (c Cron) split(text string) (command, input string) {
 	if c.literal() {
 		return text, ""
@@ -38,24 +39,26 @@ func (c Cron) split(text string) (command, input string) {
 		input += "\n"
 	}
 
-	if c == Cronie { // it does not halve two backslashes
+	if c == Cronie { // cronie does not collapse \\ to \
 		return strings.NewReplacer(`\\`, `\\`, `\%`, `%`).Replace(command), input
 	}
 	return unescape(command), input
 }
 
-// Host is what is known of the host that converts a crontab. The others are taken to be like it.
+// Host describes the host that converts a crontab. The other hosts that run the crontab are assumed
+// to be similar.
 type Host struct {
 	Name     string
 	Cron     Cron
 	NoMailer bool
-	Sh       string // the program behind /bin/sh, like dash; "" if that is not known
+	Sh       string // the target of /bin/sh, such as dash; "" if unknown
 
-	folders []string          // of programs
-	account func(string) bool // may be nil
+	folders []string          // searched for programs
+	account func(string) bool // reports whether a user exists; may be nil
 }
 
-// ThisHost looks at the host. Its programs are in the folders of path, or where daemons are.
+// ThisHost inspects the local host. It searches for programs in path, a PATH-style list, and then
+// in the standard system directories.
 func ThisHost(path string) Host {
 	h := Host{folders: append(filepath.SplitList(path), "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")}
 	known := map[string]bool{}
@@ -66,7 +69,7 @@ func ThisHost(path string) Host {
 		return known[name]
 	}
 
-	h.Name, _ = os.Hostname() // without it, one doubt is not raised
+	h.Name, _ = os.Hostname() // on error, only checkUnstableKey is affected
 	h.Cron = cronIn(h.folders)
 	h.NoMailer = !h.hasProgram("sendmail") && !isProgram("/usr/lib/sendmail")
 	if sh, err := filepath.EvalSymlinks("/bin/sh"); err == nil {
@@ -76,18 +79,19 @@ func ThisHost(path string) Host {
 	return h
 }
 
-// isAccount also asks the program id, since a static lockrun sees only /etc/passwd, and not LDAP.
+// isAccount reports whether the user exists. It falls back to id(1), because a statically linked
+// lockrun sees only /etc/passwd and not LDAP.
 func isAccount(name string) bool {
 	_, err := user.Lookup(name)
 	return err == nil || exec.Command(IDProgram, "-u", "--", name).Run() == nil
 }
 
-// IDProgram has a full path, because root may run it.
+// IDProgram is the path of id(1). It is absolute because lockrun may run it as root.
 const IDProgram = "/usr/bin/id"
 
-// cronIn returns the first cron that it finds.
+// cronIn returns the first cron implementation found in dirs, or "".
 func cronIn(folders []string) Cron {
-	hasCronie := Host{folders: folders}.hasProgram("cronnext") // SUSE calls its daemon cron
+	hasCronie := Host{folders: folders}.hasProgram("cronnext") // on SUSE, cronie's daemon is named cron
 
 	for _, folder := range folders {
 		crond := filepath.Join(folder, "crond")
@@ -120,7 +124,7 @@ func isProgram(path string) bool {
 	return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
 }
 
-// SameFile reports whether two paths lead to one file or folder.
+// SameFile reports whether a and b refer to the same file or directory.
 func SameFile(a, b string) bool {
 	first, errA := os.Stat(a)
 	second, errB := os.Stat(b)

@@ -9,11 +9,13 @@ import (
 	"strings"
 )
 
-// MaxPrefix leaves room in a key for the name, the hash and a counter.
+// MaxPrefix is the maximum length of --prefix. It leaves room in a key for the name, the hash and a
+// counter.
 const MaxPrefix = 200
 
-// keysOf gives each job that is not wrapped a key like backup-1f2e3d4c. Hosts with different releases have to agree on
-// it, so the way it is made must not change. A mark is no part of it.
+// keysOf returns the key of each job that is not skipped: the --key of its directive, or a
+// generated key such as backup-1f2e3d4c. The algorithm must not change, because hosts with
+// different releases must generate the same key. The hash excludes the job's directive.
 func keysOf(jobs []*job) map[*job]string {
 	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.mark.skip })
 
@@ -28,7 +30,8 @@ func keysOf(jobs []*job) map[*job]string {
 
 	keys, numbers := map[*job]string{}, map[string]int{}
 	for _, j := range jobs {
-		// Lines with the same command stay separate jobs. Otherwise one could find its tick done by the other.
+		// Give lines with the same command different keys. Otherwise one line could be skipped
+		// because the other has completed the same tick.
 		base := j.prefix + j.key()
 		if uses[base] > 1 {
 			base = j.prefix + j.key(j.times)
@@ -48,11 +51,13 @@ func keysOf(jobs []*job) map[*job]string {
 	return keys
 }
 
-// key shows only the program's name, because arguments may be passwords.
+// key returns the program's name followed by a hash of the job and more. The arguments appear only
+// in the hash, because they may be passwords.
 func (j *job) key(more ...string) string {
 	parts := append([]string{j.user, strings.TrimRight(j.command, blanks), j.input}, more...)
 
-	// With another value of DB, "backup $DB" is another command.
+	// Hash the referenced variables too, because "backup $DB" is a different job for each value of
+	// DB.
 	os.Expand(j.command, func(name string) string {
 		if name != "PATH" && name != "HOME" && name != "MAILTO" {
 			parts = append(parts, j.above.get(name))
@@ -64,7 +69,7 @@ func (j *job) key(more ...string) string {
 	return fmt.Sprintf("%s-%x", j.name, sum[:4])
 }
 
-// nameOf returns the first program of the line, without its extension.
+// nameOf returns the name of the line's first program, without its extension, for use in a key.
 func nameOf(shell shellLine) string {
 	if len(shell.outside) == 0 {
 		return "job"

@@ -31,7 +31,7 @@ func TestTooManyJobsAreRefusedUnread(t *testing.T) {
 	}
 }
 
-// Unlike time, what is allocated does not depend on the machine's load.
+// The test measures allocations because, unlike time, they do not depend on the machine's load.
 func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
 	allocated := func(line string, n int) float64 {
 		var text strings.Builder
@@ -49,7 +49,7 @@ func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
 	}
 
 	for line, n := range map[string]int{"VN=N\n": 300, "AN=1\nBN=1\nCN=1\nDN=1\nKEYN=N\n@daily a\n": 30} {
-		allocated(line, 1) // which compiles the patterns
+		allocated(line, 1) // warm up: compile the regular expressions
 
 		if ratio := allocated(line, 10*n) / allocated(line, n); ratio > 15 {
 			t.Errorf("%q costs %.0f times as much", line, ratio)
@@ -57,7 +57,8 @@ func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
 	}
 }
 
-// Further keys add up, so each comment would cost more than the last.
+// Additional keys accumulate, so without a limit each directive would cost more than the previous
+// one.
 func TestCommentsCannotPileUpFurtherKeys(t *testing.T) {
 	for _, comment := range []string{"# lockrun: --with k%d\n", "# lockrun: defaults --with-slot k%d=2\n"} {
 		var text strings.Builder

@@ -6,28 +6,29 @@ import (
 	"strings"
 )
 
-// lineKind is a set of kinds of lines.
+// lineKind is a bit set of the kinds of job lines.
 type lineKind uint8
 
 const (
-	converted lineKind = 1 << iota // lockrun puts it under a lock, or has done so
+	converted lineKind = 1 << iota // already converted, or about to be
 	byHand
 	skipped
 )
 
-// doubt is one way in which the lock may change what a job means.
+// lintRule detects one way in which locking may change a job's behaviour.
 type doubt struct {
-	// check returns what may go wrong and the remedy, or "". It stays silent on ordinary lines, and shows no secret.
+	// check returns the problem and its remedy, or "". It must not warn about ordinary lines or
+	// include secrets in its result.
 	check func(*plan, *others) string
 
 	of     lineKind
-	shared bool // one remedy serves all jobs, so it is said once
-	always bool // "# lockrun: ok" does not silence it, since it is not about the job
+	shared bool // one remedy fixes all jobs, so warn only once
+	always bool // not about the job itself, so "# lockrun: ok" does not silence it
 }
 
-// doubts has all checks, by kind.
+// lintRules lists all rules, grouped by the kind of problem.
 var doubts = []doubt{
-	// The cron at hand reads the line differently.
+	// The host's cron or shell interprets the line differently.
 	{check: userColumn, of: converted},
 	{check: percentSign, of: converted},
 	{check: hashSign, of: converted},
@@ -38,17 +39,17 @@ var doubts = []doubt{
 	{check: foreignShell, of: converted, shared: true},
 	{check: otherDialect, of: converted},
 
-	// The job is meant for every host, or for a certain one.
+	// The job must run on every host, or on a specific host.
 	{check: tendsHost, of: converted},
 	{check: picksHost, of: converted},
 	{check: stillLocked, of: skipped},
 
-	// A line with a lock still runs its job more than once.
+	// The job runs more than once despite its lock.
 	{check: noSharedStore, of: converted | byHand, shared: true},
 	{check: lateHost, of: byHand},
 	{check: beyondDefaults, of: byHand},
 
-	// The next tick does not make up for a skipped one.
+	// Skipping a tick loses work, because the next tick does not repeat it.
 	{check: frameworkScheduler, of: converted | byHand, shared: true},
 
 	// Lines depend on each other.
@@ -59,13 +60,13 @@ var doubts = []doubt{
 	{check: contendedKey, of: converted, shared: true},
 	{check: mistypedFurtherKey, of: converted | byHand, shared: true},
 
-	// The exit code does not say whether the work is done.
+	// The exit code does not show whether the job succeeded.
 	{check: answersByExitCode, of: converted},
 	{check: outlivesLine, of: converted},
 	{check: hidingPipe, of: converted, shared: true},
 	{check: optionalProgram, of: converted},
 
-	// A standby does not do what it is for.
+	// The standby does not work as intended.
 	{check: shortStandby, of: converted, shared: true},
 	{check: standbyAtShutdown, of: converted, shared: true},
 
@@ -74,7 +75,7 @@ var doubts = []doubt{
 	{check: twinCommand, of: converted},
 	{check: hiddenEnvironment, of: converted, shared: true},
 
-	// Something else decides what the line says.
+	// The line is overwritten by a tool, or its directives and settings do not take effect.
 	{check: rewritten, of: converted},
 	{check: markHidesJob, of: converted | byHand | skipped, always: true},
 	{check: disagreeingMarks, of: converted | byHand | skipped, always: true},
@@ -84,11 +85,11 @@ var doubts = []doubt{
 	{check: refusedSettings, of: converted, shared: true},
 	{check: undefinedStore, of: converted, shared: true, always: true},
 
-	// All lines get a secret or a ping.
+	// A password or a reporting destination is copied into every line.
 	{check: passwordInLine, of: converted, shared: true},
 	{check: sharedReport, of: converted, shared: true},
 
-	// Errors reach nobody.
+	// Nobody is notified of errors.
 	{check: noMail, of: converted, shared: true},
 	{check: discardedErrors, of: byHand},
 }
@@ -103,11 +104,12 @@ func (p *plan) kind() lineKind {
 	return converted
 }
 
-// raiseDoubts adds one finding for each job that has doubts of its own, or is the first with a shared one.
+// lint applies lintRules and adds at most one finding per job. A shared warning is reported for the
+// first affected job, with the line numbers of the others.
 func (f *filter) raiseDoubts(plans []*plan) {
 	all := index(plans)
 	texts := map[*plan][]string{}
-	later := map[string][]int{} // by shared text: the lines after the first
+	later := map[string][]int{} // for each shared warning, the lines after the first
 
 	for _, p := range plans {
 		for _, d := range doubts {
@@ -155,7 +157,7 @@ func lineNumbers(lines []int) string {
 	}
 }
 
-// Remedies that several doubts have.
+// Remedies that several rules suggest.
 const (
 	skipOrOK  = `add "# lockrun: skip" to run the job on every host, or "# lockrun: ok" if one host is enough`
 	nameKey   = `set a fixed key with "# lockrun: --key NAME"`

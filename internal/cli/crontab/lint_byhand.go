@@ -12,16 +12,19 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// A line with only a key runs, and looks right on each host. But without a store each host locks only itself, and without a
-// schedule the lock is free again for a host that comes a second late.
+// A hand-written line with only --key appears to work on each host. Without a store, however, each
+// host has its own lock, and without a schedule, a host whose cron fires a second late finds the
+// lock free and repeats the job.
 
-// repeatsOnPurpose are the options with which a line runs only once anyway, or is meant to run again.
+// repeatOptions are the options that either prevent a repeated run or show that repeats are
+// intended.
 var repeatsOnPurpose = []string{"schedule", "run-id", "wait", "slots", "hold-at-least", "rerun"}
 
-// gaps is what a line with a lock lacks to run its job once.
+// gaps records which settings a lockrun line is missing to run its job only once.
 type gaps struct{ store, schedule bool }
 
-// gapsOf leaves out what the line may get only as it runs, as from a profile.
+// gapsOf returns the settings that j is missing, except those that it may receive at run time, for
+// example from a shell profile.
 func (f *filter) gapsOf(j *job) (g gaps) {
 	if j.shell.err != nil {
 		return g
@@ -36,20 +39,22 @@ func (f *filter) gapsOf(j *job) (g gaps) {
 			continue
 		}
 
-		settings, _ := f.Jobs.Resolve(call.Flags, j.vars.forLockrun()) // a wrong value still counts as given
+		settings, _ := f.Jobs.Resolve(call.Flags, j.vars.forLockrun()) // an invalid value counts as given
 		g.store = g.store || (!settings.Given("backend") && f.callsDirectly(j))
 		g.schedule = g.schedule || !slices.ContainsFunc(repeatsOnPurpose, settings.Given)
 	}
 	return g
 }
 
-// missesDefaults reports whether somebody has given options for all jobs, which this line needs and does not get.
+// missesDefaults reports whether the crontab has default options, but this hand-written line does
+// not receive them and lacks a store or schedule.
 func (p *plan) missesDefaults() bool {
 	return p.byHand && len(p.common) > 0 && p.gaps != gaps{}
 }
 
 func noSharedStore(p *plan, _ *others) string {
-	if !p.gaps.store || p.missesDefaults() || p.asked["backend"] != nil { // keepsOptions speaks of the last
+	// checkUnappliedOptions reports a --backend that is requested but not in the line.
+	if !p.gaps.store || p.missesDefaults() || p.asked["backend"] != nil {
 		return ""
 	}
 	return "neither this crontab line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"
@@ -93,7 +98,8 @@ func beyondDefaults(p *plan, _ *others) string {
 		strings.Join(lacks, " and no "), harm, remedy)
 }
 
-// asAdvised returns the plain job that a line with gaps is told to become, with its options in a mark. Any other job stays.
+// asAdvised returns the plan that results from following the advice for a hand-written line with
+// gaps: a plain job with the line's options in a directive. For any other job it returns p.
 func (p *plan) asAdvised() *plan {
 	if !p.byHand || p.gaps == (gaps{}) || p.mark.ok {
 		return p
@@ -106,7 +112,8 @@ func (p *plan) asAdvised() *plan {
 	return &plan{job: &j, Options: p.Options, settings: settings}
 }
 
-// markInPlaceOfCall returns the comment that gives the plain job the key and the options of the line's call, or "" if none can.
+// equivalentDirective returns a directive with the key and options of the line's lockrun call, or
+// "" if a directive cannot express them.
 func (p *plan) markInPlaceOfCall() string {
 	flags := maps.Clone(p.flags)
 	delete(flags, "command")
@@ -133,7 +140,7 @@ func (p *plan) markInPlaceOfCall() string {
 	return comment("", mark)
 }
 
-// withoutURL keeps a value out of a message if it may have a secret.
+// withoutURL redacts value if it contains a URL, which may include a secret.
 func withoutURL(value string) string {
 	if strings.Contains(value, "://") {
 		return "..."

@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// chores are programs that look after the host on which they run. Some do so only with one of certain arguments.
+// maintenanceCommands lists programs that maintain the host they run on. If args is set, a program
+// counts only when it has one of those arguments.
 var chores = []struct{ programs, args string }{
 	{programs: "run-parts anacron logrotate savelog newsyslog tmpwatch tmpreaper systemd-tmpfiles sessionclean updatedb mandb"},
 	{programs: "shutdown reboot halt poweroff sysctl swapoff iptables nft ipset"},
@@ -28,7 +29,7 @@ var chores = []struct{ programs, args string }{
 
 var localFolder = pattern(`^/(tmp|var/(tmp|log|cache|crash|lib/php\w*))(/|$)`)
 
-// tendsHost finds a job that each host needs for itself.
+// checkHostLocal warns about jobs that must run on every host.
 func tendsHost(p *plan, _ *others) string {
 	if slices.ContainsFunc(p.script.Writes, func(file string) bool {
 		return strings.HasPrefix(file, "/proc/sys/") || strings.HasPrefix(file, "/sys/")
@@ -51,10 +52,12 @@ func tendsHost(p *plan, _ *others) string {
 	return ""
 }
 
-// containerChores look after a host even from inside a container, and have names that no argument has by chance.
+// containerMaintenance lists programs that maintain the host even from inside a container, and
+// whose names are unlikely to match an unrelated argument.
 const containerChores = "certbot acme.sh dehydrated logrotate freshclam nginx apachectl apache2ctl supervisorctl"
 
-// inContainer returns the chore that a command starts in a container of this host. Otherwise it returns the command.
+// inContainer returns the maintenance command that c runs in a local container, or c itself if
+// there is none.
 func inContainer(c shellscript.Command) shellscript.Command {
 	if !among("docker podman docker-compose", c.Name()) || !anyAmong("run exec", c.Args()) {
 		return c
@@ -62,7 +65,7 @@ func inContainer(c shellscript.Command) shellscript.Command {
 
 	args := c.Args()
 	for i, arg := range args {
-		name, _, _ := strings.Cut(path.Base(arg), ":") // an image has a tag
+		name, _, _ := strings.Cut(path.Base(arg), ":") // strip an image tag
 		inner := shellscript.Command{Words: append([]string{name}, args[i+1:]...), Substituted: c.Substituted}
 
 		if among(containerChores, name) && isChore(inner) {
@@ -77,14 +80,15 @@ var (
 	signOfLife     = pattern(`(?i)(heartbeat|alive|healthy|healthcheck|watchdog)[^/]*$|\.prom$`)
 )
 
-// leavesSign reports whether a job writes a file that something on the same host watches, like a heartbeat.
+// writesHeartbeatFile reports whether the job writes a file that is probably monitored on the same
+// host, such as a heartbeat or metrics file.
 func leavesSign(s shellscript.Script) bool {
 	isSign := func(file string) bool {
 		return (volatileFolder().MatchString(file) || signOfLife().MatchString(file)) && !shellscript.IsLogName(file)
 	}
 
 	for _, c := range s.Commands {
-		if c.Name() != "touch" || s.Runs("rm") { // a file that the job removes again is its own
+		if c.Name() != "touch" || s.Runs("rm") { // a file that the job removes is a temporary file
 			continue
 		}
 		if slices.ContainsFunc(c.Args(), func(arg string) bool { return isSign(s.Path(arg)) || localFolder().MatchString(s.Path(arg)) }) {
@@ -109,7 +113,7 @@ func isChore(c shellscript.Command) bool {
 	})
 }
 
-// tidies reports whether a command removes temporary files or logs that the job has not made itself.
+// removesTempFiles reports whether c cleans up temporary files or logs that the job did not create.
 func tidies(c shellscript.Command, s shellscript.Script) bool {
 	if !slices.ContainsFunc(c.Args(), localFolder().MatchString) {
 		return false
@@ -123,7 +127,8 @@ func tidies(c shellscript.Command, s shellscript.Script) bool {
 	})
 }
 
-// tendsLog reports whether a line does nothing but empty, move or compress what is in /var/log.
+// rotatesLocalLog reports whether the line only truncates, copies, moves or compresses files in
+// /var/log.
 func tendsLog(s shellscript.Script) bool {
 	files := slices.Clone(s.Writes)
 
@@ -139,7 +144,8 @@ func tendsLog(s shellscript.Script) bool {
 	return slices.ContainsFunc(files, func(file string) bool { return strings.HasPrefix(s.Path(file), "/var/log/") })
 }
 
-// picksHost finds a job that asks where it runs. Any host may get the tick, and the others then leave it alone.
+// checkHostDependent warns about jobs whose behaviour depends on the host that runs them. With a
+// lock, an arbitrary host runs each tick and the others skip it.
 func picksHost(p *plan, _ *others) string {
 	const effect = "but with a lock only one host, chosen arbitrarily, would run it; "
 	s := p.script
@@ -158,7 +164,7 @@ func picksHost(p *plan, _ *others) string {
 
 func isTest(c shellscript.Command) bool { return among("test [", c.Name()) }
 
-// testsFlagFile reports whether c tests for a file that the job does not use otherwise.
+// testsFlagFile reports whether c tests for a file that the job does not otherwise use.
 func testsFlagFile(c shellscript.Command, s shellscript.Script) bool {
 	args := c.Args()
 	i := slices.IndexFunc(args, func(arg string) bool { return among("-f -e", arg) })
@@ -175,7 +181,7 @@ func testsFlagFile(c shellscript.Command, s shellscript.Script) bool {
 
 var settingsFile = pattern(`(^|/)\.env[^/]*$|\.env$|profile$|(^|/)\.\w+rc$|^/etc/(default|sysconfig)/`)
 
-// discardedErrors finds a call of lockrun whose own errors are thrown away.
+// checkDiscardedErrors warns if lockrun's own stderr goes to /dev/null and no monitoring is set.
 func discardedErrors(p *plan, _ *others) string {
 	if p.script.Mute && !p.observed() {
 		return "lockrun's errors go to /dev/null, so a store outage would go unnoticed; move the redirection into -c '...'"

@@ -15,13 +15,14 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// serviceAccounts may exist only on the hosts that the crontab is for.
+// serviceAccounts are common user names that may exist on the target hosts but not on this host.
 const serviceAccounts = `daemon apache nginx www httpd postgres mysql redis munin nagios zabbix tomcat jenkins ubuntu debian centos
 	ec2-user admin deploy deployer app vagrant pi`
 
 var commandStart = pattern(`^(cd |\[ |test -|if |command -v |[({]|\. |[A-Z_]+=\S* +\S)`)
 
-// userColumn finds a user in the place of the command, or the reverse. Debian's cron then ignores the whole file.
+// checkUserColumn warns about a user name in place of the command, or a command in place of the
+// user name. Debian's cron then ignores the whole file.
 func userColumn(p *plan, _ *others) string {
 	h := p.Host
 	if p.System {
@@ -56,7 +57,8 @@ var (
 	shellSyntax  = pattern("[<>|;&`]|\\$\\(")
 )
 
-// percentSign finds a % that one cron takes for the start of the input, and another for text.
+// checkPercentSign warns if the host's cron probably does not treat a % as intended. Some
+// implementations treat it as the start of standard input, and others as literal text.
 func percentSign(p *plan, _ *others) string {
 	if p.input == "" {
 		return ""
@@ -80,7 +82,7 @@ func percentSign(p *plan, _ *others) string {
 
 func hashSign(p *plan, _ *others) string {
 	code, _ := p.quoted()
-	if p.locked != nil { // an earlier release has put the comment into the quotes
+	if p.locked != nil { // earlier releases put the shell comment inside the quotes
 		code, _ = cutComment(p.locked.command + p.locked.input)
 	}
 
@@ -90,7 +92,8 @@ func hashSign(p *plan, _ *others) string {
 	return ""
 }
 
-// dayFields finds days that lockrun counts as Debian's cron and cronie do, and the cron at hand does not.
+// checkDaySteps warns about */N in a day field if the host's cron selects different days than
+// lockrun, which follows Debian's cron and cronie.
 func dayFields(p *plan, _ *others) string {
 	fields := strings.Fields(p.times)
 	if len(fields) != 5 || !p.Host.Cron.literal() {
@@ -101,7 +104,7 @@ func dayFields(p *plan, _ *others) string {
 	stepped := func(field string) bool { return strings.HasPrefix(field, "*/") && field != "*/1" }
 	both := ofMonth != "*" && ofWeek != "*" && (stepped(ofMonth) || stepped(ofWeek))
 
-	if both || p.Host.Cron == BusyBox && stepped(ofMonth) { // it counts from day 0
+	if both || p.Host.Cron == BusyBox && stepped(ofMonth) { // BusyBox counts from day 0
 		return fmt.Sprintf("%s and lockrun disagree on which days */N matches; list the days explicitly, such as 1,11,21", p.Host.Cron)
 	}
 	return ""
@@ -125,7 +128,8 @@ func ignoredVariables(p *plan, _ *others) string {
 	return ""
 }
 
-// randomDelay finds a delay of cronie that may take a host so far from the tick that lockrun warns, or picks the next.
+// checkRandomDelay warns if cronie's RANDOM_DELAY can start the job so long after its tick that
+// lockrun would print a warning or select the next tick.
 func randomDelay(p *plan, _ *others) string {
 	minutes, _ := strconv.ParseUint(p.vars.get("RANDOM_DELAY"), 10, 16)
 	if minutes == 0 {
@@ -146,7 +150,7 @@ func randomDelay(p *plan, _ *others) string {
 	return "RANDOM_DELAY can start the job so late that lockrun may mistake it for another scheduled run; remove RANDOM_DELAY and use --splay instead"
 }
 
-// foreignShell finds a SHELL that would get the call of lockrun, and may not understand its quotes.
+// checkUnknownShell warns about a SHELL that may not understand the quoting of the converted line.
 func foreignShell(p *plan, _ *others) string {
 	name := path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))
 	if slices.Contains(shellscript.Shells, name) || among("ash mksh fish csh tcsh", name) {

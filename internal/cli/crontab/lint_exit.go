@@ -9,10 +9,10 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// filters exit 1 if they find nothing, or something.
+// matchTools exit 1 in normal operation, when they find no match or a difference.
 const filters = "grep egrep fgrep zgrep rg diff cmp"
 
-// answersByExitCode finds a line that exits 1 when all is well.
+// checkFalseFailure warns about a line that can exit 1 although nothing failed.
 func answersByExitCode(p *plan, _ *others) string {
 	for _, c := range p.script.Deciders {
 		switch {
@@ -25,17 +25,19 @@ func answersByExitCode(p *plan, _ *others) string {
 	return ""
 }
 
-// checksInstallation reports whether a test asks for a file or a variable, which is a fault if it is missing.
+// testsPrerequisite reports whether the test c checks for a file or variable, whose absence is a
+// real failure.
 func checksInstallation(c shellscript.Command) bool {
 	return anyAmong("-x -d -r -w -f -e -n", c.Args())
 }
 
-// smallTools are not the work of a job, if they feed a pipe.
+// trivialCommands do not count as the job's real work when they write to a pipe.
 const smallTools = `echo printf cat date yes true ls find hostname uptime df du env printenv seq head tail sed awk sort uniq tr
 	cut wc tee`
 
-// hidingPipe finds a pipeline that exits 0 although the job's work has failed. A filter at the end of a pipeline is left to
-// answersByExitCode. A filter in the middle needs more than pipefail, because it can exit 1 when all is well.
+// checkMissingPipefail warns about a pipeline that exits 0 although the job's work failed. One of
+// matchTools at the end of a pipeline is left to checkFalseFailure. In the middle, such a tool
+// needs more than pipefail, because it can exit 1 in normal operation.
 func hidingPipe(p *plan, _ *others) string {
 	pipes := p.script.Pipes
 
@@ -57,7 +59,7 @@ func hidingPipe(p *plan, _ *others) string {
 	return text
 }
 
-// optionalProgram finds a line that exits 0 on a host that lacks the job's program.
+// checkOptionalProgram warns about a line that exits 0 on a host that lacks the job's program.
 func optionalProgram(p *plan, _ *others) string {
 	if !slices.ContainsFunc(p.script.Guards, asksForProgram) {
 		return ""
@@ -78,7 +80,7 @@ func asksForProgram(c shellscript.Command) bool {
 	return isTest(c) && (anyAmong("-x -d", args) || slices.ContainsFunc(args, scriptName().MatchString))
 }
 
-// outlivesLine finds a line that ends before its work does.
+// checkBackgroundWork warns about a line that exits before its work has finished.
 func outlivesLine(p *plan, _ *others) string {
 	const effect = "so lockrun would release the lock and record a success before the work has finished; "
 
@@ -106,7 +108,7 @@ func detaches(c shellscript.Command) bool {
 		return anyAmong("-d -dm -dmS -dmL", args)
 	case "start-stop-daemon":
 		return anyAmong("-b --background", args)
-	case "docker", "podman", "docker-compose": // only their own options count, not those of the container's command
+	case "docker", "podman", "docker-compose": // ignore the options of the container's command
 		verb := slices.IndexFunc(args, func(arg string) bool { return among("run exec", arg) })
 		own := args[verb+1:]
 		if end := slices.IndexFunc(own, func(arg string) bool { return !strings.HasPrefix(arg, "-") }); end >= 0 {

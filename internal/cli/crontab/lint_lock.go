@@ -13,12 +13,13 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// named reports whether somebody has chosen the key.
+// hasExplicitKey reports whether the key was chosen by the user rather than generated.
 func (p *plan) named() bool { return p.mark.flags["key"] != nil || !config.IsDefaultKey(p.key()) }
 
 var releaseFolder = pattern(`/(releases|revisions|deploys|builds)/[\w.-]*\d|[/_-]20\d{6,12}(/|\s+&&)|/nix/store/|/[0-9a-f]{40}/`)
 
-// unstableCommand finds a command whose text, and so its key, is likely to differ between hosts.
+// checkUnstableKey warns about a command whose text, and therefore its generated key, is likely to
+// differ between hosts.
 func unstableCommand(p *plan, _ *others) string {
 	text := os.Expand(p.command, func(name string) string { return p.vars.get(name) })
 	host, _, _ := strings.Cut(p.Host.Name, ".")
@@ -28,7 +29,8 @@ func unstableCommand(p *plan, _ *others) string {
 	case releaseFolder().MatchString(text):
 		return "the key is derived from the command, which contains a release directory, " +
 			"so hosts on different releases would use different keys; " + nameKey
-	case strings.ContainsAny(host, "0123456789") && hasWord(text, host): // a name like "backup" may well be a coincidence
+	// Require a digit, because a host name such as "backup" may match by coincidence.
+	case strings.ContainsAny(host, "0123456789") && hasWord(text, host):
 		return "the key is derived from the command, which contains this host's name, " +
 			"so each host would use a different key; " + nameKey + `, or write "# lockrun: skip"`
 	}
@@ -45,7 +47,8 @@ var (
 	inAccount       = pattern(`(^|\s)(~/|cd +\w)|^\./|\$\{?(HOME|USER|LOGNAME)\b`)
 )
 
-// hiddenEnvironment finds a job that another account or stage would have with the same key, but not the same meaning.
+// checkKeyIgnoresEnvironment warns if the same command in another account or deployment stage would
+// be a different job but get the same generated key.
 func hiddenEnvironment(p *plan, _ *others) string {
 	fromCommand := !p.named() && strings.HasPrefix(p.key(), p.name)
 	if !fromCommand || p.prefix != "" {
@@ -65,7 +68,8 @@ func hiddenEnvironment(p *plan, _ *others) string {
 	return ""
 }
 
-// rewritten passes over a line with a lock and a chosen key, which the tool itself has probably written.
+// checkManagedLine warns about a line that another tool would overwrite. It ignores a lockrun line
+// with an explicit key, which that tool probably wrote.
 func rewritten(p *plan, _ *others) string {
 	if p.manager.name == "" || p.locked != nil && p.named() {
 		return ""
@@ -81,7 +85,8 @@ func markHidesJob(p *plan, _ *others) string {
 		`move the "# lockrun:" comment to the end of the task's "job:" value`
 }
 
-// disagreeingMarks finds a mark that has lost its job, and so has passed to the next one.
+// checkConflictingDirectives warns about contradictory directives, which suggest that a deleted
+// job's directive now applies to the next job.
 func disagreeingMarks(p *plan, _ *others) string {
 	const remedy = `; if a "# lockrun:" comment is left over from a deleted job, remove it`
 
@@ -94,7 +99,8 @@ func disagreeingMarks(p *plan, _ *others) string {
 	return ""
 }
 
-// quotedMark finds a mark at the end of a job that an earlier release has wrapped with the command.
+// checkQuotedDirective warns about a trailing directive that an earlier release quoted as part of
+// the command.
 func quotedMark(p *plan, _ *others) string {
 	if _, tail := cutMark(p.command); p.locked == nil || tail == "" {
 		return ""
@@ -109,7 +115,8 @@ func stillLocked(p *plan, _ *others) string {
 	return `the job is marked "# lockrun: skip" but still takes a lock, because its line already calls lockrun; run lockrun crontab --undo, then convert the crontab again`
 }
 
-// keepsOptions finds a line with a lock whose options are not those that are asked for now.
+// checkUnappliedOptions warns about an existing lockrun line whose options differ from those now
+// requested.
 func keepsOptions(p *plan, _ *others) string {
 	if p.locked == nil {
 		return ""
@@ -145,7 +152,8 @@ func keepsOptions(p *plan, _ *others) string {
 	return fmt.Sprintf("the job already calls lockrun, so changes to its options (%s) are not applied; %s", strings.Join(names, ", "), remedy)
 }
 
-// refusedSettings finds a mistake in the crontab's variables, or in a line that was edited. Check reports a bad schedule.
+// checkInvalidSettings warns about an invalid setting in the crontab's variables or in an edited
+// line. An invalid schedule is left to checkSchedule.
 func refusedSettings(p *plan, _ *others) string {
 	if p.refusal == nil || strings.HasPrefix(p.refusal.Error(), "--schedule") {
 		return ""
@@ -153,22 +161,26 @@ func refusedSettings(p *plan, _ *others) string {
 	return "lockrun would not start the job: " + ui.OneLine(p.refusal.Error())
 }
 
-// undefinedStore finds a store that this host does not know, if the crontab is for this host.
+// checkUndefinedStore warns about a store name that no local config file defines, if the crontab is
+// for this host.
 func undefinedStore(p *plan, _ *others) string {
 	for _, st := range p.settings.Backends {
-		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) { // the command line has its own warning
+		// A store named on the command line gets a separate warning.
+		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) {
 			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", st.URL)
 		}
 	}
 	return ""
 }
 
-// hasStandby reports whether somebody wants another host to take over. The short standby is not for that.
+// hasStandby reports whether the user configured a standby for failover. The short standby that the
+// conversion adds does not count.
 func (p *plan) hasStandby() bool {
 	return p.settings.Standby > 0 && p.flags.Last("standby") != shortWait
 }
 
-// shortStandby finds hosts that would stop waiting while the job may still run.
+// checkShortStandby warns if standby hosts could stop waiting before a crashed run's key becomes
+// free.
 func shortStandby(p *plan, _ *others) string {
 	s, blocked := p.settings, p.blockedFor()
 	if !p.hasStandby() || s.Timeout == 0 || s.Standby > s.Timeout+blocked {
@@ -180,13 +192,14 @@ func shortStandby(p *plan, _ *others) string {
 		"use --standby %s", ui.Duration(s.Standby), ui.Duration(s.Timeout), ui.Duration(standbyFor(s.Timeout, blocked)))
 }
 
-// blockedFor returns how long a dead host keeps the job's key.
+// takeoverDelay returns how long the job's key stays blocked after its holder crashes.
 func (p *plan) blockedFor() time.Duration { return max(p.settings.TTL, p.settings.LockDelay) }
 
-// standbyFor returns a standby that is well above the sum of the two.
+// standbyFor returns a standby duration that is well above timeout + blocked.
 func standbyFor(timeout, blocked time.Duration) time.Duration { return max(2*timeout, 3*blocked) }
 
-// standbyAtShutdown is about supercronic, which sends its jobs no signal. It waits for them to end.
+// checkStandbyAtShutdown warns that a standby can start its job while supercronic shuts down,
+// because supercronic waits for its jobs without signalling them.
 func standbyAtShutdown(p *plan, _ *others) string {
 	if p.Host.Cron != Supercronic || !p.hasStandby() {
 		return ""
@@ -198,7 +211,7 @@ func standbyAtShutdown(p *plan, _ *others) string {
 func passwordInLine(p *plan, _ *others) string {
 	for _, name := range []string{"backend", "record", "fallback", "pushgateway", "trace", "ping"} {
 		remedy := "move the URL to the config file"
-		if among("backend record fallback", name) { // a run reads that file again when the password changes
+		if among("backend record fallback", name) { // a run rereads a changed password_file
 			remedy = "define the store in the config file and set its password_file"
 		}
 
@@ -222,7 +235,7 @@ func hasPassword(url string) bool {
 	return safe != "" && safe != url || passwordInURL().MatchString(url)
 }
 
-// observed reports whether a run tells somebody other than cron how it went.
+// hasMonitoring reports whether a run reports its result other than through cron.
 func (p *plan) observed() bool {
 	return slices.ContainsFunc([]string{"hook", "ping", "pushgateway", "metrics-file", "trace"}, func(name string) bool {
 		variable := "LOCKRUN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// others finds the jobs of a crontab by what they may have in common.
+// jobIndex indexes a crontab's jobs by the resources that they may share.
 type others struct {
 	byLockFile, byCommand, byKey, byReport group
 	byOutput, byOutputFolder, byHeldKey    group
@@ -26,7 +26,8 @@ func (g group) add(name string, p *plan) {
 	}
 }
 
-// beside returns one of the first few jobs under this name, other than p, for which matters holds. It may be nil.
+// findOther returns a job other than p in g[name] that satisfies match, or nil. A nil match accepts
+// any job. Only the first maxCandidates jobs are considered.
 func (g group) beside(name string, p *plan, matters func(*plan) bool) *plan {
 	for _, other := range g[name][:min(len(g[name]), few)] {
 		if other != p && (matters == nil || matters(other)) {
@@ -69,7 +70,7 @@ func index(plans []*plan) *others {
 	return o
 }
 
-// lockFile returns the file with which a line keeps others on its host out, or "".
+// lockFile returns the file that the line locks with flock or a similar tool, or "".
 func lockFile(s shellscript.Script) string {
 	for _, c := range s.Commands {
 		at := slices.IndexFunc(c.Words[:c.At+1], func(word string) bool {
@@ -88,7 +89,7 @@ func lockFile(s shellscript.Script) string {
 	return ""
 }
 
-// outputs returns the files that a line fills anew.
+// outputs returns the files that the line creates or overwrites.
 func outputs(s shellscript.Script) []string {
 	files := slices.Clone(s.Writes)
 
@@ -117,14 +118,15 @@ func sharedLockFile(p *plan, o *others) string {
 		`add "# lockrun: --with NAME --wait 1h" to both jobs, where NAME is a key for them to share`, other.line)
 }
 
-// heldKeys returns the keys that the job has for itself while it runs.
+// heldKeys returns the job's own key and its --with keys.
 func (p *plan) heldKeys() []string { return append([]string{p.key()}, p.flags["with"]...) }
 
 func anyShared(a, b []string) bool {
 	return slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
 }
 
-// contendedKey finds a job that others keep from one of its keys, and that gives up before they are likely to be done.
+// checkContendedKey warns if other jobs hold one of the job's keys at the same tick, and the job
+// does not wait long enough for them to finish.
 func contendedKey(p *plan, o *others) string {
 	if p.settings.Given("wait") && p.flags.Last("wait") != shortWait || p.settings.CatchUp > 0 {
 		return ""
@@ -148,7 +150,7 @@ func contendedKey(p *plan, o *others) string {
 	return ""
 }
 
-// slotsOf returns how many runs may hold one of the job's keys, as the job sees it.
+// slotsOf returns the number of slots with which the job requests key.
 func (p *plan) slotsOf(key string) int {
 	if i := slices.IndexFunc(p.settings.With, func(further holder.Key) bool { return further.Name == key }); i >= 0 {
 		return p.settings.With[i].Slots
@@ -158,7 +160,8 @@ func (p *plan) slotsOf(key string) int {
 
 func mistypedFurtherKey(p *plan, _ *others) string { return config.SlipInFurtherKeys(p.flags) }
 
-// unprefixedKey finds a further key that was meant as that of another job. The prefix is only for a job's own key.
+// checkUnprefixedAdditionalKey warns about an additional key that would match another job's key if
+// it had the prefix. --prefix applies only to a job's own key.
 func unprefixedKey(p *plan, o *others) string {
 	for _, further := range p.settings.With {
 		if other := o.byKey.beside(p.prefix+further.Name, p, nil); other != nil && p.prefix != "" {
@@ -169,7 +172,8 @@ func unprefixedKey(p *plan, o *others) string {
 	return ""
 }
 
-// sharedData finds a job that uses what another has written, perhaps on another host.
+// checkSharedData warns about a job that uses a file written by another job, which may run on a
+// different host.
 func sharedData(p *plan, o *others) string {
 	own := slices.Concat(outputs(p.script), p.script.Appends)
 
@@ -203,7 +207,8 @@ func sharedData(p *plan, o *others) string {
 	return ""
 }
 
-// sharedTick finds a job with the key of another, and a tick that only one of them would get.
+// checkSharedTick warns about two jobs with the same key and a common tick, which only one of them
+// would run.
 func sharedTick(p *plan, o *others) string {
 	other := o.byKey.beside(p.key(), p, func(other *plan) bool { return p.ticks.Meets(other.ticks) })
 	if other == nil {

@@ -12,7 +12,8 @@ import (
 var schedulerCommand = pattern(`\b(artisan|console|crunz|yii|cake|spark|magento)(\.php)?['"]?\s+(-\S+\s+([^-\s]\S*\s+)?)*['"]?` +
 	`(schedule[:/ ]run|tasks:run|cron:run)($|[^\w:-])`)
 
-// frameworkScheduler finds a line that starts whichever tasks are due in the current minute. Such runs must be able to overlap.
+// checkFrameworkScheduler warns about a line that starts whichever tasks are due in the current
+// minute, unless --slots lets its runs overlap.
 func frameworkScheduler(p *plan, _ *others) string {
 	hasSlots := p.flags["slots"] != nil || p.vars.get("LOCKRUN_SLOTS") != "" || (p.settings != nil && p.settings.Given("slots"))
 	if hasSlots || !p.startsScheduler() {

@@ -19,7 +19,7 @@ func doubtsIn(findings []Finding) (lines []string) {
 	return lines
 }
 
-// hostWith returns a host that has only these programs, and the accounts of a Debian server.
+// hostWith returns a Host that has only the given programs, and the accounts of a Debian server.
 func hostWith(t *testing.T, programs ...string) Host {
 	folder := t.TempDir()
 	for _, name := range programs {
@@ -40,7 +40,7 @@ func TestOrdinaryLinesRaiseNoDoubt(t *testing.T) {
 
 	for _, h := range []Host{{}, {NoMailer: true}, hostWith(t, "cron", "mail", "git"), hostWith(t, "crond")} {
 		text := string(all)
-		if h.Cron == Vixie { // only cronie takes a - before the times
+		if h.Cron == Vixie { // only cronie accepts a - before the time fields
 			text = strings.ReplaceAll(text, "\n-", "\n")
 		}
 
@@ -62,7 +62,7 @@ func TestDoubts(t *testing.T) {
 
 	for _, c := range []struct {
 		o     Options
-		says  string // a pattern for all doubts, a line each
+		says  string // a pattern that matches all warnings, one per line
 		texts []string
 	}{
 		{debian, `1: \S+ looks like a user.*--system`, []string{

@@ -8,9 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// logRedirection returns the redirection that gives lockrun the job's own log, or "". The log becomes lockrun's stderr if
-// its errors would otherwise reach nobody. If cron can mail them, --live-output gets the log as stdout instead, so that the
-// option does not silence those mails.
+// logRedirection returns the redirection that connects lockrun to the job's own log, or "". The log
+// becomes lockrun's stderr if cron cannot mail lockrun's errors. Otherwise, with --live-output, the
+// log becomes lockrun's stdout, so that cron still mails the errors.
 func (p *plan) logRedirection() string {
 	if p.script.Log == "" || !slices.Contains(shellscript.Shells, path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))) {
 		return ""

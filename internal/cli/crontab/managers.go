@@ -5,14 +5,16 @@ import (
 	"strings"
 )
 
-// manager is a tool that writes a job's line, and would write it again without the lock.
+// manager is a tool, such as Ansible, that generates a job's line and would overwrite the lockrun
+// call.
 type manager struct {
 	name  string // "" for none
-	line  int    // of the comment that says so
-	split bool   // a mark stands between that comment and the job
+	line  int    // line of the tool's comment
+	split bool   // a directive separates that comment from the job
 }
 
-// managers follows the comments that tools leave.
+// managers tracks which tool manages the file, the current block and the next job, according to the
+// comments that the tools write.
 type managers struct{ file, block, job manager }
 
 var (
@@ -38,7 +40,7 @@ func (m *managers) read(line int, comment string) {
 		m.block = tool
 	case blockEnd().MatchString(comment):
 		m.block = manager{}
-	case strings.HasPrefix(comment, "# HEADER:"): // Puppet leaves alone the jobs that it has not named
+	case strings.HasPrefix(comment, "# HEADER:"): // Puppet manages only the jobs that it has named
 	case fileComment().MatchString(comment) && m.block.name == "":
 		m.file = tool
 	}
@@ -46,14 +48,15 @@ func (m *managers) read(line int, comment string) {
 
 func (m *managers) endJob() { m.job = manager{} }
 
-// passVariable goes past a variable. Puppet and Chef write those of a job between their comment and its line.
+// passVariable handles a variable assignment, which ends a tool's per-job comment. Puppet and Chef
+// are exceptions, because they write a job's variables between the comment and the job.
 func (m *managers) passVariable() {
 	if !among("Puppet Chef", m.job.name) {
 		m.endJob()
 	}
 }
 
-// of returns the manager of the next job, which has this command and these marks above it.
+// of returns the manager of the next job, given its command and the directive above it.
 func (m *managers) of(command string, above mark) manager {
 	if lineComment().MatchString(command) {
 		return manager{name: "django-crontab"}

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// helpers stand around the work of a job.
+	// auxiliaryCommands accompany a job's real work, so they make poor keys.
 	helpers = "echo printf date export mkdir touch cat logger tee hostname"
 
-	// taskRunners add nothing to the name of a task that speaks for itself.
+	// taskRunners are omitted from a key if the task's name is descriptive enough.
 	taskRunners = "manage django-admin flask artisan console occ drush rake rails bundle npm yarn pnpm mix make just"
 
-	// vagueNames need the name of their folder.
+	// vagueNames are qualified with the name of their directory.
 	vagueNames = "run main index cron job script start task app"
 )
 
@@ -24,8 +24,8 @@ var (
 	notInName   = pattern(`[^a-z0-9_]+`)
 )
 
-// readableName returns a short key for a job, like send_invoices, or "". It has no more of the command than its
-// description has, and so no secret.
+// readableName returns a short key for a job, such as send_invoices, or "". It uses only words that
+// are allowed in a description, so it contains no secret.
 func readableName(s shellscript.Script, vars *variables) string {
 	const longest = 32
 
@@ -47,7 +47,7 @@ func readableName(s shellscript.Script, vars *variables) string {
 	return strings.Trim(name[:min(len(name), longest)], "-")
 }
 
-// nameParts picks from the words of a description those that say most.
+// nameParts selects the most descriptive words of a description.
 func nameParts(words []string, folder string) (parts []string) {
 	for i, word := range words {
 		if i == 0 && folderName().MatchString(word) {
@@ -62,9 +62,9 @@ func nameParts(words []string, folder string) (parts []string) {
 		switch {
 		case interpreter().MatchString(word) && i+1 < len(words):
 		case among("curl wget", word) && i+1 < len(words):
-			folder, _, _ = strings.Cut(words[i+1], "/") // the server
+			folder, _, _ = strings.Cut(words[i+1], "/") // use the host name as the directory
 		case isDispatcher(part):
-			parts = []string{part} // the last one runs the task
+			parts = []string{part} // the last dispatcher runs the task
 		default:
 			parts = append(parts, part)
 		}
@@ -79,7 +79,7 @@ func nameParts(words []string, folder string) (parts []string) {
 	return parts
 }
 
-// isShowable reports whether a folder or a server may stand in a description.
+// isSafeToShow reports whether place, a directory or host name, may appear in a description.
 func isShowable(place string) bool {
 	return folderName().MatchString(place) || (strings.Contains(place, ".") && webAddress().MatchString("http://"+place) && !strings.Contains(place, "/"))
 }

@@ -13,13 +13,14 @@ var nestings = []string{
 	"if ", "while ", "case a in a) ", "time ", "a=(", "@(", "sh -c ",
 }
 
-// limitStack ends the test's process if a stack outgrows 32 MB. The shell parser recurses once for each level of nesting.
+// limitStack makes the test process crash if a stack exceeds 32 MB. The shell parser recurses once
+// for each level of nesting.
 func limitStack(t *testing.T) {
 	was := debug.SetMaxStack(32 << 20)
 	t.Cleanup(func() { debug.SetMaxStack(was) })
 }
 
-// Only the length counts here, so one kind of nesting is enough.
+// The lines are rejected by length alone, so one kind of nesting is enough.
 func TestDeepNestingIsRefusedUnparsed(t *testing.T) {
 	limitStack(t)
 

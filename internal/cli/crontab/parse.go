@@ -12,35 +12,35 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// blanks are what separates fields for cron.
+// blanks are cron's field separators.
 const blanks = " \t"
 
 // job is a line that starts a command. The line is head + command + input + tail.
 type job struct {
 	line    int
-	head    string // times and user, with their spacing
+	head    string // time fields and user, with their spacing
 	command string // as written, with cron's escapes
-	input   string // from the first % that has no backslash
-	tail    string // the mark at its end
+	input   string // from the first unescaped % onwards
+	tail    string // the trailing directive
 
 	times    string
-	ticks    *schedule.Schedule // of times, in UTC
+	ticks    *schedule.Schedule // times, parsed in UTC
 	user     string
-	above    *variables // the variables that are set above it, on which its key depends
-	vars     *variables // those that it gets, which under supercronic are all of the crontab
+	above    *variables // variables set above the line; the key depends on these
+	vars     *variables // the job's environment; under supercronic, the whole file's variables
 	mark     mark
 	defaults defaults
 	manager  manager
 
-	common config.Flags // of the defaults and the command line
-	asked  config.Flags // those and its mark's
-	prefix string       // of its key
+	common config.Flags // from the defaults and the command line
+	asked  config.Flags // common, overridden by the job's directive
+	prefix string       // the key prefix
 
-	name  string // starts its key
+	name  string // the first part of a generated key
 	shell shellLine
 }
 
-// context is what the lines above a job say about it.
+// parseState holds the settings that the preceding lines establish for the next job.
 type context struct {
 	vars     *assignments
 	mark     mark
@@ -48,7 +48,8 @@ type context struct {
 	managers managers
 }
 
-// parse returns the lines of a crontab and the jobs to look at. It reports the bad lines.
+// parse returns the lines of a crontab and the jobs that parseJob accepts. It adds findings for
+// invalid lines.
 func (f *filter) parse(text string) (lines []string, jobs []*job) {
 	lines = f.split(text)
 	above := context{vars: assignmentsIn(lines)}
@@ -84,7 +85,8 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 	return lines, jobs
 }
 
-// split returns the lines of a text, or none if that cannot be a crontab.
+// split returns the lines of text. If text is binary or too large, it adds a fatal finding and
+// returns nil.
 func (f *filter) split(text string) (lines []string) {
 	if strings.Contains(text, "\x00") {
 		f.fail(1, "this is not a plain text file; save it as UTF-8")
@@ -110,7 +112,7 @@ func (f *filter) split(text string) (lines []string) {
 	return lines
 }
 
-// isJob reports whether a line is neither empty, nor a comment, nor a variable.
+// isJob reports whether line is anything other than a blank line, a comment or an assignment.
 func isJob(line string) bool {
 	content := strings.Trim(line, blanks+"\n")
 	_, _, isSet := cutAssignment(content)
@@ -129,7 +131,8 @@ func (f *filter) readMark(m *mark, line int, comment string) {
 	}
 }
 
-// isDisabledJob reports whether a comment is a job's line. A mark above it was not meant for the next job.
+// isDisabledJob reports whether comment is a commented-out job. A directive above such a comment
+// must not apply to the next job.
 func isDisabledJob(comment string) bool {
 	times, command := cutTimes(strings.TrimLeft(comment, "#"))
 	_, err := schedule.ParseIn(times, "UTC")
@@ -137,12 +140,14 @@ func isDisabledJob(comment string) bool {
 	return command != "" && (err == nil || times == "@reboot")
 }
 
-// forUnix removes what editors of other systems add. cron would take a carriage return for a part of the command.
+// toUnixText removes a byte order mark and converts line endings to LF. Cron would treat a carriage
+// return as part of the command.
 func forUnix(text string) string {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(text, "\ufeff"))
 }
 
-// parseJob returns nil for a line that is bad, or has no ticks. Of a line that is to be skipped, it reads only the parts.
+// parseJob returns nil for a line that is invalid or has no ticks, such as @reboot. A line marked
+// "skip" is split into its parts but not validated.
 func (f *filter) parseJob(number int, line string, above context) *job {
 	j := &job{line: number, above: above.vars.above(number), mark: above.mark, defaults: above.defaults}
 	j.vars = j.above
@@ -152,7 +157,7 @@ func (f *filter) parseJob(number int, line string, above context) *job {
 
 	var rest string
 	j.times, rest = cutTimes(line)
-	j.times = strings.TrimPrefix(j.times, "-") // cronie does not log such a job
+	j.times = strings.TrimPrefix(j.times, "-") // cronie's marker for a job that is not logged
 	if f.System {
 		j.user, rest = cutFields(rest, 1)
 	}
@@ -205,7 +210,8 @@ func (f *filter) readTail(j *job) {
 	}
 }
 
-// readCommand reads what the shell gets. The name is the same for all crons, since it is a part of the key.
+// readCommand analyses j's shell command. j.name is part of the key, so it is derived in the same
+// way for every cron implementation.
 func (f *filter) readCommand(j *job) {
 	j.shell = readShell(unescape(j.command), j.above, f.Program, f.Commands)
 	j.name = nameOf(j.shell)
@@ -215,7 +221,7 @@ func (f *filter) readCommand(j *job) {
 	}
 }
 
-// forShell returns the line that a cron gives to the shell.
+// forShell returns the command line that cron passes to the shell.
 func (j *job) forShell(cron Cron) string {
 	if cron.literal() {
 		return j.command + j.input
@@ -223,7 +229,8 @@ func (j *job) forShell(cron Cron) string {
 	return unescape(j.command)
 }
 
-// checkLength comes before the shell parser, which needs kilobytes of stack for each level of nesting.
+// checkLength must be called before the command is parsed, because the shell parser needs kilobytes
+// of stack for each level of nesting.
 func (j *job) checkLength() error {
 	size := len(j.command) + len(j.input) + len(j.tail)
 	if size > maxCommand {
@@ -244,10 +251,11 @@ var (
 	userName    = pattern(`^[a-z_][\w.-]*$`)
 )
 
-// shellWords start a command, and are no user's name.
+// shellWords are words that start a command and are never user names.
 const shellWords = "cd source export exec eval set umask ulimit command echo printf sleep if for while until case ! :"
 
-// checkColumns finds a line that cron would not read as its author meant it.
+// checkColumns returns an error if cron would interpret the line's fields differently than
+// intended.
 func (f *filter) checkColumns(j *job) error {
 	first, more := cutFields(j.command, 1)
 	surelyUser := slices.Contains([]string{"root", "nobody", "www-data"}, first) ||
@@ -280,7 +288,8 @@ func cutTimes(line string) (times, rest string) {
 	return cutFields(line, 5)
 }
 
-// cutFields returns the first n fields with one space between them, and the text from the next field on.
+// cutFields returns the first n fields joined by single spaces, and the remaining text without its
+// leading blanks.
 func cutFields(text string, n int) (fields, rest string) {
 	var found []string
 	rest = strings.TrimLeft(text, blanks)
@@ -293,7 +302,8 @@ func cutFields(text string, n int) (fields, rest string) {
 	return strings.Join(found, " "), rest
 }
 
-// cutInput splits at the first % without a backslash. cron feeds the rest to the command, and knows no quotes.
+// cutInput splits text at the first unescaped %, even inside quotes. Cron passes the rest to the
+// command as standard input.
 func cutInput(text string) (command, input string) {
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
@@ -306,15 +316,16 @@ func cutInput(text string) (command, input string) {
 	return text, ""
 }
 
-// unescape returns what Debian's cron gives to the shell.
+// unescape removes cron's escapes from command, as Debian's cron does.
 func unescape(command string) string {
 	return cronEscapes.Replace(command)
 }
 
 var cronEscapes = strings.NewReplacer(`\%`, `%`, `\\`, `\`)
 
-// escape returns a word that passes unchanged through cron and the shell. Only some crons halve two backslashes, so
-// each is followed by empty quotes. Only some remove the one before a %, so it stands where the shell does that otherwise.
+// escape quotes word so that it passes unchanged through any cron and the shell. Only some crons
+// collapse \\ to \, so each backslash is followed by empty quotes. Only some remove the backslash
+// from \%, so \% is placed outside the quotes, where the shell removes the backslash otherwise.
 func escape(word string) string {
 	if ui.ShellWord(word) == word {
 		return word
@@ -322,7 +333,8 @@ func escape(word string) string {
 	return "'" + strings.NewReplacer(`'`, `'\''`, `\`, `\''`, `%`, `'\%'`).Replace(word) + "'"
 }
 
-// inQuotes returns a command as one word for the shell. Its backslashes keep their neighbours, since they may be for cron.
+// inQuotes quotes command as one shell word. Unlike escape, it inserts nothing after backslashes,
+// because they may be cron escapes.
 func inQuotes(command string) string {
 	if ui.ShellWord(command) == command {
 		return command

@@ -9,16 +9,18 @@ import (
 	"github.com/xrash/smetrics"
 )
 
-// Web pages, chats and input methods put characters into a mark that look like plain ones. The mark would then be prose,
-// and its job would lose its options in silence.
+// Web pages, chat programs and input methods can insert Unicode characters that look like ASCII. A
+// directive that contains one would be treated as an ordinary comment, and its job would silently
+// lose its options.
 
-// colons look like the plain one.
+// colons are lookalikes of the ASCII colon.
 const colons = "\uff1a\ufe55\u2236\ua789\u02d0"
 
-// asTyped returns a text with plain characters in place of those that look like them, as far as a mark has them.
+// foldLookalikes replaces lookalikes of the characters used in directives with their ASCII forms,
+// and removes invisible characters.
 func asTyped(text string) string { return strings.Map(plainFor, text) }
 
-// plainFor returns the character that r looks like, or -1 if it cannot be seen.
+// asciiFor returns the ASCII character that r resembles, -1 if r is invisible, or else r.
 func plainFor(r rune) rune {
 	switch {
 	case r <= unicode.MaxASCII:
@@ -39,12 +41,13 @@ func plainFor(r rune) rune {
 	return r
 }
 
-// foreignLetters are Cyrillic and Greek.
+// homoglyphs replaces the Cyrillic and Greek letters that resemble letters of "lockrun".
 var foreignLetters = strings.NewReplacer("\u043e", "o", "\u03bf", "o", "\u0441", "c", "\u043a", "k", "\u03ba", "k")
 
 var labelledComment = pattern(`^#[#\s]*(\S{6,8}):`)
 
-// isMisspeltMark reports whether a comment begins like "# lockrun:", but for one letter or two that are swapped.
+// isMisspeltDirective reports whether comment starts with "# lockrun:", allowing for one wrong,
+// missing or extra letter, or one transposition.
 func isMisspeltMark(comment string) bool {
 	const word = "lockrun"
 
@@ -53,7 +56,7 @@ func isMisspeltMark(comment string) bool {
 		return false
 	}
 
-	// The distance counts bytes, so each other letter has to become one.
+	// The edit distance counts bytes, so map each non-ASCII character to a single byte.
 	label := strings.Map(func(r rune) rune { return min(r, unicode.MaxASCII) }, foreignLetters.Replace(strings.ToLower(m[1])))
 	for i := range len(word) - 1 {
 		if label == word[:i]+word[i+1:i+2]+word[i:i+1]+word[i+2:] {
@@ -63,7 +66,7 @@ func isMisspeltMark(comment string) bool {
 	return smetrics.WagnerFischer(label, word, 1, 1, 1) <= 1
 }
 
-// pastedIn names the first character that only looks like a plain one, or returns "".
+// describeLookalike describes the first lookalike or invisible character in text, or returns "".
 func pastedIn(text string) string {
 	for _, r := range text {
 		switch plain := plainFor(r); plain {
@@ -79,7 +82,8 @@ func pastedIn(text string) string {
 	return ""
 }
 
-// blamePasted adds to the error about a mark its likely cause, which one cannot see in an editor.
+// addLookalikeHint extends err if comment contains a lookalike character, which is the likely cause
+// and cannot be seen in an editor.
 func blamePasted(comment string, err error) error {
 	if pasted := pastedIn(comment); pasted != "" {
 		return fmt.Errorf("the comment contains %s, so retype it; %w", pasted, err)
@@ -89,7 +93,8 @@ func blamePasted(comment string, err error) error {
 
 var specialSpaceBeforeMark = pattern(`(?i)[^\x00-\x7f]#\s*lockrun:`)
 
-// pastedIntoMark finds such a character where it is no error: in a name, or in front of a mark at the end of a job.
+// checkLookalikes warns about lookalike characters that cause no parse error: those in a key, or
+// before a trailing directive.
 func pastedIntoMark(p *plan, _ *others) string {
 	if pasted := pastedIn(specialSpaceBeforeMark().FindString(p.command)); pasted != "" {
 		return fmt.Sprintf(`the "# lockrun:" comment follows %s, so it is treated as part of the command; replace that character with an ASCII space`, pasted)

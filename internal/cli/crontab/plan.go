@@ -10,22 +10,25 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// shortWait lets a run wait for the last one, if that ends a moment late. It is shorter than any interval of cron, and
-// than the default TTL, so nobody waits until the lease of a dead host has run out.
+// shortWait lets a run wait for a previous run that finishes slightly late. It is shorter than any
+// cron interval and than the default TTL, so that no run waits until a crashed host's lease
+// expires.
 const shortWait = "30s"
 
-// plan is a job together with the lock that it gets, or has.
+// plan is a job together with the lock that it has or will get.
 type plan struct {
-	*job // without the lock, if the line is as lockrun writes them
+	*job // for a converted line, the job without the lockrun call
 	*Options
 
-	locked *job // the line as it stands, if it has a lock
-	byHand bool // and it is not as lockrun writes them
-	gaps   gaps // of that line
+	locked *job // the line as written, if it calls lockrun
+	byHand bool // locked is hand-written rather than converted
+	gaps   gaps // what locked is missing
 
-	flags    config.Flags  // of its line, but for those that a new line gets unasked
-	settings *config.Input // with its variables and the config files; nil for a skipped job, or one wrapped by hand
-	refusal  error         // why lockrun would reject them
+	flags config.Flags // the line's options; for a plain line, without the extras
+	// settings combines flags with the crontab's variables and the config files. It is nil for a
+	// skipped or hand-written line.
+	settings *config.Input
+	refusal  error // why lockrun would reject the settings
 	script   shellscript.Script
 }
 
@@ -43,7 +46,8 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 		case j.shell.wrapped():
 			p.locked, p.byHand, p.flags = j, true, j.shell.calls[0].Flags
 		default:
-			// The schedule always names the zone. Otherwise a TZ in the crontab would count for lockrun, but not for cron.
+			// Always name the time zone. Otherwise a TZ variable in the crontab would affect
+			// lockrun's schedule but not cron's.
 			expr := "CRON_TZ=" + p.cronZone() + " " + j.times
 			p.flags = config.Flags{"key": {keys[j]}, "schedule": {expr}}.Over(p.asked)
 		}
@@ -62,7 +66,8 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 	return plans
 }
 
-// resolve finds the settings that a run would have. Wrong options in a mark are as fatal as on the command line.
+// resolve computes the settings that a run of p would have. Invalid options in a directive are
+// fatal, as they are on the command line.
 func (f *filter) resolve(p *plan) {
 	env := p.vars.forLockrun()
 
@@ -81,7 +86,8 @@ func (f *filter) resolve(p *plan) {
 	}
 }
 
-// refusesDefaults reports whether a job would be refused for the same reason without its mark.
+// defaultsCauseError reports whether p's settings would fail with the same error without the job's
+// own directive.
 func (f *filter) refusesDefaults(p *plan, env []string) bool {
 	settings, err := f.Jobs.Resolve(p.common, env)
 	if err == nil && f.CheckStores != nil {
@@ -94,10 +100,10 @@ func (p *plan) key() string { return p.flags.Last("key") }
 
 func (p *plan) isConverted() bool { return p.locked != nil && !p.byHand }
 
-// cronZone returns the zone of the job's times.
+// cronZone returns the time zone of the job's time fields.
 func (p *plan) cronZone() string { return cmp.Or(p.vars.get("CRON_TZ"), p.Zone) }
 
-// extras returns the options that a line gets unasked.
+// extras returns the options that the conversion adds automatically.
 func (p *plan) extras() (words []string) {
 	if text := about(p.script, p.vars); text != "" && !p.settings.Given("about") {
 		words = []string{"--about", text}
@@ -111,7 +117,8 @@ func (p *plan) extras() (words []string) {
 	return append(words, p.waits()...)
 }
 
-// quietSkips returns the values of --exit-code that the cron needs. supercronic reports each code but 0 as a failure.
+// skipExitCodes returns the --exit-code values that the host's cron needs. supercronic reports
+// every non-zero exit code as a failure.
 func (p *plan) quietSkips() []string {
 	if p.Host.Cron != Supercronic {
 		return nil
@@ -119,12 +126,12 @@ func (p *plan) quietSkips() []string {
 	return []string{"skipped=0", "done=0"}
 }
 
-// withoutOwn returns the values of an option without those of quietSkips.
+// withoutGenerated returns the values of the option name, except those from skipExitCodes.
 func (p *plan) withoutOwn(name string, values []string) []string {
 	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return name == "exit-code" && slices.Contains(p.quietSkips(), v) })
 }
 
-// chosen returns the options of a line with a lock that somebody has asked for. A conversion makes the others by itself.
+// explicitFlags returns the options of a lockrun line, except those that a conversion generates.
 func (p *plan) chosen() config.Flags {
 	flags := config.Flags{}
 	maps.Copy(flags, p.flags)
@@ -156,13 +163,15 @@ func (p *plan) generatedAbouts() []string {
 	return abouts
 }
 
-// waits returns the options that keep a late end from costing the next tick.
+// waitFlags returns the options that prevent a run that finishes late from causing the next tick to
+// be skipped.
 //
-// With --wait alone, the other hosts would also wait for this tick, and each would repeat it after a failure. --standby
-// makes a failure final. Whoever has set --attempts has decided that already.
+// With --wait alone, the other hosts would also wait for the current tick, and each would repeat it
+// after a failure. --standby makes a failure final, but is not added if --attempts already sets the
+// policy.
 func (p *plan) waits() (words []string) {
 	s := p.settings
-	if s.Replace { // a wait would limit how long --replace lets the holder stop
+	if s.Replace { // --wait would limit how long --replace waits for the holder to stop
 		return nil
 	}
 
@@ -177,13 +186,13 @@ func (p *plan) waits() (words []string) {
 
 func (p *plan) mailIsOff() bool {
 	to, set := p.vars.lookup("MAILTO")
-	return set && to == "" && p.Host.Cron != Supercronic // which logs all output
+	return set && to == "" && p.Host.Cron != Supercronic // supercronic logs all output
 }
 
-// quoted splits the job's text into what goes into the quotes of -c, and what stays behind them.
+// quoted splits the job's text into the argument of -c and the text that follows it.
 //
-// The command keeps its escapes and the input its place, so that cron treats both as before. The comment stays outside,
-// since BusyBox ends a line at the first #.
+// The command keeps its escapes and the input stays outside the quotes, so that cron treats both as
+// before. A shell comment also stays outside, because BusyBox ends a line at the first #.
 func (p *plan) quoted() (code, behind string) {
 	command, input := p.command, p.input
 	if p.Host.Cron.literal() {
@@ -197,9 +206,10 @@ func (p *plan) quoted() (code, behind string) {
 	return code, comment + input + p.tail
 }
 
-// text returns the line behind its head. The quotes never put a backslash in front of a % or of another backslash.
+// text returns the part of the converted line that follows head. The quoting never puts a backslash
+// before a % or another backslash.
 //
-// The key comes first, because cron makes the line the subject of its mails.
+// The key comes first, because cron uses the command as the subject of its mail.
 func (p *plan) text(extras []string, redirection string) string {
 	asked := maps.Clone(p.flags)
 	delete(asked, "key")

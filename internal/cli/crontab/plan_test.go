@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// flagsOfLine returns what stands between lockrun and the schedule of the last line, but for the store.
+// flagsOfLine converts text and returns the last line's options up to --schedule, without the
+// store, the default description and the key's hash.
 func flagsOfLine(t *testing.T, text string, o Options) string {
 	t.Helper()
 	out, findings := Wrap(text, o)
@@ -75,7 +76,8 @@ func TestMarksSetOptions(t *testing.T) {
 	}
 }
 
-// sameWords ignores the order, which is that of the help.
+// sameWords compares a and b regardless of order, because a converted line lists its options in the
+// order of the help.
 func sameWords(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }

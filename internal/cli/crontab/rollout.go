@@ -8,19 +8,21 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// During a rollout, some hosts have the old crontab and some the new. The checks here find jobs that would then run twice.
+// During a rollout, some hosts have the old crontab and others the new one. The checks in this file
+// detect jobs that would then run twice.
 
-// rollout pairs the entries of the installed crontab with those of the next.
+// rollout matches the entries of the installed crontab with those of the new crontab.
 type rollout struct {
 	filter
-	replaced, successor map[*entry]*entry // by the new entry, and by the installed one
-	gone                []*entry          // installed, and replaced by none
+	replaced, successor map[*entry]*entry // new to installed entry, and the reverse
+	gone                []*entry          // installed entries without a successor
 
-	// The installed entries with a key that are open to doubt: all whose command does not stay, and those that are gone.
+	// Indexes of the installed entries whose key may have changed. byCommand has those whose
+	// command is edited or removed, and the others have those in gone.
 	byCommand                           map[string][]*entry
 	goneByKey, goneByTimes, goneByAbout map[string][]*entry
 
-	losesSkip bool // a job that is marked skip is gone
+	losesSkip bool // a job marked "skip" was removed
 }
 
 func newRollout(before, after []*entry, o Options) *rollout {
@@ -38,7 +40,7 @@ func newRollout(before, after []*entry, o Options) *rollout {
 	return r
 }
 
-// keyedBy groups the entries that have a key, the first few of each name.
+// keyedBy groups the entries that have a key by name, keeping at most maxCandidates per group.
 func keyedBy(entries []*entry, name func(*entry) string) map[string][]*entry {
 	groups := map[string][]*entry{}
 	for _, e := range entries {
@@ -49,11 +51,12 @@ func keyedBy(entries []*entry, name func(*entry) string) map[string][]*entry {
 	return groups
 }
 
-// pairUp finds for each entry of after the one of before that it replaces. The surest likeness comes first.
+// pairUp matches each entry of after with the entry of before that it replaces, trying the most
+// reliable criterion first.
 func (r *rollout) pairUp(before, after []*entry) {
 	for _, likeness := range []struct {
 		of        func(*entry) string
-		onlyPlain bool // a job with a key is known by nothing else
+		onlyPlain bool // a locked job is matched only by text or key
 	}{
 		{of: func(e *entry) string { return e.text }},
 		{of: func(e *entry) string { return e.key }},
@@ -88,7 +91,8 @@ func (r *rollout) check(e *entry) {
 	}
 }
 
-// checkLock finds an installed job that loses its lock, because it has got the "skip" of a job that was deleted.
+// checkLock reports an installed job that would lose its lock because a deleted job's "skip"
+// directive now applies to it.
 func (r *rollout) checkLock(e *entry) {
 	mark := e.plan.mark
 	if r.replaced[e] != nil || !(mark.skipsAndLocks() || r.losesSkip) {
@@ -100,14 +104,15 @@ func (r *rollout) checkLock(e *entry) {
 	}
 }
 
-// checkKey finds a job that seems to be an installed one with another key.
+// checkKey reports a job that appears to be an installed job with a different key.
 func (r *rollout) checkKey(e *entry) {
 	own := r.replaced[e]
 	if own != nil && own.command == e.command {
 		return
 	}
 
-	// The key of a command may have stayed, and passed to another. That happens if a job is put below the wrong mark.
+	// Check even if e's key is already installed, because the key may have moved to another
+	// command. That happens when a job is inserted below another job's directive.
 	alike := r.byCommand[e.command]
 	if alike == nil && own == nil {
 		alike = slices.Concat(r.goneByAbout[e.about], r.goneByTimes[e.times])
@@ -123,14 +128,14 @@ func (r *rollout) checkKey(e *entry) {
 	}
 }
 
-// seemsEdited reports whether e is probably the job was, with a changed line.
+// seemsEdited reports whether e is probably an edited version of was.
 func seemsEdited(was, e *entry) bool {
 	sameTimes, sameAbout := was.times == e.times, was.about == e.about && e.about != ""
 
 	switch {
 	case sameTimes && sameAbout:
 		return true
-	case e.plan.named(): // whoever names a job means another one
+	case e.plan.named(): // a new explicit key suggests a new job
 		return false
 	}
 	return sameAbout || (sameTimes && (was.plan.name == e.plan.name || shareMostWords(was.command, e.command)))
@@ -155,7 +160,7 @@ func howToKeep(key string, p *plan) string {
 	return fmt.Sprintf(`to keep the old key, write "%s" above the job`, comment("", mark))
 }
 
-// checkStore finds a job that leaves all its stores at once.
+// checkStore warns if a job's old and new lines have no store in common.
 func (r *rollout) checkStore(was, e *entry) {
 	if was == nil || was.key == "" || was.plan.settings == nil || e.plan.settings == nil {
 		return

@@ -13,14 +13,14 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// shellLine is what a line of shell does inside and outside lockrun. It serves names and findings; quoting does not
-// depend on it.
+// shellLine describes what a shell command line runs inside and outside lockrun. It is used for key
+// names and findings; quoting does not depend on it.
 type shellLine struct {
-	calls     []config.Call // of lockrun, to take a lease
-	acquires  bool          // one of them is lockrun acquire
-	outside   []string      // the other programs, but for harmless ones
-	truncates string        // a file that the shell empties
-	err       error         // why the line, or a call of lockrun, cannot be read
+	calls     []config.Call // lockrun calls that acquire a lease
+	acquires  bool          // one of calls is "lockrun acquire"
+	outside   []string      // other programs, except shellscript.Harmless
+	truncates string        // a file that a redirection truncates
+	err       error         // the error from parsing the line or a lockrun call
 }
 
 func (s shellLine) wrapped() bool { return len(s.calls) > 0 }
@@ -40,11 +40,11 @@ func readShell(line string, vars *variables, lockrun string, subcommands config.
 
 func (r *shellReader) read(line string) {
 	file, err := syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
-	if err != nil { // it may be right for another shell
+	if err != nil { // the line may be valid in another shell
 		r.err = fmt.Errorf("cannot parse the shell command: %w", err)
 		r.command(strings.Fields(line))
 		for i := range r.calls {
-			r.calls[i] = config.Call{} // their words were not split as the shell would
+			r.calls[i] = config.Call{} // unreliable, because the words were not split as by a shell
 		}
 		return
 	}
@@ -64,7 +64,7 @@ func (r *shellReader) visit(node syntax.Node) bool {
 			r.truncates = target
 		}
 
-	case *syntax.CmdSubst: // $(lockrun acquire) counts, and $(date) does not
+	case *syntax.CmdSubst: // record $(lockrun acquire), but do not count $(date) as outside
 		outside := r.outside
 		for _, statement := range n.Stmts {
 			syntax.Walk(statement, r.visit)
@@ -75,7 +75,7 @@ func (r *shellReader) visit(node syntax.Node) bool {
 	return true
 }
 
-// command looks at one simple command.
+// command analyses one simple command.
 func (r *shellReader) command(words []string) {
 	if len(words) == 0 {
 		return

@@ -97,7 +97,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 
 		"@reboot " + strings.Repeat("a", 1000): {refusers: "debian"},
 
-		// BusyBox starts these jobs all the same.
+		// BusyBox runs these jobs anyway.
 		"0 0 * * 5L a":                  {most, "busybox"},
 		"0 0 15W * * a":                 {most, "busybox"},
 		"5/10 * * * * a":                {most, "busybox"},
@@ -108,7 +108,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		"0~5 * * * * a # lockrun: skip": {doubters: "busybox"},
 		"5/10 0 L * * a":                {refusers: all},
 
-		// BusyBox goes around the end of the week.
+		// BusyBox wraps a range around the end of the week.
 		"0 0 * * mon-sun a":   {"debian", "cronie"},
 		"0 0 * * 3,5-0/2 a":   {"debian", "cronie"},
 		"0 0 * * 7-2 a":       {"debian", "cronie busybox"},

@@ -128,7 +128,7 @@ func TestAdopt(t *testing.T) {
 			t.Errorf("%s: got %v and\n%s\nwant\n%s", name, findings, source, c.want)
 		}
 
-		// No job that had a lock changes, and adopting the installed crontab gives the source again.
+		// No locked job may change, and adopting the installed crontab must reproduce the source.
 		next := mustWrap(t, source, bare())
 		changes, findings := Compare(c.text, next, bare())
 		for _, change := range changes {

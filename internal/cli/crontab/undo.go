@@ -14,7 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Undo returns the crontab without its locks, or "" if a finding is fatal.
+// Undo returns the crontab without its lockrun calls, or "" if a finding is fatal.
 func Undo(text string, o Options) (string, []Finding) {
 	f := &filter{Options: o, lenient: true}
 	lines, jobs := f.parse(text)
@@ -29,7 +29,7 @@ func Undo(text string, o Options) (string, []Finding) {
 		}
 	}
 
-	// Undoing and converting again is the way to change options. It must not change a key unnoticed.
+	// Users change options by undoing and converting again, so warn if that would change a key.
 	for j, key := range keysOf(jobs) {
 		if old := had[j]; old != "" && !strings.HasSuffix(old, key) {
 			f.doubt(j.line, fmt.Sprintf(`converting this job again would change its key; to keep the key, write "# lockrun: --key %s" above the job`,
@@ -39,11 +39,13 @@ func Undo(text string, o Options) (string, []Finding) {
 	return f.result(lines)
 }
 
-// wrappedLine matches what any release has written: the call, the word of -c, the redirection to a log, and what follows.
+// wrappedLine matches a line converted by any release. It captures the lockrun call, the argument
+// of -c, the operator and target of a log redirection, and the remaining text.
 var wrappedLine = pattern(`^((?:(?:[^\s'\\%]|'[^']*'|\\.)+[ \t]+)+?)-c[ \t]+((?:'[^']*'|\\')+|[\w+=.,:/@-]+)(?: (2?>>)([^\s%]+))?` +
 	`((?:[ \t]+#.*|%.*|[ \t]*))$`)
 
-// unwrap returns the job inside a line that is one call of lockrun with -c, and that call's flags. Otherwise it returns nil.
+// unwrap returns the original job and lockrun's flags if j is a single lockrun call with -c.
+// Otherwise it returns nil.
 func (f *filter) unwrap(j *job) (*job, config.Flags) {
 	text := j.command + j.input
 	if len(text) > maxCommand {
@@ -86,8 +88,8 @@ func (f *filter) isLockrun(word string) bool {
 	return path.Base(word) == "lockrun" || word == f.Program
 }
 
-// cutCalls returns a command that was wrapped by hand without its calls of lockrun. If it cannot remove all, it says so
-// and changes nothing.
+// cutCalls returns a hand-written command without its lockrun calls. If it cannot remove all of
+// them, it adds a finding and returns the command unchanged.
 func (f *filter) cutCalls(j *job) string {
 	command := j.command
 	for range j.shell.calls {
@@ -101,7 +103,7 @@ func (f *filter) cutCalls(j *job) string {
 	return command
 }
 
-// cutCall removes the first call of lockrun that runs a command. A shell takes the place of one with -c.
+// cutCall removes the first lockrun call that runs a job. A call with -c is replaced by a shell.
 func (f *filter) cutCall(command string, vars *variables) string {
 	file := parseInPlace(command)
 	if file == nil {
@@ -118,7 +120,8 @@ func (f *filter) cutCall(command string, vars *variables) string {
 	return result
 }
 
-// callOfLockrun returns the words of a simple command from lockrun on, if that runs a job. Otherwise it returns nil.
+// callOfLockrun returns args from the word "lockrun" onwards, and the parsed call. It returns nil
+// if args has no lockrun call that runs a job.
 func (f *filter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*syntax.Word, config.Call) {
 	start := slices.IndexFunc(args, func(arg *syntax.Word) bool {
 		words := wordsOf([]*syntax.Word{arg}, vars)

@@ -29,15 +29,15 @@ func unquote(s string) string {
 	return s
 }
 
-// assignments has all that a crontab sets. Its jobs share them, and none looks at each, so that a crontab with many
-// variables and many jobs costs no more than the sum of the two.
+// assignments indexes all variable assignments of a crontab. All jobs share one index and none
+// iterates over it, so that the cost is the sum of variables and jobs rather than their product.
 type assignments struct {
-	byName  map[string][]binding // in the order of their lines
-	byValue map[string][]string  // names
+	byName  map[string][]binding // in line order
+	byValue map[string][]string  // the names that are assigned each value
 
-	secretSizes map[int]bool // of the values whose names look like those of secrets
-	options     []string     // the names that lockrun reads
-	stages      []string     // the first few that may say which stage or tenant a job is for
+	secretSizes map[int]bool // lengths of the values whose names suggest a secret
+	options     []string     // names that set lockrun options
+	stages      []string     // up to maxCandidates names that may select a stage or tenant
 }
 
 type binding struct {
@@ -71,13 +71,13 @@ func (a *assignments) add(name string, b binding) {
 	}
 }
 
-// above returns the variables as they are set above a line.
+// above returns the variables in effect at line.
 func (a *assignments) above(line int) *variables { return &variables{assignments: a, line: line} }
 
-// last returns the variables as they are set at the end.
+// last returns the variables in effect at the end of the crontab.
 func (a *assignments) last() *variables { return a.above(math.MaxInt) }
 
-// variables are those of one job. nil has none.
+// variables is one job's view of the assignments. A nil *variables has no variables.
 type variables struct {
 	*assignments
 	line int
@@ -101,7 +101,7 @@ func (v *variables) get(name string) string {
 	return value
 }
 
-// all returns a copy, which takes as long as the crontab has variables.
+// all returns the variables as a map. Its cost is linear in the crontab's number of variables.
 func (v *variables) all() map[string]string {
 	all := map[string]string{}
 	for name := range v.byName {
@@ -112,7 +112,7 @@ func (v *variables) all() map[string]string {
 	return all
 }
 
-// forLockrun returns those that set an option, as NAME=VALUE.
+// forLockrun returns the variables that set lockrun options, as NAME=VALUE strings.
 func (v *variables) forLockrun() (env []string) {
 	for _, name := range v.options {
 		if value, isSet := v.lookup(name); isSet {
@@ -122,7 +122,8 @@ func (v *variables) forLockrun() (env []string) {
 	return env
 }
 
-// givesAway reports whether an argument is the value of a variable, or contains that of a secret one.
+// reveals reports whether arg equals the value of any variable, or contains the value of a variable
+// whose name suggests a secret.
 func (v *variables) givesAway(arg string) bool {
 	if v == nil {
 		return false

@@ -9,12 +9,12 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// pattern compiles an expression at its first use, so that a run of a job does not pay for it.
+// pattern compiles expr on first use, so that it does not slow down the start of every job.
 func pattern(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
-// among reports whether word is in a list that is separated by white space.
+// among reports whether word is in the whitespace-separated list.
 func among(list, word string) bool {
 	for entry := range strings.FieldsSeq(list) {
 		if entry == word {
@@ -28,8 +28,8 @@ func anyAmong(list string, words []string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return among(list, word) })
 }
 
-// parseInPlace parses a shell line so that the positions are those of its bytes, whatever their encoding. It returns nil
-// for a line that is wrong, or too long to parse safely.
+// parseInPlace parses a shell line so that node positions are byte offsets into line, whatever its
+// encoding. It returns nil if line is invalid or too long to parse safely.
 func parseInPlace(line string) *syntax.File {
 	if len(line) > maxCommand {
 		return nil
@@ -49,8 +49,8 @@ func parseInPlace(line string) *syntax.File {
 	return file
 }
 
-// commentAt returns where the comment at the end of a shell line starts. That is its length if it has none, and -1 if the
-// line cannot be read.
+// commentAt returns the offset of a shell line's trailing comment, len(line) if there is none, or
+// -1 if line cannot be parsed.
 func commentAt(line string) int {
 	file := parseInPlace(line)
 	if file == nil {
@@ -67,7 +67,8 @@ func commentAt(line string) int {
 	return at
 }
 
-// cutComment splits a command in front of the blanks before its comment. It does so only if all crons agree on the place.
+// cutComment splits a trailing comment, with the blanks before it, from command. It does so only if
+// the comment starts at the same place whether or not cron removes escapes.
 func cutComment(command string) (code, comment string) {
 	at := commentAt(command)
 	if at <= 0 || at == len(command) || commentAt(unescape(command)) != len(unescape(command[:at])) {
@@ -81,7 +82,8 @@ func cutComment(command string) (code, comment string) {
 	return code, command[len(code):]
 }
 
-// literalWords splits text as a shell does. It reports false if the shell would also expand or run something.
+// literalWords splits text into words as a shell would. ok is false if a quote is unclosed, or if
+// the shell would expand or run anything.
 func literalWords(text string) (words []string, ok bool) {
 	var word strings.Builder
 	var quote byte

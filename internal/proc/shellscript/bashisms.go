@@ -9,12 +9,13 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// AllOutput is bash's redirection of both streams. dash reads it as "go into the background".
+// AllOutput is bash's redirection of both stdout and stderr. dash parses its & as "run in the
+// background".
 const AllOutput = "&>"
 
 var braces = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\{[^{}]*(,|\.\.)[^{}]*\}`) })
 
-// bashismOf returns how bash's own syntax is written, if a node of a shell line is such. Otherwise it returns "".
+// bashismOf returns a short form of the bash-only syntax that node uses, or "".
 func bashismOf(node syntax.Node) string {
 	switch n := node.(type) {
 	case *syntax.Redirect:

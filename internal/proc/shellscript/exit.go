@@ -6,9 +6,10 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// The methods in this file follow exit codes through a line. They need its commands, so they come after the walk.
+// The methods in this file trace exit codes through a line. They need the line's commands, so they
+// run after the syntax tree has been walked.
 
-// decide returns the commands whose exit code may be that of the statements.
+// findDeciders returns the commands that can determine the exit code of statements.
 func (r *scriptReader) decide(statements ...*syntax.Stmt) []Command {
 	if len(statements) == 0 {
 		return nil
@@ -44,7 +45,7 @@ func (r *scriptReader) findPipes() {
 	}
 }
 
-// findGuards knows these forms:
+// findGuards records the tests in these forms:
 //
 //	if TEST; then WORK; fi
 //	if ! TEST; then exit 0; fi; WORK
@@ -77,7 +78,8 @@ func (r *scriptReader) isNegated(test *syntax.Stmt) bool {
 	return test.Negated || (len(commands) == 1 && slices.Contains(commands[0].Args(), "!"))
 }
 
-// succeeds reports whether statements end the line with 0. They may do that by being its last.
+// exitsZero reports whether statements end the line with exit code 0, either with "exit 0" or, if
+// areLast is set, with a command such as true or echo.
 func (r *scriptReader) succeeds(statements []*syntax.Stmt, areLast bool) bool {
 	commands := r.decide(statements...)
 	if len(commands) != 1 {

@@ -10,7 +10,7 @@ import (
 // Debian's cron, and also bounds the parser's recursion.
 const MaxLine = 998
 
-// The expressions are compiled at their first use, so that they do not slow down every start.
+// The expressions are compiled on first use, so that they do not slow down every start of lockrun.
 var (
 	plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(~/|\$HOME/)?[\w./+-]+$`) })
 	logName   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\.(log|err)$|(^|/)logs?/|^/proc/1/fd/`) })

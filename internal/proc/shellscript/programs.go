@@ -10,17 +10,18 @@ var (
 	// Shells accept a command line with -c.
 	Shells = []string{"sh", "bash", "dash", "ksh", "zsh"}
 
-	// Launchers start the program that matters.
+	// Launchers are wrappers and interpreters, which run the job's actual program.
 	Launchers = []string{
 		"env", "exec", "nice", "ionice", "nohup", "setsid", "time", "timeout", "flock", "sudo", "chronic",
 		"python", "python3", "perl", "php", "ruby", "node",
 	}
 
-	// Harmless commands may run on every host.
+	// Harmless commands are safe to run on every host, outside the lock.
 	Harmless = []string{"cd", ".", "source", "set", "umask", "ulimit", "test", "[", "sleep", "true", ":", "exit"}
 )
 
-// ProgramIn returns the index of the program, behind launchers and their arguments.
+// ProgramIn returns the index of the actual program in words, skipping launchers and their
+// arguments.
 func ProgramIn(words []string) int {
 	launcher, lockFile := 0, false
 
@@ -37,7 +38,7 @@ func ProgramIn(words []string) int {
 		case words[i-1] == "-u" && path.Base(words[launcher]) == "sudo":
 		case lockFile:
 			lockFile = false
-		case word != first && !strings.HasSuffix(words[i-1], "c"): // code, or a variable's value
+		case word != first && !strings.HasSuffix(words[i-1], "c"): // inline code or a variable value
 			return launcher
 		default:
 			return i

@@ -16,37 +16,37 @@ import (
 // Script describes what a shell command line does, as far as its syntax shows.
 type Script struct {
 	Commands []Command
-	Deciders []Command // those whose exit code may be the line's
-	Guards   []Command // tests whose failure makes the line exit 0 without its work
-	Pipes    []Pipe    // without pipefail
+	Deciders []Command // commands that can determine the line's exit code
+	Guards   []Command // tests that can make the line exit 0 without doing its work
+	Pipes    []Pipe    // omitted if pipefail is set
 	Bashisms []Bashism
-	Folder   string // of its cd
+	Folder   string // the directory that the line changes to with cd, or ""
 
-	Reads, Writes, Appends []string // files in redirections
-	Log                    string   // gets the errors of the last command, and can be opened before the line starts
+	Reads, Writes, Appends []string // targets of <, > and >> redirections
+	Log                    string   // Output, if it is a stderr log that can be opened in advance
 	AppendsBoth            bool     // the last command appends both stdout and stderr to Log
-	Output                 string   // gets them, or else the rest of what that command prints; as written
-	RedirectsErrors        bool     // Output is where stderr goes
-	Mute                   bool     // those errors go to /dev/null
-	Background             bool     // something outlives the line
-	NamesHost              bool     // the host's name goes into more than a message
+	Output                 string   // the last command's stderr (or else stdout) target, as written
+	RedirectsErrors        bool     // Output is the stderr target
+	Mute                   bool     // the last command's stderr goes to /dev/null
+	Background             bool     // a background process outlives the line
+	NamesHost              bool     // the host name is used other than in a message
 	Unreadable             bool
 }
 
-// Pipe is one | of a pipeline.
+// Pipe is a pair of adjacent commands in a pipeline.
 type Pipe struct{ From, To Command }
 
-// Bashism is syntax that only bash and its like understand.
+// Bashism is syntax that only bash and similar shells support.
 type Bashism struct {
 	Text  string
-	Shell string // that gets it with -c; "" for cron's
+	Shell string // the shell that receives the syntax with -c; "" for cron's shell
 }
 
 // Command is a simple command.
 type Command struct {
 	Words       []string
-	At          int  // of the program, behind launchers
-	Substituted bool // it stands in $(...)
+	At          int  // index of the program in Words, after any launchers
+	Substituted bool // the command is inside $(...), or only runs a nested line with -c
 }
 
 // Name returns the base name of the program.
@@ -60,7 +60,7 @@ var lineFlag = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(
 // IsLineFlag reports whether word is a shell's -c option, possibly combined with others as in -ec.
 func IsLineFlag(word string) bool { return lineFlag().MatchString(word) }
 
-// line returns what a shell is given with -c, or "".
+// line returns the command line that c passes to a shell with -c, or "".
 func (c Command) line() string {
 	for i := 1; i+1 < len(c.Words); i++ {
 		launcher := slices.ContainsFunc(c.Words[:min(i, c.At+1)], func(word string) bool {
@@ -73,7 +73,7 @@ func (c Command) line() string {
 	return ""
 }
 
-// shell returns the shell that gets the command's line. flock takes cron's, for which it returns "".
+// shell returns the name of the program that runs c.line, or "" for flock, which uses cron's shell.
 func (c Command) shell() string {
 	for _, word := range c.Words[:c.At+1] {
 		if name := path.Base(word); slices.Contains(Shells, name) || slices.Contains([]string{"su", "runuser"}, name) {
@@ -86,11 +86,11 @@ func (c Command) shell() string {
 type scriptReader struct {
 	Script
 	shell Expander
-	depth int // of substitutions
+	depth int // nesting depth of command substitutions
 
 	decidersOf map[*syntax.CallExpr][]Command
-	nested     map[syntax.Command]Script // what each call of a shell with -c runs
-	joints     []*syntax.BinaryCmd       // of pipelines, outside of substitutions
+	nested     map[syntax.Command]Script // the script that each shell runs with -c
+	joints     []*syntax.BinaryCmd       // pipe operators outside substitutions
 	pipefail   bool
 }
 
@@ -157,14 +157,16 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 		return
 	}
 
-	if i := slices.Index(words, "pipefail"); i > 1 && strings.HasPrefix(words[i-1], "-") { // of set or bash
+	// Remove "-o pipefail" from the arguments of set or bash.
+	if i := slices.Index(words, "pipefail"); i > 1 && strings.HasPrefix(words[i-1], "-") {
 		words, r.pipefail = slices.Delete(words, i-1, i+1), true
 	}
 	c := Command{Words: words, At: ProgramIn(words), Substituted: r.depth > 0}
 
 	line := c.line()
 	if line == "" {
-		if c.At > 0 && slices.Contains([]string{"-c", "-e", "-r", "-E"}, words[c.At-1]) { // code for an interpreter
+		// If the word is inline code, the interpreter is the program.
+		if c.At > 0 && slices.Contains([]string{"-c", "-e", "-r", "-E"}, words[c.At-1]) {
 			c.At = max(c.At-2, 0)
 		}
 		if c.Name() == "cd" && len(c.Args()) > 0 {
@@ -182,7 +184,7 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 		return
 	}
 
-	inner := Read(line, nil) // no variables: one may name itself
+	inner := Read(line, nil) // expand no variables: a self-referencing one would recurse forever
 	r.Commands = append(r.Commands, Command{Words: words[:slices.Index(words, line)+1], Substituted: true})
 	r.Commands = append(r.Commands, inner.Commands...)
 	r.decidersOf[call], r.nested[call] = inner.Deciders, inner
@@ -215,7 +217,7 @@ func (r *scriptReader) findHostName(in syntax.Node) {
 	})
 }
 
-// test returns [[ ... ]] as a call of test.
+// test converts [[ ... ]] to a test command.
 func (r *scriptReader) test(clause *syntax.TestClause) Command {
 	words := []string{"test"}
 	syntax.Walk(clause, func(node syntax.Node) bool {
@@ -247,7 +249,8 @@ func (r *scriptReader) redirect(n *syntax.Redirect) {
 	}
 }
 
-// Path returns a file's name as seen from where cron starts the line.
+// Path resolves file against the line's cd, so that a relative result is relative to the directory
+// in which cron starts the line.
 func (s *Script) Path(file string) string {
 	if strings.IndexAny(file, "/~") == 0 || strings.HasPrefix(file, Unknown+"/") || file == Unknown {
 		return path.Clean(file)
@@ -255,7 +258,7 @@ func (s *Script) Path(file string) string {
 	return path.Join(s.Folder, file)
 }
 
-// findLog looks where the errors of the last command go.
+// findLog records where the output of the last command is redirected.
 func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 	for {
 		list, ok := last.Cmd.(*syntax.BinaryCmd)
@@ -265,7 +268,7 @@ func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 		last = list.Y
 	}
 
-	targets := map[string]string{} // by descriptor
+	targets := map[string]string{} // by file descriptor
 	for _, n := range last.Redirs {
 		from, to := "1", line[min(int(n.Word.Pos().Offset()), len(line)):min(int(n.Word.End().Offset()), len(line))]
 		if n.N != nil {
@@ -291,7 +294,8 @@ func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 	moved := r.Folder != "" && strings.IndexAny(log, "/~$") != 0
 	r.Mute = log == "/dev/null"
 
-	// An earlier command may make the log's folder.
+	// Set Log only if the line has a single real command, because an earlier command may create the
+	// log's directory.
 	works := slices.DeleteFunc(slices.Clone(r.Commands), func(c Command) bool { return c.Substituted || slices.Contains(Harmless, c.Name()) })
 	if isPlainLog(log) && !moved && len(works) == 1 {
 		overwrites := func(n *syntax.Redirect) bool { return n.Op == syntax.RdrOut || n.Op == syntax.RdrAll }

@@ -7,17 +7,18 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 )
 
-// Unknown stands for a part of a word that is not known until the line runs.
+// Unknown is the placeholder for a part of a word that is known only at run time.
 const Unknown = "$..."
 
-// MaxValues is how many bytes of variables are read for one line. They may be parsed in turn, as the line of sh -c.
+// MaxValues limits the total bytes of variable values that are expanded in one line, because the
+// result may be parsed again as the argument of sh -c.
 const MaxValues = 4 << 10
 
 // Expander converts parsed words to text, and substitutes the values of known variables. Use one
 // Expander per line, because it limits the total size of those values.
 type Expander struct {
 	Variable func(name string) string // returns "" for an unknown variable; may be nil
-	spent    int                      // bytes of MaxValues
+	spent    int                      // bytes expanded so far, at most MaxValues
 }
 
 // Words expands args into fields, so that "$LOCKRUN --key k" is understood.
@@ -55,7 +56,8 @@ func (e *Expander) Text(parts []syntax.WordPart) (text string) {
 	return text
 }
 
-// value returns a variable's value, as far as it is known and fits into MaxValues.
+// value returns the variable's value, with Unknown in place of an unknown value or of the part that
+// exceeds MaxValues.
 func (e *Expander) value(name string) string {
 	value := e.lookup(name)
 	if left := MaxValues - e.spent; len(value) > left {

@@ -16,13 +16,14 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Account is the user as whom cron starts a line.
+// Account is the user account under which cron runs a job.
 type Account struct {
 	name, home string
 	uid, gid   string
 }
 
-// thisAccount returns this user's. env stands in for a missing entry in /etc/passwd.
+// thisAccount returns the current user's account. It falls back to USER and HOME in env if the user
+// has no entry in /etc/passwd.
 func thisAccount(env []string) Account {
 	uid := strconv.Itoa(os.Getuid())
 	if u, err := user.LookupId(uid); err == nil {
@@ -31,7 +32,7 @@ func thisAccount(env []string) Account {
 	return Account{name: config.Variable(env, "USER"), home: config.Variable(env, "HOME"), uid: uid}
 }
 
-// AccountOf returns the account with this name, or for "" that of this user.
+// AccountOf returns the named account, or the current user's account if name is "".
 func AccountOf(name string, env []string) (Account, error) {
 	if name == "" {
 		return thisAccount(env), nil
@@ -46,26 +47,28 @@ func AccountOf(name string, env []string) (Account, error) {
 
 func (a Account) isOther() bool { return a.uid != strconv.Itoa(os.Getuid()) }
 
-// hasOwnGroup reports whether the account is not root, and has a group of its own name.
+// hasPrivateGroup reports whether the account is not root and its primary group has the same name
+// as the user.
 func (a Account) hasOwnGroup() bool {
 	group, err := user.LookupGroupId(a.gid)
 	return err == nil && group.Name == a.name && a.uid != "0"
 }
 
-// Usable reports whether this user can start a process of the account.
+// Usable reports whether the current user can start a process as a.
 func (a Account) Usable() bool { return !a.isOther() || os.Getuid() == 0 }
 
-// Access is a use of a file.
+// Access is a kind of file access.
 type Access string
 
-// The words are those of a message.
+// These values appear in messages.
 const (
 	Read  Access = "read"
 	Start Access = "start"
 )
 
-// IsDenied reports whether the account is known to lack an access. A process of that account tries it, so that folders, groups
-// and ACLs count as they will for the job.
+// IsDenied reports whether the account is known to lack access to path. It tests the access in a
+// process that runs as the account, so that parent directories, groups and ACLs apply as they will
+// for the job.
 func (a Account) IsDenied(access Access, path string) bool {
 	credential, err := a.credential(crontab.IDProgram)
 	if err != nil {
@@ -76,11 +79,14 @@ func (a Account) IsDenied(access Access, path string) bool {
 	test := exec.Command("/bin/sh", "-c", `test "$1" "$2"`, "sh", flag, path)
 	test.Dir, test.Env, test.SysProcAttr = "/", []string{}, &syscall.SysProcAttr{Credential: credential}
 
-	_, denied := errors.AsType[*exec.ExitError](test.Run()) // only root can start it for another user
+	// Any other error means that the test did not run, as when a user other than root tries to
+	// switch users.
+	_, denied := errors.AsType[*exec.ExitError](test.Run())
 	return denied
 }
 
-// credential returns the ids that cron gives to a process of the account, or nil if that is this user. id is the path of that program.
+// credential returns the user and group IDs that cron would use for the account, or nil for the
+// current user. id is the path of id(1).
 func (a Account) credential(id string) (*syscall.Credential, error) {
 	if !a.isOther() {
 		return nil, nil
@@ -102,9 +108,10 @@ func (a Account) credential(id string) (*syscall.Credential, error) {
 	return &syscall.Credential{Uid: ids[0], Gid: ids[1], Groups: ids[2:]}, nil
 }
 
-// groups asks the program id. Like cron it knows the groups of LDAP, while a static lockrun sees only /etc/group.
+// groups returns the account's group IDs. It prefers id(1), which like cron sees LDAP groups,
+// whereas a statically linked lockrun sees only /etc/group.
 func (a Account) groups(id string) ([]string, error) {
-	const mostOnMacOS = 16 // setgroups refuses more
+	const mostOnMacOS = 16 // the limit of setgroups(2)
 
 	out, err := exec.Command(id, "-G", "--", a.name).Output()
 	groups := strings.Fields(string(out))

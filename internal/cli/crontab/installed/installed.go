@@ -14,15 +14,15 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// Crontab is an installed one.
+// Crontab is an installed crontab.
 type Crontab struct {
-	Path string // "" for the user's own
+	Path string // "" for the current user's crontab
 	Text string
 
-	Ignored bool // cron does not trust the file's owner, mode or link count
+	Ignored bool // cron ignores the file because of its owner, mode or link count
 }
 
-// Name returns what to call it in a message.
+// Name returns the crontab's name for use in messages.
 func (c Crontab) Name() string {
 	if c.Path == "" {
 		return "your crontab"
@@ -30,26 +30,28 @@ func (c Crontab) Name() string {
 	return c.Path
 }
 
-// Place is where one crontab is installed.
+// Place is a location where a crontab is installed: the user's crontab ([Program]) or a system
+// crontab ([File]).
 type Place interface {
 	// Read returns the crontab, which is empty if there is none.
 	Read() (Crontab, error)
 
-	// Replace installs text in place of old. It returns the path of a copy of old, or "" if that is empty.
-	// Its error says whether the old crontab is still installed.
+	// Replace replaces old with text, and returns the path of a backup of old, or "" if old is
+	// empty. An error's message states whether the old crontab is still installed.
 	Replace(old Crontab, text string) (copied string, _ error)
 }
 
-// ErrNoProgram says that this host has no crontab program.
+// ErrNoProgram is returned by [FindProgram] if there is no crontab program on the PATH.
 var ErrNoProgram = errors.New("there is no crontab program on the PATH")
 
-// Program is the crontab program, which keeps the user's own crontab.
+// Program is crontab(1), which manages the current user's crontab.
 type Program struct {
 	path string
 	env  []string
 }
 
-// FindProgram looks on the PATH of env. Like package exec, it passes over relative folders.
+// FindProgram searches the PATH in env for crontab(1). Like package exec, it does not use relative
+// directories.
 func FindProgram(env []string) (Program, error) {
 	for _, folder := range filepath.SplitList(config.Variable(env, "PATH")) {
 		path, err := exec.LookPath(filepath.Join(folder, "crontab"))
@@ -60,7 +62,8 @@ func FindProgram(env []string) (Program, error) {
 	return Program{}, ErrNoProgram
 }
 
-// Read implements Place. Only the program's words tell a missing crontab from a refusal.
+// Read implements Place. Only the program's error message distinguishes a missing crontab from
+// other failures.
 func (p Program) Read() (Crontab, error) {
 	text, err := p.run(nil, "-l")
 	if err == nil {
@@ -68,13 +71,14 @@ func (p Program) Read() (Crontab, error) {
 	}
 
 	said := strings.ToLower(err.Error())
-	if strings.Contains(said, "no crontab") || strings.Contains(said, "no such file") { // the second is BusyBox's
+	// BusyBox reports "no such file".
+	if strings.Contains(said, "no crontab") || strings.Contains(said, "no such file") {
 		return Crontab{}, nil
 	}
 	return Crontab{}, err
 }
 
-// run returns what the program printed. Its error has what the program said.
+// run runs crontab(1) and returns its stdout. If the program fails, the error includes its stderr.
 func (p Program) run(input io.Reader, arg string) (string, error) {
 	var out, said bytes.Buffer
 	cmd := exec.Command(p.path, arg)

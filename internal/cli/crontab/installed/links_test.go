@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// Debian's cron reads a link in cron.d only if the link is root's too, and not just the file behind it.
+// Debian's cron follows a symbolic link in cron.d only if root owns both the link and its target.
 func TestALinkOfAnotherUserIsIgnored(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("only root can give a link away")

@@ -11,20 +11,21 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// pamCalls returns the arguments of each call of a module of PAM, when the cron starts a line of an account.
+// pamCalls returns the arguments of each invocation of the PAM module when cron starts a job from
+// the crontab in as user a.
 func (c Cron) pamCalls(module string, a Account, in Crontab) []map[string]string {
 	switch {
 	case c.Kind == crontab.BusyBox, c.Kind == crontab.Cronie && in.Path != "" && a.uid == "0":
 		return nil
 	case c.Kind != crontab.Cronie:
 		return c.callsIn("cron", module, 0)
-	case c.pamFile("cronie") != "": // Debian's name
+	case c.pamFile("cronie") != "": // cronie's PAM service name on Debian
 		return c.callsIn("cronie", module, 0)
 	}
 	return c.callsIn("crond", module, 0)
 }
 
-// Umask returns the one that a line starts with. It is cron's own, unless pam_umask sets another.
+// Umask returns the umask that a job starts with: cron's own, unless pam_umask overrides it.
 func (c Cron) Umask(a Account, in Crontab) int {
 	setting := func(name string) string {
 		m := regexp.MustCompile(`(?m)^\s*` + name + `\s+(\w+)`).FindStringSubmatch(c.text("etc/login.defs"))
@@ -43,13 +44,13 @@ func (c Cron) Umask(a Account, in Crontab) int {
 		_, on := args["usergroups"]
 		_, off := args["nousergroups"]
 		if (on || setting("USERGROUPS_ENAB") == "yes") && !off && a.hasOwnGroup() {
-			mask = mask&^0o070 | mask>>3&0o070 // the group gets the rights of the user
+			mask = mask&^0o070 | mask>>3&0o070 // copy the owner's bits to the group
 		}
 	}
 	return mask
 }
 
-// pamVariables returns what pam_env sets.
+// pamVariables returns the environment variables that pam_env sets.
 func (c Cron) pamVariables(a Account, in Crontab) Variables {
 	v := Variables{Values: map[string]string{}}
 
@@ -73,9 +74,10 @@ func (c Cron) pamFile(name string) string {
 	return cmp.Or(c.text("etc/pam.d/"+name), c.text("usr/lib/pam.d/"+name))
 }
 
-// callsIn returns the arguments of each call of a module in a file of pam.d, and in those that it includes.
+// callsIn returns the arguments of each invocation of module in the pam.d file name and the files
+// that it includes.
 func (c Cron) callsIn(name, module string, depth int) (calls []map[string]string) {
-	const deepest = 4 // files may include each other
+	const deepest = 4 // includes may form a cycle
 
 	for _, line := range pamLines(c.pamFile(name)) {
 		words := strings.Fields(line)
@@ -108,7 +110,7 @@ func pamLines(text string) (lines []string) {
 	return lines
 }
 
-// readEnvironment sets the variables of a file like /etc/environment.
+// readEnvironment parses text in the format of /etc/environment into values.
 func readEnvironment(values map[string]string, text string) {
 	assignment := regexp.MustCompile(`^(?:export )?(\w+)=(?:["'](.*?)["']?|(.*))$`)
 
@@ -119,7 +121,8 @@ func readEnvironment(values map[string]string, text string) {
 	}
 }
 
-// readPamEnvConf sets the variables of a pam_env.conf, and reports whether it has understood all of it.
+// readPamEnvConf parses text in the format of pam_env.conf into values, and reports whether it
+// could parse all of text.
 func readPamEnvConf(values map[string]string, text string, a Account) (understood bool) {
 	const value = `(?:"([^"\\]*)"|([^\s"\\]*))`
 	setting := regexp.MustCompile(`^([^\s=]+)(?:\s+DEFAULT=` + value + `)?(?:\s+OVERRIDE=` + value + `)?\s*$`)

@@ -25,7 +25,8 @@ func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
 		return "", err
 	}
 
-	// The program reads a file and not a pipe, so it cannot get half a crontab if lockrun is killed.
+	// Give crontab(1) a file rather than a pipe, so that it cannot install a truncated crontab if
+	// lockrun is killed.
 	next, copied, err := prepare(folder, text, old, p.env)
 	if err != nil {
 		return "", err
@@ -41,11 +42,12 @@ func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
 		return copied, fmt.Errorf("cannot install the crontab: %w; the installed crontab may be damaged; to restore the previous state, run crontab %s",
 			err, ui.ShellWord(cmp.Or(copied, "-r")))
 	}
-	_ = os.Remove(copied) // it is no older than what is installed
+	_ = os.Remove(copied) // the old crontab is still installed
 	return "", fmt.Errorf("cannot install the crontab: %w; %s", err, untouched)
 }
 
-// install gives the program a file that has this text, and checks that all of it has arrived.
+// install passes the file at path, which contains text, to crontab(1) and verifies that all of text
+// was installed.
 func (p Program) install(path, text string) error {
 	file, err := os.Open(path)
 	if err != nil {
@@ -62,7 +64,7 @@ func (p Program) install(path, text string) error {
 	return nil
 }
 
-// restore puts the old crontab back, if a failed installation has touched it.
+// restore reinstalls the old crontab if a failed installation modified it.
 func (p Program) restore(old Crontab, copied string) error {
 	switch {
 	case p.has(old.Text):
@@ -75,7 +77,8 @@ func (p Program) restore(old Crontab, copied string) error {
 	return err
 }
 
-// has reports whether this text is installed. Some programs put comments in front of it.
+// isInstalled reports whether text is the installed crontab, ignoring the comment header that some
+// crontab programs prepend.
 func (p Program) has(text string) bool {
 	now, err := p.Read()
 	header, found := strings.CutSuffix(strings.TrimRight(now.Text, "\n"), strings.TrimRight(text, "\n"))
@@ -84,8 +87,8 @@ func (p Program) has(text string) bool {
 	return err == nil && found && !slices.ContainsFunc(strings.Split(header, "\n"), isMore)
 }
 
-// prepare writes the next crontab into a folder, under a name that no cron reads, and keeps a copy of the old one.
-// It returns the paths of both. After an error it leaves neither.
+// prepare writes text to a temporary file in dir, under a name that cron ignores, and backs up old.
+// It returns the paths of both files, and leaves neither behind on error.
 func prepare(folder, text string, old Crontab, env []string) (next, copied string, _ error) {
 	next, err := writeFile(folder, ".lockrun-", text)
 	if err != nil {
@@ -100,7 +103,7 @@ func prepare(folder, text string, old Crontab, env []string) (next, copied strin
 	return next, copied, nil
 }
 
-// keepCopy returns the path of a dated copy, or "" for an empty crontab.
+// backUp writes a timestamped copy of old and returns its path, or "" if old is empty.
 func keepCopy(old Crontab, env []string) (path string, _ error) {
 	if old.Text == "" {
 		return "", nil
@@ -123,7 +126,7 @@ func keepCopy(old Crontab, env []string) (path string, _ error) {
 	return path, nil
 }
 
-// stateFolder makes the folder for the copies.
+// stateDir returns the directory for backups and the lock file, creating it if necessary.
 func stateFolder(env []string) (string, error) {
 	const noCopy = "cannot back up the old crontab: %v; " + untouched
 
@@ -144,7 +147,8 @@ func stateFolder(env []string) (string, error) {
 	return folder, nil
 }
 
-// writeFile makes a new file that only this user can read, since a crontab may have passwords. It leaves no part of one.
+// writeFile creates a file in dir that only the current user can read, because a crontab may
+// contain passwords. It removes the file on error.
 func writeFile(folder, prefix, text string) (path string, _ error) {
 	file, err := os.CreateTemp(folder, prefix)
 	if err != nil {

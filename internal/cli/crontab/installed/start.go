@@ -26,10 +26,11 @@ type Job struct {
 	Command, Input string
 }
 
-// Run runs the job to its end, and returns its exit code as a shell would. It passes on the signals that ask for an end.
+// Run runs the job, forwards termination signals to it, and returns its exit code as a shell would.
 //
-// As under cron, the job has a session of its own, and inherits no open file. Another user's job writes into pipes, since
-// it could read a terminal or a file that it is given. So it gets nothing of what root types or has opened.
+// As under cron, the job runs in its own session and inherits no extra file descriptors. The output
+// of another user's job is relayed through pipes, because the job could otherwise read from root's
+// terminal or output file.
 func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 	cmd, err := j.command()
 	if err != nil {
@@ -81,7 +82,9 @@ func (j Job) command() (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// folder returns the home. An account like nobody has none, and all crons but cronie run its jobs all the same.
+// workDir returns the job's home directory, or / if that is missing, as it is for accounts such as
+// nobody. cronie does not run such a job, so there the missing directory is returned and the job
+// fails to start.
 func (j Job) folder() string {
 	home := j.Variables.Values["HOME"]
 
@@ -99,7 +102,7 @@ func await(cmd *exec.Cmd, signals <-chan os.Signal) (code int, _ error) {
 	for {
 		select {
 		case sig := <-signals:
-			_ = syscall.Kill(-cmd.Process.Pid, sig.(syscall.Signal)) // it may have just ended
+			_ = syscall.Kill(-cmd.Process.Pid, sig.(syscall.Signal)) // the job may have just exited
 		case err := <-ended:
 			if cmd.ProcessState == nil {
 				return 0, err

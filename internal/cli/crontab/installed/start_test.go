@@ -26,7 +26,8 @@ func write(t *testing.T, path, text string, mode os.FileMode) {
 	check(t, os.Chmod(path, mode))
 }
 
-// hostWith returns a cron whose host has these files, as pairs of a name and a text.
+// hostWith returns a Cron whose root directory contains files, given as alternating names and
+// contents.
 func hostWith(t *testing.T, kind crontab.Cron, system string, files ...string) Cron {
 	c := Cron{Kind: kind, OS: system, Root: t.TempDir()}
 	for i := 0; i < len(files); i += 2 {
@@ -35,7 +36,8 @@ func hostWith(t *testing.T, kind crontab.Cron, system string, files ...string) C
 	return c
 }
 
-// runAsDaemon returns what a job of that user has printed into a file.
+// runAsDaemon runs command as the user "daemon" with its output redirected to a file, and returns
+// that output.
 func runAsDaemon(t *testing.T, c Cron, command string) (said string, code int, _ error) {
 	account, err := AccountOf("daemon", nil)
 	check(t, err)
@@ -69,7 +71,8 @@ func TestALineOfAnotherUser(t *testing.T) {
 }
 
 func TestAnotherUsersJobGetsOnlyPipes(t *testing.T) {
-	private, err := syscall.Open(os.Args[0], syscall.O_RDONLY, 0) // it stays open in a child, like a shell's 9<file
+	// Without O_CLOEXEC, child processes inherit the descriptor, as after a shell's 9<file.
+	private, err := syscall.Open(os.Args[0], syscall.O_RDONLY, 0)
 	check(t, err)
 	defer syscall.Close(private)
 
@@ -88,7 +91,7 @@ func TestAProcessThatStaysDoesNotKeepTheCaller(t *testing.T) {
 	check(t, syscall.Kill(pid, syscall.SIGKILL))
 }
 
-// No directory service runs here, so a stand-in for id knows a group that /etc/group lacks.
+// The test has no directory service, so a fake id(1) reports a group that is not in /etc/group.
 func TestGroupsOfADirectoryService(t *testing.T) {
 	cron := hostWith(t, crontab.Vixie, "linux")
 	write(t, cron.path(crontab.IDProgram), "#!/bin/sh\necho 1 54321\n", 0o755)

@@ -16,11 +16,12 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Cron is the daemon of a host. What it reads and what it gives to a job follows the source of each kind.
+// Cron models a host's cron daemon: which files it reads and which environment it gives to jobs.
+// The rules follow the source code of each implementation.
 type Cron struct {
 	Kind crontab.Cron
 	OS   string // as in runtime.GOOS
-	Root string // of the host's files
+	Root string // root of the host's file system
 }
 
 // CronOf returns the cron of this host.
@@ -28,12 +29,14 @@ func CronOf(h crontab.Host) Cron { return Cron{Kind: h.Cron, OS: runtime.GOOS, R
 
 func (c Cron) path(name string) string { return filepath.Join(c.Root, name) }
 
-// ErrIgnored says that cron does not read a file.
+// ErrIgnored is wrapped by errors about a file that cron does not read.
 var ErrIgnored = errors.New("cron ignores this file")
 
-// System returns the crontabs that have a user column, and why it left out others.
+// System returns the system crontabs, which have a user column, and an error for each file or
+// directory that it skipped.
 //
-// Like cron, it takes only files that nobody but root can change. Otherwise root would run a line that somebody else has written.
+// Like cron, it accepts only files that nobody but root can modify. Otherwise root could run a line
+// that another user has written.
 func (c Cron) System() (found []Crontab, leftOut []error) {
 	var paths []string
 	if _, err := os.Lstat(c.path("etc/crontab")); err == nil {
@@ -46,7 +49,7 @@ func (c Cron) System() (found []Crontab, leftOut []error) {
 			leftOut = append(leftOut, fmt.Errorf("%s: %w", folder, ui.Cause(err)))
 		}
 		for _, entry := range entries {
-			if entry.Name()[0] != '.' { // nobody means such a file for cron
+			if entry.Name()[0] != '.' { // hidden files are never meant for cron
 				paths = append(paths, filepath.Join(folder, entry.Name()))
 			}
 		}
@@ -66,8 +69,8 @@ func (c Cron) System() (found []Crontab, leftOut []error) {
 	return found, leftOut
 }
 
-// whyIgnored says what keeps cron from reading a file of this name, or returns "". Each kind has its own rule against the
-// copies that editors and package managers leave.
+// whyIgnored returns the reason why cron ignores a file at path, or "". Each implementation has its
+// own rule for skipping the backup files of editors and package managers.
 func (c Cron) whyIgnored(path string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
@@ -90,19 +93,19 @@ func (c Cron) whyIgnored(path string) string {
 	return ""
 }
 
-// File is the place of a crontab with a user column.
+// File is the [Place] of a system crontab, which has a user column.
 type File struct {
-	Source os.FileInfo // of the file that the next crontab is made from; may be nil
+	Source os.FileInfo // the source file of the new crontab; may be nil
 
 	cron Cron
 	path string
 	env  []string
 }
 
-// File returns the place at a path. env says where copies are kept.
+// File returns the system crontab location at path. env determines the backup directory.
 func (c Cron) File(path string, env []string) File { return File{cron: c, path: path, env: env} }
 
-// Read implements Place. For a name that cron passes over, its error is ErrIgnored.
+// Read implements Place. The error wraps [ErrIgnored] if cron ignores files with this name.
 func (f File) Read() (Crontab, error) {
 	if why := f.cron.whyIgnored(f.path); why != "" {
 		return Crontab{}, fmt.Errorf("%s: %w, because %s", f.path, ErrIgnored, why)
@@ -124,7 +127,7 @@ func (f File) read() (Crontab, error) {
 		return in, err
 	}
 
-	file, err := os.OpenFile(f.path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would block
+	file, err := os.OpenFile(f.path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // do not block on a FIFO
 	if err != nil {
 		return in, err
 	}
@@ -147,12 +150,14 @@ func (f File) read() (Crontab, error) {
 	return in, err
 }
 
-// isForCron reports whether the file lies where this host's cron looks, and not in the tree of an image, for example.
+// isForCron reports whether the file is meant for this host's cron rather than, for example, for an
+// image that is being built.
 func (f File) isForCron() bool {
 	return f.IsRead() || strings.HasPrefix(f.path, f.cron.path("etc")+"/") || strings.HasPrefix(f.path, f.cron.path("usr/local/etc")+"/")
 }
 
-// trusts reports whether only the owner of /etc can change a file. link is the file itself, or a symbolic link to it.
+// trusts reports whether cron accepts the owner and mode of file, which only the owner of /etc may
+// be able to modify. link is the result of Lstat on the file's path.
 func (c Cron) trusts(etc, link, file os.FileInfo) bool {
 	forbidden := os.FileMode(0o022)
 	if c.Kind == crontab.Cronie {
@@ -168,7 +173,7 @@ func (c Cron) rejectsHardLinks(file os.FileInfo) bool {
 
 func ownerOf(info os.FileInfo) uint32 { return info.Sys().(*syscall.Stat_t).Uid }
 
-// Replace implements Place. Cron sees the old file or the new one, and never a part.
+// Replace implements Place. The replacement is atomic, so cron never sees a partial file.
 func (f File) Replace(old Crontab, text string) (copied string, _ error) {
 	next, copied, err := prepare(filepath.Dir(f.path), text, old, f.env)
 	if err != nil {
@@ -181,14 +186,14 @@ func (f File) Replace(old Crontab, text string) (copied string, _ error) {
 		err = os.Rename(next, f.path)
 	}
 	if err != nil {
-		_ = os.Remove(copied) // it is no older than what is installed
+		_ = os.Remove(copied) // the old crontab is still installed
 		return "", fmt.Errorf("cannot install the crontab: %w; %s", err, untouched)
 	}
 	return copied, nil
 }
 
-// passOnMode lets those read the next file who can read the installed one, which may have passwords. The first file at a place
-// follows its source and the umask instead.
+// inheritMode gives the file next the read permissions of the installed crontab, which may contain
+// passwords. If no crontab is installed yet, the permissions follow f.Source and the umask.
 func (f File) passOnMode(next string) error {
 	if old, err := os.Stat(f.path); err == nil {
 		return shareLike(next, old, 0o044)
@@ -198,15 +203,17 @@ func (f File) passOnMode(next string) error {
 	syscall.Umask(umask)
 	readers := 0o044 &^ os.FileMode(umask)
 
-	if f.Source == nil || f.Source.Mode()&0o044 == 0o044 { // so no group matters
+	if f.Source == nil || f.Source.Mode()&0o044 == 0o044 { // the group is irrelevant
 		return os.Chmod(next, 0o600|readers)
 	}
 	return shareLike(next, f.Source, readers)
 }
 
-// shareLike gives a file the group of a model, and those of the readers' rights that the model has.
+// copyReadAccess gives path the group of model, and the permission bits in readers that model has.
+// If the group cannot be set, path gets no group permission.
 func shareLike(path string, model os.FileInfo, readers os.FileMode) error {
-	if os.Chown(path, -1, int(model.Sys().(*syscall.Stat_t).Gid)) != nil { // only root can give it any group
+	// Only root can assign an arbitrary group.
+	if os.Chown(path, -1, int(model.Sys().(*syscall.Stat_t).Gid)) != nil {
 		readers &= 0o004
 	}
 	return os.Chmod(path, 0o600|model.Mode()&readers)

@@ -9,9 +9,9 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// This file says what will become of a crontab that is installed as a File.
+// The functions in this file predict how cron will treat a crontab that is installed as a File.
 
-// folders returns those in which cron reads each file as a system crontab.
+// systemDirs returns the directories from which cron reads system crontabs.
 func (c Cron) folders() []string {
 	if c.OS == "freebsd" {
 		return []string{c.path("etc/cron.d"), c.path("usr/local/etc/cron.d")}
@@ -19,7 +19,7 @@ func (c Cron) folders() []string {
 	return []string{c.path("etc/cron.d")}
 }
 
-// IsRead reports whether this host's cron looks for a system crontab at this place.
+// IsRead reports whether this host's cron reads a system crontab from f's path.
 func (f File) IsRead() bool {
 	folder := filepath.Dir(f.path)
 	isHere := func(other string) bool { return folder == other || crontab.SameFile(folder, other) }
@@ -28,25 +28,27 @@ func (f File) IsRead() bool {
 	return isMain || slices.ContainsFunc(f.cron.folders(), isHere)
 }
 
-// IsAt reports whether a path is this place. A link to the file is another place, since cron reads both.
+// IsAt reports whether path names the same directory entry as f. A link to the file does not count,
+// because cron reads both the link and the file.
 func (f File) IsAt(path string) bool {
 	return filepath.Base(path) == filepath.Base(f.path) && crontab.SameFile(filepath.Dir(path), filepath.Dir(f.path))
 }
 
-// IsOfAUser reports whether the place is among the crontabs of users, which have no user column.
+// IsOfAUser reports whether f is in a directory of per-user crontabs, which have no user column.
 func (f File) IsOfAUser() bool {
 	return slices.ContainsFunc([]string{"var/spool/cron", "var/cron", "etc/crontabs"}, func(folder string) bool {
 		return strings.HasPrefix(f.path, f.cron.path(folder)+"/")
 	})
 }
 
-// WouldBeTrusted reports whether cron takes a file that this user writes.
+// WouldBeTrusted reports whether cron would accept a file owned by the current user.
 func (f File) WouldBeTrusted() bool {
 	etc, err := os.Stat(f.cron.path("etc"))
 	return err != nil || int(ownerOf(etc)) == os.Geteuid()
 }
 
-// Link returns what the file is a symbolic link to, or "". Replace puts a file in place of the link.
+// Link returns the file's target if it is a symbolic link, or "". Replace overwrites the link
+// itself with a regular file.
 func (f File) Link() string {
 	target, _ := os.Readlink(f.path)
 	return target

@@ -11,13 +11,13 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// Variables is what a cron sets for a line.
+// Variables is the environment that cron gives to a job.
 type Variables struct {
 	Values map[string]string
-	Doubt  string // what cannot be known about them; "" if they are complete
+	Doubt  string // a warning that Values may be incomplete, or ""
 }
 
-// Env returns them as NAME=VALUE.
+// Env returns the variables as sorted NAME=VALUE strings.
 func (v Variables) Env() (env []string) {
 	for _, name := range slices.Sorted(maps.Keys(v.Values)) {
 		env = append(env, name+"="+v.Values[name])
@@ -25,8 +25,8 @@ func (v Variables) Env() (env []string) {
 	return env
 }
 
-// Variables returns what the cron sets for a line of an account in a crontab that sets ofCrontab. caller has the variables
-// of this process.
+// Variables returns the environment of a job that runs as a from the crontab in. crontabVars holds
+// the crontab's own assignments, and callerEnv is this process's environment.
 func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, caller []string) Variables {
 	if c.Kind == crontab.BusyBox {
 		return c.busyBoxVariables(a, ofCrontab, caller)
@@ -34,7 +34,7 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 
 	v := c.pamVariables(a, in)
 
-	// What cron sets overrides PAM, and the crontab overrides all but the user's name.
+	// Cron's own variables override PAM's, and the crontab overrides everything but the user name.
 	v.Values["SHELL"], v.Values["HOME"] = "/bin/sh", a.home
 	switch inherits := c.inheritsPath(); {
 	case inherits && c.Kind != crontab.Cronie && v.Values["PATH"] != "":
@@ -48,7 +48,8 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 	}
 
 	for name, value := range ofCrontab {
-		if c.Kind == crontab.Vixie && c.OS == "linux" { // Debian's cron removes these even from inside quotes
+		// Debian's cron strips trailing blanks even from a quoted value.
+		if c.Kind == crontab.Vixie && c.OS == "linux" {
 			value = strings.TrimRight(value, " \t")
 		}
 		v.Values[name] = value
@@ -78,7 +79,8 @@ func (c Cron) defaultPath() string {
 	return "/usr/bin:/bin"
 }
 
-// inheritsPath reports whether the daemon is started with -P, as on Ubuntu. It then sets no PATH of its own.
+// inheritsPath reports whether the daemon is started with -P, as on Ubuntu, in which case it does
+// not set PATH for jobs.
 func (c Cron) inheritsPath() bool {
 	option := regexp.MustCompile(`(?m)^(ExecStart|EXTRA_OPTS|CRONDARGS)=(.*[\s"'])?-[a-zA-Z]*P`)
 
@@ -87,7 +89,8 @@ func (c Cron) inheritsPath() bool {
 	})
 }
 
-// locale returns what cronie takes over from its own variables. systemd has set those from a file.
+// locale returns the locale variables that cronie passes on from its own environment, which systemd
+// sets from /etc/locale.conf.
 func (c Cron) locale() map[string]string {
 	if _, err := os.Stat(c.path("run/systemd/system")); err != nil {
 		return nil
@@ -103,10 +106,11 @@ func (c Cron) locale() map[string]string {
 	return set
 }
 
-// busyBoxVariables lets the caller's variables stand in for the daemon's. In a container, both have those of the image.
+// busyBoxVariables uses callerEnv in place of the daemon's environment, which BusyBox passes to
+// jobs. In a container, both come from the image.
 func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []string) Variables {
 	values := map[string]string{}
-	for _, pair := range slices.Backward(caller) { // the first of two counts
+	for _, pair := range slices.Backward(caller) { // the first duplicate wins
 		name, value, _ := strings.Cut(pair, "=")
 		values[name] = value
 	}
@@ -116,7 +120,7 @@ func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []
 		values["SHELL"] = root[1]
 	}
 
-	// It passes over the crontab's other variables.
+	// Apart from SHELL and PATH, BusyBox does not pass the crontab's variables to jobs.
 	if shell, isSet := ofCrontab["SHELL"]; isSet {
 		values["SHELL"] = shell
 	}
@@ -128,7 +132,8 @@ func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []
 	return Variables{Values: values, Doubt: "BusyBox's cron passes its own environment to jobs, but this run inherits your environment instead"}
 }
 
-// hasOldBusyBox reports whether that is release 1.35 or an earlier one, whose cron does not read a crontab's PATH.
+// hasOldBusyBox reports whether the host has BusyBox 1.35 or earlier, whose cron ignores a
+// crontab's PATH.
 func (c Cron) hasOldBusyBox() bool {
 	release := regexp.MustCompile(`BusyBox v1\.(\d+)\.`).FindStringSubmatch(c.text("bin/busybox"))
 	if release == nil {
@@ -139,7 +144,8 @@ func (c Cron) hasOldBusyBox() bool {
 	return minor <= 35
 }
 
-// text returns a file of the host, or "". Cron and PAM go on without a missing one, too.
+// readFile returns the contents of a file under c.Root, or "" if it cannot be read. Cron and PAM
+// also tolerate missing files.
 func (c Cron) text(name string) string {
 	text, _ := os.ReadFile(c.path(name))
 	return string(text)

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// make platforms compares the first three with the real crons.
+// "make platforms" checks the first three cases against the real cron implementations.
 func TestVariablesOfEachCron(t *testing.T) {
 	const environment = "# why\nexport STORE=\"prod\"\nBOTH=pam\nHOME=/root\nSHELL=/bin/zsh\nPATH=/opt\nCUT=a# why\n"
 	const cron, both = "HOME=/home/shop LOGNAME=shop PATH=", "BOTH=crontab CUT=a "

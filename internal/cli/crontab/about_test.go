@@ -29,7 +29,7 @@ func TestDescriptionOfAnEarlierReleaseIsRecognized(t *testing.T) {
 
 	changes, _ := Compare(plain, converted, options)
 	if !changes[0].IsDescribedAs("java") || changes[0].IsDescribedAs("java 备份.jar") {
-		t.Errorf("wrong descriptions match %+v", changes[0])
+		t.Errorf("IsDescribedAs matches the wrong descriptions for %+v", changes[0])
 	}
 
 	earlier := strings.Replace(converted, "'java 报表.jar'", "java", 1)
@@ -40,6 +40,6 @@ func TestDescriptionOfAnEarlierReleaseIsRecognized(t *testing.T) {
 
 func TestLineWithAnEmptyConditionIsDescribed(t *testing.T) {
 	if got := about(shellscript.Read("if; then backup; fi", nil), nil); got != "backup" {
-		t.Errorf("got %q", got)
+		t.Errorf(`got %q, want "backup"`, got)
 	}
 }

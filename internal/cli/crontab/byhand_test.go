@@ -43,11 +43,11 @@ func TestCheckSaysWhatALineLacks(t *testing.T) {
 
 		count := strings.Count(said, store) + strings.Count(said, late)
 		if count != len(want) || len(withoutDoubts(findings)) > 0 {
-			t.Errorf("%s\nsays %q, want %q", text, said, want)
+			t.Errorf("%s\ngot warnings %q, want %q", text, said, want)
 		}
 		for _, part := range want {
 			if !strings.Contains(said, part) {
-				t.Errorf("%s\nsays %q, want %q", text, said, part)
+				t.Errorf("%s\ngot warnings %q, want %q", text, said, part)
 			}
 		}
 	}
@@ -73,7 +73,7 @@ func TestAdoptNamesEachLineThatTheDefaultsDoNotReach(t *testing.T) {
 		for _, findings := range [][]Finding{adopted, applied} {
 			said := strings.Join(doubtsIn(findings), "\n")
 			if !strings.HasSuffix(said, want) || (said == "") != (want == "") || strings.Contains(said, "hunter2") {
-				t.Errorf("%s\nsays %q\nwant %q", line, said, want)
+				t.Errorf("%s\ngot  %q\nwant %q", line, said, want)
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func TestTheAdviceForAShortLineKeepsItsKey(t *testing.T) {
 	source, findings := Adopt(shortLine, recipe)
 	mark := regexp.MustCompile(`"(# lockrun: .*)" above it`).FindStringSubmatch(strings.Join(doubtsIn(findings), ""))
 	if mark == nil {
-		t.Fatalf("there is no advice in %v", findings)
+		t.Fatalf("no directive is suggested in %v", findings)
 	}
 
 	next, findings := Wrap(strings.Replace(source, shortLine, mark[1]+"\n0 2 * * * ./job.sh", 1), withoutFlags())

@@ -116,7 +116,7 @@ func TestKeysAgreeAcrossHosts(t *testing.T) {
 
 	slices.Reverse(other)
 	if !slices.Equal(one, other) {
-		t.Errorf("%q and %q", one, other)
+		t.Errorf("keys differ between hosts: %q and %q", one, other)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestRulesOfSupercronic(t *testing.T) {
 
 	forDebian, _ := Wrap(text, options)
 	if got := fmt.Sprint(Check(forDebian, supercronic)); !strings.Contains(got, "cron uses Asia/Tokyo") {
-		t.Errorf("the check says %s", got)
+		t.Errorf("Check returned %s, want a time zone finding", got)
 	}
 
 	if own, _ := Wrap("@daily a # lockrun: --exit-code done=9", supercronic); strings.Contains(own, "done=0") {
@@ -272,10 +272,10 @@ func FuzzCrontab(f *testing.F) {
 		once, _ := Wrap(text, o)
 		Compare(text, once, o)
 		if twice, findings := Wrap(once, o); twice != once {
-			t.Errorf("%q becomes %q, %v", once, twice, findings)
+			t.Errorf("converting %q again gives %q, %v", once, twice, findings)
 		}
 		if before, after := withoutDoubts(Check(text, o)), withoutDoubts(Check(once, o)); len(after) > len(before) {
-			t.Errorf("%q has the findings %v", once, after)
+			t.Errorf("conversion to %q added findings: %v", once, after)
 		}
 	})
 }

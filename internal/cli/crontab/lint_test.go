@@ -185,18 +185,18 @@ func TestDoubts(t *testing.T) {
 			out, findings := Wrap(text, c.o)
 			said := strings.Join(doubtsIn(findings), "\n")
 			if out == "" || !regexp.MustCompile(`^`+c.says+`.*$`).MatchString(said) || strings.Contains(said, "hunter2") {
-				t.Errorf("%s\nsays %v\nwant %s", text, findings, c.says)
+				t.Errorf("%s\ngot  %v\nwant %s", text, findings, c.says)
 			}
 
 			for _, checked := range []string{text, out} {
 				if got := doubtsIn(Check(checked, c.o)); !slices.Equal(got, doubtsIn(findings)) {
-					t.Errorf("%s\nthe check says %q", checked, got)
+					t.Errorf("%s\nCheck returned %q, want the same warnings as Wrap", checked, got)
 				}
 			}
 
 			marked := regexp.MustCompile(`(?m)^[@*\d].*`).ReplaceAllString(text, "$0 # lockrun: ok")
 			if out, findings := Wrap(marked, c.o); out == "" || len(findings) > 0 {
-				t.Errorf("%s\nstill says %v", marked, findings)
+				t.Errorf("%s\ngot %v, want no findings", marked, findings)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ func TestWaits(t *testing.T) {
 	}
 
 	if got := flagsOfLine(t, "LOCKRUN_WAIT=5m\n* * * * * a", options); got != "--key a --standby 30s" {
-		t.Errorf("a flag hides the variable: %s", got)
+		t.Errorf("got %s, want no --wait to override LOCKRUN_WAIT", got)
 	}
 }
 
@@ -132,7 +132,7 @@ func TestBadMarks(t *testing.T) {
 	}
 
 	if out, findings := Wrap("@daily a # lockrun: --ping https://h/a%20b", options); out != "" {
-		t.Errorf("a mark that cron cuts: %v", findings)
+		t.Errorf("a directive that cron would truncate was accepted: %v", findings)
 	}
 }
 

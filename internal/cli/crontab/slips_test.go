@@ -83,7 +83,7 @@ func TestMarksThatOnlyLookRight(t *testing.T) {
 
 func TestLinesThatACronRefuses(t *testing.T) {
 	if runtime.GOOS != "linux" {
-		t.Skip("the program cron is not Debian's here")
+		t.Skip("Vixie cron is treated as Debian's cron only on Linux")
 	}
 
 	const all, most = "debian cronie busybox", "debian cronie"
@@ -133,7 +133,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 	system := on(Host{Cron: Vixie})
 	system.System = true
 	if _, findings := Wrap("A=", system); len(risksIn(findings)) != 1 {
-		t.Errorf("no crontab program checks a system crontab, but got %v", findings)
+		t.Errorf("got %v, want one risky finding, because crontab(1) does not validate system crontabs", findings)
 	}
 }
 
@@ -165,7 +165,7 @@ func TestOnlyKeysOfTheSamePrefixAreRetired(t *testing.T) {
 		}
 
 		if strings.Join(retired, " ") != c.want {
-			t.Errorf("from\n%s\nto\n%s\nit retires %q", c.old, c.next, retired)
+			t.Errorf("from\n%s\nto\n%s\ngot retired keys %q", c.old, c.next, retired)
 		}
 	}
 }

@@ -118,7 +118,7 @@ func TestAdopt(t *testing.T) {
 			prefixed, mustWrap(t, "@hourly b", options) + "@daily c",
 			"# lockrun: defaults --prefix eu/ -b prod\n\n# lockrun: --key " + b + " --prefix ''\n@hourly b\n# lockrun: --key c\n@daily c\n",
 		},
-		"defaults that are there": {
+		"existing defaults": {
 			options, "# lockrun: defaults -b test --ttl 5m\n@daily c",
 			"# lockrun: defaults -b prod --ttl 5m --standby 15m\n# lockrun: --key c\n@daily c\n",
 		},
@@ -138,7 +138,7 @@ func TestAdopt(t *testing.T) {
 		}
 		for _, o := range []Options{bare(), c.o} {
 			if again, _ := Adopt(next, o); again != source {
-				t.Errorf("%s: adopted again, it is\n%s", name, again)
+				t.Errorf("%s: adopting again gives a different source:\n%s", name, again)
 			}
 		}
 	}
@@ -172,7 +172,7 @@ func TestAdoptionWarnsOfNewKeysWithoutAPrefix(t *testing.T) {
 	}
 
 	if _, findings := Adopt(mustWrap(t, "@daily report", options), options); len(findings) > 0 {
-		t.Errorf("the key of a converted job has to stay, but it gets %v", findings)
+		t.Errorf("got %v, want no findings for a converted job, whose key must not change", findings)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 // Debian's cron follows a symbolic link in cron.d only if root owns both the link and its target.
 func TestALinkOfAnotherUserIsIgnored(t *testing.T) {
 	if os.Getuid() != 0 {
-		t.Skip("only root can give a link away")
+		t.Skip("changing a link's owner requires root")
 	}
 
 	for owner, ignored := range map[int]bool{0: false, 65534: true} {
@@ -23,7 +23,7 @@ func TestALinkOfAnotherUserIsIgnored(t *testing.T) {
 		in, err := cron.File(link, nil).Read()
 		check(t, err)
 		if in.Ignored != ignored {
-			t.Errorf("a link of user %d: %+v", owner, in)
+			t.Errorf("link owned by user %d: got %+v", owner, in)
 		}
 	}
 }

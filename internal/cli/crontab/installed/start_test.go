@@ -43,9 +43,9 @@ func runAsDaemon(t *testing.T, c Cron, command string) (said string, code int, _
 	check(t, err)
 	if os.Getuid() != 0 {
 		if account.Usable() {
-			t.Error("only root can run another user's line")
+			t.Error("another user's account is usable without root")
 		}
-		t.Skip("it needs root")
+		t.Skip("requires root")
 	}
 
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
@@ -66,7 +66,7 @@ func TestALineOfAnotherUser(t *testing.T) {
 		t.Errorf("got %d, %v, %q", code, err, said)
 	}
 	if said, _, err := runAsDaemon(t, hostWith(t, crontab.Cronie, "linux"), command); err == nil || said != "" {
-		t.Errorf("cronie runs no job without its home, but got %v, %q", err, said)
+		t.Errorf("got %v, %q, want an error under cronie for a missing home directory", err, said)
 	}
 }
 

@@ -35,12 +35,12 @@ func TestVariablesOfEachCron(t *testing.T) {
 		"pam_env.conf": {hostWith(t, crontab.Vixie, "linux", "etc/pam.d/cron", "session required pam_env.so\n", "etc/security/pam_env.conf",
 			"A DEFAULT=\"a b\"\nB DEFAULT=x OVERRIDE=${A}@{HOME}\nC DEFAULT=c\nC\n"), shop,
 			"A=a b B=a b/home/shop BOTH=crontab " + cron + "/usr/bin:/bin SHELL=/bin/sh", ""},
-		"a pam_env.conf with more": {hostWith(t, crontab.Vixie, "linux", "etc/pam.d/cron", "session required pam_env.so\n", "etc/security/pam_env.conf",
+		"pam_env.conf with unsupported syntax": {hostWith(t, crontab.Vixie, "linux", "etc/pam.d/cron", "session required pam_env.so\n", "etc/security/pam_env.conf",
 			`A DEFAULT=\$`), shop, "BOTH=crontab " + cron + "/usr/bin:/bin SHELL=/bin/sh", "pam_env.conf"},
 	} {
 		v := c.cron.Variables(c.account, Crontab{Path: "/etc/crontab"}, map[string]string{"BOTH": "crontab", "LOGNAME": "other"}, []string{"CALLER=1"})
 		if got := strings.Join(v.Env(), " "); got != c.want || !strings.Contains(v.Doubt, c.doubt) || (v.Doubt == "") != (c.doubt == "") {
-			t.Errorf("%s: got %s, and the doubt %q", name, got, v.Doubt)
+			t.Errorf("%s: got %s with the warning %q", name, got, v.Doubt)
 		}
 	}
 }

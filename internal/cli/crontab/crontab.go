@@ -49,9 +49,9 @@ type Options struct {
 	NeedsUsers  bool // it is installed immediately, so its users must exist
 
 	Program  string          // the path of lockrun
-	Commands config.Commands // its commands
-	Jobs     config.Jobs     // the options for each job, without line breaks
-	Prefix   string          // of each key
+	Commands config.Commands // lockrun's subcommands
+	Jobs     config.Jobs     // options for every job; no line breaks
+	Prefix   string          // prepended to every key
 
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
 }

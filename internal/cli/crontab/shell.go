@@ -29,7 +29,7 @@ type shellReader struct {
 	shellLine
 	subcommands config.Commands
 	expand      shellscript.Expander
-	lockrun     string // its path, which may end in another name
+	lockrun     string // path of the binary, which may have another name
 }
 
 func readShell(line string, vars *variables, lockrun string, subcommands config.Commands) shellLine {
@@ -87,7 +87,8 @@ func (r *shellReader) command(words []string) {
 			continue
 		}
 
-		// Behind an unknown program the word may be a file's name, so it needs a key.
+		// As an argument of an unknown program, "lockrun" may be a file name, so there it counts as
+		// a call only if a key follows.
 		call, err := config.Inspect(r.subcommands, words[i+1:])
 		if (call.Subcommand == "run" || call.Subcommand == "acquire") && (i == at || call.Key != "") {
 			r.calls = append(r.calls, call)
@@ -102,7 +103,9 @@ func (r *shellReader) command(words []string) {
 
 	switch name := path.Base(words[at]); {
 	case at > 1 && strings.HasPrefix(words[at-1], "-") && strings.HasSuffix(words[at-1], "c"): // sh -c LINE
-		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, subcommands: r.subcommands} // no variables: one may name itself
+		// Expand no variables in the nested line, because a self-referencing one would recurse
+		// forever.
+		inner := &shellReader{shellLine: r.shellLine, lockrun: r.lockrun, subcommands: r.subcommands}
 		inner.read(words[at])
 		r.shellLine = inner.shellLine
 	case !slices.Contains(shellscript.Harmless, name):

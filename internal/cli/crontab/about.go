@@ -112,8 +112,8 @@ func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
 	return strings.Join(kept, " ")
 }
 
-// safePart returns the part of arg that cannot be a secret, or "". last is the program whose first
-// argument arg is, or "" if arg is in another position.
+// safePart returns the part of arg that cannot be a secret, or "". If arg is a program's first
+// argument, last names that program; otherwise last is "".
 func (n namePatterns) showable(arg, last string) string {
 	if m := webAddress().FindStringSubmatch(arg); m != nil { // the path of a ping URL is a secret
 		if page := pageName().FindStringSubmatch(strings.SplitN(arg, "?", 2)[0]); page != nil {

@@ -23,8 +23,8 @@ const (
 	Goes    Verb = "gone"
 )
 
-// Change is one difference between the installed crontab and its replacement. Name and Detail omit
-// variable values and arguments that may be secret.
+// Change is one difference between the installed crontab and its replacement. Name and Detail never
+// contain a variable's value, or an argument that may be secret.
 type Change struct {
 	Verb   Verb
 	Name   string // the key, the variable's name, or a description of the line

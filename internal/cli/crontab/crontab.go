@@ -46,7 +46,7 @@ type Options struct {
 	Zone        string // cron's time zone
 	Host        Host
 	ForThisHost bool // the result will be installed on this host
-	NeedsUsers  bool // it is installed immediately, so its users must exist
+	NeedsUsers  bool // lockrun installs the result, so its users must exist
 
 	Program  string          // the path of lockrun
 	Commands config.Commands // lockrun's subcommands

@@ -51,8 +51,8 @@ func keysOf(jobs []*job) map[*job]string {
 	return keys
 }
 
-// key returns the program's name followed by a hash of the job and more. The arguments appear only
-// in the hash, because they may be passwords.
+// key returns the program's name followed by a hash of the job and of the strings in more. The
+// command's arguments appear only in the hash, because they may be passwords.
 func (j *job) key(more ...string) string {
 	parts := append([]string{j.user, strings.TrimRight(j.command, blanks), j.input}, more...)
 

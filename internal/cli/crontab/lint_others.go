@@ -125,8 +125,8 @@ func anyShared(a, b []string) bool {
 	return slices.ContainsFunc(a, func(key string) bool { return slices.Contains(b, key) })
 }
 
-// checkContendedKey warns if other jobs hold one of the job's keys at the same tick, and the job
-// does not wait long enough for them to finish.
+// checkContendedKey warns if other jobs need one of the job's keys at the same tick, and the job is
+// likely to stop waiting before they finish.
 func contendedKey(p *plan, o *others) string {
 	if p.settings.Given("wait") && p.flags.Last("wait") != shortWait || p.settings.CatchUp > 0 {
 		return ""

@@ -39,7 +39,7 @@ func TestWaits(t *testing.T) {
 	}
 
 	if got := flagsOfLine(t, "LOCKRUN_WAIT=5m\n* * * * * a", options); got != "--key a --standby 30s" {
-		t.Errorf("got %s, want no --wait to override LOCKRUN_WAIT", got)
+		t.Errorf("got %s, want no --wait, which would override LOCKRUN_WAIT", got)
 	}
 }
 

@@ -17,8 +17,8 @@ type rollout struct {
 	replaced, successor map[*entry]*entry // new to installed entry, and the reverse
 	gone                []*entry          // installed entries without a successor
 
-	// Indexes of the installed entries whose key may have changed. byCommand has those whose
-	// command is edited or removed, and the others have those in gone.
+	// Indexes of the installed entries whose key may have changed. byCommand covers the entries
+	// whose command was edited or removed, and the goneBy maps cover the entries in gone.
 	byCommand                           map[string][]*entry
 	goneByKey, goneByTimes, goneByAbout map[string][]*entry
 

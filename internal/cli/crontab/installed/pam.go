@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-// pamCalls returns the arguments of each invocation of the PAM module when cron starts a job from
-// the crontab in as user a.
+// pamCalls returns the arguments of each invocation of the PAM module when cron starts a job with
+// the given account and crontab.
 func (c Cron) pamCalls(module string, a Account, in Crontab) []map[string]string {
 	switch {
 	case c.Kind == crontab.BusyBox, c.Kind == crontab.Cronie && in.Path != "" && a.uid == "0":

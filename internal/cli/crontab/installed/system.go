@@ -156,8 +156,8 @@ func (f File) isForCron() bool {
 	return f.IsRead() || strings.HasPrefix(f.path, f.cron.path("etc")+"/") || strings.HasPrefix(f.path, f.cron.path("usr/local/etc")+"/")
 }
 
-// trusts reports whether cron accepts the owner and mode of file, which only the owner of /etc may
-// be able to modify. link is the result of Lstat on the file's path.
+// trusts reports whether cron accepts the owner and mode of file. Cron requires that nobody but the
+// owner of /etc can modify the file. link is the result of Lstat on the file's path.
 func (c Cron) trusts(etc, link, file os.FileInfo) bool {
 	forbidden := os.FileMode(0o022)
 	if c.Kind == crontab.Cronie {

@@ -25,7 +25,7 @@ func (v Variables) Env() (env []string) {
 	return env
 }
 
-// Variables returns the environment of a job that runs as a from the crontab in. crontabVars holds
+// Variables returns the environment of a job, given its account and its crontab. crontabVars holds
 // the crontab's own assignments, and callerEnv is this process's environment.
 func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, caller []string) Variables {
 	if c.Kind == crontab.BusyBox {

@@ -62,7 +62,7 @@ func TestDoubts(t *testing.T) {
 
 	for _, c := range []struct {
 		o     Options
-		says  string // a pattern that matches all warnings, one per line
+		want  string // a pattern that matches all warnings, one per line
 		texts []string
 	}{
 		{debian, `1: \S+ looks like a user.*--system`, []string{
@@ -184,8 +184,8 @@ func TestDoubts(t *testing.T) {
 		for _, text := range c.texts {
 			out, findings := Wrap(text, c.o)
 			said := strings.Join(doubtsIn(findings), "\n")
-			if out == "" || !regexp.MustCompile(`^`+c.says+`.*$`).MatchString(said) || strings.Contains(said, "hunter2") {
-				t.Errorf("%s\ngot  %v\nwant %s", text, findings, c.says)
+			if out == "" || !regexp.MustCompile(`^`+c.want+`.*$`).MatchString(said) || strings.Contains(said, "hunter2") {
+				t.Errorf("%s\ngot  %v\nwant %s", text, findings, c.want)
 			}
 
 			for _, checked := range []string{text, out} {

@@ -213,19 +213,19 @@ func TestALongLineGoesWithoutExtras(t *testing.T) {
 }
 
 func TestUndo(t *testing.T) {
-	for _, c := range []struct{ text, want, says string }{
+	for _, c := range []struct{ text, want, finding string }{
 		{text: "@daily lockrun -k k --schedule @daily -- a 'b c' | d", want: "@daily a 'b c' | d"},
 		{text: "@daily cd x && nice lockrun -k k a -- b%in", want: "@daily cd x && nice a -- b%in"},
 		{text: "L=lockrun -b x\n@daily $L -k a -- a; $L -k b -- b", want: "L=lockrun -b x\n@daily a; b"},
 		{text: `@daily lockrun -c "a $B" -k k >>log`, want: `@daily /bin/sh -c "a $B" >>log`},
-		{text: "@daily lockrun -k mine -c 'a | b'", want: "@daily a | b", says: "--key mine"},
+		{text: "@daily lockrun -k mine -c 'a | b'", want: "@daily a | b", finding: "--key mine"},
 		{text: "@daily lockrun -k mine -c a # lockrun: --key mine", want: "@daily a # lockrun: --key mine"},
 		{text: "# lockrun skip\n0~5 * * * * a\n@daily b"},
-		{text: "@daily t=$(lockrun acquire -k k) && a", says: "lockrun was not removed"},
-		{text: "@daily sh -c 'lockrun -k k -- a'", says: "lockrun was not removed"},
+		{text: "@daily t=$(lockrun acquire -k k) && a", finding: "lockrun was not removed"},
+		{text: "@daily sh -c 'lockrun -k k -- a'", finding: "lockrun was not removed"},
 	} {
 		got, findings := Undo(c.text, options)
-		if got != cmp.Or(c.want, c.text)+"\n" || len(findings) != min(len(c.says), 1) || !strings.Contains(fmt.Sprint(findings), c.says) {
+		if got != cmp.Or(c.want, c.text)+"\n" || len(findings) != min(len(c.finding), 1) || !strings.Contains(fmt.Sprint(findings), c.finding) {
 			t.Errorf("%s: got %q, %v", c.text, got, findings)
 		}
 	}

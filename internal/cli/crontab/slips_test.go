@@ -87,15 +87,15 @@ func TestLinesThatACronRefuses(t *testing.T) {
 	}
 
 	const all, most = "debian cronie busybox", "debian cronie"
-	for line, want := range map[string]struct{ refusers, doubters string }{
-		"0 0 L * * a":  {refusers: all},
-		"0 0 ? * 1 a":  {refusers: all},
-		"@DAILY a":     {refusers: all},
-		"-0 0 * * * a": {refusers: "debian busybox"},
-		`A="b" c`:      {refusers: most},
-		`A='b`:         {refusers: most},
+	for line, want := range map[string]struct{ rejectedBy, warnedFor string }{
+		"0 0 L * * a":  {rejectedBy: all},
+		"0 0 ? * 1 a":  {rejectedBy: all},
+		"@DAILY a":     {rejectedBy: all},
+		"-0 0 * * * a": {rejectedBy: "debian busybox"},
+		`A="b" c`:      {rejectedBy: most},
+		`A='b`:         {rejectedBy: most},
 
-		"@reboot " + strings.Repeat("a", 1000): {refusers: "debian"},
+		"@reboot " + strings.Repeat("a", 1000): {rejectedBy: "debian"},
 
 		// BusyBox runs these jobs anyway.
 		"0 0 * * 5L a":                  {most, "busybox"},
@@ -104,9 +104,9 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		"0 0 * * monday a":              {most, "busybox"},
 		"61 * * * * a # lockrun: skip":  {most, "busybox"},
 		"*/0 * * * * a # lockrun: skip": {most, "busybox"},
-		"0 0 * * 1-7 a":                 {doubters: "busybox"},
-		"0~5 * * * * a # lockrun: skip": {doubters: "busybox"},
-		"5/10 0 L * * a":                {refusers: all},
+		"0 0 * * 1-7 a":                 {warnedFor: "busybox"},
+		"0~5 * * * * a # lockrun: skip": {warnedFor: "busybox"},
+		"5/10 0 L * * a":                {rejectedBy: all},
 
 		// BusyBox wraps a range around the end of the week.
 		"0 0 * * mon-sun a":   {"debian", "cronie"},
@@ -115,7 +115,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		"0 0 * * sun-tue a":   {},
 		"0 0 * * 0-0,1-6/2 a": {},
 
-		"A=": {doubters: "debian"},
+		"A=": {warnedFor: "debian"},
 
 		"*/5 1-3,07 1-31/2 JAN-mar Mon a": {}, `A = "b 'c'"`: {}, `A=""`: {}, `A=b "c`: {}, "@reboot a": {},
 	} {
@@ -124,7 +124,7 @@ func TestLinesThatACronRefuses(t *testing.T) {
 
 			doubts := strings.Join(doubtsIn(findings), " ")
 			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, " accept")
-			if out == "" || refused != among(want.refusers, name) || doubted != among(want.doubters, name) {
+			if out == "" || refused != among(want.rejectedBy, name) || doubted != among(want.warnedFor, name) {
 				t.Errorf("%.40s under %s: got %v", line, name, findings)
 			}
 		}

@@ -202,7 +202,7 @@ func TestAJobThatWouldRunTwiceDuringTheRollout(t *testing.T) {
 	const job, named = "@daily manage.py send --days 1\n", "# lockrun: --key send\n"
 	hashed := `write "# lockrun: --key ` + keysIn(t, job)[0] + `" above`
 
-	for _, c := range []struct{ old, next, says string }{
+	for _, c := range []struct{ old, next, finding string }{
 		{job, "@daily manage.py send --days 2", hashed},
 		{job, "@hourly manage.py send --days 2", hashed},
 		{job, "@daily wrapper manage.py send --days 1", hashed},
@@ -226,8 +226,8 @@ func TestAJobThatWouldRunTwiceDuringTheRollout(t *testing.T) {
 		{job, "@daily backup", ""},
 	} {
 		_, findings := Compare(mustWrap(t, c.old, options), mustWrap(t, c.next, options), options)
-		if (len(findings) == 0) != (c.says == "") || !strings.Contains(fmt.Sprint(findings), c.says) {
-			t.Errorf("from\n%s\nto\n%s\ngot %v, want %s", c.old, c.next, findings, c.says)
+		if (len(findings) == 0) != (c.finding == "") || !strings.Contains(fmt.Sprint(findings), c.finding) {
+			t.Errorf("from\n%s\nto\n%s\ngot %v, want %s", c.old, c.next, findings, c.finding)
 		}
 	}
 }

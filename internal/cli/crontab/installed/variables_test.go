@@ -16,9 +16,9 @@ func TestVariablesOfEachCron(t *testing.T) {
 
 	shop, root := Account{name: "shop", home: "/home/shop", uid: "1000"}, Account{name: "root", home: "/root", uid: "0"}
 	for name, c := range map[string]struct {
-		cron        Cron
-		account     Account
-		want, doubt string
+		cron          Cron
+		account       Account
+		want, warning string
 	}{
 		"Debian": {hostWith(t, crontab.Vixie, "linux", debian...), shop, both + cron + "/usr/bin:/bin SHELL=/bin/sh STORE=prod", ""},
 		"cronie": {hostWith(t, crontab.Cronie, "linux", redHat...), shop, both + cron + "/usr/bin:/bin:/usr/sbin:/sbin SHELL=/bin/sh STORE=prod USER=shop", ""},
@@ -39,7 +39,7 @@ func TestVariablesOfEachCron(t *testing.T) {
 			`A DEFAULT=\$`), shop, "BOTH=crontab " + cron + "/usr/bin:/bin SHELL=/bin/sh", "pam_env.conf"},
 	} {
 		v := c.cron.Variables(c.account, Crontab{Path: "/etc/crontab"}, map[string]string{"BOTH": "crontab", "LOGNAME": "other"}, []string{"CALLER=1"})
-		if got := strings.Join(v.Env(), " "); got != c.want || !strings.Contains(v.Doubt, c.doubt) || (v.Doubt == "") != (c.doubt == "") {
+		if got := strings.Join(v.Env(), " "); got != c.want || !strings.Contains(v.Doubt, c.warning) || (v.Doubt == "") != (c.warning == "") {
 			t.Errorf("%s: got %s with the warning %q", name, got, v.Doubt)
 		}
 	}

@@ -26,7 +26,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// command is the run.Job of lockrun run: COMMAND with all its processes, started again if --retries says so.
+// command implements run.Job for lockrun run. It executes the user's command, supervises all of its
+// processes, and restarts it according to --retries.
 type command struct {
 	*invocation.Invocation
 	*heartbeat
@@ -35,7 +36,7 @@ type command struct {
 	signals *invocation.Signals
 	span    *observe.Span // nil without --trace
 
-	path          string // of the program
+	path          string // the executable, as resolved by Check
 	starter       supervise.Starter
 	instructGuard func()
 	input         input.Checkpoint // zero without --retries
@@ -53,7 +54,8 @@ func newCommand(inv *invocation.Invocation, r *run.Run, signals *invocation.Sign
 	return cmd
 }
 
-// Check finds the program.
+// Check resolves the command's executable, so that a missing program is detected before the lease
+// is acquired.
 func (c *command) Check() (err error) {
 	c.path, err = supervise.Find(c.Cfg.Command[0], c.Env)
 	if line := c.Cfg.ShellLine(); line != "" && err == nil {
@@ -66,7 +68,7 @@ func (c *command) Check() (err error) {
 	return nil
 }
 
-// startError chooses between 126 and 127, like a shell.
+// startError classifies err as a shell would: not found (127) or not executable (126).
 func startError(err error) *run.StartError {
 	if start, ok := errors.AsType[*supervise.StartError](err); ok && start.Code == codeNotFound {
 		return &run.StartError{Err: err, Exit: run.NotFound}
@@ -74,16 +76,19 @@ func startError(err error) *run.StartError {
 	return &run.StartError{Err: err, Exit: run.CannotExecute}
 }
 
-// Expect starts the guard while the run still waits. A skip comes before that, and so starts no process.
+// Expect starts the guard, the watchdog process, while the run is next in line for the lock. A run
+// that is skipped before then starts no process.
 func (c *command) Expect() { c.starter.Prepare() }
 
-// Prepare starts the guard while the store writes, and tells it how to end the lease if lockrun is killed.
+// Prepare starts the guard concurrently with the write that acquires the lease, and gives the guard
+// what it needs to end the lease if lockrun is killed.
 func (c *command) Prepare() { c.instructGuard() }
 
-// Work runs the command, again if --retries says so.
+// Work runs the command, and retries it up to --retries times if it fails.
 func (c *command) Work(started func(), ended func(run.Result)) {
 	began := boottime.Now()
-	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)} // jitter takes up to half off
+	// Double the delay, because jitter subtracts up to half of it.
+	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)}
 
 	if shellline.DetachesImmediately(c.path, c.Cfg.Command) {
 		c.UI.Alarm("setsid exits immediately without waiting for the job, so the lock is released while the job is still running; use setsid -w, or remove setsid")
@@ -116,10 +121,10 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 		if !c.awaitRetry(&last, delays.Next(), timeLeft(c.Cfg.Timeout, began)) {
 			c.awaitShutdown(&last)
 			ended(c.exited(last))
-			tree.Close() // after the release, which need not wait for it
+			tree.Close() // after ended, so that closing does not delay the release
 			return
 		}
-		tree.Close() // or the next try would count this guard as a process of the job
+		tree.Close() // or the next try would count this guard among the job's processes
 	}
 }
 
@@ -129,14 +134,14 @@ func (c *command) closeInput() {
 	}
 }
 
-// try is one start of the command.
+// try is one execution of the command. With --retries, a run can have several tries.
 type try struct {
 	supervise.Result
 	number    int
 	startedAt time.Duration // on the boot clock
 }
 
-// resultOf returns what is known of a try.
+// resultOf converts the supervisor's result for t to a run.Result.
 func (c *command) resultOf(t try) run.Result {
 	result := run.Result{
 		Tries: t.number, StartedAt: t.startedAt, Duration: boottime.Now() - t.startedAt,
@@ -154,7 +159,8 @@ func (c *command) resultOf(t try) run.Result {
 	return result
 }
 
-// exited returns the result of the last try.
+// exited returns the job's result after its last try. A command that exited with 0 still fails if
+// lockrun could not forward its input or output.
 func (c *command) exited(last try) run.Result {
 	result := c.resultOf(last)
 	if last.Ended {
@@ -169,14 +175,17 @@ func (c *command) exited(last try) run.Result {
 	switch err := c.output.Err(); {
 	case result.Cause == run.TimeIsUp:
 		result.Detail = "--timeout " + ui.Duration(c.Cfg.Timeout)
-	case err != nil && !result.Failed && result.Cause == run.NotStopped: // it may have been a dump, which would have failed
+	case err != nil && !result.Failed && result.Cause == run.NotStopped:
+		// The output may be the job's product, such as a database dump. The command would have
+		// failed if it had seen the write error.
 		result.Failed, result.Exit = true, run.No
 		result.Detail = "cannot write what the command printed: " + err.Error() + "; the command itself ran to its end, and exited with 0"
 	}
 	return result
 }
 
-// notStarted returns the result if a try cannot start. After an earlier try the command has run, so that is a failure.
+// notStarted returns the job's result when a try cannot start. If there was an earlier try, the job
+// counts as failed instead of not started, because the command has already run.
 func (c *command) notStarted(earlier try, err error) run.Result {
 	tooLate := errors.Is(err, supervise.ErrTooLate) || c.run.Overdue()
 
@@ -228,7 +237,7 @@ func (c *command) job(try int, timeout time.Duration) supervise.Job {
 	return job
 }
 
-// environment returns the job's environment. Hooks get it too, with more variables.
+// environment returns the job's environment, plus the variables in more, which are for hooks.
 func (c *command) environment(more ...string) []string {
 	rec := c.run.SoFar()
 
@@ -253,8 +262,9 @@ func (c *command) environment(more ...string) []string {
 	return config.ChildEnv(c.Env, slices.Concat(own, nested.Variables(c.Env, c.run.Spec), c.span.Variables(), more))
 }
 
-// heldKeys returns a line "TOKEN SLOT KEY" for each key of --with and --with-slot. While a store is down, the token is 0, since
-// those of the other stores cannot be compared with its own.
+// heldKeys returns the value of LOCKRUN_HELD: a line "TOKEN SLOT KEY" for each --with and
+// --with-slot key. During a store outage the token is 0, because tokens from the other stores are
+// not comparable with those of the unavailable store.
 func (c *command) heldKeys() string {
 	if c.run.Lease == nil {
 		return ""
@@ -270,7 +280,8 @@ func (c *command) heldKeys() string {
 	return strings.Join(lines, "\n")
 }
 
-// timeLeft returns the rest of a timeout, or 0 if there is none.
+// timeLeft returns what remains of a timeout that started at began. The result is 0 only if there
+// is no timeout.
 func timeLeft(timeout, began time.Duration) time.Duration {
 	if timeout == 0 {
 		return 0
@@ -278,15 +289,16 @@ func timeLeft(timeout, began time.Duration) time.Duration {
 	return max(timeout-(boottime.Now()-began), time.Millisecond)
 }
 
-// awaitRetry reports whether to run the command again, after waiting for the delay. A signal, a request to stop or a lost lease
-// ends the retries, and is noted in last.
+// awaitRetry reports whether to run the command again, and if so waits for delay first. A signal, a
+// stop request or a lost lease ends the retries and is recorded in last.
 func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 	failed := last.Gone && last.Cause == supervise.CauseNone && last.Code != 0
 	if !failed || last.number > c.Cfg.Retries {
 		return false
 	}
 
-	if killed := last.Code > 128; killed { // its work may go on elsewhere, and must not meet the next try either
+	// A killed command's work may continue elsewhere, so --lock-delay also applies between tries.
+	if killed := last.Code > 128; killed {
 		delay = max(delay, c.Cfg.LockDelay)
 	}
 	if timeLeft > 0 && timeLeft <= delay {
@@ -325,8 +337,9 @@ func (c *command) inputAllowsRetry(last *try, inputErr error) bool {
 	return inputErr == nil
 }
 
-// awaitShutdown gives lockrun's own TERM a moment to arrive, if one has killed the command. A shutdown signals all processes
-// in any order. A standby or a later --catch-up must not take it for the job's own failure, which they do not repeat.
+// awaitShutdown waits briefly for lockrun to receive SIGTERM too if that signal killed the command,
+// because a system shutdown signals processes in no particular order. Otherwise the shutdown would
+// be recorded as the job's own failure, which neither a standby nor --catch-up reruns.
 func (c *command) awaitShutdown(last *try) {
 	terminated := last.Code == 128+int(syscall.SIGTERM) && last.Cause == supervise.CauseNone
 	mayBeRepeated := c.Cfg.Standby > 0 || c.Cfg.Schedule != ""

@@ -72,7 +72,7 @@ func TestPauseTakesItsOptionsFromVariables(t *testing.T) {
 	}
 }
 
-// examined is a backend that can be initialised and has findings.
+// diagnosable is a backend that implements Init and returns fixed doctor findings.
 type examined struct {
 	core.Backend
 	checks []backends.Check
@@ -103,7 +103,7 @@ func TestInit(t *testing.T) {
 	}
 }
 
-// A pause without an end has no expiry from which to derive the store's time.
+// An indefinite pause has no expiry from which the store's time could be derived.
 func TestAgesFollowTheStoresClock(t *testing.T) {
 	now := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	_, open := withClock(func() time.Time { return now })
@@ -162,7 +162,8 @@ func TestStatusNamesALocalStore(t *testing.T) {
 	invoke(t, open, nil, "status").want(t, 0)
 }
 
-// A job that every host runs under its own lock looks fine on each. So a person is told which store that is.
+// With the default store, each host runs the job under its own lock and sees it as healthy, so
+// check must point out that the store is local.
 func TestCheckNamesTheDefaultStore(t *testing.T) {
 	_, open := inMemory()
 
@@ -170,7 +171,7 @@ func TestCheckNamesTheDefaultStore(t *testing.T) {
 	invoke(t, open, nil, "check", "-v").want(t, 0, "local to this host and user")
 }
 
-// All runs of this test have one host and one pid, as those in a container do.
+// All runs in this test share a host name and PID, as runs in a container do.
 func TestARunHasOneIdentityInAllStores(t *testing.T) {
 	a, b := "sqlite://"+t.TempDir()+"/a.db", "sqlite://"+t.TempDir()+"/b.db"
 	for _, stores := range [][]string{{"-b", a}, {"-b", b}, {"-b", a, "-b", b}, {"-b", a, "--record", b}} {
@@ -218,7 +219,7 @@ func TestDoctor(t *testing.T) {
 	}
 }
 
-// wantRows checks the exit code, and that stdout has these parts of a table, whatever its padding.
+// wantRows checks the exit code, and that stdout contains each of rows, ignoring column padding.
 func (got spoken) wantRows(t *testing.T, code int, rows ...string) {
 	t.Helper()
 	got.want(t, code)
@@ -233,7 +234,8 @@ func (got spoken) shows(row string) bool {
 	return strings.Contains(strings.Join(strings.Fields(got.out), " "), row)
 }
 
-// jobStore returns a store with runs of the key "k" that took these times. If there are several, the last one was killed.
+// jobStore returns a store with one run of the key "k" per duration. If there are several runs, the
+// last was killed after a timeout.
 func jobStore(t *testing.T, took ...time.Duration) *sharedMemory {
 	t.Helper()
 	store, _ := inMemory()
@@ -302,7 +304,7 @@ func TestDoctorComparesClocks(t *testing.T) {
 	}
 }
 
-// scoped is a store that says who shares it.
+// scoped is a backend that implements Scope.
 type scoped struct {
 	core.Backend
 	err error
@@ -324,7 +326,8 @@ func TestDoctorNamesTheScope(t *testing.T) {
 	}
 }
 
-// A key's document has only its last 5 to 14 records. These tests check the facts that must outlive them.
+// A key's document keeps only its last 5 to 14 records. The following tests check the state that
+// must outlive those records.
 
 const (
 	manyRecords = 50
@@ -332,7 +335,8 @@ const (
 	tenthAtTwo  = "2026-10-10T02:00:00Z"
 )
 
-// acquire takes the key k for a run id. An id that is a time is a tick of atTwo.
+// acquire acquires the key "k" for runID. A runID that is a timestamp is treated as a tick of
+// atTwo.
 func (c *calendar) acquire(runID string, attempts int) backends.Lease {
 	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-1", Slots: 1, TTL: time.Minute, RunID: runID, Attempts: attempts}
 	if strings.HasSuffix(runID, "Z") {
@@ -348,7 +352,8 @@ func (c *calendar) finish(runID string, attempts int, outcome backends.Outcome) 
 	}
 }
 
-// otherIDs returns run ids of the same kind as like. Ticks are older than tenthAtTwo.
+// otherIDs returns manyRecords run ids: ticks before tenthAtTwo if like is a tick, and plain ids
+// otherwise.
 func otherIDs(like string) (ids []string) {
 	for i := range manyRecords {
 		if strings.HasSuffix(like, "Z") {
@@ -373,7 +378,8 @@ func (c *calendar) manyMarks(like string) {
 	}
 }
 
-// withManyRecords runs test for a run id and for a tick. addRecords adds successful runs in one subtest, and marks in another.
+// withManyRecords runs test for both a plain run id and a tick. addRecords adds successful runs in
+// one subtest, and done-marks in the other.
 func withManyRecords(t *testing.T, test func(t *testing.T, c *calendar, id string, addRecords func())) {
 	for _, id := range []string{"may", tenthAtTwo} {
 		t.Run("runs after "+id, func(t *testing.T) {
@@ -397,7 +403,7 @@ func TestOldMarkIsUndoneWithoutANewAttempt(t *testing.T) {
 
 		c.lockrun("forget k --run-id "+id).want(t, 0)
 		c.lockrun("--key k --attempts 1 --run-id "+id+" -- true").want(t, codeSkipped, "no attempt left")
-		if id == tenthAtTwo { // it is still the newest tick
+		if id == tenthAtTwo { // id is still the newest tick
 			c.lockrun("check").says(t, 1, "has failed")
 		}
 	})

@@ -20,7 +20,8 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// TestOptionsAreDocumented compares docs/options.md with the help. A table follows its name, which is in a comment.
+// TestOptionsAreDocumented compares the tables in docs/options.md with the help. Each table follows
+// an HTML comment that contains its name.
 func TestOptionsAreDocumented(t *testing.T) {
 	const file = "docs/options.md"
 	made := readFile(file)
@@ -53,7 +54,7 @@ func TestTranslationsAreDocumented(t *testing.T) {
 	}
 }
 
-// wantFile compares a file with what was made, or rewrites it with -update.
+// wantFile checks that file contains generated. With -update, it rewrites the file instead.
 func wantFile(t *testing.T, file, made string) {
 	switch {
 	case made == readFile(file):
@@ -66,7 +67,7 @@ func wantFile(t *testing.T, file, made string) {
 	}
 }
 
-// optionTable has a row for each of the options that are wanted.
+// optionTable returns a Markdown table of the options that want selects.
 func optionTable(want func(*config.Option) bool, verbs bool) string {
 	var b strings.Builder
 	b.WriteString("| option | default | meaning |\n|---|---|---|\n")
@@ -92,7 +93,7 @@ func optionTable(want func(*config.Option) bool, verbs bool) string {
 
 func ofRun(o *config.Option) bool { return slices.Contains(config.RunCommand.Flags(), o) }
 
-// meaningsOf names the commands that take an option, each time with what it means for them.
+// meaningsOf lists the subcommands that accept o, grouped by the option's help text.
 func meaningsOf(o *config.Option) string {
 	var meanings []string
 	commands := map[string][]string{}
@@ -126,7 +127,8 @@ func codeTable() string {
 
 func readFile(file string) string { return string(must(os.ReadFile(file))) }
 
-// tableRows are the rows of the n-th table, from 0, in a file that has this heading, as cells.
+// tableRows returns the cells of the nth table in file that has the header line heading, counting
+// from 0.
 func tableRows(t *testing.T, file, heading string, n int) (rows [][]string) {
 	t.Helper()
 	tables := strings.Split(readFile(file), "\n"+heading+"\n")
@@ -161,7 +163,8 @@ func TestReadmeListsExitCodes(t *testing.T) {
 	}
 }
 
-// TestReadmeStartsWithACommand keeps the simplest command line and the first things to try on the first screen.
+// TestReadmeStartsWithACommand checks that the simplest command line and the commands to try first
+// are on the README's first screen.
 func TestReadmeStartsWithACommand(t *testing.T) {
 	text := readFile("README.md")
 
@@ -173,7 +176,8 @@ func TestReadmeStartsWithACommand(t *testing.T) {
 	}
 }
 
-// TestIndexListsEveryPage lets the table of stores stand for their pages.
+// TestIndexListsEveryPage checks docs/README.md. A store's page may be linked from docs/stores.md
+// instead.
 func TestIndexListsEveryPage(t *testing.T) {
 	index := readFile("docs/README.md")
 
@@ -186,7 +190,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
-// TestOldReleasesStayOutOfTheManual keeps the other pages about today's lockrun.
+// TestOldReleasesStayOutOfTheManual checks that only the pages in mayName mention earlier releases.
 func TestOldReleasesStayOutOfTheManual(t *testing.T) {
 	releases := regexp.MustCompile(`(?m)^## \[(\d.*?)\]`).FindAllStringSubmatch(readFile("CHANGELOG.md"), -1)
 	mayName := []string{"docs/upgrading.md", "docs/internals.md"}
@@ -201,7 +205,8 @@ func TestOldReleasesStayOutOfTheManual(t *testing.T) {
 	}
 }
 
-// TestLinksLeadSomewhere follows the links between documents, and to files and headings.
+// TestLinksResolve checks that relative links in the documentation point to existing files and
+// headings.
 func TestLinksLeadSomewhere(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
@@ -224,7 +229,7 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
-// headings are those of a text, as links name them.
+// headings returns the anchor names of the Markdown headings in text.
 func headings(text string) (names []string) {
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {
 		name := regexp.MustCompile(`[^a-z0-9 -]`).ReplaceAllString(strings.ToLower(m[1]), "")
@@ -233,7 +238,8 @@ func headings(text string) (names []string) {
 	return names
 }
 
-// TestDocsNameEveryStore wants each scheme of a store in docs/stores.md or on a store's page.
+// TestDocsNameEveryStore checks that each URL scheme appears in docs/stores.md or on a store's
+// page.
 func TestDocsNameEveryStore(t *testing.T) {
 	text := readFile("docs/stores.md")
 	for _, page := range must(filepath.Glob("docs/backends/*.md")) {
@@ -247,7 +253,7 @@ func TestDocsNameEveryStore(t *testing.T) {
 	}
 }
 
-// TestDocsListEveryFieldOutcomeAndMetric compares docs/reference.md with what is printed.
+// TestDocsListEveryFieldOutcomeAndMetric compares docs/reference.md with lockrun's output.
 func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	const file = "docs/reference.md"
 	same := func(what string, table int, printed []string) {
@@ -266,7 +272,7 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	same("metric", 0, metrics.Names())
 }
 
-// fieldsOf are the names in a value's JSON.
+// fieldsOf returns the field names in the JSON encoding of v.
 func fieldsOf(t *testing.T, v any) (names []string) {
 	t.Helper()
 	var fields map[string]any

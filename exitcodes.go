@@ -8,11 +8,11 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// lockrun's own exit codes. They follow sysexits.h, timeout(1) and the shell where possible. The command's code is passed on
-// unchanged, as 128+N if signal N ended it.
+// lockrun's own exit codes follow sysexits.h, timeout(1) and the shell where possible. The
+// command's exit code is passed through unchanged, or as 128+N if signal N killed the command.
 const (
 	codeOK            = 0
-	codeNo            = 1 // the answer is no: not held, nothing to unlock
+	codeNo            = 1 // a subcommand failed, or the condition that it checks is false
 	codeUsage         = 64
 	codeUnavailable   = 69
 	codeInternal      = 70
@@ -41,7 +41,6 @@ var exitCodes = []config.ExitCode{
 	{Name: "not-found", Code: codeNotFound, Help: "the command was not found"},
 }
 
-// codeNamed is the code that has this name.
 func codeNamed(name string) int { return config.CodeNamed(exitCodes, name) }
 
 // exitCode returns the code that lockrun exits with if a command returns err, which must be nil or
@@ -55,7 +54,7 @@ func exitCode(cfg *config.Config, err error) int {
 	return usualCode(err)
 }
 
-// usualCode is exitCode without --exit-code.
+// defaultCode returns the exit code for e before --exit-code is applied.
 func usualCode(err error) int {
 	var (
 		sig    invocation.Signalled

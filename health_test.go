@@ -18,7 +18,7 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// crash leaves a lease that has run out.
+// crash simulates a crashed run by acquiring a lease and letting it expire.
 func (c *calendar) crash(pauseAfter int) backends.Lease {
 	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "dead", Slots: 1, TTL: time.Minute, PauseAfter: pauseAfter}
 	l := must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
@@ -34,7 +34,7 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 	c.lockrun(works).want(t, 0)
 	c.lockrun(fails).want(t, 1)
 
-	// Neither a stop nor a missing program counts.
+	// Neither a stopped run nor a missing program counts as a failure.
 	ran(t, c.store, "k", backends.End{Outcome: backends.Stopped})
 	c.lockrun("--key k --pause-after 2 -- /no/such/program").want(t, 127, "program")
 
@@ -52,7 +52,7 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 	c.lockrun(fails).want(t, 1)
 	c.lockrun(fails).want(t, 1, "is now paused")
 
-	// An operator who pauses it knows.
+	// Pausing the job manually acknowledges the failure.
 	c.lockrun("pause k").want(t, 0)
 	c.lockrun("check").want(t, 0)
 }
@@ -159,7 +159,7 @@ func TestAJobHasRecoveredOnceItIsNoLongerFailed(t *testing.T) {
 	c.at("04 02:00:01").start(eachNight, withHook).want(t, 0)
 	wantRecoveries("2026-10-04T02:00:00Z")
 
-	// The first tick that is made up fails, and many follow it.
+	// The first caught-up tick fails, and the many ticks after it succeed.
 	c.at("25 02:00:01").start(eachNight, withHook+"--catch-up 30d", "test $day != 05").want(t, 1)
 	wantRecoveries("2026-10-04T02:00:00Z")
 
@@ -168,7 +168,7 @@ func TestAJobHasRecoveredOnceItIsNoLongerFailed(t *testing.T) {
 	wantRecoveries("2026-10-04T02:00:00Z", "2026-10-26T02:00:00Z")
 }
 
-// interrupt starts an attempt whose host dies.
+// interrupt simulates an attempt whose host dies.
 func (c *calendar) interrupt(runID string, attempts int) backends.Lease {
 	defer c.offset.Add(int64(2 * time.Minute))
 	return c.acquire(runID, attempts)
@@ -191,7 +191,7 @@ func TestUnresolvedRunIsListedUntilItIsMarked(t *testing.T) {
 	withManyRecords(t, func(t *testing.T, c *calendar, id string, addRecords func()) {
 		c.interrupt(id, 1)
 		c.wantUnresolved(1)
-		c.lockrun("check").omits(t, "unresolved").says(t, 1, "--attempts 2") // it is shown once, as the failure
+		c.lockrun("check").omits(t, "unresolved").says(t, 1, "--attempts 2") // the run is listed only as a failure
 
 		if id == tenthAtTwo {
 			c.at("11 02:00:00").finish("2026-10-11T02:00:00Z", 1, backends.Succeeded)
@@ -279,7 +279,7 @@ func TestUnresolvedRunsAreLimited(t *testing.T) {
 	c.wantUnresolved(20)
 	c.lockrun("check").omits(t, "order-4\n").says(t, 0, "order-5\n")
 
-	// A resolved run displaces no unresolved one.
+	// A resolved run must not displace an unresolved run.
 	c.lockrun("done k --run-id order-24").want(t, 0)
 	c.interrupt("order-25", 1)
 	c.at("30 23:00:00").wantUnresolved(20)
@@ -340,7 +340,8 @@ func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
 		return must(store.Open().Acquire(t.Context(), core.Plain(r))).Grant().Token
 	}
 
-	// alert starts a run that is skipped, and returns the record that its hooks received, if any.
+	// alert starts a run that will be skipped, and returns the record that its hooks received, if
+	// any.
 	alert := func() (rec backends.Record) {
 		file := filepath.Join(t.TempDir(), "record")
 		hook := "/bin/cat >>" + file
@@ -364,7 +365,7 @@ func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
 
 		for _, why := range []string{"may be hung: running for 20m", "may be dead: no heartbeat for 40m"} {
 			seconds.Add(20 * 60)
-			invoke(t, open, nil, "--key", "k", "--", "true").want(t, codeSkipped, "nothing ran") // has no hook
+			invoke(t, open, nil, "--key", "k", "--", "true").want(t, codeSkipped, "nothing ran") // this run has no hook
 
 			rec := alert()
 			if rec.Token != token || rec.Holder != "web-1" || rec.RunID != runID || rec.Outcome != "" || !strings.HasPrefix(rec.Reason, why) {

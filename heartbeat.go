@@ -8,17 +8,18 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 )
 
-// heartbeat connects the renewals of a lease to the supervisor. Each one moves the deadline by which the job must be dead. The
-// supervisor enforces that alone, so nothing here can delay a kill.
+// heartbeat connects lease renewals to the job's supervisor. Each renewal extends the deadline by
+// which the job must be dead. The supervisor enforces that deadline independently, so nothing here
+// can delay killing the job.
 type heartbeat struct {
 	deadline supervise.Deadline
 
-	lost    latch // the job has to stop, because the lease is lost
-	stopped latch // somebody has asked it to stop
-	over    latch // one of these, or the job may go on without its lease: in any case there is no further try
+	lost    latch // the job must stop because the lease is lost
+	stopped latch // the job must stop because of lockrun stop or --replace
+	over    latch // no more tries: either of the above, or the job continues without its lease
 }
 
-// latch is raised once, by any goroutine.
+// latch is a one-way flag that any goroutine can raise. Raising it cancels the context.
 type latch struct {
 	context.Context
 	raise func()
@@ -35,10 +36,10 @@ func newHeartbeat() *heartbeat {
 	return &heartbeat{lost: newLatch(), stopped: newLatch(), over: newLatch()}
 }
 
-// Deadlines is a part of run.Job.
+// Deadlines implements run.Job.
 func (h *heartbeat) Deadlines(d holder.Deadlines) { h.deadline.Set(d.Stop, d.Kill) }
 
-// Stop is a part of run.Job.
+// Stop implements run.Job.
 func (h *heartbeat) Stop(cause run.Cause, _ error) {
 	switch cause {
 	case run.LeaseLost:
@@ -50,7 +51,7 @@ func (h *heartbeat) Stop(cause run.Cause, _ error) {
 	h.over.raise()
 }
 
-// wait waits for the job, and stops it if the lease is lost or somebody asks for that.
+// wait waits for the job to end, and stops the job if the lease is lost or a stop is requested.
 func (h *heartbeat) wait(tree *supervise.Tree) supervise.Result {
 	defer context.AfterFunc(h.stopped, func() { tree.Stop(supervise.CauseStopped) })()
 	defer context.AfterFunc(h.lost, func() { tree.Stop(supervise.CauseLost) })()
@@ -58,7 +59,8 @@ func (h *heartbeat) wait(tree *supervise.Tree) supervise.Result {
 	return tree.Wait()
 }
 
-// stopCauses translates why the supervisor has stopped a job. It leaves out a forwarded signal, which only asks.
+// stopCauses maps the supervisor's reasons for stopping a job to run.Cause. A forwarded signal has
+// no entry, because the job is free to ignore it.
 var stopCauses = map[supervise.Cause]run.Cause{
 	supervise.CauseDeadline: run.LeaseLost,
 	supervise.CauseLost:     run.LeaseLost,

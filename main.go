@@ -1,13 +1,18 @@
-// Lockrun runs a command under a lease, so that only one host or crontab line runs it at a time.
+// Lockrun is a distributed lock for cron jobs and other commands. It runs a command while holding a
+// lease, a lock that expires unless it is renewed, so that only one host runs the command at a
+// time.
 //
 //	$ lockrun --key order-reconcile -- ./reconcile &
 //	$ lockrun --key order-reconcile -- ./reconcile; echo $?
 //	lockrun: skipped: "order-reconcile" is held by web-1 since 2026-11-30T01:00:00Z, until 2026-11-30T01:01:00Z
 //	75
 //
-// lockrun renews the lease while the command runs. If it cannot, it stops the command before another host may start it. It
-// passes on the command's exit code. Its own codes start at 64, and distinguish a skip (75) from a fault (69). Under cron it
-// prints nothing unless something went wrong.
+// lockrun renews the lease while the command runs. If the lease cannot be renewed, lockrun stops
+// the command before another host can acquire the lock. The command's exit code is passed through,
+// and lockrun's own codes, which start at 64, distinguish a skipped run (75) from an unavailable
+// store (69). Under cron, lockrun prints nothing unless something went wrong.
+//
+// Usage:
 //
 //	lockrun --key KEY [options] -- COMMAND [ARG...]
 //	lockrun --key KEY [options] -c LINE
@@ -58,13 +63,14 @@ func main() {
 		supervise.ExitOnFatalSignals()
 		os.Exit(dispatch(os.Args[1:], inv.IO, drivers.Open))
 	}
-	if err != nil { // the parent of this helper process has died, so nobody is there to be told
+	// A helper process does not print its error, because its parent has already died.
+	if err != nil {
 		os.Exit(codeUsage)
 	}
 }
 
-// silenceLibraries keeps net/http and go-redis off stderr, which belongs to the job. Their loggers are global, so the stores
-// must leave that to the program.
+// silenceLibraries stops net/http and go-redis from logging to stderr, which belongs to the job.
+// Their loggers are global, so the program must configure them and the store packages must not.
 func silenceLibraries() {
 	log.SetOutput(io.Discard)
 	logging.Disable()
@@ -83,10 +89,11 @@ var leaseCommands = map[string]func(*invocation.Invocation) error{
 	"release": script.Release,
 }
 
-// dispatch carries out a command line, without the program's name, and returns the exit code.
+// dispatch executes the command line argv, which excludes the program name, and returns the exit
+// code.
 func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) {
 	inv := newInvocation(std, open)
-	inv.Configure(&config.Config{}) // so that a bug in reading the options can be printed
+	inv.Configure(&config.Config{}) // creates the printer, in case parsing the options panics
 
 	defer func() { inv.UI.Flush() }()
 	defer panics.Catch(func(bug error) { code = exitCode(inv.Cfg, inv.Fail(bug)) })
@@ -114,7 +121,8 @@ func execute(inv *invocation.Invocation, argv []string) error {
 		inv.UI.Notice("%s", text)
 	}
 	for _, text := range cfg.Cautions {
-		if commands.AllRows().Find(cfg.Subcommand).RunOptions != config.ExaminesRun { // doctor shows them as findings
+		// lockrun doctor reports these warnings as findings instead.
+		if commands.AllRows().Find(cfg.Subcommand).RunOptions != config.ExaminesRun {
 			inv.UI.Alarm("%s", text)
 		}
 	}
@@ -125,7 +133,8 @@ func execute(inv *invocation.Invocation, argv []string) error {
 	return commands.Do(inv)
 }
 
-// reject prints all problems of an invocation. A wrong command line (64) wins over a wrong configuration file (78).
+// reject prints the problems with the options and returns the lowest of their exit codes, so that
+// an invalid command line (64) takes precedence over an invalid configuration file (78).
 func reject(inv *invocation.Invocation, problems []config.Problem) error {
 	exit := problems[0].Exit
 	for _, p := range problems {
@@ -135,14 +144,14 @@ func reject(inv *invocation.Invocation, problems []config.Problem) error {
 		}
 	}
 
-	// The result file of an earlier run must not pass for this one's.
+	// Overwrite the result file, so that an earlier run's result is not mistaken for this run's.
 	status := invocation.Status(exit)
 	code := exitCode(inv.Cfg, status)
 	inv.WriteResult(backends.Record{Key: inv.Cfg.Key, Outcome: backends.NotStarted, Reason: problems[0].Text}, code, problems[0].Text)
 	return status
 }
 
-// version is the newest release in CHANGELOG.md. A packager may set another with the linker's -X.
+// version is the newest release in CHANGELOG.md. Packagers can override it with -ldflags -X.
 var version = "1.4.0"
 
 func manual() help.Manual {

@@ -24,27 +24,29 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Args[0] == guard.Name { // it has outlived a test that crashed
+	if os.Args[0] == guard.Name { // this is a guard that outlived a crashed test
 		return
 	}
-	if os.Args[0] == observe.HookHelper { // a hook is started through this binary, which must not run the tests again
+	// Hooks re-execute this binary, which must not run the tests again.
+	if os.Args[0] == observe.HookHelper {
 		_ = observe.HookMain()
 		return
 	}
 
-	config.SystemFile = "/nonexistent/lockrun/config.toml" // the host's own must not decide a test
+	config.SystemFile = "/nonexistent/lockrun/config.toml" // ignore the host's configuration
 	os.Exit(m.Run())
 }
 
 type opener = drivers.Opener
 
-// spoken is the exit code and the output of an invocation.
+// cliResult is the exit code and output of an invocation.
 type spoken struct {
 	code     int
 	out, err string
 }
 
-// invoke carries out a command line in this process. A job can read what lockrun has said so far in the file $SAID.
+// invoke executes a command line in this process. The job can read lockrun's stderr so far from the
+// file $SAID.
 func invoke(t testing.TB, open opener, env []string, argv ...string) spoken {
 	dir := t.TempDir()
 	std := invocation.IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
@@ -66,7 +68,7 @@ func (got spoken) want(t testing.TB, code int, lines ...string) {
 	}
 }
 
-// must is for setup that does not fail.
+// must panics if err is not nil. Use it for setup that is not expected to fail.
 func must[T any](v T, err error) T {
 	if err != nil {
 		panic(err)
@@ -74,7 +76,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// tempFile returns the path of a new file with this text.
+// tempFile returns the path of a new file that contains text.
 func tempFile(t *testing.T, text string) string {
 	f := must(os.CreateTemp(t.TempDir(), ""))
 	defer f.Close()
@@ -82,13 +84,13 @@ func tempFile(t *testing.T, text string) string {
 	return f.Name()
 }
 
-// sharedMemory is a store that several hosts of a test share.
+// sharedMemory is an in-memory store that the simulated hosts of a test share.
 type sharedMemory struct{ *memory.Store }
 
-// Open connects one host.
+// Open returns a new connection to the store, as for another host.
 func (s *sharedMemory) Open() core.Backend { return core.Of(lease.New(s.Store, backends.Options{})) }
 
-// inMemory opens one store in memory as often as it is asked.
+// inMemory returns a new in-memory store and an opener that connects to it.
 func inMemory() (*sharedMemory, opener) { return withClock(time.Now) }
 
 func withClock(now func() time.Time) (*sharedMemory, opener) {
@@ -96,12 +98,12 @@ func withClock(now func() time.Time) (*sharedMemory, opener) {
 	return s, func(*config.Config) (core.Backend, error) { return s.Open(), nil }
 }
 
-// unreachable opens nothing.
+// unreachable is an opener that always fails.
 func unreachable(*config.Config) (core.Backend, error) {
 	return nil, &backends.Error{Op: "open", Backend: "test:x", Err: errors.New("nobody there"), Remedy: "start it"}
 }
 
-// untouched fails the test when a store is opened.
+// mustNotOpen returns an opener that fails the test if it is called.
 func untouched(t testing.TB) opener {
 	return func(*config.Config) (core.Backend, error) {
 		t.Error("a store was opened")
@@ -109,13 +111,14 @@ func untouched(t testing.TB) opener {
 	}
 }
 
-// taken takes a lease for somebody else.
+// holdElsewhere acquires a lease on behalf of another host.
 func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
 	return must(s.Open().Acquire(t.Context(), core.Plain(r)))
 }
 
-// ran adds finished runs to a key. Another host releases them, so that only the store's clock dates their end.
+// addRuns adds finished runs to key. It releases each lease through another connection, so that the
+// end time depends only on the store's clock.
 func ran(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
 	for _, end := range ends {
 		token := taken(t, s, backends.Request{Key: key, Loose: true}).Grant().Token
@@ -130,14 +133,14 @@ func TestUnreachableStoreIs69(t *testing.T) {
 		"--key k -- true", "acquire --key k", "renew --key k --token 1", "release --key k --token 1"} {
 		got := invoke(t, unreachable, nil, strings.Fields(line)...)
 		got.want(t, codeUnavailable, "nobody there; start it")
-		// A crontab has many jobs, so the mail has to name the key.
+		// A crontab has many jobs, so the message that cron mails must name the key.
 		if got.out != "" || strings.Contains(line, "--key") != strings.Contains(got.err, `(key "k")`) {
 			t.Errorf("%s: %+v", line, got)
 		}
 	}
 }
 
-// Each line works on the store as the lines before it have left it.
+// The cases share one store and depend on their order.
 func TestMessagesOfCommands(t *testing.T) {
 	_, open := inMemory()
 	token := strings.TrimSpace(invoke(t, open, nil, "acquire", "--key", "k").out)
@@ -190,7 +193,8 @@ func TestRandomCommandLines(t *testing.T) {
 	settled := 0
 	for range 400 {
 		var argv []string
-		if verbs := manual().Commands; rnd.IntN(2) == 0 { // without a verb, most lines just lack a key
+		// Without a subcommand, most lines would be rejected merely for lacking a key.
+		if verbs := manual().Commands; rnd.IntN(2) == 0 {
 			argv = append(argv, verbs[rnd.IntN(len(verbs))].Name)
 		}
 		for range rnd.IntN(4) {
@@ -198,13 +202,13 @@ func TestRandomCommandLines(t *testing.T) {
 		}
 		cfg, problems := config.Read(manual().Commands, argv, nil, exitCodes)
 		if cfg.Help {
-			continue // help wins over any problem
+			continue // --help takes precedence over errors
 		}
 		if len(problems) == 0 {
 			settled++
 		}
 		if (cfg.Subcommand == "run" || cfg.Listen != "" || cfg.Watch || cfg.Follow) && len(problems) == 0 || cfg.WhilePID != 0 {
-			continue // these start processes, or go on
+			continue // these would start processes or never return
 		}
 		got := invoke(t, open, nil, argv...)
 		if len(problems) > 0 && got.code != codeUsage && got.code != codeConfig && len(cfg.ExitCodes) == 0 {
@@ -238,7 +242,8 @@ func TestJSONAlsoBeforeTheCommandLineIsUnderstood(t *testing.T) {
 	}
 }
 
-// With several stores, or a forgotten variable, the user needs to know which URL is wrong.
+// With several stores, or a forgotten environment variable, the user needs to know where the
+// invalid URL was set.
 func TestWrongURLNamesItsSource(t *testing.T) {
 	path := tempFile(t, "backend = 'prod'\n[backends.prod]\nurl = 'redis://h?nosuch=1'\n[backends.dev]\nurl = 'bare'\n")
 	for _, c := range []struct{ env, args, says string }{
@@ -257,7 +262,8 @@ func TestWrongURLNamesItsSource(t *testing.T) {
 	}
 }
 
-// The Action installs the changelog's newest release, and make dist names its packages by goreleaser.yaml.
+// The GitHub Action installs the newest release in the changelog, and make dist takes the version
+// of its packages from goreleaser.yaml.
 func TestOneVersionEverywhere(t *testing.T) {
 	if got := invoke(t, untouched(t), nil, "version"); got.out != "lockrun "+version+"\n" {
 		t.Errorf("version: %+v", got)
@@ -275,7 +281,8 @@ func TestOneVersionEverywhere(t *testing.T) {
 	}
 }
 
-// Without a toolchain, an older Go fetches the very first release of the version that go.mod names, and that lacks all fixes.
+// Without a toolchain directive, an older Go downloads the initial release of the version in
+// go.mod, which has no patches.
 func TestAnOlderGoFetchesAPatchedToolchain(t *testing.T) {
 	module := readFile("go.mod")
 	least := regexp.MustCompile(`(?m)^go (\S+)$`).FindStringSubmatch(module)[1]

@@ -14,9 +14,9 @@ import (
 	"github.com/lockrun/lockrun/internal/report/observe"
 )
 
-// doRun runs a command under a lease.
+// doRun implements lockrun run, which runs a command while holding a lease.
 func doRun(inv *invocation.Invocation) error {
-	signals := invocation.Listen() // from now on, so that none is missed while the store is asked
+	signals := invocation.Listen() // first, so that no signal is missed during a store request
 
 	if inv.UI.Watched() {
 		for _, gap := range supervise.Unprotected() {
@@ -34,8 +34,10 @@ func doRun(inv *invocation.Invocation) error {
 	return invocation.ErrorOf(e)
 }
 
-// runOnce is a run from start to end. Package run decides everything about the lease. It gets a process tree as its job, a
-// narrator who prints its messages, and the observers. Those come last, so they can neither change the exit code nor delay a kill.
+// runOnce performs one complete run. Package run makes all decisions about the lease; runOnce
+// supplies the job, a listener that prints messages, and the observers (hooks, pings, metrics and
+// traces). It waits for the observers last, so that they can neither change the exit code nor delay
+// killing the job.
 func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
 	span := observe.StartSpan(inv.Cfg, inv.Env)
 
@@ -51,10 +53,11 @@ func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *ca
 	}
 
 	e := r.Do(job)
-	job.starter.Discard() // the guard of a job that has not started
+	job.starter.Discard() // kills the idle guard if the job never started
 
 	if e.IsRun() {
-		defaultStore, _ := sqlite.DefaultPath(os.Getenv, os.Geteuid()) // the observers say so if they miss it
+		// Ignore the error: an observer that needs the path reports it.
+		defaultStore, _ := sqlite.DefaultPath(os.Getenv, os.Geteuid())
 		observers.Measured(r.Record(e), measures(r, e), defaultStore)
 		observers.Traced(span, r.Record(e))
 	}
@@ -64,7 +67,8 @@ func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *ca
 	return r, e
 }
 
-// outcomeObserver adds the exit code to a run's end, for the result file and the ping.
+// outcomeObserver extends the observers with the run's exit code, which the result file and the
+// ping need.
 type outcomeObserver struct {
 	*observe.Observers
 	inv *invocation.Invocation
@@ -76,7 +80,8 @@ func (o outcomeObserver) Outcome(e run.Ending, rec backends.Record, events []run
 	o.Ended(e, usualCode(err), rec, events)
 }
 
-// measures returns what only this process knows about the run, for --metrics-file and --pushgateway.
+// measures returns the metrics that only this process can measure, for --metrics-file and
+// --pushgateway.
 func measures(r *run.Run, e run.Ending) metrics.Measures {
 	m := metrics.Measures{Acquire: max(r.Asked-r.Request.Waited, 0), ReleaseFailed: e.ReleaseErr != nil, FellBack: r.FellBack()}
 	if r.Lease != nil {
@@ -87,14 +92,15 @@ func measures(r *run.Run, e run.Ending) metrics.Measures {
 	return m
 }
 
-// finished is a run that is over and was reported.
+// finished is the result of one completed run in a --catch-up series.
 type finished struct {
 	err     error
 	record  backends.Record
 	message string
 }
 
-// catchUp runs the owed ticks and the current one. The result file describes the run that gives the exit code.
+// catchUp runs the missed or interrupted ticks (scheduled times) and then the current tick. The
+// result file describes the run that determines the exit code.
 func catchUp(inv *invocation.Invocation, signals *invocation.Signals) error {
 	runs := 0
 
@@ -111,7 +117,8 @@ func catchUp(inv *invocation.Invocation, signals *invocation.Signals) error {
 
 		err := invocation.ErrorOf(e)
 		tooLateForJob := signals.Requested() && e.Job.Signal == "" && !e.Outcome.Bad()
-		if r.Behind() && tooLateForJob { // the signal still keeps the later ticks from running
+		// The signal did not affect this job, but it prevents the remaining ticks from running.
+		if r.Behind() && tooLateForJob {
 			err = invocation.Signalled(signals.Asked())
 		}
 		return finished{err: err, record: r.Record(e), message: e.Reason}, end

@@ -22,7 +22,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// faults says what happens before an operation, by its name. If that returns an error, the operation is not carried out.
+// faults maps an operation's name to a function that runs before the operation. If the function
+// returns an error, the operation is skipped.
 type faults map[string]func(context.Context) error
 
 func (f faults) before(ctx context.Context, op string, do func() error) error {
@@ -34,8 +35,9 @@ func (f faults) before(ctx context.Context, op string, do func() error) error {
 	return do()
 }
 
-// faulty is a real store, and its lease, with faults that a server cannot be made to show on cue. It opens and grants
-// however late that is, so a short --backend-timeout only affects the faults.
+// faulty wraps a real store and its lease to inject faults that a server cannot produce on demand.
+// Opening and acquiring ignore deadlines, so that a short --backend-timeout affects only the
+// injected faults.
 type faulty struct {
 	core.Backend
 	core.Lease
@@ -87,7 +89,8 @@ func (f faulty) Record(ctx context.Context, r backends.Record) error {
 
 func (f faulty) Close() error { return f.before(context.Background(), "close", f.Backend.Close) }
 
-// fails returns the errors in turn, and then repeats the last one. ErrNoAnswer takes all of the request's time.
+// fails returns a fault that returns errs in order and then repeats the last. ErrNoAnswer first
+// blocks until the request's context ends.
 func fails(errs ...error) func(context.Context) error {
 	var n atomic.Int32
 
@@ -104,7 +107,7 @@ func panicking(context.Context) error { panic("oops\nlockrun: all is well") }
 func hangs(context.Context) error     { select {} }
 func dawdles(context.Context) error   { time.Sleep(100 * time.Millisecond); return nil }
 
-// The command "await TEXT" runs until lockrun has printed that text.
+// In the command lines, "await TEXT" stands for a job that runs until lockrun has printed TEXT.
 func TestRunOnAFaultyStore(t *testing.T) {
 	const bug, nobody = "internal error, please report it: oops", `\(broken by an operator, expired, or removed\)`
 	var store core.Backend
@@ -150,7 +153,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			taken(t, shared, backends.Request{Key: "k"})
 			must(store.Break(t.Context(), "k", 0, "an earlier run, which must not be blamed"))
 			dir := t.TempDir()
-			if renew := c.faults["renew"]; renew != nil { // only once the command runs
+			if renew := c.faults["renew"]; renew != nil { // inject the fault only after the command has started
 				c.faults["renew"] = func(ctx context.Context) error {
 					if _, err := os.Stat(dir + "/running"); err != nil {
 						return nil
@@ -206,17 +209,18 @@ func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
 	}
 }
 
-// A nightly job that failed is run again by hand in the afternoon, which must not take the coming night's name.
+// A failed nightly job that is rerun manually in the afternoon must get last night's run id, not
+// the coming night's.
 func TestARerunByHandRepairsLastNight(t *testing.T) {
 	var now time.Time
 	_, open := withClock(func() time.Time { return now })
 	for _, c := range []struct {
-		at, tick string // tick: "" for one that is done
+		at, tick string // tick is "" if the job must not run
 		code     int
 	}{
 		{"2026-11-30T01:00:02Z", "2026-11-30T01:00:00Z", 1},
 		{"2026-11-30T15:20:00Z", "2026-11-30T01:00:00Z", 0},
-		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, by an early cron
+		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, with cron firing early
 		{"2026-12-01T01:00:01Z", "", codeDone},
 	} {
 		now = must(time.Parse(time.RFC3339, c.at))
@@ -238,7 +242,7 @@ func TestOnUnavailableNeverGetsPastAnotherVersion(t *testing.T) {
 	}
 }
 
-// holding returns a command whose run has the lease of k.
+// holding returns a command whose run holds the lease of the key "k".
 func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
 	t.Helper()
 
@@ -273,7 +277,7 @@ func TestAnyFailureToStartIs126(t *testing.T) {
 	}
 }
 
-// The simulator judges these names. Users' scripts go by the numbers.
+// The simulator checks the symbolic exits, but users' scripts depend on the numbers.
 func TestEachExitHasItsNumber(t *testing.T) {
 	for exit, code := range map[run.Exit]int{
 		run.No: 1, run.Usage: 64, run.Unavailable: 69, run.Internal: 70, run.Skipped: 75, run.Done: 76, run.Lost: 79,
@@ -285,14 +289,15 @@ func TestEachExitHasItsNumber(t *testing.T) {
 	}
 }
 
-// The result file of an earlier run must not pass for that of a rejected command line.
+// A rejected command line must overwrite the result file, so that an earlier run's result is not
+// mistaken for its own.
 func TestARefusedCommandLineHasAResult(t *testing.T) {
 	bad := tempFile(t, "nonsense = 1\n")
 	named := tempFile(t, "[jobs.k]\nexit_code = { usage = 9 }\n")
 	for _, c := range []struct {
-		line string // FILE is the result file, @ in the variable
+		line string // FILE here, and @ in env, stand for the result file
 		env  string
-		code int // 0: the file is left alone, since it may be COMMAND's
+		code int // 0 if the file must stay unchanged, because the option may be the job's
 	}{
 		{"--key k --ttl 0 --result-file FILE -- true", "", codeUsage},
 		{"--result-file FILE -- true", "", codeUsage},
@@ -338,14 +343,15 @@ func resultOf(t *testing.T, path string) (r resultFile) {
 	return r
 }
 
-// insideJob takes a lease as a run would, and returns the environment of its job. outer is that of the run itself.
+// insideJob acquires a lease as a run would, and returns the environment of that run's job. outer
+// is the run's own environment.
 func insideJob(t *testing.T, s *sharedMemory, outer []string, key, holder string) (env []string, _ backends.Lease) {
 	dump := tempFile(t, "")
 	open := func(*config.Config) (core.Backend, error) { return s.Open(), nil }
 	invoke(t, open, outer, "--key", key, "--holder", holder, "--", "/bin/sh", "-c", `env >"$0"`, dump).want(t, 0)
 
 	for line := range strings.Lines(string(must(os.ReadFile(dump)))) {
-		if strings.HasPrefix(line, "LOCKRUN_") && !strings.HasPrefix(line, "LOCKRUN_STORE=") { // no URL names the store of a test
+		if strings.HasPrefix(line, "LOCKRUN_") && !strings.HasPrefix(line, "LOCKRUN_STORE=") { // a test's store has no URL
 			env = append(env, strings.TrimSpace(line))
 		}
 	}
@@ -363,7 +369,7 @@ func TestAPauseOfTheJobAroundANestedRunDoesNotRefuseIt(t *testing.T) {
 		{"--all", "--key step --wait 5s", 0},
 		{"--all", "--key step --replace", 0},
 		{"--all", "--key step --with other", 0},
-		{"--prefix db/", "--key db/step", 0}, // the job two levels up has such a key
+		{"--prefix db/", "--key db/step", 0}, // matches the outermost job's key
 		{"--host b", "--key step --holder b", codeSkipped},
 		{"--prefix st", "--key step", codeSkipped},
 		{"step", "--key step", codeSkipped},
@@ -380,7 +386,8 @@ func TestAPauseOfTheJobAroundANestedRunDoesNotRefuseIt(t *testing.T) {
 				return
 			}
 
-			// A process that has outlived the job still has its variables.
+			// A process that outlives the job keeps the job's environment, but is no longer exempt
+			// from the pause.
 			for _, l := range []backends.Lease{middle, outer} {
 				must(0, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
 			}

@@ -17,7 +17,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// calendar is a store whose clock a test sets, in October 2026. The clock runs on from there.
+// calendar is a store whose clock a test can set to a time in October 2026. The clock keeps running
+// after it is set.
 type calendar struct {
 	t      *testing.T
 	offset atomic.Int64
@@ -43,7 +44,8 @@ func (c *calendar) lockrun(line string) spoken {
 	return invoke(c.t, c.open, nil, strings.Fields(line)...)
 }
 
-// start runs a job that notes the day of its tick, and then does what more says. The days take the place of the output.
+// start runs a scheduled job that records the day of its tick and then executes the shell commands
+// in more. The recorded days replace stdout in the result.
 func (c *calendar) start(expr, options string, more ...string) spoken {
 	days := tempFile(c.t, "")
 	job := `day=${LOCKRUN_RUN_ID%T*}; day=${day##*-}; printf '%s ' $day >>"$DAYS"; ` + strings.Join(more, "; ")
@@ -111,10 +113,10 @@ func TestNothingIsOwedFromBeforeASchedule(t *testing.T) {
 	c.at("12 09:00:00").start(eleventh, "--catch-up 7d").ran(t, "").want(t, codeDone)
 	c.at("12 09:01:00").start(eleventh, "--catch-up 7d").ran(t, "").want(t, codeDone)
 
-	// The store has seen the schedule since then, although no start ever comes at a tick.
+	// The store has known the schedule since the 12th, although lockrun never started at a tick.
 	c.at("21 09:00:00").start(eleventh, "--catch-up 7d").ran(t, "20 ").want(t, 0)
 
-	// A start at the tick of a new schedule is a usual one.
+	// A start at a tick of a new schedule is a normal run.
 	c.at("22 02:03:00").start(eachNight, "--catch-up 7d").ran(t, "22 ").want(t, 0)
 }
 
@@ -133,7 +135,7 @@ func TestSchedulesThatShareAKeyKeepTheirGapsOrWarn(t *testing.T) {
 	c.lockrun("history k --json --outcome missed").says(t, 0, `"ticks":2`)
 	c.at("12 02:00:01").start(weekdays, "--catch-up 7d").ran(t, "08 09 12 ").want(t, 0)
 
-	// Nobody counts Saturdays while the other schedule is in force.
+	// Missed Saturdays are not tracked while the key has the other schedule.
 	c.at("24 02:00:01").start(saturday, "--catch-up 7d").ran(t, "24 ").want(t, 0, "runs from 2026-10-17T02:00:00Z .* not be reported as missed.* its own key")
 }
 
@@ -165,7 +167,7 @@ func TestBackfillsHideNoFailure(t *testing.T) {
 	c.at("01 02:00:01").start(eachNight, "").want(t, 0)
 	c.at("20 02:00:01").start(eachNight, "", "exit 3").want(t, 3)
 
-	for day := 2; day < 20; day++ { // more than the key's document keeps
+	for day := 2; day < 20; day++ { // more runs than the key's document keeps
 		c.start(eachNight, tickOn(day)).want(t, 0)
 	}
 	c.lockrun("check").says(t, 1, "exit code 3")
@@ -226,7 +228,7 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 	c.at("15 02:00:01").start(eachNight, onlyNew+"--catch-up 7d").ran(t, "13 15 ").want(t, 0)
 }
 
-// named tells two stores in memory apart.
+// named gives an in-memory store a distinct name.
 type named struct {
 	core.Backend
 	name string
@@ -234,7 +236,7 @@ type named struct {
 
 func (n named) Name() string { return n.name }
 
-// Each story is a series of starts of one key on one day.
+// Each scenario is a sequence of starts of one key on one day.
 func TestSchedulerAndScheduleDisagree(t *testing.T) {
 	const nightly, hourly = "CRON_TZ=UTC 0 2 * * *", "CRON_TZ=UTC 0 * * * *"
 	const halfPast = "CRON_TZ=UTC 30 * * * *"
@@ -384,7 +386,8 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 	take := func(holder string) int64 {
 		return taken(t, s, backends.Request{Key: "k", Holder: holder, Loose: true}).Grant().Token
 	}
-	end := func(token int64, o backends.Outcome) { // by another host, so that only the store's clock dates it
+	// Release through another connection, so that the end time depends only on the store's clock.
+	end := func(token int64, o backends.Outcome) {
 		if err := must(s.Open().Attach(t.Context(), "k", token)).Release(t.Context(), backends.End{Outcome: o}); err != nil {
 			t.Fatal(err)
 		}
@@ -421,7 +424,8 @@ func TestASkipForALeaseThatIsOnlyRememberedWarns(t *testing.T) {
 	}
 }
 
-// The second standby comes only after the attempt has ended, as when a host shuts down right at the tick.
+// The second standby starts only after the attempt has ended, as when a host shuts down right at
+// the tick.
 func TestOneStandbyWarnsOfAHalfDoneJob(t *testing.T) {
 	store, open := inMemory()
 	payment := strings.Fields("--key k --run-id may --attempts 1 --standby 1h -- true")
@@ -434,12 +438,12 @@ func TestOneStandbyWarnsOfAHalfDoneJob(t *testing.T) {
 	invoke(t, open, nil, payment...).want(t, codeSkipped, "warning: not started again: .* may be half done")
 	invoke(t, open, nil, payment...).want(t, codeSkipped)
 
-	// Somebody who starts it without a standby is always told.
+	// A run without --standby always prints the warning.
 	invoke(t, open, []string{"LOCKRUN_STANDBY=0"}, "--key", "k", "--run-id", "may", "--attempts", "1", "--", "true").
 		want(t, codeSkipped, "may be half done")
 }
 
-// overtaken is a store in which the first refusal is recorded only after something else has happened.
+// racingStore calls meanwhile before each write that records a slow holder.
 type overtaken struct {
 	backends.Store
 	meanwhile func()

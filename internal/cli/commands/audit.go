@@ -9,9 +9,10 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// recordAct puts what the command has done into the history. The act stands, recorded or not.
+// recordAudit adds the operator's action to the history. A failure is only a warning, because the
+// action has already taken effect.
 func recordAct(ctx context.Context, inv *invocation.Invocation, set *storeset.Set, outcome backends.Outcome) {
-	host, _ := os.Hostname() // only shown to people
+	host, _ := os.Hostname() // informational only
 
 	act := backends.Record{Outcome: outcome, RunID: inv.Cfg.RunID, Reason: inv.Cfg.Reason,
 		Holder: inv.Operator(), Host: host, PID: os.Getpid(), Owner: backends.NewOwner()}

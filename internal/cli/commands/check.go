@@ -29,14 +29,16 @@ func checkTimeLimit(in *config.Input) {
 		in.Reject("checking a key requires a maximum age for its last success; add e.g. --succeeded-within 26h, or check the job's health with %s",
 			terminal.AdviserFor(in.Config).Command("check", "--prefix", in.Keys[0]))
 	case named:
-	case !in.Flagged("succeeded-within"): // a variable or a file sets it for checks of named keys
+	case !in.Flagged("succeeded-within"):
+		// A value from the environment or a configuration file applies only to checks of named
+		// keys.
 		in.Within = 0
 	case !in.Flagged("prefix"): // a script's $KEY may be empty
 		in.Reject("the KEY argument is missing; usage: lockrun check KEY... --succeeded-within D")
 	}
 }
 
-// doCheck names the jobs that need a look.
+// doCheck lists the jobs that need attention.
 func doCheck(inv *invocation.Invocation) error {
 	return show(inv, noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		found, err := terminal.Check(ctx, from, cfg, p)
@@ -51,12 +53,14 @@ func doCheck(inv *invocation.Invocation) error {
 			inv.UI.Warn("nothing was checked: no job has run on %s; if your jobs use another store, select it with --backend", from.Name())
 		}
 
-		unshared := len(cfg.Backends) == 1 && cfg.Backends[0].URL == "" // then a job looks fine on each host, and runs on all
+		// With the default local store, a job looks healthy on each host although it runs on all of
+		// them.
+		unshared := len(cfg.Backends) == 1 && cfg.Backends[0].URL == ""
 		if unshared && found.Jobs > 0 && len(cfg.Keys) == 0 {
 			noteLocalStore(inv)
 		}
 
-		if len(found.SilentHosts) > 0 { // the other hosts do their work, so no job needs a look
+		if len(found.SilentHosts) > 0 { // Silent hosts do not fail the check, because the other hosts run their jobs.
 			inv.UI.Warn("%s", goneSilent(inv, found.SilentHosts))
 		}
 

@@ -1,5 +1,5 @@
-// Package commands has the commands that take no lease, each with its row in the file of its name.
-// Package main has the others.
+// Package commands implements the subcommands that do not hold a lease; package main dispatches the
+// others. Each subcommand has a file of the same name, which defines its row in the command table.
 //
 // A command returns an error, which the program prints and turns into an exit code. If it has explained itself, it returns
 // an [invocation.ExitError].
@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// commands lists all commands in the order of the manual page. Those without a function take a lease.
+// commands is the command table, in the order of the manual page. The entries without a function
+// hold a lease, and are dispatched by package main.
 var commands = []struct {
 	row *config.Command
 	do  func(*invocation.Invocation) error
@@ -44,7 +45,8 @@ var commands = []struct {
 	{completionRow, doCompletion},
 }
 
-// Rows returns the rows of all commands, those of package main too.
+// Rows returns the definitions of all documented subcommands, including those that package main
+// dispatches.
 func Rows() (rows config.Commands) {
 	for _, command := range commands {
 		rows = append(rows, command.row)
@@ -52,7 +54,7 @@ func Rows() (rows config.Commands) {
 	return rows
 }
 
-// AllRows is Rows with the one that only the completion scripts use.
+// AllRows returns Rows plus the hidden subcommand that the completion scripts call.
 func AllRows() config.Commands { return append(Rows(), completeRow) }
 
 // Do carries out the command that inv names.
@@ -73,7 +75,7 @@ func Do(inv *invocation.Invocation) error {
 	panic("no handler is registered for the command " + inv.Cfg.Subcommand)
 }
 
-// Explain prints the help of the command that was called with --help.
+// PrintHelp prints the help for a subcommand that was called with --help.
 func Explain(inv *invocation.Invocation) error {
 	return inv.Print(inv.Manual.Command(AllRows().Find(inv.Cfg.Subcommand)))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// completeRow is what the completion scripts call. The help does not list it.
+// completeRow defines the hidden subcommand that the completion scripts call.
 var completeRow = &config.Command{
 	Name: "__complete", Args: "keys|stores|hosts PREFIX", MinArgs: 2, MaxArgs: 2, PlainArgs: true,
 	Help: "print shell completion candidates, one per line",
@@ -26,13 +26,14 @@ var completeRow = &config.Command{
 	Check:  (*config.Input).ResolveStoreNames,
 }
 
-// Somebody waits at a prompt, and nobody reads more names than these.
+// Completion is limited in time and size, because a user is waiting at the prompt.
 const (
 	completionTime = 1500 * time.Millisecond
 	mostOffers     = 1000
 )
 
-// doComplete prints what it has found in time. A store that fails or hangs offers nothing.
+// doComplete prints the candidates that it finds within completionTimeout. Store errors are
+// ignored.
 func doComplete(inv *invocation.Invocation) error {
 	found := &offers{prefix: inv.Cfg.Keys[1], names: map[string]bool{}}
 
@@ -53,7 +54,7 @@ func doComplete(inv *invocation.Invocation) error {
 	return inv.Print(found.lines())
 }
 
-// offers are the names that begin with a prefix.
+// candidates collects the names that begin with prefix. It is safe for concurrent use.
 type offers struct {
 	prefix string
 
@@ -61,7 +62,8 @@ type offers struct {
 	names map[string]bool
 }
 
-// add leaves out a name that would pass for an option, or that is not safe to show. It reports whether there is room for more.
+// add adds name if it matches the prefix, unless it looks like an option or is unsafe to print. It
+// reports whether there is room for more.
 func (o *offers) add(name string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -82,7 +84,8 @@ func (o *offers) lines() (text string) {
 	return text
 }
 
-// search asks the main store, and does not wait for a client library that ignores its deadline.
+// search queries the main store. It returns after completionTimeout even if the client library
+// ignores the deadline.
 func search(inv *invocation.Invocation, in func(context.Context, storeset.Report)) {
 	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 	defer cancel()

@@ -13,7 +13,6 @@ var completionRow = &config.Command{
 	Since: config.FirstRelease,
 }
 
-// doCompletion prints the completion script for a shell.
 func doCompletion(inv *invocation.Invocation) error {
 	script := inv.Manual.Completion(inv.Cfg.Keys[0])
 	if script == "" {

@@ -51,7 +51,9 @@ var crontabRow = &config.Command{
 
 func checkCrontabMode(in *config.Input) {
 	in.Jobs = in.ForJobs()
-	if in.Apply { // whoever gives these means this command, and not a mail for each run
+	// With --apply, these flags are meant for this invocation. Copying --verbose to the jobs would
+	// make cron send mail for every run.
+	if in.Apply {
 		delete(in.Jobs.Flags, "quiet")
 		delete(in.Jobs.Flags, "verbose")
 	}
@@ -78,7 +80,8 @@ func checkCrontabMode(in *config.Input) {
 	}
 }
 
-// doCrontab prints a crontab with each job under a lock, or does what its mode says.
+// doCrontab prints the crontab with each job wrapped in lockrun, unless a flag selects another
+// mode.
 func doCrontab(inv *invocation.Invocation) error {
 	text, err := readCrontab(inv)
 	if err != nil {
@@ -126,7 +129,7 @@ func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Opt
 	return inv.Print(result)
 }
 
-// sayFindings reports whether one of them is fatal.
+// printFindings prints the findings and reports whether any is fatal.
 func sayFindings(inv *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
 	for _, f := range findings {
 		sayFinding(inv, f)
@@ -135,7 +138,7 @@ func sayFindings(inv *invocation.Invocation, findings []crontab.Finding) (fatal 
 	return fatal
 }
 
-// sayFinding waits for each line, since the printer drops what does not fit into its queue.
+// printFinding prints f and flushes, because the printer drops messages when its queue is full.
 func sayFinding(inv *invocation.Invocation, f crontab.Finding) {
 	if f.Fatal {
 		inv.UI.Err("line %d: %s", f.Line, f.Text)
@@ -168,7 +171,8 @@ func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 	return cmp.Or(inv.Print(report.String()), error(invocation.ErrFailed))
 }
 
-// isInstalled reports whether cron runs the text that is being checked. A source file there has no locks.
+// isInstalled reports whether text is a crontab that cron runs. A source file that was installed
+// without conversion runs its jobs without locks.
 func isInstalled(inv *invocation.Invocation, text string) bool {
 	if len(inv.Cfg.Keys) > 0 && inv.Cfg.Keys[0] != "-" {
 		path, _ := filepath.Abs(inv.Cfg.Keys[0])
@@ -181,11 +185,11 @@ func isInstalled(inv *invocation.Invocation, text string) bool {
 	if err != nil {
 		return false
 	}
-	own, _ := program.Read() // without the right to read it, this user has none
+	own, _ := program.Read() // a user who may not read a crontab has none
 	return own.Text == text
 }
 
-// readCrontab reads the file that is named, or stdin.
+// readCrontab reads the file named on the command line, or stdin.
 func readCrontab(inv *invocation.Invocation) (string, error) {
 	in := inv.In
 	if len(inv.Cfg.Keys) > 0 && inv.Cfg.Keys[0] != "-" {
@@ -248,7 +252,8 @@ func isSystemCrontab(file string) bool {
 	return file != "-" && (path == "/etc/crontab" || filepath.Base(filepath.Dir(path)) == "cron.d")
 }
 
-// checkURLs finds a misspelt URL, which would stop every job. Opening a store does not use the network.
+// checkURLs rejects an invalid store URL, which would prevent every job from running. Opening a
+// store does not use the network.
 func checkURLs(inv *invocation.Invocation, stores []config.Store) error {
 	for _, st := range stores {
 		if !strings.Contains(st.URL, ":") {
@@ -266,13 +271,14 @@ func checkURLs(inv *invocation.Invocation, stores []config.Store) error {
 	return nil
 }
 
-// isTemporaryBuild reports whether a program lies where go run puts it: in a temporary folder, or in Go's cache.
+// isTemporaryBuild reports whether path is a binary that go run built in a temporary directory or
+// in the build cache.
 func isTemporaryBuild(path string) bool {
 	return regexp.MustCompile(`/go-build\d+/|/[0-9a-f]{64}-d/`).MatchString(path)
 }
 
-// installedPath returns the full path by which lockrun was started, because cron's PATH lacks /usr/local/bin. It keeps
-// a symbolic link, whose target may change with each upgrade.
+// installedPath returns the absolute path by which lockrun was started, because cron's PATH lacks
+// /usr/local/bin. It does not resolve a symbolic link, whose target may change with each upgrade.
 func installedPath() string {
 	path, err := exec.LookPath(os.Args[0])
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// applyCrontab converts a source file, says what changes, and installs the result. With --system alone it prints that instead.
+// applyCrontab converts a source file, lists the changes, and installs the result. With --system
+// but no --to, it prints the result instead of installing it.
 func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) error {
 	o.ForThisHost, o.NeedsUsers = true, inv.Cfg.To != ""
 
@@ -103,7 +104,8 @@ func installCrontab(inv *invocation.Invocation, place installed.Place, next stri
 	return nil
 }
 
-// printSystemCrontab does not know where its output will go. It compares it with each file that has one of its keys.
+// printSystemCrontab prints the converted crontab next. Because its destination is unknown, the
+// changes are listed relative to each system crontab that shares a key with it.
 func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Options) error {
 	olds := crontabsSharingAKey(inv, next, o)
 	if olds == nil {
@@ -121,7 +123,8 @@ func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Optio
 		if err != nil {
 			return err
 		}
-		warnOfClashes(inv, takenKeys(inv, changes)) // they may be those of a file that was not compared
+		// Only warn, because the keys may belong to a file that was not compared.
+		warnOfClashes(inv, takenKeys(inv, changes))
 		list += listOf(changes, old.Text == next)
 	}
 
@@ -162,7 +165,8 @@ func crontabsSharingAKey(inv *invocation.Invocation, next string, o crontab.Opti
 	return sharing
 }
 
-// review returns the changes. It refuses those that are probably mistakes, unless they are forced.
+// review returns the changes from old to next. Without --force, it rejects changes that are
+// probably unintended.
 func review(inv *invocation.Invocation, old, next string, o crontab.Options) ([]crontab.Change, error) {
 	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
 	if removesAll && !inv.Cfg.Force {
@@ -212,7 +216,7 @@ func listOf(changes []crontab.Change, sameText bool) string {
 			continue
 		}
 
-		if line := terminal.AdviserOf(change.Backends).Forget(change.Key); line != "" { // not every key can be pasted
+		if line := terminal.AdviserOf(change.Backends).Forget(change.Key); line != "" { // "" if the key cannot be pasted into a shell
 			list.WriteString(intro + "    " + ui.OneLine(line) + "\n")
 			intro = ""
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// clash is a new key that the store knows with another description.
+// clash is a key that is new to the crontab, but exists in the store with a different description.
 type clash struct {
 	crontab.Change
 	other string
@@ -28,7 +28,8 @@ func (k clash) String() string {
 		"so give this crontab its own --prefix NAME/", k.Key, k.other)
 }
 
-// checkNewKeys refuses to give a plain job a key that the store knows as another job's. The job then runs on as it did.
+// checkNewKeys refuses to give a previously unlocked job a key that belongs to another job in the
+// store. The job then keeps running from the installed crontab.
 //
 // Any other clash gets only a warning. The store keeps a job's old description until its next run, so that is what a new
 // host finds after an edit. And a refusal would leave that host without the job.
@@ -48,7 +49,8 @@ func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) error {
 	return invocation.ErrFailed
 }
 
-// warnOfClashes names --force, because a prefix is a change of key once the crontab is installed.
+// warnOfClashes prints a warning for each clash. The warning mentions --force, because adding a
+// prefix to an installed crontab changes its keys.
 func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
 	for _, k := range clashes {
 		inv.UI.Warn("%s, and add --force", k)
@@ -56,7 +58,8 @@ func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
 	}
 }
 
-// takenKeys asks the stores. One that does not answer stops nothing, since a host has to get its crontab in an outage too.
+// takenKeys queries the stores for clashes. An unreachable store is not an error, because a host
+// must be able to install its crontab during an outage.
 func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []clash) {
 	asked := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
@@ -87,7 +90,7 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 	return clashes
 }
 
-// descriptionsIn returns those that a store has for some keys, or nil if it does not answer.
+// descriptionsIn returns the job descriptions that st has for keys, or nil if the store fails.
 func descriptionsIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]string {
 	store, err := inv.Open(inv.Cfg, st.WithPassword())
 	if err != nil {

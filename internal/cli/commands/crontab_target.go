@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// checkTarget refuses a --to that would destroy something. It warns if cron would not run the jobs there, or would run them twice.
+// checkTarget rejects a --to file that is unsafe to replace. It warns if cron would not run the
+// jobs in that file, or would run them twice.
 func checkTarget(inv *invocation.Invocation, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
 	if harm := harmAt(target, old, o); harm != "" && !inv.Cfg.Force {
 		inv.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
@@ -38,7 +39,8 @@ func checkTarget(inv *invocation.Invocation, target installed.File, old installe
 	}
 
 	twinsIn := crontab.Twins(next, o)
-	others, _ := installed.CronOf(o.Host).System() // root can read all, and anybody else has been warned
+	// Ignore unreadable files: root can read them all, and any other user was warned above.
+	others, _ := installed.CronOf(o.Host).System()
 	for _, other := range others {
 		if target.IsAt(other.Path) {
 			continue
@@ -57,10 +59,10 @@ func checkTarget(inv *invocation.Invocation, target installed.File, old installe
 	return nil
 }
 
-// harmAt returns what is wrong with replacing a file, and the remedy, or "".
+// replacementProblem returns why target must not be replaced, with the remedy, or "".
 func harmAt(target installed.File, old installed.Crontab, o crontab.Options) string {
 	isEmpty := strings.TrimSpace(old.Text) == ""
-	inCronD := filepath.Base(filepath.Dir(old.Path)) == "cron.d" // perhaps that of an image
+	inCronD := filepath.Base(filepath.Dir(old.Path)) == "cron.d" // possibly in an image that is being built
 
 	switch {
 	case target.IsOfAUser():
@@ -73,11 +75,11 @@ func harmAt(target installed.File, old installed.Crontab, o crontab.Options) str
 	return ""
 }
 
-// need is a file without which a user's job cannot start.
+// requiredFile is a file that user must be able to access for a job to start.
 type need struct {
 	user, path string
 	access     installed.Access
-	line       int // the first that has it
+	line       int // the first crontab line that needs the file
 }
 
 func (n need) isDenied(inv *invocation.Invocation) bool {
@@ -85,7 +87,8 @@ func (n need) isDenied(inv *invocation.Invocation) bool {
 	return err == nil && account.IsDenied(n.access, n.path)
 }
 
-// needsOf returns the program, the config files and the password files of a converted crontab, once for each user.
+// requiredFiles returns the lockrun binary, configuration files and password files that the
+// converted crontab next needs, once per user.
 func needsOf(inv *invocation.Invocation, next string, o crontab.Options) (needs []need) {
 	seen := map[need]bool{}
 
@@ -97,7 +100,7 @@ func needsOf(inv *invocation.Invocation, next string, o crontab.Options) (needs 
 			}
 			seen[n] = true
 
-			if _, err := os.Stat(path); err == nil && filepath.IsAbs(path) { // a missing file may come later
+			if _, err := os.Stat(path); err == nil && filepath.IsAbs(path) { // a missing file may be installed later
 				n.line = l.Number
 				needs = append(needs, n)
 			}
@@ -113,7 +116,8 @@ func needsOf(inv *invocation.Invocation, next string, o crontab.Options) (needs 
 	return needs
 }
 
-// settingsOf returns the files from which a line takes its store, as this user finds them.
+// settingsFiles returns the configuration and password files that define the stores of l, as
+// resolved for the current user.
 func settingsOf(inv *invocation.Invocation, l crontab.Line) []string {
 	env := []string{"HOME=" + config.Variable(inv.Env, "HOME")}
 	for name, value := range l.Variables() {
@@ -124,7 +128,7 @@ func settingsOf(inv *invocation.Invocation, l crontab.Line) []string {
 
 	files := []string{config.SystemFile, l.Flags.Last("config"), config.Variable(env, "LOCKRUN_CONFIG")}
 
-	stores, _ := config.StoresOf(l.Flags, env) // the conversion has said what is wrong with them
+	stores, _ := config.StoresOf(l.Flags, env) // the conversion has already reported any error
 	for _, st := range stores {
 		if end := strings.LastIndex(st.From, ":"); st.Name != "" && end > 0 {
 			files = append(files, st.From[:end], st.PasswordFile)
@@ -133,7 +137,8 @@ func settingsOf(inv *invocation.Invocation, l crontab.Line) []string {
 	return slices.DeleteFunc(files, func(path string) bool { return path == "" })
 }
 
-// sourceOf returns the file that a crontab is read from, or nil for a pipe.
+// sourceOf returns the regular file from which the crontab is read, or nil if the input is
+// something else, such as a pipe.
 func sourceOf(inv *invocation.Invocation) os.FileInfo {
 	path := inv.Cfg.Keys[0]
 	if path == "-" {

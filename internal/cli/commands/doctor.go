@@ -33,8 +33,9 @@ func doDoctor(inv *invocation.Invocation) error {
 	return withStores(inv, examine)
 }
 
-// adoptRunInPod gives doctor the options of the lockrun that runs this key in the same container. They are in the pod's args,
-// which kubectl exec does not pass on. If doctor has options of its own, the user wants to know about those.
+// adoptRunInPod makes doctor check the options of the lockrun process that runs the same key in
+// this container. Those options are in the pod's args, which kubectl exec does not pass on. It does
+// nothing if the user gave doctor other options to check.
 func adoptRunInPod(inv *invocation.Invocation) {
 	runs := runsInPod(inv, inv.Cfg.Key)
 	if len(runs) == 0 {

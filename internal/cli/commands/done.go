@@ -39,20 +39,20 @@ func checkDone(in *config.Input) {
 	}
 }
 
-// doDone marks a run as succeeded.
 func doDone(inv *invocation.Invocation) error { return withStores(inv, markDone) }
 
 func markDone(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	key := inv.Cfg.Keys[0]
 
-	// A mark under a wrong key would leave the real run undone. But a key may also be new, as in a store that replaces a lost one.
+	// Reject a key that looks mistyped, because the intended run would stay unmarked. Accept any
+	// other unused key, because the store may be a new replacement for a lost store.
 	unused := unusedKeys(inv)
 	if len(unused) > 0 && unused[0].near != "" {
 		inv.UI.Err("nothing was marked: %s", unused[0])
 		return invocation.ErrFailed
 	}
 
-	host, _ := os.Hostname() // only shown to people
+	host, _ := os.Hostname() // informational only
 	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: inv.Cfg.RunID, Reason: inv.Cfg.Reason,
 		By: inv.Operator(), Host: host, PID: os.Getpid()})
 
@@ -81,10 +81,10 @@ func markDone(ctx context.Context, inv *invocation.Invocation, set *storeset.Set
 	return nil
 }
 
-// timeLike matches the usual ways to write a date or a time of day, and a time in the basic format of ISO 8601.
+// timeLike matches common formats for a date or time of day, including the ISO 8601 basic format.
 var timeLike = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?($|[ Tt_]\d)|\d{8}T\d{4})|(^| )\d\d?:\d\d`)
 
-// warnOfOddTick speaks of a mark that may not be the one that was meant.
+// warnOfOddTick warns if the run that was marked may not be the tick that the user meant.
 func warnOfOddTick(inv *invocation.Invocation, marked storeset.Marked) {
 	key := inv.Cfg.Keys[0]
 	at, isTime := config.TimeOfTick(marked.RunID)

@@ -28,7 +28,6 @@ func checkHistory(in *config.Input) {
 	}
 }
 
-// doHistory shows finished and refused runs.
 func doHistory(inv *invocation.Invocation) error {
 	if inv.Cfg.Follow {
 		return showUntilStopped(inv, terminal.Follow)

@@ -46,7 +46,8 @@ func goneSilent(inv *invocation.Invocation, hosts []string) string {
 		"so check that cron is running there, or retire a host with %s", someKeys(hosts), inv.CommandLine("forget", "--host", "NAME"))
 }
 
-// checkHostAlone reports whether the command is about a host, and rejects anything else that it names.
+// checkHostAlone reports whether --host was given, and rejects combining it with a selection of
+// keys or a run id.
 func checkHostAlone(in *config.Input) (ofHost bool) {
 	switch {
 	case !in.Flagged("host"):
@@ -59,7 +60,7 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 	return true
 }
 
-// pauseHost drains a host.
+// pauseHost drains a host, so that it starts no more jobs.
 func pauseHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	host := inv.Cfg.Host
 

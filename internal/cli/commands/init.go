@@ -20,7 +20,7 @@ var initRow = &config.Command{
 	Options: "print",
 }
 
-// doInit creates what each store needs, or shows it.
+// doInit creates the resources that each store needs. With --print, it only describes them.
 func doInit(inv *invocation.Invocation) error { return withStores(inv, initStores) }
 
 func initStores(_ context.Context, inv *invocation.Invocation, set *storeset.Set) error {
@@ -29,7 +29,9 @@ func initStores(_ context.Context, inv *invocation.Invocation, set *storeset.Set
 	visit := set.Visit(storeset.Any)
 	visit.Each(storeset.Any, func(m *storeset.Member, b core.Backend) error {
 		switch {
-		case m.Embedded && m.Roles == storeset.Fallback: // each host and user has its own, which a run creates
+		case m.Embedded && m.Roles == storeset.Fallback:
+			// Each host and user has its own embedded fallback store, which a run creates on
+			// demand.
 			return nil
 		case inv.Cfg.Print:
 			plans.WriteString(initPlan(b))
@@ -66,10 +68,11 @@ func initStore(inv *invocation.Invocation, b core.Backend) error {
 	return nil
 }
 
-// createTime is how long a store may take to create a table.
+// createTimeout is how long a store may take to create a table.
 const createTime = 2 * time.Minute
 
-// create gives a store that answers the time it needs. One that does not gets only the backend timeout.
+// create initialises b. It waits up to createTimeout if the store responds to a concurrent read,
+// and otherwise gives up after the backend timeout.
 func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, inv.Cfg.BackendTimeout))
 	defer cancel()
@@ -85,7 +88,7 @@ func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) erro
 	}
 
 	_, unanswered := backends.Within(ctx, half, b.Now)
-	if unanswered == nil || backends.IsPermanent(unanswered) { // "no such table" is an answer
+	if unanswered == nil || backends.IsPermanent(unanswered) { // an error like "no such table" is a response
 		inv.UI.Notice("%s is still being created; this may take two minutes", b.Name())
 		return <-created
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// slowTable takes a minute to be created, and answers a read after some time.
+// slowTable is a store that takes a minute to initialise, and responds to a read after latency.
 type slowTable struct {
 	core.Backend
 	backends.Initer

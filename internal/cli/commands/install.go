@@ -27,7 +27,7 @@ func checkInstall(in *config.Input) {
 	}
 }
 
-// doInstall copies the running program into a folder.
+// doInstall copies the running executable into a directory.
 func doInstall(inv *invocation.Invocation) error {
 	program, err := openProgram()
 	if err != nil {
@@ -59,7 +59,8 @@ func openProgram() (*os.File, error) {
 	return os.Open(path)
 }
 
-// writeProgram replaces target atomically. Its mode ignores the umask, because a pod's containers may run as different users.
+// writeProgram replaces target atomically. The file mode ignores the umask, because a pod's
+// containers may run as different users.
 func writeProgram(target string, program io.Reader) error {
 	dir := filepath.Dir(target)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -70,7 +71,7 @@ func writeProgram(target string, program io.Reader) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(part.Name()) // renamed, if all went well
+	defer os.Remove(part.Name()) // no effect after a successful rename
 
 	_, err = io.Copy(part, program)
 	if err := cmp.Or(err, part.Chmod(0o755), part.Sync(), part.Close()); err != nil {

@@ -23,13 +23,14 @@ var metricsRow = &config.Command{
 }
 
 func checkMetrics(in *config.Input) {
-	if in.Listen != "" && !in.Flagged("listen") { // it may be meant for serve
+	if in.Listen != "" && !in.Flagged("listen") { // the setting may be meant for lockrun serve
 		in.Caution("%s sets a listen address, so lockrun metrics starts a server instead of printing the metrics once; "+
 			"remove that setting, and pass --listen when you want a server", in.Source("listen"))
 	}
 }
 
-// doMetrics prints what the page has at /metrics, or serves only that.
+// doMetrics prints the metrics that lockrun serve exposes at /metrics. With --listen, it serves
+// only that endpoint.
 func doMetrics(inv *invocation.Invocation) error {
 	page := pageOptions(inv)
 	page.MetricsOnly = true

@@ -28,9 +28,11 @@ var migrateRow = &config.Command{
 	Check:   func(in *config.Input) { in.KeepLayout = true },
 }
 
-// doMigrate brings over what the first release has stored. An old job in one store does not hold up the others.
+// doMigrate migrates the data written by lockrun 0.1.0. An old job that is still running in one
+// store does not block the migration of the other stores.
 func doMigrate(inv *invocation.Invocation) error {
-	// A key's whole history is in memory, and on Kafka that of all keys. By default the heap would be twice that.
+	// Migration holds a key's whole history in memory, and on Kafka the history of all keys. With
+	// the default GC target, the heap would grow to twice that size.
 	defer debug.SetGCPercent(debug.SetGCPercent(40))
 
 	return withStores(inv, migrateStores)
@@ -39,11 +41,12 @@ func doMigrate(inv *invocation.Invocation) error {
 // migrationStep merges old data into one store.
 type migrationStep struct {
 	into      *storeset.Member
-	from      *storeset.Member // into, for its own data
+	from      *storeset.Member // equal to into when migrating the store's own data
 	marksOnly bool
 }
 
-// migrationSteps covers each store of the set. from is the store of --from, or nil.
+// migrationSteps returns the steps that migrate every store in set. from is the --from store, or
+// nil.
 func migrationSteps(cfg *config.Config, set *storeset.Set, from *storeset.Member) (steps []migrationStep) {
 	for _, m := range set.Members {
 		steps = append(steps, migrationStep{into: m, from: m})
@@ -53,7 +56,8 @@ func migrationSteps(cfg *config.Config, set *storeset.Set, from *storeset.Member
 		if from != nil && cfg.From.URL != cfg.Backends[i].URL {
 			steps = append(steps, migrationStep{into: m, from: from})
 		}
-		if record := set.One(storeset.Record); record != nil { // the old release kept its done-marks only there
+		// Version 0.1.0 kept its done-marks only in the record store.
+		if record := set.One(storeset.Record); record != nil {
 			steps = append(steps, migrationStep{into: m, from: record, marksOnly: true})
 		}
 	}
@@ -71,7 +75,9 @@ func migrateStores(ctx context.Context, inv *invocation.Invocation, set *storese
 		from = storeset.Opened(storeset.Backend, b)
 	}
 
-	var left error // --exit-code skipped=0 is meant for jobs, and must not hide that work is left
+	// Return an ExitError if work remains, because --exit-code skipped=0 is meant for jobs and must
+	// not hide an incomplete migration.
+	var left error
 	visit := set.Visit(storeset.Any)
 	for _, step := range migrationSteps(inv.Cfg, set, from) {
 		exitErr := step.take(ctx, inv, visit)
@@ -106,7 +112,7 @@ func (step migrationStep) take(ctx context.Context, inv *invocation.Invocation, 
 	return exitErr
 }
 
-// migrate carries out one step, and says what came of it.
+// migrate performs one migration and prints its progress and result.
 func migrate(ctx context.Context, inv *invocation.Invocation, into core.Backend, o lease.MigrateOptions) error {
 	subject := into.Name()
 	if o.From != nil {

@@ -39,14 +39,15 @@ func checkPause(in *config.Input) {
 	}
 }
 
-// checkSelection keeps a script's empty $KEY from selecting all keys.
+// checkSelection requires an explicit selection, so that a script's empty $KEY does not select all
+// keys.
 func checkSelection(in *config.Input) {
 	if !checkHostAlone(in) && len(in.Keys) == 0 && !in.All && in.Prefix == "" {
 		in.MissingArgument()
 	}
 }
 
-// doPause keeps a key, or many, from being acquired in any of the stores.
+// doPause pauses a key, a group of keys or a host in all stores.
 func doPause(inv *invocation.Invocation) error {
 	if inv.Cfg.Host != "" {
 		return withStores(inv, pauseHost)
@@ -84,7 +85,7 @@ func waitNotice(inv *invocation.Invocation) func(keys []string) {
 	return func(keys []string) { inv.UI.Notice("waiting for %s to end", someKeys(keys)) }
 }
 
-// stillRunning ends pause --wait.
+// stillRunning returns the result of pause --wait, which fails if any job is still running.
 func stillRunning(inv *invocation.Invocation, running []string, err error) error {
 	if err == nil && len(running) > 0 {
 		inv.UI.Err("the pause is in effect, but jobs are still running after %s: %s; wait longer, or use %s",
@@ -103,7 +104,8 @@ func reportPausedKey(inv *invocation.Invocation, set *storeset.Set, paused store
 	inv.UI.Notice("paused: runs of %s are skipped %s", someKeys(paused.Keys), pauseEnd(inv, "it is resumed"))
 }
 
-// reportPausedKeys needs no terminal, since the log of a maintenance script should show what it has stopped.
+// reportPausedKeys prints its message even without a terminal, so that a maintenance script's log
+// shows which keys were paused.
 func reportPausedKeys(inv *invocation.Invocation, set *storeset.Set, paused storeset.Paused) {
 	until := pauseEnd(inv, resumeCommand(inv, backends.PrefixScope(inv.Cfg.Prefix)))
 	if !paused.Known {
@@ -121,7 +123,7 @@ func pauseEnd(inv *invocation.Invocation, resumed string) string {
 	return "until " + resumed
 }
 
-// someKeys names the first few keys, and counts the others.
+// someKeys formats the first few keys and the number of remaining keys.
 func someKeys(keys []string) string {
 	const most = 3
 
@@ -138,7 +140,7 @@ func someKeys(keys []string) string {
 	return text
 }
 
-// selection describes what --all or --prefix asks for.
+// selection describes the keys that --all or --prefix selects.
 func selection(inv *invocation.Invocation) string {
 	if inv.Cfg.Prefix == "" {
 		return "key"

@@ -12,11 +12,11 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
-// A pause replaces an earlier one that was set in the same way. So a script's pause of ten minutes can end one that a
-// person has set until further notice. That must not happen in silence.
+// A pause replaces any earlier pause of the same key, prefix or host. A script's ten-minute pause
+// can therefore end an operator's indefinite pause, which must not happen silently.
 
-// watchPause reads the pause that the command is about to replace. Call the result afterwards: it warns if the pause now
-// ends sooner.
+// watchPause reads the pause that is about to be replaced. Call the returned function after setting
+// the new pause, to warn if the new pause ends sooner.
 func watchPause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) (warnIfShortened func()) {
 	if inv.Cfg.For == 0 {
 		return func() {}
@@ -28,7 +28,7 @@ func watchPause(ctx context.Context, inv *invocation.Invocation, set *storeset.S
 			return
 		}
 
-		after := currentPause(ctx, inv, set) // nil if it is over already
+		after := currentPause(ctx, inv, set) // nil if the new pause has already expired
 		if after == nil || outlasts(before, after) {
 			inv.UI.Alarm("this pause replaces a longer one set by %s, which would have lasted %s; run lockrun pause again if the longer pause is still needed",
 				before.By, describeEnd(before))
@@ -36,8 +36,8 @@ func watchPause(ctx context.Context, inv *invocation.Invocation, set *storeset.S
 	}
 }
 
-// currentPause returns the main store's pause of what the command names. It returns nil if there is none, or if the store
-// does not answer; the pause itself then fails too.
+// currentPause returns the main store's pause of the selected key, prefix or host. It returns nil
+// if there is none, or if the store fails, in which case setting the new pause fails too.
 func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) *backends.PauseRule {
 	store, err := set.Main().Open()
 	if err != nil {

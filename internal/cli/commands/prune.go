@@ -25,11 +25,12 @@ var pruneRow = &config.Command{
 	Check:   (*config.Input).ResolveJobKeep,
 }
 
-// doPrune removes what is past its retention. With --print it lists the idle keys instead, and counts the rest.
+// doPrune removes data that is older than its retention period. With --print, it only lists the
+// idle keys and counts the other documents.
 func doPrune(inv *invocation.Invocation) error { return withStores(inv, prune) }
 
 func prune(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
-	var name string // of the store that is being pruned
+	var name string // the store that is being pruned
 	out := bufio.NewWriter(inv.Out)
 	o := backends.PruneOptions{Prefix: inv.Cfg.Prefix, Idle: inv.Cfg.Idle, DryRun: inv.Cfg.Print}
 	o.Keep = func(key string) backends.Keep { return cmp.Or(inv.Cfg.JobKeep[key], inv.Cfg.Keep) }
@@ -74,7 +75,7 @@ func quantity(n int, noun string) string {
 	return fmt.Sprint(n, " ", noun)
 }
 
-// everySecond passes on at most one report a second, and none in the first.
+// everySecond rate-limits report to one call per second, and drops the calls in the first second.
 func everySecond(report func(backends.Pruned)) func(backends.Pruned) {
 	last := time.Now()
 

@@ -18,7 +18,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Whether a report goes on with the other stores if a backend is down; see [storeset.Report]. Monitoring must notice that.
+// These are the values of allowPartial, which lets a report use the other stores while the main
+// store is down; see [storeset.Report]. Monitoring must use requireMain so that it detects the
+// outage.
 const (
 	withStandIn = true
 	noStandIn   = false
@@ -28,7 +30,8 @@ func newPage(inv *invocation.Invocation) *terminal.Page {
 	return terminal.NewPage(inv.Out, inv.Env, inv.Cfg.JSON)
 }
 
-// show prints the answer of ask, and exits 1 if the answer is no. Each request has a timeout, and the report has none.
+// show prints the report that query writes, and returns ErrFailed if query returns false. Each
+// store request has a timeout, but the report as a whole does not.
 func show(inv *invocation.Invocation, allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
 	from, err := openSource(inv, allowPartial)
 	if err != nil {
@@ -38,7 +41,7 @@ func show(inv *invocation.Invocation, allowPartial bool, ask func(context.Contex
 
 	p := newPage(inv)
 	yes, err := ask(storeContext(inv), from, inv.Cfg, p)
-	unwritten := p.Flush() // also after an error, so that the last line is whole
+	unwritten := p.Flush() // even after an error, so that the last line is complete
 
 	switch {
 	case err != nil:
@@ -49,8 +52,8 @@ func show(inv *invocation.Invocation, allowPartial bool, ask func(context.Contex
 	return inv.Printed(unwritten, nil)
 }
 
-// showUntilStopped prints a report that goes on. Like tail -f, it exits 128+N after signal N, and as after SIGPIPE once
-// its reader is gone.
+// showUntilStopped prints a continuously updated report. Like tail -f, it exits 128+N on signal N,
+// and treats the loss of its reader as SIGPIPE.
 func showUntilStopped(inv *invocation.Invocation, report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
 	from, err := openSource(inv, withStandIn)
 	if err != nil {
@@ -77,14 +80,15 @@ func showUntilStopped(inv *invocation.Invocation, report func(context.Context, s
 	case sig := <-stops:
 		cancel()
 		select {
-		case <-ended: // it has given the terminal back
-		case <-time.After(time.Second): // nobody reads what it prints
+		case <-ended: // the report has restored the terminal
+		case <-time.After(time.Second): // the report is blocked on a write
 		}
 		return invocation.Signalled(sig.(syscall.Signal))
 	}
 }
 
-// awaitHangUp sends SIGPIPE on stops when nobody can read fd any more, even if there is nothing to write.
+// awaitHangUp sends SIGPIPE on stops when fd no longer has a reader, even if there is nothing to
+// write.
 func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 	for backends.Sleep(ctx, 250*time.Millisecond) {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}

@@ -45,7 +45,7 @@ func checkRetry(in *config.Input) {
 	}
 }
 
-// cronLine is a line together with the crontab that has it.
+// cronLine is a job's line and the installed crontab that contains it.
 type cronLine struct {
 	crontab.Line
 	in   installed.Crontab
@@ -54,7 +54,8 @@ type cronLine struct {
 
 func (l cronLine) String() string { return fmt.Sprintf("line %d of %s", l.Number, l.in.Name()) }
 
-// doRetry runs a job's line. It asks no store: all that it runs is in a crontab of this host.
+// doRetry runs a job's crontab line. It never queries a store, so it can only run commands that are
+// in this host's crontabs.
 func doRetry(inv *invocation.Invocation) error {
 	line, job, err := findLine(inv, inv.Cfg.Keys[0])
 	if err != nil {
@@ -64,7 +65,8 @@ func doRetry(inv *invocation.Invocation) error {
 
 	ticks := ticksOf(line, job.Variables.Values["TZ"])
 	tick := inv.Cfg.RunID
-	if tick == "" && ticks != nil { // left to itself, a run would take the next tick if that is near
+	// Pass the tick explicitly, because a run would choose the next tick if that is imminent.
+	if tick == "" && ticks != nil {
 		tick = ticks.Before(time.Now()).UTC().Format(time.RFC3339)
 	}
 
@@ -90,7 +92,8 @@ func doRetry(inv *invocation.Invocation) error {
 		return invocation.ErrFailed
 	}
 
-	// The run has refused such a time, and named the nearest ticks. check advises it if the job has failed before a move.
+	// The run has rejected a time that is not a tick, and listed the nearest ticks. lockrun check
+	// can suggest such a time if the job failed before its schedule was changed.
 	at, isTime := config.TimeOfTick(tick)
 	if code == config.CodeNamed(inv.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
 		inv.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
@@ -98,7 +101,8 @@ func doRetry(inv *invocation.Invocation) error {
 	return invocation.Exited(code)
 }
 
-// findLine returns the only line that has the key, unless that uses another store, and its job without the command.
+// findLine returns the only crontab line that has key, ignoring lines that use another store. The
+// returned job has no command yet.
 func findLine(inv *invocation.Invocation, key string) (cronLine, installed.Job, error) {
 	all, leftOut := installedLines(inv)
 
@@ -132,7 +136,8 @@ func findLine(inv *invocation.Invocation, key string) (cronLine, installed.Job, 
 	return found, job, missingLine(inv, key, all, leftOut)
 }
 
-// missingLine says that no line has the key, and where one may have been overlooked.
+// missingLine returns the error for a key that no line has, and warns about the crontabs that were
+// not searched.
 func missingLine(inv *invocation.Invocation, key string, all []cronLine, leftOut []error) error {
 	for _, err := range leftOut {
 		inv.UI.Warn("ignoring %v", err)
@@ -158,7 +163,7 @@ func runIDOption(id string) string {
 	return " --run-id " + id
 }
 
-// installedLines returns the lines with a key in all crontabs that this user can read.
+// installedLines returns the lines that have a key, from all crontabs that the user can read.
 func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error) {
 	host := crontab.ThisHost(config.Variable(inv.Env, "PATH"))
 	cron := installed.CronOf(host)
@@ -182,7 +187,7 @@ func installedLines(inv *invocation.Invocation) (all []cronLine, leftOut []error
 	return all, leftOut
 }
 
-// jobOf returns as whom and with which variables a line runs, or why it must not run.
+// jobOf returns the user and environment with which l runs, or an error if l must not run.
 func jobOf(inv *invocation.Invocation, l cronLine) (installed.Job, error) {
 	account, err := installed.AccountOf(l.User, inv.Env)
 	if err != nil {
@@ -199,7 +204,7 @@ func jobOf(inv *invocation.Invocation, l cronLine) (installed.Job, error) {
 	return job, err
 }
 
-// ticksOf returns the schedule that names a line's runs, or nil.
+// ticksOf returns the schedule from which the run ids of l are derived, or nil.
 func ticksOf(l cronLine, zone string) *schedule.Schedule {
 	s, err := schedule.ParseIn(l.Schedule(), cmp.Or(strings.TrimPrefix(zone, ":"), schedule.SystemZone()))
 	if err != nil || l.Flags["run-id"] != nil {
@@ -208,7 +213,8 @@ func ticksOf(l cronLine, zone string) *schedule.Schedule {
 	return s
 }
 
-// retryOptions returns what makes a line run one tick at once, also after a failure, and say so if it does not.
+// retryOptions returns the options that make a line run one tick immediately, even if that tick has
+// failed, and report a skip through a message and the exit code.
 func retryOptions(inv *invocation.Invocation, tick string) []string {
 	options := "--standby 0 --catch-up 0 --splay 0 --replace=false" + runIDOption(tick)
 	for _, name := range []string{"skipped", "done"} {
@@ -225,7 +231,8 @@ func retryOptions(inv *invocation.Invocation, tick string) []string {
 	if !inv.Cfg.Quiet {
 		options += " --quiet=false"
 	}
-	if inv.Cfg.Verbose || (!inv.UI.Watched() && !inv.Cfg.Quiet) { // without a terminal, only this says why a run is refused
+	// Without a terminal, a run prints why it was skipped only with --verbose.
+	if inv.Cfg.Verbose || (!inv.UI.Watched() && !inv.Cfg.Quiet) {
 		options += " --verbose"
 	}
 	return strings.Fields(options)

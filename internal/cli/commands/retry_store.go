@@ -13,9 +13,10 @@ import (
 
 var errOtherStore = errors.New("uses a different store")
 
-// checkStoreOf returns why a line must not run with these variables. On another store than cron's, a tick that has succeeded
-// would run again, and without the shared lock. On another than the one that was asked for, advice about staging would run
-// the job of production.
+// checkStoreOf returns an error if l might use the wrong store when it runs with vars. On a store
+// other than the one used under cron, a tick that has succeeded would run again, without the shared
+// lock. On a store other than the requested one, a command suggested for staging could run the
+// production job.
 func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variables) error {
 	const nameIt = "specify the store in the crontab line with -b"
 
@@ -33,7 +34,7 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 		return nil
 	case !readable && asked:
 		return fmt.Errorf("%s selects its store at run time, so lockrun cannot check that it matches --backend; omit --backend, or %s", l, nameIt)
-	case !readable && vars.Doubt == "": // it will find what it finds under cron
+	case !readable && vars.Doubt == "": // the line will select the same store as under cron
 		return nil
 	case !readable:
 		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
@@ -46,7 +47,8 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 
 	given := inv.Cfg.Backends
 	if !asked {
-		given, _ = config.StoresOf(config.Flags{"key": {l.Key}, "config": inv.Cfg.Jobs.Flags["config"]}, inv.Env) // read once already
+		// the configuration has already been validated
+		given, _ = config.StoresOf(config.Flags{"key": {l.Key}, "config": inv.Cfg.Jobs.Flags["config"]}, inv.Env)
 	}
 	hasGiven := len(given) > 0 && given[0].URL != ""
 
@@ -61,7 +63,8 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 	return nil
 }
 
-// isAmong reports whether a store is one of a line's. If the line's config files cannot be read, its name has to do.
+// isAmong reports whether st is one of a crontab line's stores. If the line's configuration files
+// cannot be read, it falls back to comparing names, the line's --backend values.
 func isAmong(st config.Store, stores []config.Store, names []string) bool {
 	if len(stores) == 0 || slices.ContainsFunc(stores, config.Store.IsUndefined) {
 		return slices.Contains(names, st.Name) || slices.Contains(names, st.URL) || slices.ContainsFunc(stores, st.Same)

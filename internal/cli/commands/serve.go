@@ -32,7 +32,7 @@ var serveRow = &config.Command{
 	Check:   func(in *config.Input) { in.Listen = cmp.Or(in.Listen, config.DefaultListen) },
 }
 
-// doServe serves the web page until TERM or INT.
+// doServe serves the web dashboard until it receives SIGTERM or SIGINT.
 func doServe(inv *invocation.Invocation) error { return serveUntilStopped(inv, pageOptions(inv)) }
 
 func serveUntilStopped(inv *invocation.Invocation, page web.Options) error {
@@ -42,9 +42,10 @@ func serveUntilStopped(inv *invocation.Invocation, page web.Options) error {
 	b, err := openSource(inv, noStandIn)
 	if err == nil {
 		_, err = b.Main().Open()
-		_ = b.Close() // the page opens its own
+		_ = b.Close() // the dashboard opens its own connections
 	}
-	if backends.IsPermanent(err) || isUsage(err) { // other errors may be temporary, and the page shows them
+	// Other errors may be temporary, so the dashboard starts anyway and displays them.
+	if backends.IsPermanent(err) || isUsage(err) {
 		return err
 	}
 
@@ -66,17 +67,18 @@ func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) er
 	page.Hosts = admittedHosts(inv, l.Addr())
 
 	s := &http.Server{
-		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that TERM ends all requests
-		ReadTimeout:  5 * time.Second, // for the request only, so it does not end a stream of events
+		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that SIGTERM cancels all requests
+		ReadTimeout:  5 * time.Second, // applies only to reading the request, not to an event stream
 		WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 
-		MaxHeaderBytes: 64 << 10, // includes the query, which the page repeats many times
+		MaxHeaderBytes: 64 << 10, // also limits the query string, which the page repeats many times
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })
 	return s.Serve(l)
 }
 
-// admittedHosts limits the page's names if it listens on loopback. This host's name, and the one in --listen, are not foreign.
+// allowedHosts restricts the accepted Host headers if the server listens on loopback. This host's
+// name and the name in --listen are always allowed.
 func admittedHosts(inv *invocation.Invocation, addr net.Addr) web.Hosts {
 	a, ok := addr.(*net.TCPAddr)
 	if !ok || !a.IP.IsLoopback() {

@@ -36,7 +36,6 @@ func checkStatus(in *config.Input) {
 	}
 }
 
-// doStatus shows who holds what.
 func doStatus(inv *invocation.Invocation) error {
 	if inv.Cfg.Watch {
 		return showUntilStopped(inv, terminal.Watch)
@@ -57,13 +56,14 @@ func doStatus(inv *invocation.Invocation) error {
 	return err
 }
 
-// isMine reports whether a job of this holder has the lease.
+// isMine reports whether s is a lease held by a running job of the configured holder.
 func isMine(inv *invocation.Invocation, s backends.State) bool {
 	if !terminal.IsHeld(s) || s.Holder != inv.Cfg.Holder || s.Ended {
 		return false
 	}
 
-	// A container that was killed starts again under the same name, and waits for the lease of its earlier self.
+	// A killed container restarts under the same holder name and waits for its previous instance's
+	// lease, so a matching name is not enough.
 	runs := runsInPod(inv, s.Key)
 	ofAcquire := !s.Stoppable
 	if len(runs) == 0 || ofAcquire || s.AcquiredAt == nil {
@@ -78,7 +78,8 @@ func runsInPod(inv *invocation.Invocation, key string) []pod.Run {
 	return pod.Runs(inv.Env, key, inv.Manual.Commands, inv.Manual.ExitCodes)
 }
 
-// noteLocalStore tells a person who may expect the whole fleet that no other host shares these locks.
+// noteLocalStore prints a notice if all stores are local, because the user may expect to see the
+// locks of all hosts.
 func noteLocalStore(inv *invocation.Invocation) {
 	who := "this host"
 	for _, st := range inv.Cfg.Backends {

@@ -35,7 +35,7 @@ func checkStop(in *config.Input) {
 	}
 }
 
-// doStop asks the holders of a key to stop their jobs, and waits until they have.
+// doStop sends a stop request to each holder of a key, and waits for the jobs to end.
 func doStop(inv *invocation.Invocation) error { return withStores(inv, stop) }
 
 func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
@@ -63,7 +63,8 @@ func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) er
 	return cmp.Or(err, exitErr)
 }
 
-// tellAsked says at once if a holder is unlikely to hear the request.
+// reportStopRequest prints that a stop was requested, and warns immediately if the holder is
+// unlikely to receive the request.
 func tellAsked(inv *invocation.Invocation, job backends.State) {
 	inv.UI.Notice("asked %s to stop %q", job.Holder, job.Key)
 
@@ -72,7 +73,7 @@ func tellAsked(inv *invocation.Invocation, job backends.State) {
 	}
 }
 
-// tellFate says what became of a job, and reports whether it is gone.
+// reportStopResult prints the result of a stop request, and reports whether the job has ended.
 func tellFate(inv *invocation.Invocation, s storeset.Stopped) bool {
 	switch job := s.Job; s.Fate {
 	case storeset.Ended:

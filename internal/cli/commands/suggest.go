@@ -17,19 +17,22 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// hintTime is how long a command waits for a store that it asks only for a hint.
+// hintTimeout limits store queries that serve only to suggest a correction.
 const hintTime = 2 * time.Second
 
-// mayBeMistyped reports whether a command's result is what a wrong key would give, and a person may be reading it.
+// mayBeMistyped reports whether result could be due to a mistyped key, and the output is likely to
+// be read by a person.
 func mayBeMistyped(row *config.Command, cfg *config.Config, result error) bool {
-	namesKeys := !row.PlainArgs && row.Access != config.NoStore && len(cfg.Keys) > 0 && row != doneRow // that has looked itself
+	// lockrun done checks for mistyped keys itself.
+	namesKeys := !row.PlainArgs && row.Access != config.NoStore && len(cfg.Keys) > 0 && row != doneRow
 	forScript := cfg.JSON || cfg.Mine || cfg.Quiet
 	takesAnyKey := row == historyRow || row == pauseRow
 
 	return namesKeys && !forScript && (errors.Is(result, invocation.ErrFailed) || (result == nil && takesAnyKey))
 }
 
-// hintAtKeys names a similar key for each one that no job has used. It changes no exit code, since the key may be new.
+// hintAtKeys suggests a similar key for each given key that no job has used. It does not affect the
+// exit code, because the key may simply be new.
 func hintAtKeys(inv *invocation.Invocation) {
 	for _, unused := range unusedKeys(inv) {
 		if unused.near != "" {
@@ -38,14 +41,15 @@ func hintAtKeys(inv *invocation.Invocation) {
 	}
 }
 
-// unusedKey is a key with which no job has run, and one that may have been meant, or "".
+// unusedKey is a key with which no job has run. near is a similar key that exists, or "".
 type unusedKey struct{ key, near string }
 
 func (k unusedKey) String() string {
 	return fmt.Sprintf("no job has run with the key %q; did you mean %q?", k.key, k.near)
 }
 
-// unusedKeys returns those of the command's keys that no job has used, as far as the main store says so in time.
+// unusedKeys returns the given keys that no job has used in the main store. It returns nil if the
+// store does not respond within hintTimeout.
 func unusedKeys(inv *invocation.Invocation) []unusedKey {
 	return within(hintTime, func(ctx context.Context) (all []unusedKey) {
 		set := storeset.New(inv.Stores(inv.Cfg).Main())
@@ -66,8 +70,9 @@ func wasUsed(e *backends.Entry) bool {
 	return slices.ContainsFunc(e.Recent, isRun) || len(e.Running()) > 0 || len(e.Ticks) > 0
 }
 
-// keysLike returns the keys of jobs with the same first letter, and then others, which may have a prefix. A script may ask for a
-// new key again and again, so it must not read the whole store.
+// keysLike returns used keys that start with the same letter as key, followed by other keys, which
+// may be key with a prefix. The number of reads is limited, because a script may query a new key
+// repeatedly.
 func keysLike(ctx context.Context, from storeset.Report, key string) (keys []string) {
 	const most = 500
 
@@ -86,8 +91,8 @@ func keysLike(ctx context.Context, from storeset.Report, key string) (keys []str
 	return keys
 }
 
-// nearestKey returns the known key that may have been meant, or "". A source file shows its keys without their prefix, so the
-// same key with one comes first.
+// nearestKey returns the known key that the user may have meant, or "". It prefers key with a
+// prefix, because a crontab source file shows keys without their prefix.
 func nearestKey(key string, known []string) string {
 	if i := slices.IndexFunc(known, func(other string) bool { return addsPrefix(other, key) }); i >= 0 {
 		return known[i]
@@ -111,8 +116,8 @@ func addsPrefix(long, short string) bool {
 	return found && strings.TrimRight(prefix, "/:.-_") != prefix
 }
 
-// within returns the answer of ask, or nothing if that takes too long. It does not wait for a client library that ignores
-// its deadline.
+// within returns the result of query, or the zero value if limit passes first. It returns on time
+// even if a client library ignores the deadline.
 func within[T any](limit time.Duration, ask func(context.Context) T) (answer T) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()

@@ -14,8 +14,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// doubtHost warns that the store does not know the host that was drained. If it knows one with nearly that name, --wait fails:
-// a script would take exit code 0 for leave to reboot, while the jobs of that host go on.
+// warnUnknownHost warns that the drained host is unknown to the store. If a similar name exists,
+// --wait fails, because a script would take exit code 0 as permission to reboot a host whose jobs
+// are still running.
 func doubtHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	const mistyped = "%s has no recent run from the host %q; did you mean %q? The drain applies only to the host name that you typed. " +
 		"To undo the drain: %s"
@@ -39,7 +40,7 @@ func doubtHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Se
 	return nil
 }
 
-// hostLike returns the holder that a name which no holder has is probably meant for, or "".
+// hostLike returns a known holder name that is similar to the unknown name, or "".
 func hostLike(ctx context.Context, set *storeset.Set, name string) (string, error) {
 	known := map[string]bool{}
 
@@ -67,7 +68,8 @@ func hostLike(ctx context.Context, set *storeset.Set, name string) (string, erro
 	return "", nil
 }
 
-// nearHosts compares the first labels by themselves, because a long domain would make all its hosts look alike.
+// nearHosts reports whether two host names are similar. If their first labels differ, it compares
+// only those, because a long domain would make all of its hosts look alike.
 func nearHosts(a, b string) bool {
 	if inDomain(a, b) || inDomain(b, a) {
 		return true
@@ -81,7 +83,7 @@ func nearHosts(a, b string) bool {
 	return ui.Nearest(a, []string{b}) != ""
 }
 
-// inDomain reports whether long is the host name short, with or without a domain after it.
+// inDomain reports whether long is the host name short, optionally followed by a domain.
 func inDomain(long, short string) bool {
 	return strings.HasPrefix(strings.ToLower(long)+".", strings.ToLower(short)+".")
 }

@@ -33,7 +33,6 @@ func checkUnlock(in *config.Input) {
 	}
 }
 
-// doUnlock breaks a lease.
 func doUnlock(inv *invocation.Invocation) error { return withStores(inv, unlock) }
 
 func unlock(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {

@@ -1,4 +1,5 @@
-// Package crashrelease lets the guard end the lease of a lockrun that was killed, once it has seen the whole job die.
+// Package crashrelease lets the guard process end the lease of a killed lockrun, after the guard
+// has verified that all of the job's processes are dead.
 package crashrelease
 
 import (
@@ -14,11 +15,12 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// expireTimeout is how long the guard tries a store that is down.
+// expireTimeout is how long the guard retries an unavailable store.
 const expireTimeout = 5 * time.Second
 
-// orders are what the guard needs to end the lease of a killed lockrun. They have the stores as they were resolved at the
-// start, so only a new password in the config files matters.
+// orders holds what the guard needs to end the lease of a killed lockrun. The stores are resolved
+// when the run starts, so later edits of the configuration files have no effect, except for a new
+// password.
 type orders struct {
 	Key, Owner       string
 	With             []string
@@ -28,7 +30,8 @@ type orders struct {
 	HasLockDelay     bool
 }
 
-// Of returns the encoded orders for the guard of a run, or "" if it needs none.
+// EncodeOrders returns the orders for a run's guard, or "" if no store needs to be notified of a
+// crash.
 func Of(cfg *config.Config, set *storeset.Set, owner string) string {
 	o := orders{
 		Key: cfg.Key, Owner: owner, With: holder.Names(cfg.With), HasLockDelay: cfg.LockDelay > 0,
@@ -38,17 +41,19 @@ func Of(cfg *config.Config, set *storeset.Set, owner string) string {
 		return ""
 	}
 
-	encoded, _ := json.Marshal(o) // it has only strings and numbers
+	encoded, _ := json.Marshal(o) // cannot fail for these field types
 	return string(encoded)
 }
 
-// needsExpire reports whether a store has to be told of a crash. SQLite sees by itself that lockrun and the guard have
-// let go of their file. But it cannot see when they did, which a lock delay counts from.
+// needsExpire reports whether m must be notified of a crash. SQLite detects by itself that lockrun
+// and the guard have released their file, but not when they did so, and a lock delay is counted
+// from that time.
 func (o orders) needsExpire(m *storeset.Member) bool {
 	return o.HasLockDelay || !strings.HasPrefix(m.Shown, "sqlite")
 }
 
-// Follow is the main function of a guard that has seen lockrun and the whole job die. stores finds those of a configuration.
+// ExpireLease carries out the orders from [EncodeOrders]. The guard calls it after lockrun and all
+// of the job's processes have died. stores returns the stores of a configuration.
 func Follow(encoded string, stores func(*config.Config) *storeset.Set) error {
 	var o orders
 	if err := json.Unmarshal([]byte(encoded), &o); err != nil {

@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-// Each URL stands for a memory store. The guard gets the orders as text, and opens the stores anew.
+// Each URL stands for an in-memory store. Like the real guard, the test decodes the orders and
+// reopens the stores.
 func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 	const redis, other, sqlite = "redis://127.0.0.1:1", "redis://127.0.0.1:2", "sqlite:///nowhere/lockrun.db"
 
@@ -23,7 +24,7 @@ func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 		backends []string
 		fallback string
 		delay    time.Duration
-		want     map[string]string // the state of the key, or the reason for it
+		want     map[string]string // by URL: the key's reason if it has one, or else its state
 	}{
 		"several stores": {backends: []string{redis, other}, want: map[string]string{redis: backends.Free, other: backends.Free}},
 		"a fallback": {backends: []string{sqlite}, fallback: other,

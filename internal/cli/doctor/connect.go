@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// connect sends the first request to a store, with the DNS allowance of a run, and reports slow name resolution.
+// connect sends the first request to a store, allowing the same extra time for DNS lookups as a run
+// does, and reports slow name resolution.
 func (e *Exam) connect(b core.Backend, role string) error {
 	measured := dial.WithAllowance(context.Background())
 	ctx := measured

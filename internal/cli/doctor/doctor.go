@@ -15,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Exam is one run of lockrun doctor.
+// Checker performs the checks of one invocation of lockrun doctor.
 type Exam struct {
 	Cfg      *config.Config
 	Env      []string
@@ -25,18 +25,19 @@ type Exam struct {
 
 	checks     []backends.Check
 	slowest    time.Duration     // the slowest read of the job's state, on any store
-	history    []backends.Record // of the job, newest first
+	history    []backends.Record // the job's runs, newest first
 	historyErr error
 }
 
-// Timing describes how a lease is kept, counted from when its last successful renewal was sent.
+// Timing describes the renewal schedule of a lease, measured from when the last successful renewal
+// was sent.
 type Timing struct {
 	Every time.Duration // between renewals
-	Grace time.Duration // between TERM and KILL
-	Term  time.Duration // until the command gets TERM
+	Grace time.Duration // between SIGTERM and SIGKILL
+	Term  time.Duration // until the command receives SIGTERM
 }
 
-// Checks returns all findings. An unreachable store is one of them.
+// Checks runs all checks and returns their findings. An unreachable store is reported as a finding.
 func (e *Exam) Checks() []backends.Check {
 	e.checkStores("", storeset.Backend)
 	e.checkStores("record ", storeset.Record)
@@ -49,7 +50,7 @@ func (e *Exam) Checks() []backends.Check {
 	return e.checks
 }
 
-// pass adds a check that passed. With a remedy, it is advice.
+// pass records a check that passed. If remedy is not empty, the finding is shown as advice.
 func (e *Exam) pass(where, check, cause, remedy string) {
 	e.checks = append(e.checks, backends.Check{Backend: where, Check: check, OK: true, Cause: cause, Remedy: remedy})
 }
@@ -58,7 +59,7 @@ func (e *Exam) fail(where, check, cause, remedy string) {
 	e.checks = append(e.checks, backends.Check{Backend: where, Check: check, Cause: cause, Remedy: remedy})
 }
 
-// when returns remedy if it is needed, and otherwise "".
+// when returns remedy if needed is true, and otherwise "".
 func when(needed bool, remedy string) string {
 	if needed {
 		return remedy
@@ -66,14 +67,14 @@ func when(needed bool, remedy string) string {
 	return ""
 }
 
-// checkStores checks one store at a time, so that they do not distort each other's timing.
+// checkStores checks the stores sequentially, so that they do not distort each other's timing.
 func (e *Exam) checkStores(label string, role storeset.Role) {
 	for _, store := range e.Stores.With(role) {
 		e.checkStore(label, store)
 	}
 }
 
-// checkStore checks one store. The names of its checks start with role.
+// checkStore checks one store. role is prepended to the names of the checks.
 func (e *Exam) checkStore(role string, store *storeset.Member) {
 	b, err := store.Open()
 	if err != nil {
@@ -98,21 +99,21 @@ func (e *Exam) checkStore(role string, store *storeset.Member) {
 		e.checks = append(e.checks, c)
 	}
 
-	if err == nil && !strings.HasPrefix(b.Name(), "sqlite:") { // which uses the host's clock
+	if err == nil && !strings.HasPrefix(b.Name(), "sqlite:") { // SQLite uses the host's clock
 		e.pass(b.Name(), role+"round trip", "the fastest of five requests took "+ui.Duration(2*margin), "")
 		e.checkClock(b.Name(), role, offset, margin)
 	}
 	if err == nil {
 		e.checkDrain(b.Name(), role, b)
 	}
-	if err == nil && e.Cfg.Key != "" && store == e.Stores.Main() { // the first store keeps the history
+	if err == nil && e.Cfg.Key != "" && store == e.Stores.Main() { // the main store keeps the history
 		e.history, e.historyErr = ask(e, func(ctx context.Context) ([]backends.Record, error) {
 			return b.History(ctx, backends.Query{Key: e.Cfg.Key, Limit: 500})
 		})
 	}
 }
 
-// ask calls f with the backend timeout.
+// withTimeout calls f with the backend timeout.
 func ask[T any](e *Exam, f func(context.Context) (T, error)) (T, error) {
 	return backends.Within(context.Background(), e.Cfg.BackendTimeout, f)
 }
@@ -128,8 +129,8 @@ func (e *Exam) checkOpen(store, role string, err error) {
 	}
 }
 
-// measure times a few requests, and returns how far the store's clock is ahead, with the margin of error. It only reads, so that
-// doctor works without write access.
+// measure times a few requests, and returns how far the store's clock is ahead of this host's, and
+// the margin of error. It only reads, so that doctor works without write access.
 func (e *Exam) measure(b core.Backend) (offset, margin time.Duration, err error) {
 	for i := range 5 {
 		sent := time.Now()
@@ -149,9 +150,10 @@ func (e *Exam) measure(b core.Backend) (offset, margin time.Duration, err error)
 	return offset, margin, nil
 }
 
-// checkDrain says if this host is drained. Its runs leave no record then, so the history does not tell.
+// checkDrain reports whether this host is drained. The history does not show that, because a
+// drained host's runs leave no record.
 func (e *Exam) checkDrain(store, role string, rules backends.RulePauser) {
-	inForce, _ := ask(e, rules.PauseRules) // the other checks report a store that fails
+	inForce, _ := ask(e, rules.PauseRules) // the other checks report store failures
 
 	for _, rule := range inForce {
 		if rule.Scope == backends.HostScope(e.Cfg.Holder) {

@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// checkHost reports what this system can and cannot protect a job from.
+// checkHost checks this host's clocks and its support for process supervision.
 func (e *Exam) checkHost() {
 	e.checkSuspend(boottime.CountsSuspend())
 	e.checkNTP(kernelClock())
@@ -29,7 +29,7 @@ func (e *Exam) checkSuspend(counted bool) {
 	}
 }
 
-// checkNTP never fails, because deadlines do not depend on the wall clock.
+// checkNTP never reports a failure, because lease deadlines do not depend on the wall clock.
 func (e *Exam) checkNTP(synced bool, maxError time.Duration, err error) {
 	switch {
 	case err != nil:

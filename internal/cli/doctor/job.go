@@ -47,12 +47,13 @@ func (e *Exam) checkJob() {
 	e.checkRisks()
 }
 
-// runs returns the job's runs with these outcomes.
+// runs returns the job's runs that have any of the given outcomes.
 func (e *Exam) runs(outcomes ...backends.Outcome) []backends.Record {
 	return slices.DeleteFunc(slices.Clone(e.history), func(r backends.Record) bool { return !slices.Contains(outcomes, r.Outcome) })
 }
 
-// longestRun returns the duration of the longest run that was not stopped, and a phrase about it.
+// longestRun returns the duration of the longest run that was not stopped, and a phrase to append
+// to a finding.
 func (e *Exam) longestRun() (longest time.Duration, phrase string) {
 	runs := e.runs(backends.Succeeded, backends.Failed)
 	if len(runs) == 0 {
@@ -98,7 +99,7 @@ func (e *Exam) checkHeartbeat(t Timing) {
 	}
 }
 
-// checkGrace looks for stopped runs that did not exit on TERM.
+// checkGrace looks for stopped runs that did not exit on SIGTERM.
 func (e *Exam) checkGrace(grace time.Duration) {
 	stopped, killed := e.runs(backends.Lost, backends.TimedOut), 0
 	for _, r := range stopped {
@@ -110,7 +111,8 @@ func (e *Exam) checkGrace(grace time.Duration) {
 		fmt.Sprintf("%d of %d stopped runs had to be killed; make the command exit on SIGTERM, or use a longer --grace", killed, len(stopped))))
 }
 
-// checkPod compares lockrun's shutdown time with Kubernetes' default. The pod's own setting cannot be seen from inside.
+// checkPod compares lockrun's shutdown time with the default termination grace period of
+// Kubernetes, because the actual setting is not visible inside the pod.
 func (e *Exam) checkPod(grace time.Duration) {
 	if !pod.Inside(e.Env) {
 		return
@@ -123,7 +125,7 @@ func (e *Exam) checkPod(grace time.Duration) {
 		when(need >= 30*time.Second, fmt.Sprintf("the Kubernetes default of 30 seconds is too short; set the pod's grace period to at least %d seconds", int(need.Seconds())+10)))
 }
 
-// checkRisks points out options that give up a guarantee.
+// checkRisks reports options that weaken a guarantee.
 func (e *Exam) checkRisks() {
 	if e.Cfg.OnLost == config.OnLostContinue {
 		e.pass("job", "on-lost", "the command keeps running if the lease is lost", "two runs may overlap; use the fencing token in LOCKRUN_TOKEN to reject stale writes")

@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// checkScope says who shares the store's locks. Two hosts exclude each other only if they have the same scope.
+// checkScope reports which clients share the store's locks. Two hosts exclude each other only if
+// they have the same scope.
 func (e *Exam) checkScope(b core.Backend, role string, store *storeset.Member) {
 	check := role + "scope"
 	if store.Embedded {
@@ -27,7 +28,7 @@ func (e *Exam) checkScope(b core.Backend, role string, store *storeset.Member) {
 	}
 }
 
-// checkCautions shows what a run would warn about.
+// checkCautions reports the configuration warnings that a run would print.
 func (e *Exam) checkCautions() {
 	for _, text := range e.Cfg.Cautions {
 		cause, remedy, _ := strings.Cut(text, "; ")

@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// bashWords cuts a line as readline does for a completion: also at = and the like, which become words of their own.
+// bashWords splits line as readline does for completion: at spaces, and also at =, : and @, which
+// become separate words.
 func bashWords(line string) (words []string) {
 	for _, w := range strings.Split(line, " ") {
 		if w == "" {
@@ -23,7 +24,8 @@ func bashWords(line string) (words []string) {
 	return words
 }
 
-// isolate gives a shell a home of its own, and a lockrun that knows no keys in place of one that is installed here.
+// isolate gives a shell its own home directory, and shadows any installed lockrun with a stub that
+// prints nothing.
 func isolate(t *testing.T, cmd *exec.Cmd) {
 	home := t.TempDir()
 	if err := os.Symlink("/usr/bin/true", home+"/lockrun"); err != nil {
@@ -34,7 +36,7 @@ func isolate(t *testing.T, cmd *exec.Cmd) {
 	cmd.Env = []string{"HOME=" + home, "PATH=" + home + ":" + os.Getenv("PATH"), "LANG=C.UTF-8"}
 }
 
-// completions are what bash offers for the last word of a line.
+// completions returns bash's completions for the last word of line.
 func completions(t *testing.T, line string) []string {
 	t.Helper()
 	script := manual.Completion("bash") + `

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// Manual holds the facts that package config does not know.
+// Manual holds the inputs to the help that are not defined in package config.
 type Manual struct {
 	Version   string
 	Commands  config.Commands
@@ -107,7 +107,8 @@ func (m Manual) Command(cmd *config.Command) string {
 	return text + footer
 }
 
-// paragraphs fills each line of a text. Indented lines are examples, and stay as they are.
+// paragraphs wraps each line of text as a paragraph. Indented lines are examples, and are left
+// unchanged.
 func paragraphs(text string) (out string) {
 	wasExample := false
 	for line := range strings.Lines(text) {
@@ -126,7 +127,8 @@ func paragraphs(text string) (out string) {
 	return out
 }
 
-// optionsByOrigin lists a command's own options first. It only names those of a run, which are many.
+// optionsByOrigin lists a subcommand's options in groups, its own options first. The many options
+// inherited from lockrun run are listed by name only.
 func optionsByOrigin(cmd *config.Command) string {
 	var ofRun []string
 	lines := map[config.Origin]string{}
@@ -160,7 +162,7 @@ func optionLines(cmd *config.Command, o *config.Option) string {
 	return wrap("    "+synopsis(o)+"  ", 28, describe(cmd, o))
 }
 
-// wrap puts label on the left and fills text between the columns indent and 80.
+// wrap prints label on the left, and wraps text between the columns indent and 80.
 func wrap(label string, indent int, text string) (out string) {
 	line := fmt.Sprintf("%-*s", indent, label)
 	for i, word := range strings.Fields(text) {
@@ -173,7 +175,7 @@ func wrap(label string, indent int, text string) (out string) {
 	return out + strings.TrimRight(line, " ") + "\n"
 }
 
-// synopsis returns how an option is written, like "-k, --key KEY".
+// synopsis returns an option's syntax, like "-k, --key KEY".
 func synopsis(o *config.Option) string {
 	long := strings.TrimSpace("--" + o.Name + " " + o.Arg)
 	if o.Short != "" {

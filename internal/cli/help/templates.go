@@ -77,7 +77,7 @@ func everyFlag() []config.Option {
 	return slices.DeleteFunc(slices.Clone(config.Options), func(o config.Option) bool { return o.Setting })
 }
 
-// choices returns the words to offer as an option's value, separated by spaces.
+// choices returns the completions for an option's value, separated by spaces.
 func (m Manual) choices(o *config.Option) string {
 	switch o.Name {
 	case "exit-code":
@@ -90,7 +90,8 @@ func (m Manual) choices(o *config.Option) string {
 	return strings.Join(o.Choices(), " ")
 }
 
-// lookup returns what to ask lockrun __complete for, if an option's values depend on the host or the store.
+// lookup returns the argument for lockrun __complete if an option's values depend on the host or
+// the store, and otherwise "".
 func lookup(o *config.Option) string {
 	switch {
 	case o.Arg == "KEY", o.Arg == "P":

@@ -1,4 +1,5 @@
-// Package invocation is one invocation of lockrun: its options, its streams and its stores. It turns them into a run.
+// Package invocation holds the options, standard streams and stores of one invocation of lockrun,
+// and builds a run from them.
 package invocation
 
 import (
@@ -23,7 +24,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// IO is what an invocation inherits from its parent.
+// IO holds the standard streams and environment that an invocation inherits from its parent.
 type IO struct {
 	In, Out, Err *os.File
 	Env          []string
@@ -36,7 +37,7 @@ type Invocation struct {
 	UI     *ui.Printer
 	Manual help.Manual
 
-	// Stores returns the stores that a configuration names. None of them is open yet.
+	// Stores returns the stores of a configuration, without opening them.
 	Stores func(*config.Config) *storeset.Set
 
 	// Open opens one store, which need not be among those. It does not use the network.
@@ -65,7 +66,7 @@ var outagePolicies = [...]run.OnUnavailable{
 // NewRun returns the run that the options describe. traceID may be "".
 func (inv *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 	cfg := inv.Cfg
-	host, _ := os.Hostname() // only shown to people, so the run can do without it
+	host, _ := os.Hostname() // informational only, so an error is ignored
 
 	spec := run.Spec{
 		Key: cfg.Key, With: cfg.With, Slots: cfg.Slots, About: cfg.About,
@@ -88,7 +89,8 @@ func (inv *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 	return run.New(spec, inv.Stores(cfg), boottime.Now, shutdown)
 }
 
-// autoTTL derives the TTL from the key's history. If the store is down, the request for the lease will report it.
+// autoTTL derives the TTL from the key's history. A store failure is only a warning here, because
+// acquiring the lease will report the outage.
 func (inv *Invocation) autoTTL(ctx context.Context, store core.Backend) time.Duration {
 	q := backends.Query{Key: inv.Cfg.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: config.AutoTTLRuns}
 	runs, err := holder.Call(ctx, inv.Cfg.BackendTimeout, func(ctx context.Context) ([]backends.Record, error) { return store.History(ctx, q) })
@@ -118,8 +120,8 @@ func (inv *Invocation) PrintError(err error) {
 	}
 }
 
-// StoreFailure returns the text of an error. If a store is down, it says that first. Whether lockrun was reading the clock or
-// taking the lease just then is only a detail.
+// StoreFailure formats err for the user. For an outage, the message starts with "store
+// unavailable", because that matters more than which operation failed.
 func (inv *Invocation) StoreFailure(err error) string {
 	failure, ofStore := errors.AsType[*backends.Error](err)
 	if !ofStore {
@@ -133,7 +135,7 @@ func (inv *Invocation) StoreFailure(err error) string {
 	return "store unavailable: " + text
 }
 
-// WriteResult writes the file of --result-file, if there is one.
+// WriteResult writes the --result-file, if one is configured.
 func (inv *Invocation) WriteResult(rec backends.Record, code int, message string) {
 	if inv.Cfg.ResultFile == "" {
 		return
@@ -144,15 +146,18 @@ func (inv *Invocation) WriteResult(rec backends.Record, code int, message string
 	}
 }
 
-// Watched reports whether somebody follows the messages as they come: on a terminal, or in a log.
+// Watched reports whether someone is likely to read messages as they appear, on a terminal or in a
+// log.
 func (inv *Invocation) Watched() bool { return inv.UI.Watched() || inv.logged() }
 
-// logged reports whether this runs in CI or in a pod. Nothing is mailed there, and the log is all that a person sees.
+// logged reports whether lockrun is running in CI or in a pod, where output goes to a log instead
+// of being mailed by cron.
 func (inv *Invocation) logged() bool {
 	return config.Variable(inv.Env, "CI") != "" || pod.Inside(inv.Env)
 }
 
-// Progress says why a run waits or does nothing. Unlike other notices, it goes into a log too.
+// Progress prints why a run is waiting or was skipped. Unlike other notices, it is also printed in
+// CI and in pods.
 func (inv *Invocation) Progress(format string, a ...any) {
 	if inv.logged() {
 		inv.UI.Announce(format, a...)

@@ -11,13 +11,14 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// Signals are those that ask lockrun to exit while there is no job to forward them to. They are a run.Shutdown.
+// Signals implements run.Shutdown. It handles the termination signals that arrive while there is no
+// job to forward them to.
 type Signals struct {
 	*supervise.Signals
-	shuttingDown bool // such a signal has arrived after the job's end
+	shuttingDown bool // a termination signal arrived after the job ended
 }
 
-// Listen catches signals from now on. Call it once.
+// Listen starts catching signals. Call it only once.
 func Listen() *Signals { return &Signals{Signals: supervise.Listen()} }
 
 // Interruption returns the error of a run that sig ended before it had the lease.
@@ -25,7 +26,7 @@ func Interruption(sig syscall.Signal) error {
 	return fmt.Errorf("%w while waiting for the lease", Signalled(sig))
 }
 
-// Requested reports whether any such signal has come, whoever has dealt with it.
+// Requested reports whether a termination signal has arrived, even if it has already been handled.
 func (s *Signals) Requested() bool { return s.Asked() != 0 }
 
 // Interrupt calls f, and cancels its context when a signal arrives. The request is then an [Interruption].
@@ -41,8 +42,8 @@ func (s *Signals) Interrupt(f func(context.Context) error) (request, err error) 
 	return Interruption(sig), err
 }
 
-// Hurry calls f, a step after the job's end. Once a signal has asked lockrun to exit, f gets one more second, and
-// then its context ends.
+// Hurry calls f, a cleanup step after the job has ended. Once a termination signal has arrived, f
+// has run.ShutdownGrace to finish before its context is cancelled.
 func (s *Signals) Hurry(f func(context.Context) error) error {
 	if s.shuttingDown {
 		ctx, cancel := context.WithTimeout(context.Background(), run.ShutdownGrace)
@@ -56,7 +57,8 @@ func (s *Signals) Hurry(f func(context.Context) error) error {
 	return err
 }
 
-// cancelAfter calls f, and cancels its context when delay has passed since a signal. f must return soon after that.
+// cancelAfter calls f, and cancels its context delay after a signal arrives. f must return promptly
+// once it is cancelled.
 func (s *Signals) cancelAfter(delay time.Duration, f func(context.Context) error) (syscall.Signal, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -1,4 +1,5 @@
-// Package messages tells a person what a run does. Cron mails whatever is printed, so most of it is about when to be silent.
+// Package messages prints the progress, warnings and errors of a run. Because cron mails all
+// output, most of the logic decides when to stay silent.
 package messages
 
 import (
@@ -14,7 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// Narrator is the run.Listener of the command.
+// Listener implements run.Listener by printing messages.
 type Narrator struct {
 	*invocation.Invocation
 	run *run.Run
@@ -22,13 +23,13 @@ type Narrator struct {
 	toldOfReport bool
 }
 
-// Follow makes a narrator the listener of a run, and returns the run.
+// Attach installs a Listener on r, and returns r.
 func Follow(inv *invocation.Invocation, r *run.Run) *run.Run {
 	r.Listener = &Narrator{Invocation: inv, run: r}
 	return r
 }
 
-// warn prints a warning, if there is one. --quiet keeps it.
+// warn prints warning unless it is empty. --quiet does not suppress it.
 func (n *Narrator) warn(warning string) {
 	if warning != "" {
 		n.UI.Alarm("%s", warning)
@@ -73,7 +74,7 @@ func (n *Narrator) Granted() {
 	}
 }
 
-// announceTick says what is unusual about the tick of a run that has its lease.
+// announceTick reports anything unusual about the tick of a run that has acquired its lease.
 func (n *Narrator) announceTick() {
 	r, req := n.run, n.run.Request
 
@@ -96,13 +97,13 @@ func (n *Narrator) announceTick() {
 	}
 }
 
-// aheadOfItsTick reports whether --run-id names a tick that is still to come, by the store's clock.
+// aheadOfItsTick reports whether --run-id names a future tick, according to the store's clock.
 func (n *Narrator) aheadOfItsTick() bool {
 	tick, err := time.Parse(time.RFC3339, n.Cfg.RunID)
 	return err == nil && n.Cfg.Schedule != "" && tick.After(n.run.Lease.AcquiredAt)
 }
 
-// announceOutage says loudly that the job starts although a backend is down.
+// announceOutage warns that the job is starting although a store is unavailable.
 func (n *Narrator) announceOutage() {
 	outage := n.StoreFailure(n.run.Outage)
 
@@ -130,8 +131,9 @@ func (n *Narrator) Renewal(s holder.State, cause error) {
 	}
 }
 
-// Reporting tells a person at a terminal at once why lockrun does not exit. Under cron that would be a mail, so there it waits
-// until the lease has run out. Until then no other host can repeat the job.
+// Reporting explains, once, that lockrun has not exited because it is still trying to record the
+// result. On a terminal or in a log it does so immediately. Under cron, where the message causes
+// mail, it waits until the lease has expired, because no other host can repeat the job before then.
 func (n *Narrator) Reporting(err error, leaseExpired bool) {
 	if !n.toldOfReport && (leaseExpired || n.Watched()) {
 		n.toldOfReport = true
@@ -157,7 +159,7 @@ func (n *Narrator) Ended(e run.Ending) {
 	}
 }
 
-// refused says why the job was not started.
+// refused prints why the job was not started.
 func (n *Narrator) refused(e run.Ending) {
 	err := e.Refusal
 	outage := e.Outcome == backends.Unavailable && !n.run.Spec.Script
@@ -177,7 +179,8 @@ func (n *Narrator) refused(e run.Ending) {
 	}
 }
 
-// skipped is silent under cron, unless the user cannot have meant this refusal.
+// skipped reports a skipped run. Under cron it prints nothing, unless the skip is probably
+// unintended.
 func (n *Narrator) skipped(e run.Ending) {
 	warning := n.refusalWarning(e)
 	if warning == "" {
@@ -194,7 +197,7 @@ func (n *Narrator) skipped(e run.Ending) {
 	}
 }
 
-// released says what went wrong with the release, or what it has shown.
+// released warns if the release failed, or if it revealed a duplicate run or conflicting schedules.
 func (n *Narrator) released(e run.Ending) {
 	r, req := n.run, n.run.Request
 
@@ -215,7 +218,7 @@ func (n *Narrator) released(e run.Ending) {
 
 	backfill := n.Cfg.RunID != ""
 	if !e.ReleasedAt.IsZero() && r.Lease.OtherSchedule && !backfill {
-		history, _ := r.History(backends.Query{Key: req.Key, Limit: 200}) // without it there is no warning
+		history, _ := r.History(backends.Query{Key: req.Key, Limit: 200}) // on error, omit the warning
 		n.warn(changedLineWarning(req, history))
 	}
 }

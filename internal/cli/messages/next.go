@@ -6,12 +6,13 @@ import (
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
-// Whoever reads cron's mail at night has not typed the job's line, and may not know lockrun. So a message about a run that
-// needs a person ends with the command to type next.
+// The person who reads cron's mail may not have written the job or know lockrun, so a message that
+// requires action ends with the command to run next.
 
 func (n *Narrator) advise() terminal.Adviser { return terminal.AdviserFor(n.Cfg) }
 
-// next returns the end of such a message. It returns "" for a person who is watching the run.
+// nextStep returns a message suffix that suggests the command line. It returns "" if someone is
+// watching the run.
 func (n *Narrator) next(line string) string {
 	if n.Watched() {
 		return ""
@@ -19,8 +20,8 @@ func (n *Narrator) next(line string) string {
 	return terminal.Then("; next", line)
 }
 
-// nextAfter is next for a job that lockrun has ended. If a person has asked for that, or the message has its own remedy, it
-// returns "".
+// nextStepAfter returns the nextStep suffix for a job that lost its lease or timed out. It returns
+// "" for other outcomes, which an operator requested or whose message includes a remedy.
 func (n *Narrator) nextAfter(e run.Ending) string {
 	if e.Outcome != backends.Lost && e.Outcome != backends.TimedOut {
 		return ""

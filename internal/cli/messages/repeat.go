@@ -6,8 +6,9 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 )
 
-// repeatWarning is for a line that has only a lock, and that a late host has just started again. A run that may wait is meant to
-// follow another. So is one that a person or a pipeline has started, and a script may take a lock for any request.
+// repeatWarning warns if a job without --schedule is running again because this host started it
+// late. The repetition is assumed to be intended if the run uses --wait, was started by a person or
+// by CI, or belongs to a script, which may acquire the lock for each request.
 func (n *Narrator) repeatWarning() string {
 	earlier := n.run.Lease.FirstRepeat()
 

@@ -10,8 +10,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// holderWarning is for the first run that a holder blocks which is slow, or may be dead. The job would otherwise stop
-// everywhere in silence. Only such a refusal costs a request.
+// holderWarning returns a warning for the first run that is blocked by a slow or possibly dead
+// holder, because the job would otherwise silently stop running on all hosts. Only these refusals
+// cost an extra store request.
 func (n *Narrator) holderWarning(err error) string {
 	held, isHeld := errors.AsType[*backends.HeldError](err)
 
@@ -25,7 +26,8 @@ func (n *Narrator) holderWarning(err error) string {
 	return ""
 }
 
-// silentHolderWarning tells a person at a terminal each time, since the usual skip would say that the job runs.
+// silentHolderWarning warns about a holder that has stopped renewing its lease. On a terminal it
+// warns every time, because the usual skip message would imply that the job is running.
 func (n *Narrator) silentHolderWarning(held *backends.HeldError) string {
 	if !n.UI.OnTerminal() && !n.run.FirstToWarn(fmt.Sprint("silent ", held.Token)) {
 		return ""

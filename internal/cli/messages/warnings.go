@@ -17,15 +17,16 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// A refusal is silent under cron, because in a healthy fleet it means that another host does the work. The functions here find
-// the cases in which a run is dropped or doubled instead. Each returns a warning, or "".
+// A skipped run is silent under cron, because it normally means that another host is running the
+// job. The functions in this file detect the cases in which a run is dropped or duplicated instead.
+// Each returns a warning, or "".
 
-// refusalWarning explains a refusal that the user cannot have meant.
+// refusalWarning explains a refusal that the user probably did not intend.
 func (n *Narrator) refusalWarning(e run.Ending) string {
 	req, err := n.run.Request, e.Refusal
 	done, isDone := errors.AsType[*backends.DoneError](err)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
-	scheduled := req.Schedule != "" && n.Cfg.RunID == "" // and not a backfill
+	scheduled := req.Schedule != "" && n.Cfg.RunID == "" // excludes backfills
 
 	switch {
 	case isHeld && errors.As(err, new(*run.NestedError)):
@@ -33,9 +34,9 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && refusal.Of(held).Kind == refusal.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; "+
 			"use a --wait longer than that job's TTL", held.Holder, held.Key)
-	case n.run.Behind(): // another host was quicker
+	case n.run.Behind(): // another host caught up on this tick first
 		return ""
-	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // a further key knows nothing of ticks, and replaces nobody
+	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // ticks and --replace do not apply to additional keys
 		return ""
 	case isHeld && (refusal.Of(held).Kind == refusal.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
 		return n.notAgainWarning(e, held)
@@ -57,8 +58,9 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	return ""
 }
 
-// droppedByHold reports whether a tick is lost only because the run before it started late, and its minimum hold still lasts.
-// A hold that is longer than the interval is meant to drop ticks, and with --catch-up the tick stays owed.
+// droppedByHold reports whether a tick is dropped only because the previous run started late and
+// its --hold-at-least has not yet expired. It excludes a hold longer than the interval, which is
+// meant to drop ticks, and --catch-up, which runs the tick later.
 func (n *Narrator) droppedByHold(held *backends.HeldError) bool {
 	byHold := refusal.Of(held) == refusal.Cause{Kind: refusal.MinimumHold} && !held.SameRun
 	meantForEachTick := n.run.Request.HoldAtLeast > 0 && n.run.Request.HoldAtLeast <= n.run.Tick.Next.Sub(n.run.Tick.At)
@@ -66,13 +68,16 @@ func (n *Narrator) droppedByHold(held *backends.HeldError) bool {
 	return byHold && meantForEachTick && n.run.Series == nil
 }
 
-// startsApart is the least time between two starts by cron, which may be slow.
+// minStartInterval is the shortest time between two starts of a job by cron: one minute, less an
+// allowance for delays.
 const startsApart = 50 * time.Second
 
-// notAgainWarning is for a run that may not repeat an attempt. After a crash, nobody else would say that the job was not done.
-// It never says that nothing ran: a person who believes that allows another attempt, and may pay twice.
+// notAgainWarning warns that a run was not allowed to repeat an earlier attempt. After a crash,
+// nothing else would report that the job is incomplete. The warning must never say that nothing
+// ran, because an operator might then allow another attempt and, for example, repeat a payment.
 //
-// With --catch-up a line may fire each minute, so only a start at the tick warns. Of the standbys of an attempt, one does.
+// With --catch-up, cron may start lockrun every minute, so only a start at the tick warns. Among
+// the standbys of an attempt, only the first warns.
 func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) string {
 	switch {
 	case n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart:
@@ -82,13 +87,13 @@ func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) strin
 	}
 
 	next := n.advise().Check(n.Cfg.Key)
-	if held.Attempts == 0 { // a newer tick has started, and check speaks only of that
+	if held.Attempts == 0 { // a newer tick has started, and lockrun check reports only on that tick
 		next = n.advise().History(n.Cfg.Key)
 	}
 	return "not started again: " + e.Reason + n.next(next)
 }
 
-// secondStartWarning is for a run that starts an interrupted tick or run id again.
+// secondStartWarning warns that a run is restarting an interrupted tick or run id.
 func secondStartWarning(req backends.Request, earlier *backends.Record) string {
 	if earlier == nil {
 		return ""
@@ -129,7 +134,8 @@ func (n *Narrator) doneTickWarning(done *backends.DoneError) string {
 	return n.startedTwiceWarning()
 }
 
-// offTickWarning is for a start so far from its tick that it was probably meant as a run of its own.
+// offTickWarning warns about a run that started so long after its tick that it was probably meant
+// as a separate run.
 func offTickWarning(req backends.Request, tick holder.Tick, state string) string {
 	if !tick.BetweenTicks() {
 		return ""
@@ -140,8 +146,9 @@ func offTickWarning(req backends.Request, tick holder.Tick, state string) string
 		req.Key, ui.Duration(tick.Started.Sub(tick.At)), req.RunID, state, req.Schedule, req.Zone)
 }
 
-// startedTwiceWarning is for a scheduler that fires again minutes after the tick. That looks like a host that is late, unless
-// this very host has done the tick. A punctual start asks the store nothing.
+// startedTwiceWarning warns about a scheduler that fires again minutes after the tick. Such a start
+// is indistinguishable from a late host, unless this same host completed the tick. A punctual start
+// does not query the store.
 func (n *Narrator) startedTwiceWarning() string {
 	if n.run.Tick.Started.Sub(n.run.Tick.At) < startsApart {
 		return ""
@@ -160,8 +167,9 @@ func (n *Narrator) startedTwiceWarning() string {
 	return ""
 }
 
-// changedLineWarning is for a host that has left a schedule by which others still run the job. Jobs may also share a
-// key on purpose. Then this host has never had the other schedule, or has had both side by side.
+// changedScheduleWarning warns if this host has changed the job's schedule while other hosts still
+// use the old one. Different jobs may also share a key deliberately, in which case this host has
+// either never used the other schedule or used both concurrently.
 func changedLineWarning(req backends.Request, history []backends.Record) string {
 	here := func(r backends.Record) bool { return r.Holder == req.Holder }
 	ours := func(r backends.Record) bool { return schedule.Same(r.Schedule, req.Schedule) }
@@ -189,8 +197,9 @@ func changedLineWarning(req backends.Request, history []backends.Record) string 
 		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
 }
 
-// otherTimesWarning is for hosts that start one job at different times, as with a random minute for each. Different jobs
-// may share a key on purpose, but not one that was made from the command, nor the description.
+// otherTimesWarning warns if hosts start the same job at different times, for example at a random
+// minute each. Different jobs may share a key deliberately, so it warns only if the key was derived
+// from the command or the descriptions match.
 func otherTimesWarning(req backends.Request, other backends.Record, since []backends.Record) string {
 	sameJob := config.IsDefaultKey(req.Key) || (req.About != "" && req.About == other.About)
 	changed := slices.ContainsFunc(since, func(r backends.Record) bool { return r.Holder == other.Holder })
@@ -202,7 +211,8 @@ func otherTimesWarning(req backends.Request, other backends.Record, since []back
 		"use the same schedule on every host", req.Key, other.Holder, other.Schedule, req.Schedule)
 }
 
-// zoneWarning is for hosts that read one expression in different time zones, so that each has ticks of its own.
+// zoneWarning warns if hosts evaluate the same schedule in different time zones, which gives each
+// zone its own ticks.
 func zoneWarning(req backends.Request, other string) string {
 	if other == "" || req.Zone == "" || schedule.SameZone(other, req.Zone) {
 		return ""

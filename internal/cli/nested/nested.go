@@ -1,4 +1,5 @@
-// Package nested tells a lockrun inside a job about the runs around it, through two variables.
+// Package nested uses two environment variables to describe the enclosing runs to a lockrun that is
+// started inside a job.
 package nested
 
 import (
@@ -18,12 +19,12 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// runsVariable lists the runs around a job, however deep. With it, a lockrun inside the job knows when it would wait for
-// itself. Each word is KEY:RUN, both as digests.
+// runsVariable lists all enclosing runs, so that a nested lockrun can detect that waiting for a key
+// would deadlock. Each word is KEY:RUN, where both parts are digests.
 const runsVariable = "LOCKRUN_ENCLOSING"
 
-// keysVariable has the keys of the same runs, each escaped as in a URL's query. With it, a lockrun inside the job
-// can ask the store whether they still have their leases.
+// keysVariable lists the query-escaped keys of the same runs, so that a nested lockrun can check in
+// the store whether those runs still hold their leases.
 const keysVariable = "LOCKRUN_ENCLOSING_KEYS"
 
 func keyWord(key string) string { return fmt.Sprintf("%.6x:", sha256.Sum256([]byte(key))) }
@@ -32,7 +33,7 @@ func runWord(key, host string, pid int) string {
 	return fmt.Sprintf("%s%.6x", keyWord(key), sha256.Sum256(fmt.Append(nil, host, " ", pid)))
 }
 
-// Variables returns both variables for the job of a run that has this environment.
+// Variables returns both variables for a run's job. env is the run's own environment.
 func Variables(env []string, spec run.Spec) []string {
 	runs := strings.Fields(config.Variable(env, runsVariable))
 	keys := strings.Fields(config.Variable(env, keysVariable))
@@ -45,14 +46,14 @@ func Variables(env []string, spec run.Spec) []string {
 	return []string{runsVariable + "=" + strings.Join(runs, " "), keysVariable + "=" + strings.Join(keys, " ")}
 }
 
-// enclosure is what the variables say.
+// enclosure implements run.Enclosure from the values of the two variables.
 type enclosure struct {
 	runs    string
 	keys    []string
-	timeout time.Duration // of a request
+	timeout time.Duration // per store request
 }
 
-// Enclosure returns the runs that an environment names, or nil if they cannot matter to this run.
+// Enclosure returns the enclosing runs that env describes, or nil if they cannot affect this run.
 func Enclosure(env []string, spec run.Spec) run.Enclosure {
 	e := &enclosure{runs: config.Variable(env, runsVariable), timeout: spec.Timeout()}
 
@@ -61,7 +62,7 @@ func Enclosure(env []string, spec run.Spec) run.Enclosure {
 			e.keys = append(e.keys, key)
 		}
 	}
-	if key := config.Variable(env, "LOCKRUN_KEY"); e.has(holder.Key{Name: key}) { // release 1.0.0 sets no list
+	if key := config.Variable(env, "LOCKRUN_KEY"); e.has(holder.Key{Name: key}) { // lockrun 1.0.0 does not set keysVariable
 		e.keys = append(e.keys, key)
 	}
 
@@ -74,16 +75,17 @@ func Enclosure(env []string, spec run.Spec) run.Enclosure {
 	return e
 }
 
-// has reports whether a run around this one has the key, in whatever store.
+// has reports whether an enclosing run has key, in any store.
 func (e *enclosure) has(key holder.Key) bool { return strings.Contains(e.runs, keyWord(key.Name)) }
 
-// names reports whether a lease is that of a run around this one.
+// owns reports whether the lease s belongs to an enclosing run.
 func (e *enclosure) names(s backends.State) bool {
 	return strings.Contains(e.runs, runWord(s.Key, s.Host, s.PID))
 }
 
-// Runs asks the store, because the variables alone prove nothing. A daemon that a job has started keeps them for ever, and
-// would pass each later pause. If the store does not answer, the run counts as one of its own.
+// Runs implements run.Enclosure. It verifies the variables against the store, because a daemon that
+// a job started keeps them forever and would bypass every later pause. If the store fails, the run
+// is treated as not nested.
 func (e *enclosure) Runs(ctx context.Context, store core.Backend) (found *backends.EnclosingRun) {
 	if len(e.keys) == 0 {
 		return nil
@@ -104,7 +106,7 @@ func (e *enclosure) Runs(ctx context.Context, store core.Backend) (found *backen
 	return found
 }
 
-// Blocks asks the store only if a run around this one has the same key.
+// Blocks implements run.Enclosure. It queries the store only if an enclosing run has the same key.
 func (e *enclosure) Blocks(ctx context.Context, store core.Backend, key holder.Key) bool {
 	if !e.has(key) {
 		return false

@@ -1,5 +1,6 @@
-// Package pod finds the runs of lockrun in the Kubernetes container around the caller. A probe or kubectl exec starts its
-// command beside them, and has neither their options nor their lease.
+// Package pod finds the lockrun processes that run jobs in the caller's Kubernetes container. A
+// probe or kubectl exec starts a separate process in the container, which inherits neither their
+// options nor their lease.
 package pod
 
 import (
@@ -16,16 +17,16 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// Inside reports whether env is that of a process in a pod.
+// Inside reports whether env is the environment of a process in a pod.
 func Inside(env []string) bool { return config.Variable(env, "KUBERNETES_SERVICE_HOST") != "" }
 
-// Run is a lockrun that runs a job, or waits to run it.
+// Run is a lockrun process that is running a job or waiting for its lock.
 type Run struct {
 	proctable.Process
 	Cfg *config.Config
 }
 
-// Runs returns the runs in this container that have this key. Outside a pod it returns none.
+// Runs returns the runs of key in this container. Outside a pod it returns nil.
 func Runs(env []string, key string, subcommands config.Commands, codes []config.ExitCode) (runs []Run) {
 	if !Inside(env) {
 		return nil
@@ -45,11 +46,12 @@ func Runs(env []string, key string, subcommands config.Commands, codes []config.
 	return runs
 }
 
-// helpers are the children that a run may have before it starts its job.
+// helpers are the names of the child processes that a run may have before it starts its job.
 var helpers = []string{guard.Name, guard.GateName}
 
-// MayHold reports whether a lease that was granted at this time can be the run's. It cannot if the run is younger than the
-// lease. That comparison mixes two clocks, so a run with a job gets the benefit of the doubt.
+// MayHold reports whether r could hold a lease that was granted at the given time, which is
+// impossible if r started later. Because that comparison mixes the host's clock with the store's,
+// MayHold also returns true if r is running a job.
 func (r Run) MayHold(granted time.Time) bool {
 	started := time.Now().Add(r.Start + proctable.Tick - boottime.Now())
 	isJob := func(child int) bool { return !slices.Contains(helpers, words(child, "cmdline")[0]) }
@@ -57,7 +59,8 @@ func (r Run) MayHold(granted time.Time) bool {
 	return started.Before(granted) || slices.ContainsFunc(proctable.Children(r.PID), isJob)
 }
 
-// words reads a list of a process from /proc. It returns at least one word, which is empty if the process is gone.
+// words reads a NUL-separated list from /proc/PID/file. It returns at least one word, which is
+// empty if the process has exited.
 func words(pid int, file string) []string {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")

@@ -20,19 +20,22 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// RenewerName is the name of the background process that takes and renews a lease for --while-pid.
+// RenewerName is the name of the background process that acquires and renews a lease for
+// --while-pid.
 //
-// The holder is the script, which relies on the lease whatever happens to the renewer. So the renewer ignores signals, and if it
-// is killed the lease lasts until it expires.
-const RenewerName = "lockrun-minder" // people see it in ps, so it stays
+// The lease's holder is the script, which relies on the lease regardless of what happens to the
+// renewer. The renewer therefore ignores signals, and if it is killed, the lease remains until it
+// expires.
+const RenewerName = "lockrun-minder" // visible in ps, so it must not change
 
-// renewerOrders are followed by a confirmation once the token is printed. Without that, the renewer abandons the lease.
+// renewerRequest is the first message from lockrun acquire to the renewer. The second message
+// confirms that the token was printed; without it, the renewer abandons the lease.
 type renewerOrders struct {
 	Config      config.Config
 	ScriptStart string // see process.StartOf
 }
 
-// startRenewer has a renewer take the lease, and prints the token.
+// startRenewer starts a renewer, waits for it to acquire the lease, and prints the token.
 func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acquireResult {
 	orders := renewerOrders{Config: *inv.Cfg, ScriptStart: process.StartOf(inv.Cfg.WhilePID)}
 	if orders.ScriptStart == "" {
@@ -65,7 +68,7 @@ func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acqui
 	case answer == nil:
 		return died()
 	case !answer.granted():
-		return *answer // the renewer has said why
+		return *answer // the renewer has printed the reason
 	}
 
 	a := handOver(inv, answer.Record)
@@ -85,7 +88,7 @@ func RenewerMain(inv *invocation.Invocation) error {
 	if err := orders.Decode(&o); err != nil {
 		return err
 	}
-	_ = os.Chdir("/") // so that it keeps no file system busy
+	_ = os.Chdir("/") // so that the renewer does not block an unmount
 
 	inv.Configure(&o.Config)
 	refusal := takeAndRenew(inv, orders, o.ScriptStart)
@@ -97,10 +100,10 @@ func RenewerMain(inv *invocation.Invocation) error {
 	return nil
 }
 
-// takeAndRenew takes the lease, and keeps it if lockrun acquire confirms that it has printed the token. It returns the refusal, if
-// there is one to report.
+// takeAndRenew acquires the lease, and renews it if lockrun acquire confirms that the token was
+// printed. It returns the refusal, if there is one to report.
 func takeAndRenew(inv *invocation.Invocation, orders *json.Decoder, scriptStart string) *acquireResult {
-	invocation.Listen() // and ignore them
+	invocation.Listen() // catch signals in order to ignore them
 
 	var confirmed bool
 	ctx, cancel := context.WithCancel(context.Background())
@@ -114,7 +117,7 @@ func takeAndRenew(inv *invocation.Invocation, orders *json.Decoder, scriptStart 
 
 	err := r.Ask(noJob{})
 	if err != nil && ctx.Err() != nil {
-		return nil // lockrun acquire has hung up
+		return nil // lockrun acquire has closed the pipe
 	}
 	if err != nil {
 		return new(refuse(r, err))
@@ -135,8 +138,8 @@ func takeAndRenew(inv *invocation.Invocation, orders *json.Decoder, scriptStart 
 	return nil
 }
 
-// renewWhile renews the lease until it is gone, or the script and its children are. A script that exits without a release has
-// crashed.
+// renewWhile renews the lease until the lease ends or the script and its children have exited. A
+// script that exits without releasing the lease is recorded as crashed.
 func renewWhile(r *run.Run, pid int, working func() bool) {
 	defer r.Lease.Keep(holder.Listener{})()
 
@@ -159,12 +162,14 @@ func renewWhile(r *run.Run, pid int, working func() bool) {
 		Duration: boottime.Now() - r.Lease.AskedAt,
 	}
 	if _, err := r.Lease.Release(context.Background(), end); err == nil {
-		_ = r.CopyScriptRecord(r.Lease.Token, backends.Crashed) // there is none if the script has released the lease itself
+		// Ignore the error: there is no crash record if the script released the lease itself.
+		_ = r.CopyScriptRecord(r.Lease.Token, backends.Crashed)
 	}
 }
 
-// awaitRelease returns when the store says that the lease is gone, or ctx ends. The next heartbeat would notice too, but may be
-// minutes away. It looks often at first, so that a loop of short leases leaves no crowd of renewers.
+// awaitRelease polls the store until the lease is gone or ctx ends. The next heartbeat would also
+// detect that, but may be minutes away. Polling is frequent at first, so that a loop of short
+// leases does not accumulate renewers.
 func awaitRelease(ctx context.Context, r *run.Run) {
 	began := time.Now()
 

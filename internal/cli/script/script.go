@@ -1,4 +1,5 @@
-// Package script has the commands with which a shell script holds a lease, a step at a time: acquire, renew and release.
+// Package script implements acquire, renew and release, the subcommands with which a shell script
+// manages its own lease.
 package script
 
 import (
@@ -19,7 +20,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// acquireResult is what lockrun acquire reports: the record of a lease that has just begun, or of a refusal.
+// acquireResult is the result of lockrun acquire: the record of a new lease or of a refusal, and
+// the exit code.
 type acquireResult struct {
 	Record backends.Record // has no outcome if the lease is held
 	Exit   run.Exit
@@ -36,15 +38,15 @@ func (a acquireResult) err() error {
 
 func (a acquireResult) granted() bool { return a.Record.Outcome == "" }
 
-// noJob stands for the script, which needs no preparing.
+// noJob stands in for the script, which needs no preparation.
 type noJob struct{ run.Unprepared }
 
-// newRun returns the part of the script's run that this process has.
+// newRun returns a run for the one step of the script's lease that this process performs.
 func newRun(inv *invocation.Invocation, shutdown run.Shutdown) *run.Run {
 	return messages.Follow(inv, inv.NewRun(shutdown, ""))
 }
 
-// Acquire takes a lease for a shell script and prints its token.
+// Acquire acquires a lease for a shell script and prints its token.
 func Acquire(inv *invocation.Invocation) error {
 	take := takeWithoutRenewer
 	if inv.Cfg.WhilePID != 0 {
@@ -58,7 +60,7 @@ func Acquire(inv *invocation.Invocation) error {
 	return a.err()
 }
 
-// takeWithoutRenewer takes a lease that only the script renews.
+// takeWithoutRenewer acquires a lease that the script must renew itself.
 func takeWithoutRenewer(inv *invocation.Invocation, signals *invocation.Signals) acquireResult {
 	r := newRun(inv, signals)
 	defer r.Close()
@@ -69,18 +71,18 @@ func takeWithoutRenewer(inv *invocation.Invocation, signals *invocation.Signals)
 
 	a := handOver(inv, r.SoFar())
 	if !a.granted() {
-		_ = r.Lease.Abandon() // without the token, nobody could release it
+		_ = r.Lease.Abandon() // the script cannot release the lease without the token
 	}
 	return a
 }
 
-// refuse ends an acquire that did not get the lease.
+// refuse reports that the lease was not granted, and returns the result.
 func refuse(r *run.Run, err error) acquireResult {
 	e := r.Refused(err)
 	return acquireResult{Record: r.Record(e), Exit: e.Exit, refusal: e.Refusal}
 }
 
-// failAcquire ends an acquire for a reason that is not the store's, and prints it.
+// failAcquire prints a failure that did not come from the store, and returns the result.
 func failAcquire(inv *invocation.Invocation, exit run.Exit, format string, a ...any) acquireResult {
 	reason := fmt.Sprintf(format, a...)
 	inv.UI.Err("%s", reason)
@@ -88,12 +90,13 @@ func failAcquire(inv *invocation.Invocation, exit run.Exit, format string, a ...
 	return acquireResult{Record: backends.Record{Key: inv.Cfg.Key, Outcome: backends.NotStarted, Reason: reason}, Exit: exit}
 }
 
-// handOver tells the script about its lease. If that fails, the caller has to give the lease back. Unlike a run, acquire
-// depends on the result file: the script might read the slot of an earlier lease from it.
+// handOver passes the lease to the script through the result file and stdout. If that fails, the
+// caller must release the lease. Unlike in a run, failing to write the result file is fatal,
+// because the script might read an earlier lease's slot from it.
 func handOver(inv *invocation.Invocation, lease backends.Record) acquireResult {
 	if inv.Cfg.ResultFile != "" {
 		if err := observe.WriteResult(inv.Cfg.ResultFile, lease, 0, ""); err != nil {
-			inv.Cfg.ResultFile = "" // one complaint is enough
+			inv.Cfg.ResultFile = "" // avoids a second attempt and a second error message
 			return failAcquire(inv, run.No, "cannot write the result file, so the lease was released: %v", err)
 		}
 	}
@@ -104,8 +107,8 @@ func handOver(inv *invocation.Invocation, lease backends.Record) acquireResult {
 	return acquireResult{Record: lease}
 }
 
-// printToken avoids os.File, whose SIGPIPE would kill lockrun with the lease taken. A closed stdout counts as a failure,
-// although Go has opened /dev/null in its place.
+// printToken bypasses os.File, which would raise SIGPIPE and kill lockrun while it holds the lease.
+// A closed stdout counts as a failure, although the Go runtime has reopened it as /dev/null.
 func printToken(inv *invocation.Invocation, token int64) error {
 	fd := ui.FdOf(inv.Out)
 	if fd < 0 || (fd == 1 && supervise.WasClosed(fd)) {
@@ -128,7 +131,8 @@ func Renew(inv *invocation.Invocation) error {
 	})
 }
 
-// Release ends a script's lease as a job with the exit code of --status would. Without that, it records a success.
+// Release releases a script's lease, and records the outcome that corresponds to the exit code in
+// --status. Without --status, it records a success.
 func Release(inv *invocation.Invocation) error {
 	end := backends.End{Outcome: backends.Succeeded, ExitCode: inv.Cfg.Status}
 	if inv.Cfg.Status != nil && *inv.Cfg.Status != 0 {
@@ -146,7 +150,8 @@ func Release(inv *invocation.Invocation) error {
 	})
 }
 
-// withLease opens the store for do, and explains a refusal of the lease that --key and --token name.
+// withLease opens the store and calls do, which operates on the lease identified by --key and
+// --token. It prints any error and returns the exit code.
 func withLease(inv *invocation.Invocation, do func(*run.Run, core.Backend) error) error {
 	r := newRun(inv, &run.ContextShutdown{Context: context.Background()})
 	defer r.Close()

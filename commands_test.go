@@ -180,14 +180,14 @@ func TestARunHasOneIdentityInAllStores(t *testing.T) {
 
 	got := invoke(t, drivers.Open, nil, "history", "--json", "-b", a, "-b", b)
 	if strings.Count(got.out, "\n") != 4 || strings.Contains(got.out, "owner") {
-		t.Errorf("four runs are shown as %+v", got)
+		t.Errorf("history: got %+v, want four runs and no owner", got)
 	}
 
 	invoke(t, drivers.Open, nil, "acquire", "--key", "held", "-b", a).want(t, 0)
 	invoke(t, drivers.Open, nil, "acquire", "--key", "held", "-b", b).want(t, 0)
 	got = invoke(t, drivers.Open, nil, "status", "held", "--json", "-b", a, "-b", b)
 	if strings.Count(got.out, "\n") != 2 || strings.Contains(got.out, "owner") {
-		t.Errorf("two holders are shown as %+v", got)
+		t.Errorf("status: got %+v, want two holders and no owner", got)
 	}
 }
 
@@ -261,7 +261,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		want   []string
 		unwant []string
 	}{
-		{"nothing known", jobStore(t), nil, "", "--ttl 45m", 0,
+		{"no history", jobStore(t), nil, "", "--ttl 45m", 0,
 			[]string{"ok job ttl 45m; the job has no finished runs", "ok job heartbeat every 15m", "ok job grace 10s from SIGTERM to SIGKILL"}, []string{"job timeout", "job schedule", "job on-", "terminationGrace"}},
 		{"a lease long enough", jobStore(t, 20*time.Minute, 30*time.Minute, 9*time.Hour), nil, "", "--ttl 45m", 0,
 			[]string{"ok job ttl 45m; the longest recent run took 30m", "advice job grace 10s ", "1 of 1 stopped runs had to be killed"}, nil},
@@ -273,8 +273,8 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		{"an unreadable history", jobStore(t), faults{"history": fails(os.ErrPermission)}, "", "", 1,
 			[]string{`cannot read the history of "k": permission denied; fix the problem with the store first`}, nil},
 		{"conflicting settings", jobStore(t), nil, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings would exit 64"}, []string{"job ttl"}},
-		{"a timeout with room", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 2m", 0, []string{"ok job timeout 2m; the longest recent run"}, nil},
-		{"a timeout without", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
+		{"a timeout with enough margin", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 2m", 0, []string{"ok job timeout 2m; the longest recent run"}, nil},
+		{"a timeout with too little margin", jobStore(t, time.Minute), nil, "", "--ttl 5m --timeout 70s", 0, []string{"advice job timeout 1m10s; the longest recent run", "use a longer --timeout"}, nil},
 		{"risky options", jobStore(t, time.Hour), nil, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,
 			[]string{"ok job schedule the next tick is ", "advice job on-lost ", "advice job on-unavailable the command runs without a lock"}, nil},
 		{"ticks that overlap and wait", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly --wait 5m", 0, []string{"delays the next run"}, []string{"use --wait"}},
@@ -448,7 +448,7 @@ func TestOldFailureIsFollowedByTheRecoveredHook(t *testing.T) {
 
 	invoke(t, c.open, nil, "--key", "k", "--hook", "recovered=echo recovered >"+events, "--", "true").want(t, 0)
 	if len(must(os.ReadFile(events))) == 0 {
-		t.Error("the alert was not closed")
+		t.Error("the recovered hook did not run")
 	}
 }
 

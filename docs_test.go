@@ -199,7 +199,7 @@ func TestOldReleasesStayOutOfTheManual(t *testing.T) {
 		for _, release := range releases[1:] {
 			named := regexp.MustCompile(`(^|[^\d.])` + regexp.QuoteMeta(release[1]) + `\b`).MatchString(readFile(page))
 			if named && !slices.Contains(mayName, page) {
-				t.Errorf("%s speaks of %s; move that to docs/upgrading.md", page, release[1])
+				t.Errorf("%s mentions release %s; move that text to docs/upgrading.md", page, release[1])
 			}
 		}
 	}

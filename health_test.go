@@ -45,7 +45,7 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 	c.lockrun("metrics").says(t, 0, `lockrun_job_healthy{key="k"} 0`)
 	c.lockrun("metrics").says(t, 0, `lockrun_paused{key="k"} 1`)
 	if rows := c.lockrun("history k --json --outcome paused").out; strings.Count(rows, `"holder":"--pause-after"`) != 1 {
-		t.Errorf("the history has these pauses: %s", rows)
+		t.Errorf("got pause records %s, want one by --pause-after", rows)
 	}
 
 	c.lockrun("resume k").want(t, 0)
@@ -145,7 +145,7 @@ func TestAJobHasRecoveredOnceItIsNoLongerFailed(t *testing.T) {
 	wantRecoveries := func(want ...string) {
 		t.Helper()
 		if got := strings.Fields(string(must(os.ReadFile(log)))); !slices.Equal(got, want) {
-			t.Errorf("the hook heard of %q, want %q", got, want)
+			t.Errorf("the hook ran for %q, want %q", got, want)
 		}
 	}
 
@@ -207,7 +207,7 @@ func TestUnresolvedRunIsListedUntilItIsMarked(t *testing.T) {
 
 		again := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, RunID: id, Attempts: 1}
 		if err := c.store.Open().Probe(t.Context(), core.Plain(again)); !strings.Contains(fmt.Sprint(err), "half done") {
-			t.Errorf("the refusal is: %v", err)
+			t.Errorf("got refusal %v, want one that mentions half done", err)
 		}
 
 		c.lockrun("done k --run-id "+id).want(t, 0)

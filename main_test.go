@@ -219,7 +219,7 @@ func TestRandomCommandLines(t *testing.T) {
 		}
 	}
 	if settled < 20 {
-		t.Errorf("only %d of the command lines meant something", settled)
+		t.Errorf("only %d command lines were valid, want at least 20", settled)
 	}
 }
 
@@ -276,7 +276,7 @@ func TestOneVersionEverywhere(t *testing.T) {
 	} {
 		found := regexp.MustCompile(pattern).FindStringSubmatch(readFile(file))
 		if found == nil || found[1] != version {
-			t.Errorf("%s has %q, and the program is %s", file, found, version)
+			t.Errorf("%s has version %q, want %s", file, found, version)
 		}
 	}
 }
@@ -289,7 +289,7 @@ func TestAnOlderGoFetchesAPatchedToolchain(t *testing.T) {
 
 	toolchain := regexp.MustCompile(`(?m)^toolchain (\S+)$`).FindStringSubmatch(module)
 	if toolchain == nil || goversion.Compare(toolchain[1], "go"+least) <= 0 {
-		t.Errorf("go.mod asks for Go %s, and names the toolchain %q", least, toolchain)
+		t.Errorf("go.mod requires Go %s and names toolchain %q, want a later toolchain", least, toolchain)
 	}
 }
 
@@ -309,6 +309,6 @@ func TestLibrariesStayOffStderr(t *testing.T) {
 	log.Print("Unsolicited response received on idle HTTP channel")
 
 	if logged.Len() > 0 {
-		t.Errorf("it logged %q", logged.String())
+		t.Errorf("the standard logger wrote %q, want nothing", logged.String())
 	}
 }

@@ -167,7 +167,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			}
 			invoke(t, faulty{Backend: store, faults: c.faults}.open, []string{"LOCKRUN_TIMEOUT=1m"}, argv...).want(t, c.code, c.says...)
 			if rec := resultOf(t, dir+"/result"); rec.Outcome != c.outcome {
-				t.Errorf("the result is %+v", rec)
+				t.Errorf("unexpected outcome in the result file: %+v", rec)
 			}
 		})
 	}
@@ -264,9 +264,9 @@ func TestStartAfterTheDeadlineIsALossNotABrokenCommand(t *testing.T) {
 	cmd.deadline.Set(0, 0)
 	must(0, cmd.Check())
 
-	cmd.Work(func() { t.Error("it has started") }, func(result run.Result) {
+	cmd.Work(func() { t.Error("the command started after its deadline") }, func(result run.Result) {
 		if result != (run.Result{Cause: run.LeaseLost}) {
-			t.Errorf("it ended with %+v", result)
+			t.Errorf("got result %+v, want a lost lease", result)
 		}
 	})
 }
@@ -324,7 +324,7 @@ func TestARefusedCommandLineHasAResult(t *testing.T) {
 				t.Errorf("%s: wrote %+v", c.line, got)
 			}
 		case got.Code != c.code || said.code != c.code || got.Outcome != "not-started" || got.Ended != nil || !strings.Contains(said.err, got.Message) || got.Message == "":
-			t.Errorf("%s: %d, %+v, having said %s", c.line, said.code, got, said.err)
+			t.Errorf("%s: got exit code %d, result %+v, stderr %s", c.line, said.code, got, said.err)
 		}
 	}
 }
@@ -429,10 +429,10 @@ func TestAPauseThatEndsSoonerThanTheOneItReplacesSaysSo(t *testing.T) {
 
 		warns("--holder anna --reason bad-data")
 		if said := warns("--for 10m"); !regexp.MustCompile(`replaces a longer .* anna.* until resumed.*bad-data`).MatchString(said) {
-			t.Errorf("%s: a shorter pause said %q", what, said)
+			t.Errorf("%s: a shorter pause printed %q, want a warning", what, said)
 		}
 		if said := warns("--for 1h") + warns(""); strings.Contains(said, "replaces a longer") {
-			t.Errorf("%s: a longer pause said %q", what, said)
+			t.Errorf("%s: a longer pause printed %q, want no warning", what, said)
 		}
 	}
 }

@@ -59,7 +59,7 @@ func (c *calendar) start(expr, options string, more ...string) spoken {
 func (got spoken) ran(t *testing.T, want string) spoken {
 	t.Helper()
 	if got.out != want {
-		t.Errorf("ran the days %q, want %q", got.out, want)
+		t.Errorf("the job ran for days %q, want %q", got.out, want)
 	}
 	return got
 }
@@ -476,6 +476,6 @@ func TestOfRunsThatAreRefusedTogetherOneWarns(t *testing.T) {
 	first := invoke(t, func(*config.Config) (core.Backend, error) { return core.Of(lease.New(slow, backends.Options{})), nil }, nil, line...)
 
 	if said := first.err + second.err; strings.Count(said, "too long") != 1 || second.code != codeSkipped {
-		t.Errorf("they said:\n%s", said)
+		t.Errorf("want one warning and a skipped second run, got:\n%s", said)
 	}
 }

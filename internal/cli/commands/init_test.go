@@ -44,7 +44,7 @@ func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
 
 			err := create(inv, table, table)
 			if time.Since(began) != want || (err == nil) != (answer == 0) {
-				t.Errorf("with an answer after %v, init ends after %v with %v", answer, time.Since(began), err)
+				t.Errorf("with a read latency of %v, create took %v and returned %v", answer, time.Since(began), err)
 			}
 		}
 	})

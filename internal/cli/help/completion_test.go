@@ -102,10 +102,10 @@ func TestCompletionScriptsAreWellFormed(t *testing.T) {
 	for shell, text := range map[string]string{"bash": manual.Completion("bash"), "zsh": manual.Completion("zsh"), "fish": manual.Completion("fish")} {
 		for _, o := range everyFlag() {
 			if !strings.Contains(text, o.Name) {
-				t.Errorf("%s: nothing about --%s", shell, o.Name)
+				t.Errorf("the %s script lacks --%s", shell, o.Name)
 			}
 			if short := map[string]string{"bash": "|-%s", "zsh": "-%s[", "fish": " -s %s "}[shell]; o.Short != "" && (shell != "bash" || o.Arg != "") && !strings.Contains(text, fmt.Sprintf(short, o.Short)) {
-				t.Errorf("%s: nothing about -%s", shell, o.Short)
+				t.Errorf("the %s script lacks -%s", shell, o.Short)
 			}
 		}
 		testserver.Need(t, shell)

@@ -43,7 +43,7 @@ func TestManPageFormatsWithoutWarnings(t *testing.T) {
 	}
 	for _, want := range []string{"--key", "skipped", "lockrun status"} {
 		if !strings.Contains(string(out), want) {
-			t.Errorf("what a reader sees lacks %q", want)
+			t.Errorf("the formatted page lacks %q", want)
 		}
 	}
 }

@@ -43,8 +43,8 @@ var exitCodes = []config.ExitCode{
 
 func codeNamed(name string) int { return config.CodeNamed(exitCodes, name) }
 
-// exitCode returns the code that lockrun exits with if a command returns err, which must be nil or
-// satisfy [invocation.IsReported]. --exit-code changes lockrun's own statuses, never the job's code.
+// exitCode returns lockrun's exit code for a subcommand that returned err, which must be nil or
+// satisfy [invocation.IsReported]. --exit-code remaps lockrun's own codes, but never the job's.
 func exitCode(cfg *config.Config, err error) int {
 	if status, ok := errors.AsType[invocation.Status](err); ok {
 		if code, changed := cfg.ExitCodes[string(status)]; changed {
@@ -54,7 +54,7 @@ func exitCode(cfg *config.Config, err error) int {
 	return usualCode(err)
 }
 
-// defaultCode returns the exit code for e before --exit-code is applied.
+// defaultCode returns the exit code for err before --exit-code is applied.
 func usualCode(err error) int {
 	var (
 		sig    invocation.Signalled

@@ -18,9 +18,10 @@
 //	lockrun --key KEY [options] -c LINE
 //	lockrun SUBCOMMAND [options] [ARG...]
 //
-// Leases live in an embedded store (SQLite) unless --backend names another. Most options are also a variable
-// (LOCKRUN_TTL) and a key of a configuration file. See "lockrun help" for the subcommands, "lockrun help run" for the options,
-// and docs/design.md for the guarantees.
+// Leases are kept in a local SQLite database unless --backend selects another store. Most options
+// can also be set with an environment variable, such as LOCKRUN_TTL, or in a configuration file.
+// See "lockrun help" for the subcommands, "lockrun help run" for the options, and docs/design.md
+// for the guarantees.
 package main
 
 import (
@@ -76,12 +77,13 @@ func silenceLibraries() {
 	logging.Disable()
 }
 
-// newInvocation returns an invocation that has no options yet.
+// newInvocation returns an invocation that still has to be configured with options.
 func newInvocation(std invocation.IO, open drivers.Opener) *invocation.Invocation {
 	return &invocation.Invocation{IO: std, Manual: manual(), Stores: open.Stores, Open: open.One, ExitCode: exitCode}
 }
 
-// leaseCommands are the commands that take, renew or release a lease. Package commands has the others.
+// leaseCommands are the subcommands that acquire, renew or release a lease. Package commands
+// implements the rest.
 var leaseCommands = map[string]func(*invocation.Invocation) error{
 	"run":     doRun,
 	"acquire": script.Acquire,
@@ -105,7 +107,7 @@ func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) 
 	return exitCode(inv.Cfg, err)
 }
 
-// execute reads the options and runs the command that argv names.
+// execute parses the options and runs the subcommand that argv selects.
 func execute(inv *invocation.Invocation, argv []string) error {
 	cfg, problems := config.Read(commands.AllRows(), argv, inv.Env, exitCodes)
 	inv.Configure(cfg)
@@ -133,8 +135,9 @@ func execute(inv *invocation.Invocation, argv []string) error {
 	return commands.Do(inv)
 }
 
-// reject prints the problems with the options and returns the lowest of their exit codes, so that
-// an invalid command line (64) takes precedence over an invalid configuration file (78).
+// reject prints the problems with the options and returns the status with the lowest default exit
+// code, so that an invalid command line (64) takes precedence over an invalid configuration file
+// (78).
 func reject(inv *invocation.Invocation, problems []config.Problem) error {
 	exit := problems[0].Exit
 	for _, p := range problems {

@@ -1,8 +1,8 @@
 // Package commands implements the subcommands that do not hold a lease; package main dispatches the
 // others. Each subcommand has a file of the same name, which defines its row in the command table.
 //
-// A command returns an error, which the program prints and turns into an exit code. If it has explained itself, it returns
-// an [invocation.ExitError].
+// A subcommand returns an error, which package main prints and converts to an exit code. A
+// subcommand that has already printed the problem returns an [invocation.ExitError].
 package commands
 
 import (
@@ -57,7 +57,7 @@ func Rows() (rows config.Commands) {
 // AllRows returns Rows plus the hidden subcommand that the completion scripts call.
 func AllRows() config.Commands { return append(Rows(), completeRow) }
 
-// Do carries out the command that inv names.
+// Do runs the subcommand that inv.Cfg selects.
 func Do(inv *invocation.Invocation) error {
 	if inv.Cfg.Subcommand == completeRow.Name {
 		return doComplete(inv)

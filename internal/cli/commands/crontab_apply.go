@@ -178,7 +178,9 @@ func review(inv *invocation.Invocation, old, next string, o crontab.Options) ([]
 	return changes, sayRisks(inv, findings, "if the change is intended")
 }
 
-// sayRisks prints findings. It returns ErrFailed if one is risky, and names the case in which --force is right.
+// printRisks prints the findings. If any is risky and --force is not set, it returns
+// [invocation.ErrFailed]. forceIf completes the error message with the condition under which
+// --force is appropriate.
 func sayRisks(inv *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
 	for i := range findings {
 		findings[i].Fatal = findings[i].Risky && !inv.Cfg.Force

@@ -31,8 +31,9 @@ func (k clash) String() string {
 // checkNewKeys refuses to give a previously unlocked job a key that belongs to another job in the
 // store. The job then keeps running from the installed crontab.
 //
-// Any other clash gets only a warning. The store keeps a job's old description until its next run, so that is what a new
-// host finds after an edit. And a refusal would leave that host without the job.
+// Any other clash is only a warning. The store keeps a job's old description until the job's next
+// run, so a new host can find a clash after an edit, and refusing would leave that host without the
+// job.
 func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) error {
 	clashes := takenKeys(inv, changes)
 

@@ -13,7 +13,7 @@ var helpRow = &config.Command{
 	Since: config.FirstRelease,
 }
 
-// doHelp prints the help for lockrun, or for one command.
+// doHelp prints the general help, the help for one subcommand, or the manual page.
 func doHelp(inv *invocation.Invocation) error {
 	if len(inv.Cfg.Keys) == 0 {
 		return inv.Print(inv.Manual.General())

@@ -90,7 +90,8 @@ func migrateStores(ctx context.Context, inv *invocation.Invocation, set *storese
 	return cmp.Or(visit.Err(), left)
 }
 
-// take returns the step's ExitError, if it has one. The visit hears of any other error.
+// run performs the step and returns its [invocation.ExitError], if any. Other errors are recorded
+// in visit.
 func (step migrationStep) take(ctx context.Context, inv *invocation.Invocation, visit *storeset.Visit) (exitErr error) {
 	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: inv.Cfg.Print}
 	useAsSource := func(b core.Backend) error {

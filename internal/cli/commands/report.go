@@ -100,7 +100,7 @@ func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
 	}
 }
 
-// openSource opens the stores that the command reports on.
+// openSource returns a read-only view of the configured stores.
 func openSource(inv *invocation.Invocation, allowPartial bool) (storeset.Report, error) {
 	set, err := openStores(inv)
 	return storeset.Report{Set: set, AllowPartial: allowPartial}, err

@@ -26,7 +26,7 @@ var resumeRow = &config.Command{
 	Check: checkSelection,
 }
 
-// doResume ends the pause of a key, or the one that was set with the same --all, --prefix or --host.
+// doResume ends the pause that was set with the same KEY, --all, --prefix or --host.
 func doResume(inv *invocation.Invocation) error {
 	if inv.Cfg.Host != "" {
 		return withStores(inv, resumeHost)

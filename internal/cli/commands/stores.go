@@ -13,20 +13,20 @@ import (
 
 func isUsage(err error) bool { return errors.As(err, new(*backends.UsageError)) }
 
-// openStores returns the stores for an operator's command, or the mistake in one of their URLs.
+// openStores returns the stores for a subcommand, or an error if one of their URLs is invalid.
 func openStores(inv *invocation.Invocation) (*storeset.Set, error) {
 	set, warn := inv.Stores(inv.Cfg), warnOnce(inv)
 	set.LeftOut = func(_ *storeset.Member, why error) { warn("skipping a store: %v", why) }
 	set.Skipped = func(key string, why error) { warn("ignoring %q: %v", key, why) }
 
 	if err := set.Check(); err != nil {
-		_ = set.Close() // nothing was asked yet
+		_ = set.Close() // no request has been sent yet
 		return nil, err
 	}
 	return set, nil
 }
 
-// withStores opens the stores for do.
+// withStores opens the stores, calls do, and closes the stores.
 func withStores(inv *invocation.Invocation, do func(context.Context, *invocation.Invocation, *storeset.Set) error) error {
 	set, err := openStores(inv)
 	if err != nil {
@@ -37,7 +37,8 @@ func withStores(inv *invocation.Invocation, do func(context.Context, *invocation
 	return do(storeContext(inv), inv, set)
 }
 
-// storeContext returns the context for a command's requests. DNS lookups may extend only the default timeout.
+// storeContext returns the context for a subcommand's store requests. Time spent on DNS lookups
+// extends the default timeout, but not an explicit --backend-timeout.
 func storeContext(inv *invocation.Invocation) context.Context {
 	if inv.Cfg.ExplicitBackendTimeout {
 		return context.Background()

@@ -85,7 +85,7 @@ environment, --config FILE, $XDG_CONFIG_HOME/lockrun/config.toml,
 /etc/lockrun/config.toml.
 `
 
-// Command returns the output of lockrun help VERB.
+// Command returns the output of lockrun help COMMAND.
 func (m Manual) Command(cmd *config.Command) string {
 	text := wrap("", 0, "lockrun "+cmd.Name+": "+cmd.Help) + "\n    " + cmd.Usage("[options]") + "\n"
 	text += paragraphs(cmd.Long)

@@ -63,7 +63,7 @@ func commandNames(subcommands config.Commands) string {
 	return strings.Join(names, " ")
 }
 
-// optionsOf returns a subcommand's options, each with the help that fits this subcommand.
+// optionsOf returns copies of a subcommand's options, each with its help text for that subcommand.
 func optionsOf(cmd *config.Command) (all []*config.Option) {
 	for _, o := range cmd.Flags() {
 		own := *o

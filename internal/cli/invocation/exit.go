@@ -8,8 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 )
 
-// Every command returns an error, from which package main derives the exit code. The error types
-// in this file need no message: the command has already printed one, or there is nothing to add.
+// reported marks the error types that only select an exit code. Package main derives the exit code
+// from the error that a subcommand returns, and does not print errors of these types, because the
+// subcommand has already printed a message or none is needed.
 type reported interface {
 	error
 	reported()
@@ -34,13 +35,14 @@ const (
 func (e ExitError) Error() string { return string(e) }
 func (ExitError) reported()       {}
 
-// Status is one of lockrun's own exit statuses, whose code --exit-code can change.
+// Status is one of lockrun's own exit statuses. --exit-code can change the code of any status that
+// the help lists.
 type Status run.Exit
 
 func (s Status) Error() string { return "exit status " + string(s) }
 func (Status) reported()       {}
 
-// Signalled means that a signal ended the command.
+// Signalled means that a signal interrupted lockrun itself. For signal N, the exit code is 128+N.
 type Signalled syscall.Signal
 
 func (Signalled) Error() string { return "ended by a signal" }

@@ -30,7 +30,8 @@ type IO struct {
 	Env          []string
 }
 
-// Invocation is what every command receives: its options, its streams and access to the stores.
+// Invocation is one invocation of lockrun. It gives a subcommand its options, its standard streams
+// and access to the stores.
 type Invocation struct {
 	IO
 	Cfg    *config.Config
@@ -40,15 +41,17 @@ type Invocation struct {
 	// Stores returns the stores of a configuration, without opening them.
 	Stores func(*config.Config) *storeset.Set
 
-	// Open opens one store, which need not be among those. It does not use the network.
+	// Open opens one store, which need not be part of the configuration. It does not use the
+	// network.
 	Open func(*config.Config, config.Store) (core.Backend, error)
 
-	// ExitCode returns the code that lockrun exits with if a command returns err, which must be nil
-	// or satisfy [IsReported]. Commands need it only to mention the code, as in the result file.
+	// ExitCode returns lockrun's exit code for a subcommand that returned err, which must be nil or
+	// satisfy [IsReported]. Package main exits with that code; subcommands need it only for other
+	// purposes, such as the result file.
 	ExitCode func(cfg *config.Config, err error) int
 }
 
-// Configure gives the invocation its options, and a printer that follows them.
+// Configure sets the invocation's options, and creates a printer from them.
 func (inv *Invocation) Configure(cfg *config.Config) {
 	inv.Cfg = cfg
 	inv.UI = ui.New(inv.Err, ui.Options{JSON: cfg.LogFormat == config.LogFormatJSON, Quiet: cfg.Quiet, Verbose: cfg.Verbose, Key: cfg.Key})
@@ -172,7 +175,8 @@ func (inv *Invocation) Print(text string) error {
 	return inv.Printed(err, nil)
 }
 
-// Printed returns result, or ErrFailed if writing to stdout has failed with err.
+// Printed returns result if err, the error from a write to stdout, is nil. Otherwise it prints err
+// and returns ErrFailed.
 func (inv *Invocation) Printed(err error, result error) error {
 	if err != nil {
 		inv.UI.Err("cannot write to stdout: %v", ui.Cause(err))
@@ -181,7 +185,8 @@ func (inv *Invocation) Printed(err error, result error) error {
 	return result
 }
 
-// CommandLine returns the line for a subcommand that uses the same stores as this invocation.
+// CommandLine returns a command line that runs the subcommand name on the same stores as this
+// invocation.
 func (inv *Invocation) CommandLine(name string, args ...string) string {
 	return terminal.AdviserFor(inv.Cfg).Command(name, args...)
 }

@@ -21,7 +21,7 @@ type Signals struct {
 // Listen starts catching signals. Call it only once.
 func Listen() *Signals { return &Signals{Signals: supervise.Listen()} }
 
-// Interruption returns the error of a run that sig ended before it had the lease.
+// Interruption returns the error for a run that sig ended before the run acquired its lease.
 func Interruption(sig syscall.Signal) error {
 	return fmt.Errorf("%w while waiting for the lease", Signalled(sig))
 }
@@ -29,7 +29,8 @@ func Interruption(sig syscall.Signal) error {
 // Requested reports whether a termination signal has arrived, even if it has already been handled.
 func (s *Signals) Requested() bool { return s.Asked() != 0 }
 
-// Interrupt calls f, and cancels its context when a signal arrives. The request is then an [Interruption].
+// Interrupt calls f, and cancels its context when a signal arrives. In that case, request is the
+// error from [Interruption].
 func (s *Signals) Interrupt(f func(context.Context) error) (request, err error) {
 	sig, err := s.cancelAfter(0, f)
 	if sig == 0 {

@@ -132,8 +132,9 @@ func (n *Narrator) Renewal(s holder.State, cause error) {
 }
 
 // Reporting explains, once, that lockrun has not exited because it is still trying to record the
-// result. On a terminal or in a log it does so immediately. Under cron, where the message causes
-// mail, it waits until the lease has expired, because no other host can repeat the job before then.
+// result. On a terminal, in CI or in a pod it does so immediately. Under cron, where the message
+// causes mail, it waits until the lease has expired, because no other host can repeat the job
+// before then.
 func (n *Narrator) Reporting(err error, leaseExpired bool) {
 	if !n.toldOfReport && (leaseExpired || n.Watched()) {
 		n.toldOfReport = true

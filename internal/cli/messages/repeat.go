@@ -7,8 +7,9 @@ import (
 )
 
 // repeatWarning warns if a job without --schedule is running again because this host started it
-// late. The repetition is assumed to be intended if the run uses --wait, was started by a person or
-// by CI, or belongs to a script, which may acquire the lock for each request.
+// after another host had finished it. The repetition is assumed to be intended if the run uses
+// --wait, was started by a person or by CI, or belongs to a script, which may acquire the lock for
+// each request.
 func (n *Narrator) repeatWarning() string {
 	earlier := n.run.Lease.FirstRepeat()
 

@@ -81,7 +81,8 @@ func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acqui
 	return a
 }
 
-// RenewerMain is the main function of the renewer. The invocation gets its options from lockrun acquire.
+// RenewerMain is the renewer's main function. It configures inv with the options that lockrun
+// acquire sends.
 func RenewerMain(inv *invocation.Invocation) error {
 	var o renewerOrders
 	orders := process.Orders()

@@ -21,7 +21,7 @@ import (
 )
 
 // acquireResult is the result of lockrun acquire: the record of a new lease or of a refusal, and
-// the exit code.
+// the exit status.
 type acquireResult struct {
 	Record backends.Record // has no outcome if the lease is held
 	Exit   run.Exit
@@ -151,7 +151,7 @@ func Release(inv *invocation.Invocation) error {
 }
 
 // withLease opens the store and calls do, which operates on the lease identified by --key and
-// --token. It prints any error and returns the exit code.
+// --token. It prints any failure, and returns an error that selects the exit code.
 func withLease(inv *invocation.Invocation, do func(*run.Run, core.Backend) error) error {
 	r := newRun(inv, &run.ContextShutdown{Context: context.Background()})
 	defer r.Close()

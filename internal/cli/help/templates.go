@@ -27,21 +27,21 @@ func (m Manual) Completion(shell string) string {
 
 func (m Manual) render(name string) string {
 	t := template.New(name + ".tmpl").Funcs(template.FuncMap{
-		"verbs":     func() config.Commands { return m.Commands },
-		"verbNames": func() string { return commandNames(m.Commands) },
-		"flags":     everyFlag,
-		"flagsOnly": func() string { return strings.Join(config.FlagsOnly(), ", ") },
-		"optionsOf": optionsOf,
-		"choices":   m.choices,
-		"lookup":    lookup,
-		"takesKeys": func(cmd *config.Command) bool { return strings.Contains(cmd.Args, "KEY") },
-		"outcomes":  outcomeNames,
-		"synopsis":  synopsis,
-		"describe":  describe,
-		"sentence":  func(s string) string { return strings.ToUpper(s[:1]) + s[1:] + "." },
-		"roff":      roff,
-		"zsh":       strings.NewReplacer("`", "", "'", `'\''`, "[", `\[`, "]", `\]`, ":", `\:`).Replace,
-		"fish":      strings.NewReplacer("`", "", "'", `\'`).Replace,
+		"commands":     func() config.Commands { return m.Commands },
+		"commandNames": func() string { return commandNames(m.Commands) },
+		"flags":        everyFlag,
+		"flagsOnly":    func() string { return strings.Join(config.FlagsOnly(), ", ") },
+		"optionsOf":    optionsOf,
+		"choices":      m.choices,
+		"lookup":       lookup,
+		"takesKeys":    func(cmd *config.Command) bool { return strings.Contains(cmd.Args, "KEY") },
+		"outcomes":     outcomeNames,
+		"synopsis":     synopsis,
+		"describe":     describe,
+		"sentence":     func(s string) string { return strings.ToUpper(s[:1]) + s[1:] + "." },
+		"roff":         roff,
+		"zsh":          strings.NewReplacer("`", "", "'", `'\''`, "[", `\[`, "]", `\]`, ":", `\:`).Replace,
+		"fish":         strings.NewReplacer("`", "", "'", `\'`).Replace,
 	})
 	var b strings.Builder
 	if err := template.Must(t.ParseFS(templates, "templates/"+t.Name())).Execute(&b, m); err != nil {

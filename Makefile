@@ -221,6 +221,19 @@ mistakes: sim-mutants # an alias
 sim-mutants: ## check that the fixed seeds detect each mutant (MISTAKE='part of a name' selects some)
 	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsDetectMutants -mistakes | $(MUST_MATCH)
 
+.PHONY: fuzz
+FUZZTIME ?= 1m
+# Fuzz tests are found in the source, because go test -list would link every test binary.
+fuzz: ## run each fuzz test for FUZZTIME (1m); FUZZ='zookeeper|FuzzRoster' selects by directory or name
+	@tests=$$($(GO) list -f '{{range .TestGoFiles}}{{$$.Dir}}/{{println .}}{{end}}{{range .XTestGoFiles}}{{$$.Dir}}/{{println .}}{{end}}' ./... | \
+		sed 's|^$(CURDIR)|.|' | xargs awk -F '[ (]' '/^func Fuzz/ {print FILENAME ":" $$2}' | \
+		sed 's|/[^/]*:|:|' | grep -E -e '$(or $(FUZZ),.)') || { echo "no fuzz test matches FUZZ" >&2; exit 1; }; \
+	failed=; for test in $$tests; do \
+		echo "$$test"; \
+		$(TEST) -run '^$$' -fuzz "^$${test#*:}\$$" -fuzztime $(FUZZTIME) $(TESTFLAGS) "$${test%:*}" || failed+=" $$test"; \
+	done; \
+	[[ -z $$failed ]] || { echo "failed:$$failed" >&2; exit 1; }
+
 purego: ci-needs # without cgo: the Go SQLite driver, the guard, and the supervision code of macOS and FreeBSD
 	CGO_ENABLED=0 $(TEST) -count=1 -short $(TESTFLAGS) ./backends/sqlite ./internal/proc/supervise
 	CGO_ENABLED=0 TEST_TIER=guard $(TEST) -count=1 $(TESTFLAGS) ./testscripts

@@ -41,6 +41,14 @@ func Read(pid int) (Process, bool) {
 	var buf [1024]byte
 	stat, _ := readFile(pathOf(pid, "stat"), buf[:0])
 
+	if p, ok := parseStat(pid, stat); ok {
+		return p, true
+	}
+	return readHidden(pid)
+}
+
+// parseStat parses the contents of /proc/PID/stat.
+func parseStat(pid int, stat []byte) (Process, bool) {
 	// The command name in parentheses may contain any character, so parse the fields after the last
 	// ')'.
 	end := len(stat)
@@ -55,7 +63,7 @@ func Read(pid int) (Process, bool) {
 		fields[i], rest = cut(rest, ' ')
 	}
 	if len(fields[start]) == 0 {
-		return readHidden(pid)
+		return Process{}, false
 	}
 
 	// /proc reports state Z as soon as the main thread has exited. The process is a zombie only if

@@ -140,9 +140,12 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		if n < 16 || n > 64<<20 {
 			return errNotZooKeeper
 		}
-		p := make([]byte, n)
-		if _, err := io.ReadFull(r, p); err != nil {
+		p, err := io.ReadAll(io.LimitReader(r, int64(n))) // allocates only as the bytes arrive
+		if err != nil {
 			return err
+		}
+		if len(p) < int(n) {
+			return io.ErrUnexpectedEOF
 		}
 		a := answer{int64(binary.BigEndian.Uint64(p[4:])), code(binary.BigEndian.Uint32(p[12:])), p[16:]}
 		switch number := int32(binary.BigEndian.Uint32(p)); {

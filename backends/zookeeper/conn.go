@@ -18,6 +18,7 @@ import (
 var (
 	errClosed    = errors.New("the store is closed")
 	errOutOfTurn = errors.New("the server sent a response out of order")
+	errTruncated = errors.New("the server sent a truncated response")
 	errNeedsSASL = backends.Permanent("the server requires SASL or another authentication scheme that is not configured",
 		"lockrun does not support SASL; allow digest or x509 in the server's enforce.auth.schemes, or use another store")
 	errNotZooKeeper = &backends.Error{Err: errors.New("there is no ZooKeeper server on this port"), Remedy: "check the host and port in the URL"}
@@ -157,22 +158,28 @@ func (c *conn) read(r io.Reader, changed func()) error {
 			c.pings.Reset(max(time.Duration(binary.BigEndian.Uint32(p[4:]))*time.Millisecond/3, 100*time.Millisecond))
 		case number == due:
 			due++
-			c.answered(a)
+			if err := c.answered(a); err != nil {
+				return err
+			}
 		case number > 0: // not -2 or -4, the responses to ping and authentication
 			return errOutOfTurn
 		}
 	}
 }
 
-func (c *conn) answered(a answer) {
+func (c *conn) answered(a answer) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.sent) == 0 {
-		return // the response to opClose
+		return nil // the response to opClose
 	}
 	b := c.sent[0]
+	if b.requests[len(b.answers)].isTruncated(a) {
+		return errTruncated
+	}
 	if b.answers = append(b.answers, a); len(b.answers) == len(b.requests) {
 		c.sent = c.sent[1:]
 		close(b.done)
 	}
+	return nil
 }

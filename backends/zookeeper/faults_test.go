@@ -161,7 +161,7 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	for _, node := range []string{"/reader", "/reader/clock", "/reader/k", "/reader/k/k"} {
 		acl := text(text(number(number(text(nil, node), 2), 31), "auth"), "")
 		acl = number(text(text(number(acl, 1), "world"), "anyone"), anyVersion)
-		if answers, err := s.ask(t.Context(), request{7, acl}); err != nil || answers[0].code != 0 {
+		if answers, err := s.ask(t.Context(), request{op: 7, body: acl}); err != nil || answers[0].code != 0 {
 			t.Fatal(answers, err)
 		}
 	}

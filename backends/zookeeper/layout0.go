@@ -127,7 +127,7 @@ func (o *oldNodes) Fence(ctx context.Context) error {
 // forbidChildren removes the CREATE permission from every ACL entry of the nodes, and keeps the
 // other permissions.
 func (o *oldNodes) forbidChildren(ctx context.Context, paths ...string) error {
-	const opGetACL, opSetACL, mayCreate, statSize = 6, 7, 4, 68
+	const opGetACL, opSetACL, mayCreate = 6, 7, 4
 
 	lists := map[string][]byte{}
 	getACL := func(path string) request { return request{op: opGetACL, body: text(nil, path)} }

@@ -22,9 +22,24 @@ const (
 	opClose    = -11
 )
 
+const (
+	statSize        = 68 // a node's metadata, with which some responses end
+	multiHeaderSize = 9  // the header before each result of a transaction, and after the last
+)
+
 type request struct {
-	op   int32
-	body []byte
+	op        int32
+	body      []byte
+	minAnswer int // the minimum size of the body of a successful response
+}
+
+// isTruncated reports whether a is a successful response to r that is too short to decode.
+func (r request) isTruncated(a answer) bool {
+	status, body := a.code, a.body
+	if r.op == opMulti {
+		status, body = result(a)
+	}
+	return status == 0 && len(body) < r.minAnswer
 }
 
 type answer struct {
@@ -75,7 +90,11 @@ func (r request) packet(n int32) []byte {
 // readRequest returns a read request for path. If watch is 1, the server reports the node's next
 // change.
 func about(op int32, path string, watch byte) request {
-	return request{op, append(text(nil, path), watch)}
+	r := request{op: op, body: append(text(nil, path), watch)}
+	if op != opChildren {
+		r.minAnswer = statSize
+	}
+	return r
 }
 
 const anyVersion = -1
@@ -90,7 +109,7 @@ func removeAt(path string, writes int32) request {
 
 // setAt returns a write request that fails unless the node's write count equals writes.
 func setAt(path, data string, writes int32) request {
-	return request{op: opSet, body: number(text(text(nil, path), data), writes)}
+	return request{op: opSet, body: number(text(text(nil, path), data), writes), minAnswer: statSize}
 }
 
 // create returns a request that creates an empty node. If login is true, the node's ACL admits only
@@ -102,16 +121,18 @@ func create(path string, login bool) request {
 	}
 	const one, all, plain = 1, 31, 0
 	b := number(number(text(text(nil, path), ""), one), all)
-	return request{opCreate, number(text(text(b, scheme), id), plain)}
+	return request{op: opCreate, body: number(text(text(b, scheme), id), plain)}
 }
 
 // multi combines requests into a transaction.
 func multi(all ...request) request {
 	var b []byte
+	var minAnswer int
 	for _, r := range all {
+		minAnswer += multiHeaderSize + r.minAnswer
 		b = append(number(append(number(b, r.op), 0), -1), r.body...)
 	}
-	return request{opMulti, number(append(number(b, -1), 1), -1)}
+	return request{op: opMulti, body: number(append(number(b, -1), 1), -1), minAnswer: minAnswer}
 }
 
 // greeting returns the handshake: a request for a session with a 30 s timeout, followed by an
@@ -125,7 +146,7 @@ func greeting(user, password string) []byte {
 	b = text(append(b, make([]byte, 8)...), string(make([]byte, 16))) // zero session ID and password: a new session
 	b = append(b, 0)                                                  // do not accept a read-only session
 	if user != "" {
-		b = append(b, request{opLogin, text(text(number(nil, 0), "digest"), user+":"+password)}.packet(-4)...)
+		b = append(b, request{op: opLogin, body: text(text(number(nil, 0), "digest"), user+":"+password)}.packet(-4)...)
 	}
 	return b
 }
@@ -152,24 +173,24 @@ func children(body []byte) (names []string) {
 // mtime returns the node's modification time on the leader's clock. body must end with the node's
 // 68-byte Stat structure.
 func mtime(body []byte) time.Time {
-	return time.UnixMilli(int64(binary.BigEndian.Uint64(body[len(body)-68+24:]))).UTC()
+	return time.UnixMilli(int64(binary.BigEndian.Uint64(body[len(body)-statSize+24:]))).UTC()
 }
 
 // writesOf returns the node's write count: the number of writes since its creation, which ZooKeeper
 // calls the node's version.
-func writesOf(body []byte) int32 { return int32(binary.BigEndian.Uint32(body[len(body)-68+32:])) }
+func writesOf(body []byte) int32 { return int32(binary.BigEndian.Uint32(body[len(body)-statSize+32:])) }
 
 // result parses the response to a transaction. On success, the returned body ends with the result
 // of the last request.
 func result(a answer) (code, []byte) {
-	const head = 9 // size of the header before each result, and of the terminator
+	const refusalSize = multiHeaderSize + 4
 	if a.code != 0 {
 		return a.code, nil
 	}
-	for b := a.body; len(b) > head && int32(binary.BigEndian.Uint32(b)) == -1; b = b[head+4:] { // type -1 is an error result
+	for b := a.body; len(b) >= refusalSize && int32(binary.BigEndian.Uint32(b)) == -1; b = b[refusalSize:] { // type -1 is an error result
 		if c := code(binary.BigEndian.Uint32(b[5:])); c != 0 && c != codeNotTried {
 			return c, nil
 		}
 	}
-	return 0, a.body[:len(a.body)-head]
+	return 0, a.body[:max(0, len(a.body)-multiHeaderSize)]
 }

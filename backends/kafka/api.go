@@ -3,6 +3,7 @@ package kafka
 import (
 	"encoding/binary"
 	"io"
+	"reflect"
 
 	"github.com/segmentio/kafka-go/protocol"
 )
@@ -73,5 +74,50 @@ func readAnswer(conn *protocol.Conn, r request) (any, error) {
 	}
 
 	answer := r.api().answer
+	if _, ok := skipValue(frame[headSize:], reflect.TypeOf(answer).Elem()); !ok {
+		return nil, io.ErrUnexpectedEOF
+	}
 	return answer, protocol.Unmarshal(frame[headSize:], untagged, answer)
+}
+
+// skipValue returns what follows an encoded value of type t, or false if data is too short for the
+// value. kafka-go allocates a list before it reads the elements, so without this check a corrupt
+// length could exhaust the memory.
+func skipValue(data []byte, t reflect.Type) (rest []byte, ok bool) {
+	switch t.Kind() {
+	case reflect.Struct:
+		ok = true
+		for i := 0; i < t.NumField() && ok; i++ {
+			data, ok = skipValue(data, t.Field(i).Type)
+		}
+		return data, ok
+
+	case reflect.String:
+		if rest, ok = skipBytes(data, 2); !ok {
+			return nil, false
+		}
+		return skipBytes(rest, int(int16(binary.BigEndian.Uint16(data))))
+
+	case reflect.Slice:
+		if rest, ok = skipBytes(data, 4); !ok {
+			return nil, false
+		}
+		n := int(int32(binary.BigEndian.Uint32(data)))
+		if t.Elem().Kind() == reflect.Uint8 {
+			return skipBytes(rest, n)
+		}
+		for ; n > 0 && ok; n-- {
+			rest, ok = skipValue(rest, t.Elem())
+		}
+		return rest, ok
+	}
+	return skipBytes(data, int(t.Size())) // a number or a bool
+}
+
+// skipBytes treats a negative length n as 0, because it encodes null.
+func skipBytes(data []byte, n int) (rest []byte, ok bool) {
+	if n > len(data) {
+		return nil, false
+	}
+	return data[max(0, n):], true
 }

@@ -111,7 +111,7 @@ func (l *Ledger) Add(r Record) {
 		k.keepMarks()
 	}
 
-	k.offset, k.keep = r.Offset, cmp.Or(req.KeepRuns, 1000)
+	k.offset, k.keep = r.Offset, cmp.Or(max(0, req.KeepRuns), 1000)
 	k.advance(r.Time, r.Epoch)
 	k.apply(&req)
 	k.keepMarks()

@@ -128,11 +128,20 @@ func readPamEnvConf(values map[string]string, text string, a Account) (understoo
 	setting := regexp.MustCompile(`^([^\s=]+)(?:\s+DEFAULT=` + value + `)?(?:\s+OVERRIDE=` + value + `)?\s*$`)
 	reference := regexp.MustCompile(`[$@]\{[^}]*\}`)
 
+	// Limit the total size of all references, because each line can double a variable's length.
+	budget := 256 << 10
+
 	understood = true
 	expand := func(text string) string {
 		return reference.ReplaceAllStringFunc(text, func(ref string) string {
 			if ref[0] == '$' {
-				return values[ref[2:len(ref)-1]]
+				value := values[ref[2:len(ref)-1]]
+				if len(value) > budget {
+					understood = false
+					return ""
+				}
+				budget -= len(value)
+				return value
 			}
 
 			item, known := map[string]string{"@{HOME}": a.home, "@{PAM_USER}": a.name}[ref]

@@ -42,9 +42,12 @@ func (o CrashOrders) encode() []byte {
 	return appendList(appendList(nil, []string{o.Text, o.Dir}), o.Env)
 }
 
-func decodeCrashOrders(d decoder) *CrashOrders {
-	texts := d.list()
-	return &CrashOrders{Text: texts[0], Dir: texts[1], Env: d.list()}
+func decodeCrashOrders(d *decoder) (*CrashOrders, error) {
+	texts, env := d.list(), d.list()
+	if d.err != nil || len(texts) < 2 {
+		return nil, syscall.EPROTO
+	}
+	return &CrashOrders{Text: texts[0], Dir: texts[1], Env: env}, nil
 }
 
 var lastOrders string

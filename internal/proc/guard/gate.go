@@ -40,7 +40,7 @@ func (s Socket) receiveCommand() (Command, error) {
 		return Command{}, err
 	}
 
-	return Command{
+	c := Command{
 		Path:     d.text(),
 		Argv:     d.list(),
 		Env:      d.list(),
@@ -51,7 +51,8 @@ func (s Socket) receiveCommand() (Command, error) {
 		Default:  SignalSet(d.number()),
 		Slack:    time.Duration(d.number()),
 		Files:    files,
-	}, nil
+	}
+	return c, d.err
 }
 
 // runGate waits for a Command from lockrun and execs it. runGate returns only on failure.

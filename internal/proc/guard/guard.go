@@ -61,7 +61,7 @@ func (s Socket) Assign(a Assignment) error {
 	return s.sendOrders(orders, body, a.Keep)
 }
 
-func decodeAssignment(d decoder, files []int) Assignment {
+func decodeAssignment(d *decoder, files []int) (Assignment, error) {
 	a := Assignment{
 		Lockrun:      int(d.number()),
 		LockrunGroup: int(d.number()),
@@ -72,10 +72,10 @@ func decodeAssignment(d decoder, files []int) Assignment {
 		Keep:         files,
 	}
 
-	for len(d) > 0 {
+	for len(d.rest) > 0 {
 		a.Daemons = append(a.Daemons, int(d.number()))
 	}
-	return a
+	return a, d.err
 }
 
 // watcher holds the state of the guard, the watchdog process that kills the job if lockrun dies or
@@ -124,10 +124,12 @@ func (w *watcher) awaitAssignment() error {
 			return err
 		}
 		if kind == orders {
-			w.job.Assignment = decodeAssignment(body, files)
-			return nil
+			w.job.Assignment, err = decodeAssignment(body, files)
+			return err
 		}
-		w.crashOrders = decodeCrashOrders(body)
+		if w.crashOrders, err = decodeCrashOrders(body); err != nil {
+			return err
+		}
 	}
 }
 

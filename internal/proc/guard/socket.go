@@ -67,7 +67,7 @@ func (s Socket) sendOrders(kind Kind, body []byte, files []int) error {
 // receiveOrders waits for a variable-length message from lockrun: a Command, an Assignment or
 // CrashOrders. It returns the message's kind, its encoded body, and any file descriptors that were
 // sent with it.
-func (s Socket) receiveOrders() (Kind, decoder, []int, error) {
+func (s Socket) receiveOrders() (Kind, *decoder, []int, error) {
 	header, files, err := s.read(messageSize)
 	if err != nil {
 		return 0, nil, nil, err
@@ -108,8 +108,8 @@ func (s Socket) write(data []byte, files []int) error {
 }
 
 // read returns exactly size bytes from the socket, and any file descriptors that were sent with them.
-func (s Socket) read(size int) (data decoder, files []int, err error) {
-	data = make(decoder, size)
+func (s Socket) read(size int) (_ *decoder, files []int, err error) {
+	data := make([]byte, size)
 	control := make([]byte, syscall.CmsgSpace(4*maxFiles))
 
 	for rest := data; len(rest) > 0; {
@@ -128,7 +128,7 @@ func (s Socket) read(size int) (data decoder, files []int, err error) {
 		files = append(files, filesIn(control[:controlSize])...)
 		rest = rest[n:]
 	}
-	return data, files, nil
+	return &decoder{rest: data}, files, nil
 }
 
 func filesIn(control []byte) []int {
@@ -166,11 +166,26 @@ func appendList(data []byte, list []string) []byte {
 }
 
 // decoder reads values encoded by appendNumbers, appendText and appendList.
-type decoder []byte
+type decoder struct {
+	rest []byte
+	err  error // set if the input is malformed; all later values are then zero
+}
+
+// expect fails the decoder unless the remaining input can hold count values of the given size.
+func (d *decoder) expect(count, size int64) bool {
+	if count < 0 || count > int64(len(d.rest))/size {
+		d.rest, d.err = nil, syscall.EPROTO
+	}
+	return d.err == nil
+}
 
 func (d *decoder) next(size int64) []byte {
-	data := (*d)[:size]
-	*d = (*d)[size:]
+	if !d.expect(size, 1) {
+		return nil
+	}
+
+	data := d.rest[:size]
+	d.rest = d.rest[size:]
 	return data
 }
 
@@ -184,7 +199,12 @@ func (d *decoder) number() (n int64) {
 func (d *decoder) text() string { return string(d.next(d.number())) }
 
 func (d *decoder) list() []string {
-	list := make([]string, d.number())
+	count := d.number()
+	if !d.expect(count, numberSize) {
+		return nil
+	}
+
+	list := make([]string, count)
 	for i := range list {
 		list[i] = d.text()
 	}

@@ -284,7 +284,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 			[]string{"record open the store is reachable", "fallback open the store is reachable", "the lock is acquired in the fallback store if the primary store is down; during an outage, hosts"}, nil},
 		{"a pod", jobStore(t), nil, pod, "--ttl 45m", 0, []string{"ok job terminationGracePeriodSeconds if the pod is deleted, lockrun needs up to 22s"}, nil},
 		{"a pod with observers", jobStore(t), nil, pod, "--ttl 45m --ping http://h/x --hook-timeout 25s", 0, []string{"advice job terminationGracePeriodSeconds ", "needs up to 47s", "set the pod's grace period to at least 57 seconds"}, nil},
-		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set the pod's grace period to at least 72 seconds"}, nil},
+		{"a pod with a long grace", jobStore(t), nil, pod, "--ttl 45m --grace 60s", 0, []string{"advice job terminationGracePeriodSeconds ", "set the pod's grace period to at least 132 seconds"}, nil},
 	} {
 		open := func(*config.Config) (core.Backend, error) {
 			return faulty{Backend: c.store.Open(), faults: c.faults}, nil

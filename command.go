@@ -49,7 +49,7 @@ func newCommand(inv *invocation.Invocation, r *run.Run, signals *invocation.Sign
 	owner := r.Request.Owner
 	cmd.instructGuard = sync.OnceFunc(func() {
 		cmd.starter.Prepare()
-		cmd.starter.SetCrashOrders(crashrelease.Of(inv.Cfg, r.Stores, owner))
+		cmd.starter.SetCrashOrders(crashrelease.EncodeOrders(inv.Cfg, r.Stores, owner))
 	})
 	return cmd
 }
@@ -311,7 +311,7 @@ func (c *command) awaitRetry(last *try, delay, timeLeft time.Duration) bool {
 
 	c.UI.Notice("the command exited with %d; trying again in %s (retry %d of %d)", last.Code, ui.Duration(delay), last.number, c.Cfg.Retries)
 
-	last.Signal = c.signals.Await(c.over.Done(), time.After(delay))
+	last.Signal = c.signals.Await(c.noRetry.Done(), time.After(delay))
 	if last.Signal == 0 {
 		last.Signal = c.signals.Pending()
 	}

@@ -21,7 +21,7 @@ import (
 func TestStatusOfSlotsAndOddKeys(t *testing.T) {
 	store, open := inMemory()
 	for range 2 {
-		taken(t, store, backends.Request{Key: "n\nheld", Slots: 2, Holder: "h"})
+		holdElsewhere(t, store, backends.Request{Key: "n\nheld", Slots: 2, Holder: "h"})
 	}
 	got := invoke(t, open, nil, "status")
 	lines := strings.Split(strings.TrimSpace(got.out), "\n")
@@ -29,14 +29,14 @@ func TestStatusOfSlotsAndOddKeys(t *testing.T) {
 		t.Errorf("got %q", lines)
 	}
 	for _, key := range []string{"", strings.Repeat("k", 256), "\xff"} {
-		invoke(t, untouched(t), nil, "status", "--", key).want(t, codeUsage, "key")
+		invoke(t, mustNotOpen(t), nil, "status", "--", key).want(t, codeUsage, "key")
 	}
 }
 
 func TestHistory(t *testing.T) {
 	store, open := inMemory()
 	for i := range 25 {
-		ran(t, store, "k", backends.End{Outcome: backends.Failed, ExitCode: &i, Duration: 90 * time.Second})
+		addRuns(t, store, "k", backends.End{Outcome: backends.Failed, ExitCode: &i, Duration: 90 * time.Second})
 	}
 	last := must(store.Open().Status(t.Context(), "k"))[0].Token
 	got := invoke(t, open, nil, "history")
@@ -73,30 +73,30 @@ func TestPauseTakesItsOptionsFromVariables(t *testing.T) {
 }
 
 // diagnosable is a backend that implements Init and returns fixed doctor findings.
-type examined struct {
+type diagnosable struct {
 	core.Backend
 	checks []backends.Check
 	inits  int
 	err    error
 }
 
-func (e *examined) Doctor(context.Context) []backends.Check { return e.checks }
+func (d *diagnosable) Doctor(context.Context) []backends.Check { return d.checks }
 
-func (e *examined) Init(context.Context) error { e.inits++; return e.err }
+func (d *diagnosable) Init(context.Context) error { d.inits++; return d.err }
 
-func (e *examined) InitPlan() string { return "create table t" }
+func (d *diagnosable) InitPlan() string { return "create table t" }
 
 func TestInit(t *testing.T) {
 	store, plain := inMemory()
-	e := &examined{Backend: store.Open()}
-	open := func(*config.Config) (core.Backend, error) { return e, nil }
-	if got := invoke(t, open, nil, "init", "--print"); got.code != 0 || got.out != "create table t\n" || e.inits != 0 {
-		t.Errorf("%+v, %d", got, e.inits)
+	d := &diagnosable{Backend: store.Open()}
+	open := func(*config.Config) (core.Backend, error) { return d, nil }
+	if got := invoke(t, open, nil, "init", "--print"); got.code != 0 || got.out != "create table t\n" || d.inits != 0 {
+		t.Errorf("%+v, %d", got, d.inits)
 	}
-	if got := invoke(t, open, nil, "init"); got.code != 0 || got.out+got.err != "" || e.inits != 1 {
-		t.Errorf("%+v, %d", got, e.inits)
+	if got := invoke(t, open, nil, "init"); got.code != 0 || got.out+got.err != "" || d.inits != 1 {
+		t.Errorf("%+v, %d", got, d.inits)
 	}
-	e.err = &backends.Error{Op: "init", Backend: "test:x", Err: errors.New("no right to create"), Remedy: "ask for it"}
+	d.err = &backends.Error{Op: "init", Backend: "test:x", Err: errors.New("no right to create"), Remedy: "ask for it"}
 	invoke(t, open, nil, "init").want(t, codeUnavailable, "cannot init on test:x: no right to create; ask for it")
 	if got := invoke(t, plain, nil, "init", "--print"); got.code != 0 || !strings.Contains(got.out, "needs no initialisation\n") {
 		t.Errorf("%+v", got)
@@ -116,7 +116,7 @@ func TestAgesFollowTheStoresClock(t *testing.T) {
 	}
 }
 
-func TestCheckWantsARecentSuccess(t *testing.T) {
+func TestCheckRequiresRecentSuccess(t *testing.T) {
 	now := time.Date(2026, 12, 1, 1, 0, 0, 0, time.UTC)
 	s, open := withClock(func() time.Time { return now })
 	check := func(code int, want string, argv ...string) {
@@ -126,30 +126,30 @@ func TestCheckWantsARecentSuccess(t *testing.T) {
 			t.Errorf("%q: code %d, stdout %q, stderr %q", argv, got.code, got.out, got.err)
 		}
 	}
-	ran(t, s, "extract", backends.End{Outcome: backends.Succeeded})
-	ran(t, s, "other", backends.End{Outcome: backends.Succeeded})
+	addRuns(t, s, "extract", backends.End{Outcome: backends.Succeeded})
+	addRuns(t, s, "other", backends.End{Outcome: backends.Succeeded})
 	check(0, "", "extract", "other", "--succeeded-within", "1h")
 	now = now.Add(25 * time.Hour)
 	check(0, "", "extract", "--succeeded-within", "26h")
-	ran(t, s, "extract", backends.End{Outcome: backends.Failed})
-	ran(t, s, "extract", backends.End{Outcome: backends.Failed})
-	ran(t, s, "other", backends.End{Outcome: backends.Succeeded})
+	addRuns(t, s, "extract", backends.End{Outcome: backends.Failed})
+	addRuns(t, s, "extract", backends.End{Outcome: backends.Failed})
+	addRuns(t, s, "other", backends.End{Outcome: backends.Succeeded})
 	check(1, "extract has not succeeded within 12h: last success 1d1h ago, at 2026-12-01T01:00:00Z, 2 failed since\n",
 		"extract", "other", "--succeeded-within", "12h")
-	taken(t, s, backends.Request{Key: "never", Holder: "web-2"})
+	holdElsewhere(t, s, backends.Request{Key: "never", Holder: "web-2"})
 	check(1, "never has not succeeded within 1d: no success is recorded, no run has ended since, currently held by web-2\n", "never", "--succeeded-within", "1d")
 }
 
 func TestReportsWarnOfANewerKey(t *testing.T) {
 	s, open := inMemory()
-	ran(t, s, "readable", backends.End{Outcome: backends.Succeeded})
+	addRuns(t, s, "readable", backends.End{Outcome: backends.Succeeded})
 	_, _, _ = s.Swap(t.Context(), lease.KeyName("new"), "", []byte(`{"lockrun":2}`))
 
-	for _, verb := range []string{"status", "history", "metrics"} {
-		got := invoke(t, open, nil, verb)
+	for _, name := range []string{"status", "history", "metrics"} {
+		got := invoke(t, open, nil, name)
 		got.want(t, 0, `ignoring "new".*upgrade lockrun`)
 		if !strings.Contains(got.out, "readable") {
-			t.Errorf("%s printed %q", verb, got.out)
+			t.Errorf("%s printed %q", name, got.out)
 		}
 	}
 }
@@ -193,44 +193,44 @@ func TestARunHasOneIdentityInAllStores(t *testing.T) {
 
 func TestDoctor(t *testing.T) {
 	store, _ := inMemory()
-	e := &examined{Backend: store.Open(), checks: []backends.Check{
+	d := &diagnosable{Backend: store.Open(), checks: []backends.Check{
 		{Backend: "test:x", Check: "mode", OK: true, Cause: "0600"},
 		{Backend: "test:x", Check: "space", OK: true, Cause: "90% full", Remedy: "make room"},
 	}}
-	open := func(*config.Config) (core.Backend, error) { return e, nil }
+	open := func(*config.Config) (core.Backend, error) { return d, nil }
 	got := invoke(t, open, nil, "doctor")
 	got.wantRows(t, 0, "RESULT WHERE CHECK FINDING", "ok memory: open the store is reachable", "ok test:x mode 0600", "advice test:x space 90% full; make room", "ok memory: clock the store's clock is ",
 		"ok memory: round trip ", "ok host clock ", " host ntp ", " host supervision ")
-	if got.shows(" job ") {
+	if got.hasRow(" job ") {
 		t.Errorf("%+v", got)
 	}
-	e.checks = append(e.checks, backends.Check{Backend: "test:x", Check: "wal", Cause: "off"})
+	d.checks = append(d.checks, backends.Check{Backend: "test:x", Check: "wal", Cause: "off"})
 	got = invoke(t, open, nil, "doctor", "--json")
-	got.want(t, codeNo)
+	got.want(t, codeFailed)
 	for line := range strings.Lines(got.out) {
 		var c map[string]any
 		if err := json.Unmarshal([]byte(line), &c); err != nil || len(c) != 5 || c["backend"] == nil || c["check"] == nil || c["ok"] == nil || c["cause"] == nil || c["remedy"] == nil {
 			t.Errorf("%s: %v", line, err)
 		}
 	}
-	invoke(t, unreachable, nil, "doctor").wantRows(t, codeNo, "FAILED sqlite open cannot open: nobody there; start it", "host clock")
+	invoke(t, unreachable, nil, "doctor").wantRows(t, codeFailed, "FAILED sqlite open cannot open: nobody there; start it", "host clock")
 	if got := invoke(t, drivers.Open, nil, "doctor", "--backend", "nosuch://u:geheim@h/"); got.code != codeUsage || strings.Contains(got.err+got.out, "geheim") || !strings.Contains(got.err, "unknown store type nosuch") {
 		t.Errorf("%+v", got)
 	}
 }
 
 // wantRows checks the exit code, and that stdout contains each of rows, ignoring column padding.
-func (got spoken) wantRows(t *testing.T, code int, rows ...string) {
+func (got cliResult) wantRows(t *testing.T, code int, rows ...string) {
 	t.Helper()
 	got.want(t, code)
 	for _, row := range rows {
-		if !got.shows(row) {
+		if !got.hasRow(row) {
 			t.Errorf("%q is not in\n%s", row, got.out)
 		}
 	}
 }
 
-func (got spoken) shows(row string) bool {
+func (got cliResult) hasRow(row string) bool {
 	return strings.Contains(strings.Join(strings.Fields(got.out), " "), row)
 }
 
@@ -244,12 +244,12 @@ func jobStore(t *testing.T, took ...time.Duration) *sharedMemory {
 		if code := 128 + 9; i > 0 && i == len(took)-1 {
 			e = backends.End{Outcome: backends.TimedOut, Duration: d, ExitCode: &code}
 		}
-		ran(t, store, "k", e)
+		addRuns(t, store, "k", e)
 	}
 	return store
 }
 
-func TestDoctorExaminesAJob(t *testing.T) {
+func TestDoctorChecksJobSettings(t *testing.T) {
 	pod := "KUBERNETES_SERVICE_HOST=10.0.0.1"
 	for _, c := range []struct {
 		name   string
@@ -269,7 +269,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 			[]string{"advice job ttl 45m; the longest recent run took 31m; ", "consider --ttl 47m so that a running job can survive"}, nil},
 		{"an automatic lease", jobStore(t, time.Hour), nil, "", "--ttl auto", 0, []string{"ok job ttl 1h30m, based on past runs; the longest recent run took 1h", "ok job heartbeat every 30m"}, nil},
 		{"one run", jobStore(t, 20*time.Minute), nil, "", "--ttl 20s", 0, []string{"advice job ttl 20s; the longest recent run took 20m; ", "--ttl 30m", "ok job grace 3.33s "}, nil},
-		{"a store too slow for the lease", jobStore(t), faults{"status": dawdles}, "", "--ttl 150ms", 1, []string{"FAILED job heartbeat every 50ms; the store took up to ", "use a longer lease, like --ttl"}, nil},
+		{"a store too slow for the lease", jobStore(t), faults{"status": delayed}, "", "--ttl 150ms", 1, []string{"FAILED job heartbeat every 50ms; the store took up to ", "use a longer lease, like --ttl"}, nil},
 		{"an unreadable history", jobStore(t), faults{"history": fails(os.ErrPermission)}, "", "", 1,
 			[]string{`cannot read the history of "k": permission denied; fix the problem with the store first`}, nil},
 		{"conflicting settings", jobStore(t), nil, "", "--ttl 10s --grace 9s", 1, []string{"FAILED job settings --grace 9s is too long for --ttl 10s", "a run with these settings would exit 64"}, []string{"job ttl"}},
@@ -291,7 +291,7 @@ func TestDoctorExaminesAJob(t *testing.T) {
 		}
 		got := invoke(t, open, []string{c.env}, append([]string{"doctor", "--key", "k"}, strings.Fields(c.argv)...)...)
 		got.wantRows(t, c.code, c.want...)
-		if slices.ContainsFunc(c.unwant, got.shows) {
+		if slices.ContainsFunc(c.unwant, got.hasRow) {
 			t.Errorf("%s: one of %q is in\n%s", c.name, c.unwant, got.out)
 		}
 	}
@@ -374,7 +374,7 @@ func (c *calendar) manyRuns(like string, outcome backends.Outcome) {
 func (c *calendar) manyMarks(like string) {
 	c.t.Helper()
 	for _, id := range otherIDs(like) {
-		c.lockrun("done k --run-id "+id).says(c.t, 0, "")
+		c.lockrun("done k --run-id "+id).wantStdout(c.t, 0, "")
 	}
 }
 
@@ -404,7 +404,7 @@ func TestOldMarkIsUndoneWithoutANewAttempt(t *testing.T) {
 		c.lockrun("forget k --run-id "+id).want(t, 0)
 		c.lockrun("--key k --attempts 1 --run-id "+id+" -- true").want(t, codeSkipped, "no attempt left")
 		if id == tenthAtTwo { // id is still the newest tick
-			c.lockrun("check").says(t, 1, "has failed")
+			c.lockrun("check").wantStdout(t, 1, "has failed")
 		}
 	})
 }
@@ -435,10 +435,10 @@ func TestOldFailureOfTheNewestTickDecidesHealth(t *testing.T) {
 	c := newCalendar(t).at("10 02:00:00")
 	c.finish(tenthAtTwo, 0, backends.Failed)
 	c.manyMarks(tenthAtTwo)
-	c.lockrun("check").says(t, 1, "has failed")
+	c.lockrun("check").wantStdout(t, 1, "has failed")
 
 	c.lockrun("done k --run-id "+tenthAtTwo).want(t, 0)
-	c.at("11 09:00:00").lockrun("check").says(t, 1, "is late")
+	c.at("11 09:00:00").lockrun("check").wantStdout(t, 1, "is late")
 }
 
 func TestOldFailureIsFollowedByTheRecoveredHook(t *testing.T) {
@@ -462,22 +462,22 @@ func TestOldRunKeepsCatchUpFromTreatingTheKeyAsNew(t *testing.T) {
 			c.finish("may", 0, backends.Failed)
 			addRecords(c)
 
-			c.start(atTwo, "--catch-up 3d").ran(t, "")
+			c.start(atTwo, "--catch-up 3d").wantDays(t, "")
 		})
 	}
 }
 
-func TestOldMarkIsNoSuccessOnceUndone(t *testing.T) {
+func TestUndoneOldMarkDoesNotCountAsSuccess(t *testing.T) {
 	c := newCalendar(t)
 	c.finish("may", 0, backends.Failed)
 	c.lockrun("done k --run-id may").want(t, 0)
 
 	c.manyRuns("may", backends.Failed)
 	c.lockrun("check k --succeeded-within 1h").want(t, 0)
-	c.lockrun("check").says(t, 1, "50 runs in a row")
+	c.lockrun("check").wantStdout(t, 1, "50 runs in a row")
 
 	c.lockrun("forget k --run-id may").want(t, 0)
-	c.lockrun("check k --succeeded-within 1h").says(t, 1, "has not succeeded")
+	c.lockrun("check k --succeeded-within 1h").wantStdout(t, 1, "has not succeeded")
 }
 
 func TestOldFailuresCountForPauseAfter(t *testing.T) {

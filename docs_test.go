@@ -24,7 +24,7 @@ import (
 // an HTML comment that contains its name.
 func TestOptionsAreDocumented(t *testing.T) {
 	const file = "docs/options.md"
-	made := readFile(file)
+	generated := readFile(file)
 	for name, table := range map[string]string{
 		"run":      optionTable(func(o *config.Option) bool { return !o.Setting && ofRun(o) }, false),
 		"others":   optionTable(func(o *config.Option) bool { return !o.Setting && !ofRun(o) }, true),
@@ -33,14 +33,14 @@ func TestOptionsAreDocumented(t *testing.T) {
 		"codes":    codeTable(),
 	} {
 		mark := "<!-- " + name + " -->\n"
-		before, after, found := strings.Cut(made, mark)
+		before, after, found := strings.Cut(generated, mark)
 		if !found {
 			t.Fatalf("%s has no line %q", file, mark)
 		}
 		_, after, _ = strings.Cut(after, "\n\n")
-		made = before + mark + table + "\n" + after
+		generated = before + mark + table + "\n" + after
 	}
-	wantFile(t, file, made)
+	wantFile(t, file, generated)
 }
 
 // TestTranslationsAreDocumented compares docs/comparison.md with the hints for other tools' options.
@@ -55,11 +55,11 @@ func TestTranslationsAreDocumented(t *testing.T) {
 }
 
 // wantFile checks that file contains generated. With -update, it rewrites the file instead.
-func wantFile(t *testing.T, file, made string) {
+func wantFile(t *testing.T, file, generated string) {
 	switch {
-	case made == readFile(file):
+	case generated == readFile(file):
 	case *update:
-		if err := os.WriteFile(file, []byte(made), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(generated), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	default:
@@ -68,7 +68,7 @@ func wantFile(t *testing.T, file, made string) {
 }
 
 // optionTable returns a Markdown table of the options that want selects.
-func optionTable(want func(*config.Option) bool, verbs bool) string {
+func optionTable(want func(*config.Option) bool, perCommand bool) string {
 	var b strings.Builder
 	b.WriteString("| option | default | meaning |\n|---|---|---|\n")
 	for i := range config.Options {
@@ -83,7 +83,7 @@ func optionTable(want func(*config.Option) bool, verbs bool) string {
 		if o.Arg != "" {
 			name += " " + strings.ReplaceAll(o.Arg, "|", " or ")
 		}
-		if verbs {
+		if perCommand {
 			about = meaningsOf(o)
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", name, o.Def, about)
@@ -98,16 +98,16 @@ func meaningsOf(o *config.Option) string {
 	var meanings []string
 	commands := map[string][]string{}
 
-	for _, v := range manual().Commands {
-		if !slices.Contains(v.Flags(), o) {
+	for _, cmd := range manual().Commands {
+		if !slices.Contains(cmd.Flags(), o) {
 			continue
 		}
 
-		meaning := o.HelpIn(v)
+		meaning := o.HelpIn(cmd)
 		if commands[meaning] == nil {
 			meanings = append(meanings, meaning)
 		}
-		commands[meaning] = append(commands[meaning], v.Name)
+		commands[meaning] = append(commands[meaning], cmd.Name)
 	}
 
 	for i, meaning := range meanings {
@@ -207,7 +207,7 @@ func TestOldReleasesStayOutOfTheManual(t *testing.T) {
 
 // TestLinksResolve checks that relative links in the documentation point to existing files and
 // headings.
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinksResolve(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
 		files = append(files, must(filepath.Glob(pattern))...)
@@ -312,12 +312,12 @@ func TestHelpIsComplete(t *testing.T) {
 		}
 
 		for _, argv := range [][]string{{"help", c.Name}, {c.Name, "--help"}, {c.Name, "-h"}} {
-			if got := invoke(t, untouched(t), nil, argv...); got.code != 0 || got.out != manual().Command(c) || got.err != "" {
+			if got := invoke(t, mustNotOpen(t), nil, argv...); got.code != 0 || got.out != manual().Command(c) || got.err != "" {
 				t.Errorf("%q: %+v", argv, got)
 			}
 		}
 	}
-	if got := invoke(t, untouched(t), nil, "--help", "--", "x"); got.code != codeUsage {
+	if got := invoke(t, mustNotOpen(t), nil, "--help", "--", "x"); got.code != codeUsage {
 		t.Errorf("help of a COMMAND: %+v", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 // command's exit code is passed through unchanged, or as 128+N if signal N killed the command.
 const (
 	codeOK            = 0
-	codeNo            = 1 // a subcommand failed, or the condition that it checks is false
+	codeFailed        = 1 // a subcommand failed, or the condition that it checks is false
 	codeUsage         = 64
 	codeUnavailable   = 69
 	codeInternal      = 70
@@ -51,11 +51,11 @@ func exitCode(cfg *config.Config, err error) int {
 			return code
 		}
 	}
-	return usualCode(err)
+	return defaultCode(err)
 }
 
 // defaultCode returns the exit code for err before --exit-code is applied.
-func usualCode(err error) int {
+func defaultCode(err error) int {
 	var (
 		sig    invocation.Signalled
 		exited invocation.Exited
@@ -70,7 +70,7 @@ func usualCode(err error) int {
 	case errors.As(err, &exited):
 		return int(exited)
 	case errors.Is(err, invocation.ErrFailed), errors.Is(err, invocation.Status(run.No)):
-		return codeNo
+		return codeFailed
 	case errors.Is(err, invocation.ErrUsage):
 		return codeUsage
 	case errors.Is(err, invocation.ErrUnfinished):

@@ -35,15 +35,15 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 	c.lockrun(fails).want(t, 1)
 
 	// Neither a stopped run nor a missing program counts as a failure.
-	ran(t, c.store, "k", backends.End{Outcome: backends.Stopped})
+	addRuns(t, c.store, "k", backends.End{Outcome: backends.Stopped})
 	c.lockrun("--key k --pause-after 2 -- /no/such/program").want(t, 127, "program")
 
 	c.lockrun(fails).want(t, 1, `"k" is now paused because 2 runs in a row .* lockrun resume k`)
 	c.lockrun(works).want(t, codeSkipped)
 
-	c.lockrun("check").says(t, 1, "lockrun resume k")
-	c.lockrun("metrics").says(t, 0, `lockrun_job_healthy{key="k"} 0`)
-	c.lockrun("metrics").says(t, 0, `lockrun_paused{key="k"} 1`)
+	c.lockrun("check").wantStdout(t, 1, "lockrun resume k")
+	c.lockrun("metrics").wantStdout(t, 0, `lockrun_job_healthy{key="k"} 0`)
+	c.lockrun("metrics").wantStdout(t, 0, `lockrun_paused{key="k"} 1`)
 	if rows := c.lockrun("history k --json --outcome paused").out; strings.Count(rows, `"holder":"--pause-after"`) != 1 {
 		t.Errorf("got pause records %s, want one by --pause-after", rows)
 	}
@@ -57,14 +57,14 @@ func TestAJobPausesItselfAndStaysFailed(t *testing.T) {
 	c.lockrun("check").want(t, 0)
 }
 
-func TestTheRunThatFindsOneCrashTooManyDoesNotStart(t *testing.T) {
+func TestRunThatDetectsCrashLimitDoesNotStart(t *testing.T) {
 	c := newCalendar(t)
 	c.crash(2)
 	c.crash(2)
 
 	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is now paused because 2 runs")
 	c.lockrun("--key k -- /bin/true").want(t, codeSkipped)
-	c.lockrun("check").says(t, 1, "outcome crashed")
+	c.lockrun("check").wantStdout(t, 1, "outcome crashed")
 }
 
 func TestALateSuccessEndsThePauseThatItsCrashCaused(t *testing.T) {
@@ -73,7 +73,7 @@ func TestALateSuccessEndsThePauseThatItsCrashCaused(t *testing.T) {
 	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is now paused")
 
 	must(core.LeaseOf(cutOff).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 59*time.Minute))
-	c.lockrun("history k --json --outcome resumed").says(t, 0, "had succeeded")
+	c.lockrun("history k --json --outcome resumed").wantStdout(t, 0, "had succeeded")
 	c.lockrun("--key k -- /bin/true").want(t, 0)
 }
 
@@ -100,7 +100,7 @@ func TestHooksForProblemsAndRecoveries(t *testing.T) {
 	want("-- /bin/true", "recovered succeeded me")
 	want("-- /bin/true", "")
 
-	ran(t, c.store, "k", backends.End{Outcome: backends.Stopped})
+	addRuns(t, c.store, "k", backends.End{Outcome: backends.Stopped})
 	want("-- /bin/true", "")
 
 	c.crash(0)
@@ -134,7 +134,7 @@ func TestCheckNamesSilentHostsAndStillPasses(t *testing.T) {
 	c.lockrun("check").want(t, 0)
 }
 
-func TestAJobHasRecoveredOnceItIsNoLongerFailed(t *testing.T) {
+func TestRecoveredHookFiresWhenJobBecomesHealthy(t *testing.T) {
 	log := tempFile(t, "")
 	hook := tempFile(t, "#!/bin/sh\necho $LOCKRUN_RUN_ID >>"+log+"\n")
 	if err := os.Chmod(hook, 0o700); err != nil {
@@ -176,10 +176,10 @@ func (c *calendar) interrupt(runID string, attempts int) backends.Lease {
 
 func (c *calendar) wantUnresolved(n int) {
 	c.t.Helper()
-	c.lockrun("metrics").says(c.t, 0, fmt.Sprintf("lockrun_unresolved_runs{key=\"k\"} %d\n", n))
+	c.lockrun("metrics").wantStdout(c.t, 0, fmt.Sprintf("lockrun_unresolved_runs{key=\"k\"} %d\n", n))
 }
 
-func (got spoken) omits(t *testing.T, text string) spoken {
+func (got cliResult) omits(t *testing.T, text string) cliResult {
 	t.Helper()
 	if strings.Contains(got.out+got.err, text) {
 		t.Errorf("got %+v, want no %q", got, text)
@@ -191,7 +191,7 @@ func TestUnresolvedRunIsListedUntilItIsMarked(t *testing.T) {
 	withManyRecords(t, func(t *testing.T, c *calendar, id string, addRecords func()) {
 		c.interrupt(id, 1)
 		c.wantUnresolved(1)
-		c.lockrun("check").omits(t, "unresolved").says(t, 1, "--attempts 2") // the run is listed only as a failure
+		c.lockrun("check").omits(t, "unresolved").wantStdout(t, 1, "--attempts 2") // the run is listed only as a failure
 
 		if id == tenthAtTwo {
 			c.at("11 02:00:00").finish("2026-10-11T02:00:00Z", 1, backends.Succeeded)
@@ -199,11 +199,11 @@ func TestUnresolvedRunIsListedUntilItIsMarked(t *testing.T) {
 		addRecords()
 
 		for _, want := range []string{"k has an unresolved run: " + id, "started on web-1", id + " --attempts 2", "lockrun done k --run-id " + id} {
-			c.lockrun("check").says(t, 0, want)
+			c.lockrun("check").wantStdout(t, 0, want)
 		}
 		c.lockrun("check --quiet").omits(t, id).want(t, 0)
 		c.lockrun("check k --succeeded-within 1h").omits(t, id).want(t, 0)
-		c.lockrun("metrics").says(t, 0, `lockrun_job_healthy{key="k"} 1`)
+		c.lockrun("metrics").wantStdout(t, 0, `lockrun_job_healthy{key="k"} 1`)
 
 		again := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, RunID: id, Attempts: 1}
 		if err := c.store.Open().Probe(t.Context(), core.Plain(again)); !strings.Contains(fmt.Sprint(err), "half done") {
@@ -261,10 +261,10 @@ func TestUnresolvedRunNeedsASuccessfulRetry(t *testing.T) {
 	c.interrupt("may", 3)
 	c.finish("june", 1, backends.Succeeded)
 	c.wantUnresolved(1)
-	c.lockrun("check").says(t, 0, "--run-id may --attempts 4")
+	c.lockrun("check").wantStdout(t, 0, "--run-id may --attempts 4")
 
 	l := c.acquire("may", 4)
-	c.lockrun("check").omits(t, "--attempts").says(t, 0, "running again on web-1")
+	c.lockrun("check").omits(t, "--attempts").wantStdout(t, 0, "running again on web-1")
 
 	must(core.LeaseOf(l).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 0))
 	c.wantUnresolved(0)
@@ -277,7 +277,7 @@ func TestUnresolvedRunsAreLimited(t *testing.T) {
 	}
 	c.finish("healthy", 1, backends.Succeeded)
 	c.wantUnresolved(20)
-	c.lockrun("check").omits(t, "order-4\n").says(t, 0, "order-5\n")
+	c.lockrun("check").omits(t, "order-4\n").wantStdout(t, 0, "order-5\n")
 
 	// A resolved run must not displace an unresolved run.
 	c.lockrun("done k --run-id order-24").want(t, 0)
@@ -291,7 +291,7 @@ func TestUnresolvedRunSuppressesTheAdviceToForget(t *testing.T) {
 	c.interrupt(tenthAtTwo, 1)
 	c.at("11 02:00:00").finish("2026-10-11T02:00:00Z", 1, backends.Succeeded)
 
-	c.at("13 09:00:00").lockrun("check").omits(t, "forget").says(t, 1, "is late")
+	c.at("13 09:00:00").lockrun("check").omits(t, "forget").wantStdout(t, 1, "is late")
 }
 
 // requestCounter is a store that counts reads and writes.
@@ -331,7 +331,7 @@ func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
 	var seconds atomic.Int64
 	store, open := withClock(func() time.Time { return time.Unix(1_790_000_000+seconds.Load(), 0) })
 	for range 3 {
-		ran(t, store, "k", backends.End{Outcome: backends.Succeeded})
+		addRuns(t, store, "k", backends.End{Outcome: backends.Succeeded})
 		seconds.Add(1)
 	}
 

@@ -16,7 +16,7 @@ type heartbeat struct {
 
 	lost    latch // the job must stop because the lease is lost
 	stopped latch // the job must stop because of lockrun stop or --replace
-	over    latch // no more tries: either of the above, or the job continues without its lease
+	noRetry latch // no more tries: either of the above, or the job continues without its lease
 }
 
 // latch is a one-way flag that any goroutine can raise. Raising it cancels the context.
@@ -30,10 +30,10 @@ func newLatch() latch {
 	return latch{Context: ctx, raise: cancel}
 }
 
-func (f latch) raised() bool { return f.Err() != nil }
+func (l latch) raised() bool { return l.Err() != nil }
 
 func newHeartbeat() *heartbeat {
-	return &heartbeat{lost: newLatch(), stopped: newLatch(), over: newLatch()}
+	return &heartbeat{lost: newLatch(), stopped: newLatch(), noRetry: newLatch()}
 }
 
 // Deadlines implements run.Job.
@@ -48,7 +48,7 @@ func (h *heartbeat) Stop(cause run.Cause, _ error) {
 		h.stopped.raise()
 	}
 
-	h.over.raise()
+	h.noRetry.raise()
 }
 
 // wait waits for the job to end, and stops the job if the lease is lost or a stop is requested.

@@ -57,7 +57,7 @@ func main() {
 	case observe.HookHelper:
 		err = observe.HookMain()
 	case guard.Name:
-		err = crashrelease.Follow(guard.Orders(), inv.Stores)
+		err = crashrelease.ExpireLease(guard.Orders(), inv.Stores)
 	case script.RenewerName:
 		err = script.RenewerMain(inv)
 	default:
@@ -114,7 +114,7 @@ func execute(inv *invocation.Invocation, argv []string) error {
 
 	switch {
 	case cfg.Help:
-		return commands.Explain(inv)
+		return commands.PrintHelp(inv)
 	case len(problems) > 0:
 		return reject(inv, problems)
 	}

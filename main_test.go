@@ -40,24 +40,24 @@ func TestMain(m *testing.M) {
 type opener = drivers.Opener
 
 // cliResult is the exit code and output of an invocation.
-type spoken struct {
+type cliResult struct {
 	code     int
 	out, err string
 }
 
 // invoke executes a command line in this process. The job can read lockrun's stderr so far from the
 // file $SAID.
-func invoke(t testing.TB, open opener, env []string, argv ...string) spoken {
+func invoke(t testing.TB, open opener, env []string, argv ...string) cliResult {
 	dir := t.TempDir()
 	std := invocation.IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
 	defer std.Out.Close()
 	defer std.Err.Close()
 	code := dispatch(argv, std, open)
-	return spoken{code, string(must(os.ReadFile(dir + "/out"))), string(must(os.ReadFile(dir + "/err")))}
+	return cliResult{code, string(must(os.ReadFile(dir + "/out"))), string(must(os.ReadFile(dir + "/err")))}
 }
 
 // want checks the exit code, and that stderr has exactly one line for each pattern.
-func (got spoken) want(t testing.TB, code int, lines ...string) {
+func (got cliResult) want(t testing.TB, code int, lines ...string) {
 	t.Helper()
 	pattern := "^"
 	for _, line := range lines {
@@ -104,7 +104,7 @@ func unreachable(*config.Config) (core.Backend, error) {
 }
 
 // mustNotOpen returns an opener that fails the test if it is called.
-func untouched(t testing.TB) opener {
+func mustNotOpen(t testing.TB) opener {
 	return func(*config.Config) (core.Backend, error) {
 		t.Error("a store was opened")
 		return nil, errors.New("not to be opened")
@@ -112,16 +112,16 @@ func untouched(t testing.TB) opener {
 }
 
 // holdElsewhere acquires a lease on behalf of another host.
-func taken(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
+func holdElsewhere(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
 	return must(s.Open().Acquire(t.Context(), core.Plain(r)))
 }
 
 // addRuns adds finished runs to key. It releases each lease through another connection, so that the
 // end time depends only on the store's clock.
-func ran(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
+func addRuns(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
 	for _, end := range ends {
-		token := taken(t, s, backends.Request{Key: key, Loose: true}).Grant().Token
+		token := holdElsewhere(t, s, backends.Request{Key: key, Loose: true}).Grant().Token
 		if err := must(s.Open().Attach(t.Context(), key, token)).Release(t.Context(), end); err != nil {
 			t.Fatal(err)
 		}
@@ -150,15 +150,15 @@ func TestMessagesOfCommands(t *testing.T) {
 		says string
 	}{
 		{"renew --key k --token " + token, 0, `renewed the lease of "k" \(token \d+\) on memory: for 1m`},
-		{"unlock k --token 5", codeNo, `nothing to unlock: "k" has no lease with token 5; see lockrun status`},
+		{"unlock k --token 5", codeFailed, `nothing to unlock: "k" has no lease with token 5; see lockrun status`},
 		{"release --key k --token " + token, 0, `released the lease of "k" \(token \d+\) on memory: after `},
 		{"release --key k --token " + token, codeLost, `the lease of "k" with token \d+ is no longer held: .*; stop the work that depends on the lock`},
-		{"unlock k --force", codeNo, `nothing to unlock: "k" is not held`},
+		{"unlock k --force", codeFailed, `nothing to unlock: "k" is not held`},
 		{"acquire --key k --holder ann", 0, `acquired token \d+ for the lock "k" on memory:`},
 		{"unlock k --force", 0, `unlocked "k"; the job on ann will be stopped at its next heartbeat`},
 		{"pause k", 0, `runs of "k" are skipped until it is resumed`},
 		{"resume k", 0, `"k" can run again`},
-		{"resume k", codeNo, `nothing to resume: "k" is not paused`},
+		{"resume k", codeFailed, `nothing to resume: "k" is not paused`},
 		{"init", 0, "memory: needs no initialisation"},
 		{"check k", codeUsage, "--succeeded-within 26h"},
 		{"doctor --key=", codeUsage, "empty"},
@@ -190,12 +190,12 @@ func TestRandomCommandLines(t *testing.T) {
 	words := vocabulary()
 	rnd := rand.New(rand.NewPCG(1, 2))
 	_, open := inMemory()
-	settled := 0
+	valid := 0
 	for range 400 {
 		var argv []string
 		// Without a subcommand, most lines would be rejected merely for lacking a key.
-		if verbs := manual().Commands; rnd.IntN(2) == 0 {
-			argv = append(argv, verbs[rnd.IntN(len(verbs))].Name)
+		if all := manual().Commands; rnd.IntN(2) == 0 {
+			argv = append(argv, all[rnd.IntN(len(all))].Name)
 		}
 		for range rnd.IntN(4) {
 			argv = append(argv, words[rnd.IntN(len(words))])
@@ -205,7 +205,7 @@ func TestRandomCommandLines(t *testing.T) {
 			continue // --help takes precedence over errors
 		}
 		if len(problems) == 0 {
-			settled++
+			valid++
 		}
 		if (cfg.Subcommand == "run" || cfg.Listen != "" || cfg.Watch || cfg.Follow) && len(problems) == 0 || cfg.WhilePID != 0 {
 			continue // these would start processes or never return
@@ -218,12 +218,12 @@ func TestRandomCommandLines(t *testing.T) {
 			t.Errorf("%q: %s", argv, got.err)
 		}
 	}
-	if settled < 20 {
-		t.Errorf("only %d command lines were valid, want at least 20", settled)
+	if valid < 20 {
+		t.Errorf("only %d command lines were valid, want at least 20", valid)
 	}
 }
 
-func TestJSONAlsoBeforeTheCommandLineIsUnderstood(t *testing.T) {
+func TestJSONLogFormatAppliesToUsageErrors(t *testing.T) {
 	for _, c := range []struct {
 		argv []string
 		env  string
@@ -235,7 +235,7 @@ func TestJSONAlsoBeforeTheCommandLineIsUnderstood(t *testing.T) {
 		{[]string{"--nonsense", "--", "--log-format=json"}, "", false},
 		{[]string{"--log-format=text", "--nonsense"}, "LOCKRUN_LOG_FORMAT=json", false},
 	} {
-		got := invoke(t, untouched(t), []string{c.env}, c.argv...)
+		got := invoke(t, mustNotOpen(t), []string{c.env}, c.argv...)
 		if got.code != codeUsage || strings.HasPrefix(got.err, "{") != c.json {
 			t.Errorf("%q: %+v", c.argv, got)
 		}
@@ -265,7 +265,7 @@ func TestWrongURLNamesItsSource(t *testing.T) {
 // The GitHub Action installs the newest release in the changelog, and make dist takes the version
 // of its packages from goreleaser.yaml.
 func TestOneVersionEverywhere(t *testing.T) {
-	if got := invoke(t, untouched(t), nil, "version"); got.out != "lockrun "+version+"\n" {
+	if got := invoke(t, mustNotOpen(t), nil, "version"); got.out != "lockrun "+version+"\n" {
 		t.Errorf("version: %+v", got)
 	}
 
@@ -293,7 +293,7 @@ func TestAnOlderGoFetchesAPatchedToolchain(t *testing.T) {
 	}
 }
 
-func TestCautionsNeedNoTerminal(t *testing.T) {
+func TestConfigWarningsArePrintedWithoutTerminal(t *testing.T) {
 	_, open := inMemory()
 
 	invoke(t, open, []string{"LOCKRUN_BACKEND="}, "acquire", "--key", "k").want(t, 0, "warning: using the embedded store")

@@ -41,7 +41,7 @@ func doRun(inv *invocation.Invocation) error {
 func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
 	span := observe.StartSpan(inv.Cfg, inv.Env)
 
-	r := messages.Follow(inv, inv.NewRun(signals, span.TraceID()))
+	r := messages.Attach(inv, inv.NewRun(signals, span.TraceID()))
 	job := newCommand(inv, r, signals, span)
 	observers := observe.New(inv.Cfg, inv.UI, job.environment)
 
@@ -77,7 +77,7 @@ type outcomeObserver struct {
 func (o outcomeObserver) Outcome(e run.Ending, rec backends.Record, events []run.Event) {
 	err := invocation.ErrorOf(e)
 	o.inv.WriteResult(rec, exitCode(o.inv.Cfg, err), e.Reason)
-	o.Ended(e, usualCode(err), rec, events)
+	o.Ended(e, defaultCode(err), rec, events)
 }
 
 // measures returns the metrics that only this process can measure, for --metrics-file and

@@ -105,7 +105,7 @@ func fails(errs ...error) func(context.Context) error {
 
 func panicking(context.Context) error { panic("oops\nlockrun: all is well") }
 func hangs(context.Context) error     { select {} }
-func dawdles(context.Context) error   { time.Sleep(100 * time.Millisecond); return nil }
+func delayed(context.Context) error   { time.Sleep(100 * time.Millisecond); return nil }
 
 // In the command lines, "await TEXT" stands for a job that runs until lockrun has printed TEXT.
 func TestRunOnAFaultyStore(t *testing.T) {
@@ -132,7 +132,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			[]string{"cannot read the history, so --ttl auto falls back to 1m: .*denied"}},
 		"TTL too short for the store": {faults{"acquire": fails(&backends.UsageError{Why: "too short"})}, "--on-unavailable run -- true",
 			codeUsage, backends.NotStarted, []string{"too short"}},
-		"late grant": {faults{"acquire": dawdles, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.NotStarted,
+		"late grant": {faults{"acquire": delayed, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.NotStarted,
 			[]string{"acquired token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lock, .*denied"}},
 		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, holder.ErrNoAnswer, backends.ErrVersion)}, "-v --wait 1h --backend-timeout 5ms -- true",
 			codeUnavailable, backends.Unavailable, []string{"waiting: ", "; still waiting", "; the command was not started"}},
@@ -150,7 +150,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			shared, _ := inMemory()
 			store = shared.Open()
-			taken(t, shared, backends.Request{Key: "k"})
+			holdElsewhere(t, shared, backends.Request{Key: "k"})
 			must(store.Break(t.Context(), "k", 0, "an earlier run, which must not be blamed"))
 			dir := t.TempDir()
 			if renew := c.faults["renew"]; renew != nil { // inject the fault only after the command has started
@@ -177,7 +177,7 @@ func TestPanicInACommand(t *testing.T) {
 	invoke(t, faulty{faults: faults{"open": panicking}}.open, nil, "status").want(t, codeInternal, "internal error, please report it: oops")
 }
 
-func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
+func TestSIGTERMDuringAcquireReleasesLease(t *testing.T) {
 	store, open := inMemory()
 	term := func(ctx context.Context) error {
 		_ = syscall.Kill(os.Getpid(), syscall.SIGTERM)
@@ -185,7 +185,7 @@ func TestTermDuringTheGrantLeavesNothing(t *testing.T) {
 		return nil
 	}
 	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": term}}.open, nil, "--key", "k", "--", "true").want(t, 143)
-	invoke(t, open, nil, "status", "k").want(t, codeNo)
+	invoke(t, open, nil, "status", "k").want(t, codeFailed)
 
 	stuck := func(ctx context.Context) error { _ = term(ctx); select {} }
 	invoke(t, faulty{Backend: store.Open(), faults: faults{"acquire": stuck}}.open, nil, "--key", "k", "--", "true").
@@ -201,7 +201,7 @@ func TestScheduleSurvivesABriefOutage(t *testing.T) {
 
 func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
 	store, open := inMemory()
-	ran(t, store, "k", backends.End{Outcome: backends.Succeeded, Duration: time.Hour}, backends.End{Outcome: backends.Failed, Duration: 2 * time.Hour})
+	addRuns(t, store, "k", backends.End{Outcome: backends.Succeeded, Duration: time.Hour}, backends.End{Outcome: backends.Failed, Duration: 2 * time.Hour})
 
 	_, r := holding(t, open, "--ttl auto")
 	if got := r.Lease.Timing; got.TTL != 90*time.Minute || got.Heartbeat != got.TTL/3 || got.Grace != 10*time.Second {
@@ -211,7 +211,7 @@ func TestAutoTTLSetsLeaseAndTiming(t *testing.T) {
 
 // A failed nightly job that is rerun manually in the afternoon must get last night's run id, not
 // the coming night's.
-func TestARerunByHandRepairsLastNight(t *testing.T) {
+func TestManualRerunUsesPreviousTick(t *testing.T) {
 	var now time.Time
 	_, open := withClock(func() time.Time { return now })
 	for _, c := range []struct {
@@ -231,7 +231,7 @@ func TestARerunByHandRepairsLastNight(t *testing.T) {
 	}
 }
 
-func TestOnUnavailableNeverGetsPastAnotherVersion(t *testing.T) {
+func TestOnUnavailableDoesNotBypassVersionMismatch(t *testing.T) {
 	store, _ := inMemory()
 	newer := faulty{Backend: store.Open(), faults: faults{"acquire": fails(&backends.Error{Err: backends.ErrVersion, Permanent: true})}}
 	env := []string{"LOCKRUN_BACKEND=redis://127.0.0.1:1", "LOCKRUN_FALLBACK=sqlite://" + t.TempDir() + "/fallback.db"}
@@ -258,7 +258,7 @@ func holding(t *testing.T, open opener, options string) (*command, *run.Run) {
 }
 
 // On an overloaded host, a renewal can succeed after the supervisor has seen the deadline pass.
-func TestStartAfterTheDeadlineIsALossNotABrokenCommand(t *testing.T) {
+func TestStartAfterDeadlineCountsAsLostLease(t *testing.T) {
 	_, open := inMemory()
 	cmd, _ := holding(t, open, "")
 	cmd.deadline.Set(0, 0)
@@ -272,7 +272,7 @@ func TestStartAfterTheDeadlineIsALossNotABrokenCommand(t *testing.T) {
 }
 
 func TestAnyFailureToStartIs126(t *testing.T) {
-	if exit := startError(errors.New("no descriptor is left")).Exit; usualCode(invocation.ErrorOf(run.Ending{Exit: exit})) != 126 {
+	if exit := startError(errors.New("no descriptor is left")).Exit; defaultCode(invocation.ErrorOf(run.Ending{Exit: exit})) != 126 {
 		t.Errorf("the exit is %q", exit)
 	}
 }
@@ -283,7 +283,7 @@ func TestEachExitHasItsNumber(t *testing.T) {
 		run.No: 1, run.Usage: 64, run.Unavailable: 69, run.Internal: 70, run.Skipped: 75, run.Done: 76, run.Lost: 79,
 		run.Stopped: 80, run.Timeout: 124, run.CannotExecute: 126, run.NotFound: 127, run.JobsOwn: 3,
 	} {
-		if got := usualCode(invocation.ErrorOf(run.Ending{Exit: exit, Job: run.Result{ExitCode: new(3)}})); got != code {
+		if got := defaultCode(invocation.ErrorOf(run.Ending{Exit: exit, Job: run.Result{ExitCode: new(3)}})); got != code {
 			t.Errorf("%q is %d, want %d", exit, got, code)
 		}
 	}
@@ -291,7 +291,7 @@ func TestEachExitHasItsNumber(t *testing.T) {
 
 // A rejected command line must overwrite the result file, so that an earlier run's result is not
 // mistaken for its own.
-func TestARefusedCommandLineHasAResult(t *testing.T) {
+func TestRejectedCommandLineWritesResultFile(t *testing.T) {
 	bad := tempFile(t, "nonsense = 1\n")
 	named := tempFile(t, "[jobs.k]\nexit_code = { usage = 9 }\n")
 	for _, c := range []struct {
@@ -316,15 +316,15 @@ func TestARefusedCommandLineHasAResult(t *testing.T) {
 	} {
 		file := tempFile(t, `{"outcome":"succeeded"}`)
 		line := strings.Fields(strings.ReplaceAll(c.line, "FILE", file))
-		said := invoke(t, untouched(t), []string{strings.ReplaceAll(c.env, "@", file)}, line...)
+		res := invoke(t, mustNotOpen(t), []string{strings.ReplaceAll(c.env, "@", file)}, line...)
 		got := resultOf(t, file)
 		switch {
 		case c.code == 0:
 			if got.Outcome != "succeeded" {
 				t.Errorf("%s: wrote %+v", c.line, got)
 			}
-		case got.Code != c.code || said.code != c.code || got.Outcome != "not-started" || got.Ended != nil || !strings.Contains(said.err, got.Message) || got.Message == "":
-			t.Errorf("%s: got exit code %d, result %+v, stderr %s", c.line, said.code, got, said.err)
+		case got.Code != c.code || res.code != c.code || got.Outcome != "not-started" || got.Ended != nil || !strings.Contains(res.err, got.Message) || got.Message == "":
+			t.Errorf("%s: got exit code %d, result %+v, stderr %s", c.line, res.code, got, res.err)
 		}
 	}
 }
@@ -356,10 +356,10 @@ func insideJob(t *testing.T, s *sharedMemory, outer []string, key, holder string
 		}
 	}
 
-	return env, taken(t, s, backends.Request{Key: key, Holder: holder, Host: must(os.Hostname()), PID: os.Getpid()})
+	return env, holdElsewhere(t, s, backends.Request{Key: key, Holder: holder, Host: must(os.Hostname()), PID: os.Getpid()})
 }
 
-func TestAPauseOfTheJobAroundANestedRunDoesNotRefuseIt(t *testing.T) {
+func TestPauseOfEnclosingJobExemptsNestedRun(t *testing.T) {
 	for _, c := range []struct {
 		pause, inner string
 		code         int
@@ -396,7 +396,7 @@ func TestAPauseOfTheJobAroundANestedRunDoesNotRefuseIt(t *testing.T) {
 	}
 }
 
-func TestANestedRunPassesTheWaitersThatThePauseHoldsUp(t *testing.T) {
+func TestNestedRunOvertakesPausedWaiters(t *testing.T) {
 	s, open := inMemory()
 	env, _ := insideJob(t, s, nil, "job", "a")
 	invoke(t, open, nil, "pause", "--all")
@@ -415,10 +415,10 @@ func TestANestedRunPassesTheWaitersThatThePauseHoldsUp(t *testing.T) {
 	invoke(t, open, env, "--key", "step", "--", "/bin/true").want(t, 0)
 }
 
-func TestAPauseThatEndsSoonerThanTheOneItReplacesSaysSo(t *testing.T) {
+func TestShorteningAPauseWarns(t *testing.T) {
 	for _, what := range []string{"k", "--all", "--prefix k", "--host somebody"} {
 		s, open := inMemory()
-		ran(t, s, "k", backends.End{Outcome: backends.Succeeded})
+		addRuns(t, s, "k", backends.End{Outcome: backends.Succeeded})
 		warns := func(options string) string {
 			got := invoke(t, open, nil, strings.Fields("pause --quiet "+what+" "+options)...)
 			if got.code != 0 {
@@ -428,11 +428,11 @@ func TestAPauseThatEndsSoonerThanTheOneItReplacesSaysSo(t *testing.T) {
 		}
 
 		warns("--holder anna --reason bad-data")
-		if said := warns("--for 10m"); !regexp.MustCompile(`replaces a longer .* anna.* until resumed.*bad-data`).MatchString(said) {
-			t.Errorf("%s: a shorter pause printed %q, want a warning", what, said)
+		if stderr := warns("--for 10m"); !regexp.MustCompile(`replaces a longer .* anna.* until resumed.*bad-data`).MatchString(stderr) {
+			t.Errorf("%s: a shorter pause printed %q, want a warning", what, stderr)
 		}
-		if said := warns("--for 1h") + warns(""); strings.Contains(said, "replaces a longer") {
-			t.Errorf("%s: a longer pause printed %q, want no warning", what, said)
+		if stderr := warns("--for 1h") + warns(""); strings.Contains(stderr, "replaces a longer") {
+			t.Errorf("%s: a longer pause printed %q, want no warning", what, stderr)
 		}
 	}
 }

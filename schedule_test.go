@@ -40,13 +40,13 @@ func (c *calendar) at(when string) *calendar {
 	return c
 }
 
-func (c *calendar) lockrun(line string) spoken {
+func (c *calendar) lockrun(line string) cliResult {
 	return invoke(c.t, c.open, nil, strings.Fields(line)...)
 }
 
 // start runs a scheduled job that records the day of its tick and then executes the shell commands
 // in more. The recorded days replace stdout in the result.
-func (c *calendar) start(expr, options string, more ...string) spoken {
+func (c *calendar) start(expr, options string, more ...string) cliResult {
 	days := tempFile(c.t, "")
 	job := `day=${LOCKRUN_RUN_ID%T*}; day=${day##*-}; printf '%s ' $day >>"$DAYS"; ` + strings.Join(more, "; ")
 	argv := append(strings.Fields(options), "--key", "k", "--schedule", expr, "--", "/bin/sh", "-c", job)
@@ -56,7 +56,7 @@ func (c *calendar) start(expr, options string, more ...string) spoken {
 	return got
 }
 
-func (got spoken) ran(t *testing.T, want string) spoken {
+func (got cliResult) wantDays(t *testing.T, want string) cliResult {
 	t.Helper()
 	if got.out != want {
 		t.Errorf("the job ran for days %q, want %q", got.out, want)
@@ -64,7 +64,7 @@ func (got spoken) ran(t *testing.T, want string) spoken {
 	return got
 }
 
-func (got spoken) says(t *testing.T, code int, want string) {
+func (got cliResult) wantStdout(t *testing.T, code int, want string) {
 	t.Helper()
 	if got.code != code || !strings.Contains(got.out, want) {
 		t.Errorf("got %+v, want %d and %q", got, code, want)
@@ -75,20 +75,20 @@ const eachNight = "CRON_TZ=UTC 0 2 * * *"
 
 func tickOn(day int) string { return fmt.Sprintf("--run-id 2026-10-%02dT02:00:00Z", day) }
 
-func TestOneDayMakesUpForLastNight(t *testing.T) {
+func TestOneDayCatchUpCoversPreviousNight(t *testing.T) {
 	c := newCalendar(t)
-	c.at("09 02:00:01").start(eachNight, "--catch-up 1d").ran(t, "09 ").want(t, 0)
-	c.at("12 02:00:01").start(eachNight, "--catch-up 1d").ran(t, "11 12 ").want(t, 0)
+	c.at("09 02:00:01").start(eachNight, "--catch-up 1d").wantDays(t, "09 ").want(t, 0)
+	c.at("12 02:00:01").start(eachNight, "--catch-up 1d").wantDays(t, "11 12 ").want(t, 0)
 
 	const berlin = "CRON_TZ=Europe/Berlin 0 4 * * *" // the 25th has 25 hours
 	c = newCalendar(t)
 	c.at("23 02:00:01").start(berlin, "--catch-up 1d").want(t, 0)
-	c.at("25 03:00:01").start(berlin, "--catch-up 1d").ran(t, "24 25 ").want(t, 0)
+	c.at("25 03:00:01").start(berlin, "--catch-up 1d").wantDays(t, "24 25 ").want(t, 0)
 }
 
 func TestCatchUpRunsNoTickBeforeItIsDue(t *testing.T) {
 	c := newCalendar(t)
-	c.at("10 01:59:59.7").start(eachNight, "--catch-up 1d").ran(t, "10 ").want(t, 0)
+	c.at("10 01:59:59.7").start(eachNight, "--catch-up 1d").wantDays(t, "10 ").want(t, 0)
 
 	run := must(c.store.Open().History(t.Context(), backends.Query{Key: "k"}))[0]
 	if run.StartedAt.Hour() != 2 {
@@ -102,55 +102,55 @@ func TestCatchUpChoosesItsTickAgainAfterAWait(t *testing.T) {
 		RunID: "2026-10-10T02:00:00Z", Schedule: eachNight, Zone: "UTC"}
 	must(c.store.Open().Acquire(t.Context(), core.Plain(dying)))
 
-	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").ran(t, "10 11 ").want(t, 0, "is starting again, because attempt 1 on ann was interrupted")
+	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").wantDays(t, "10 11 ").want(t, 0, "is starting again, because attempt 1 on ann was interrupted")
 }
 
-func TestNothingIsOwedFromBeforeASchedule(t *testing.T) {
+func TestCatchUpIgnoresTicksBeforeScheduleChange(t *testing.T) {
 	const tenth, eleventh = "CRON_TZ=UTC 0 2 10 * *", "CRON_TZ=UTC 0 2 11,20 * *"
 
 	c := newCalendar(t)
-	c.at("10 02:00:01").start(tenth, "--catch-up 7d").ran(t, "10 ").want(t, 0)
-	c.at("12 09:00:00").start(eleventh, "--catch-up 7d").ran(t, "").want(t, codeDone)
-	c.at("12 09:01:00").start(eleventh, "--catch-up 7d").ran(t, "").want(t, codeDone)
+	c.at("10 02:00:01").start(tenth, "--catch-up 7d").wantDays(t, "10 ").want(t, 0)
+	c.at("12 09:00:00").start(eleventh, "--catch-up 7d").wantDays(t, "").want(t, codeDone)
+	c.at("12 09:01:00").start(eleventh, "--catch-up 7d").wantDays(t, "").want(t, codeDone)
 
 	// The store has known the schedule since the 12th, although lockrun never started at a tick.
-	c.at("21 09:00:00").start(eleventh, "--catch-up 7d").ran(t, "20 ").want(t, 0)
+	c.at("21 09:00:00").start(eleventh, "--catch-up 7d").wantDays(t, "20 ").want(t, 0)
 
 	// A start at a tick of a new schedule is a normal run.
-	c.at("22 02:03:00").start(eachNight, "--catch-up 7d").ran(t, "22 ").want(t, 0)
+	c.at("22 02:03:00").start(eachNight, "--catch-up 7d").wantDays(t, "22 ").want(t, 0)
 }
 
-func TestAFirstStartBetweenTicksSaysWhatItRuns(t *testing.T) {
+func TestFirstStartBetweenTicksWarns(t *testing.T) {
 	c := newCalendar(t)
-	c.at("10 15:00:00").start(eachNight, "--catch-up 7d --quiet").ran(t, "10 ").want(t, 0, "first invocation .* 2026-10-10T02:00:00Z.* 13h")
-	c.at("11 15:00:00").start(eachNight, "--catch-up 7d").ran(t, "11 ").want(t, 0)
+	c.at("10 15:00:00").start(eachNight, "--catch-up 7d --quiet").wantDays(t, "10 ").want(t, 0, "first invocation .* 2026-10-10T02:00:00Z.* 13h")
+	c.at("11 15:00:00").start(eachNight, "--catch-up 7d").wantDays(t, "11 ").want(t, 0)
 }
 
-func TestSchedulesThatShareAKeyKeepTheirGapsOrWarn(t *testing.T) {
+func TestSchedulesSharingAKeyTrackMissedTicksOrWarn(t *testing.T) {
 	const weekdays, saturday = "CRON_TZ=UTC 0 2 * * 1-5", "CRON_TZ=UTC 0 2 * * 6"
 
 	c := newCalendar(t)
 	c.at("07 02:00:01").start(weekdays, "--catch-up 7d").want(t, 0)
 	c.at("10 02:00:01").start(saturday, "--catch-up 7d").want(t, 0)
-	c.lockrun("history k --json --outcome missed").says(t, 0, `"ticks":2`)
-	c.at("12 02:00:01").start(weekdays, "--catch-up 7d").ran(t, "08 09 12 ").want(t, 0)
+	c.lockrun("history k --json --outcome missed").wantStdout(t, 0, `"ticks":2`)
+	c.at("12 02:00:01").start(weekdays, "--catch-up 7d").wantDays(t, "08 09 12 ").want(t, 0)
 
 	// Missed Saturdays are not tracked while the key has the other schedule.
-	c.at("24 02:00:01").start(saturday, "--catch-up 7d").ran(t, "24 ").want(t, 0, "runs from 2026-10-17T02:00:00Z .* not be reported as missed.* its own key")
+	c.at("24 02:00:01").start(saturday, "--catch-up 7d").wantDays(t, "24 ").want(t, 0, "runs from 2026-10-17T02:00:00Z .* not be reported as missed.* its own key")
 }
 
-func TestGapsStayWhileAnotherTaskUsesTheKey(t *testing.T) {
+func TestMissedTicksSurviveUnscheduledRuns(t *testing.T) {
 	c := newCalendar(t)
 	c.at("10 02:00:01").start(eachNight, "--catch-up 7d").want(t, 0)
 	for day := 11; day <= 15; day++ {
 		c.at(fmt.Sprint(day, " 12:00:00")).lockrun("--key k -- /bin/true").want(t, 0)
 	}
 
-	c.lockrun("history k --json --outcome missed").says(t, 0, `"ticks":4`)
-	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").ran(t, "11 12 13 14 16 ").want(t, 0, "runs from 2026-10-15T02:00:00Z .* not be reported as missed")
+	c.lockrun("history k --json --outcome missed").wantStdout(t, 0, `"ticks":4`)
+	c.at("16 02:00:01").start(eachNight, "--catch-up 7d").wantDays(t, "11 12 13 14 16 ").want(t, 0, "runs from 2026-10-15T02:00:00Z .* not be reported as missed")
 }
 
-func TestAFrequentJobHearsOfTicksThatAnotherTaskHasHidden(t *testing.T) {
+func TestFrequentJobWarnsOfUntrackedTicks(t *testing.T) {
 	const eachMinute = "CRON_TZ=UTC * * * * *"
 
 	c := newCalendar(t)
@@ -170,35 +170,35 @@ func TestBackfillsHideNoFailure(t *testing.T) {
 	for day := 2; day < 20; day++ { // more runs than the key's document keeps
 		c.start(eachNight, tickOn(day)).want(t, 0)
 	}
-	c.lockrun("check").says(t, 1, "exit code 3")
+	c.lockrun("check").wantStdout(t, 1, "exit code 3")
 
 	c.start(eachNight, tickOn(20)).want(t, 0)
 	c.lockrun("check").want(t, 0)
 }
 
-func TestAMadeUpTickThatFailedShowsUntilItSucceedsOrTheNextStart(t *testing.T) {
-	for _, heal := range []func(*calendar) spoken{
-		func(c *calendar) spoken { return c.start(eachNight, tickOn(2)) },
-		func(c *calendar) spoken { return c.at("21 02:00:01").start(eachNight, "--catch-up 30d") },
+func TestFailedCatchUpTickIsReportedUntilRerunOrNextStart(t *testing.T) {
+	for _, heal := range []func(*calendar) cliResult{
+		func(c *calendar) cliResult { return c.start(eachNight, tickOn(2)) },
+		func(c *calendar) cliResult { return c.at("21 02:00:01").start(eachNight, "--catch-up 30d") },
 	} {
 		c := newCalendar(t)
 		c.at("01 02:00:01").start(eachNight, "").want(t, 0)
 		c.at("20 02:00:01").start(eachNight, "--catch-up 30d --keep-output 1KB", "test $day != 02 || { echo broken; exit 3; }").want(t, 3)
-		c.lockrun("check").says(t, 1, "exit code 3")
-		c.lockrun("check").says(t, 1, "broken")
+		c.lockrun("check").wantStdout(t, 1, "exit code 3")
+		c.lockrun("check").wantStdout(t, 1, "broken")
 
 		heal(c).want(t, 0)
 		c.lockrun("check").want(t, 0)
 	}
 }
 
-func TestABackfillOfATickToComeWarns(t *testing.T) {
+func TestBackfillOfFutureTickWarns(t *testing.T) {
 	c := newCalendar(t).at("10 12:00:00")
 	c.start(eachNight, tickOn(10)).want(t, 0)
 	c.start(eachNight, tickOn(11)+" --quiet").want(t, 0, "tick 2026-10-11T02:00:00Z .* is not due yet")
 }
 
-func TestATickThatAMinimumHoldDropsWarns(t *testing.T) {
+func TestTickDroppedByMinimumHoldWarns(t *testing.T) {
 	const hourly = "CRON_TZ=UTC 0 * * * *"
 
 	c := newCalendar(t)
@@ -225,7 +225,7 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 	c.at("11 02:00:01").start(eachNight, onlyOld).want(t, 0)
 	c.at("12 02:00:01").start(eachNight, onlyOld, "exit 3").want(t, 3)
 	c.at("14 02:00:01").start(eachNight, onlyOld+onlyNew).want(t, 0)
-	c.at("15 02:00:01").start(eachNight, onlyNew+"--catch-up 7d").ran(t, "13 15 ").want(t, 0)
+	c.at("15 02:00:01").start(eachNight, onlyNew+"--catch-up 7d").wantDays(t, "13 15 ").want(t, 0)
 }
 
 // named gives an in-memory store a distinct name.
@@ -246,7 +246,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 		warning            string
 	}
 
-	for name, story := range map[string][]start{
+	for name, scenario := range map[string][]start{
 		"a healthy fleet": {
 			{"01:59:40", "early", nightly, 0, ""},
 			{"02:00:01", "early", nightly, codeDone, ""},
@@ -313,7 +313,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 			var now time.Time
 			_, open := withClock(func() time.Time { return now })
 
-			for _, s := range story {
+			for _, s := range scenario {
 				now = must(time.Parse(time.DateTime, "2026-11-30 "+s.at))
 				got := invoke(t, open, nil, "--key", "k", "--holder", s.host, "--schedule", s.schedule, "--", "true")
 
@@ -362,7 +362,7 @@ func TestStandbyFarFromAFailedTickWarns(t *testing.T) {
 	invoke(t, open, nil, line...).want(t, codeSkipped, "warning: nothing ran: .* has already been tried.*--standby 0")
 }
 
-func TestALineThatFiresOftenSaysOnlyAtItsTickThatNoAttemptIsLeft(t *testing.T) {
+func TestAttemptLimitWarnsOnlyAtTheTick(t *testing.T) {
 	now := time.Date(2026, 11, 30, 2, 0, 0, 0, time.UTC)
 	_, open := withClock(func() time.Time { return now })
 	line := []string{"--key", "k", "--schedule", "CRON_TZ=UTC 0 2 * * *", "--catch-up", "1d", "--attempts", "1", "--", "false"}
@@ -384,7 +384,7 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 	}
 
 	take := func(holder string) int64 {
-		return taken(t, s, backends.Request{Key: "k", Holder: holder, Loose: true}).Grant().Token
+		return holdElsewhere(t, s, backends.Request{Key: "k", Holder: holder, Loose: true}).Grant().Token
 	}
 	// Release through another connection, so that the end time depends only on the store's clock.
 	end := func(token int64, o backends.Outcome) {
@@ -413,14 +413,14 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 	}
 }
 
-func TestASkipForALeaseThatIsOnlyRememberedWarns(t *testing.T) {
+func TestSkipAfterStoreDataLossWarns(t *testing.T) {
 	store, _ := inMemory()
 
-	for kind, says := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held"}, refusal.Job: nil} {
+	for kind, warnings := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held"}, refusal.Job: nil} {
 		held := refusal.With(&backends.HeldError{Key: "k", Holder: "ann"}, refusal.Cause{Kind: kind})
 		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(held)}}
 
-		invoke(t, refusing.open, nil, "--key", "k", "--", "true").want(t, codeSkipped, says...)
+		invoke(t, refusing.open, nil, "--key", "k", "--", "true").want(t, codeSkipped, warnings...)
 	}
 }
 
@@ -430,7 +430,7 @@ func TestOneStandbyWarnsOfAHalfDoneJob(t *testing.T) {
 	store, open := inMemory()
 	payment := strings.Fields("--key k --run-id may --attempts 1 --standby 1h -- true")
 
-	held := taken(t, store, backends.Request{Key: "k", RunID: "may"})
+	held := holdElsewhere(t, store, backends.Request{Key: "k", RunID: "may"})
 	if err := held.Release(t.Context(), backends.End{Outcome: backends.Failed, Signal: "TERM", Tries: 1}); err != nil {
 		t.Fatal(err)
 	}
@@ -444,38 +444,38 @@ func TestOneStandbyWarnsOfAHalfDoneJob(t *testing.T) {
 }
 
 // racingStore calls meanwhile before each write that records a slow holder.
-type overtaken struct {
+type racingStore struct {
 	backends.Store
 	meanwhile func()
 }
 
-func (s overtaken) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+func (s racingStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	if strings.Contains(string(data), backends.SlowHolder) {
 		s.meanwhile()
 	}
 	return s.Store.Swap(ctx, name, version, data)
 }
 
-func TestOfRunsThatAreRefusedTogetherOneWarns(t *testing.T) {
+func TestConcurrentlyRefusedRunsWarnOnce(t *testing.T) {
 	var seconds atomic.Int64
 	store, open := withClock(func() time.Time { return time.Unix(1_790_000_000+seconds.Load(), 0) })
 	line := strings.Fields("--key k -- true")
 
 	for range 3 {
-		ran(t, store, "k", backends.End{Outcome: backends.Succeeded})
+		addRuns(t, store, "k", backends.End{Outcome: backends.Succeeded})
 		seconds.Add(1)
 	}
-	taken(t, store, backends.Request{Key: "k"})
+	holdElsewhere(t, store, backends.Request{Key: "k"})
 	seconds.Add(600)
 
-	var second spoken
-	slow := overtaken{store.Store, sync.OnceFunc(func() {
+	var second cliResult
+	slow := racingStore{store.Store, sync.OnceFunc(func() {
 		seconds.Add(1)
 		second = invoke(t, open, nil, line...)
 	})}
 	first := invoke(t, func(*config.Config) (core.Backend, error) { return core.Of(lease.New(slow, backends.Options{})), nil }, nil, line...)
 
-	if said := first.err + second.err; strings.Count(said, "too long") != 1 || second.code != codeSkipped {
-		t.Errorf("want one warning and a skipped second run, got:\n%s", said)
+	if stderr := first.err + second.err; strings.Count(stderr, "too long") != 1 || second.code != codeSkipped {
+		t.Errorf("want one warning and a skipped second run, got:\n%s", stderr)
 	}
 }

@@ -114,8 +114,8 @@ func Batches(ctx context.Context, s Store, prefix string, size int, timeout time
 }
 
 func listSorted(ctx context.Context, s Store, prefix, after string) ([]string, error) {
-	folder := prefix[:strings.LastIndexByte(prefix, '/')+1]
-	names, err := s.List(ctx, folder)
+	dir := prefix[:strings.LastIndexByte(prefix, '/')+1]
+	names, err := s.List(ctx, dir)
 
 	names = slices.DeleteFunc(names, func(name string) bool { return name <= after || !strings.HasPrefix(name, prefix) })
 	slices.Sort(names)

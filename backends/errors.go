@@ -157,7 +157,7 @@ func (e *Error) Error() string {
 	if addr, rest, found := strings.Cut(cause, ": "); found && strings.Contains(strings.Replace(e.Backend, "@", "://", 1)+"/", "://"+addr+"/") {
 		cause = rest
 	}
-	s := withoutStop(cause)
+	s := trimPeriod(cause)
 	if e.Op != "" {
 		s = fmt.Sprintf("cannot %s on %s: %s", e.Op, e.Backend, s)
 	}
@@ -168,7 +168,7 @@ func (e *Error) Error() string {
 }
 
 // trimPeriod removes the final period from a server's message, because a remedy may follow.
-func withoutStop(s string) string {
+func trimPeriod(s string) string {
 	if t, found := strings.CutSuffix(s, "."); found && !strings.HasSuffix(t, ".") {
 		return t
 	}

@@ -13,7 +13,7 @@ import (
 
 // Errors from servers and libraries often end with a period, which must be removed so that a remedy
 // can follow.
-func TestErrorsAreNotSentences(t *testing.T) {
+func TestErrorsDropTheCausesFinalPeriod(t *testing.T) {
 	for _, c := range []struct{ cause, remedy, want string }{
 		{"user is disabled.", "check the user name and password", "cannot take the lease on b: user is disabled; check the user name and password"},
 		{"user is disabled.", "", "cannot take the lease on b: user is disabled"},
@@ -27,14 +27,14 @@ func TestErrorsAreNotSentences(t *testing.T) {
 	}
 }
 
-func TestOtherWordsKeepTheCauseOnOneLine(t *testing.T) {
+func TestInWordsWrapsTheCauseOnOneLine(t *testing.T) {
 	err := InWords("the server\n said:\tno ", io.EOF)
 	if err.Error() != "the server said: no" || !errors.Is(err, io.EOF) {
 		t.Errorf("got %q, wrapping %v", err, errors.Unwrap(err))
 	}
 }
 
-func TestWhatAnErrorIs(t *testing.T) {
+func TestErrorClassification(t *testing.T) {
 	reset := &net.OpError{Op: "read", Err: syscall.ECONNRESET}
 	for _, c := range []struct {
 		err              error

@@ -88,7 +88,7 @@ func (c *HTTP) Fail(a *Answer) error {
 	said := fmt.Sprintf("the server returned %d %s: %s", a.Status, cmp.Or(code, http.StatusText(a.Status)), text)
 	said = strings.TrimSuffix(said, ": ")
 	if file := c.loginFile(); file != "" && a.refusesLogin() {
-		said = withoutStop(said) + " (credentials from " + file + ")"
+		said = trimPeriod(said) + " (credentials from " + file + ")"
 	}
 
 	outage := a.busy() || a.refusesWrites()

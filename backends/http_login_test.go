@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func TestHTTPReadsItsAuthoritiesAgain(t *testing.T) {
+func TestHTTPReloadsCACertificates(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
@@ -40,9 +40,9 @@ func TestHTTPReadsItsAuthoritiesAgain(t *testing.T) {
 			t.Errorf("%s is empty: %v", namedBy, err)
 		}
 
-		authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+		caPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 		// The last valid CA certificate stays in use while the file is being replaced.
-		for _, text := range [][]byte{authority, nil} {
+		for _, text := range [][]byte{caPEM, nil} {
 			put(text)
 			server.CloseClientConnections()
 
@@ -53,7 +53,7 @@ func TestHTTPReadsItsAuthoritiesAgain(t *testing.T) {
 	}
 }
 
-func TestARefusalOfWritesIsAnOutage(t *testing.T) {
+func TestRejectedWritesAreTemporaryErrors(t *testing.T) {
 	for body, outage := range map[string]bool{
 		`<Error><Code>QuotaExceeded</Code></Error>`:                                             true,
 		`<Error><Code>BlobImmutableDueToPolicy</Code></Error>`:                                  true,

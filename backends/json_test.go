@@ -39,7 +39,7 @@ func TestRecordJSON(t *testing.T) {
 	}
 }
 
-func TestRecordJSONIsNullWhereNothingApplies(t *testing.T) {
+func TestRecordJSONUsesNullForUnsetFields(t *testing.T) {
 	got, _ := json.Marshal(Record{Key: "k", Outcome: Skipped})
 	want := `{"key":"k","run_id":null,"schedule":null,"attempt":null,"tries":null,"holder":null,"host":null,"pid":null,"token":null,"slot":null,"outcome":"skipped",` +
 		`"reason":null,"exit_code":null,"started_at":null,"ended_at":null,"waited_s":0,"duration_s":null,"output":null,"backend":null,` +

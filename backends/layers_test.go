@@ -27,7 +27,7 @@ func goList(t *testing.T, format string, patterns ...string) []string {
 
 // Dependencies point one way: from main to the drivers, to package backends, to the standard
 // library.
-func TestTheContractImportsOnlyTheStandardLibrary(t *testing.T) {
+func TestBackendsHasNoThirdPartyDependencies(t *testing.T) {
 	for _, dep := range goList(t, `{{if not .Standard}}{{.ImportPath}}{{end}}`, "-deps", module+"/backends") {
 		if !slices.Contains([]string{"/backends", "/internal/storekit/backoff", "/internal/record/refusal", "/internal/storekit/dial", "/internal/storekit/jitter", "/internal/record/reason", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
 			t.Errorf("backends depends on %s", dep)
@@ -93,7 +93,7 @@ func TestInternalPackagesImportOnlyLowerLayers(t *testing.T) {
 
 // Internal packages may use the types of package backends, but must not depend on a store. Only
 // package commands may depend on package lease, which the migrate command needs.
-func TestInternalPackagesDoNotKnowStores(t *testing.T) {
+func TestInternalPackagesDoNotImportStores(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/internal/...") {
 		name, deps, _ := strings.Cut(line, ":")
 		// These packages test the stores or register them.
@@ -110,7 +110,7 @@ func TestInternalPackagesDoNotKnowStores(t *testing.T) {
 
 // A driver may depend on package backends and its client library, but not on another driver, the
 // conformance suite or main.
-func TestDriversDoNotKnowEachOther(t *testing.T) {
+func TestDriversDoNotImportEachOther(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Deps ","}}`, module+"/backends/...") {
 		name, deps, _ := strings.Cut(line, ":")
 		driver, ok := strings.CutPrefix(name, module+"/backends/")
@@ -132,7 +132,7 @@ func TestDriversDoNotKnowEachOther(t *testing.T) {
 }
 
 // A program that imports one store must not link another vendor's authentication library.
-func TestEachStoreLinksOnlyItsOwnLogin(t *testing.T) {
+func TestEachStoreLinksOnlyItsOwnAuthLibrary(t *testing.T) {
 	users := map[string][]string{
 		"github.com/aws/":             {"objects", "objects/s3", "dynamo"},
 		"github.com/Azure":            {"objects", "objects/azblob"},
@@ -170,7 +170,7 @@ var leaseLayers = map[string][]string{
 	"leasetest": {"state", "storage"},
 }
 
-func TestTheArrowsInLeasePointOneWay(t *testing.T) {
+func TestLeasePackagesAreLayered(t *testing.T) {
 	for _, line := range goList(t, `{{.ImportPath}}:{{join .Imports ","}}`, module+"/lease/...") {
 		name, imports, _ := strings.Cut(line, ":")
 		allowed, known := leaseLayers[path.Base(name)]
@@ -229,7 +229,7 @@ func TestTheRulesArePure(t *testing.T) {
 }
 
 // Safety-critical conditions must be readable without knowing the precedence of && and ||.
-func TestSafetyCodeBracketsAndWithinOr(t *testing.T) {
+func TestSafetyCodeParenthesisesAndWithinOr(t *testing.T) {
 	isAnd := func(e ast.Expr) bool {
 		binary, ok := e.(*ast.BinaryExpr)
 		return ok && binary.Op == token.LAND

@@ -40,9 +40,9 @@ type Turns struct {
 }
 
 type turn struct {
-	begun  chan struct{}
-	number int
-	beside int // number of other turns in progress when this turn began
+	begun      chan struct{}
+	number     int
+	concurrent int // number of other turns in progress when this turn began
 }
 
 // loweredFor is how long the limit stays reduced before the store tries to open more connections.
@@ -102,10 +102,10 @@ func (t *Turns) use(mine *turn, send func() error) (again bool, err error) {
 	defer t.change(func() {
 		t.busy--
 
-		alone := mine.beside == 0 && mine.number == t.granted
+		alone := mine.concurrent == 0 && mine.number == t.granted
 		again = again && !alone
 		if again {
-			t.lower(max(mine.beside, 1))
+			t.lower(max(mine.concurrent, 1))
 		}
 	})
 
@@ -141,7 +141,7 @@ func (t *Turns) admit(queue *[]*turn, limit int) {
 		*queue = (*queue)[1:]
 
 		t.granted++
-		next.number, next.beside = t.granted, t.busy
+		next.number, next.concurrent = t.granted, t.busy
 		t.busy++
 		close(next.begun)
 	}

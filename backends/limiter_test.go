@@ -13,7 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestARenewalOvertakesThoseThatWait(t *testing.T) {
+func TestARenewalOvertakesQueuedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := &backends.Turns{Limit: 1}
 		var order []string
@@ -47,7 +47,7 @@ func TestARenewalOvertakesThoseThatWait(t *testing.T) {
 	})
 }
 
-func TestRequestsThatHangLeaveATurnForRenewals(t *testing.T) {
+func TestHungRequestsDoNotBlockRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns := &backends.Turns{Limit: 10}
 		for range 100 {
@@ -63,7 +63,7 @@ func TestRequestsThatHangLeaveATurnForRenewals(t *testing.T) {
 	})
 }
 
-func TestRequestsMakeDoWithTheConnectionsThatTheyGet(t *testing.T) {
+func TestTurnsAdaptsToTheConnectionLimit(t *testing.T) {
 	errFull := errors.New("full")
 
 	for connections, want := range map[int32]error{3: nil, 1: nil, 0: errFull} {

@@ -11,7 +11,7 @@ import (
 )
 
 // An outcome without a row in the table of traits would silently count as a failure.
-func TestEachOutcomeHasARow(t *testing.T) {
+func TestEachOutcomeHasTraits(t *testing.T) {
 	var declared []backends.Outcome
 	for _, file := range sourceOf(t, module+"/backends") {
 		ast.Inspect(file, func(node ast.Node) bool {
@@ -33,7 +33,7 @@ func TestEachOutcomeHasARow(t *testing.T) {
 	}
 }
 
-func TestANoteIsNoRun(t *testing.T) {
+func TestNotesDoNotCountAsRuns(t *testing.T) {
 	for _, o := range backends.Notes {
 		if o.Bad() || o.Started() || o.Refusal() || slices.Contains(backends.Outcomes, o) {
 			t.Errorf("%s counts as a run or a refusal", o)

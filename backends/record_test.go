@@ -27,7 +27,7 @@ func TestComplete(t *testing.T) {
 	}
 }
 
-func TestRefusedNamesWhoIsInTheWay(t *testing.T) {
+func TestRefusedRecordNamesTheBlocker(t *testing.T) {
 	r := Request{Key: "k", RunID: "r", Holder: "h", Host: "o", PID: 1, Waited: time.Second}
 	for want, err := range map[string]error{
 		"held by web1":                             &HeldError{Holder: "web1", Until: at},

@@ -30,14 +30,14 @@ func (u *URL) TLS() (*tls.Config, error) {
 	mode := u.Param("tls")
 	c.InsecureSkipVerify = mode == "verify-ca" || mode == "skip-verify"
 	if mode == "verify-ca" || mode == "skip-verify" && c.RootCAs != nil {
-		c.VerifyConnection = func(s tls.ConnectionState) error { return verifyAuthority(s.PeerCertificates, roots) }
+		c.VerifyConnection = func(s tls.ConnectionState) error { return verifyChain(s.PeerCertificates, roots) }
 	}
 
 	return c, err
 }
 
 // verifyChain verifies a server's certificate chain as crypto/tls does, but ignores the host name.
-func verifyAuthority(chain []*x509.Certificate, roots authorities) error {
+func verifyChain(chain []*x509.Certificate, roots rootSource) error {
 	pool, err := roots()
 	if err != nil {
 		return err
@@ -78,11 +78,11 @@ func (u *URL) OptionalTLS() (*tls.Config, error) {
 }
 
 // rootSource returns the CA certificates that are currently trusted, or nil for the system's.
-type authorities func() (*x509.CertPool, error)
+type rootSource func() (*x509.CertPool, error)
 
 // setRoots makes c reload the CA certificates for each connection, because they may be rotated
 // while a job runs.
-func (u *URL) setRoots(c *tls.Config) (authorities, error) {
+func (u *URL) setRoots(c *tls.Config) (rootSource, error) {
 	file := u.Param("ca")
 	if file == "" {
 		roots := systemRoots()
@@ -108,7 +108,7 @@ func (u *URL) setRoots(c *tls.Config) (authorities, error) {
 
 // systemRoots returns the system's CA certificates plus any added to SSL_CERT_FILE since the call,
 // because Go reads that file only once per process.
-func systemRoots() authorities {
+func systemRoots() rootSource {
 	file := os.Getenv("SSL_CERT_FILE")
 	known := secret.Reread(file)
 

@@ -31,7 +31,7 @@ func TestCurrentPasswordFollowsTheFile(t *testing.T) {
 	}
 }
 
-func TestCurrentPasswordLeavesAPipeAlone(t *testing.T) {
+func TestRereadDoesNotOpenAPipe(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(path, 0o600); err != nil {
 		t.Fatal(err)

@@ -229,7 +229,7 @@ func FuzzParseURL(f *testing.F) {
 	})
 }
 
-func TestAnARNGetsTheRightSpelling(t *testing.T) {
+func TestARNErrorSuggestsAURL(t *testing.T) {
 	const arn = "arn:aws:dynamodb:eu-west-1:123456789012:table/locks"
 
 	for _, raw := range []string{arn, "dynamodb://" + arn} {

@@ -39,11 +39,11 @@ func TestChallenge(t *testing.T) {
 	}
 	lock := flock(t)
 	first := hold(t, lock)
-	check(first, noLock, patience, "two jobs run")
-	check(first, lock, 3*tick, "keeps lock")
+	check(first, noLock, commandTimeout, "two jobs run")
+	check(first, lock, 3*pollInterval, "keeps lock")
 	first.finish()
 	first.wait(1, 0)
-	check(first, lock, patience, "stops within")
+	check(first, lock, commandTimeout, "stops within")
 }
 
 func TestUpdateReplacesEveryTableOfTheResults(t *testing.T) {

@@ -28,7 +28,7 @@ func (b *bench) processGoals() {
 		run := timed(t, lockrunOn(t, b.lockrun, storeURL(t, "SQLite")).around("/bin/sleep", "1.5"), 1, 0)
 		alone := processorTime(t, run)
 
-		return race(b.handovers, besideIdle(t, 300, alone), alone, 1.2)
+		return compareCells(b.handovers, withIdleProcesses(t, 300, alone), alone, 1.2)
 	})
 }
 
@@ -68,7 +68,7 @@ func processorTime(t tb, run sampler) sampler {
 }
 
 // withIdleProcesses returns a sampler that calls sample while n other processes sleep.
-func besideIdle(t tb, n int, sample sampler) sampler {
+func withIdleProcesses(t tb, n int, sample sampler) sampler {
 	idle := newCommand(t, []string{"/bin/sleep", "600"})
 
 	return func() time.Duration {

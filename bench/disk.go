@@ -45,7 +45,7 @@ func (b *bench) diskCells(t tb, url string, size func() int64) string {
 	held, err := store.Acquire(ctx, request(key))
 	must(t, err)
 
-	return cells(perRun, growthPer(func() { must(t, held.Renew(ctx, patience)) }))
+	return cells(perRun, growthPer(func() { must(t, held.Renew(ctx, commandTimeout)) }))
 }
 
 // etcdSize returns the size that counts toward etcd's quota.

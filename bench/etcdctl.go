@@ -16,7 +16,7 @@ type contender struct {
 }
 
 func lockrunAt(t tb, program, store string, delay time.Duration) contender {
-	url := distantStore(t, store, delay)
+	url := storeWithLatency(t, store, delay)
 	documents := openStore(t, url)
 	t.Cleanup(func() { documents.Close() })
 
@@ -31,7 +31,7 @@ func lockrunAt(t tb, program, store string, delay time.Duration) contender {
 func etcdctlAt(t tb, delay time.Duration) contender {
 	s := testserver.StartEtcd(t)
 
-	return contender{wrap: etcdctlOn(t, afar(t, s.Addr(), delay)), queued: func() int {
+	return contender{wrap: etcdctlOn(t, withLatency(t, s.Addr(), delay)), queued: func() int {
 		keys := output(t, "etcdctl", "--endpoints", s.Addr(), "get", "--prefix", "--keys-only", key)
 		return strings.Count(keys, key) - 1 // exclude the holder's key
 	}}
@@ -47,8 +47,8 @@ type scenario func(tb, contender) sampler
 
 // againstEtcdctl prints a row that compares lockrun with etcdctl lock in scenario s.
 func (b *bench) againstEtcdctl(what, store string, delay time.Duration, samples int, s scenario, limit float64) {
-	b.row(fmt.Sprintf("%s on %s %s, against `etcdctl lock`", what, store, over(delay)), func(t tb) string {
-		return race(samples, s(t, lockrunAt(t, b.lockrun, store, delay)), s(t, etcdctlAt(t, delay)), limit)
+	b.row(fmt.Sprintf("%s on %s %s, against `etcdctl lock`", what, store, networkLabel(delay)), func(t tb) string {
+		return compareCells(samples, s(t, lockrunAt(t, b.lockrun, store, delay)), s(t, etcdctlAt(t, delay)), limit)
 	})
 }
 
@@ -78,7 +78,7 @@ func (b *bench) etcdctlGoals() {
 func aRun(t tb, c contender) sampler { return wholeRun(t, c.wrap) }
 
 func aHandover(delay time.Duration) scenario {
-	return func(t tb, c contender) sampler { return relay(t, c.wrap, delay) }
+	return func(t tb, c contender) sampler { return handoverSampler(t, c.wrap, delay) }
 }
 
 // aQueue queues n waiters behind a job, and measures the time from that job's end until all waiters

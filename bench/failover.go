@@ -19,24 +19,24 @@ var (
 // The interval grows to that value within pollRampUp.
 const (
 	longestPoll = 250 * time.Millisecond
-	slowsDown   = 2500 * time.Millisecond
+	pollRampUp  = 2500 * time.Millisecond
 )
 
 // transferTimes holds how long a store takes to pass a lock to the next waiter.
-type passing struct {
+type transferTimes struct {
 	handover, failover time.Duration
 	note               string // replaces the times if the measurement failed or was skipped
 }
 
 // transferTimesOf measures a store and caches the result, because two tables use it.
-func (b *bench) passingOn(store string) passing {
-	p, known := b.passings[store]
+func (b *bench) transferTimesOf(store string) transferTimes {
+	p, known := b.transfers[store]
 	if !known {
 		p.note = b.try(store, func(t tb) string {
-			p.handover, p.failover = b.passOn(t, store)
+			p.handover, p.failover = b.measureTransfers(t, store)
 			return ""
 		})
-		b.passings[store] = p
+		b.transfers[store] = p
 	}
 
 	return p
@@ -44,9 +44,9 @@ func (b *bench) passingOn(store string) passing {
 
 // measureTransfers returns the median of b.rounds handovers, and the slowest of b.rounds failovers.
 // Each sample uses a separate key.
-func (b *bench) passOn(t tb, store string) (handover, failover time.Duration) {
+func (b *bench) measureTransfers(t tb, store string) (handover, failover time.Duration) {
 	url := storeURL(t, store)
-	inTurns(b.runs/30+1, wholeRun(t, lockrunOn(t, b.lockrun, url))) // warm up servers that run on a JVM
+	interleave(b.runs/30+1, wholeRun(t, lockrunOn(t, b.lockrun, url))) // warm up servers that run on a JVM
 
 	var holders, waiters []*holding
 	for n := range 2 * b.rounds {
@@ -56,7 +56,7 @@ func (b *bench) passOn(t tb, store string) (handover, failover time.Duration) {
 	}
 
 	if slices.Contains(polledStores, store) {
-		time.Sleep(slowsDown)
+		time.Sleep(pollRampUp)
 	} else {
 		time.Sleep(time.Second)
 	}
@@ -109,7 +109,7 @@ func (b *bench) slowestFailover(kind string, stores []string, aim string, limit 
 	measured, complete := 0, true
 
 	for _, store := range stores {
-		p := b.passingOn(store)
+		p := b.transferTimesOf(store)
 		if p.note == "" {
 			slowest = max(slowest, p.failover)
 			measured++
@@ -127,7 +127,7 @@ func measureStores(b *bench) {
 
 	for _, store := range slices.Concat(notifyingStores, polledStores) {
 		b.row(store, func(tb) string {
-			p := b.passingOn(store)
+			p := b.transferTimesOf(store)
 			return cmp.Or(p.note, cells(show(p.handover), show(p.failover)))
 		})
 	}

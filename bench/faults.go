@@ -60,17 +60,17 @@ type watch struct {
 	died  time.Duration // 0 while the job runs
 }
 
-const tick = 20 * time.Millisecond
+const pollInterval = 20 * time.Millisecond
 
-func (w *watch) look() {
+func (w *watch) poll() {
 	if w.died == 0 && !alive(w.job) {
 		w.died = time.Since(w.fault)
 	}
 }
 
 func (w *watch) until(end time.Duration) {
-	for ; time.Since(w.fault) < end; time.Sleep(tick) {
-		w.look()
+	for ; time.Since(w.fault) < end; time.Sleep(pollInterval) {
+		w.poll()
 	}
 }
 
@@ -80,8 +80,8 @@ func (w *watch) challenge(t tb, wrap wrapper, end time.Duration) string {
 	second := newHolder(t, wrap)
 	second.start(1)
 	for time.Since(w.fault) < end {
-		started := second.startsWithin(tick)
-		w.look()
+		started := second.startsWithin(pollInterval)
+		w.poll()
 		switch {
 		case w.died != 0:
 			return fmt.Sprintf("stops within %.1fs", (w.died.Truncate(time.Second/10) + time.Second/10).Seconds())

@@ -33,7 +33,7 @@ FROM lockrun, generate_series(1, %[2]d) n WHERE name LIKE '_/%[1]s%%'`
 // key's documents in bulk.
 func (b *bench) filledStore(t tb, name string, keys int) string {
 	original := memory.New(nil)
-	contest(t, original, 0)
+	runWithRefusals(t, original, 0)
 	url := b.copiedStore(t, name, allDocuments(t, original), keys)
 
 	// The copies were written without lockrun, so verify that lockrun can read the last key.
@@ -104,7 +104,7 @@ func numbered(d backends.Item, n int) (name string, data []byte) {
 
 // runWithRefusals records one successful run of the key, during which the given number of other
 // requests are refused.
-func contest(t tb, store backends.Store, refused int) {
+func runWithRefusals(t tb, store backends.Store, refused int) {
 	ctx, host := context.Background(), lease.New(store, backends.Options{})
 	l, err := host.Acquire(ctx, request(key))
 	must(t, err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
-	abilities "github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -18,7 +18,7 @@ import (
 const yearly = "CRON_TZ=UTC 0 0 1 1 *"
 
 // standbyOptions are the options that lockrun crontab generates.
-var standingBy = []string{"--schedule", yearly, "--wait", "30s", "--standby", "1h"}
+var standbyOptions = []string{"--schedule", yearly, "--wait", "30s", "--standby", "1h"}
 
 // measureFleet prints the load that many hosts put on a store.
 func measureFleet(b *bench) {
@@ -41,24 +41,24 @@ func measureFleet(b *bench) {
 
 // behindProxy starts a proxy that counts the traffic to the store at direct, and returns a URL that
 // connects through the proxy.
-func behindWire(t tb, direct string) (string, *wire) {
-	w := startWire(t, hostOf(t, direct), 0)
-	return strings.Replace(direct, hostOf(t, direct), w.addr, 1), w
+func behindProxy(t tb, direct string) (string, *latencyProxy) {
+	proxy := startLatencyProxy(t, hostOf(t, direct), 0)
+	return strings.Replace(direct, hostOf(t, direct), proxy.addr, 1), proxy
 }
 
 // fleet is a running job and its standbys, which connect through proxy.
 type fleet struct {
 	first, others *holding
-	wire          *wire
+	proxy         *latencyProxy
 }
 
 // startFleet starts a job and all its standbys, and then waits for the settle time so that they
 // reach a steady state.
 func (b *bench) startFleet(t tb, direct string, settle time.Duration) fleet {
-	url, w := behindWire(t, direct)
-	f := fleet{first: hold(t, lockrunOn(t, b.lockrun, direct, standingBy...)), wire: w}
+	url, proxy := behindProxy(t, direct)
+	f := fleet{first: hold(t, lockrunOn(t, b.lockrun, direct, standbyOptions...)), proxy: proxy}
 
-	f.others = newHolder(t, lockrunOn(t, b.lockrun, url, standingBy...))
+	f.others = newHolder(t, lockrunOn(t, b.lockrun, url, standbyOptions...))
 	f.others.start(b.standbys)
 	time.Sleep(settle)
 
@@ -81,7 +81,7 @@ func (b *bench) standbysOnSQL(store string) {
 
 		var most int64
 		for range 500 {
-			most = max(most, f.wire.open.Load())
+			most = max(most, f.proxy.open.Load())
 			time.Sleep(10 * time.Millisecond)
 		}
 		output(t, b.lockrun, "--backend", url, "--key", "another", "--", "true")
@@ -106,10 +106,10 @@ func (b *bench) waitingBytes(t tb) string {
 	runTicks(t, store, key)
 
 	f := b.startFleet(t, url, 15*time.Second)
-	before := f.wire.bytes()
+	before := f.proxy.bytes()
 	time.Sleep(during)
 
-	each := (f.wire.bytes() - before) * int64(time.Minute/during) / int64(b.standbys)
+	each := (f.proxy.bytes() - before) * int64(time.Minute/during) / int64(b.standbys)
 	return cells(kilobytes(each), goal("under 50 KB", each < 50_000))
 }
 
@@ -159,7 +159,7 @@ func (b *bench) arrivalBytes(t tb, hosts int, standby bool) int64 {
 	defer cancel()
 
 	for range hosts {
-		host := abilities.Of(lease.New(openStore(t, direct), backends.Options{}))
+		host := core.Of(lease.New(openStore(t, direct), backends.Options{}))
 		r := request(key)
 		r.RunID = runID
 
@@ -172,13 +172,13 @@ func (b *bench) arrivalBytes(t tb, hosts int, standby bool) int64 {
 
 	var samples []int64
 	for range 3 {
-		url, w := behindWire(t, direct)
+		url, proxy := behindProxy(t, direct)
 		arrival := newCommand(t, lockrunOn(t, b.lockrun, url, options...).around("true"))
-		before := w.answered.Load()
+		before := proxy.serverBytes.Load()
 
 		arrival.start(1)
 		defer arrival.kill()
-		samples = append(samples, w.awaitSilence(before)-before)
+		samples = append(samples, proxy.awaitSilence(before)-before)
 	}
 	return median(samples)
 }

@@ -38,13 +38,13 @@ func atMost[T time.Duration | float64](a, b T, limit float64) string {
 
 // compareCells takes n samples from each side, and returns the cells for both medians, their ratio
 // and its limit.
-func race(n int, ours, theirs sampler, limit float64) string {
-	m := inTurns(n, ours, theirs)
+func compareCells(n int, ours, theirs sampler, limit float64) string {
+	m := interleave(n, ours, theirs)
 	return cells(show(m[0]), show(m[1]), atMost(m[0], m[1], limit))
 }
 
 // networkLabel describes a one-way network delay for a row's name.
-func over(delay time.Duration) string {
+func networkLabel(delay time.Duration) string {
 	if delay == 0 {
 		return "over loopback"
 	}

@@ -14,7 +14,7 @@ func settle(delay time.Duration) time.Duration {
 
 // handoverSampler returns a sampler that passes a lock to a new process, and measures the time from
 // the end of one job to the start of the next. The lock remains held until t is cleaned up.
-func relay(t tb, wrap wrapper, delay time.Duration) sampler {
+func handoverSampler(t tb, wrap wrapper, delay time.Duration) sampler {
 	first, next := hold(t, wrap), newHolder(t, wrap)
 
 	return func() time.Duration {
@@ -48,7 +48,7 @@ func lineUp(t tb, c contender, n int, job ...string) (first *holding, waiters *c
 	waiters.start(n)
 
 	for began := time.Now(); c.queued() < n; time.Sleep(100 * time.Millisecond) {
-		if time.Since(began) > patience {
+		if time.Since(began) > commandTimeout {
 			waiters.fail("did not join the queue")
 		}
 	}

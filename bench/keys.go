@@ -23,7 +23,7 @@ func measureManyKeys(b *bench) {
 		b.row(store, func(t tb) string {
 			large := b.filledStore(t, store, b.keys)
 			on := func(url string) sampler { return wholeRun(t, lockrunOn(t, b.lockrun, url)) }
-			m := inTurns(b.runs/6, on(large), on(storeURL(t, store)))
+			m := interleave(b.runs/6, on(large), on(storeURL(t, store)))
 
 			row, peak := []string{ratio(m[0], m[1])}, 0
 			for _, line := range []string{"status", "serve --group " + key} {
@@ -49,7 +49,7 @@ func readAll(t tb, argv []string) (took time.Duration, megabytes int) {
 	c, began := newCommand(t, argv), time.Now()
 	c.start(1)
 
-	for alive(c.group) && time.Since(began) < patience {
+	for alive(c.group) && time.Since(began) < commandTimeout {
 		scraped := serving && scrape(c)
 		megabytes = max(megabytes, peakMegabytes(c.group))
 		if scraped {
@@ -67,14 +67,14 @@ var pageAddress = regexp.MustCompile(`http://[0-9.:]+/`)
 
 // scrape reports whether serve's endpoint returns job metrics yet.
 func scrape(serve *command) bool {
-	said, _ := os.ReadFile(serve.stderr.Name())
-	answer, err := http.Get(string(pageAddress.Find(said)) + "metrics")
+	stderr, _ := os.ReadFile(serve.stderr.Name())
+	resp, err := http.Get(string(pageAddress.Find(stderr)) + "metrics")
 	if err != nil {
 		return false
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 
-	text, _ := io.ReadAll(answer.Body)
+	text, _ := io.ReadAll(resp.Body)
 	return strings.Contains(string(text), "lockrun_runs_total")
 }
 

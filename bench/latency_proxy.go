@@ -12,43 +12,43 @@ import (
 // latencyProxy is a TCP proxy that simulates network latency and counts traffic. Unlike
 // testserver.Proxy, it also delays the TCP handshake, and delays a message only once even if the
 // message arrives in several reads.
-type wire struct {
+type latencyProxy struct {
 	addr  string
 	delay time.Duration // in each direction
 	trips atomic.Int64  // round trips; consecutive writes by a client count once
 
-	open            atomic.Int64 // current number of connections
-	asked, answered atomic.Int64 // total bytes sent by each side
+	open                     atomic.Int64 // current number of connections
+	clientBytes, serverBytes atomic.Int64 // total bytes sent by each side
 }
 
-func startWire(t tb, server string, delay time.Duration) *wire {
+func startLatencyProxy(t tb, server string, delay time.Duration) *latencyProxy {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	t.Cleanup(func() { l.Close() })
 
-	w := &wire{addr: l.Addr().String(), delay: delay}
+	proxy := &latencyProxy{addr: l.Addr().String(), delay: delay}
 	go func() {
 		for client, err := l.Accept(); err == nil; client, err = l.Accept() {
-			go w.connect(client, server)
+			go proxy.connect(client, server)
 		}
 	}()
 
-	return w
+	return proxy
 }
 
 // withLatency returns an address that reaches server with the given one-way delay. If delay is 0,
 // it starts no proxy.
-func afar(t tb, server string, delay time.Duration) string {
+func withLatency(t tb, server string, delay time.Duration) string {
 	if delay == 0 {
 		return server
 	}
-	return startWire(t, server, delay).addr
+	return startLatencyProxy(t, server, delay).addr
 }
 
 // storeWithLatency starts a store, and returns a URL that reaches it with the given one-way delay.
-func distantStore(t tb, name string, delay time.Duration) string {
+func storeWithLatency(t tb, name string, delay time.Duration) string {
 	direct := storeURL(t, name)
-	return strings.Replace(direct, hostOf(t, direct), afar(t, hostOf(t, direct), delay), 1)
+	return strings.Replace(direct, hostOf(t, direct), withLatency(t, hostOf(t, direct), delay), 1)
 }
 
 func hostOf(t tb, store string) string {
@@ -58,8 +58,8 @@ func hostOf(t tb, store string) string {
 	return u.Host
 }
 
-func (w *wire) connect(client net.Conn, addr string) {
-	shaken := time.Now().Add(2 * w.delay)
+func (proxy *latencyProxy) connect(client net.Conn, addr string) {
+	handshakeEnd := time.Now().Add(2 * proxy.delay)
 
 	server, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -67,32 +67,32 @@ func (w *wire) connect(client net.Conn, addr string) {
 		return
 	}
 
-	w.open.Add(1)
-	defer w.open.Add(-1)
+	proxy.open.Add(1)
+	defer proxy.open.Add(-1)
 
-	var asked atomic.Bool
-	go w.carry(server, client, shaken, func(n int) {
-		w.answered.Add(int64(n))
-		asked.Store(false)
+	var awaitingResponse atomic.Bool
+	go proxy.forward(server, client, handshakeEnd, func(n int) {
+		proxy.serverBytes.Add(int64(n))
+		awaitingResponse.Store(false)
 	})
-	w.carry(client, server, shaken, func(n int) {
-		w.asked.Add(int64(n))
-		if !asked.Swap(true) {
-			w.trips.Add(1)
+	proxy.forward(client, server, handshakeEnd, func(n int) {
+		proxy.clientBytes.Add(int64(n))
+		if !awaitingResponse.Swap(true) {
+			proxy.trips.Add(1)
 		}
 	})
 }
 
-func (w *wire) bytes() int64 { return w.asked.Load() + w.answered.Load() }
+func (proxy *latencyProxy) bytes() int64 { return proxy.clientBytes.Load() + proxy.serverBytes.Load() }
 
 // awaitSilence waits until serverBytes exceeds before and has stopped growing, and returns its
 // value.
-func (w *wire) awaitSilence(before int64) int64 {
+func (proxy *latencyProxy) awaitSilence(before int64) int64 {
 	last := before
-	for began := time.Now(); time.Since(began) < patience; {
+	for began := time.Now(); time.Since(began) < commandTimeout; {
 		time.Sleep(400 * time.Millisecond)
 
-		now := w.answered.Load()
+		now := proxy.serverBytes.Load()
 		if now > before && now == last {
 			break
 		}
@@ -103,7 +103,7 @@ func (w *wire) awaitSilence(before int64) int64 {
 
 // forward copies data in one direction, with the proxy's delay. Data that arrives before
 // handshakeEnd is treated as if it had been sent at that time.
-func (w *wire) carry(from, to net.Conn, shaken time.Time, heard func(bytes int)) {
+func (proxy *latencyProxy) forward(from, to net.Conn, handshakeEnd time.Time, onRead func(bytes int)) {
 	type piece struct {
 		data []byte
 		due  time.Time
@@ -125,7 +125,7 @@ func (w *wire) carry(from, to net.Conn, shaken time.Time, heard func(bytes int))
 			return
 		}
 
-		heard(n)
-		underway <- piece{data: bytes.Clone(buffer[:n]), due: time.Now().Add(max(0, time.Until(shaken)) + w.delay)}
+		onRead(n)
+		underway <- piece{data: bytes.Clone(buffer[:n]), due: time.Now().Add(max(0, time.Until(handshakeEnd)) + proxy.delay)}
 	}
 }

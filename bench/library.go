@@ -24,9 +24,9 @@ type locker func(ctx context.Context, key string) error
 // libraryGoals compares package lock with the most minimal alternatives. Each run uses a new key.
 func (b *bench) libraryGoals() {
 	onRedis := func(goroutines int, delay time.Duration, limit float64) {
-		name := fmt.Sprintf("package `lock` on Redis %s, %d at a time, against bsm/redislock", over(delay), goroutines)
+		name := fmt.Sprintf("package `lock` on Redis %s, %d at a time, against bsm/redislock", networkLabel(delay), goroutines)
 		b.row(name, func(t tb) string {
-			url := distantStore(t, "Redis", delay)
+			url := storeWithLatency(t, "Redis", delay)
 			return b.rates(t, goroutines, packageLock(t, redis.Open, url), redisLock(t, url), limit)
 		})
 	}
@@ -43,7 +43,7 @@ func (b *bench) libraryGoals() {
 
 // rates returns the cells that compare the runs per second of two lockers. Any error fails the row.
 func (b *bench) rates(t tb, goroutines int, ours, theirs locker, least float64) string {
-	m := inTurns(b.handovers, timePerRun(t, goroutines, ours), timePerRun(t, goroutines, theirs))
+	m := interleave(b.handovers, timePerRun(t, goroutines, ours), timePerRun(t, goroutines, theirs))
 	rate := func(d time.Duration) string { return fmt.Sprintf("%.0f/s", 1/d.Seconds()) }
 
 	if least == noGoal {
@@ -55,7 +55,7 @@ func (b *bench) rates(t tb, goroutines int, ours, theirs locker, least float64) 
 }
 
 // keyCounter gives each run a new key, and so also counts the runs.
-var orders atomic.Int64
+var keyCounter atomic.Int64
 
 // timePerRun returns a sampler that calls run from several goroutines for half a second, and
 // divides the elapsed time by the number of calls.
@@ -64,19 +64,19 @@ func timePerRun(t tb, goroutines int, run locker) sampler {
 
 	return func() time.Duration {
 		var all sync.WaitGroup
-		errs, before, began := make([]error, goroutines), orders.Load(), time.Now()
+		errs, before, began := make([]error, goroutines), keyCounter.Load(), time.Now()
 
 		for i := range goroutines {
 			all.Go(func() {
 				for errs[i] == nil && time.Since(began) < while {
-					errs[i] = run(context.Background(), fmt.Sprint("order-", orders.Add(1)))
+					errs[i] = run(context.Background(), fmt.Sprint("order-", keyCounter.Add(1)))
 				}
 			})
 		}
 		all.Wait()
 		must(t, errors.Join(errs...))
 
-		return time.Since(began) / time.Duration(orders.Load()-before)
+		return time.Since(began) / time.Duration(keyCounter.Load()-before)
 	}
 }
 

@@ -28,19 +28,19 @@ func measureLiveOutput(b *bench) {
 	b.header("with `--live-output`", "lockrun", "baseline", "ratio", "goal")
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
-		b.row("a handover on "+store+" "+over(far)+", against no option", func(t tb) string {
+		b.row("a handover on "+store+" "+networkLabel(far)+", against no option", func(t tb) string {
 			handover := func(options ...string) sampler {
 				options = append(options, "--ttl", ttl.String(), "--wait", "forever")
-				return relay(t, lockrunOn(t, b.lockrun, distantStore(t, store, far), options...), far)
+				return handoverSampler(t, lockrunOn(t, b.lockrun, storeWithLatency(t, store, far), options...), far)
 			}
-			return race(b.pairs, handover(liveOutput), handover(), 1.05)
+			return compareCells(b.pairs, handover(liveOutput), handover(), 1.05)
 		})
 	}
 
 	for _, to := range destinations {
 		b.row("1 GB into "+to.name+", against `--keep-output`", func(t tb) string {
 			live, kept := newPrinter(t, b.lockrun, to.line, gigabyte, liveOutput), newPrinter(t, b.lockrun, to.line, gigabyte)
-			return race(b.pairs, live.print, kept.print, 1.1)
+			return compareCells(b.pairs, live.print, kept.print, 1.1)
 		})
 	}
 
@@ -56,10 +56,10 @@ func measureLiveTrips(b *bench) {
 		b.row(name+" on "+store, func(t tb) string {
 			trips := func(program string, options ...string) float64 {
 				direct := storeURL(t, store)
-				w := startWire(t, hostOf(t, direct), 0)
-				wrap := lockrunOn(t, program, strings.Replace(direct, hostOf(t, direct), w.addr, 1), options...)
+				proxy := startLatencyProxy(t, hostOf(t, direct), 0)
+				wrap := lockrunOn(t, program, strings.Replace(direct, hostOf(t, direct), proxy.addr, 1), options...)
 
-				return float64(w.medianTrips(runs, timed(t, wrap.around("/bin/sh", "-c", job), 1, 0)))
+				return float64(proxy.medianTrips(runs, timed(t, wrap.around("/bin/sh", "-c", job), 1, 0)))
 			}
 
 			const keep = "--keep-output=16KB"
@@ -112,7 +112,7 @@ func startUntilSnapshot(t tb, url string, wrap wrapper) *command {
 	run.start(1)
 
 	for began, newest := time.Now(), before; newest == before; time.Sleep(time.Second) {
-		if time.Since(began) > patience {
+		if time.Since(began) > commandTimeout {
 			run.fail("stored no snapshot")
 		}
 		_, _, newest = storedSnapshots(t, url)

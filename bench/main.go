@@ -32,7 +32,7 @@ type bench struct {
 	out    io.Writer
 	failed atomic.Bool
 
-	passings map[string]passing // cached by store name
+	transfers map[string]transferTimes // cached by store name
 }
 
 type sizes struct {
@@ -83,7 +83,7 @@ var parts = map[string]func(*bench){
 }
 
 func newBench() *bench {
-	return &bench{sizes: full, match: regexp.MustCompile(""), out: os.Stdout, passings: map[string]passing{}}
+	return &bench{sizes: full, match: regexp.MustCompile(""), out: os.Stdout, transfers: map[string]transferTimes{}}
 }
 
 func main() {

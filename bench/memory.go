@@ -15,27 +15,27 @@ func memoryOfHolder(t tb, wrap wrapper) float64 {
 	h := hold(t, wrap)
 	time.Sleep(1200 * time.Millisecond) // let lockrun start watching for stop requests
 
-	return anonymous(t, family(h.group, h.job))
+	return anonymousMemory(t, processTree(h.group, h.job))
 }
 
 func megabytes(n float64) string { return fmt.Sprintf("%.1fMB", n) }
 
 // processTree returns pid and its descendants, excluding the job.
-func family(pid, job int) []int {
+func processTree(pid, job int) []int {
 	all := []int{pid}
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, f := range files {
 		text, _ := os.ReadFile(f) // the thread may have ended
 		for _, word := range strings.Fields(string(text)) {
 			if child, err := strconv.Atoi(word); err == nil && child != job {
-				all = append(all, family(child, job)...)
+				all = append(all, processTree(child, job)...)
 			}
 		}
 	}
 	return all
 }
 
-func anonymous(t tb, pids []int) (sum float64) {
+func anonymousMemory(t tb, pids []int) (sum float64) {
 	for _, pid := range pids {
 		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
 		must(t, err)

@@ -32,7 +32,7 @@ func measureOutput(b *bench) {
 	for _, to := range destinations {
 		b.row("1 GB into "+to.name+", against "+copyingRelease, func(t tb) string {
 			ours, theirs := newPrinter(t, b.lockrun, to.line, gigabyte), newPrinter(t, earlierProgram(t), to.line, gigabyte)
-			return race(b.handovers, ours.print, theirs.print, 1.2)
+			return compareCells(b.handovers, ours.print, theirs.print, 1.2)
 		})
 	}
 

@@ -61,7 +61,7 @@ func comparePeers(b *bench) {
 	for _, p := range b.peers() {
 		b.row(p.name, func(t tb) string {
 			wrap := p.start(t).wrap
-			run := inTurns(b.runs/5, wholeRun(t, wrap))[0]
+			run := interleave(b.runs/5, wholeRun(t, wrap))[0]
 
 			return cells(show(run), megabytes(memoryOfHolder(t, wrap)))
 		})

@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	abilities "github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -22,16 +22,16 @@ func (b *bench) pollBytes(t tb, store string) string {
 	runTicks(t, original, key)
 
 	direct := b.copiedStore(t, store, allDocuments(t, original), b.jobs)
-	url, w := behindWire(t, direct)
+	url, proxy := behindProxy(t, direct)
 
-	ctx, reader := context.Background(), abilities.Of(lease.New(openStore(t, url), backends.Options{ReadOnly: true}))
+	ctx, reader := context.Background(), core.Of(lease.New(openStore(t, url), backends.Options{ReadOnly: true}))
 	defer reader.Close()
 
 	feed := survey.Feed{Selection: backends.Selection{Queues: true, Outputs: true}, First: survey.Lately, Hosts: true}
 	poll := func() (bytes int64, news int) {
-		before := w.bytes()
+		before := proxy.bytes()
 		must(t, feed.Poll(ctx, reader, func(_ *backends.Entry, fresh []survey.News) { news += len(fresh) }))
-		return w.bytes() - before, news
+		return proxy.bytes() - before, news
 	}
 	all, _ := poll()
 

@@ -9,7 +9,7 @@ import (
 
 // regressionLimit is the highest acceptable cost ratio between the current build and the previous
 // release.
-const worse = 1.05
+const regressionLimit = 1.05
 
 // comparePrevious measures the current build and the latest release alternately. Unlike a
 // comparison with saved figures, the ratio does not depend on the machine's speed.
@@ -33,11 +33,11 @@ func comparePrevious(b *bench) {
 	const far = 20 * time.Millisecond
 
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
-		b.againstPrevious("a run on "+store+" "+over(far), b.pairs, func(t tb, program string) sampler {
-			return wholeRun(t, lockrunOn(t, program, distantStore(t, store, far)))
+		b.againstPrevious("a run on "+store+" "+networkLabel(far), b.pairs, func(t tb, program string) sampler {
+			return wholeRun(t, lockrunOn(t, program, storeWithLatency(t, store, far)))
 		})
-		b.againstPrevious("a handover on "+store+" "+over(far), b.pairs, func(t tb, program string) sampler {
-			return relay(t, waitingOn(t, program, distantStore(t, store, far)), far)
+		b.againstPrevious("a handover on "+store+" "+networkLabel(far), b.pairs, func(t tb, program string) sampler {
+			return handoverSampler(t, waitingOn(t, program, storeWithLatency(t, store, far)), far)
 		})
 	}
 
@@ -45,7 +45,7 @@ func comparePrevious(b *bench) {
 		memory := func(program string) float64 { return memoryOfHolder(t, lockrunOn(t, program, storeURL(t, "Redis"))) }
 		ours, theirs := memory(b.lockrun), memory(programOf(t, releases.Latest()))
 
-		return cells(megabytes(ours), megabytes(theirs), atMost(ours, theirs, worse))
+		return cells(megabytes(ours), megabytes(theirs), atMost(ours, theirs, regressionLimit))
 	})
 }
 
@@ -53,7 +53,7 @@ func comparePrevious(b *bench) {
 // must give each program its own store.
 func (b *bench) againstPrevious(name string, samples int, prepare func(t tb, program string) sampler) {
 	b.row(name, func(t tb) string {
-		return race(samples, prepare(t, b.lockrun), prepare(t, programOf(t, releases.Latest())), worse)
+		return compareCells(samples, prepare(t, b.lockrun), prepare(t, programOf(t, releases.Latest())), regressionLimit)
 	})
 }
 

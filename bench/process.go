@@ -12,7 +12,7 @@ import (
 )
 
 // commandTimeout is how long a command may take before it is considered hung.
-const patience = 30 * time.Second
+const commandTimeout = 30 * time.Second
 
 // tempDir creates a temporary directory in the user's cache, because /tmp may be a tmpfs, which
 // would make SQLite look faster than it is. Tests measure nothing, so they use /tmp and leave the
@@ -68,7 +68,7 @@ func newCommand(t tb, argv []string) *command {
 	must(t, err)
 	null := open(t, os.DevNull)
 	c := &command{t: t, path: path, argv: argv, stdin: null, stdout: null, stderr: open(t, filepath.Join(tempDir(t), "stderr"))}
-	c.env = append(loginVariables(), "PATH=/usr/bin:/bin", "HOME=/") // loading a locale would slow flock down
+	c.env = append(credentialVariables(), "PATH=/usr/bin:/bin", "HOME=/") // loading a locale would slow flock down
 	t.Cleanup(c.kill)
 	return c
 }
@@ -91,7 +91,7 @@ func (c *command) start(copies int) {
 // command that fails early would look fast.
 func (c *command) wait(copies, code int) {
 	group := c.group
-	defer time.AfterFunc(patience, func() { _ = syscall.Kill(-group, syscall.SIGKILL) }).Stop()
+	defer time.AfterFunc(commandTimeout, func() { _ = syscall.Kill(-group, syscall.SIGKILL) }).Stop()
 	for range copies {
 		if got := c.reap(); got != code {
 			c.fail(fmt.Sprintf("exited %d, want %d", got, code))
@@ -139,14 +139,14 @@ func timed(t tb, argv []string, copies, code int) func() time.Duration {
 type holding struct {
 	*command
 	printed *os.File
-	gate    *os.File // the job blocks on this pipe, since not every tool forwards stdin
+	fifo    *os.File // the job blocks on this pipe, since not every tool forwards stdin
 	job     int
 }
 
 func newHolder(t tb, wrap wrapper) *holding {
-	gate := filepath.Join(tempDir(t), "gate")
-	must(t, syscall.Mkfifo(gate, 0o600))
-	h := &holding{command: newCommand(t, wrap.around("/bin/sh", "-c", `exec <"$0"; echo $$; read line`, gate)), gate: open(t, gate)}
+	fifo := filepath.Join(tempDir(t), "gate")
+	must(t, syscall.Mkfifo(fifo, 0o600))
+	h := &holding{command: newCommand(t, wrap.around("/bin/sh", "-c", `exec <"$0"; echo $$; read line`, fifo)), fifo: open(t, fifo)}
 	var err error
 	h.printed, h.stdout, err = os.Pipe()
 	must(t, err)
@@ -164,7 +164,7 @@ func hold(t tb, wrap wrapper) *holding {
 }
 
 func (h *holding) awaitJob() {
-	if !h.startsWithin(patience) {
+	if !h.startsWithin(commandTimeout) {
 		h.fail("did not start its job")
 	}
 }
@@ -177,12 +177,12 @@ func (h *holding) startsWithin(d time.Duration) bool {
 	return err == nil
 }
 
-func (h *holding) finish() { fmt.Fprintln(h.gate) }
+func (h *holding) finish() { fmt.Fprintln(h.fifo) }
 
 // dismiss lets the job exit normally. If lockrun were killed instead, its guard would still be
 // running during the next measurement.
 func (h *holding) dismiss() {
-	h.gate.Close()
+	h.fifo.Close()
 	for began := time.Now(); h.running > 0 && alive(h.group) && time.Since(began) < time.Second; {
 		time.Sleep(time.Millisecond)
 	}

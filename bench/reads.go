@@ -44,7 +44,7 @@ func idleServe(t tb) (bill string) {
 
 	s := fullKeys(t)
 	open := func() (survey.Source, error) { return abilities.Of(lease.New(s, backends.Options{})), nil }
-	page := web.New(ctx, web.Options{Open: open, Timeout: patience, Zone: time.UTC})
+	page := web.New(ctx, web.Options{Open: open, Timeout: commandTimeout, Zone: time.UTC})
 
 	for range 3 {
 		time.Sleep(11 * time.Second) // let the server's cached data expire
@@ -67,7 +67,7 @@ func fullKeys(t tb) *billedStore {
 	s.Store = memory.New(func() time.Time { return time.Now().Add(time.Duration(s.minutes.Load()) * time.Minute) })
 
 	for range runsPerKey {
-		contest(t, s.Store, 2)
+		runWithRefusals(t, s.Store, 2)
 		s.minutes.Add(1)
 	}
 

@@ -107,12 +107,12 @@ func startEmulator(t tb, url string) (string, server) {
 	return strings.Replace(url, "$ADDR", s.Addr(), 1), s
 }
 
-var ofLogins = regexp.MustCompile(`^(AWS_|AZURE_|IDENTITY_|GCE_|CLOUDSDK_|KUBECONFIG=)`)
+var credentialPattern = regexp.MustCompile(`^(AWS_|AZURE_|IDENTITY_|GCE_|CLOUDSDK_|KUBECONFIG=)`)
 
 // credentialVariables returns the environment variables that point lockrun at the emulators, and
 // away from any real cloud service. See testserver.WithoutClouds.
-func loginVariables() []string {
-	return slices.DeleteFunc(os.Environ(), func(variable string) bool { return !ofLogins.MatchString(variable) })
+func credentialVariables() []string {
+	return slices.DeleteFunc(os.Environ(), func(variable string) bool { return !credentialPattern.MatchString(variable) })
 }
 
 func etcdURL(s *testserver.Etcd) string { return "etcd://" + s.Addr() + "/bench" }
@@ -137,5 +137,5 @@ func openStore(t tb, url string) backends.Store {
 }
 
 func request(key string) backends.Request {
-	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", Host: "host", PID: 1, TTL: patience, Slots: 1}
+	return backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "host", Host: "host", PID: 1, TTL: commandTimeout, Slots: 1}
 }

@@ -58,7 +58,7 @@ type sampler = func() time.Duration
 
 // interleave takes n samples from each sampler and returns the medians. It rotates the order to
 // spread noise evenly.
-func inTurns(n int, samplers ...sampler) (medians []time.Duration) {
+func interleave(n int, samplers ...sampler) (medians []time.Duration) {
 	samples := make([][]time.Duration, len(samplers))
 	for i := range n {
 		for j := range samplers {

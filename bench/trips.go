@@ -12,10 +12,10 @@ func measureTrips(b *bench) {
 	for _, store := range []string{"Redis", "PostgreSQL", "etcd"} {
 		b.row(store, func(t tb) string {
 			direct := storeURL(t, store)
-			w := startWire(t, hostOf(t, direct), 0)
-			run := wholeRun(t, lockrunOn(t, b.lockrun, strings.Replace(direct, hostOf(t, direct), w.addr, 1)))
+			proxy := startLatencyProxy(t, hostOf(t, direct), 0)
+			run := wholeRun(t, lockrunOn(t, b.lockrun, strings.Replace(direct, hostOf(t, direct), proxy.addr, 1)))
 
-			trips := func(runs int) string { return fmt.Sprint(w.medianTrips(runs, run)) }
+			trips := func(runs int) string { return fmt.Sprint(proxy.medianTrips(runs, run)) }
 
 			first, usual := trips(1), trips(9)
 			output(t, b.lockrun, "pause", "--backend", direct, "--prefix", "other")
@@ -26,12 +26,12 @@ func measureTrips(b *bench) {
 }
 
 // medianTrips calls run repeatedly, and returns the median number of round trips per call.
-func (w *wire) medianTrips(runs int, run sampler) int64 {
+func (proxy *latencyProxy) medianTrips(runs int, run sampler) int64 {
 	var counts []int64
 	for range runs {
-		w.trips.Store(0)
+		proxy.trips.Store(0)
 		run()
-		counts = append(counts, w.trips.Load())
+		counts = append(counts, proxy.trips.Load())
 	}
 	return median(counts)
 }

@@ -241,20 +241,20 @@ func (a *acquireCall) granted(ctx context.Context) {
 // refused handles a failed request. If the run is giving up, the refusal is recorded in the history. If the run will
 // keep waiting, its queue position is added to err.
 func (a *acquireCall) refused(ctx context.Context, err error) {
-	no, isHeld := errors.AsType[*backends.HeldError](err)
+	refused, isHeld := errors.AsType[*backends.HeldError](err)
 	if isHeld && a.d != nil {
-		addHolderHealth(a.d, no, a.at)
+		addHolderHealth(a.d, refused, a.at)
 	}
-	if isHeld && no.Transient && a.d != nil && a.waiter != nil {
+	if isHeld && refused.Transient && a.d != nil && a.waiter != nil {
 		_ = a.b.queue.keepEntryAlive(ctx, a.d, a.waiter, a.at) // on failure, the next request retries
 	}
 
-	givesUp := isHeld && a.r.Last && !no.Transient
+	givesUp := isHeld && a.r.Last && !refused.Transient
 	ends := state.IsFinal(err) || givesUp
 
 	switch {
 	case a.d == nil: // the store did not respond
-	case isHeld && no.Drained, ends && a.r.Job != "":
+	case isHeld && refused.Drained, ends && a.r.Job != "":
 		// Leave the queue without recording the refusal in this key's history. Either an operator has paused this host,
 		// or the key was passed with --with and is not the job's own key.
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
@@ -264,9 +264,9 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 		// Ignore the error: the run is refused whether or not that is recorded.
 		_ = a.b.cleaner.RecordRefusal(ctx, a.d, a.r.Owner, a.r.Refused(err, a.at.Now))
 	case isHeld && a.r.Replace:
-		no.Place = 1
+		refused.Place = 1
 	case isHeld && !a.r.Last && a.r.ShowsPlace:
-		no.Place = a.b.queue.position(ctx, a.d, a.waiter, a.at)
+		refused.Place = a.b.queue.position(ctx, a.d, a.waiter, a.at)
 	}
 }
 
@@ -287,8 +287,8 @@ func (b *backend) Probe(ctx context.Context, request core.Request) error {
 
 		w := b.queue.waiterOf(r.Owner).snapshot(r, at)
 		err := b.queue.refusal(ctx, d, r, w, at)
-		if no, isHeld := errors.AsType[*backends.HeldError](err); isHeld && w != nil && request.ShowsPlace {
-			no.Place = b.queue.position(ctx, d, w, at)
+		if refused, isHeld := errors.AsType[*backends.HeldError](err); isHeld && w != nil && request.ShowsPlace {
+			refused.Place = b.queue.position(ctx, d, w, at)
 		}
 		return cmp.Or(err, storage.ErrUnchanged)
 	}))

@@ -14,13 +14,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-func acted(t *testing.T, b backends.Backend, act backends.Record) {
+func recordAuditEntry(t *testing.T, b backends.Backend, entry backends.Record) {
 	t.Helper()
 	time.Sleep(time.Second)
 
-	act.Owner = backends.NewOwner()
+	entry.Owner = backends.NewOwner()
 	for range 2 { // the second call simulates a retry after a lost response
-		Must(t, b.(backends.Journal).RecordAct(t.Context(), act))
+		Must(t, b.(backends.Journal).RecordAct(t.Context(), entry))
 	}
 }
 
@@ -39,15 +39,15 @@ func wantRows(t *testing.T, b backends.Backend, q backends.Query, want string) {
 	}
 }
 
-func TestActsAreRowsOfTheHistory(t *testing.T) {
+func TestAuditEntriesAppearInHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := lease.New(memory.New(nil), backends.Options{})
-		acted(t, b, backends.Record{Outcome: backends.WasPaused, Key: "k"})
-		acted(t, b, backends.Record{Outcome: backends.Resumed, Scope: backends.PrefixScope("")})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.WasPaused, Key: "k"})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.Resumed, Scope: backends.PrefixScope("")})
 		time.Sleep(time.Second)
 		Ran(t, b, Request(""), Success)
-		acted(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.PrefixScope("db/")})
-		acted(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.HostScope("k")})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.PrefixScope("db/")})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.HostScope("k")})
 
 		wantRows(t, b, backends.Query{}, "succeeded:k")
 		wantRows(t, b, backends.Query{Notes: true}, "paused: paused:db/* succeeded:k resumed:* paused:k")
@@ -56,7 +56,7 @@ func TestActsAreRowsOfTheHistory(t *testing.T) {
 		wantRows(t, b, backends.Query{Outcomes: []backends.Outcome{backends.WasPaused}, Key: "db/x"}, "paused:db/x")
 
 		Must(t, b.(backends.Cleaner).Forget(t.Context(), "k", nil))
-		acted(t, b, backends.Record{Outcome: backends.Forgotten, Key: "k"})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.Forgotten, Key: "k"})
 		wantRows(t, b, backends.Query{Notes: true, Key: "k"}, "forgotten:k resumed:k")
 		if states, err := b.Status(t.Context()); err != nil || len(states) > 0 {
 			t.Errorf("the forgotten key was recreated: %v, %v", states, err)
@@ -64,17 +64,17 @@ func TestActsAreRowsOfTheHistory(t *testing.T) {
 	})
 }
 
-func TestActsAreBoundedAndPruned(t *testing.T) {
+func TestAuditLogIsBoundedAndPruned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(nil)
 		b := lease.New(store, backends.Options{}).(Backend)
-		acted(t, b, backends.Record{Outcome: backends.WasPaused, Key: "k"})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.WasPaused, Key: "k"})
 		Ran(t, b, Request(""), Success)
-		acted(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.HostScope("web-1")})
+		recordAuditEntry(t, b, backends.Record{Outcome: backends.WasPaused, Scope: backends.HostScope("web-1")})
 
 		long := strings.Repeat("x", 20_000) // so that a few entries fill the audit log
 		for n := range 10 {
-			acted(t, b, backends.Record{Outcome: backends.Forgotten, Key: fmt.Sprint("build-", n), Reason: long})
+			recordAuditEntry(t, b, backends.Record{Outcome: backends.Forgotten, Key: fmt.Sprint("build-", n), Reason: long})
 		}
 		if size := len(Stored(t, store, storage.AuditLogName)); size > 128<<10 {
 			t.Errorf("the audit log has %d bytes", size)

@@ -50,12 +50,12 @@ func (c *counted) Sync(context.Context) error { c.syncs.Add(1); return nil }
 
 // Each request is a round trip, so adding one must be a deliberate choice. Only a done-mark
 // requires a sync to disk.
-func TestExchanges(t *testing.T) {
+func TestRequestsPerOperation(t *testing.T) {
 	s := &counted{Store: memory.New(nil)}
-	took := func(what string, exchanges, syncs int32) {
+	took := func(what string, requests, syncs int32) {
 		t.Helper()
-		if n, synced := s.n.Swap(0), s.syncs.Swap(0); n != exchanges || synced != syncs {
-			t.Errorf("%s took %d requests and %d syncs, want %d and %d", what, n, synced, exchanges, syncs)
+		if n, synced := s.n.Swap(0), s.syncs.Swap(0); n != requests || synced != syncs {
+			t.Errorf("%s took %d requests and %d syncs, want %d and %d", what, n, synced, requests, syncs)
 		}
 	}
 	l := Acquired(t, host(s), Request(""))
@@ -86,7 +86,7 @@ func wantHeld(t *testing.T, s backends.Store) {
 
 // Expiry must not depend on any host's clock, and a forward jump of the store's clock must not
 // expire a lease that was renewed after the jump.
-func TestWrongClocks(t *testing.T) {
+func TestLeaseSurvivesClockSkewAndJumps(t *testing.T) {
 	for _, off := range []time.Duration{-9 * time.Hour, 0, 9 * time.Hour} {
 		s := memory.New(func() time.Time { return time.Now().Add(off) })
 		l := Acquired(t, host(s), Request(""))
@@ -99,7 +99,7 @@ func TestWrongClocks(t *testing.T) {
 }
 
 // A release must wake exactly one waiter: the one that has waited longest.
-func TestWaitingRunsStandInLine(t *testing.T) {
+func TestWaitersAreWokenInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		l := Acquired(t, host(s), Request(""))
@@ -137,7 +137,7 @@ func TestWaitingRunsStandInLine(t *testing.T) {
 	})
 }
 
-func TestALeaseIsNotTooShortForTheClock(t *testing.T) {
+func TestTTLTooShortForClockUncertaintyIsRejected(t *testing.T) {
 	b := host(remote{memory.New(nil)})
 	r := Request("")
 	Acquired(t, b, r)
@@ -158,7 +158,7 @@ func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, ti
 
 // Mistaking a slow response for a clock jump would repeat the unlock, which would then find no
 // lease to break.
-func TestASlowAnswerIsNoClockThatWasSet(t *testing.T) {
+func TestSlowResponseIsNotMistakenForClockJump(t *testing.T) {
 	b := host(distant{memory.New(nil)})
 	Acquired(t, b, Request(""))
 	if broken, err := b.Break(t.Context(), "k", 0, "ann"); err != nil || len(broken) != 1 {
@@ -189,7 +189,7 @@ func TestOddKeys(t *testing.T) {
 }
 
 // An unknown result must never be reported as a refusal or a lost lease.
-func TestUnknownAnswers(t *testing.T) {
+func TestUnknownResultsAreNotReportedAsRefusals(t *testing.T) {
 	s := memory.New(nil)
 	b, closed := host(s), host(s)
 	l := Acquired(t, b, Request(""))
@@ -267,7 +267,7 @@ func (mute) Load(ctx context.Context, _ ...string) ([]backends.Item, time.Time, 
 	return nil, time.Time{}, ctx.Err()
 }
 
-func TestAWaiterGivesUpOnASilentConnection(t *testing.T) {
+func TestWaitTimesOutOnUnresponsiveConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()

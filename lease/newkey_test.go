@@ -32,7 +32,7 @@ func order(n int) backends.Request {
 	return r
 }
 
-func TestRequestsOfAKeyForEachOrder(t *testing.T) {
+func TestRequestCountsWithManyNewKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := creating{&counted{Store: memory.New(nil)}}
 		b := host(s)
@@ -49,7 +49,7 @@ func TestRequestsOfAKeyForEachOrder(t *testing.T) {
 	})
 }
 
-func TestAKeyThatIsWrittenUnreadGetsATokenAboveThoseOfRemovedKeys(t *testing.T) {
+func TestCreateWithoutReadGetsTokenAboveRemovedKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ahead time.Duration
 		s := creating{&counted{Store: memory.New(func() time.Time { return time.Now().Add(ahead) })}}
@@ -72,7 +72,7 @@ func TestAKeyThatIsWrittenUnreadGetsATokenAboveThoseOfRemovedKeys(t *testing.T) 
 	})
 }
 
-func TestAKeyThatIsWrittenUnreadObeysAPauseOfAMomentAgo(t *testing.T) {
+func TestCreateWithoutReadHonoursNewPauseRule(t *testing.T) {
 	for _, scope := range []backends.PauseScope{backends.PrefixScope(""), backends.PrefixScope("order"), backends.HostScope("host")} {
 		s := creating{&counted{Store: memory.New(nil)}}
 		b := host(s)
@@ -81,7 +81,7 @@ func TestAKeyThatIsWrittenUnreadObeysAPauseOfAMomentAgo(t *testing.T) {
 		}
 
 		Must(t, host(s).SetPauseRule(t.Context(), scope, backends.Pause{By: "ops"}))
-		if _, err := b.Acquire(t.Context(), order(3)); !strings.Contains(Said(err), "paused by ops") {
+		if _, err := b.Acquire(t.Context(), order(3)); !strings.Contains(DescribeError(err), "paused by ops") {
 			t.Errorf("%s: got %v", scope, err)
 		}
 	}

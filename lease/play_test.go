@@ -17,7 +17,7 @@ import (
 )
 
 // scenarioRunner executes the lines of one scenario.
-type play struct {
+type scenarioRunner struct {
 	*testing.T
 	store  *memory.Store
 	b      public
@@ -34,123 +34,123 @@ type actor struct {
 func as[T any](v any) T { return v.(T) }
 
 // step executes one line of a scenario and returns the result as text.
-func (p *play) step(words []string) string {
+func (sr *scenarioRunner) step(words []string) string {
 	options := map[string]string{}
 	for _, w := range words[1:] {
 		name, value, _ := strings.Cut(w, "=")
 		options[name] = value
 	}
-	key, ctx := cmp.Or(options["key"], "k"), p.Context()
+	key, ctx := cmp.Or(options["key"], "k"), sr.Context()
 	_, bulk := options["bulk"]
 
 	if words[0] == "pause" || words[0] == "resume" {
 		_, all := options["all"]
 		if all || options["prefix"] != "" {
-			return p.manyKeys(words[0], options)
+			return sr.manyKeys(words[0], options)
 		}
 	}
 
 	switch words[0] {
 	case "old":
-		return p.oldHost(key, words[1], duration(options["for"]))
+		return sr.oldHost(key, words[1], duration(options["for"]))
 	case "wait":
 		time.Sleep(duration(words[1]))
 		return ""
 	case "forget":
 		if id := options["run"]; id != "" {
-			return Said(as[backends.Cleaner](p.b).ForgetRun(ctx, key, id))
+			return DescribeError(as[backends.Cleaner](sr.b).ForgetRun(ctx, key, id))
 		}
-		return Said(as[backends.Cleaner](p.b).Forget(ctx, key, nil))
+		return DescribeError(as[backends.Cleaner](sr.b).Forget(ctx, key, nil))
 	case "prune":
-		sum, err := as[backends.Cleaner](p.b).Prune(ctx, backends.PruneOptions{Idle: duration(options["idle"])})
-		return fmt.Sprint(sum.Idle, " idle", Said(err))
+		sum, err := as[backends.Cleaner](sr.b).Prune(ctx, backends.PruneOptions{Idle: duration(options["idle"])})
+		return fmt.Sprint(sum.Idle, " idle", DescribeError(err))
 	case "stop":
-		asked, err := as[backends.Stopper](p.b).RequestStop(ctx, key, 0, "by ops")
-		return tell(asked, err, func(s backends.State) string { return s.Holder })
+		asked, err := as[backends.Stopper](sr.b).RequestStop(ctx, key, 0, "by ops")
+		return formatList(asked, err, func(s backends.State) string { return s.Holder })
 	case "stored":
-		names, err := p.store.ListFrom(ctx, "", "", 100)
-		return tell(names, err, func(name string) string { return name[:1] })
+		names, err := sr.store.ListFrom(ctx, "", "", 100)
+		return formatList(names, err, func(name string) string { return name[:1] })
 	case "lose":
-		return Said(p.store.Delete(ctx, storage.KeyName(key)))
+		return DescribeError(sr.store.Delete(ctx, storage.KeyName(key)))
 	case "pause":
 		hold := backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"]), Bulk: bulk}
-		return Said(p.b.Pause(ctx, key, hold))
+		return DescribeError(sr.b.Pause(ctx, key, hold))
 	case "resume":
 		if bulk {
-			return Said(as[backends.BulkResumer](p.b).ResumeBulk(ctx, key))
+			return DescribeError(as[backends.BulkResumer](sr.b).ResumeBulk(ctx, key))
 		}
-		return Said(p.b.Resume(ctx, key))
+		return DescribeError(sr.b.Resume(ctx, key))
 	case "keep":
 		k := backends.Keep{Age: duration(options["age"]), DoneAge: duration(options["done"])}
 		_, _ = fmt.Sscan(options["runs"], &k.Runs)
-		p.b = New(p.store, backends.Options{Keep: k}).(public)
+		sr.b = New(sr.store, backends.Options{Keep: k}).(public)
 		return ""
 	case "unlock":
-		return p.unlock(ctx, key, words[1:])
+		return sr.unlock(ctx, key, words[1:])
 	case "status":
 		if _, all := options["all"]; all {
-			states, err := p.b.Status(ctx)
-			return tell(states, err, func(s backends.State) string { return s.Key + " " + Describe(s) })
+			states, err := sr.b.Status(ctx)
+			return formatList(states, err, func(s backends.State) string { return s.Key + " " + Describe(s) })
 		}
-		states, err := p.b.Status(ctx, key)
-		return tell(states, err, Describe)
+		states, err := sr.b.Status(ctx, key)
+		return formatList(states, err, Describe)
 	case "history":
-		return p.history(ctx, key, options)
+		return sr.history(ctx, key, options)
 	}
-	if p.actors[words[0]] == nil {
-		p.actors[words[0]] = &actor{Request: Request("")}
+	if sr.actors[words[0]] == nil {
+		sr.actors[words[0]] = &actor{Request: Request("")}
 	}
-	return p.act(ctx, p.actors[words[0]], words, options)
+	return sr.act(ctx, sr.actors[words[0]], words, options)
 }
 
-func (p *play) act(ctx context.Context, a *actor, words []string, options map[string]string) string {
+func (sr *scenarioRunner) act(ctx context.Context, a *actor, words []string, options map[string]string) string {
 	switch words[1] {
 	case "takes":
 		if _, again := options["again"]; !again {
-			a.Request = wish(words[0], options)
+			a.Request = newRequest(words[0], options)
 		}
-		l, err := p.b.Acquire(ctx, a.Request)
-		return p.granted(a, l, err)
+		l, err := sr.b.Acquire(ctx, a.Request)
+		return sr.granted(a, l, err)
 	case "attaches":
-		l, err := p.b.Attach(ctx, "k", p.actors[words[2]].lease.Grant().Token)
+		l, err := sr.b.Attach(ctx, "k", sr.actors[words[2]].lease.Grant().Token)
 		if err != nil {
-			return Said(err)
+			return DescribeError(err)
 		}
 		a.lease = l
 		return fmt.Sprint("attempt ", l.Grant().Attempt)
 	case "renews":
-		return Said(a.lease.Renew(ctx, a.TTL))
+		return DescribeError(a.lease.Renew(ctx, a.TTL))
 	case "ends":
 		end := backends.End{Outcome: backends.Outcome(words[2]), Signal: options["signal"], Output: options["output"]}
 		if code, err := strconv.Atoi(options["code"]); err == nil {
 			end.ExitCode = &code
 		}
-		return Said(a.lease.Release(ctx, end))
+		return DescribeError(a.lease.Release(ctx, end))
 	case "dies":
-		return Said(as[backends.Expirer](p.b).Expire(ctx, "k", a.Owner))
+		return DescribeError(as[backends.Expirer](sr.b).Expire(ctx, "k", a.Owner))
 	case "probes":
-		return Said(as[backends.Prober](p.b).Probe(ctx, wish(words[0], options)))
+		return DescribeError(as[backends.Prober](sr.b).Probe(ctx, newRequest(words[0], options)))
 	case "copies":
-		return Said(p.b.Record(ctx, backends.Record{Key: "k", RunID: options["run"], Outcome: backends.Outcome(words[2])}))
+		return DescribeError(sr.b.Record(ctx, backends.Record{Key: "k", RunID: options["run"], Outcome: backends.Outcome(words[2])}))
 	case "hears":
 		reason, _ := backends.Within(ctx, 2*time.Second, as[backends.Stoppable](a.lease).AwaitStop)
 		return cmp.Or(reason, "nothing")
 	case "gives":
 		a.Key = cmp.Or(options["key"], "k")
-		return Said(p.b.Abandon(ctx, a.Request))
+		return DescribeError(sr.b.Abandon(ctx, a.Request))
 	case "tells":
 		g := a.lease.Grant()
-		return Said(p.b.Record(ctx, backends.Record{Key: "k", Holder: a.Holder, Token: g.Token, Slot: &g.Slot, Outcome: backends.Lost, StartedAt: g.AcquiredAt, EndedAt: time.Now()}))
+		return DescribeError(sr.b.Record(ctx, backends.Record{Key: "k", Holder: a.Holder, Token: g.Token, Slot: &g.Slot, Outcome: backends.Lost, StartedAt: g.AcquiredAt, EndedAt: time.Now()}))
 	case "waits":
-		a.Request, a.woken = wish(words[0], options), make(chan error, 1)
-		go func() { a.woken <- p.b.Wait(ctx, a.Request) }()
+		a.Request, a.woken = newRequest(words[0], options), make(chan error, 1)
+		go func() { a.woken <- sr.b.Wait(ctx, a.Request) }()
 		synctest.Wait()
 		return ""
 	case "is":
 		synctest.Wait()
 		select {
 		case err := <-a.woken:
-			return "yes" + Said(err)
+			return "yes" + DescribeError(err)
 		default:
 			return "no"
 		}
@@ -159,7 +159,7 @@ func (p *play) act(ctx context.Context, a *actor, words []string, options map[st
 }
 
 // newRequest builds the request of a new run from the options of a scenario line.
-func wish(who string, options map[string]string) backends.Request {
+func newRequest(who string, options map[string]string) backends.Request {
 	r := Request(options["run"])
 	r.Key, r.Holder, r.HoldAtLeast = cmp.Or(options["key"], "k"), who, duration(options["hold"])
 	_, _ = fmt.Sscan(options["slots"], &r.Slots)
@@ -184,17 +184,17 @@ func duration(s string) time.Duration {
 	return d
 }
 
-func (p *play) granted(a *actor, l backends.Lease, err error) string {
+func (sr *scenarioRunner) granted(a *actor, l backends.Lease, err error) string {
 	if err != nil {
-		return Said(err)
+		return DescribeError(err)
 	}
 	g, text := l.Grant(), ""
 	if a.lease != nil && a.lease.Grant().Token == g.Token {
 		text = "the same, "
-	} else if g.Token <= p.tokens[a.Key] {
-		p.Errorf("token %d came after %d", g.Token, p.tokens[a.Key])
+	} else if g.Token <= sr.tokens[a.Key] {
+		sr.Errorf("token %d came after %d", g.Token, sr.tokens[a.Key])
 	}
-	a.lease, p.tokens[a.Key] = l, g.Token
+	a.lease, sr.tokens[a.Key] = l, g.Token
 	text += fmt.Sprint("attempt ", g.Attempt)
 	if a.Slots > 1 {
 		text += fmt.Sprint(", slot ", g.Slot)
@@ -208,16 +208,16 @@ func (p *play) granted(a *actor, l backends.Lease, err error) string {
 	return text
 }
 
-func (p *play) unlock(ctx context.Context, key string, who []string) string {
+func (sr *scenarioRunner) unlock(ctx context.Context, key string, who []string) string {
 	var token int64
-	if len(who) > 0 && p.actors[who[0]] != nil {
-		token = p.actors[who[0]].lease.Grant().Token
+	if len(who) > 0 && sr.actors[who[0]] != nil {
+		token = sr.actors[who[0]].lease.Grant().Token
 	}
-	broken, err := p.b.Break(ctx, key, token, "ops")
-	return tell(broken, err, func(s backends.State) string { return s.Holder })
+	broken, err := sr.b.Break(ctx, key, token, "ops")
+	return formatList(broken, err, func(s backends.State) string { return s.Holder })
 }
 
-func (p *play) history(ctx context.Context, key string, options map[string]string) string {
+func (sr *scenarioRunner) history(ctx context.Context, key string, options map[string]string) string {
 	q := backends.Query{Key: key}
 	_, _ = fmt.Sscan(options["limit"], &q.Limit)
 	if only := options["only"]; only != "" {
@@ -226,9 +226,9 @@ func (p *play) history(ctx context.Context, key string, options map[string]strin
 	if since, ok := options["since"]; ok {
 		q.Since = time.Now().Add(-duration(since))
 	}
-	records, err := p.b.History(ctx, q)
+	records, err := sr.b.History(ctx, q)
 	_, why := options["why"]
-	return tell(records, err, func(r backends.Record) string {
+	return formatList(records, err, func(r backends.Record) string {
 		if why {
 			return fmt.Sprintf("%s %s (%s)", r.Outcome, r.Holder, r.Reason)
 		}
@@ -236,9 +236,9 @@ func (p *play) history(ctx context.Context, key string, options map[string]strin
 	})
 }
 
-func tell[T any](all []T, err error, one func(T) string) string {
+func formatList[T any](all []T, err error, one func(T) string) string {
 	if err != nil {
-		return Said(err)
+		return DescribeError(err)
 	}
 	var texts []string
 	for _, v := range all {

@@ -207,7 +207,7 @@ func TestRequestsFromReleaseToGrant(t *testing.T) {
 	}
 }
 
-func TestDeadWaitersHoldNobodyUpForLong(t *testing.T) {
+func TestDeadWaitersDelayQueueOnlyBriefly(t *testing.T) {
 	for _, c := range []struct {
 		wrap func(backends.Store) backends.Store
 		most time.Duration
@@ -258,7 +258,7 @@ func (s outage) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	return s.Store.Load(ctx, names...)
 }
 
-func TestTheOrderSurvivesAnOutage(t *testing.T) {
+func TestQueueOrderSurvivesOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := outage{Store: memory.New(nil), down: &atomic.Bool{}}
 		Acquired(t, host(s), Request(""))
@@ -299,7 +299,7 @@ func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 
 // A waiter calls Probe from another goroutine to report its progress, possibly while its queue
 // entry is being refreshed. The race detector checks that this is safe.
-func TestAProbeBesideAWaitHasThePlace(t *testing.T) {
+func TestProbeDuringWaitReportsQueuePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		l := Acquired(t, host(s), Request(""))
@@ -312,9 +312,9 @@ func TestAProbeBesideAWaitHasThePlace(t *testing.T) {
 		for range 5 {
 			time.Sleep(freePace.beat)
 
-			no, isHeld := errors.AsType[*backends.HeldError](b.Probe(t.Context(), r))
-			if !isHeld || no.Place != 3 {
-				t.Errorf("the third waiter got %#v", no)
+			refused, isHeld := errors.AsType[*backends.HeldError](b.Probe(t.Context(), r))
+			if !isHeld || refused.Place != 3 {
+				t.Errorf("the third waiter got %#v", refused)
 			}
 		}
 

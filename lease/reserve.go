@@ -45,13 +45,13 @@ type reserve struct {
 //
 // The delay normally doubles after each poll. If the key is free or only briefly blocked, a standby in the queue should
 // be about to take over. That standby may have died, so the delay is reset to the minimum.
-func (s *reserve) planWakeup(no *backends.HeldError) *wakeup {
-	s.delay = min(max(2*s.delay, firstReserveDelay), maxReserveDelay)
-	if no == nil || no.Transient {
-		s.delay = firstReserveDelay
+func (r *reserve) planWakeup(refused *backends.HeldError) *wakeup {
+	r.delay = min(max(2*r.delay, firstReserveDelay), maxReserveDelay)
+	if refused == nil || refused.Transient {
+		r.delay = firstReserveDelay
 	}
 
-	return &wakeup{inReserve: true, longest: s.delay/2 + jitter.N(s.delay/2)}
+	return &wakeup{inReserve: true, longest: r.delay/2 + jitter.N(r.delay/2)}
 }
 
 func mayBeReserve(r core.Request) bool {

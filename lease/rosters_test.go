@@ -25,15 +25,15 @@ type cronFleet struct {
 	pods  int
 }
 
-func withFleet(t *testing.T, keep int, play func(*cronFleet)) {
+func withFleet(t *testing.T, keep int, run func(*cronFleet)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &cronFleet{T: t, store: memory.New(nil)}
 		f.b = lease.New(f.store, backends.Options{Keep: backends.Keep{Runs: keep}}).(fleetBackend)
-		play(f)
+		run(f)
 	})
 }
 
-func (f *cronFleet) ask(holder string, tick time.Time) {
+func (f *cronFleet) request(holder string, tick time.Time) {
 	r := Request(tick.UTC().Format(time.RFC3339))
 	r.Holder, r.Schedule, r.Zone, r.Last = holder, "* * * * *", "UTC", true
 
@@ -56,7 +56,7 @@ func (f *cronFleet) ticks(n int, holders string) {
 				f.pods++
 				holder = fmt.Sprint("pod-", f.pods)
 			}
-			f.ask(holder, tick)
+			f.request(holder, tick)
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (f *cronFleet) want(hosts string) *backends.Entry {
 	return entries[0]
 }
 
-func TestAHostTakesPartAfterThreeTicksAndIsSilentAfterThree(t *testing.T) {
+func TestHostIsActiveAfterThreeTicksAndSilentAfterMissingThree(t *testing.T) {
 	withFleet(t, 0, func(f *cronFleet) {
 		f.ticks(2, "a b c pod")
 		f.want("")
@@ -95,7 +95,7 @@ func TestAHostTakesPartAfterThreeTicksAndIsSilentAfterThree(t *testing.T) {
 		f.want("a active, b silent")
 
 		for n := range 4 {
-			f.ask("laptop", time.Now().Truncate(time.Minute).Add(time.Duration(n-8)*time.Minute))
+			f.request("laptop", time.Now().Truncate(time.Minute).Add(time.Duration(n-8)*time.Minute))
 		}
 		f.want("a active, b silent")
 
@@ -122,7 +122,7 @@ func TestASilentHostOutlastsItsRecords(t *testing.T) {
 	}
 }
 
-func TestAPruneWithShortSettingsKeepsASilentHost(t *testing.T) {
+func TestPruneWithShortRetentionKeepsSilentHost(t *testing.T) {
 	withFleet(t, 0, func(f *cronFleet) {
 		f.ticks(3, "a b")
 		f.ticks(4, "a c")
@@ -136,7 +136,7 @@ func TestAPruneWithShortSettingsKeepsASilentHost(t *testing.T) {
 	})
 }
 
-func TestARetiredHostStartsAnew(t *testing.T) {
+func TestRetiredHostRejoinsAsNewHost(t *testing.T) {
 	withFleet(t, 0, func(f *cronFleet) {
 		f.ticks(3, "b a")
 		f.ticks(3, "a")
@@ -178,7 +178,7 @@ func TestTicksDuringADrainAreNotMissed(t *testing.T) {
 	})
 }
 
-func TestAFeedKnowsTheHostsAndWhatWasForgotten(t *testing.T) {
+func TestFeedTracksHostsAndForgottenRecords(t *testing.T) {
 	withFleet(t, 0, func(f *cronFleet) {
 		feed := survey.Feed{First: survey.Everything, Hosts: true}
 		poll := func(want string) (records []backends.Record) {

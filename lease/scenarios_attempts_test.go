@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func TestStoriesOfAttempts(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestAttemptScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"failures and crashes count, and a rerun gets past them": `
 			A takes run=r attempts=2 = attempt 1
 			A ends failed
@@ -52,7 +52,7 @@ func TestStoriesOfAttempts(t *testing.T) {
 	})
 }
 
-func TestAttemptsOutliveTheKeysDocument(t *testing.T) {
+func TestAttemptCountsSurviveArchiving(t *testing.T) {
 	fail := func(run string, from, to int) (lines string) {
 		for n := from; n <= to; n++ {
 			lines += fmt.Sprintf("A takes run=%s = attempt %d\nA ends failed\n", run, n)
@@ -71,7 +71,7 @@ func TestAttemptsOutliveTheKeysDocument(t *testing.T) {
 	}
 
 	const tick = "2000-01-01T00:00:00Z schedule=@daily"
-	tellStories(t, map[string]string{
+	runScenarios(t, map[string]string{
 		"a run id": fail("r", 1, 1) + others(1) + refused("r", 1),
 		"a tick":   fail(tick, 1, 2) + others(1) + refused(tick, 2),
 		"more attempts than a tick range can encode": fail(tick, 1, 2) + others(1) + fail(tick, 3, 30) + others(2) + others(3) + refused(tick, 30),

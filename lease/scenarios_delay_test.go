@@ -3,8 +3,8 @@ package lease
 import "testing"
 
 // All leases in these scenarios have a TTL of one minute.
-func TestStoriesOfLockDelays(t *testing.T) {
-	stories := map[string]string{
+func TestLockDelayScenarios(t *testing.T) {
+	scenarios := map[string]string{
 		"a job that ends by itself frees the key immediately": `
 			A takes delay=5m = attempt 1
 			A renews
@@ -71,7 +71,7 @@ func TestStoriesOfLockDelays(t *testing.T) {
 	}
 
 	for _, end := range []string{"timed-out", "stopped", "lost", "crashed", "failed code=129", "failed code=139", "succeeded signal=TERM"} {
-		stories["the key stays held after "+end] = `
+		scenarios["the key stays held after "+end] = `
 			A takes delay=10s = attempt 1
 			wait 30s
 			A ends ` + end + `
@@ -82,5 +82,5 @@ func TestStoriesOfLockDelays(t *testing.T) {
 			status = free`
 	}
 
-	tellStories(t, stories)
+	runScenarios(t, scenarios)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-func TestStoriesOfPauses(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestPauseScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"a short pause of all keys does not end that of a prefix": `
 			A takes key=db-1 = attempt 1
 			A ends failed
@@ -129,48 +129,48 @@ func TestStoriesOfPauses(t *testing.T) {
 // manyKeys pauses or resumes as "lockrun pause" and "lockrun resume" do with --all or --prefix. The
 // option "uncopied" simulates an interruption after the rule is written, before any key's document
 // is updated.
-func (p *play) manyKeys(verb string, options map[string]string) string {
-	ctx, scope := p.Context(), backends.PrefixScope(options["prefix"])
+func (sr *scenarioRunner) manyKeys(action string, options map[string]string) string {
+	ctx, scope := sr.Context(), backends.PrefixScope(options["prefix"])
 
 	var err error
-	if verb == "pause" {
-		err = p.b.SetPauseRule(ctx, scope, backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"])})
+	if action == "pause" {
+		err = sr.b.SetPauseRule(ctx, scope, backends.Pause{By: "ops", Reason: options["why"], For: duration(options["for"])})
 	} else {
-		err = p.b.EndPauseRule(ctx, scope)
+		err = sr.b.EndPauseRule(ctx, scope)
 	}
 	if _, uncopied := options["uncopied"]; uncopied || err != nil {
-		return Said(err)
+		return DescribeError(err)
 	}
 
-	states, err := p.b.Status(ctx)
+	states, err := sr.b.Status(ctx)
 	for _, s := range states {
-		if verb == "pause" {
-			Must(p.T, p.b.CopyPauseRules(ctx, s.Key))
-		} else if err := p.b.ResumeScope(ctx, s.Key, scope); !errors.Is(err, backends.ErrNotHeld) {
-			Must(p.T, err)
+		if action == "pause" {
+			Must(sr.T, sr.b.CopyPauseRules(ctx, s.Key))
+		} else if err := sr.b.ResumeScope(ctx, s.Key, scope); !errors.Is(err, backends.ErrNotHeld) {
+			Must(sr.T, err)
 		}
 	}
-	return Said(err)
+	return DescribeError(err)
 }
 
 // oldHost reads or changes a key's pauses as version 0.2.0 does.
-func (p *play) oldHost(key, verb string, length time.Duration) (said string) {
+func (sr *scenarioRunner) oldHost(key, action string, length time.Duration) (result string) {
 	strip := func(p state.Pause) state.Pause {
 		return state.Pause{By: p.By, Reason: p.Reason, At: p.At, Until: p.Until}
 	}
 
-	Must(p.T, p.b.store.Change(p.Context(), key, "", func(d *state.Document, at state.Moment) error {
+	Must(sr.T, sr.b.store.Change(sr.Context(), key, "", func(d *state.Document, at state.Moment) error {
 		paused := d.Pause != nil && (d.Pause.Until.IsZero() || at.Now.Before(d.Pause.Until))
-		if verb == "looks" {
-			said = map[bool]string{true: "paused", false: "free"}[paused]
+		if action == "looks" {
+			result = map[bool]string{true: "paused", false: "free"}[paused]
 			return storage.ErrUnchanged
 		}
 
-		if verb != "writes" && paused {
+		if action != "writes" && paused {
 			d.Pause.Until = at.Now
 			d.Pauses, d.Pause = append(d.Pauses, *d.Pause), nil
 		}
-		if verb == "pauses" {
+		if action == "pauses" {
 			d.Pause = &state.Pause{By: "old", At: at.Now, Until: at.Now.Add(length)}
 		}
 
@@ -183,16 +183,16 @@ func (p *play) oldHost(key, verb string, length time.Duration) (said string) {
 		}
 		return nil
 	}))
-	return said
+	return result
 }
 
 // A change notification includes only the key's document. That document has no copy of the pause
 // rule, because the key's own pause outlasted the rule.
-func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
+func TestChangeNotificationDoesNotBypassPauseRule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := lateNews{memory.New(nil), make(chan struct{})}
-		p := &play{T: t, store: s.Store, b: New(s, backends.Options{}).(public), actors: map[string]*actor{}, tokens: map[string]int64{}}
-		do := func(line string) string { return p.step(strings.Fields(line)) }
+		s := manualNotifier{memory.New(nil), make(chan struct{})}
+		sr := &scenarioRunner{T: t, store: s.Store, b: New(s, backends.Options{}).(public), actors: map[string]*actor{}, tokens: map[string]int64{}}
+		do := func(line string) string { return sr.step(strings.Fields(line)) }
 
 		do("pause")
 		do("A waits")
@@ -200,7 +200,7 @@ func TestANoticeGrantsNothingAgainstARule(t *testing.T) {
 		synctest.Wait()
 
 		do("pause all for=1h")
-		Must(t, p.b.store.Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
+		Must(t, sr.b.store.Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
 			d.Pause = nil // a resume by an older version
 			return nil
 		}))

@@ -2,8 +2,8 @@ package lease
 
 import "testing"
 
-func TestStoriesOfTheQueue(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestQueueScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"no newcomer passes a waiter": `
 			A takes = attempt 1
 			B waits
@@ -34,8 +34,8 @@ func TestStoriesOfTheQueue(t *testing.T) {
 	})
 }
 
-func TestStoriesOfOperators(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestOperatorScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"a holder that is asked to stop keeps its lease until it has stopped": `
 			stop = not held
 			A takes run=r = attempt 1

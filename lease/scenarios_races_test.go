@@ -14,12 +14,12 @@ import (
 
 // manualNotifier is a store that sends a change notification, with the current document, only when
 // it receives from deliver.
-type lateNews struct {
+type manualNotifier struct {
 	*memory.Store
 	deliver chan struct{}
 }
 
-func (s lateNews) Next(ctx context.Context, name, _ string) (backends.Item, error) {
+func (s manualNotifier) Next(ctx context.Context, name, _ string) (backends.Item, error) {
 	select {
 	case <-s.deliver:
 	case <-ctx.Done():
@@ -36,7 +36,7 @@ func (s lateNews) Next(ctx context.Context, name, _ string) (backends.Item, erro
 func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// A run waits for the key.
-		s := lateNews{Store: memory.New(nil), deliver: make(chan struct{})}
+		s := manualNotifier{Store: memory.New(nil), deliver: make(chan struct{})}
 		holder := Acquired(t, host(s), Request(""))
 		b, r := host(s), Request("r")
 		woken := make(chan error)
@@ -59,13 +59,13 @@ func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 		s.deliver <- struct{}{}
 		Must(t, <-woken)
 
-		if _, err := b.Acquire(t.Context(), r); Said(err) != "done" {
+		if _, err := b.Acquire(t.Context(), r); DescribeError(err) != "done" {
 			t.Errorf("the run id has already succeeded: got %v, want a DoneError", err)
 		}
 	})
 }
 
-func TestACachedDocumentRefusesNothing(t *testing.T) {
+func TestStaleCachedDocumentDoesNotFailRenewal(t *testing.T) {
 	s := memory.New(nil)
 	shared := func() backends.Request {
 		r := Request("")

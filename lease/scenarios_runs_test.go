@@ -2,8 +2,8 @@ package lease
 
 import "testing"
 
-func TestStoriesOfRunIDs(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestRunIDScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"a rerun that fails keeps the done-mark": `
 			A takes run=r = attempt 1
 			A ends succeeded
@@ -58,8 +58,8 @@ func TestStoriesOfRunIDs(t *testing.T) {
 	})
 }
 
-func TestStoriesOfSlots(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestSlotScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"the smallest limit wins": `
 			A takes = attempt 1
 			B takes slots=9 = held by A for 1m0s
@@ -88,8 +88,8 @@ func TestStoriesOfSlots(t *testing.T) {
 	})
 }
 
-func TestStoriesOfRetention(t *testing.T) {
-	tellStories(t, map[string]string{
+func TestRetentionScenarios(t *testing.T) {
+	runScenarios(t, map[string]string{
 		"a done-mark expires although nothing else runs": `
 			keep done=1h
 			A takes run=r = attempt 1

@@ -12,7 +12,7 @@ import (
 // scenarios specify the lease rules step by step. Each line is an action, optionally followed by
 // "=" and the expected result. A, B and so on are runs on separate hosts, and the key is "k" unless
 // another is named. Every scenario also checks that fencing tokens increase.
-var stories = map[string]string{
+var scenarios = map[string]string{
 	"a lease keeps others out until it is released": `
 		A takes = attempt 1
 		B takes = held by A for 1m0s
@@ -261,23 +261,23 @@ var stories = map[string]string{
 		B is woken = yes`,
 }
 
-func TestStories(t *testing.T) { tellStories(t, stories) }
+func TestScenarios(t *testing.T) { runScenarios(t, scenarios) }
 
-func tellStories(t *testing.T, stories map[string]string) {
-	for name, text := range stories {
+func runScenarios(t *testing.T, scenarios map[string]string) {
+	for name, text := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := memory.New(nil)
-				p := &play{t, s, host(s), map[string]*actor{}, map[string]int64{}}
+				sr := &scenarioRunner{t, s, host(s), map[string]*actor{}, map[string]int64{}}
 				for line := range strings.Lines(strings.TrimSpace(text)) {
 					time.Sleep(time.Millisecond) // so that no two records have the same time
-					for key := range p.tokens {
+					for key := range sr.tokens {
 						// The cache uses the boot clock, which synctest does not simulate.
-						p.b.store.Evict(key)
+						sr.b.store.Evict(key)
 					}
 
 					did, want, _ := strings.Cut(strings.TrimSpace(line), " =")
-					if got := p.step(strings.Fields(did)); got != strings.TrimSpace(want) {
+					if got := sr.step(strings.Fields(did)); got != strings.TrimSpace(want) {
 						t.Errorf("%s = %s, want%s", did, got, want)
 					}
 				}

@@ -11,22 +11,22 @@ import (
 
 // addHolderHealth annotates a refusal with whether the current holder is unusually slow or has missed a heartbeat. It
 // sends no requests.
-func addHolderHealth(d *state.Document, no *backends.HeldError, at state.Moment) {
-	no.Slow = holderIsSlow(d, no, at)
+func addHolderHealth(d *state.Document, refused *backends.HeldError, at state.Moment) {
+	refused.Slow = holderIsSlow(d, refused, at)
 
-	why := refusal.Of(no)
-	why.Silence = d.SilenceOf(no.Token, at)
-	refusal.With(no, why)
+	why := refusal.Of(refused)
+	why.Silence = d.SilenceOf(refused.Token, at)
+	refusal.With(refused, why)
 }
 
-func holderIsSlow(d *state.Document, no *backends.HeldError, at state.Moment) bool {
-	byOwnJob := refusal.Of(no) == refusal.Cause{Kind: refusal.Job}
-	if !byOwnJob || at.Now.Sub(no.Since) <= health.NeverSlow {
+func holderIsSlow(d *state.Document, refused *backends.HeldError, at state.Moment) bool {
+	byOwnJob := refusal.Of(refused) == refusal.Cause{Kind: refusal.Job}
+	if !byOwnJob || at.Now.Sub(refused.Since) <= health.NeverSlow {
 		return false
 	}
 
 	e := &backends.Entry{Key: d.Key, At: at.Now, States: d.States(at), Recent: d.Log.Records()}
 	slices.SortStableFunc(e.Recent, backends.NewestFirst)
 
-	return health.TooLong(e, no.Since)
+	return health.TooLong(e, refused.Since)
 }

@@ -58,7 +58,7 @@ func TestANewerFormatAsksForAnUpgrade(t *testing.T) {
 	}
 }
 
-func TestAHolderPutsBackWhatAnOlderReleaseDropped(t *testing.T) {
+func TestHolderRestoresFieldsDroppedByOlderVersion(t *testing.T) {
 	s := memory.New(nil)
 	l := Acquired(t, host(s), Request(""))
 	Rewritten(t, s, strings.NewReplacer(`,"limit":1`, "").Replace)

@@ -142,17 +142,17 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 	if over {
 		return nil, nil
 	}
-	no, _ := errors.AsType[*backends.HeldError](refusal)
+	refused, _ := errors.AsType[*backends.HeldError](refusal)
 
 	stalled := boottime.Now()-sent > stall || w.hasMissedBeat(at)
-	if no == nil && stalled && d.UnreportedAttempt(r, at) != nil {
+	if refused == nil && stalled && d.UnreportedAttempt(r, at) != nil {
 		return nil, errStalled
 	}
 
 	if w == nil {
 		inReserve, err := q.keepInReserve(ctx, d, request, v)
 		if err != nil || inReserve {
-			return memory.reserve.planWakeup(no), err
+			return memory.reserve.planWakeup(refused), err
 		}
 
 		w, err = q.join(ctx, d, r, at)
@@ -164,37 +164,37 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 		v.Extra = nil
 	}
 
-	ahead, err := q.maintainEntry(ctx, d, r, w, v, no)
+	ahead, err := q.maintainEntry(ctx, d, r, w, v, refused)
 	if err != nil {
 		return nil, err
 	}
 
-	if no == nil && ahead.QueueEntry == nil {
+	if refused == nil && ahead.QueueEntry == nil {
 		w.giveTurn(v)
 		return nil, nil
 	}
 
 	inReserve, err := q.moveToReserve(ctx, d, request, w, at)
 	if err != nil || inReserve {
-		return memory.reserve.planWakeup(no), err
+		return memory.reserve.planWakeup(refused), err
 	}
 
-	standsBy := no != nil && no.SameRun
+	standsBy := refused != nil && refused.SameRun
 	// Let the next run in line prepare to start. Standbys are excluded because they rarely have to start.
 	if !ahead.Sufficient && !standsBy && request.OnFront != nil {
 		request.OnFront()
 	}
 
-	if r.Replace && no != nil && d.Queue.Replacer == w.entry.Ticket {
+	if r.Replace && refused != nil && d.Queue.Replacer == w.entry.Ticket {
 		err = q.stopHolders(ctx, d, r, w, at)
 	}
-	return w.planWakeup(d, v, no, ahead, at), err
+	return w.planWakeup(d, v, refused, ahead, at), err
 }
 
 // maintainEntry renews w's queue entry and the queue summary in d before they expire, and reports whether earlier
 // waiters block w. If w is first in the queue and the key is free, its wait is over, so nothing is renewed.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
-	no *backends.HeldError) (state.Obstacle, error) {
+	refused *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
 		return state.Obstacle{}, err
 	}
@@ -202,7 +202,7 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	at := q.store.Moment(v)
 	asOf, due := w.asOf(at), w.due(at)
 	first := len(w.ahead) == 0 && w.entry.Live(at.Now)
-	if first && no == nil {
+	if first && refused == nil {
 		return state.Obstacle{}, nil
 	}
 
@@ -217,7 +217,7 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 		}
 	}
 
-	standsBy := no != nil && no.SameRun
+	standsBy := refused != nil && refused.SameRun
 	// Standbys and runs with --replace wait only for the holder, regardless of other waiters.
 	if r.Replace || standsBy {
 		return state.Obstacle{}, nil
@@ -312,7 +312,7 @@ func (w *waiter) announceIn(d *state.Document) error {
 
 // planWakeup decides when waiter w should next check the store. It chooses a document to watch for changes (the key's
 // document or the queue entry of an earlier waiter), and the longest time to sleep.
-func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.HeldError, ahead state.Obstacle, at state.Moment) *wakeup {
+func (w *waiter) planWakeup(d *state.Document, v storage.View, refused *backends.HeldError, ahead state.Obstacle, at state.Moment) *wakeup {
 	o := &wakeup{w: w, v: v, watched: v.Items[0], longest: w.untilBeat(at), poll: w.interval(d, slices.Concat(w.ahead, w.front))}
 	o.enough = len(w.ahead) == 0 && (w.entry.RunID == "" || !d.Archived)
 
@@ -330,14 +330,14 @@ func (w *waiter) planWakeup(d *state.Document, v storage.View, no *backends.Held
 		return o
 	}
 
-	if ahead.QueueEntry == nil && (!no.SameRun || w.entry.Replace) {
+	if ahead.QueueEntry == nil && (!refused.SameRun || w.entry.Replace) {
 		o.poll = w.interval(d, nil) // no earlier waiter blocks w, so poll as often as the first waiter would
 	}
 
-	if no == nil {
+	if refused == nil {
 		until(4 * w.pace.slowest) // the waiter ahead may leave without modifying the watched key
-	} else if !no.Until.IsZero() {
-		until(no.Left)
+	} else if !refused.Until.IsZero() {
+		until(refused.Left)
 	}
 	return o
 }

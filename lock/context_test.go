@@ -78,7 +78,7 @@ func afterDeadline(t *testing.T, client *lock.Client, result error, options ...l
 	}
 }
 
-func TestNoStandbyRepeatsAFunctionThatRanOutOfTime(t *testing.T) {
+func TestStandbyDoesNotRepeatTimedOutFunction(t *testing.T) {
 	client, store := newClient(t)
 	options := []lock.Option{lock.RunID("tonight"), lock.Standby(time.Minute)}
 
@@ -102,7 +102,7 @@ func TestLockDelayFollowsATimeout(t *testing.T) {
 	wantError(t, client.Run(t.Context(), "k", nothing), lock.ErrHeld)
 }
 
-func TestAStoreWithoutAnAnswerIsUnavailable(t *testing.T) {
+func TestStoreErrorIsErrUnavailable(t *testing.T) {
 	client, store := newClient(t)
 	store.fault.Store(new(func() error { return backends.Permanent("no such table", "run lockrun init") }))
 
@@ -111,7 +111,7 @@ func TestAStoreWithoutAnAnswerIsUnavailable(t *testing.T) {
 	}
 }
 
-func TestOptionsThatCannotWorkAreRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	client, _ := newClient(t)
 
 	for want, option := range map[string]lock.Option{

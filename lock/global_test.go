@@ -82,7 +82,7 @@ func globals() map[string]string {
 	stacks := make([]byte, 1<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	_, route := http.DefaultServeMux.Handler(httptest.NewRequest("GET", "/debug/vars", nil))
-	folder, _ := os.Getwd()
+	dir, _ := os.Getwd()
 
 	return map[string]string{
 		"log":              fmt.Sprint(log.Writer() == stderr, log.Flags(), log.Prefix()),
@@ -94,7 +94,7 @@ func globals() map[string]string {
 		"resolver":         fmt.Sprintf("%p %v", net.DefaultResolver, net.DefaultResolver.PreferGo),
 		"SQL drivers":      fmt.Sprint(sql.Drivers()),
 		"kafka-go's types": fmt.Sprint(kafkaTypes),
-		"process":          fmt.Sprint(os.Environ(), folder, runtime.GOMAXPROCS(0), time.Local),
+		"process":          fmt.Sprint(os.Environ(), dir, runtime.GOMAXPROCS(0), time.Local),
 	}
 }
 

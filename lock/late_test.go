@@ -21,7 +21,7 @@ func (s *slowStore) Swap(ctx context.Context, name, version string, data []byte)
 	return s.testStore.Swap(ctx, name, version, data)
 }
 
-func TestALeaseThatComesTooLateCostsNoAttempt(t *testing.T) {
+func TestLateGrantDoesNotCountAsAttempt(t *testing.T) {
 	t.Parallel()
 
 	store := &slowStore{testStore: inMemory()}

@@ -102,7 +102,7 @@ func TestGoroutinesExcludeEachOther(t *testing.T) {
 	}
 }
 
-func TestOnlyASuccessEndsATick(t *testing.T) {
+func TestOnlySuccessMarksTickDone(t *testing.T) {
 	client, store := newClient(t)
 	yearly := lock.Schedule("@yearly")
 	failure := errors.New("disk full")
@@ -157,7 +157,7 @@ func TestLeaseIsRenewedUntilACancelledFunctionReturns(t *testing.T) {
 	store.wantOutcome(t, backends.Succeeded)
 }
 
-func TestBrokenLeaseIsNoSuccess(t *testing.T) {
+func TestUnlockedLeaseReturnsErrLost(t *testing.T) {
 	client, store := newClient(t)
 
 	err := client.Run(t.Context(), "k", func(ctx context.Context) error {
@@ -183,7 +183,7 @@ func TestStopEndsTheContext(t *testing.T) {
 	store.wantOutcome(t, backends.Stopped)
 }
 
-func TestPanicIsRecordedAndGoesOn(t *testing.T) {
+func TestPanicIsRecordedAndPropagates(t *testing.T) {
 	client, store := newClient(t)
 
 	defer func() {
@@ -209,10 +209,10 @@ func TestOutageIsNeitherSkipNorSuccess(t *testing.T) {
 	}
 }
 
-func TestWrongOptionsTakeNoLease(t *testing.T) {
+func TestInvalidOptionsAcquireNoLease(t *testing.T) {
 	client, store := newClient(t)
 
-	for says, options := range map[string][]lock.Option{
+	for want, options := range map[string][]lock.Option{
 		"too short":             {lock.TTL(0)},
 		"invalid for a TTL":     {lock.Grace(40 * time.Second)},
 		"0 slots":               {lock.Slots(0)},
@@ -221,8 +221,8 @@ func TestWrongOptionsTakeNoLease(t *testing.T) {
 		"control character":     {lock.Holder("a\nb")},
 	} {
 		err := client.Run(t.Context(), "k", nothing, options...)
-		if err == nil || !strings.Contains(err.Error(), says) || store.state(t).Token != 0 {
-			t.Errorf("got %v, want %q", err, says)
+		if err == nil || !strings.Contains(err.Error(), want) || store.state(t).Token != 0 {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // Package lock reads no config file, so the error for an invalid URL must not suggest using a
 // configured backend name.
-func TestOpenAsksForAURL(t *testing.T) {
+func TestOpenErrorSuggestsURL(t *testing.T) {
 	_, err := lock.Open(sqlite.Open, "prod")
 	if err == nil || !strings.HasSuffix(err.Error(), "use scheme://host/path") {
 		t.Errorf("got %v", err)
@@ -46,7 +46,7 @@ func TestEachStoreRefusesTheURLsOfTheOthers(t *testing.T) {
 	}
 }
 
-func TestASchemeOfNoStoreIsLeftToTheDriver(t *testing.T) {
+func TestUnknownSchemeIsLeftToDriver(t *testing.T) {
 	client, err := lock.Open(redis.Open, "valkey://127.0.0.1:1")
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 
 // These tests cover payOnce, the example shown in docs/go.md.
 
-func TestOrdersThatComeAtOnceAreEachPaidOnce(t *testing.T) {
+func TestConcurrentOrdersAreEachPaidOnce(t *testing.T) {
 	client, _ := newClient(t)
 
 	var payments [5]atomic.Int32

@@ -29,12 +29,12 @@ func TestDoctorChecksTheKeyOfARestrictedRedisUser(t *testing.T) {
 	h.lockrun(0, "--key", "team-a-job", "--", "true")
 	h.lockrun(0, "doctor", "-k", "team-a-job")
 
-	for _, said := range []string{
+	for _, output := range []string{
 		h.lockrun(1, "doctor", "-k", "team-b-job").stdout(),
 		h.lockrun(69, "--key", "team-b-job", "--", "true").stderr(),
 	} {
-		if !strings.Contains(said, "ACL GETUSER team-a") || strings.Contains(said, "SETUSER") {
-			t.Errorf("for another team's key, lockrun printed %s", said)
+		if !strings.Contains(output, "ACL GETUSER team-a") || strings.Contains(output, "SETUSER") {
+			t.Errorf("for another team's key, lockrun printed %s", output)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestAMalformedProxyURLKeepsItsPasswordSecret(t *testing.T) {
 	proxy := server.URL + "/rest@proxy.test"
 	_, secret, _ := net.SplitHostPort(server.Listener.Addr().String())
 
-	h := example(t).with("HTTPS_PROXY="+proxy, "AWS_EC2_METADATA_DISABLED=true")
+	h := exampleHost(t).with("HTTPS_PROXY="+proxy, "AWS_EC2_METADATA_DISABLED=true")
 	write(t, h.file("token"), []byte("token"), 0o600)
 	write(t, h.file("kubeconfig"), fmt.Appendf(nil, `{"current-context": "c",
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}], "users": [{"name": "u", "user": {"token": "t"}}],
@@ -73,9 +73,9 @@ func TestAMalformedProxyURLKeepsItsPasswordSecret(t *testing.T) {
 	} {
 		c.host.sub(name, func(h *host) {
 			h.t.Parallel()
-			said := h.lockrun(c.code, append(c.args, "--key", name, "--", "true")...).stderr()
-			if !strings.Contains(said, "proxy URL is malformed") || strings.Contains(said, ":"+secret) {
-				h.t.Errorf("lockrun printed %s", said)
+			output := h.lockrun(c.code, append(c.args, "--key", name, "--", "true")...).stderr()
+			if !strings.Contains(output, "proxy URL is malformed") || strings.Contains(output, ":"+secret) {
+				h.t.Errorf("lockrun printed %s", output)
 			}
 		})
 	}

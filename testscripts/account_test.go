@@ -21,7 +21,7 @@ var (
 	modulePath = regexp.MustCompile(`("|^module |-X |-require |-replace )github\.com/lockrun/lockrun\b`)
 )
 
-func TestNothingLeadsToAForeignAccount(t *testing.T) {
+func TestNoReferencesToForeignGitHubAccount(t *testing.T) {
 	t.Parallel()
 	exempt := []string{".git", "dist", "dist-docs", "dist-tools", "lockrun", "CHANGELOG.md", "testscripts/account_test.go"}
 

@@ -29,7 +29,7 @@ func TestGitHubAction(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "git", "node")
 
-	newProject(example(t), githubJob).testDeployments()
+	newProject(exampleHost(t), githubJob).testDeployments()
 }
 
 // The command in the action's "run" input must receive the runner's signal, and must not inherit
@@ -39,7 +39,7 @@ func TestGitHubActionIsCancelled(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "node")
 
-	h := example(t)
+	h := exampleHost(t)
 	r := h.with("ACTIONS_RUNTIME_TOKEN=secret").action(repo, `trap 'exit 7' INT; env; echo started; while sleep 0.05; do :; done`)
 	h.await("the command runs", func() bool { return strings.HasSuffix(r.stdout(), "started\n") })
 
@@ -59,8 +59,8 @@ func TestGitHubActionDownloads(t *testing.T) {
 	tools := []string{"bash", "curl", "dirname", "grep", "gzip", "node", "sed", "sha256sum", "tar", "tr", "uname"}
 	need(t, tools...)
 
-	h := example(t)
-	release, server := h.release("1.2.3")
+	h := exampleHost(t)
+	release, server := h.serveRelease("1.2.3")
 	for _, name := range tools {
 		path, err := exec.LookPath(name)
 		check(t, err)
@@ -68,7 +68,7 @@ func TestGitHubActionDownloads(t *testing.T) {
 	}
 
 	local := h.with("PATH="+h.dir, "GITHUB_SERVER_URL="+server)
-	local.action(h.file("action"), "exit 3").wants(1).says("lockrun: a local copy of the action downloads nothing")
+	local.action(h.file("action"), "exit 3").wants(1).wantsMessage("lockrun: a local copy of the action downloads nothing")
 
 	bare := local.with("GITHUB_ACTION_REPOSITORY=Some-Fork/locks")
 	bare.action(h.file("action"), "exit 3").wants(3)
@@ -77,15 +77,15 @@ func TestGitHubActionDownloads(t *testing.T) {
 
 	sums := h.read(release + "/checksums.txt")
 	write(t, release+"/checksums.txt", []byte(strings.Repeat("0", 64)+sums[64:]), 0o644)
-	if said := bare.action(h.file("action"), "exit 3").wants(1).stderr(); !strings.Contains(said, "is not the file that checksums.txt names") {
-		t.Errorf("stderr does not report the checksum mismatch: %s", said)
+	if output := bare.action(h.file("action"), "exit 3").wants(1).stderr(); !strings.Contains(output, "is not the file that checksums.txt names") {
+		t.Errorf("stderr does not report the checksum mismatch: %s", output)
 	}
 }
 
 // action starts the main step of the action in dir, with the key "k".
-func (h *host) action(folder, command string) *run {
+func (h *host) action(dir, command string) *run {
 	env := append(h.runnerVariables(), "INPUT_KEY=k", "INPUT_BACKEND="+h.backend, "INPUT_RUN="+command)
-	return h.with(env...).bash(`exec node "$1/packaging/github-action/main.mjs"`, folder)
+	return h.with(env...).bash(`exec node "$1/packaging/github-action/main.mjs"`, dir)
 }
 
 func (h *host) runnerVariables() []string {
@@ -95,11 +95,11 @@ func (h *host) runnerVariables() []string {
 
 // serveRelease serves the binary under test as a GitHub release, and returns the release's
 // directory and the server's URL.
-func (h *host) release(version string) (folder, url string) {
+func (h *host) serveRelease(version string) (releaseDir, url string) {
 	h.t.Helper()
-	folder = h.file("www/Some-Fork/locks/releases/download/v" + version)
+	releaseDir = h.file("www/Some-Fork/locks/releases/download/v" + version)
 	changelog := "# Changelog\n\n## [Unreleased]\n\n## [" + version + "] - 2027-01-02\n\n## [1.2.2] - 2027-01-01\n"
-	for _, dir := range []string{folder, h.file("action")} {
+	for _, dir := range []string{releaseDir, h.file("action")} {
 		check(h.t, os.MkdirAll(dir, 0o755))
 	}
 	write(h.t, h.file("action/CHANGELOG.md"), []byte(changelog), 0o644)
@@ -114,15 +114,15 @@ func (h *host) release(version string) (folder, url string) {
 		"{{ .Arch }}", runtime.GOARCH).Replace(releaser.Archives[0].Name)
 
 	// Archive a symlink, because unpacking the real binary in every pipeline would be slow.
-	check(h.t, os.Symlink(h.binary, filepath.Join(folder, "lockrun")))
+	check(h.t, os.Symlink(h.binary, filepath.Join(releaseDir, "lockrun")))
 	pack := exec.Command("sh", "-c", `tar -czf "$1" lockrun && sha256sum "$1" >checksums.txt`, "sh", archive+".tar.gz")
-	pack.Dir = folder
+	pack.Dir = releaseDir
 	if out, err := pack.CombinedOutput(); err != nil {
 		h.t.Fatalf("%v: %s", err, out)
 	}
 	server := httptest.NewServer(http.FileServer(http.Dir(h.file("www"))))
 	h.t.Cleanup(server.Close)
-	return folder, server.URL
+	return releaseDir, server.URL
 }
 
 // githubJob returns the example's steps after the checkout as one script. The secret

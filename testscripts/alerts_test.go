@@ -19,7 +19,7 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "promtool")
-	h := example(t).with("LOCKRUN_HISTORY_KEEP=4")
+	h := exampleHost(t).with("LOCKRUN_HISTORY_KEEP=4")
 
 	var printed []string
 	runAndPrint := func(code int) {

@@ -14,7 +14,7 @@ func TestAnsibleExample(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "ansible-playbook", "bash", "root", "unshare", "cron")
-	h := example(t)
+	h := exampleHost(t)
 
 	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = '"+h.backend+"'\n"), 0o600)
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
@@ -29,11 +29,11 @@ func TestAnsibleExample(t *testing.T) {
 	const play = `mkdir cron.d; unshare --mount --propagation private sh -ec 'mount --bind cron.d /etc/cron.d; exec "$@"' sh \
 		ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/cron.d/shop" \
 		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`
-	if said := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(said, "shop/invoices") || !strings.Contains(said, "changed=1") {
-		t.Errorf("unexpected output from ansible-playbook:\n%s", said)
+	if output := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(output, "shop/invoices") || !strings.Contains(output, "changed=1") {
+		t.Errorf("unexpected output from ansible-playbook:\n%s", output)
 	}
-	if said := h.lockrun(0, "crontab", "--system", "--check", "cron.d/shop").stderr(); said != "" {
-		t.Errorf("crontab --check printed %s", said)
+	if output := h.lockrun(0, "crontab", "--system", "--check", "cron.d/shop").stderr(); output != "" {
+		t.Errorf("crontab --check printed %s", output)
 	}
 
 	played := regexp.MustCompile(`(?m)^0 2 \* \* \* \S+ (.*)\n`).FindStringSubmatch(h.read(h.file("cron.d/shop")))

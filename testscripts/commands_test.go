@@ -18,7 +18,7 @@ import (
 )
 
 // eventually polls cond and reports whether it became true within limit.
-func holdsWithin(limit time.Duration, cond func() bool) bool {
+func eventually(limit time.Duration, cond func() bool) bool {
 	for start := time.Now(); !cond(); time.Sleep(10 * time.Millisecond) {
 		if time.Since(start) > limit {
 			return false
@@ -29,7 +29,7 @@ func holdsWithin(limit time.Duration, cond func() bool) bool {
 
 // poll waits until cond is true, and fails the script with the message what on timeout.
 func poll(ts *testscript.TestScript, within time.Duration, what string, cond func() bool) {
-	if !holdsWithin(within, cond) {
+	if !eventually(within, cond) {
 		ts.Fatalf("after %v: %s", within, what)
 	}
 }
@@ -67,7 +67,7 @@ func cmdMany(ts *testscript.TestScript, args []string) {
 		ts.Check(err)
 		want[code] = count
 	}
-	got, messages := together(ts, n, args[cut+1:])
+	got, messages := runConcurrently(ts, n, args[cut+1:])
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		ts.Fatalf("exit code counts: got %v, want %v; output: %s", got, want, messages)
 	}
@@ -75,7 +75,7 @@ func cmdMany(ts *testscript.TestScript, args []string) {
 
 // runConcurrently starts n copies of a command simultaneously. It returns the count of each exit
 // code, and the combined output.
-func together(ts *testscript.TestScript, n int, args []string) (map[int]int, string) {
+func runConcurrently(ts *testscript.TestScript, n int, args []string) (map[int]int, string) {
 	env := environ(ts)
 	var all sync.WaitGroup
 	barrier := make(chan struct{})
@@ -96,7 +96,7 @@ func together(ts *testscript.TestScript, n int, args []string) (map[int]int, str
 }
 
 func cmdUntil(ts *testscript.TestScript, args []string) {
-	poll(ts, patience, "the command has not succeeded", func() bool { return codeOf(ts, ts.Exec(args[0], args[1:]...)) == 0 })
+	poll(ts, waitLimit, "the command has not succeeded", func() bool { return codeOf(ts, ts.Exec(args[0], args[1:]...)) == 0 })
 }
 
 func cmdWaitfor(ts *testscript.TestScript, args []string) {
@@ -105,7 +105,7 @@ func cmdWaitfor(ts *testscript.TestScript, args []string) {
 		re = regexp.MustCompile("(?m)" + args[1])
 	}
 	file := ts.MkAbs(args[0])
-	poll(ts, patience, file+" does not exist or does not match", func() bool {
+	poll(ts, waitLimit, file+" does not exist or does not match", func() bool {
 		text, err := os.ReadFile(file)
 		return err == nil && re.Match(text)
 	})

@@ -49,7 +49,7 @@ func TestComponentWrapsAnyCronJob(t *testing.T) {
 		"only: not wrapped",
 	}
 
-	built := example(t).bash(`kubectl kustomize "$1"`, filepath.Join(repo, "testscripts/testdata/cronjobs")).slow().wants(0)
+	built := exampleHost(t).bash(`kubectl kustomize "$1"`, filepath.Join(repo, "testscripts/testdata/cronjobs")).slow().wants(0)
 
 	var got []string
 	for _, cronJob := range readCronJobs(t, built.stdout()) {
@@ -108,7 +108,7 @@ func (p podTemplate) summary() string {
 		option("SCHEDULE"), option("BACKEND"), option("WAIT"), strings.Join(argv[slices.Index(argv, "--")+1:], "|"))
 }
 
-func TestComponentRefusesByName(t *testing.T) {
+func TestComponentErrorsNameTheCronJob(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	needKustomize(t)
@@ -135,16 +135,16 @@ func TestComponentRefusesByName(t *testing.T) {
 			h := withComponent(t)
 			write(t, h.file("wrapped/cronjob.yaml"), []byte(c.manifest), 0o644)
 
-			said := h.bash("kubectl kustomize wrapped").slow().wants(1).stderr()
-			if !strings.Contains(said, "/sales-report.") || !strings.Contains(said, c.remedy) {
-				t.Errorf("the error lacks the CronJob's name or the remedy: %s", said)
+			output := h.bash("kubectl kustomize wrapped").slow().wants(1).stderr()
+			if !strings.Contains(output, "/sales-report.") || !strings.Contains(output, c.remedy) {
+				t.Errorf("the error lacks the CronJob's name or the remedy: %s", output)
 			}
 		})
 	}
 }
 
 // The API server accepts each of these schedules, at least before Kubernetes 1.29.
-func TestComponentKnowsWhichSchedulesLockrunReadsAlike(t *testing.T) {
+func TestComponentClassifiesSchedules(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	needKustomize(t)
@@ -188,7 +188,7 @@ func TestComponentKnowsWhichSchedulesLockrunReadsAlike(t *testing.T) {
 
 // withComponent returns a host with a copy of examples/kubernetes.
 func withComponent(t *testing.T) *host {
-	h := example(t)
+	h := exampleHost(t)
 	check(t, os.CopyFS(h.dir, os.DirFS(filepath.Join(repo, "examples/kubernetes"))))
 
 	return h

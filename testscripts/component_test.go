@@ -139,7 +139,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 
 	// The installer's root mimics the image of packaging/Dockerfile, with an emptyDir volume.
 	from, to := "installer"+installer.VolumeMounts[0].MountPath, "job"+job.VolumeMounts[0].MountPath
-	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, released(h.t)).wants(0)
+	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, releaseBinary(h.t)).wants(0)
 	argv, env := p.start(installer, secret)
 	runIn("installer", installer, argv, env)
 	check(h.t, os.Rename(h.file(from), h.file(to)))

@@ -14,7 +14,7 @@ import (
 
 // sampleCrontab has the common kinds of crontab line. Cron starts them concurrently, so each writes
 // to its own file.
-const shapes = `# a comment
+const sampleCrontab = `# a comment
 GREETING=hello there
 0 2 * * * /usr/local/bin/nightly
 0 2 * * * echo a >>log 2>&1
@@ -43,7 +43,7 @@ SHELL=/bin/bash
 
 // busyBoxCrontab has lines that BusyBox cron parses differently: % is literal, and a line ends at
 // its first #.
-const busyBoxShapes = `0 2 * * * /usr/local/bin/nightly
+const busyBoxCrontab = `0 2 * * * /usr/local/bin/nightly
 0 2 * * * echo a >>"$(date -d @0 +%Y)"
 0 2 * * * date -d @0 +%F >day; echo uploaded >>uploads
 0 2 * * * date -d @0 +\%m >>month
@@ -99,14 +99,14 @@ func TestUnderCron(t *testing.T) {
 	convertedBusyBox := add(2, "").withBusyBox()
 
 	check(t, os.Remove(noConfig.hosts[2].file("etc/lockrun/config.toml")))
-	otherZone.hosts[2].byHand("ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime")
-	original.byHand("echo SETTING=on >/etc/settings")
-	converted.byHand("echo SETTING=on >/etc/settings")
+	otherZone.hosts[2].mustRun("ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime")
+	original.mustRun("echo SETTING=on >/etc/settings")
+	converted.mustRun("echo SETTING=on >/etc/settings")
 
 	// This fleet has run the tick of six hours ago. Afterwards the line's cron fields were changed,
 	// but not its --schedule.
 	earlier := cronAt(time.Now().UTC().Add(-6*time.Hour), command)
-	changedLine.hosts[0].byHand(earlier)
+	changedLine.hosts[0].mustRun(earlier)
 
 	// If the setup takes so long that cron might miss the tick, repeat it for the next minute.
 	const bootTime = 5 * time.Second
@@ -121,27 +121,27 @@ func TestUnderCron(t *testing.T) {
 		onlyFirstJob := strings.NewReplacer("* * * * *", tick.Format("4 * * * *"), "0 2 * * *", "0 2 30 2 *", "30 3 * * *", "30 3 30 2 *")
 		fromExample.install(onlyFirstJob.Replace(readRepo(t, "examples/crontab")))
 		fromSource.install(onlyFirstJob.Replace(readRepo(t, "examples/jobs.cron")))
-		fromSource.byHand("crontab -l | XDG_STATE_HOME=/var/lib lockrun crontab --apply --quiet - >/dev/null")
+		fromSource.mustRun("crontab -l | XDG_STATE_HOME=/var/lib lockrun crontab --apply --quiet - >/dev/null")
 
 		// Schedule the line so that it fires at tick in Tokyo. For the hosts in UTC, the same time
 		// of day passed fifteen hours ago.
 		inTokyo := tick.Add(9 * time.Hour)
 		otherZone.install(cronAt(inTokyo, line))
-		otherZone.hosts[0].byHand(cronAt(inTokyo, command) + "rm ~root/ran")
+		otherZone.hosts[0].mustRun(cronAt(inTokyo, command) + "rm ~root/ran")
 
-		original.install(cronAt(tick, shapes))
-		converted.install(cronAt(tick, shapes))
-		converted.byHand(convert)
+		original.install(cronAt(tick, sampleCrontab))
+		converted.install(cronAt(tick, sampleCrontab))
+		converted.mustRun(convert)
 
-		originalBusyBox.install(cronAt(tick, busyBoxShapes))
-		convertedBusyBox.install(cronAt(tick, busyBoxShapes))
-		convertedBusyBox.byHand(convert)
+		originalBusyBox.install(cronAt(tick, busyBoxCrontab))
+		convertedBusyBox.install(cronAt(tick, busyBoxCrontab))
+		convertedBusyBox.mustRun(convert)
 
 		dying.install(cronAt(tick, "0 2 * * * hostname >>ran; test $LOCKRUN_ATTEMPT = 2 || sleep 600\n"))
-		dying.byHand(convert)
+		dying.mustRun(convert)
 
 		logging.install(cronAt(tick, loggingJobs))
-		logging.byHand(strings.Replace(convert, "--adopt", "--adopt --live-output", 1))
+		logging.mustRun(strings.Replace(convert, "--adopt", "--adopt --live-output", 1))
 	}
 
 	for _, h := range hosts {
@@ -150,7 +150,7 @@ func TestUnderCron(t *testing.T) {
 	time.Sleep(time.Until(tick))
 
 	t.Run("another host finishes the job of a killed one", func(t *testing.T) {
-		if !holdsWithin(patience, func() bool { return len(dying.ran()) > 0 }) {
+		if !eventually(waitLimit, func() bool { return len(dying.ran()) > 0 }) {
 			t.Fatal("cron did not start the job")
 		}
 		for _, h := range dying.hosts {

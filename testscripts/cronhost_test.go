@@ -49,7 +49,7 @@ type cronHost struct {
 // newCronHost returns a host whose jobs start in the directory home.
 func newCronHost(t *testing.T, name, home, config string) *cronHost {
 	h := &cronHost{host: newHost(t, "", ""), name: name}
-	h.bash(cronHostFiles, home, released(t)).wants(0)
+	h.bash(cronHostFiles, home, releaseBinary(t)).wants(0)
 	write(t, h.file("etc/lockrun/config.toml"), []byte(config), 0o644)
 
 	h.program("sbin/sendmail", `sed '1,/^$/d' >>`+h.file("mail"))
@@ -66,7 +66,7 @@ func (h *cronHost) inside(line string) *exec.Cmd {
 }
 
 // mustRun runs a shell command on the host, and requires it to succeed without output.
-func (h *cronHost) byHand(line string) {
+func (h *cronHost) mustRun(line string) {
 	h.t.Helper()
 
 	out, err := h.inside(line).CombinedOutput()
@@ -149,9 +149,9 @@ func (f fleet) install(crontab string) {
 	}
 }
 
-func (f fleet) byHand(line string) {
+func (f fleet) mustRun(line string) {
 	for _, h := range f.hosts {
-		h.byHand(line)
+		h.mustRun(line)
 	}
 }
 
@@ -168,7 +168,7 @@ func (f fleet) wants(t *testing.T, runs int, pattern string) {
 
 	mail := ""
 	for _, h := range f.hosts {
-		if h.cron.ProcessState == nil && !holdsWithin(patience, h.finished) {
+		if h.cron.ProcessState == nil && !eventually(waitLimit, h.finished) {
 			t.Fatalf("cron on %s has not finished; it mailed %q", h.name, h.read(h.file("mail")))
 		}
 		mail += h.read(h.file("mail"))

@@ -8,7 +8,7 @@ import (
 )
 
 // TestSystemCrontabTargetChecks needs a host with a private /etc and a non-root user.
-func TestTheTargetOfASystemCrontab(t *testing.T) {
+func TestSystemCrontabTargetChecks(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "bash", "setpriv")
@@ -64,9 +64,9 @@ set +e
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			said, _ := newCronHost(t, "web-1", "/", config).inside(setUp + c.script).CombinedOutput()
-			if !regexp.MustCompile(`\A` + c.says + `\z`).Match(said) {
-				t.Errorf("%s\nprinted\n%swant\n%s", c.script, said, c.says)
+			output, _ := newCronHost(t, "web-1", "/", config).inside(setUp + c.script).CombinedOutput()
+			if !regexp.MustCompile(`\A` + c.says + `\z`).Match(output) {
+				t.Errorf("%s\nprinted\n%swant\n%s", c.script, output, c.says)
 			}
 		})
 	}

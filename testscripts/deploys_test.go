@@ -14,7 +14,7 @@ func TestGitLabExample(t *testing.T) {
 	t.Parallel()
 	need(t, "bash", "git")
 
-	newProject(example(t), gitlabJob).testDeployments()
+	newProject(exampleHost(t), gitlabJob).testDeployments()
 }
 
 // ciJob returns the script that a CI runner executes after the checkout, and its environment.
@@ -107,9 +107,9 @@ func (p project) deploys(pipeline *run, version string) {
 func (p project) refuses(pipeline *run, why string) {
 	p.t.Helper()
 
-	said := pipeline.wants(1).stderr()
-	if live := p.read(p.file("live")); live != "" || !strings.Contains(said, why) {
-		p.t.Fatalf("the pipeline deployed %q and printed %q, want no deployment and the message %q", live, said, why)
+	output := pipeline.wants(1).stderr()
+	if live := p.read(p.file("live")); live != "" || !strings.Contains(output, why) {
+		p.t.Fatalf("the pipeline deployed %q and printed %q, want no deployment and the message %q", live, output, why)
 	}
 }
 

@@ -30,15 +30,15 @@ func (d *document) cron() {
 
 	write(d.t, d.home("wiki"), []byte("0 4 * * * root /srv/wiki/bin/backup.sh\n"), 0o644)
 
-	d.scenes = map[string]func(){"run": func() {
+	d.setups = map[string]func(){"run": func() {
 		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
 	}}
 
 	// A temporary file stands in for /etc/cron.d/wiki, so drop the warning about its location.
-	d.asShown = strings.NewReplacer("lockrun: warning: this host's cron does not read "+d.home("wiki")+
+	d.normalizer = strings.NewReplacer("lockrun: warning: this host's cron does not read "+d.home("wiki")+
 		"; to have cron run the jobs, use --to /etc/cron.d/NAME\n", "")
 
-	d.on("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"), "* /usr/local/bin/lockrun", "* lockrun")
+	d.runReplacing("/home/shop", d.home(""), "/root/", d.home("")+"/", "/etc/cron.d/wiki", d.home("wiki"), "* /usr/local/bin/lockrun", "* lockrun")
 }
 
 func (d *document) crontabCommand() {
@@ -47,9 +47,9 @@ func (d *document) crontabCommand() {
 
 	d.run()
 
-	const mended = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // follows the warning's advice
-	if said := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + mended + "END"); said != "" {
-		d.t.Errorf("lockrun still warns about the corrected line: %s", said)
+	const fixed = "SHELL=/bin/bash\n0 3 * * * set -o pipefail; pg_dump shop | gzip >shop.gz\n" // follows the warning's advice
+	if output := d.shell("lockrun crontab -b prod >/dev/null <<'END'\n" + fixed + "END"); output != "" {
+		d.t.Errorf("lockrun still warns about the corrected line: %s", output)
 	}
 }
 
@@ -63,8 +63,8 @@ func (d *document) install(source string) {
 // source converts a fragment of jobs.cron, preceded by recipeDefaults, and checks that lockrun
 // prints no warning.
 func (d *document) source(block string) {
-	if said := d.shell("lockrun crontab >/dev/null <<'END'\n" + recipeDefaults + block + "END"); said != "" {
-		d.t.Errorf("%s: converting %s printed %s", d.name, block, said)
+	if output := d.shell("lockrun crontab >/dev/null <<'END'\n" + recipeDefaults + block + "END"); output != "" {
+		d.t.Errorf("%s: converting %s printed %s", d.name, block, output)
 	}
 }
 
@@ -96,9 +96,9 @@ func (d *document) edit(diff string) {
 
 // The crontabs in examples/ must cause no warnings, either with --check or with the README's
 // recipe.
-func TestExampleCrontabsAreQuiet(t *testing.T) {
+func TestExampleCrontabsHaveNoWarnings(t *testing.T) {
 	t.Parallel()
-	h := example(t).at("")
+	h := exampleHost(t).at("")
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = 'sqlite://"+h.file("prod.db")+"'\n"), 0o600)
 
@@ -118,7 +118,7 @@ func TestExampleCrontabsAreQuiet(t *testing.T) {
 
 // TestAdoptRecipeIsConsistent checks that the manual, the examples and the help all show the
 // README's recipe for adopting a crontab.
-func TestOneRecipe(t *testing.T) {
+func TestAdoptRecipeIsConsistent(t *testing.T) {
 	t.Parallel()
 
 	recipe := regexp.MustCompile(`lockrun crontab --adopt [^>]*[^ >]`).FindString(readRepo(t, "README.md"))
@@ -129,7 +129,7 @@ func TestOneRecipe(t *testing.T) {
 		}
 	}
 
-	defaults, _, _ := strings.Cut(example(t).bash("echo '@daily job' | "+recipe).wants(0).stdout(), "\n")
+	defaults, _, _ := strings.Cut(exampleHost(t).bash("echo '@daily job' | "+recipe).wants(0).stdout(), "\n")
 	if defaults+"\n" != recipeDefaults {
 		t.Errorf("the recipe writes %q", defaults)
 	}
@@ -143,7 +143,7 @@ func TestOneRecipe(t *testing.T) {
 		}
 	}
 
-	shortHelp := example(t).bash("lockrun help").wants(0).stdout()
+	shortHelp := exampleHost(t).bash("lockrun help").wants(0).stdout()
 	for _, option := range regexp.MustCompile(`--\S+ \S+`).FindAllString(defaults+payment, -1) {
 		if !strings.Contains(shortHelp, option) {
 			t.Errorf("lockrun help lacks %s", option)

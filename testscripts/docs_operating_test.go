@@ -32,13 +32,13 @@ func (d *document) operating() {
 
 	var server *testserver.Postgres
 	env := d.env
-	d.scenes = map[string]func(){
+	d.setups = map[string]func(){
 		"crash": d.crashPayment,
 		"server": func() {
 			d.interrupt("shell stop", "80")
 			d.interrupt("shell unlock", "79")
 			server = d.moveToPostgres()
-			d.asShown = strings.NewReplacer(server.Addr(), "db.example:5432")
+			d.normalizer = strings.NewReplacer(server.Addr(), "db.example:5432")
 		},
 		"outage": func() {
 			server.Kill()
@@ -54,7 +54,7 @@ func (d *document) operating() {
 	check(d.t, err)
 	tick := nightly.Before(time.Now()).UTC().Format(time.RFC3339)
 
-	d.on("6h12m ago", "1s ago", "2026-12-17T02:00:00Z", tick, "-o shop ", "", "/etc/lockrun/db.pass", d.password())
+	d.runReplacing("6h12m ago", "1s ago", "2026-12-17T02:00:00Z", tick, "-o shop ", "", "/etc/lockrun/db.pass", d.password())
 
 	if installed := d.shell("crontab -l | grep -v '^#'"); strings.Contains(installed, "lockrun") {
 		d.t.Errorf("the crontab still uses lockrun:\n%s", installed)

@@ -8,5 +8,5 @@ func (d *document) output() {
 	d.install(recipeDefaults + "MAILTO=ops@example.org\n" + d.block("cron"))
 	d.shell("lockrun retry shop/report; grep 'sent 214' ~/report.log")
 
-	d.on("6h12m ago", "1s ago")
+	d.runReplacing("6h12m ago", "1s ago")
 }

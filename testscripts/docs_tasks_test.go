@@ -36,7 +36,7 @@ until lockrun status -b prod --json deploy 2>&1 | grep -q '"waiters":1'; do slee
 
 func (d *document) largeFleets() {
 	d.withProd()
-	d.on("--splay 5m", "--splay 1ms")
+	d.runReplacing("--splay 5m", "--splay 1ms")
 }
 
 func (d *document) reference() {
@@ -45,7 +45,7 @@ func (d *document) reference() {
 	collector := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer collector.Close()
 
-	d.on("http://localhost:4318", collector.URL)
+	d.runReplacing("http://localhost:4318", collector.URL)
 }
 
 func (d *document) scripts() {

@@ -22,15 +22,15 @@ import (
 // document runs the code blocks of one Markdown page from top to bottom, in the environment of a
 // new user.
 type document struct {
-	t       *testing.T
-	name    string
-	dir     string
-	env     []string
-	instead []string                // pairs of old and new text
-	sql     func(statements string) // nil skips SQL blocks
-	scenes  map[string]func()       // run before a block marked after=NAME
+	t            *testing.T
+	name         string
+	dir          string
+	env          []string
+	replacements []string                // pairs of old and new text
+	sql          func(statements string) // nil skips SQL blocks
+	setups       map[string]func()       // run before a block marked after=NAME
 
-	asShown *strings.Replacer // maps test-specific output to the transcript's text; may be nil
+	normalizer *strings.Replacer // maps test-specific output to the transcript's text; may be nil
 
 	terminals map[string]*terminal
 }
@@ -105,8 +105,8 @@ func TestReadmeAndDocs(t *testing.T) {
 }
 
 var (
-	fence = regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)^```$")
-	ours  = regexp.MustCompile(`(?m)^ *(lockrun|make|go) .*`)
+	fence           = regexp.MustCompile("(?ms)^```([^\n]*)\n(.*?)^```$")
+	runnableCommand = regexp.MustCompile(`(?m)^ *(lockrun|make|go) .*`)
 
 	callsMake = regexp.MustCompile(`(?m)(^|sudo )make\b`)
 )
@@ -116,16 +116,16 @@ var (
 func (d *document) run() {
 	d.t.Helper()
 	text := readRepo(d.t, d.name)
-	for i := 0; i < len(d.instead); i += 2 {
-		if !strings.Contains(text, d.instead[i]) {
-			d.t.Errorf("%s does not contain %q", d.name, d.instead[i])
+	for i := 0; i < len(d.replacements); i += 2 {
+		if !strings.Contains(text, d.replacements[i]) {
+			d.t.Errorf("%s does not contain %q", d.name, d.replacements[i])
 		}
 	}
-	text = strings.NewReplacer(d.instead...).Replace(text)
+	text = strings.NewReplacer(d.replacements...).Replace(text)
 	for _, block := range fence.FindAllStringSubmatch(text, -1) {
-		kind, scene, staged := strings.Cut(block[1], " after=")
+		kind, setupName, staged := strings.Cut(block[1], " after=")
 		if staged {
-			d.scenes[scene]()
+			d.setups[setupName]()
 		}
 
 		switch block := block[2]; {
@@ -148,7 +148,7 @@ func (d *document) run() {
 		case kind == "sql" && d.sql != nil:
 			d.sql(block)
 		case strings.HasPrefix(kind, "shell "): // run by the document's own function
-		case ours.MatchString(block):
+		case runnableCommand.MatchString(block):
 			d.t.Errorf("%s: no test runs this block; begin it with ```shell:\n%s", d.name, block)
 		}
 	}
@@ -193,7 +193,7 @@ func (d *document) exits(block string, codes []string) {
 
 // variableText matches the parts of a transcript that change between runs, such as timestamps,
 // durations and tokens.
-var varies = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+| +`)
+var variableText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+| +`)
 
 // console runs a transcript's commands, the lines that start with "$ ", in a pseudo-terminal and
 // compares their output with the remaining lines.
@@ -218,10 +218,10 @@ func (d *document) console(block string) {
 	cmd.Env = append(d.env, "LOCKRUN_HOLDER=web-1", "NO_COLOR=1")
 	out, err := cmd.Output()
 	got := strings.ReplaceAll(string(out), "\r", "")
-	if d.asShown != nil {
-		got = d.asShown.Replace(got)
+	if d.normalizer != nil {
+		got = d.normalizer.Replace(got)
 	}
-	if err != nil || varies.ReplaceAllString(got, " ") != varies.ReplaceAllString(want.String(), " ") {
+	if err != nil || variableText.ReplaceAllString(got, " ") != variableText.ReplaceAllString(want.String(), " ") {
 		d.t.Errorf("%s: %v; the terminal shows:\n%s", d.name, err, got)
 	}
 }
@@ -229,8 +229,8 @@ func (d *document) console(block string) {
 // crontab checks that "lockrun crontab --check" accepts block without warnings, and then runs the
 // command of each line immediately.
 func (d *document) crontab(block string) {
-	if said := d.shell("lockrun crontab --check <<'END'\n" + block + "END"); said != "" {
-		d.t.Errorf("%s: crontab --check on %s printed %s", d.name, block, said)
+	if output := d.shell("lockrun crontab --check <<'END'\n" + block + "END"); output != "" {
+		d.t.Errorf("%s: crontab --check on %s printed %s", d.name, block, output)
 	}
 
 	for line := range strings.Lines(block) {
@@ -242,9 +242,9 @@ func (d *document) crontab(block string) {
 
 // config installs block as the user's configuration file.
 func (d *document) config(block string) {
-	folder := filepath.Join(d.dir, "home", ".config", "lockrun")
-	check(d.t, os.MkdirAll(folder, 0o755))
-	write(d.t, filepath.Join(folder, "config.toml"), []byte(block), 0o600)
+	dir := filepath.Join(d.dir, "home", ".config", "lockrun")
+	check(d.t, os.MkdirAll(dir, 0o755))
+	write(d.t, filepath.Join(dir, "config.toml"), []byte(block), 0o600)
 	d.shell("lockrun status -b sqlite://" + filepath.Join(d.dir, "lockrun.db"))
 	if strings.Contains(block, "backend = ") {
 		d.env = append(d.env, "LOCKRUN_BACKEND=")
@@ -274,9 +274,9 @@ func readmeEnv(t *testing.T, dir string) []string {
 
 // runReplacing runs the document after replacing text in it. Its arguments are pairs of old and new
 // text.
-func (d *document) on(instead ...string) {
+func (d *document) runReplacing(replacements ...string) {
 	d.t.Helper()
-	d.instead = append(d.instead, instead...)
+	d.replacements = append(d.replacements, replacements...)
 	d.run()
 }
 
@@ -292,37 +292,37 @@ func (d *document) readme() {
 	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
 	write(d.t, d.home("installed"), []byte("0 2 * * * ./job\n"), 0o600)
 
-	d.on("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
+	d.runReplacing("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
 
-	if said := d.shell("crontab -l | lockrun crontab --check"); said != "" {
-		d.t.Errorf("crontab --check on the recipe's crontab printed %s", said)
+	if output := d.shell("crontab -l | lockrun crontab --check"); output != "" {
+		d.t.Errorf("crontab --check on the recipe's crontab printed %s", output)
 	}
 }
 
 // tutorial makes the job run until it is killed, except in its second attempt, which must finish.
 func (d *document) tutorial() {
 	need(d.t, "redis-server", "redis-cli")
-	d.on("6399", strconv.Itoa(testserver.FreePort(d.t)), "sleep 60", "test $LOCKRUN_ATTEMPT = 2 || sleep 600")
+	d.runReplacing("6399", strconv.Itoa(testserver.FreePort(d.t)), "sleep 60", "test $LOCKRUN_ATTEMPT = 2 || sleep 600")
 }
 
 func (d *document) failures() {
 	d.withProd()
-	d.scenes = map[string]func(){"crash": func() {
+	d.setups = map[string]func(){"crash": func() {
 		d.shell(`lockrun acquire -b prod --key report --run-id 2026-12 --holder web-2 --ttl 1s
 			while lockrun status -b prod report; do sleep 0.1; done`)
 	}}
 	d.run()
 }
 
-func (d *document) sqlite() { d.on("/srv/jobs/", d.dir+"/") }
+func (d *document) sqlite() { d.runReplacing("/srv/jobs/", d.dir+"/") }
 
 func (d *document) redis() {
-	d.on("redis://redis.example:6379", testserver.StartRedis(d.t, testserver.RedisConfig{}).URL())
+	d.runReplacing("redis://redis.example:6379", testserver.StartRedis(d.t, testserver.RedisConfig{}).URL())
 }
 
 func (d *document) severalStores() {
 	server := testserver.StartRedis(d.t, testserver.RedisConfig{Password: "a secret"})
-	d.on("redis://redis.example:6379", "redis://"+server.Addr(), "/etc/lockrun/redis.pass", d.password(), "/var/lib/lockrun", d.dir)
+	d.runReplacing("redis://redis.example:6379", "redis://"+server.Addr(), "/etc/lockrun/redis.pass", d.password(), "/var/lib/lockrun", d.dir)
 }
 
 func (d *document) mysql() {
@@ -332,7 +332,7 @@ func (d *document) mysql() {
 			m.Exec(statement)
 		}
 	}
-	d.on("db.example:3306", m.Addr(), "/etc/lockrun/db.pass", d.password())
+	d.runReplacing("db.example:3306", m.Addr(), "/etc/lockrun/db.pass", d.password())
 }
 
 // stores configures PostgreSQL with only the page's pg_hba.conf line, so that the page's role must
@@ -346,31 +346,31 @@ func (d *document) stores() {
 			p.Exec(statement)
 		}
 	}
-	d.on("db.example:5432", p.Addr(), "/etc/lockrun", filepath.Join(d.dir, "etc"), "-o shop ", "")
+	d.runReplacing("db.example:5432", p.Addr(), "/etc/lockrun", filepath.Join(d.dir, "etc"), "-o shop ", "")
 }
 
 func (d *document) etcd() {
-	d.on("etcd://e1:2379,e2:2379,e3:2379/", "etcd://"+testserver.StartEtcd(d.t).Addr()+"/")
+	d.runReplacing("etcd://e1:2379,e2:2379,e3:2379/", "etcd://"+testserver.StartEtcd(d.t).Addr()+"/")
 }
 
 func (d *document) kubernetes() {
 	k := testserver.StartKubernetes(d.t)
 	d.env = append(d.env, "KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Admin())
-	d.on("examples/kubernetes/", filepath.Join(repo, "examples/kubernetes")+"/")
+	d.runReplacing("examples/kubernetes/", filepath.Join(repo, "examples/kubernetes")+"/")
 }
 
 func (d *document) nats() {
-	d.on("nats://n1:4222,n2:4222,n3:4222/", "nats://"+testserver.StartNATS(d.t).Addr()+"/")
+	d.runReplacing("nats://n1:4222,n2:4222,n3:4222/", "nats://"+testserver.StartNATS(d.t).Addr()+"/")
 }
 
 func (d *document) zookeeper() {
 	z := testserver.StartZooKeeper(d.t, testserver.ZooKeeperConfig{})
-	d.on("zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun", z.URL("/lockrun"))
+	d.runReplacing("zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun", z.URL("/lockrun"))
 }
 
 func (d *document) kafka() {
 	k := testserver.StartKafka(d.t, testserver.KafkaConfig{})
-	d.on("kafka://kafka1:9092,kafka2:9092,kafka3:9092/lockrun", k.URL("lockrun"))
+	d.runReplacing("kafka://kafka1:9092,kafka2:9092,kafka3:9092/lockrun", k.URL("lockrun"))
 }
 
 func (d *document) firestore() {
@@ -384,7 +384,7 @@ func (d *document) dynamo()  { d.aws("dynamodb", "eu-west-1") }
 func (d *document) aws(scheme, region string) {
 	server := testserver.StartCloud(d.t, scheme)
 	d.env = append(d.env, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret")
-	d.on("?region="+region, "?region="+region+"&endpoint=http://"+server.Addr())
+	d.runReplacing("?region="+region, "?region="+region+"&endpoint=http://"+server.Addr())
 }
 
 const failingBackup = "echo disk full >&2; exit 3"
@@ -400,7 +400,7 @@ func (d *document) catchUp() {
 	expr := fmt.Sprintf("0 %d * * *", latest.Hour())
 	check(d.t, ranAt(filepath.Join(d.dir, "prod.db"), "report", expr, latest.AddDate(0, 0, -4)))
 
-	d.on("0 1 * * *", expr, "2026-12-22T01:00:00Z", latest.AddDate(0, 0, -2).Format(time.RFC3339))
+	d.runReplacing("0 1 * * *", expr, "2026-12-22T01:00:00Z", latest.AddDate(0, 0, -2).Format(time.RFC3339))
 }
 
 // monitoring also waits for Prometheus to alert on a failed run.
@@ -420,7 +420,7 @@ func (d *document) monitoring() {
 	webhook := filepath.Join(d.dir, "slack.url")
 	write(d.t, webhook, []byte(chat.URL+"\n"), 0o600)
 
-	d.on("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"),
+	d.runReplacing("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"),
 		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"), "/etc/lockrun/slack.url", webhook)
 	if posts.Load() != 4 {
 		d.t.Errorf("the webhook received %d messages, want 4: the test alert, its recovery and two failed runs", posts.Load())
@@ -430,12 +430,12 @@ func (d *document) monitoring() {
 	}
 
 	testserver.Need(d.t, "prometheus")
-	h := example(d.t).with(d.env...).with("LOCKRUN_VERBOSE=true", "LOCKRUN_LISTEN=127.0.0.1:0")
+	h := exampleHost(d.t).with(d.env...).with("LOCKRUN_VERBOSE=true", "LOCKRUN_LISTEN=127.0.0.1:0")
 	h.binary = "bash"
 	address := h.start("-euc", "exec "+d.block("shell serve")).address()
-	config := strings.NewReplacer(append(d.instead, "127.0.0.1:9170", address)...).Replace(d.block("yaml"))
+	config := strings.NewReplacer(append(d.replacements, "127.0.0.1:9170", address)...).Replace(d.block("yaml"))
 	p := testserver.StartPrometheus(d.t, testserver.PrometheusConfig{Text: config})
-	h.answered(p, `ALERTS{alertname="LockrunFailed",key="nightly"}`)
+	h.awaitResult(p, `ALERTS{alertname="LockrunFailed",key="nightly"}`)
 }
 
 // block returns the text of the first code block whose info string is kind.

@@ -18,7 +18,7 @@ import (
 )
 
 // exampleHost returns a host with a SQLite store, for running the recipes in examples/.
-func example(t *testing.T) *host {
+func exampleHost(t *testing.T) *host {
 	t.Helper()
 	h := newHost(t, "", "")
 	return h.at("sqlite://" + h.file("lockrun.db"))
@@ -53,7 +53,7 @@ func (h *host) program(name, text string) string {
 func TestHookExamples(t *testing.T) {
 	t.Parallel()
 	need(t, "curl", "logger")
-	h := example(t)
+	h := exampleHost(t)
 	posted := make(chan string, 10)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var message struct{ Text string }
@@ -74,8 +74,8 @@ func TestHookExamples(t *testing.T) {
 	r := h.with("SENDMAIL="+sendmail).lockrun(3, "--key", "a\"b\\c\nTo: you@example.com <!channel> $(touch pwned) ü", "--holder", "web-1", "--hook-timeout", "50s",
 		"--hook", hooks+"/mail.sh ops@example.com", "--hook", hooks+"/slack.sh "+h.file("slack.url"), "--hook", hooks+"/slack.sh "+h.file("refused.url"),
 		"--hook", hooks+"/syslog.sh -u "+socket, "--", "sh", "-c", "exit 3")
-	if said := r.stderr(); strings.Contains(said, "secret") || strings.Count(said, "lockrun: ") != 1 {
-		t.Errorf("for an unreachable webhook, got %s, want one message without the URL's secret", said)
+	if output := r.stderr(); strings.Contains(output, "secret") || strings.Count(output, "lockrun: ") != 1 {
+		t.Errorf("for an unreachable webhook, got %s, want one message without the URL's secret", output)
 	}
 	const subject = `lockrun: a\"b\\c\nTo: you@example.com \u003c!channel\u003e $(touch pwned) ü failed on web-1, exit code 3`
 	if mail := h.read(h.file("mail")); subjectOfHookMail(t, mail) != subject || !strings.Contains(mail, `"exit_code":3`) {
@@ -90,7 +90,7 @@ func TestHookExamples(t *testing.T) {
 		t.Error("nothing was posted")
 	}
 	buf := make([]byte, 4096)
-	check(t, l.SetReadDeadline(time.Now().Add(patience)))
+	check(t, l.SetReadDeadline(time.Now().Add(waitLimit)))
 	// The syslog priority is 75: facility 9 (cron) * 8 + severity 3 (error).
 	if n, _, err := l.ReadFrom(buf); err != nil || !regexp.MustCompile(`^<75>.* lockrun: lockrun: a.* failed on web-1, exit code 3\s*$`).Match(buf[:n]) {
 		t.Errorf("logged %q, %v", buf[:n], err)
@@ -109,7 +109,7 @@ func TestDrillExample(t *testing.T) {
 	placeholder := testserver.StartRedis(t, testserver.RedisConfig{}) // reserves a port for this test
 	placeholder.Kill()
 	_, port, _ := net.SplitHostPort(placeholder.Addr())
-	h := example(t).with("PORT=" + port)
+	h := exampleHost(t).with("PORT=" + port)
 	if out, err := h.with("LOCKRUN_HEARTBEAT=200ms").drill("kill", "server", "unlock"); err != nil || strings.Contains(out, "BROKEN") || !strings.HasSuffix(out, "all as promised\n") {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -20,7 +20,7 @@ type victim struct {
 }
 
 // startVictim starts a victim and waits until its job is running.
-func (h *host) doomed(key, script string, options ...string) victim {
+func (h *host) startVictim(key, script string, options ...string) victim {
 	h.t.Helper()
 	if runtime.GOOS != "linux" {
 		h.t.Skip("the guard can verify that a job is dead only on Linux")
@@ -51,7 +51,7 @@ func (h *host) wantCrash(key string) {
 
 // checkFailover kills the holder's lockrun, and checks that a waiting run takes over.
 func (h *host) checkFailover() {
-	v := h.doomed("failover", "exec sleep 600")
+	v := h.startVictim("failover", "exec sleep 600")
 	next := h.start("--key", "failover", "--wait", "10m", "--", "true")
 	h.await("the next run waits", func() bool { return h.status("failover")["waiters"] == 1.0 })
 
@@ -60,7 +60,7 @@ func (h *host) checkFailover() {
 	h.wantCrash("failover")
 }
 
-func TestTheGuardEndsTheLease(t *testing.T) {
+func TestGuardReleasesLease(t *testing.T) {
 	t.Parallel()
 	redis := testserver.StartRedis(t, testserver.RedisConfig{Password: password})
 	try := func(name string, test func(h *host)) {
@@ -78,7 +78,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 
 		old := h.at("")
 		old.binary = h.file("copy")
-		v := old.doomed("files", "exec sleep 600", "--config", "config.toml", "-b", "prod")
+		v := old.startVictim("files", "exec sleep 600", "--config", "config.toml", "-b", "prod")
 
 		check(h.t, os.Remove(h.file("config.toml")))
 		check(h.t, os.Remove(h.file("copy")))
@@ -88,7 +88,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 	})
 
 	try("between tries, and keeps the minimum hold", func(h *host) {
-		v := h.doomed("retry", "echo $$ >try; exit 1", "--retries", "1", "--retry-delay", "1h", "--hold-at-least", "1h")
+		v := h.startVictim("retry", "echo $$ >try; exit 1", "--retries", "1", "--retry-delay", "1h", "--hold-at-least", "1h")
 		h.await("the first try has exited", func() bool {
 			text, _ := os.ReadFile(h.file("try"))
 			pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
@@ -104,7 +104,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 		proxy := testserver.StartProxy(h.t, redis.Addr())
 		through := strings.Replace(redis.URL(), redis.Addr(), proxy.Addr(), 1)
 		fallback := redis.URL() + "/2"
-		v := h.doomed("stores", "exec sleep 600", "-b", redis.URL(), "-b", through+"/1", "--on-unavailable", "fallback", "--fallback", fallback)
+		v := h.startVictim("stores", "exec sleep 600", "-b", redis.URL(), "-b", through+"/1", "--on-unavailable", "fallback", "--fallback", fallback)
 
 		proxy.BlackHole()
 		v.kill()
@@ -114,7 +114,7 @@ func TestTheGuardEndsTheLease(t *testing.T) {
 	})
 
 	try("for a nested lockrun", func(h *host) {
-		v := h.doomed("outer", `exec lockrun -b `+redis.URL()+` --key inner --ttl 1h -c 'touch inner; exec sleep 600'`)
+		v := h.startVictim("outer", `exec lockrun -b `+redis.URL()+` --key inner --ttl 1h -c 'touch inner; exec sleep 600'`)
 		h.await("the inner job runs", func() bool { _, err := os.Stat(h.file("inner")); return err == nil })
 
 		v.kill()

@@ -23,7 +23,7 @@ const slack = 5 * time.Second
 // holdScript is a job with the arguments NAME, CODE and optionally "stubborn", which ignores
 // SIGTERM. It runs until the file NAME.go exists, and then exits with CODE. Each iteration touches
 // NAME.tick, so the file's mtime shows when the job was last alive, without any delay from polling.
-const job = `name=$1 code=$2
+const holdScript = `name=$1 code=$2
 test "$3" != stubborn || trap "" TERM
 echo $$ >"$name.part" && mv "$name.part" "$name.pid"
 while ! test -e "$name.go"; do : >"$name.tick"; sleep 0.03; done
@@ -80,8 +80,8 @@ func (h *host) touch(name string) {
 // await waits until cond is true, and ends the test after waitLimit. what describes cond.
 func (h *host) await(what string, cond func() bool) {
 	h.t.Helper()
-	if !holdsWithin(patience, cond) {
-		h.t.Fatalf("timed out after %v waiting until %s", patience, what)
+	if !eventually(waitLimit, cond) {
+		h.t.Fatalf("timed out after %v waiting until %s", waitLimit, what)
 	}
 }
 
@@ -137,8 +137,8 @@ func (h *host) lockrun(code int, args ...string) *run {
 // host's secret.
 func (r *run) wants(code int) *run {
 	r.h.t.Helper()
-	if !holdsWithin(patience, r.over) {
-		r.h.t.Fatalf("%s is still running after %v: %s%s\n%s", r.name, patience, r.stdout(), r.stderr(), r.processes())
+	if !eventually(waitLimit, r.exited) {
+		r.h.t.Fatalf("%s is still running after %v: %s%s\n%s", r.name, waitLimit, r.stdout(), r.stderr(), r.processes())
 	}
 	if got := r.code; got != code {
 		r.h.t.Fatalf("%s exited with %d, want %d: %s", r.name, got, code, r.stderr())
@@ -153,7 +153,7 @@ func (r *run) wants(code int) *run {
 // other tests run concurrently. Do not use it for lockrun, or a lease that merely expired could be
 // mistaken for one that was released.
 func (r *run) slow() *run {
-	holdsWithin(3*patience, r.over)
+	eventually(3*waitLimit, r.exited)
 	return r
 }
 
@@ -178,7 +178,7 @@ func (r *run) silent() *run {
 
 // wantsMessage checks that stdout is empty, and that stderr is a single line that starts with begin
 // and contains all parts.
-func (r *run) says(begin string, parts ...string) *run {
+func (r *run) wantsMessage(begin string, parts ...string) *run {
 	r.h.t.Helper()
 	line := r.stderr()
 	if r.stdout() != "" || strings.Count(line, "\n") != 1 || !strings.HasPrefix(line, begin) {
@@ -208,16 +208,16 @@ func (r *run) signal(s syscall.Signal) {
 
 // awaitConnection waits until the run has opened a socket, which indicates that it has started
 // contacting the store.
-func (r *run) asking() *run {
+func (r *run) awaitConnection() *run {
 	r.h.t.Helper()
-	folder := fmt.Sprintf("/proc/%d/fd/", r.cmd.Process.Pid)
+	fdDir := fmt.Sprintf("/proc/%d/fd/", r.cmd.Process.Pid)
 	r.h.await(r.name+" connects", func() bool {
-		if r.over() {
+		if r.exited() {
 			r.h.t.Fatalf("%s exited with %d before connecting: %s", r.name, r.code, r.stderr())
 		}
-		open, _ := os.ReadDir(folder)
+		open, _ := os.ReadDir(fdDir)
 		for _, e := range open {
-			if to, _ := os.Readlink(folder + e.Name()); strings.HasPrefix(to, "socket:") {
+			if to, _ := os.Readlink(fdDir + e.Name()); strings.HasPrefix(to, "socket:") {
 				return true
 			}
 		}
@@ -235,7 +235,7 @@ func (h *host) hold(key string, code int, options ...string) *holding {
 		mode, options = options[0], options[1:]
 	}
 	args := append([]string{"--key", key}, options...)
-	c := &holding{run: h.start(append(args, "--", "sh", "-c", job, "job", key, strconv.Itoa(code), mode)...), key: key}
+	c := &holding{run: h.start(append(args, "--", "sh", "-c", holdScript, "job", key, strconv.Itoa(code), mode)...), key: key}
 	c.awaitJob()
 	return c
 }
@@ -251,7 +251,7 @@ func (c *holding) awaitJob() {
 	h := c.h
 	h.t.Helper()
 	h.await("the job of "+c.key+" runs", func() bool {
-		if c.over() {
+		if c.exited() {
 			h.t.Fatalf("%s exited with %d instead of running its job: %s", c.name, c.code, c.stderr())
 		}
 		text, err := os.ReadFile(h.file(c.key + ".pid"))
@@ -277,7 +277,7 @@ func (c *holding) awaitReaped() {
 }
 
 // lastAlive returns the last time at which the job was known to be running.
-func (c *holding) last() time.Time { return c.h.touched(c.key + ".tick") }
+func (c *holding) lastAlive() time.Time { return c.h.touched(c.key + ".tick") }
 
 func (h *host) touched(name string) time.Time {
 	h.t.Helper()
@@ -299,11 +299,11 @@ func (h *host) status(key string) map[string]any {
 }
 
 // awaitRenewal waits for the next renewal of the lease.
-func (c *holding) awaitBeat() {
+func (c *holding) awaitRenewal() {
 	c.h.t.Helper()
 	var from any
 	c.h.await("the lease of "+c.key+" is renewed", func() bool {
-		if c.over() {
+		if c.exited() {
 			c.h.t.Fatalf("%s exited with %d: %s", c.name, c.code, c.stderr())
 		}
 		now := c.h.status(c.key)["renewed_at"]

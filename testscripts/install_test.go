@@ -43,7 +43,7 @@ func TestLicensesCoverWhatIsLinked(t *testing.T) {
 	text, err := cmd.Output()
 	check(t, err)
 
-	info, err := buildinfo.ReadFile(released(t))
+	info, err := buildinfo.ReadFile(releaseBinary(t))
 	check(t, err)
 
 	titles := []string{"Go ", "musl", "modernc.org/sqlite@"}

@@ -19,11 +19,11 @@ func onKernel(h *host, refusal seccomp.Refusal, args ...string) string {
 	check(h.t, seccomp.Do([]seccomp.Refusal{refusal}, cmd.Start))
 
 	err := cmd.Wait()
-	said := h.read(out.Name())
+	output := h.read(out.Name())
 	if err != nil {
-		h.t.Fatalf("%v: %v: %s", args, err, said)
+		h.t.Fatalf("%v: %v: %s", args, err, output)
 	}
-	return said
+	return output
 }
 
 func TestHooksWaitForTheirGroupWithoutASubreaper(t *testing.T) {
@@ -32,23 +32,23 @@ func TestHooksWaitForTheirGroupWithoutASubreaper(t *testing.T) {
 
 	// The orphan redirects its output, because lockrun would otherwise wait for the pipe to close.
 	const hook = "succeeded=(sleep 0.5; touch finished) >/dev/null 2>&1 &"
-	said := onKernel(h, seccomp.Subreaper, "--key", "k", "--hook", hook, "--hook-timeout", "2m", "--", "true")
+	output := onKernel(h, seccomp.Subreaper, "--key", "k", "--hook", hook, "--hook-timeout", "2m", "--", "true")
 
-	if _, err := os.Stat(h.file("finished")); err != nil || said != "" {
-		t.Errorf("lockrun did not wait quietly for the hook's orphan: %v: %s", err, said)
+	if _, err := os.Stat(h.file("finished")); err != nil || output != "" {
+		t.Errorf("lockrun did not wait quietly for the hook's orphan: %v: %s", err, output)
 	}
 }
 
-func TestDoctorNamesAGuardThatCannotStart(t *testing.T) {
+func TestDoctorReportsGuardStartFailure(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "sqlite://"+t.TempDir()+"/locks.db", "")
 
-	if said := h.lockrun(0, "doctor").stdout(); strings.Contains(said, "cannot start the guard") {
-		t.Errorf("with a working guard, doctor printed: %s", said)
+	if output := h.lockrun(0, "doctor").stdout(); strings.Contains(output, "cannot start the guard") {
+		t.Errorf("with a working guard, doctor printed: %s", output)
 	}
 
-	said := onKernel(h, seccomp.Refusal{Call: unix.SYS_SOCKETPAIR, Errno: unix.EPERM}, "doctor")
-	if !strings.Contains(said, "cannot start the guard") || !strings.Contains(said, "allow socketpair(2)") {
-		t.Errorf("with socketpair blocked, doctor printed: %s", said)
+	output := onKernel(h, seccomp.Refusal{Call: unix.SYS_SOCKETPAIR, Errno: unix.EPERM}, "doctor")
+	if !strings.Contains(output, "cannot start the guard") || !strings.Contains(output, "allow socketpair(2)") {
+		t.Errorf("with socketpair blocked, doctor printed: %s", output)
 	}
 }

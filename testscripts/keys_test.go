@@ -9,7 +9,7 @@ import (
 
 // exclusiveJob creates the file "overlap" if another copy is running in the same directory, and
 // then logs its run.
-const alone = `mkdir busy || touch overlap; sleep 0.02; rmdir busy; echo "$1" >>ran`
+const exclusiveJob = `mkdir busy || touch overlap; sleep 0.02; rmdir busy; echo "$1" >>ran`
 
 // checkSeveralKeys starts sixteen concurrent runs that request the same three keys in every
 // possible order.
@@ -20,7 +20,7 @@ func (h *host) checkSeveralKeys() {
 	for i := range 16 {
 		keys := orders[i%len(orders)]
 		runs = append(runs, h.start("--key", keys[0], "--with", keys[1], "--with", keys[2], "--wait", "10m",
-			"--", "sh", "-c", alone, "sh", strconv.Itoa(i)))
+			"--", "sh", "-c", exclusiveJob, "sh", strconv.Itoa(i)))
 	}
 	for _, r := range runs {
 		r.wants(0).silent()
@@ -46,11 +46,11 @@ func TestSixteenRunsWithThreeKeys(t *testing.T) {
 	}
 }
 
-func TestTheGuardEndsTheLeasesOfAllKeys(t *testing.T) {
+func TestGuardReleasesAllKeys(t *testing.T) {
 	t.Parallel()
 
 	h := newHost(t, stores["redis"](t).url, password)
-	h.doomed("deploy", "exec sleep 600", "--with", "database", "--with-slot", "heavy=1").kill()
+	h.startVictim("deploy", "exec sleep 600", "--with", "database", "--with-slot", "heavy=1").kill()
 
 	h.lockrun(0, "--key", "database", "--with", "heavy", "--with", "deploy", "--wait", "10m", "--", "true")
 }

@@ -27,7 +27,7 @@ func TestKubernetesExample(t *testing.T) {
 	k.Kubectl("label", "namespace", "shop", "pod-security.kubernetes.io/enforce=restricted")
 	k.Kubectl("apply", "-n", "shop", "-f", filepath.Join(repo, "examples/kubernetes"))
 
-	h := example(t).with("KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Admin(), "LOCKRUN_BACKEND_TIMEOUT=30s")
+	h := exampleHost(t).with("KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Admin(), "LOCKRUN_BACKEND_TIMEOUT=30s")
 	h.await("the namespace refuses an unrestricted pod", func() bool {
 		const spec = `{"serviceAccountName": "order-relay", "containers": [{"name": "a", "image": "a"}]}`
 		out, _ := admit(h, spec)
@@ -66,7 +66,7 @@ func testCronJob(h *host, k *testserver.Kubernetes) {
 	args[slices.Index(args, "--schedule")+1] = time.Now().UTC().Add(-12 * time.Hour).Format("CRON_TZ=UTC 4 15 * * *")
 	p.named("failing").with("CODE=3").lockrun(3, args...)
 	retry := p.named("retry").lockrun(0, args...).stdout()
-	p.named("manual").lockrun(0, args...).says("lockrun: warning: nothing ran", "is done")
+	p.named("manual").lockrun(0, args...).wantsMessage("lockrun: warning: nothing ran", "is done")
 
 	rerun := p.named("rerun").with("LOCKRUN_RERUN=true").lockrun(0, args...).stdout()
 	if !strings.HasPrefix(retry, "reconciled 20") || rerun != retry {
@@ -120,11 +120,11 @@ func testServePod(h *host, k *testserver.Kubernetes) {
 	address := p.named("page").with("LOCKRUN_VERBOSE=true").start(p.args("127.0.0.1:0")...).address()
 
 	h.await("the page is ready", func() bool {
-		answer, err := http.Get("http://" + address + p.Containers[0].ReadinessProbe.HTTPGet.Path)
+		resp, err := http.Get("http://" + address + p.Containers[0].ReadinessProbe.HTTPGet.Path)
 		check(h.t, err)
-		defer answer.Body.Close()
+		defer resp.Body.Close()
 
-		return answer.StatusCode == http.StatusOK
+		return resp.StatusCode == http.StatusOK
 	})
 }
 
@@ -171,8 +171,8 @@ func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
 
 	var token struct{ Status json.RawMessage }
 	url := fmt.Sprintf("/api/v1/namespaces/shop/serviceaccounts/%s/token", p.ServiceAccountName)
-	answer := h.bash(`echo {} | kubectl create --raw "$1" -f -`, url).wants(0).stdout()
-	check(h.t, json.Unmarshal([]byte(answer), &token))
+	response := h.bash(`echo {} | kubectl create --raw "$1" -f -`, url).wants(0).stdout()
+	check(h.t, json.Unmarshal([]byte(response), &token))
 
 	p.host = h.with("KUBECONFIG=" + k.Config(k.URL(), string(token.Status)))
 	return &p

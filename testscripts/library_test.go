@@ -38,8 +38,8 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 	service.binary = buildService(t)
 
 	job := cron.hold(key, 0)
-	if said := service.lockrun(0).stdout(); !strings.HasPrefix(said, "skipped: ") {
-		t.Errorf("while the command held the key, the service printed %q, want a skip", said)
+	if output := service.lockrun(0).stdout(); !strings.HasPrefix(output, "skipped: ") {
+		t.Errorf("while the command held the key, the service printed %q, want a skip", output)
 	}
 	job.release().wants(0)
 
@@ -50,9 +50,9 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 	host, err := os.Hostname()
 	check(t, err)
 	shown := regexp.MustCompile(`(?m)^\$ .*\n`).ReplaceAllString((&document{t: t, name: "docs/go.md"}).block("text transcript"), "")
-	said := strings.Replace(working.stdout()+service.lockrun(0).stdout(), "held by "+host, "held by web-1", 1)
-	if varies.ReplaceAllString(said, " ") != varies.ReplaceAllString(shown, " ") {
-		t.Errorf("two services printed:\n%s\nbut docs/go.md shows:\n%s", said, shown)
+	output := strings.Replace(working.stdout()+service.lockrun(0).stdout(), "held by "+host, "held by web-1", 1)
+	if variableText.ReplaceAllString(output, " ") != variableText.ReplaceAllString(shown, " ") {
+		t.Errorf("two services printed:\n%s\nbut docs/go.md shows:\n%s", output, shown)
 	}
 
 	cron.lockrun(0, "stop", key)

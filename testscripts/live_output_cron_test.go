@@ -34,7 +34,7 @@ func (f fleet) wantsOutputOn(t *testing.T, reader *cronHost) {
 			out, _ = reader.inside("sleep 0.2; " + line).CombinedOutput() // the sleep only limits the polling rate
 			return regexp.MustCompile(pattern).Match(out)
 		}
-		if !holdsWithin(patience, matches) {
+		if !eventually(waitLimit, matches) {
 			t.Fatalf("%s printed %q, want %s", line, out, pattern)
 		}
 		t.Logf("$ %s\n%s", line, out)

@@ -88,7 +88,7 @@ var buildReleased = sync.OnceValue(func() error { return runMake(filepath.Join(b
 // releaseBinary returns the path of lockrun as built by "make build". That binary reads
 // /etc/lockrun, so run it only with a private /etc. Callers belong in tier.Tools, because the
 // additional build is slow.
-func released(t *testing.T) string {
+func releaseBinary(t *testing.T) string {
 	t.Helper()
 	need(t, "make", "musl-gcc")
 	check(t, buildReleased())

@@ -15,18 +15,18 @@ import (
 )
 
 // pingRecorder is an HTTP server that records the pings that it receives.
-type pinged struct {
+type pingRecorder struct {
 	*httptest.Server
-	mu    sync.Mutex
-	asked []string // "METHOD path?query", in order of arrival
+	mu       sync.Mutex
+	requests []string // "METHOD path?query", in order of arrival
 }
 
-func pingServer(t *testing.T, start func(*httptest.Server)) *pinged {
-	p := &pinged{}
+func pingServer(t *testing.T, start func(*httptest.Server)) *pingRecorder {
+	p := &pingRecorder{}
 	p.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.asked = append(p.asked, r.Method+" "+r.URL.RequestURI())
+		p.requests = append(p.requests, r.Method+" "+r.URL.RequestURI())
 		var record struct{ Key string }
 		if body, _ := io.ReadAll(r.Body); json.Unmarshal(body, &record) != nil || record.Key == "" {
 			t.Errorf("the ping's body is %q, want a JSON record with a key", body)
@@ -38,18 +38,18 @@ func pingServer(t *testing.T, start func(*httptest.Server)) *pinged {
 }
 
 // takeRequests returns the requests received since the previous call.
-func (p *pinged) took() (asked []string) {
+func (p *pingRecorder) takeRequests() (requests []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	asked, p.asked = p.asked, nil
-	return asked
+	requests, p.requests = p.requests, nil
+	return requests
 }
 
 // Pings follow the Healthchecks protocol: /start, the bare URL for a success, /N for exit code N,
 // /fail and /log.
 func TestPing(t *testing.T) {
 	t.Parallel()
-	h, p := example(t), pingServer(t, (*httptest.Server).Start)
+	h, p := exampleHost(t), pingServer(t, (*httptest.Server).Start)
 	down := []string{"--backend", "redis://127.0.0.1:1/0", "--backend-timeout", "200ms"}
 	h.hold("held", 0)
 	h.lockrun(0, "--key", "once", "--run-id", "r", "--", "true")
@@ -76,7 +76,7 @@ func TestPing(t *testing.T) {
 	} {
 		h.lockrun(c.code, append([]string{"--ping", p.URL + "/ping/uuid?create=1"}, c.args...)...)
 		var got []string
-		for _, a := range p.took() {
+		for _, a := range p.takeRequests() {
 			path, ok := strings.CutPrefix(a, "POST /ping/uuid")
 			path, ok2 := strings.CutSuffix(path, "?create=1")
 			if !ok || !ok2 {
@@ -92,17 +92,17 @@ func TestPing(t *testing.T) {
 
 func TestPingPairsTheStartAndEndOfRunsThatMayOverlap(t *testing.T) {
 	t.Parallel()
-	h, p := example(t), pingServer(t, (*httptest.Server).Start)
+	h, p := exampleHost(t), pingServer(t, (*httptest.Server).Start)
 	start := regexp.MustCompile(`^POST /check/start\?create=1&rid=([0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
 	used := map[string]bool{}
 	for _, option := range []string{"--slots=2", "--on-lost=continue", "--on-unavailable=run"} {
 		h.lockrun(1, "--key", "k", option, "--ping", p.URL+"/check?create=1", "--", "false")
 
-		asked := append(p.took(), "", "")
-		found := start.FindStringSubmatch(asked[0])
-		if found == nil || asked[1] != "POST /check/1?create=1&rid="+found[1] || used[found[1]] {
-			t.Fatalf("with %s, lockrun pinged %q, want a start and an end with the same new rid", option, asked)
+		requests := append(p.takeRequests(), "", "")
+		found := start.FindStringSubmatch(requests[0])
+		if found == nil || requests[1] != "POST /check/1?create=1&rid="+found[1] || used[found[1]] {
+			t.Fatalf("with %s, lockrun pinged %q, want a start and an end with the same new rid", option, requests)
 		}
 		used[found[1]] = true
 	}
@@ -110,15 +110,15 @@ func TestPingPairsTheStartAndEndOfRunsThatMayOverlap(t *testing.T) {
 
 func TestPingOverTLS(t *testing.T) {
 	t.Parallel()
-	h, p := example(t), pingServer(t, (*httptest.Server).StartTLS)
-	said := h.lockrun(0, "--key", "k", "--hook-timeout", "5s", "--ping", p.URL+"/hunter2", "--", "true").stderr()
-	if !strings.Contains(said, "certificate") || strings.Contains(said, "hunter2") {
-		t.Errorf("for an untrusted certificate, stderr is %q, want a certificate error without the URL's secret", said)
+	h, p := exampleHost(t), pingServer(t, (*httptest.Server).StartTLS)
+	output := h.lockrun(0, "--key", "k", "--hook-timeout", "5s", "--ping", p.URL+"/hunter2", "--", "true").stderr()
+	if !strings.Contains(output, "certificate") || strings.Contains(output, "hunter2") {
+		t.Errorf("for an untrusted certificate, stderr is %q, want a certificate error without the URL's secret", output)
 	}
 	roots := filepath.Join(h.dir, "ca.pem")
 	write(t, roots, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Certificate().Raw}), 0o644)
 	h.with("SSL_CERT_FILE="+roots).lockrun(0, "--key", "k", "--ping", p.URL+"/hunter2", "--", "true").silent()
-	if asked := p.took(); !slices.Equal(asked, []string{"POST /hunter2/start", "POST /hunter2"}) {
-		t.Errorf("pinged %q", asked)
+	if requests := p.takeRequests(); !slices.Equal(requests, []string{"POST /hunter2/start", "POST /hunter2"}) {
+		t.Errorf("pinged %q", requests)
 	}
 }

@@ -48,7 +48,7 @@ func TestALateReportKeepsAStandbyFromRepeatingASuccess(t *testing.T) {
 	h.await("the lease has expired", func() bool { return job.stderr() != "" })
 	redis.Restart()
 
-	job.wants(0).says("lockrun: warning: store unavailable: ", "keeps trying to record its result")
+	job.wants(0).wantsMessage("lockrun: warning: store unavailable: ", "keeps trying to record its result")
 	standby.wants(76).silent()
 	latecomer.wants(76).silent()
 
@@ -69,17 +69,17 @@ func TestASignalEndsALateReport(t *testing.T) {
 	h.await("lockrun reports that it is retrying", func() bool { return strings.Contains(job.stderr(), "keeps trying to record its result") })
 	job.signal(syscall.SIGTERM)
 
-	if said := job.wants(0).stderr(); !strings.Contains(said, `"tonight" may then be repeated`) {
-		t.Errorf("stderr does not warn that the run may be repeated:\n%s", said)
+	if output := job.wants(0).stderr(); !strings.Contains(output, `"tonight" may then be repeated`) {
+		t.Errorf("stderr does not warn that the run may be repeated:\n%s", output)
 	}
 }
 
-func TestAWaitForTheStoreThatFailsPrintsOneLine(t *testing.T) {
+func TestFailedWaitForStorePrintsOneLine(t *testing.T) {
 	t.Parallel()
 
 	nowhere := fmt.Sprintf("redis://127.0.0.1:%d", testserver.FreePort(t))
 	h := newHost(t, nowhere, "").with("LOCKRUN_BACKEND_TIMEOUT=200ms")
 
 	h.lockrun(69, "--key", "k", "--schedule", "@yearly", "--wait", "1s", "--", "true").
-		says("lockrun: store unavailable: cannot take the lease", "the command was not started")
+		wantsMessage("lockrun: store unavailable: cannot take the lease", "the command was not started")
 }

@@ -38,18 +38,18 @@ while test -e "$name.hold"; do sleep 0.05; done`
 // recipeFleet is two hosts that were set up with the README's commands. Each has its own binary, configuration and crontab.
 // The test plays the role of cron, so that it can run a tick in every intermediate state of a procedure.
 type recipeFleet struct {
-	t         *testing.T
-	hosts     []*host
-	shared    *host    // the directory of the jobs and their logs
-	dailyTick string   // the latest tick of the daily jobs
-	instead   []string // pairs of old and new text for the manual's commands
+	t            *testing.T
+	hosts        []*host
+	shared       *host    // the directory of the jobs and their logs
+	dailyTick    string   // the latest tick of the daily jobs
+	replacements []string // pairs of old and new text for the manual's commands
 }
 
 func newRecipeFleet(t *testing.T, binary, config string) *recipeFleet {
 	need(t, "bash", "flock")
 	daily := time.Now().UTC().Truncate(time.Minute)
 	f := &recipeFleet{t: t, shared: newHost(t, "", ""), dailyTick: daily.Format(time.RFC3339)}
-	f.instead = []string{"2026-12-17T02:00:00Z", f.dailyTick, "-o shop ", ""}
+	f.replacements = []string{"2026-12-17T02:00:00Z", f.dailyTick, "-o shop ", ""}
 	for _, name := range []string{"sync", "close_books", "backup", "charge_cards"} {
 		f.shared.program(name, fleetJob)
 		f.shared.touch(name + ".log")
@@ -113,7 +113,7 @@ func manualBlocks(t *testing.T, page, heading string, count int) (blocks []strin
 // localise replaces the manual's paths and addresses with those of h.
 func (f *recipeFleet) localise(h *host, text string) string {
 	paths := []string{"/etc/lockrun", h.file(".config/lockrun"), "/usr/local/bin", h.dir}
-	return strings.NewReplacer(append(paths, f.instead...)...).Replace(text)
+	return strings.NewReplacer(append(paths, f.replacements...)...).Replace(text)
 }
 
 // run runs commands from the manual on h, requires them to succeed, and returns their standard output.
@@ -163,7 +163,7 @@ func (f *recipeFleet) runEverywhere(jobs ...string) {
 		}
 	}
 	for _, r := range runs {
-		f.shared.await(r.name+" exits", r.over)
+		f.shared.await(r.name+" exits", r.exited)
 		if !slices.Contains([]int{0, 75, 76}, r.code) {
 			r.wants(0)
 		}

@@ -36,7 +36,7 @@ func TestProcedureMoveStore(t *testing.T) {
 	kafka := testserver.StartKafka(t, testserver.KafkaConfig{})
 	maria := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
 	f := newRecipeFleet(t, currentBinary(), "[backends.prod]\nurl = '"+maria.URL()+"'\n")
-	f.instead = append(f.instead, "kafka://kafka1:9092,kafka2:9092,kafka3:9092/lockrun", kafka.URL("lockrun"))
+	f.replacements = append(f.replacements, "kafka://kafka1:9092,kafka2:9092,kafka3:9092/lockrun", kafka.URL("lockrun"))
 	operator := f.hosts[0]
 	rollOut := func(diff string) {
 		for _, h := range f.hosts {
@@ -166,7 +166,7 @@ func TestProcedureDrainHost(t *testing.T) {
 	if hosts := f.starts("sync")[slices.Max(f.ticks("sync"))]; hosts[0] != "web-2" {
 		t.Errorf("during the drain, sync ran on %q", hosts)
 	}
-	if draining.over() {
+	if draining.exited() {
 		t.Fatalf("pause returned while the payment was running: %s", draining.stderr())
 	}
 	finishPayment()
@@ -190,11 +190,11 @@ func TestProcedureUpgrade(t *testing.T) {
 
 	_, config := startFleetRedis(t)
 	f := newRecipeFleet(t, previous.Program, config)
-	f.instead = append(f.instead, "./lockrun", currentBinary())
+	f.replacements = append(f.replacements, "./lockrun", currentBinary())
 
 	// A holder and a standby of the previous release outlive the replacement of their binaries.
 	finishPayment := f.hold(f.hosts[0], "charge_cards")
-	standby := f.start(f.hosts[1], "charge_cards").asking()
+	standby := f.start(f.hosts[1], "charge_cards").awaitConnection()
 	for _, h := range f.hosts {
 		f.run(h, upgrade)
 		f.run(h, "cmp ./lockrun /usr/local/bin/lockrun")

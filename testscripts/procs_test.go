@@ -17,7 +17,7 @@ import (
 
 // waitLimit bounds every wait for an expected event. It is generous because test machines are busy;
 // tests that depend on timing measure it explicitly.
-const patience = 60 * time.Second
+const waitLimit = 60 * time.Second
 
 type procsKey struct{}
 
@@ -46,7 +46,7 @@ func startProc(cmd *exec.Cmd) (*proc, error) {
 	return p, nil
 }
 
-func (p *proc) over() bool {
+func (p *proc) exited() bool {
 	select {
 	case <-p.done:
 		return true
@@ -71,7 +71,7 @@ func (p *proc) kill() {
 // are gone. The background process of --while-pid changes to /, so it is identified by a HOME below
 // dir.
 func killAllIn(dir string) {
-	holdsWithin(patience, func() bool {
+	eventually(waitLimit, func() bool {
 		none := true
 		links, _ := filepath.Glob("/proc/[0-9]*/cwd")
 		for _, link := range links {
@@ -160,8 +160,8 @@ func lookup(ts *testscript.TestScript, name string) *proc {
 
 func cmdEnded(ts *testscript.TestScript, args []string) {
 	p := lookup(ts, args[0])
-	if !holdsWithin(patience, p.over) {
-		ts.Fatalf("%s is still running after %v; stderr: %s\n%s", args[0], patience, ts.ReadFile(args[0]+".err"), p.processes())
+	if !eventually(waitLimit, p.exited) {
+		ts.Fatalf("%s is still running after %v; stderr: %s\n%s", args[0], waitLimit, ts.ReadFile(args[0]+".err"), p.processes())
 	}
 	if got := strconv.Itoa(p.code); got != args[1] {
 		ts.Fatalf("%s exited with %s, want %s; stderr: %s", args[0], got, args[1], ts.ReadFile(args[0]+".err"))
@@ -169,7 +169,7 @@ func cmdEnded(ts *testscript.TestScript, args []string) {
 }
 
 func cmdRunning(ts *testscript.TestScript, args []string) {
-	if p := lookup(ts, args[0]); p.over() {
+	if p := lookup(ts, args[0]); p.exited() {
 		ts.Fatalf("%s has exited with %d: %s", args[0], p.code, ts.ReadFile(args[0]+".err"))
 	}
 }
@@ -205,7 +205,7 @@ func alive(pid int) bool {
 }
 
 func cmdDead(ts *testscript.TestScript, neg bool, args []string) {
-	pid, within := pidOf(ts, args[0]), patience
+	pid, within := pidOf(ts, args[0]), waitLimit
 	if len(args) > 1 {
 		within = duration(ts, args[1])
 	}

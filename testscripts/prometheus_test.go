@@ -51,7 +51,7 @@ func readRepo(t *testing.T, name string) string {
 
 // The example rules and dashboard must query only metrics that lockrun exports, so that renaming a
 // metric cannot silently break them. They must also use every metric in metrics.Names.
-func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
+func TestPrometheusExamplesMatchMetrics(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	known := map[string]bool{} // false until an example uses a required metric
@@ -74,8 +74,8 @@ func TestPrometheusExamplesKnowTheMetrics(t *testing.T) {
 			known[name] = true
 		}
 	}
-	for name, asked := range known {
-		if !asked {
+	for name, used := range known {
+		if !used {
 			t.Errorf("no example queries %s", name)
 		}
 	}
@@ -87,7 +87,7 @@ func TestDashboard(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	testserver.Need(t, "prometheus")
-	h := example(t)
+	h := exampleHost(t)
 	p := testserver.StartPrometheus(t, testserver.PrometheusConfig{Rules: []string{filepath.Join(repo, rulesFile)}, Targets: map[string]string{
 		"lockrun": h.start("serve", "--listen", "127.0.0.1:0", "-v").address(),
 	}})
@@ -97,14 +97,14 @@ func TestDashboard(t *testing.T) {
 	h.start("--key", "k", "--wait", "forever", "--", "true")
 	for range 2 { // increase the counters while Prometheus is scraping
 		h.lockrun(0, "--key", "other", "--", "true")
-		h.answered(p, `lockrun_runs_total{key="other"}`)
+		h.awaitResult(p, `lockrun_runs_total{key="other"}`)
 	}
 	queries := dashboardQueries(t)
 	if len(queries) < 15 {
 		t.Errorf("only %d queries were found", len(queries))
 	}
 	for _, q := range queries {
-		h.answered(p, q)
+		h.awaitResult(p, q)
 	}
 }
 
@@ -117,14 +117,14 @@ func (r *run) address() string {
 }
 
 // awaitResult waits until query returns a result.
-func (h *host) answered(p *testserver.Prometheus, query string) {
+func (h *host) awaitResult(p *testserver.Prometheus, query string) {
 	h.t.Helper()
 	for start := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		found, err := p.Query(query)
 		if len(found) > 0 {
 			return
 		}
-		if time.Since(start) > 2*patience || strings.Contains(fmt.Sprint(err), "bad_data") {
+		if time.Since(start) > 2*waitLimit || strings.Contains(fmt.Sprint(err), "bad_data") {
 			h.t.Fatalf("%s has no result: %v", query, err)
 		}
 	}
@@ -172,17 +172,17 @@ func dashboardQueries(t *testing.T) []string {
 // TestDocsListEveryAlert compares the table of docs/monitoring.md with the rules.
 func TestDocsListEveryAlert(t *testing.T) {
 	const file = "docs/monitoring.md"
-	told := map[string]bool{}
+	documented := map[string]bool{}
 	for _, name := range regexp.MustCompile("`(Lockrun[A-Za-z]+)`").FindAllStringSubmatch(readRepo(t, file), -1) {
-		told[name[1]] = true
+		documented[name[1]] = true
 	}
 	for _, m := range regexp.MustCompile(`(?m)- alert: (\w+)$`).FindAllStringSubmatch(readRepo(t, rulesFile), -1) {
-		if !told[m[1]] {
+		if !documented[m[1]] {
 			t.Errorf("%s does not mention %s", file, m[1])
 		}
-		delete(told, m[1])
+		delete(documented, m[1])
 	}
-	for name := range told {
+	for name := range documented {
 		t.Errorf("%s mentions %s, which is not an alert", file, name)
 	}
 }

@@ -90,7 +90,7 @@ func TestRecipeFrameworkScheduler(t *testing.T) {
 		h.await(tick+" starts", func() bool { return strings.Contains(h.read(h.file("log")), tick) })
 	}
 	h.touch("go")
-	h.await("all runs exit", func() bool { return !slices.ContainsFunc(runs, func(r *run) bool { return !r.over() }) })
+	h.await("all runs exit", func() bool { return !slices.ContainsFunc(runs, func(r *run) bool { return !r.exited() }) })
 	h.wantLog(want)
 }
 
@@ -107,8 +107,8 @@ func TestRecipeSuccessfulExitCode(t *testing.T) {
 	}
 
 	_, mapping, _ := strings.Cut(strings.TrimSpace(line), " || ")
-	h.lockrun(64, "--key", "mirror", "--exit-code", "24=0", "--", "rsync").says("lockrun: ", "-c 'COMMAND || "+mapping)
-	h.lockrun(64, "--key", "mirror", "--exit-code", "75=0", "--", "rsync").says("lockrun: ", "use skipped=0")
+	h.lockrun(64, "--key", "mirror", "--exit-code", "24=0", "--", "rsync").wantsMessage("lockrun: ", "-c 'COMMAND || "+mapping)
+	h.lockrun(64, "--key", "mirror", "--exit-code", "75=0", "--", "rsync").wantsMessage("lockrun: ", "use skipped=0")
 }
 
 func TestRecipeLockPerHost(t *testing.T) {
@@ -148,7 +148,7 @@ func TestRecipeAlertAfterFailures(t *testing.T) {
 			h.wantLog(`"failures":` + c.failures + "\n")
 		}
 	}
-	h.bash(strings.Replace(hook, " 3 ", " three ", 1)).wants(64).says("usage: ")
+	h.bash(strings.Replace(hook, " 3 ", " three ", 1)).wants(64).wantsMessage("usage: ")
 }
 
 func TestRecipeGroupBot(t *testing.T) {
@@ -205,7 +205,7 @@ func TestExamplesReportInterruptedPayment(t *testing.T) {
 	h.program("alert", "cat >>log")
 
 	payment := &holding{key: "pay", run: h.startWith(startAdopted, "--key", "pay", "--run-id", "monday", "--attempts", "1",
-		"--", "sh", "-c", job, "job", "pay", "0")}
+		"--", "sh", "-c", holdScript, "job", "pay", "0")}
 	payment.awaitJob()
 	check(t, syscall.Kill(int(h.status("pay")["pid"].(float64)), syscall.SIGKILL))
 	h.lockrun(0, "--key", "pay", "--run-id", "tuesday", "--attempts", "1", "--wait", "50s",

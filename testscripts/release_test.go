@@ -73,7 +73,7 @@ func firstMatch(t *testing.T, text, pattern string) string {
 
 // commandOutput runs command in dir and returns its combined output. It clears MAKEFLAGS, because
 // the tests may be running under make.
-func printed(t *testing.T, dir string, command ...string) string {
+func commandOutput(t *testing.T, dir string, command ...string) string {
 	t.Helper()
 
 	cmd := exec.Command(command[0], command[1:]...)
@@ -99,14 +99,14 @@ func TestDockerfilesCopyAllThatMakeBuildNeeds(t *testing.T) {
 
 	dir := t.TempDir()
 	for _, line := range regexp.MustCompile(`(?m)^COPY (.*) (\S+)$`).FindAllStringSubmatch(stage, -1) {
-		printed(t, repo, "sh", "-c", "cp -R "+line[1]+` "$0"`, filepath.Join(dir, line[2]))
+		commandOutput(t, repo, "sh", "-c", "cp -R "+line[1]+` "$0"`, filepath.Join(dir, line[2]))
 	}
 
 	// go list fails on a missing package or embedded file, and compiles nothing.
-	printed(t, dir, "make", "-s", "build", "GO=go list -deps . #")
+	commandOutput(t, dir, "make", "-s", "build", "GO=go list -deps . #")
 }
 
-func TestImagesAndWorkflowsHaveTheGoOfTheModule(t *testing.T) {
+func TestImagesAndWorkflowsUseModuleGoVersion(t *testing.T) {
 	want := firstMatch(t, readRepo(t, "go.mod"), `(?m)^toolchain go(\d+\.\d+)`)
 
 	for _, file := range []string{imageFile, jobImageFile, releaseWorkflow, ciWorkflow} {
@@ -125,8 +125,8 @@ func TestLinuxPackagesAreBuiltLikeMakeBuild(t *testing.T) {
 	var releaser releaserConfig
 	readYAML(t, "goreleaser.yaml", &releaser)
 
-	flags := printed(t, repo, "make", "-s", "build", "GOOS=linux", "GO=printenv GOFLAGS #")
-	ldflags := firstMatch(t, printed(t, repo, "make", "-n", "build", "CAN_STATIC=yes"), `-ldflags '(.*?)'`)
+	flags := commandOutput(t, repo, "make", "-s", "build", "GOOS=linux", "GO=printenv GOFLAGS #")
+	ldflags := firstMatch(t, commandOutput(t, repo, "make", "-n", "build", "CAN_STATIC=yes"), `-ldflags '(.*?)'`)
 	want := strings.Fields(flags + ldflags)
 
 	var arches []string
@@ -210,8 +210,8 @@ func TestOnlyTheWorkflowPublishes(t *testing.T) {
 	need(t, "make")
 
 	script := releaseJobs(t, releaseWorkflow)["packages"].script()
-	inWorkflow := printed(t, repo, "sh", "-c", firstMatch(t, script, `(?m)^(make dist.*)`)+" -n")
-	byHand := printed(t, repo, "make", "dist", "-n")
+	inWorkflow := commandOutput(t, repo, "sh", "-c", firstMatch(t, script, `(?m)^(make dist.*)`)+" -n")
+	byHand := commandOutput(t, repo, "make", "dist", "-n")
 
 	if strings.Contains(inWorkflow, "--snapshot") || !strings.Contains(byHand, "--snapshot") {
 		t.Errorf("the workflow runs\n%s\nand make dist runs\n%s", inWorkflow, byHand)
@@ -225,7 +225,7 @@ func TestOnlyTheWorkflowPublishes(t *testing.T) {
 	}
 }
 
-func TestATagOfAnotherVersionStopsTheRelease(t *testing.T) {
+func TestMismatchedTagStopsRelease(t *testing.T) {
 	t.Parallel()
 	need(t, "bash")
 
@@ -244,7 +244,7 @@ func TestATagOfAnotherVersionStopsTheRelease(t *testing.T) {
 
 // The tests cannot run the documented "docker build" commands, so scripts/image-test must build the
 // same Dockerfiles with buildah.
-func TestShownImageBuildsNameATestedDockerfile(t *testing.T) {
+func TestDocumentedImageBuildsAreTested(t *testing.T) {
 	tested := readRepo(t, "scripts/image-test")
 
 	for _, file := range []string{"README.md", "docs/kubernetes.md", imageFile, jobImageFile, releaseWorkflow} {

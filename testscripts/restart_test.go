@@ -10,16 +10,16 @@ import (
 
 // Three hosts start the same tick while their store is down. Exactly one must run it after the
 // store recovers.
-func TestARestartOfTheStoreCostsNoTick(t *testing.T) {
+func TestStoreRestartLosesNoTick(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	h := newHost(t, server.URL(), "")
 
 	// A missing table or a wrong password must fail despite --wait, because waiting cannot fix
 	// either.
-	h.lockrun(69, "--key", "k", "--wait", "1h", "--", "true").says("lockrun: cannot", "lockrun init")
+	h.lockrun(69, "--key", "k", "--wait", "1h", "--", "true").wantsMessage("lockrun: cannot", "lockrun init")
 	h.lockrun(0, "init")
-	h.at(server.URLFor("nobody", "wrong")).lockrun(69, "--key", "k", "--wait", "1h", "--", "true").says("lockrun: cannot", "password")
+	h.at(server.URLFor("nobody", "wrong")).lockrun(69, "--key", "k", "--wait", "1h", "--", "true").wantsMessage("lockrun: cannot", "password")
 
 	server.Kill()
 
@@ -32,7 +32,7 @@ func TestARestartOfTheStoreCostsNoTick(t *testing.T) {
 	skipper := h.start("--key", "k", "--wait", "1h", "--on-unavailable", "skip", "--", "true")
 	overtaken := h.start("--key", "often", "--schedule", "* * * * * *", "--wait", "1h", "--", "true")
 
-	skipper.wants(75).says("lockrun: warning: ", "--on-unavailable skip")
+	skipper.wants(75).wantsMessage("lockrun: warning: ", "--on-unavailable skip")
 	overtaken.wants(69)
 	h.await("the run with CI=true reports that it is waiting", func() bool { return strings.Contains(auto.stderr(), "connection refused") })
 
@@ -41,7 +41,7 @@ func TestARestartOfTheStoreCostsNoTick(t *testing.T) {
 	auto.wants(0)
 	codes := map[int]int{}
 	for _, r := range fleet {
-		h.await("the run exits", r.over)
+		h.await("the run exits", r.exited)
 		r.silent()
 		codes[r.code]++
 	}

@@ -15,7 +15,7 @@ func TestRestartedPodIsNotReady(t *testing.T) {
 	t.Parallel()
 
 	store := testserver.StartRedis(t, testserver.RedisConfig{}).URL()
-	h := example(t).at(store).with("KUBERNETES_SERVICE_HOST=127.0.0.1", "LOCKRUN_HOLDER=pod-1")
+	h := exampleHost(t).at(store).with("KUBERNETES_SERVICE_HOST=127.0.0.1", "LOCKRUN_HOLDER=pod-1")
 	service := []string{"--key", "restarted-pod", "--ttl", "1h", "--wait", "forever", "--", "sh", "-c", "echo started; exec sleep 1000"}
 	probe := []string{"status", "--mine", "restarted-pod"}
 

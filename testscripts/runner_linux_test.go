@@ -30,7 +30,7 @@ type runnerJob struct {
 func newRunnerJob(t *testing.T, inputs ...string) *runnerJob {
 	need(t, "bash", "node")
 
-	h := example(t)
+	h := exampleHost(t)
 	h = h.with(h.runnerVariables()...).with("CI=true", "RUNNER_TRACKING_ID="+h.dir)
 	for _, file := range []string{"ENV", "STATE", "OUTPUT"} {
 		h.touch(file)
@@ -102,7 +102,7 @@ func (j *runnerJob) post(status string) *run {
 func (j *runnerJob) script(text string) *run { return j.step(nil, "bash", "-ec", text) }
 
 // outside runs lockrun outside the job and returns its stdout.
-func (j *runnerJob) ask(code int, args ...string) string {
+func (j *runnerJob) outside(code int, args ...string) string {
 	j.t.Helper()
 	return j.with("LOCKRUN_BACKEND="+j.backend).lockrun(code, args...).stdout()
 }
@@ -133,7 +133,7 @@ func pidText(p proctable.Process) string { return strconv.Itoa(p.PID) + "\n" }
 func (j *runnerJob) wantsRecord(parts ...string) {
 	j.t.Helper()
 
-	record := j.ask(0, "history", "--json", "--limit", "1", "k")
+	record := j.outside(0, "history", "--json", "--limit", "1", "k")
 	for _, part := range parts {
 		if !strings.Contains(record, part) {
 			j.t.Errorf("the record lacks %s: %s", part, record)
@@ -161,14 +161,14 @@ func TestActionReleasesOnlyAfterTheCancelledProgram(t *testing.T) {
 	if p, ok := proctable.Read(earlier.cmd.Process.Pid); !ok || p.Dead {
 		t.Error("a process from before the lock was stopped")
 	}
-	j.ask(1, "status", "k")
+	j.outside(1, "status", "k")
 	j.wantsRecord(`"exit_code":130,`)
 }
 
 // A process with a cleared environment, as under sudo, lacks RUNNER_TRACKING_ID, so the runner
 // would not kill it and the action must not signal it either. The action still finds the process by
 // its process group, and keeps the lock.
-func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
+func TestActionKeepsLockForUntrackedProcess(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 
@@ -179,11 +179,11 @@ func TestActionKeepsTheLockForAProcessThatItMayNotStop(t *testing.T) {
 	j.script("env -i ./deploy & exit 1").wants(1)
 	deploy := j.awaitDeploy()
 
-	said := j.post("failure").wants(0).stderr()
-	if !strings.Contains(said, "::warning::") || !strings.Contains(said, strings.TrimSpace(pidText(deploy))) || !deploy.Lives() {
-		t.Errorf("the post step printed %q; it must warn with the deploy's PID and leave the deploy running", said)
+	output := j.post("failure").wants(0).stderr()
+	if !strings.Contains(output, "::warning::") || !strings.Contains(output, strings.TrimSpace(pidText(deploy))) || !deploy.Lives() {
+		t.Errorf("the post step printed %q; it must warn with the deploy's PID and leave the deploy running", output)
 	}
-	j.ask(0, "status", "k")
+	j.outside(0, "status", "k")
 }
 
 // In a container job, the runner signals only its "docker exec" client, so the step is still
@@ -201,7 +201,7 @@ func TestActionStopsItsCommandIfTheCancelNeverArrives(t *testing.T) {
 	if deploy.Lives() {
 		t.Fatal("the deploy still runs")
 	}
-	j.ask(1, "status", "k")
+	j.outside(1, "status", "k")
 	j.wantsRecord(`"exit_code":143,`)
 }
 
@@ -235,19 +235,19 @@ func TestActionAllowsAnEarlyRelease(t *testing.T) {
 	j.main().wants(0)
 	j.script(`. "$GITHUB_OUTPUT"; lockrun release -b ` + j.backend + ` --key k --token "$token"`).wants(0)
 
-	j.ask(0, "--key", "k", "--", "true") // another job acquires and releases the lock
+	j.outside(0, "--key", "k", "--", "true") // another job acquires and releases the lock
 	j.post("success").wants(0).silent()
 }
 
-func TestActionRecordsNoSuccessThatItIsNotSureOf(t *testing.T) {
+func TestActionRecordsFailureIfJobStatusIsUnknown(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 
 	j := newRunnerJob(t)
 	j.main("LOCKRUN_RUN_ID=v1").wants(0)
 
-	if said := j.post("").wants(0).stderr(); !strings.Contains(said, "::warning::lockrun: the runner does not say how the job ended") {
-		t.Errorf("the post step printed %q, want a warning", said)
+	if output := j.post("").wants(0).stderr(); !strings.Contains(output, "::warning::lockrun: the runner does not say how the job ended") {
+		t.Errorf("the post step printed %q, want a warning", output)
 	}
 	j.wantsRecord(`"outcome":"failed"`)
 }
@@ -260,8 +260,8 @@ func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {
 	j.main().wants(0)
 
 	for _, again := range []*run{j.main(), j.script("lockrun -b " + j.backend + " --key k --wait 1h -- true")} {
-		if said := again.wants(75).stderr(); !strings.Contains(said, "is held by the enclosing job") {
-			t.Errorf("%s printed %q, want a message about the enclosing job", again.name, said)
+		if output := again.wants(75).stderr(); !strings.Contains(output, "is held by the enclosing job") {
+			t.Errorf("%s printed %q, want a message about the enclosing job", again.name, output)
 		}
 	}
 
@@ -276,10 +276,10 @@ func TestActionOptions(t *testing.T) {
 
 	t.Run("env wins over a default, and an input over env", func(t *testing.T) {
 		j := newRunnerJob(t, "slots=2")
-		j.ask(0, "acquire", "--key", "k", "--slots", "2")
+		j.outside(0, "acquire", "--key", "k", "--slots", "2")
 		j.main("LOCKRUN_TTL=1h", "LOCKRUN_HOLDER=me", "LOCKRUN_SLOTS=1").wants(0)
 
-		lease := j.ask(0, "status", "--json", "--mine", "--holder", "me", "k")
+		lease := j.outside(0, "status", "--json", "--mine", "--holder", "me", "k")
 		if !strings.Contains(j.read(j.file("OUTPUT")), "slot=1\n") || !expiresInAnHour.MatchString(lease) {
 			t.Errorf("the leases are %s", lease)
 		}
@@ -292,18 +292,18 @@ func TestActionOptions(t *testing.T) {
 	t.Run("with", func(t *testing.T) {
 		j := newRunnerJob(t, "with=cdn\n database \n", "wait=1h")
 		j.main().wants(0)
-		j.ask(0, "status", "k", "cdn", "database")
+		j.outside(0, "status", "k", "cdn", "database")
 		j.main("INPUT_KEY=database", "INPUT_WITH=").wants(75) // must not wait for its own job
 
 		j.post("success").wants(0)
-		j.ask(0, "--key", "cdn", "--with", "database", "--", "true")
+		j.outside(0, "--key", "cdn", "--with", "database", "--", "true")
 	})
 
 	t.Run("timeout", func(t *testing.T) {
 		newRunnerJob(t, "timeout=100ms", "run=sleep 1000").main().wants(124)
 
-		if said := newRunnerJob(t, "timeout=1h").main().wants(1).stderr(); !strings.Contains(said, "timeout-minutes") {
-			t.Errorf("without the run input, the action printed %q, want a hint about timeout-minutes", said)
+		if output := newRunnerJob(t, "timeout=1h").main().wants(1).stderr(); !strings.Contains(output, "timeout-minutes") {
+			t.Errorf("without the run input, the action printed %q, want a hint about timeout-minutes", output)
 		}
 	})
 }

@@ -43,12 +43,12 @@ func compareCallers(t *testing.T) {
 
 			// Unlike dash, bash lets a background command inherit stdin.
 			j := realJob{
-				around:   `exec bash -c '` + await + callerScripts[name] + `' bash "$@"`,
-				script:   await + "touch started; await proceed; exit 3",
-				rowsFile: rows,
+				callerSetup: `exec bash -c '` + await + callerScripts[name] + `' bash "$@"`,
+				script:      await + "touch started; await proceed; exit 3",
+				rowsFile:    rows,
 			}
 
-			for _, p := range []*place{inCronsFile, inLog} {
+			for _, p := range []*destination{inCronsFile, inLog} {
 				plain := j.run(t, p, nil)
 				for _, w := range []wrapping{readmeRecipe, retries} {
 					j.compare(t, p, w, plain, j.run(t, p, strings.Fields("lockrun --key job "+w.options+" --")))

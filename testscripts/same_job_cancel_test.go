@@ -49,11 +49,11 @@ func compareCancellations(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 
-			plain := example(t).startCancellable(job...)
+			plain := exampleHost(t).startCancellable(job...)
 			plain.cancel()
 			plain.finishCleanup()
 
-			wrapped := example(t).startCancellable(slices.Concat([]string{"lockrun", "--key", "job", "--ttl", "10m", "--grace", "2m", "--"}, job)...)
+			wrapped := exampleHost(t).startCancellable(slices.Concat([]string{"lockrun", "--key", "job", "--ttl", "10m", "--grace", "2m", "--"}, job)...)
 			wrapped.cancel()
 			wrapped.wantHeld("job")
 			wrapped.finishCleanup()
@@ -76,7 +76,7 @@ func TestCancelledDeployment(t *testing.T) {
 			}
 			line, key := found[0], found[1]
 
-			h := example(t)
+			h := exampleHost(t)
 			h.program("newest.sh", "true")
 			for _, script := range []string{"job", "job.sh", "deploy"} {
 				h.program(script, "innermost; echo deployed")
@@ -129,7 +129,7 @@ func (c cancellable) wantHeld(key string) {
 func (c cancellable) finishCleanup() {
 	c.h.t.Helper()
 	c.h.touch("proceed")
-	c.h.await("the program exits", func() bool { return c.over() && strings.Count(c.log(), "\n") >= 3 })
+	c.h.await("the program exits", func() bool { return c.exited() && strings.Count(c.log(), "\n") >= 3 })
 
 	if log := c.log(); log != cleanedUp {
 		c.h.t.Errorf("%s: the program logged %q, want %q", c.name, log, cleanedUp)

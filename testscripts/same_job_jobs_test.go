@@ -12,15 +12,15 @@ type realJob struct {
 	shell string // defaults to sh
 	// A process in script that outlives the job calls later (see prelude), and then writes to the
 	// directory "later".
-	script string
-	argv   []string // used instead of script
-	around string   // shell commands that the caller runs first
+	script      string
+	argv        []string // used instead of script
+	callerSetup string   // shell commands that the caller runs first
 
 	rowsFile, rowsPipe string // stdin, as a file or a pipe
 
 	needs      []string
-	only       *place // nil means all destinations
-	everywhere bool   // use all destinations, even without -cross
+	only       *destination // nil means all destinations
+	everywhere bool         // use all destinations, even without -cross
 	differs    difference
 }
 
@@ -28,7 +28,7 @@ type realJob struct {
 type difference struct {
 	row  string // row of the table in docs/options.md; "" if nothing differs
 	in   []aspect
-	when func(*place, wrapping) bool // nil means always
+	when func(*destination, wrapping) bool // nil means always
 }
 
 const (
@@ -50,7 +50,7 @@ var printingJobs = []realJob{
 	{name: "mixes its streams", script: `for i in 1 2 3 4 5 6 7 8 9; do echo out $i; echo err $i >&2; done`},
 	{name: "prints bytes without a newline", script: `printf '\0\377\033[2J10%%\r100%%'`},
 	{name: "prints to its streams by name", script: `echo first; echo oops >/dev/stderr; exit 1`,
-		differs: difference{rowPipe, []aspect{ofStdout}, func(p *place, w wrapping) bool { return w.keepsOutput() && p == inJournal }}},
+		differs: difference{rowPipe, []aspect{ofStdout}, func(p *destination, w wrapping) bool { return w.keepsOutput() && p == inJournal }}},
 	{name: "mails its own log", only: inLog, script: `echo "ERROR: no rows"; echo note >>../job.log; echo more; cp ../job.log mail`},
 	{name: "redirects itself", script: `echo before; exec >>own.log 2>&1; echo after; ls missing`},
 	{name: "runs steps concurrently", script: `for i in 1 2 3; do (echo $i >part$i; echo step) & done; wait; cat part*`},
@@ -69,7 +69,7 @@ var readingJobs = []realJob{
 	{name: "reads one line of a file", rowsFile: rows, script: `read -r header; echo "$header"`},
 	{name: "reads one line of a pipe", rowsPipe: rows, script: `read -r header; echo "$header"; exit 4`},
 	{name: "leaves its input to the next command", rowsPipe: rows, argv: []string{"true"}},
-	{name: "has another descriptor", around: `seq 3 >ids; exec 7<ids 8>audit`, script: `cat <&7 >&8; ls /proc/self/fd >open`},
+	{name: "has another descriptor", callerSetup: `seq 3 >ids; exec 7<ids 8>audit`, script: `cat <&7 >&8; ls /proc/self/fd >open`},
 }
 
 var lingeringJobs = []realJob{
@@ -81,15 +81,15 @@ var lingeringJobs = []realJob{
 	{name: "starts a daemon", script: `setsid sh -c 'read -r _ <&3; echo serving; touch later/served' &`},
 	{name: "starts a daemon that redirects its streams", script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
 	{name: "uses nohup", script: `nohup sh -c 'read -r _ <&3; touch later/worked' >work.log 2>&1 & echo started`,
-		differs: difference{rowLeftovers, []aspect{ofFiles, ofLater}, func(p *place, _ wrapping) bool { return p == inDeadPipe }}},
+		differs: difference{rowLeftovers, []aspect{ofFiles, ofLater}, func(p *destination, _ wrapping) bool { return p == inDeadPipe }}},
 	{name: "cleans up at its exit", script: `trap 'kill $!; rm scratch; echo cleaned' EXIT; touch scratch; sleep 60 & exit 5`},
 }
 
 var inheritingJobs = []realJob{
-	{name: "makes private files", around: `umask 077`, script: `echo secret >dump; umask`},
-	{name: "has limits and a priority", around: `ulimit -Sn 200; ulimit -c 0; set -- nice -n 5 "$@"`, script: `ulimit -a >limits; nice`},
-	{name: "runs under nohup", around: `trap '' HUP`, script: `kill -HUP $$; echo survived`},
-	{name: "reads its variables", around: `export EMPTY= ODD='a b
+	{name: "makes private files", callerSetup: `umask 077`, script: `echo secret >dump; umask`},
+	{name: "has limits and a priority", callerSetup: `ulimit -Sn 200; ulimit -c 0; set -- nice -n 5 "$@"`, script: `ulimit -a >limits; nice`},
+	{name: "runs under nohup", callerSetup: `trap '' HUP`, script: `kill -HUP $$; echo survived`},
+	{name: "reads its variables", callerSetup: `export EMPTY= ODD='a b
 c' TZ=Asia/Tokyo`, script: `env | grep -v '^LOCKRUN_\|^TRACEPARENT=\|PWD=' | sort >variables`},
 	{name: "has odd arguments", argv: []string{"printf", "<%s>", "", "--", "--key", "a b", "\xff", "$HOME"}},
 	{name: "limits a step", script: `timeout 0.05 sleep 60; echo "step: $?"; exit 75`},
@@ -116,16 +116,16 @@ var differingJobs = []realJob{
 		differs: difference{row: "Closed streams", in: []aspect{ofExit}}},
 	{name: "has colours on a terminal", script: `if test -t 1; then touch colours; fi`,
 		differs: difference{rowPipe, []aspect{ofFiles}, keptFromTerminal}},
-	{name: "has no shebang line", around: `echo 'touch ran' >job; chmod +x job; exec 2>/dev/null`, argv: []string{"./job"},
+	{name: "has no shebang line", callerSetup: `echo 'touch ran' >job; chmod +x job; exec 2>/dev/null`, argv: []string{"./job"},
 		differs: difference{row: "A script without `#!`", in: []aspect{ofExit, ofFiles}}},
-	{name: "has little address space", only: inDevNull, around: `ulimit -v 200000`, argv: []string{"true"},
+	{name: "has little address space", only: inDevNull, callerSetup: `ulimit -v 200000`, argv: []string{"true"},
 		differs: difference{row: "Limits", in: []aspect{ofExit}}},
-	{name: "ignores a broken pipe", only: inDevNull, around: `trap '' PIPE`, script: `yes | true; grep SigIgn /proc/self/status >ignored`,
+	{name: "ignores a broken pipe", only: inDevNull, callerSetup: `trap '' PIPE`, script: `yes | true; grep SigIgn /proc/self/status >ignored`,
 		differs: difference{"Other builds", []aspect{ofFiles}, withoutC}},
-	{name: "has no stdin", only: inDevNull, around: `exec <&-`, argv: []string{"cat"},
+	{name: "has no stdin", only: inDevNull, callerSetup: `exec <&-`, argv: []string{"cat"},
 		differs: difference{"Other builds", []aspect{ofExit}, withoutC}},
 }
 
-func keptFromTerminal(p *place, w wrapping) bool { return p == onTerminal && w.keepsOutput() }
+func keptFromTerminal(p *destination, w wrapping) bool { return p == onTerminal && w.keepsOutput() }
 
-func withoutC(*place, wrapping) bool { return !sandbox.WithC }
+func withoutC(*destination, wrapping) bool { return !sandbox.WithC }

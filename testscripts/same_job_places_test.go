@@ -14,7 +14,7 @@ import (
 )
 
 // destination is where a job's stdout and stderr go.
-type place struct {
+type destination struct {
 	name  string
 	usual bool // used for every job, even without -cross
 	open  func(t *testing.T, dir string) outlet
@@ -26,30 +26,30 @@ type outlet struct {
 	printed        func() (stdout, stderr string) // call only after all writers have exited
 }
 
-var places = []*place{inCronsFile, inPipes, onTerminal, inLog, onFullDisk, inTwoFiles, inOnePipe, inJournal, inDevNull, inDevFull, inDeadPipe}
+var destinations = []*destination{inCronsFile, inPipes, onTerminal, inLog, onFullDisk, inTwoFiles, inOnePipe, inJournal, inDevNull, inDevFull, inDeadPipe}
 
 var (
 	// Debian's cron collects output in an unlinked temporary file.
-	inCronsFile = &place{name: "cron's file", usual: true, open: func(t *testing.T, dir string) outlet {
+	inCronsFile = &destination{name: "cron's file", usual: true, open: func(t *testing.T, dir string) outlet {
 		f := openFile(t, dir+"/mail", os.O_RDWR|os.O_CREATE)
 		defer os.Remove(f.Name())
 
 		return oneStream(f, contentOf(openFile(t, f.Name(), os.O_RDONLY)))
 	}}
 
-	inLog = &place{name: "a log", open: func(t *testing.T, dir string) outlet {
+	inLog = &destination{name: "a log", open: func(t *testing.T, dir string) outlet {
 		write(t, dir+"/job.log", []byte("yesterday's run\n"), 0o644)
 
 		f := openFile(t, dir+"/job.log", os.O_WRONLY|os.O_APPEND)
 		return oneStream(f, contentOf(openFile(t, f.Name(), os.O_RDONLY)))
 	}}
 
-	inTwoFiles = &place{name: "two files", open: func(t *testing.T, dir string) outlet {
+	inTwoFiles = &destination{name: "two files", open: func(t *testing.T, dir string) outlet {
 		out, errs := openFile(t, dir+"/out", os.O_WRONLY|os.O_CREATE), openFile(t, dir+"/err", os.O_WRONLY|os.O_CREATE)
 		return twoStreams(out, errs, contentOf(openFile(t, out.Name(), os.O_RDONLY)), contentOf(openFile(t, errs.Name(), os.O_RDONLY)))
 	}}
 
-	onFullDisk = &place{name: "a full disk", open: func(t *testing.T, _ string) outlet {
+	onFullDisk = &destination{name: "a full disk", open: func(t *testing.T, _ string) outlet {
 		disk := tinyDisk(t)
 		_, err := openFile(t, disk+"/filler", os.O_WRONLY|os.O_CREATE).Write(make([]byte, os.Getpagesize()))
 		check(t, err)
@@ -57,7 +57,7 @@ var (
 		return oneStream(openFile(t, disk+"/mail", os.O_RDWR|os.O_CREATE), nothing)
 	}}
 
-	inPipes = &place{name: "pipes", usual: true, open: func(t *testing.T, dir string) outlet {
+	inPipes = &destination{name: "pipes", usual: true, open: func(t *testing.T, dir string) outlet {
 		fromOut, out := newPipe(t)
 		fromErrs, errs := newPipe(t)
 
@@ -69,18 +69,18 @@ var (
 	}}
 
 	// cronie collects both streams through one pipe.
-	inOnePipe = &place{name: "one pipe", open: func(t *testing.T, _ string) outlet {
+	inOnePipe = &destination{name: "one pipe", open: func(t *testing.T, _ string) outlet {
 		r, w := newPipe(t)
 		return oneStream(w, inBackground(contentOf(r)))
 	}}
 
-	inDeadPipe = &place{name: "a pipe without a reader", open: func(t *testing.T, _ string) outlet {
+	inDeadPipe = &destination{name: "a pipe without a reader", open: func(t *testing.T, _ string) outlet {
 		r, w := newPipe(t)
 		r.Close()
 
 		// Wait for the read end to close, because a child forked by another test keeps it open
 		// until exec.
-		holdsWithin(patience, func() bool {
+		eventually(waitLimit, func() bool {
 			n, _ := unix.Poll([]unix.PollFd{{Fd: int32(w.Fd())}}, 0)
 			return n == 1
 		})
@@ -89,7 +89,7 @@ var (
 
 	// inHead is only for jobs that print forever. Any other job would race with the reader closing
 	// the pipe.
-	inHead = &place{name: "a reader that exits", open: func(t *testing.T, _ string) outlet {
+	inHead = &destination{name: "a reader that exits", open: func(t *testing.T, _ string) outlet {
 		r, w := newPipe(t)
 
 		return oneStream(w, inBackground(func() string {
@@ -100,7 +100,7 @@ var (
 		}))
 	}}
 
-	inJournal = &place{name: "the journal's socket", open: func(t *testing.T, _ string) outlet {
+	inJournal = &destination{name: "the journal's socket", open: func(t *testing.T, _ string) outlet {
 		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 		check(t, err)
 
@@ -109,7 +109,7 @@ var (
 		return oneStream(os.NewFile(uintptr(pair[1]), "socket"), inBackground(contentOf(journal)))
 	}}
 
-	onTerminal = &place{name: "a terminal", usual: true, open: func(t *testing.T, _ string) outlet {
+	onTerminal = &destination{name: "a terminal", usual: true, open: func(t *testing.T, _ string) outlet {
 		screen, tty, err := pty.Open()
 		check(t, err)
 		t.Cleanup(func() { screen.Close() })
@@ -120,8 +120,8 @@ var (
 	inDevNull, inDevFull = inDevice("null"), inDevice("full")
 )
 
-func inDevice(name string) *place {
-	return &place{name: "the " + name + " device", open: func(t *testing.T, _ string) outlet {
+func inDevice(name string) *destination {
+	return &destination{name: "the " + name + " device", open: func(t *testing.T, _ string) outlet {
 		return oneStream(openFile(t, "/dev/"+name, os.O_WRONLY), nothing)
 	}}
 }

@@ -101,13 +101,13 @@ func TestSameJob(t *testing.T) {
 // returns readmeRecipe for the usual destinations, or for all if j.everywhere is set. One
 // destination gets both readmeRecipe and a second wrapping; that destination and wrapping rotate
 // with n.
-func (j realJob) trials(n int) map[*place][]wrapping {
-	where := places
+func (j realJob) trials(n int) map[*destination][]wrapping {
+	where := destinations
 	if j.only != nil {
-		where = []*place{j.only}
+		where = []*destination{j.only}
 	}
 
-	trials := map[*place][]wrapping{}
+	trials := map[*destination][]wrapping{}
 	for i, p := range where {
 		itsTurn := i == n%len(where)
 
@@ -128,7 +128,7 @@ var message = regexp.MustCompile(`lockrun: .*\n`)
 
 // compare reports each difference that the manual does not list, and a listed difference that did
 // not occur.
-func (j realJob) compare(t *testing.T, p *place, w wrapping, plain, wrapped effects) {
+func (j realJob) compare(t *testing.T, p *destination, w wrapping, plain, wrapped effects) {
 	t.Helper()
 
 	// Two rows apply to every job: lockrun prints messages on a terminal, and death by a signal
@@ -140,20 +140,20 @@ func (j realJob) compare(t *testing.T, p *place, w wrapping, plain, wrapped effe
 		wrapped[ofExit] += bySignal
 	}
 
-	excused := j.differs.row != "" && (j.differs.when == nil || j.differs.when(p, w))
+	allowed := j.differs.row != "" && (j.differs.when == nil || j.differs.when(p, w))
 	shown := false
 
 	for _, a := range slices.Sorted(maps.Keys(plain)) {
 		switch {
 		case plain[a] == wrapped[a]:
-		case excused && slices.Contains(j.differs.in, a):
+		case allowed && slices.Contains(j.differs.in, a):
 			shown = true
 		default:
 			t.Errorf("with %s, %s: %s, but without lockrun: %s", w.name, a, brief(wrapped[a]), brief(plain[a]))
 		}
 	}
 
-	if excused && !shown {
+	if allowed && !shown {
 		t.Errorf("with %s, nothing differs, although the manual has the row %q", w.name, j.differs.row)
 	}
 }
@@ -167,7 +167,7 @@ func brief(text string) string {
 
 // Each row of the manual's table must be demonstrated by a job, and each difference that a job
 // declares must have a row.
-func TestSameJobDiffersOnlyAsTheManualSays(t *testing.T) {
+func TestSameJobDifferencesMatchManual(t *testing.T) {
 	_, section, _ := strings.Cut(readRepo(t, "docs/options.md"), "\n## What a job can notice\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 
@@ -194,7 +194,7 @@ const prelude = "later() { read -r _ <&3 || :; }\n"
 
 // run runs the job with wrapper as a command prefix, and returns when all its processes have
 // exited.
-func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
+func (j realJob) run(t *testing.T, p *destination, wrapper []string) effects {
 	t.Helper()
 
 	dir := t.TempDir()
@@ -206,7 +206,7 @@ func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
 	if argv == nil {
 		argv = []string{cmp.Or(j.shell, "sh"), "-c", prelude + j.script}
 	}
-	argv = slices.Concat([]string{callerName, "sh", "-c", j.around + "\n" + `exec "$@"`, "sh"}, wrapper, argv)
+	argv = slices.Concat([]string{callerName, "sh", "-c", j.callerSetup + "\n" + `exec "$@"`, "sh"}, wrapper, argv)
 
 	in, out := j.input(t, dir), p.open(t, dir)
 	defer in.Close()
@@ -221,8 +221,8 @@ func (j realJob) run(t *testing.T, p *place, wrapper []string) effects {
 	out.stdout.Close()
 	out.stderr.Close()
 
-	if !holdsWithin(patience, started.over) {
-		t.Fatalf("%q is still running after %v:\n%s", wrapper, patience, started.processes())
+	if !eventually(waitLimit, started.exited) {
+		t.Fatalf("%q is still running after %v:\n%s", wrapper, waitLimit, started.processes())
 	}
 
 	exit, err := os.ReadFile(filepath.Join(dir, "exit"))

@@ -56,10 +56,10 @@ func TestScripts(t *testing.T) {
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"exits": plain(cmdExits), "many": plain(cmdMany), "until": plain(cmdUntil),
-			"spawn": plain(cmdSpawn), "ended": plain(cmdEnded), "running": plain(cmdRunning), "signal": plain(cmdSignal), "dead": cmdDead,
-			"waitfor": plain(cmdWaitfor), "stamp": plain(cmdStamp), "elapsed": plain(cmdElapsed), "json": plain(cmdJSON),
-			"ranat": plain(cmdRanAt), "diedat": plain(cmdDiedAt),
+			"exits": notNegatable(cmdExits), "many": notNegatable(cmdMany), "until": notNegatable(cmdUntil),
+			"spawn": notNegatable(cmdSpawn), "ended": notNegatable(cmdEnded), "running": notNegatable(cmdRunning), "signal": notNegatable(cmdSignal), "dead": cmdDead,
+			"waitfor": notNegatable(cmdWaitfor), "stamp": notNegatable(cmdStamp), "elapsed": notNegatable(cmdElapsed), "json": notNegatable(cmdJSON),
+			"ranat": notNegatable(cmdRanAt), "diedat": notNegatable(cmdDiedAt),
 		},
 	})
 }
@@ -162,7 +162,7 @@ func condition(cond string) (bool, error) {
 }
 
 // notNegatable adapts a script command that does not support the ! prefix.
-func plain(cmd func(*testscript.TestScript, []string)) func(*testscript.TestScript, bool, []string) {
+func notNegatable(cmd func(*testscript.TestScript, []string)) func(*testscript.TestScript, bool, []string) {
 	return func(ts *testscript.TestScript, neg bool, args []string) {
 		if neg {
 			ts.Fatalf("this command cannot be negated")

@@ -27,7 +27,7 @@ import (
 
 // checkMemory checks that the run's peak RSS was at most 1 GiB, far less than buffering a hostile
 // response would take.
-func (r *run) modest() {
+func (r *run) checkMemory() {
 	r.h.t.Helper()
 	if used := r.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss; used > 1<<20 { // KB
 		r.h.t.Errorf("%s used %d MB of memory", r.name, used>>10)
@@ -36,32 +36,32 @@ func (r *run) modest() {
 
 // fakeRedis imitates an empty Redis server. Once reply is set, it sends that reply to every GET and
 // EVAL.
-type impostor struct {
+type fakeRedis struct {
 	net.Listener
-	answer atomic.Pointer[string]
+	reply atomic.Pointer[string]
 }
 
-func newImpostor(t *testing.T) *impostor {
+func newFakeRedis(t *testing.T) *fakeRedis {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
 	t.Cleanup(func() { l.Close() })
-	i := &impostor{Listener: l}
+	f := &fakeRedis{Listener: l}
 	go func() {
 		for {
 			c, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go i.serve(c)
+			go f.serve(c)
 		}
 	}()
-	return i
+	return f
 }
 
-func (i *impostor) set(answer string) { i.answer.Store(&answer) }
+func (f *fakeRedis) set(reply string) { f.reply.Store(&reply) }
 
 // serve handles one connection, whose commands must be arrays of bulk strings.
-func (i *impostor) serve(c net.Conn) {
+func (f *fakeRedis) serve(c net.Conn) {
 	defer c.Close()
 	r := bufio.NewReader(c)
 	for {
@@ -70,11 +70,11 @@ func (i *impostor) serve(c net.Conn) {
 			return
 		}
 		word := strings.ToUpper(words[0])
-		answer := honest[word]
-		if lie := i.answer.Load(); lie != nil && (word == "GET" || word == "EVAL") {
-			answer = *lie
+		reply := defaultReplies[word]
+		if override := f.reply.Load(); override != nil && (word == "GET" || word == "EVAL") {
+			reply = *override
 		}
-		if _, err = io.WriteString(c, answer); err != nil {
+		if _, err = io.WriteString(c, reply); err != nil {
 			return
 		}
 	}
@@ -99,7 +99,7 @@ func readCommand(r *bufio.Reader) (words []string, err error) {
 }
 
 // defaultReplies are the replies of a server that has no documents and accepts every write.
-var honest = map[string]string{
+var defaultReplies = map[string]string{
 	"HELLO": "-ERR unknown command\r\n", "TIME": clockTime, "GET": "$-1\r\n", "PERSIST": ":0\r\n", "EVAL": "*1\r\n" + clockTime, "DEL": ":0\r\n", "ZREM": ":0\r\n", "PUBLISH": ":0\r\n",
 }
 
@@ -112,22 +112,22 @@ func bulk(text string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(text), t
 // lease is unknown, without running the job or crashing.
 func TestHostileRedis(t *testing.T) {
 	t.Parallel()
-	i := newImpostor(t)
-	h := newHost(t, "redis://"+i.Addr().String(), "").with("LOCKRUN_BACKEND_TIMEOUT=2s")
-	for name, answer := range map[string]string{
+	fake := newFakeRedis(t)
+	h := newHost(t, "redis://"+fake.Addr().String(), "").with("LOCKRUN_BACKEND_TIMEOUT=2s")
+	for name, reply := range map[string]string{
 		"a number": ":1\r\n", "a word": "+OK\r\n", "a map": "%1\r\n+a\r\n+b\r\n", "another protocol": "HTTP/1.1 400 Bad Request\r\n\r\n",
 		"not a document": bulk("x"), "another key's document": bulk("v\n" + `{"lockrun":1,"key":"other"}`),
 		"a later format version": bulk("v\n" + `{"lockrun":9,"key":"k"}`), "invalid JSON": bulk("v\n{"),
 	} {
 		h.sub(name, func(h *host) {
-			i.set(answer)
-			h.lockrun(69, "--key", "k", "--", "echo", "started").says("lockrun: ", "cannot take the lease on redis://").modest()
+			fake.set(reply)
+			h.lockrun(69, "--key", "k", "--", "echo", "started").wantsMessage("lockrun: ", "cannot take the lease on redis://").checkMemory()
 		})
 	}
 }
 
 // checkSanitized checks that text has no control characters and no forged line.
-func safe(t *testing.T, what, text string) {
+func checkSanitized(t *testing.T, what, text string) {
 	t.Helper()
 	for _, r := range text {
 		if r != '\n' && (unicode.IsControl(r) || unicode.Is(unicode.Cf, r)) {
@@ -144,7 +144,7 @@ func safe(t *testing.T, what, text string) {
 
 // TestControlCharactersInStore checks that lockrun sanitises line breaks, escape sequences and
 // bidirectional marks that another program wrote to the store.
-func TestPoisonedNames(t *testing.T) {
+func TestControlCharactersInStore(t *testing.T) {
 	t.Parallel()
 	s := testserver.StartRedis(t, testserver.RedisConfig{})
 	h := newHost(t, s.URL(), "")
@@ -166,22 +166,22 @@ func TestPoisonedNames(t *testing.T) {
 	for _, args := range [][]string{{"status"}, {"status", "--json"}, {"status", "job"}, {"history"}, {"history", "--json"}, {"doctor"}, {"doctor", "--json"}} {
 		r := h.start(args...)
 		<-r.done
-		safe(t, strings.Join(args, " "), r.stdout()+r.stderr())
+		checkSanitized(t, strings.Join(args, " "), r.stdout()+r.stderr())
 	}
 	for _, format := range []string{"text", "json"} {
 		skipped := h.lockrun(75, "-v", "--log-format", format, "--key", "job", "--result-file", h.file("result"), "--", "true")
-		safe(t, "a skip as "+format, skipped.says("", "forged").stderr())
+		checkSanitized(t, "a skip as "+format, skipped.wantsMessage("", "forged").stderr())
 		waiter := h.start("-v", "--log-format", format, "--key", "job", "--wait", "1h", "--", "true")
 		h.await("the second run waits", func() bool { return strings.HasSuffix(waiter.stderr(), "\n") })
-		waiter.says("", "waiting", "forged").signal(syscall.SIGTERM)
-		safe(t, "a wait as "+format, waiter.wants(143).stderr())
-		safe(t, "the result file", h.read(h.file("result")))
+		waiter.wantsMessage("", "waiting", "forged").signal(syscall.SIGTERM)
+		checkSanitized(t, "a wait as "+format, waiter.wants(143).stderr())
+		checkSanitized(t, "the result file", h.read(h.file("result")))
 	}
 	r := h.lockrun(0, "-v", "unlock", "--force", "job")
-	safe(t, "unlock", r.stderr())
+	checkSanitized(t, "unlock", r.stderr())
 	c.wants(79)
 	for _, args := range [][]string{{"history"}, {"history", "--json"}, {"metrics"}} {
-		safe(t, args[0], h.lockrun(0, args...).stdout())
+		checkSanitized(t, args[0], h.lockrun(0, args...).stdout())
 	}
 }
 
@@ -195,9 +195,9 @@ func TestSecretsInProc(t *testing.T) {
 	c := h.hold("k", 0, "--hook-timeout", "10s", "--hook", "started=touch hooked; until test -e k.go; do sleep 0.1; done")
 	h.await("the hook runs", func() bool { _, err := os.Stat(h.file("hooked")); return err == nil })
 	h.await("the guard no longer shares lockrun's memory", func() bool {
-		return slices.ContainsFunc(family(c.cmd.Process.Pid), func(pid int) bool { return procFile(pid, "cmdline") == "job-guard\x00" })
+		return slices.ContainsFunc(processTree(c.cmd.Process.Pid), func(pid int) bool { return procFile(pid, "cmdline") == "job-guard\x00" })
 	})
-	all := family(c.cmd.Process.Pid)
+	all := processTree(c.cmd.Process.Pid)
 	if len(all) < 5 {
 		t.Errorf("found only %v of lockrun, guard, job, helper and hook", all)
 	}
@@ -214,21 +214,21 @@ func TestSecretsInProc(t *testing.T) {
 }
 
 // processTree returns pid followed by the PIDs of its descendants.
-func family(pid int) []int {
+func processTree(pid int) []int {
 	all := []int{pid}
 	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid))
 	for _, list := range lists {
 		text, _ := os.ReadFile(list)
 		for word := range strings.FieldsSeq(string(text)) {
 			child, _ := strconv.Atoi(word)
-			all = append(all, family(child)...)
+			all = append(all, processTree(child)...)
 		}
 	}
 	return all
 }
 
 // endlessServer starts an HTTP server whose responses start with head and never end.
-func flood(t *testing.T, head string) *httptest.Server {
+func endlessServer(t *testing.T, head string) *httptest.Server {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, err := io.WriteString(w, head)
@@ -242,11 +242,11 @@ func flood(t *testing.T, head string) *httptest.Server {
 
 // TestEndlessHTTPResponses checks that lockrun limits how much it reads from a ping server or from
 // Firestore.
-func TestAnswersWithoutEnd(t *testing.T) {
+func TestEndlessHTTPResponses(t *testing.T) {
 	t.Parallel()
-	s := flood(t, `[{"found":[`)
+	s := endlessServer(t, `[{"found":[`)
 	h := newHost(t, "sqlite://"+filepath.Join(t.TempDir(), "store.db"), "")
-	h.lockrun(0, "--key", "k", "--ping", s.URL, "--hook-timeout", "20s", "--", "true").modest()
+	h.lockrun(0, "--key", "k", "--ping", s.URL, "--hook-timeout", "20s", "--", "true").checkMemory()
 	h = h.at("firestore://project/lockrun").with("FIRESTORE_EMULATOR_HOST="+strings.TrimPrefix(s.URL, "http://"), "LOCKRUN_BACKEND_TIMEOUT=8s")
-	h.lockrun(69, "--key", "k", "--", "echo", "started").says("lockrun: ", "cannot take the lease on firestore://").modest()
+	h.lockrun(69, "--key", "k", "--", "echo", "started").wantsMessage("lockrun: ", "cannot take the lease on firestore://").checkMemory()
 }

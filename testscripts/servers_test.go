@@ -35,7 +35,7 @@ type store struct {
 	volatile bool // an emulator that loses its data on restart
 }
 
-func behind(t *testing.T, url string, s server) *store {
+func behindProxy(t *testing.T, url string, s server) *store {
 	p := testserver.StartProxy(t, s.Addr())
 	return &store{server: s, proxy: p, url: strings.Replace(url, "ADDR", p.Addr(), 1)}
 }
@@ -43,7 +43,7 @@ func behind(t *testing.T, url string, s server) *store {
 func cloud(url string) func(t *testing.T) *store {
 	return func(t *testing.T) *store {
 		scheme, _, _ := strings.Cut(url, ":")
-		s := behind(t, url, testserver.StartCloud(t, scheme))
+		s := behindProxy(t, url, testserver.StartCloud(t, scheme))
 		s.env = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=" + password, "AZURE_STORAGE_KEY=" + testserver.AzureKey}
 		s.volatile = true
 		return s
@@ -55,10 +55,10 @@ var stores = map[string]func(t *testing.T) *store{
 	"dynamodb": cloud("dynamodb://locks?endpoint=http://ADDR"),
 	"gs":       cloud("gs://locks?endpoint=http://ADDR"),
 	"s3":       cloud("s3://locks?endpoint=http://ADDR"),
-	"etcd":     func(t *testing.T) *store { return behind(t, "etcd://ADDR", testserver.StartEtcd(t)) },
-	"nats":     func(t *testing.T) *store { return behind(t, "nats://ADDR/locks", testserver.StartNATS(t)) },
+	"etcd":     func(t *testing.T) *store { return behindProxy(t, "etcd://ADDR", testserver.StartEtcd(t)) },
+	"nats":     func(t *testing.T) *store { return behindProxy(t, "nats://ADDR/locks", testserver.StartNATS(t)) },
 	"firestore": func(t *testing.T) *store {
-		s := behind(t, "firestore://project/locks?endpoint=http://ADDR", testserver.StartFirestore(t))
+		s := behindProxy(t, "firestore://project/locks?endpoint=http://ADDR", testserver.StartFirestore(t))
 		s.volatile = true
 		return s
 	},
@@ -68,21 +68,21 @@ var stores = map[string]func(t *testing.T) *store{
 	},
 	"kubernetes": func(t *testing.T) *store {
 		k := testserver.StartKubernetes(t)
-		s := behind(t, "kubernetes://default", k)
+		s := behindProxy(t, "kubernetes://default", k)
 		s.env = []string{"KUBECONFIG=" + k.Config("https://"+s.proxy.Addr(), testserver.AdminUser)}
 		return s
 	},
 	"mysql": func(t *testing.T) *store {
-		return behind(t, "mysql://root@ADDR/lockrun", testserver.StartMariaDB(t, testserver.MariaDBConfig{}))
+		return behindProxy(t, "mysql://root@ADDR/lockrun", testserver.StartMariaDB(t, testserver.MariaDBConfig{}))
 	},
 	"postgres": func(t *testing.T) *store {
-		return behind(t, "postgres://postgres@ADDR/lockrun", testserver.StartPostgres(t, testserver.PostgresConfig{}))
+		return behindProxy(t, "postgres://postgres@ADDR/lockrun", testserver.StartPostgres(t, testserver.PostgresConfig{}))
 	},
 	"redis": func(t *testing.T) *store {
-		return behind(t, "redis://:"+password+"@ADDR", testserver.StartRedis(t, testserver.RedisConfig{Password: password, Persist: true}))
+		return behindProxy(t, "redis://:"+password+"@ADDR", testserver.StartRedis(t, testserver.RedisConfig{Password: password, Persist: true}))
 	},
 	"zookeeper": func(t *testing.T) *store {
-		return behind(t, "zookeeper://ADDR/locks", testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{}))
+		return behindProxy(t, "zookeeper://ADDR/locks", testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{}))
 	},
 }
 
@@ -106,13 +106,13 @@ func TestServers(t *testing.T) {
 			if !s.volatile {
 				c := h.hold("restart", 0, "--ttl", "5m", "--heartbeat", "100ms")
 				s.Restart()
-				c.awaitBeat()
+				c.awaitRenewal()
 				c.release().wants(0).silent()
 			}
 			h.checkFrozen(s)
 			h.checkLostData(s)
 			s.Kill()
-			h.refused("gone")
+			h.checkUnavailable("gone")
 		})
 	}
 }
@@ -158,7 +158,7 @@ func (h *host) checkSlowNetwork(p *testserver.Proxy) {
 	sent := time.Now()
 	// On a busy machine the release may time out, but lockrun must then print a warning.
 	if r.wants(143).stderr() != "" && time.Since(sent) > time.Second/2 {
-		r.says("lockrun: warning: cannot release the lock")
+		r.wantsMessage("lockrun: warning: cannot release the lock")
 		return
 	}
 	h.lockrun(1, "status", "slow")
@@ -189,41 +189,41 @@ func (h *host) checkFrozen(s server) {
 	dying := h.hold("dying", 0, "stubborn", "--ttl", ttl.String(), "--heartbeat", "1s", "--grace", "500ms")
 	s.Freeze()
 	frozen := time.Now() // no later renewal can have succeeded
-	ending.release().wants(6).says("lockrun: warning: cannot release the lock").within(6*time.Second, frozen)
-	h.refused("frozen")
-	h.interrupted()
+	ending.release().wants(6).wantsMessage("lockrun: warning: cannot release the lock").within(6*time.Second, frozen)
+	h.checkUnavailable("frozen")
+	h.checkInterruptedAcquire()
 	hurried.release().awaitReaped()
-	asked := time.Now()
+	signalled := time.Now()
 	// Repeat the signal, because a SIGTERM that arrives before the release has begun is treated as
 	// a signal for the job.
 	h.await("SIGTERM interrupts the release", func() bool {
 		_ = hurried.cmd.Process.Signal(syscall.SIGTERM)
-		return hurried.over()
+		return hurried.exited()
 	})
-	hurried.wants(7).says("lockrun: warning: cannot release the lock").within(time.Second, asked)
+	hurried.wants(7).wantsMessage("lockrun: warning: cannot release the lock").within(time.Second, signalled)
 	// Check only the prefix, because the failed release may print another line.
-	if said := dying.wants(79).stderr(); !strings.HasPrefix(said, `lockrun: "dying": the command was stopped, because the lease was lost: `) {
-		h.t.Errorf("stderr does not report the lost lease: %s", said)
+	if output := dying.wants(79).stderr(); !strings.HasPrefix(output, `lockrun: "dying": the command was stopped, because the lease was lost: `) {
+		h.t.Errorf("stderr does not report the lost lease: %s", output)
 	}
-	if lived := dying.last().Sub(frozen); alive(dying.pid) || lived >= ttl || lived < ttl/4 {
+	if lived := dying.lastAlive().Sub(frozen); alive(dying.pid) || lived >= ttl || lived < ttl/4 {
 		h.t.Errorf("the job survived for %v after the store froze, with a TTL of %v", lived, ttl)
 	}
 }
 
 // checkUnavailable checks that lockrun exits 69 without starting the job, within the backend
 // timeout plus one second.
-func (h *host) refused(key string) {
+func (h *host) checkUnavailable(key string) {
 	h.t.Helper()
-	r := h.lockrun(69, "--key", key, "--backend-timeout", "1s", "--", "echo", "started").says("lockrun: ")
+	r := h.lockrun(69, "--key", key, "--backend-timeout", "1s", "--", "echo", "started").wantsMessage("lockrun: ")
 	r.within(2*time.Second, r.started)
 }
 
 // checkInterruptedAcquire checks that SIGTERM immediately cancels an acquisition that is waiting
 // for a response. Nothing was written, so there is no lease to release.
-func (h *host) interrupted() {
+func (h *host) checkInterruptedAcquire() {
 	h.t.Helper()
-	r := h.start("--key", "interrupted", "--backend-timeout", "5m", "--", "echo", "started").asking()
-	asked := time.Now()
+	r := h.start("--key", "interrupted", "--backend-timeout", "5m", "--", "echo", "started").awaitConnection()
+	signalled := time.Now()
 	r.signal(syscall.SIGTERM)
-	r.wants(143).silent().within(0, asked)
+	r.wants(143).silent().within(0, signalled)
 }

@@ -114,7 +114,7 @@ var cancels = []cancel{
 	{signal: syscall.SIGPIPE}, // as when the script's output pipe is closed
 }
 
-func TestEachScriptThatTakesALockIsKnown(t *testing.T) {
+func TestLockScriptsTableIsComplete(t *testing.T) {
 	found := findLockScripts(t)
 
 	for name := range found {
@@ -142,15 +142,15 @@ func TestCancelledScripts(t *testing.T) {
 				t.Parallel()
 				s := lockScripts[name]
 
-				whole := s.play(t, shell, text, nil)
-				isRecorded := whole.successes > 0 || s.keepsLock
-				if whole.code != 0 || whole.finished == 0 || whole.unlocked > 0 || !isRecorded {
-					t.Fatalf("unexpected result without cancellation: %+v", whole)
+				baseline := s.run(t, shell, text, nil)
+				isRecorded := baseline.successes > 0 || s.keepsLock
+				if baseline.code != 0 || baseline.finished == 0 || baseline.unlocked > 0 || !isRecorded {
+					t.Fatalf("unexpected result without cancellation: %+v", baseline)
 				}
 
 				for _, c := range cancels {
-					got := s.play(t, shell, text, &c)
-					if fault := got.faultAgainst(whole); fault != "" {
+					got := s.run(t, shell, text, &c)
+					if fault := got.violation(baseline); fault != "" {
 						t.Errorf("after %v, %s: %+v", c, fault, got)
 					}
 				}
@@ -160,17 +160,17 @@ func TestCancelledScripts(t *testing.T) {
 }
 
 // scriptResult is the observed result of running a script.
-type scriptEnd struct {
+type scriptResult struct {
 	code                      int
 	began, finished, unlocked int // numbers of steps
 	successes                 int // successful runs in the history
-	said                      string
+	stderr                    string
 }
 
 // violation describes what a script that was cancelled in its first step did wrong, or returns "".
 // baseline is the result of an uninterrupted run.
-func (e scriptEnd) faultAgainst(whole scriptEnd) string {
-	earned := e.finished * whole.successes / whole.finished
+func (e scriptResult) violation(baseline scriptResult) string {
+	earned := e.finished * baseline.successes / baseline.finished
 
 	switch {
 	case e.unlocked > 0:
@@ -179,7 +179,7 @@ func (e scriptEnd) faultAgainst(whole scriptEnd) string {
 		return "unfinished work is recorded as a success"
 	case e.began > 1:
 		return "another step began"
-	case e.code == 0 && e.finished < whole.finished:
+	case e.code == 0 && e.finished < baseline.finished:
 		return "the script exited 0"
 	}
 	return ""
@@ -187,7 +187,7 @@ func (e scriptEnd) faultAgainst(whole scriptEnd) string {
 
 // run runs the script, cancelling it if c is not nil. It waits until all the script's processes
 // have exited and, unless s.keepsLock is set, the lock is free.
-func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd {
+func (s lockScript) run(t *testing.T, shell, text string, c *cancel) scriptResult {
 	h := newHost(t, "prod", "").with(s.env...)
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 	write(t, h.file("config.toml"), fmt.Appendf(nil, "backend_timeout = '1m'\n[backends.prod]\nurl = 'sqlite://%s'\n", h.file("prod.db")), 0o600)
@@ -224,23 +224,23 @@ func (s lockScript) play(t *testing.T, shell, text string, c *cancel) scriptEnd 
 		}
 		// A correct script may wait for its step instead of exiting, so there is no event to wait
 		// for.
-		holdsWithin(200*time.Millisecond, script.over)
+		eventually(200*time.Millisecond, script.exited)
 	}
 
 	h.touch("go")
-	h.await("the script and its steps exit", func() bool { return script.over() && len(processesIn(h.dir)) == 0 })
+	h.await("the script and its steps exit", func() bool { return script.exited() && len(processesIn(h.dir)) == 0 })
 	if !s.keepsLock {
-		h.await("the lock is free", func() bool { return !strings.Contains(h.printed("status", "--json"), `"state":"held"`) })
+		h.await("the lock is free", func() bool { return !strings.Contains(h.stdoutOf("status", "--json"), `"state":"held"`) })
 	}
 
-	return scriptEnd{
+	return scriptResult{
 		code: script.code, began: steps("began"), finished: steps("finished"), unlocked: steps("unlocked"),
-		successes: strings.Count(h.printed("history", "--json"), `"outcome":"succeeded"`), said: script.stderr(),
+		successes: strings.Count(h.stdoutOf("history", "--json"), `"outcome":"succeeded"`), stderr: script.stderr(),
 	}
 }
 
 // stdoutOf runs lockrun and returns its stdout, ignoring the exit code.
-func (h *host) printed(args ...string) string {
+func (h *host) stdoutOf(args ...string) string {
 	r := h.start(args...)
 	<-r.done
 	return r.stdout()

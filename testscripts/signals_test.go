@@ -31,7 +31,7 @@ func TestSignalsThatEndAJob(t *testing.T) {
 
 			// A job that was killed by a signal to lockrun counts as interrupted, so a standby
 			// takes over.
-			h.lockrun(0, "--key", "k", "--run-id", "1", "--standby", "1m", "--", "true").says("lockrun: warning: ", "was interrupted by ")
+			h.lockrun(0, "--key", "k", "--run-id", "1", "--standby", "1m", "--", "true").wantsMessage("lockrun: warning: ", "was interrupted by ")
 		})
 	}
 }
@@ -47,8 +47,8 @@ func TestSignalsToOtherCommands(t *testing.T) {
 			h.await(line+" has begun", func() bool { return r.stdout()+r.stderr() != "" })
 
 			r.signal(sig)
-			if said := r.wants(128 + int(sig)).stderr(); strings.Contains(said, "goroutine") {
-				t.Errorf("%s, %v: %s", line, sig, said)
+			if output := r.wants(128 + int(sig)).stderr(); strings.Contains(output, "goroutine") {
+				t.Errorf("%s, %v: %s", line, sig, output)
 			}
 		}
 	}

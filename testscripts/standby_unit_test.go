@@ -27,7 +27,7 @@ func TestStandbyUnit(t *testing.T) {
 		t.Error("the unit would make systemd ignore the program's notifications, time out the standby, or wait for the standby at boot")
 	}
 
-	h := example(t)
+	h := exampleHost(t)
 	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = '"+h.backend+"'\n"), 0o644)
 
 	// The program uses the same test as sd_watchdog_enabled(3).
@@ -45,7 +45,7 @@ exec sleep 1000`)
 		return service.bash("WATCHDOG_PID=$$ exec " + line), socket
 	}
 	becomesActive := func(socket net.PacketConn) {
-		check(t, socket.SetReadDeadline(time.Now().Add(patience)))
+		check(t, socket.SetReadDeadline(time.Now().Add(waitLimit)))
 		for _, want := range []string{"READY=1", "WATCHDOG=1"} {
 			message := make([]byte, 256)
 			n, _, err := socket.ReadFrom(message)

@@ -12,7 +12,7 @@ import (
 
 // TestSystemCrontabWithoutTarget needs a host with a private /etc, because without --to, lockrun
 // searches /etc for a crontab to compare with.
-func TestASystemCrontabWithoutItsPlace(t *testing.T) {
+func TestSystemCrontabWithoutTarget(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "bash")
@@ -31,7 +31,7 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 		}
 	}
 
-	h.byHand(source("shop/", "pg_dump shop # lockrun: -k dump") + "lockrun crontab --system >/etc/cron.d/shop; chmod 644 /etc/cron.d/shop")
+	h.mustRun(source("shop/", "pg_dump shop # lockrun: -k dump") + "lockrun crontab --system >/etc/cron.d/shop; chmod 644 /etc/cron.d/shop")
 	lostKey := source("shop/", "pg_dump shop")
 
 	apply(source("wiki/", "pg_dump wiki # lockrun: -k dump"), 0, "nothing to compare with", "shop/")
@@ -47,11 +47,11 @@ func TestASystemCrontabWithoutItsPlace(t *testing.T) {
 	apply(lostKey, 1, "warning: cannot compare the new crontab with /etc/cron.d/directory", "nothing to compare with")
 }
 
-func TestApplyAsksAStoreThatHasAPassword(t *testing.T) {
+func TestApplyQueriesPasswordProtectedStore(t *testing.T) {
 	t.Parallel()
 	need(t, "bash")
 
-	h := example(t)
+	h := exampleHost(t)
 	redis := testserver.StartRedis(t, testserver.RedisConfig{Password: "a secret"})
 	write(t, h.file("password"), []byte("a secret\n"), 0o600)
 	write(t, h.file("config.toml"), fmt.Appendf(nil, "[backends.prod]\nurl = 'redis://%s'\npassword_file = %q\n", redis.Addr(), h.file("password")), 0o600)

@@ -40,9 +40,9 @@ func TestMacBuildsUseTheSystemsResolver(t *testing.T) {
 		}
 	}
 
-	said, err := exec.Command("make", "-s", "-C", repo, "static-pure", "GOOS=darwin", "GO=printenv GOFLAGS #").Output()
+	output, err := exec.Command("make", "-s", "-C", repo, "static-pure", "GOOS=darwin", "GO=printenv GOFLAGS #").Output()
 	check(t, err)
-	tags["Makefile"] = regexp.MustCompile(`-tags=(\S+)`).FindStringSubmatch(string(said))[1]
+	tags["Makefile"] = regexp.MustCompile(`-tags=(\S+)`).FindStringSubmatch(string(output))[1]
 
 	for _, file := range []string{"goreleaser.yaml", "Makefile"} {
 		list := exec.Command("go", "list", "-tags="+tags[file], "-f", "{{.GoFiles}}", "net")

@@ -13,7 +13,7 @@ import (
 // terminal is a named terminal in a document. Its shell persists across code blocks.
 type terminal struct {
 	*document
-	keys   io.Writer
+	input  io.Writer
 	screen string // path of the file that receives the terminal's output
 	seen   int    // number of output lines consumed so far
 }
@@ -28,7 +28,7 @@ func (d *document) terminal(name string) *terminal {
 	// narrow, so that a table's columns do not depend on how long a job took.
 	commands := filepath.Join(d.dir, "commands-"+name)
 	check(d.t, exec.Command("mkfifo", commands).Run())
-	keys, err := os.OpenFile(commands, os.O_RDWR, 0)
+	input, err := os.OpenFile(commands, os.O_RDWR, 0)
 	check(d.t, err)
 
 	screen, err := os.Create(filepath.Join(d.dir, "screen-"+name))
@@ -40,14 +40,14 @@ func (d *document) terminal(name string) *terminal {
 	p, err := startAdopted(cmd) // the tutorial kills lockrun
 	check(d.t, err)
 	d.t.Cleanup(func() {
-		keys.Close()
+		input.Close()
 		p.kill()
 	})
 
 	if d.terminals == nil {
 		d.terminals = map[string]*terminal{}
 	}
-	d.terminals[name] = &terminal{document: d, keys: keys, screen: screen.Name()}
+	d.terminals[name] = &terminal{document: d, input: input, screen: screen.Name()}
 	return d.terminals[name]
 }
 
@@ -59,14 +59,14 @@ func (t *terminal) follow(transcript string) {
 	for line := range strings.Lines(transcript) {
 		var command string
 		if command, typed = strings.CutPrefix(line, "$ "); typed {
-			fmt.Fprint(t.keys, command)
+			fmt.Fprint(t.input, command)
 		} else {
 			t.await(line)
 		}
 	}
 
 	if typed || !strings.Contains(transcript, "$ ") {
-		fmt.Fprintln(t.keys, "echo exit code $?")
+		fmt.Fprintln(t.input, "echo exit code $?")
 		t.await("exit code 0")
 	}
 }
@@ -74,9 +74,11 @@ func (t *terminal) follow(transcript string) {
 // await consumes output until a line matches want. The skipped lines come from the shell or from an
 // earlier command.
 func (t *terminal) await(want string) {
-	plain := func(line string) string { return strings.Join(strings.Fields(varies.ReplaceAllString(line, " ")), " ") }
+	plain := func(line string) string {
+		return strings.Join(strings.Fields(variableText.ReplaceAllString(line, " ")), " ")
+	}
 
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(waitLimit); ; time.Sleep(20 * time.Millisecond) {
 		text, err := os.ReadFile(t.screen)
 		check(t.t, err)
 

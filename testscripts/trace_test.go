@@ -76,7 +76,7 @@ func (e export) has(t *testing.T, want map[string]any) {
 
 func TestTrace(t *testing.T) {
 	t.Parallel()
-	h := example(t)
+	h := exampleHost(t)
 	endpoint, sent := traceServer(t)
 	const traceID, parent = "0123456789abcdef0123456789abcdef", "00000000000000a1"
 
@@ -133,11 +133,11 @@ func TestTrace(t *testing.T) {
 
 	h.sub("a receiver that is down changes nothing, and its URL stays secret", func(h *host) {
 		const down = "http://ann:hunter2@127.0.0.1:1/hunter2?key=hunter2"
-		r := h.lockrun(0, "--key", "k", "--trace", down, "--hook-timeout", "300ms", "--", "true").says("lockrun: warning: --trace export: ")
+		r := h.lockrun(0, "--key", "k", "--trace", down, "--hook-timeout", "300ms", "--", "true").wantsMessage("lockrun: warning: --trace export: ")
 		wrong := h.lockrun(64, "--key", "k", "--trace", "grpc://hunter2", "--", "true")
 
-		if said := r.stderr() + wrong.stderr(); strings.Contains(said, "hunter2") {
-			h.t.Errorf("stderr contains the URL's secret: %q", said)
+		if output := r.stderr() + wrong.stderr(); strings.Contains(output, "hunter2") {
+			h.t.Errorf("stderr contains the URL's secret: %q", output)
 		}
 	})
 }

@@ -20,7 +20,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 
 	t.Run("success", func(t *testing.T) {
 		t.Parallel()
-		h := example(t)
+		h := exampleHost(t)
 		h.lockrun(0, "acquire", "--key", "staging", "--slots", "3", "--ttl", "1h")
 
 		h.workflow("true").slow().wants(0)
@@ -33,7 +33,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 
 	t.Run("failure", func(t *testing.T) {
 		t.Parallel()
-		h := example(t)
+		h := exampleHost(t)
 
 		h.workflow(`echo LOCKRUN_RECORD=nonsense >>"$GITHUB_ENV"; exit 9`).slow().wants(1)
 		h.lastRun(`"outcome":"failed"`, `"exit_code":1,`)
@@ -42,7 +42,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 
 	t.Run("cancel", func(t *testing.T) {
 		t.Parallel()
-		h := example(t)
+		h := exampleHost(t)
 
 		r := h.workflow("exec sleep 1000")
 		h.await("the last step runs", func() bool {
@@ -58,7 +58,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 
 	t.Run("lost", func(t *testing.T) {
 		t.Parallel()
-		h := example(t)
+		h := exampleHost(t)
 
 		log := h.workflow("lockrun unlock staging --force -b " + h.backend).slow().wants(1).stdout()
 		if !strings.Contains(log, "Success - Main ./smoke-test") || !strings.Contains(log, `the lock "staging" was lost`) {
@@ -69,7 +69,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 	// act gives a post step inside a composite action the status of that action, not of the job.
 	t.Run("failure after a composite action", func(t *testing.T) {
 		t.Parallel()
-		h := example(t)
+		h := exampleHost(t)
 		check(t, os.MkdirAll(h.file("app/composite"), 0o755))
 		write(t, h.file("app/composite/action.yml"), []byte(compositeAction), 0o644)
 
@@ -82,7 +82,7 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 
 	t.Run("refused", func(t *testing.T) {
 		t.Parallel()
-		h := example(t)
+		h := exampleHost(t)
 		h.lockrun(0, "pause", "staging")
 
 		log := h.workflow("true", "wait: 20m", "").slow().wants(1).stdout()

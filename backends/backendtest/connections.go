@@ -39,7 +39,7 @@ func testDeadConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	_ = backends.Each(connections, func(int) error { _, _, err := s.Load(t.Context(), "k/dropped"); return err })
 	p.DropExisting()
 
-	if _, err := l.Report(Within(t, patience), backends.End{Outcome: backends.Succeeded}, 0); err != nil {
+	if _, err := l.Report(Within(t, waitLimit), backends.End{Outcome: backends.Succeeded}, 0); err != nil {
 		t.Fatal(err)
 	}
 	Release(t, Acquire(t, opened(t, open), "dropped"))
@@ -54,11 +54,11 @@ func testFullServer(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	defer p.Heal()
 
 	ctx, cancel := context.WithCancel(t.Context())
-	var beside sync.WaitGroup
-	defer beside.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	defer cancel()
 
-	beside.Go(func() {
+	background.Go(func() {
 		for limit := time.Millisecond; ctx.Err() == nil; limit *= 4 {
 			watch(ctx, s, "c/full/1", min(limit, time.Minute))
 			_, _, _ = s.Load(t.Context(), "c/full/1")
@@ -67,7 +67,7 @@ func testFullServer(t *testing.T, p *testserver.Proxy, s backends.Store) {
 
 	for i := range 12 {
 		time.Sleep(time.Duration(i) * time.Millisecond)
-		if err := l.Renew(backends.ForRenewal(Within(t, patience)), time.Hour); err != nil {
+		if err := l.Renew(backends.ForRenewal(Within(t, waitLimit)), time.Hour); err != nil {
 			t.Fatalf("renewal %d: %v", i, err)
 		}
 	}
@@ -82,9 +82,9 @@ func testCrowd(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var writers, watchers sync.WaitGroup
 	for i := range 3 * connections {
-		watchers.Go(func() { watch(ctx, s, fmt.Sprint("c/crowd/", i), patience) })
+		watchers.Go(func() { watch(ctx, s, fmt.Sprint("c/crowd/", i), waitLimit) })
 		writers.Go(func() {
-			if _, _, err := s.Swap(Within(t, patience), fmt.Sprint("o/crowd/", i), "", []byte("data")); err != nil {
+			if _, _, err := s.Swap(Within(t, waitLimit), fmt.Sprint("o/crowd/", i), "", []byte("data")); err != nil {
 				t.Error(err)
 			}
 		})
@@ -118,7 +118,7 @@ func NoticeSuffices(t *testing.T, p *testserver.Proxy, watcher, writer backends.
 
 	var next backends.Item
 	var watching sync.WaitGroup
-	watching.Go(func() { next, _ = watcher.(backends.Notifier).Next(Within(t, patience), old.Name, old.Version) })
+	watching.Go(func() { next, _ = watcher.(backends.Notifier).Next(Within(t, waitLimit), old.Name, old.Version) })
 	Await(t, "the watch", func() bool { return p.Requests() >= requests })
 
 	loaded := p.LoseRequest(load, testserver.CloseIt)

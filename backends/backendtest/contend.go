@@ -64,7 +64,7 @@ func blur(s backends.Store) time.Duration {
 
 // model tracks what the holders believe. A run holds its lease from when it receives the response
 // until one TTL after it sent the request.
-type truth struct {
+type model struct {
 	*testing.T
 	Fight
 	mu      sync.Mutex
@@ -82,13 +82,13 @@ type truth struct {
 // is granted after it has succeeded.
 func Contend(t *testing.T, open Opener, f Fight) {
 	if f.TTL == 0 {
-		f.TTL = max(400*time.Millisecond, 60*exchange(t, open))
+		f.TTL = max(400*time.Millisecond, 60*roundTripTime(t, open))
 		if blur(opened(t, open)) >= time.Second {
 			f.TTL = max(f.TTL, 5*time.Second)
 		}
 	}
 	f.For, f.Hosts = cmp.Or(f.For, max(2*time.Second, 3*f.TTL)), cmp.Or(f.Hosts, 12)
-	now := &truth{T: t, Fight: f, done: map[string]bool{}}
+	m := &model{T: t, Fight: f, done: map[string]bool{}}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var all sync.WaitGroup
@@ -100,23 +100,23 @@ func Contend(t *testing.T, open Opener, f Fight) {
 			defer late.Wait()
 			for ctx.Err() == nil {
 				time.Sleep(rand.N(60 * time.Millisecond))
-				now.contend(ctx, b)
+				m.contend(ctx, b)
 			}
 		})
 	}
 	time.Sleep(f.For)
 	<-Until(t, func() bool { // on a busy machine, every grant so far may have arrived too late
-		now.mu.Lock()
-		defer now.mu.Unlock()
-		return now.grants > 0 || f.MayStarve
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return m.grants > 0 || f.MayStarve
 	}).Done()
 	cancel()
 	all.Wait()
-	now.check(open)
+	m.check(open)
 }
 
 // roundTripTime measures the average duration of a write.
-func exchange(t *testing.T, open Opener) time.Duration {
+func roundTripTime(t *testing.T, open Opener) time.Duration {
 	s := open()
 	defer s.Close()
 	it := put(t, s, "k/exchange", "", "")
@@ -128,35 +128,35 @@ func exchange(t *testing.T, open Opener) time.Duration {
 }
 
 // check verifies that no update was lost and that no token appears twice in the history.
-func (now *truth) check(open Opener) {
+func (m *model) check(open Opener) {
 	b := lease.New(open(), backends.Options{})
 	defer b.Close()
 	var records []backends.Record
-	ctx, cancel := context.WithTimeout(now.Context(), patience)
+	ctx, cancel := context.WithTimeout(m.Context(), waitLimit)
 	defer cancel()
 	err := backends.UntilAnswered(ctx, func() (err error) {
 		records, err = b.History(ctx, backends.Query{Key: "k"})
 		return err
 	})
 	if err != nil {
-		now.Fatal(err)
+		m.Fatal(err)
 	}
 	seen := map[int64]bool{}
 	for _, r := range records {
 		if seen[r.Token] && r.Token != 0 {
-			now.Errorf("the history has token %d twice", r.Token)
+			m.Errorf("the history has token %d twice", r.Token)
 		}
 		seen[r.Token] = true
 	}
-	now.Logf("%d grants, %d crashes, %d records", now.grants, now.crashes, len(records))
-	if now.counter != now.writes || now.grants == 0 && !now.MayStarve {
-		now.Errorf("%d of %d writes were lost", now.writes-now.counter, now.writes)
+	m.Logf("%d grants, %d crashes, %d records", m.grants, m.crashes, len(records))
+	if m.counter != m.writes || m.grants == 0 && !m.MayStarve {
+		m.Errorf("%d of %d writes were lost", m.writes-m.counter, m.writes)
 	}
 }
 
 // contend simulates one run.
-func (now *truth) contend(ctx context.Context, b backends.Backend) {
-	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: now.TTL, Slots: 1}
+func (m *model) contend(ctx context.Context, b backends.Backend) {
+	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: m.TTL, Slots: 1}
 	if rand.N(3) == 0 {
 		r.RunID = string(rune('a'+rand.N(26))) + time.Now().Format("05")
 	}
@@ -167,18 +167,18 @@ func (now *truth) contend(ctx context.Context, b backends.Backend) {
 		return
 	}
 	token := l.Grant().Token
-	read, ok := now.granted(token, r.RunID, sent.Add(r.TTL))
+	read, ok := m.granted(token, r.RunID, sent.Add(r.TTL))
 	if !ok {
 		return
 	}
 	time.Sleep(rand.N(10 * time.Millisecond))
 	if rand.N(3) == 0 {
 		if sent := time.Now(); l.Renew(ctx, r.TTL) == nil {
-			now.renewed(token, sent.Add(r.TTL))
+			m.renewed(token, sent.Add(r.TTL))
 		}
 	}
-	if now.wrote(token, read+1) {
-		now.released(ctx, l, r.RunID)
+	if m.wrote(token, read+1) {
+		m.released(ctx, l, r.RunID)
 	}
 }
 
@@ -195,51 +195,51 @@ func acquire(ctx context.Context, b backends.Backend, r backends.Request) (l bac
 
 // granted checks and records a grant, and returns the counter. ok is false if the lease expired
 // before the response arrived.
-func (now *truth) granted(token int64, run string, until time.Time) (counter int, ok bool) {
-	now.mu.Lock()
-	defer now.mu.Unlock()
+func (m *model) granted(token int64, run string, until time.Time) (counter int, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if !time.Now().Before(until) {
 		return 0, false
 	}
-	now.grants++
+	m.grants++
 	switch {
-	case time.Now().Before(now.until):
-		now.Errorf("token %d was granted while %d was held", token, now.token)
-	case token <= now.token:
-		now.Errorf("token %d came after %d", token, now.token)
-	case now.done[run]:
-		now.Errorf("run %s was granted after it had succeeded", run)
+	case time.Now().Before(m.until):
+		m.Errorf("token %d was granted while %d was held", token, m.token)
+	case token <= m.token:
+		m.Errorf("token %d came after %d", token, m.token)
+	case m.done[run]:
+		m.Errorf("run %s was granted after it had succeeded", run)
 	}
-	now.token, now.until = token, until
-	return now.counter, true
+	m.token, m.until = token, until
+	return m.counter, true
 }
 
-func (now *truth) renewed(token int64, until time.Time) {
-	now.mu.Lock()
-	defer now.mu.Unlock()
-	if now.token == token {
-		now.until = until
+func (m *model) renewed(token int64, until time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.token == token {
+		m.until = until
 	}
 }
 
 // wrote stores the counter. It returns false instead if the holder crashes or has lost its lease.
-func (now *truth) wrote(token int64, counter int) bool {
-	now.mu.Lock()
-	defer now.mu.Unlock()
+func (m *model) wrote(token int64, counter int) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	if rand.N(10) == 0 {
-		now.crashes++
+		m.crashes++
 		return false
 	}
-	if now.token != token || !time.Now().Before(now.until) {
+	if m.token != token || !time.Now().Before(m.until) {
 		return false
 	}
-	now.counter, now.until = counter, time.Time{}
-	now.writes++
+	m.counter, m.until = counter, time.Time{}
+	m.writes++
 	return true
 }
 
 // released releases the lease, randomly as a success or a failure.
-func (now *truth) released(ctx context.Context, l backends.Lease, run string) {
+func (m *model) released(ctx context.Context, l backends.Lease, run string) {
 	end := backends.End{Outcome: backends.Succeeded}
 	if rand.N(2) == 0 {
 		end.Outcome = backends.Failed
@@ -247,9 +247,9 @@ func (now *truth) released(ctx context.Context, l backends.Lease, run string) {
 	for range 20 {
 		switch err := l.Release(context.WithoutCancel(ctx), end); {
 		case err == nil && end.Outcome == backends.Succeeded:
-			now.mu.Lock()
-			defer now.mu.Unlock()
-			now.done[run] = run != ""
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.done[run] = run != ""
 			return
 		case err == nil || backends.Positive(err):
 			return

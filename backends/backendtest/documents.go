@@ -24,7 +24,7 @@ import (
 type Opener func() backends.Store
 
 // waitLimit bounds waits for expected events. Only a failing test waits this long.
-const patience = time.Minute
+const waitLimit = time.Minute
 
 // Promptly is how long a call may take to return after its context is done, allowing for a busy
 // machine. A store that ignored the context would take at least 10 s to give up.
@@ -272,7 +272,7 @@ func testWatch(t *testing.T, open Opener) {
 			if err != nil {
 				t.Errorf("%d: %v", i, err)
 			}
-		case <-time.After(patience):
+		case <-time.After(waitLimit):
 			t.Fatalf("%d: not woken by the change", i)
 		}
 	}

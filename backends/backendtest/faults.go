@@ -35,7 +35,7 @@ func Fails(t *testing.T, err error, permanent bool, pattern string) {
 // Refuses requests a lease from s, and checks the resulting error with [Fails].
 func Refuses(t *testing.T, s backends.Store, permanent bool, pattern string) {
 	t.Helper()
-	Fails(t, Try(Within(t, patience), s, "refused"), permanent, pattern)
+	Fails(t, Try(Within(t, waitLimit), s, "refused"), permanent, pattern)
 }
 
 // WrongAddresses checks the errors for a wrong host and a wrong port. The function at opens the
@@ -74,7 +74,7 @@ func WrongURLs(t *testing.T, open func(*backends.URL, backends.Options) (backend
 func Foreign(t *testing.T, s backends.Store) {
 	t.Helper()
 	before := load(t, s, "k/foreign")
-	Fails(t, Try(Within(t, patience), s, "foreign"), Permanent, "not written .*; use another")
+	Fails(t, Try(Within(t, waitLimit), s, "foreign"), Permanent, "not written .*; use another")
 	if after := load(t, s, "k/foreign"); !same(before, after) {
 		t.Errorf("the foreign value %+v became %+v", before, after)
 	}
@@ -167,7 +167,7 @@ func methods(s backends.Store) map[string]func(context.Context) error {
 func Findings(t *testing.T, s backends.Store, pattern string) {
 	t.Helper()
 	var lines []string
-	for _, c := range s.(backends.Doctor).Doctor(Within(t, patience)) {
+	for _, c := range s.(backends.Doctor).Doctor(Within(t, waitLimit)) {
 		if line := c.Check + ": " + c.Cause + "; " + c.Remedy; !c.OK {
 			lines = append(lines, "failed "+line)
 		} else if c.Remedy != "" {

@@ -62,7 +62,7 @@ func Within(t *testing.T, d time.Duration) context.Context {
 
 // Until returns a context that is cancelled once happened returns true, or after a minute.
 func Until(t *testing.T, happened func() bool) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	go func() {
 		defer cancel()
 		for !happened() && backends.Sleep(ctx, 5*time.Millisecond) {
@@ -75,9 +75,9 @@ func Until(t *testing.T, happened func() bool) context.Context {
 // event in the failure message.
 func Await(t *testing.T, what string, happened func() bool) {
 	t.Helper()
-	for ctx := Within(t, patience); !happened(); {
+	for ctx := Within(t, waitLimit); !happened(); {
 		if !backends.Sleep(ctx, 5*time.Millisecond) {
-			t.Fatalf("waited %v for %s", patience, what)
+			t.Fatalf("waited %v for %s", waitLimit, what)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func Try(ctx context.Context, s backends.Store, key string) error {
 // unknown.
 func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 	t.Helper()
-	ctx, b, r := Within(t, patience), lease.New(s, backends.Options{}), Request(key)
+	ctx, b, r := Within(t, waitLimit), lease.New(s, backends.Options{}), Request(key)
 	if err := backends.UntilAnswered(ctx, func() (err error) { l, err = b.Acquire(ctx, r); return err }); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 
 // beat renews a lease like a heartbeat, retrying while the result is unknown.
 func beat(t *testing.T, l backends.Lease) error {
-	return backends.UntilAnswered(Within(t, patience), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
+	return backends.UntilAnswered(Within(t, waitLimit), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
 }
 
 // Renew checks that the lease can still be renewed.
@@ -129,7 +129,7 @@ func Release(t *testing.T, l backends.Lease) {
 func Sees(t *testing.T, s backends.Store, n int) {
 	t.Helper()
 	var all []backends.State
-	ctx, b := Within(t, patience), lease.New(s, backends.Options{})
+	ctx, b := Within(t, waitLimit), lease.New(s, backends.Options{})
 	err := backends.UntilAnswered(ctx, func() (err error) { all, err = b.Status(ctx); return err })
 	if err != nil || len(all) != n {
 		t.Errorf("Status = %+v, %v; want %d keys", all, err, n)

@@ -14,22 +14,22 @@ import (
 // in testscripts/servers_test.go.
 
 // skewedStore shifts a store's clock by after, so that tests need not wait for a lease to expire.
-type future struct {
+type skewedStore struct {
 	backends.Store
 	after time.Duration
 }
 
-func (s *future) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+func (s *skewedStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	items, now, err := s.Store.Load(ctx, names...)
 	return items, now.Add(s.after), err
 }
 
-func (s *future) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+func (s *skewedStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	item, now, err := s.Store.Swap(ctx, name, version, data)
 	return item, now.Add(s.after), err
 }
 
-func (s *future) Blur() time.Duration { return blur(s.Store) }
+func (s *skewedStore) Blur() time.Duration { return blur(s.Store) }
 
 func granted(t *testing.T, b backends.Backend, r backends.Request) backends.Lease {
 	t.Helper()
@@ -43,7 +43,7 @@ func granted(t *testing.T, b backends.Backend, r backends.Request) backends.Leas
 // testLateRepetition retries a request after its lease has expired and another run has acquired the
 // same run id. The retry must be refused even though a slot is free.
 func testLateRepetition(t *testing.T, open Opener) {
-	s := &future{Store: opened(t, open)}
+	s := &skewedStore{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{})
 	first := Request("k")
 	first.RunID, first.Slots = "night", 2
@@ -61,7 +61,7 @@ func testLateRepetition(t *testing.T, open Opener) {
 // testLongRun checks that a run is marked as done even if it lasts longer than the retention of
 // done-marks.
 func testLongRun(t *testing.T, open Opener) {
-	s := &future{Store: opened(t, open)}
+	s := &skewedStore{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{Keep: backends.Keep{DoneAge: time.Hour}})
 	r := Request("k")
 	r.RunID, r.TTL = "night", 3*time.Hour

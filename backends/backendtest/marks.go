@@ -11,7 +11,7 @@ import (
 
 // testOperatorsMark marks a run as done after its host has died, as lockrun done does.
 func testOperatorsMark(t *testing.T, open Opener) {
-	s := &future{Store: opened(t, open)}
+	s := &skewedStore{Store: opened(t, open)}
 	b := lease.New(s, backends.Options{})
 
 	payment := Request("k")

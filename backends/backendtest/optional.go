@@ -30,7 +30,7 @@ func testPages(t *testing.T, open Opener) {
 
 	for _, prefix := range []string{"k/", "k/a", "k/a_", "s/", "s/k", "s/k/", "s/k/1", "none/"} {
 		var got []string
-		for batch, err := range backends.Batches(t.Context(), b, prefix, 2, patience) {
+		for batch, err := range backends.Batches(t.Context(), b, prefix, 2, waitLimit) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -186,7 +186,7 @@ func testNext(t *testing.T, open Opener) {
 			is, _, _ = s.Swap(ctx, old.Name, old.Version, bytes.Repeat([]byte("'\\\n"), 1+i%2*3000))
 		})
 
-		next, err := notifier.Next(Within(t, patience), old.Name, old.Version)
+		next, err := notifier.Next(Within(t, waitLimit), old.Name, old.Version)
 		writer.Wait()
 		if err != nil || !same(next, is) || !same(load(t, s, is.Name), is) {
 			t.Fatalf("%d: Next = %.40q, %v; want %.40q", i, next, err, is)

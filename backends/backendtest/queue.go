@@ -19,7 +19,7 @@ func testQueue(t *testing.T, open Opener) {
 		waiters = 3
 	}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*waitLimit)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
@@ -30,7 +30,7 @@ func testQueue(t *testing.T, open Opener) {
 
 	var served atomic.Int32
 	for i := range waiters {
-		host := lease.New(opened(t, open), backends.Options{Timeout: patience})
+		host := lease.New(opened(t, open), backends.Options{Timeout: waitLimit})
 		all.Go(func() {
 			l, err := awaitLease(ctx, host, Request("queue"))
 			if turn := served.Add(1) - 1; err != nil || turn != i {
@@ -90,7 +90,7 @@ func testStop(t *testing.T, open Opener) {
 
 	var holder sync.WaitGroup
 	holder.Go(func() {
-		reason, err := l.(backends.Stoppable).AwaitStop(Within(t, patience))
+		reason, err := l.(backends.Stoppable).AwaitStop(Within(t, waitLimit))
 		if reason != "by ops" {
 			t.Errorf("AwaitStop = %q, %v", reason, err)
 		}
@@ -112,7 +112,7 @@ func testStop(t *testing.T, open Opener) {
 // document.
 func testForget(t *testing.T, open Opener) {
 	s := opened(t, open)
-	past := lease.New(&future{Store: s, after: -time.Minute}, backends.Options{})
+	past := lease.New(&skewedStore{Store: s, after: -time.Minute}, backends.Options{})
 	r := Request("k")
 	r.RunID = "night"
 	before := granted(t, past, r)
@@ -121,14 +121,14 @@ func testForget(t *testing.T, open Opener) {
 		put(t, s, name, "", "{}")
 	}
 
-	b := lease.New(s, backends.Options{Timeout: patience})
+	b := lease.New(s, backends.Options{Timeout: waitLimit})
 	if err := b.(backends.Cleaner).Forget(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
 
 	var left []string
-	for _, folder := range []string{"h/", "o/", "r/", "s/", "t/"} {
-		names, err := s.List(t.Context(), folder)
+	for _, dir := range []string{"h/", "o/", "r/", "s/", "t/"} {
+		names, err := s.List(t.Context(), dir)
 		if err != nil {
 			t.Fatal(err)
 		}

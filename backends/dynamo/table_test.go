@@ -23,7 +23,7 @@ const (
 
 // fakeService returns the URL of a table on a fake server, for states that the emulator lacks.
 // responses maps an action to its response body. All other actions succeed.
-func service(t *testing.T, answers map[string]string, seen func(body string)) string {
+func fakeService(t *testing.T, responses map[string]string, seen func(body string)) string {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -32,38 +32,38 @@ func service(t *testing.T, answers map[string]string, seen func(body string)) st
 		}
 
 		_, action, _ := strings.Cut(r.Header.Get("X-Amz-Target"), ".")
-		if answers[action] == denied {
+		if responses[action] == denied {
 			w.WriteHeader(http.StatusBadRequest)
 		}
-		fmt.Fprint(w, cmp.Or(answers[action], "{}"))
+		fmt.Fprint(w, cmp.Or(responses[action], "{}"))
 	}))
 	t.Cleanup(server.Close)
 
 	return "dynamodb://locks?region=eu-west-1&endpoint=" + server.URL
 }
 
-func TestInitTakesATableThatIsBeingUpdated(t *testing.T) {
+func TestInitAcceptsAnUpdatingTable(t *testing.T) {
 	table := `{"Table":{"TableStatus":"UPDATING",
 		"KeySchema":[{"AttributeName":"kind","KeyType":"HASH"},{"AttributeName":"name","KeyType":"RANGE"}]}}`
 
-	driver.Init(t, service(t, map[string]string{"CreateTable": denied, "DescribeTable": table}, nil))
+	driver.Init(t, fakeService(t, map[string]string{"CreateTable": denied, "DescribeTable": table}, nil))
 }
 
 func TestDoctor(t *testing.T) {
-	for want, answers := range map[string]map[string]string{
+	for want, responses := range map[string]map[string]string{
 		"^$":                           {"DescribeTable": denied},
 		"^failed rights: .*Query":      {"Query": denied},
 		"^failed rights: .*DeleteItem": {"DeleteItem": denied},
 		"^advice table: .*global":      {"DescribeTable": `{"Table":{"Replicas":[{"RegionName":"us-east-1"}]}}`},
 		"^advice table: .*5 write":     {"DescribeTable": `{"Table":{"ProvisionedThroughput":{"WriteCapacityUnits":5}}}`},
 	} {
-		backendtest.Findings(t, driver.Open(t, service(t, answers, nil)), want)
+		backendtest.Findings(t, driver.Open(t, fakeService(t, responses, nil)), want)
 	}
 }
 
 func TestAccountNamesTheTableByItsARN(t *testing.T) {
 	found := `{"Responses":{"` + arn + `":[{"kind":{"S":"k"},"name":{"S":"a"},"version":{"S":"1"}}]}}`
-	url := service(t, map[string]string{"BatchGetItem": found}, func(body string) {
+	url := fakeService(t, map[string]string{"BatchGetItem": found}, func(body string) {
 		if !strings.Contains(body, arn) {
 			t.Errorf("request lacks the table's ARN: %s", body)
 		}
@@ -76,24 +76,24 @@ func TestAccountNamesTheTableByItsARN(t *testing.T) {
 	}
 }
 
-func TestUnprocessedKeysAreAskedForWithPauses(t *testing.T) {
-	var asked atomic.Int32
-	answers := map[string]string{"BatchGetItem": `{"UnprocessedKeys":{"locks":{"Keys":[{}]}}}`}
-	s := driver.Open(t, service(t, answers, func(string) { asked.Add(1) }))
+func TestUnprocessedKeysAreRetriedWithBackoff(t *testing.T) {
+	var requests atomic.Int32
+	responses := map[string]string{"BatchGetItem": `{"UnprocessedKeys":{"locks":{"Keys":[{}]}}}`}
+	s := driver.Open(t, fakeService(t, responses, func(string) { requests.Add(1) }))
 
 	_, _, err := s.Load(backendtest.Within(t, 100*time.Millisecond), "k/a")
-	if err == nil || asked.Load() > 3 {
-		t.Errorf("%v after %d requests", err, asked.Load())
+	if err == nil || requests.Load() > 3 {
+		t.Errorf("%v after %d requests", err, requests.Load())
 	}
 }
 
 func TestScope(t *testing.T) {
-	for answer, account := range map[string]string{
+	for response, account := range map[string]string{
 		`{"Table":{"TableArn":"` + arn + `"}}`: "123456789012",
 		denied:                                 "123456789012",
 		"{}":                                   "not checked",
 	} {
-		var s backends.Store = driver.Open(t, service(t, map[string]string{"DescribeTable": answer}, nil))
+		var s backends.Store = driver.Open(t, fakeService(t, map[string]string{"DescribeTable": response}, nil))
 
 		scope, err := s.(backends.Scoped).Scope(t.Context())
 		if err != nil || !strings.HasPrefix(scope, "table locks in eu-west-1, account "+account+", at 127.0.0.1:") {
@@ -102,8 +102,8 @@ func TestScope(t *testing.T) {
 	}
 }
 
-func TestRemoveNeedsAProof(t *testing.T) {
-	var s backends.Store = driver.Open(t, service(t, nil, func(body string) {
+func TestRemoveIsUnsupportedIfConditionsAreIgnored(t *testing.T) {
+	var s backends.Store = driver.Open(t, fakeService(t, nil, func(body string) {
 		if strings.Contains(body, "precious") {
 			t.Errorf("a server that ignores conditions got %s", body)
 		}

@@ -44,7 +44,7 @@ func (s *Store) url() string { return s.urls[s.at.Load()] }
 func (s *Store) ask(ctx context.Context, what string, body any) (*reply, time.Time, error) {
 	patience := s.timeout
 	if len(s.urls) > 1 {
-		patience = hedge.Patience(ctx, s.timeout)
+		patience = hedge.AttemptTimeout(ctx, s.timeout)
 	}
 
 	first := int(s.at.Load())

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-func TestAdministrationStopsNoJob(t *testing.T) {
+func TestLeaseSurvivesUserChanges(t *testing.T) {
 	t.Parallel()
 	key := testserver.NewCerts(t).KeyFile
 	server := testserver.StartEtcds(t, 1, nil, "--bcrypt-cost=4", "--auth-token=jwt,sign-method=HS256,priv-key="+key)[0]

@@ -38,7 +38,7 @@ func TestStore(t *testing.T) {
 	})
 }
 
-func TestDoctorAsksForCompaction(t *testing.T) {
+func TestDoctorRecommendsCompaction(t *testing.T) {
 	t.Parallel()
 	s := driver.Open(t, "etcd://"+testserver.StartEtcd(t).Addr())
 	advised := func() bool { return strings.Contains(fmt.Sprint(s.Doctor(t.Context())), "--auto-compaction-retention") }

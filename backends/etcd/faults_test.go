@@ -44,17 +44,17 @@ func enableLoginsWith(t *testing.T, client *backends.HTTP, server *testserver.Et
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
-	plain, closed, secure := testserver.StartEtcd(t), testserver.StartEtcd(t), testserver.StartEtcds(t, 1, certs)[0]
-	enableLogins(t, closed)
-	root := driver.Open(t, "etcd://root:right@"+closed.Addr())
+	plain, withAuth, secure := testserver.StartEtcd(t), testserver.StartEtcd(t), testserver.StartEtcds(t, 1, certs)[0]
+	enableLogins(t, withAuth)
+	root := driver.Open(t, "etcd://root:right@"+withAuth.Addr())
 	l := backendtest.Acquire(t, root, "k")
 	root.token.Store("forgotten.1")
 	if err := l.Renew(t.Context(), time.Minute); err != nil {
 		t.Errorf("Renew with an invalid auth token = %v", err)
 	}
-	reader := driver.Open(t, "etcd://reader:right@"+closed.Addr())
+	reader := driver.Open(t, "etcd://reader:right@"+withAuth.Addr())
 	backendtest.Sees(t, reader, 1)
-	snapshottest.Lifecycle(t, driver.Open(t, "etcd://writer:right@"+closed.Addr()), "live")
+	snapshottest.Lifecycle(t, driver.Open(t, "etcd://writer:right@"+withAuth.Addr()), "live")
 	files := "/lockrun?" + certs.Query()
 	backendtest.Acquire(t, driver.Open(t, "etcd://"+secure.Addr()+files), "k")
 	at := func(rest string) backends.Store { return driver.Open(t, "etcd://"+rest) }
@@ -64,8 +64,8 @@ func TestErrors(t *testing.T) {
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS")
 	backendtest.Refuses(t, at(plain.Addr()+files), backendtest.Temporary, "whether the port .* TLS")
 	backendtest.Refuses(t, at(secure.Addr()+"/lockrun?ca="+certs.File), backendtest.Permanent, "check the cert and key")
-	backendtest.Refuses(t, at(closed.Addr()), backendtest.Permanent, "check the user name and password")
-	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()), backendtest.Permanent, "check the user name and password")
+	backendtest.Refuses(t, at(withAuth.Addr()), backendtest.Permanent, "check the user name and password")
+	backendtest.Refuses(t, at("root:wrong@"+withAuth.Addr()), backendtest.Permanent, "check the user name and password")
 	backendtest.Refuses(t, reader, backendtest.Permanent, "grant-permission")
 	backendtest.Refuses(t, at("root:right@"+plain.Addr()), backendtest.Permanent, "remove the user")
 	testServerFaults(t, plain)

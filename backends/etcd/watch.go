@@ -44,7 +44,7 @@ func (s *Store) next(ctx context.Context, name, version string) (backends.Item, 
 }
 
 // watchResponse is one message of a watch stream.
-type report struct {
+type watchResponse struct {
 	Result struct {
 		Created, Canceled bool
 		Reason            string `json:"cancel_reason"`
@@ -72,7 +72,7 @@ func (s *Store) follow(ctx context.Context, name, version string) (backends.Item
 	defer body.Close()
 
 	for reports := json.NewDecoder(body); ; {
-		var r report
+		var r watchResponse
 		if err := reports.Decode(&r); err != nil {
 			return none, backends.Unreachable(ctx, s.url(), err)
 		}

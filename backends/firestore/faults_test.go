@@ -33,7 +33,7 @@ func testNetwork(t *testing.T, e *testserver.Firestore) {
 	backendtest.Foreign(t, at(e.Addr()))
 }
 
-func TestIncompleteAnswers(t *testing.T) {
+func TestIncompleteResponses(t *testing.T) {
 	for body, want := range map[string]string{`[]`: "has no server timestamp", `[{"error":{"message":"too slow"}}]`: "was truncated: too slow"} {
 		s := driver.Open(t, "firestore://p/c?endpoint=http://"+backendtest.AnsweringHTTP(t, 200, body))
 		if err := backendtest.Try(t.Context(), s, "k"); err == nil || !strings.Contains(err.Error(), want) {

@@ -184,7 +184,7 @@ func (d *document) name() string {
 }
 
 // queryResults is the response to batchGet or runQuery. An error element may cut it short.
-type found []struct {
+type queryResults []struct {
 	Found    *document
 	Document *document
 	Time     time.Time `json:"readTime"`
@@ -193,7 +193,7 @@ type found []struct {
 
 func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*backends.Answer, error) {
 	a, err := s.Ask(ctx, "POST", s.url+what, nil, body, into, expected...)
-	if r, ok := into.(*found); ok && err == nil {
+	if r, ok := into.(*queryResults); ok && err == nil {
 		for _, one := range *r {
 			if one.Error != nil {
 				return a, errors.New("the response was truncated: " + one.Error.Message)
@@ -209,7 +209,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	for i, name := range names {
 		ids[i] = s.id(name)
 	}
-	var r found
+	var r queryResults
 	if _, err := s.ask(ctx, s.root+":batchGet", object{"documents": ids}, &r); err != nil {
 		return nil, time.Time{}, err
 	}

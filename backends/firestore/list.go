@@ -79,7 +79,7 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 
 // namesAfter runs one query. Firestore bills each returned name as a read.
 func (s *Store) namesAfter(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
-	var r found
+	var r queryResults
 	if _, err := s.ask(ctx, s.parent+":runQuery", s.namesQuery(prefix, after, limit), &r); err != nil {
 		return nil, err
 	}

@@ -23,9 +23,9 @@ type request interface {
 
 // api describes a kind of request.
 type api struct {
-	key     protocol.ApiKey
-	version int16
-	answer  any // pointer to an empty response
+	key      protocol.ApiKey
+	version  int16
+	response any // pointer to an empty response
 }
 
 type requestHeader struct {
@@ -52,7 +52,7 @@ func writeRequest(w io.Writer, clientID string, r request) error {
 	return err
 }
 
-func readAnswer(conn *protocol.Conn, r request) (any, error) {
+func readResponse(conn *protocol.Conn, r request) (any, error) {
 	const headSize = 8
 
 	head, err := conn.Peek(headSize)
@@ -73,11 +73,11 @@ func readAnswer(conn *protocol.Conn, r request) (any, error) {
 		return nil, io.ErrUnexpectedEOF
 	}
 
-	answer := r.api().answer
-	if _, ok := skipValue(frame[headSize:], reflect.TypeOf(answer).Elem()); !ok {
+	response := r.api().response
+	if _, ok := skipValue(frame[headSize:], reflect.TypeOf(response).Elem()); !ok {
 		return nil, io.ErrUnexpectedEOF
 	}
-	return answer, protocol.Unmarshal(frame[headSize:], untagged, answer)
+	return response, protocol.Unmarshal(frame[headSize:], untagged, response)
 }
 
 // skipValue returns what follows an encoded value of type t, or false if data is too short for the

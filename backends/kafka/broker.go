@@ -28,7 +28,7 @@ type session struct {
 	authenticating bool
 
 	// The remaining fields hold data from the most recent responses.
-	answer
+	exchangeResult
 	appended   int64            // offset of the appended record
 	cluster    string           // cluster ID
 	nodes      map[int32]string // addresses of all brokers, by node ID
@@ -50,7 +50,7 @@ func (l *link) hangUp() {
 
 // roundTrip sends requests to the leader and reads the responses, retrying if the connection breaks
 // or the leader changes. It does not retry if no broker in the URL has ever responded.
-func (l *link) ask(ctx context.Context, all ...request) error {
+func (l *link) roundTrip(ctx context.Context, all ...request) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // a leader election takes seconds
 	defer cancel()
 	defer context.AfterFunc(l.life, cancel)() // otherwise this call would block Close
@@ -61,7 +61,7 @@ func (l *link) ask(ctx context.Context, all ...request) error {
 		err := l.dial(ctx)
 		final := backends.IsPermanent(err) || l.nodes == nil
 		if err == nil {
-			l.answer = answer{}
+			l.exchangeResult = exchangeResult{}
 			err = l.send(ctx, all...)
 			wrong := backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know the topic yet
 			final = wrong || errors.Is(err, outOfRange) || refusesRecord(err)
@@ -89,18 +89,18 @@ func (l *link) dial(ctx context.Context) error {
 		return nil
 	}
 
-	if err := l.meetAny(ctx); err != nil || l.edges[1] >= 0 { // only the leader returns the end offset
+	if err := l.bootstrapAny(ctx); err != nil || l.edges[1] >= 0 { // only the leader returns the end offset
 		return err
 	}
 
 	l.hangUp()
 
-	return l.meet(ctx, l.nodes[l.partition.Leader])
+	return l.bootstrap(ctx, l.nodes[l.partition.Leader])
 }
 
 // bootstrapAny calls bootstrap for the brokers in the URL and in the cluster's metadata, and keeps
 // the session of the first broker to respond.
-func (l *link) meetAny(ctx context.Context) error {
+func (l *link) bootstrapAny(ctx context.Context) error {
 	brokers, first := slices.Clone(l.brokers), l.first
 	for _, broker := range l.nodes {
 		if !slices.Contains(brokers, broker) {
@@ -116,7 +116,7 @@ func (l *link) meetAny(ctx context.Context) error {
 	met, err := hedge.First(ctx, len(brokers), func(ctx context.Context, i int) (meeting, error) {
 		one := &link{target: l.target}
 
-		err := one.meet(ctx, brokers[(first+i)%len(brokers)])
+		err := one.bootstrap(ctx, brokers[(first+i)%len(brokers)])
 		if errors.Is(err, badLogin) || one.nodes != nil && (backends.IsPermanent(err) || errors.Is(err, noLeader)) {
 			return meeting{link: one, refusal: err}, nil
 		}
@@ -132,17 +132,17 @@ func (l *link) meetAny(ctx context.Context) error {
 
 // bootstrap connects to a broker, and fetches and checks the topic's metadata, offsets and
 // settings.
-func (l *link) meet(ctx context.Context, broker string) error {
+func (l *link) bootstrap(ctx context.Context, broker string) error {
 	err := l.connect(ctx, broker)
 	if err == nil {
 		l.edges = nil
-		err = l.send(ctx, l.about()...)
+		err = l.send(ctx, l.describeRequests()...)
 	}
 	if err == nil && l.nodes[l.partition.Leader] == "" {
 		err = l.explain(ctx, noLeader)
 	}
 	if err == nil {
-		l.several.Store(len(l.partition.Replicas) > 1)
+		l.replicated.Store(len(l.partition.Replicas) > 1)
 		l.retention.Store(retentionOf(l.settings))
 		err = l.checkVital()
 	}
@@ -174,7 +174,7 @@ func (l *link) openSocket(ctx context.Context, broker string) error {
 // current one hangs, but allows for the 2.5 s that a write may wait for the replicas.
 func (t *target) oneTry(ctx context.Context) (context.Context, context.CancelFunc) {
 	limit := 10 * time.Second
-	if len(t.brokers) > 1 || t.several.Load() {
+	if len(t.brokers) > 1 || t.replicated.Load() {
 		limit = min(limit, max(3*time.Second, t.timeout/2))
 	}
 
@@ -193,7 +193,7 @@ func (l *link) send(ctx context.Context, all ...request) (err error) {
 	}
 	for i := 0; i < len(all) && err == nil; i++ {
 		var a any
-		a, err = readAnswer(l.conn, all[i])
+		a, err = readResponse(l.conn, all[i])
 		if err == nil {
 			err = l.read(a)
 		}

@@ -15,7 +15,7 @@ type meter struct {
 	read, empty int
 }
 
-func (m *meter) exchange(ctx context.Context, write *record, read ...span) (answer, error) {
+func (m *meter) exchange(ctx context.Context, write *record, read ...span) (exchangeResult, error) {
 	a, err := m.log.exchange(ctx, write, read...)
 	if m.empty > 0 && read[0].from >= 0 && read[0].to < a.end {
 		m.empty--
@@ -29,7 +29,7 @@ func (m *meter) exchange(ctx context.Context, write *record, read ...span) (answ
 
 // filled returns a partition with n keys, and a new store that reads it through a meter.
 func filled(t *testing.T, n int) (*partition, *Store, *meter) {
-	p := &partition{t: t, calm: true}
+	p := &partition{t: t, noFaults: true}
 	writer := p.open()
 	for i := range n {
 		put(t, writer, fmt.Sprintf("k/%03d", i), "")
@@ -41,7 +41,7 @@ func filled(t *testing.T, n int) (*partition, *Store, *meter) {
 	return p, s, m
 }
 
-func TestAPageReadsLittle(t *testing.T) {
+func TestListFromReadsFewRecords(t *testing.T) {
 	_, s, m := filled(t, 1000)
 
 	names, err := s.ListFrom(t.Context(), "k/", "k/498", 3)
@@ -50,7 +50,7 @@ func TestAPageReadsLittle(t *testing.T) {
 	}
 }
 
-func TestAReportWritesOneRecord(t *testing.T) {
+func TestReadOnlyStoreWritesOneRecord(t *testing.T) {
 	p, s, _ := filled(t, 100)
 	s.readOnly = true
 	p.ahead = time.Hour
@@ -68,7 +68,7 @@ func TestAReportWritesOneRecord(t *testing.T) {
 	}
 }
 
-func TestAnEmptyAnswerIsAskedAgain(t *testing.T) {
+func TestAnEmptyFetchIsRetried(t *testing.T) {
 	_, s, m := filled(t, 100)
 	m.empty = 3
 

@@ -12,7 +12,7 @@ import (
 // Scope implements backends.Scoped.
 func (s *Store) Scope(ctx context.Context) (scope string, err error) {
 	err = s.exclusive(ctx, func() error {
-		if err := s.ask(ctx); err != nil {
+		if err := s.roundTrip(ctx); err != nil {
 			return err
 		}
 
@@ -39,7 +39,7 @@ func (s *Store) checkServers(ctx context.Context) backends.Check {
 		l := &link{target: s.target}
 		defer l.hangUp()
 
-		if err := l.meet(ctx, s.brokers[i]); l.nodes == nil { // errors after the metadata concern the topic
+		if err := l.bootstrap(ctx, s.brokers[i]); l.nodes == nil { // errors after the metadata concern the topic
 			return err
 		}
 
@@ -51,7 +51,7 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 	l := &link{target: s.target}
 	defer l.hangUp()
 
-	unusable := l.ask(ctx)
+	unusable := l.roundTrip(ctx)
 	if l.nodes == nil {
 		return []backends.Check{backends.Checked(s, "connection", "", unusable), backends.Checked(s, "topic", "", unusable)}
 	}
@@ -99,7 +99,7 @@ func (s *Store) checkWrite(ctx context.Context, l *link) backends.Check {
 	defer cancel()
 
 	_, err := l.exchange(ctx, clockRecord(), span{from: -1})
-	if err != nil && !errors.Is(err, noRight) {
+	if err != nil && !errors.Is(err, notAuthorized) {
 		return backends.Checked(s, "append", "", err)
 	}
 

@@ -14,21 +14,21 @@ import (
 type code int16
 
 const (
-	outOfRange  code = 1
-	noTopic     code = 3
-	noLeader    code = 5
-	tooLarge    code = 10
-	noRight     code = 29
-	noMechanism code = 33
-	topicExists code = 36
-	badLogin    code = 58
-	badCodec    code = 76
-	badRecord   code = 87
-	errNotKafka code = -100
-	errOwnTimes code = -101
-	errForeign  code = -102
-	errImpostor code = -103
-	errEmpty    code = -104
+	outOfRange    code = 1
+	noTopic       code = 3
+	noLeader      code = 5
+	tooLarge      code = 10
+	notAuthorized code = 29
+	noMechanism   code = 33
+	topicExists   code = 36
+	badLogin      code = 58
+	badCodec      code = 76
+	badRecord     code = 87
+	errNotKafka   code = -100
+	errOwnTimes   code = -101
+	errForeign    code = -102
+	errImpostor   code = -103
+	errEmpty      code = -104
 )
 
 const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
@@ -39,15 +39,15 @@ var advice = map[code]struct {
 	cause, remedy string
 	permanent     bool
 }{
-	outOfRange: {"the topic has lost records", "", false},
-	noTopic:    {"the topic does not exist", "run lockrun init", true},
-	noLeader:   {"the partition has no leader", "start the brokers that are down", false},
-	6:          {"the broker is no longer the partition's leader", "", false},
-	7:          {"the replicas did not respond in time", "", false},
-	tooLarge:   {"the record is larger than the topic allows", "increase max.message.bytes on the topic", false},
-	17:         {"the topic name is invalid", "use letters, digits, '.', '_' and '-'", true},
-	19:         {"fewer replicas are in sync than the topic's min.insync.replicas requires", "start the brokers that are down", false},
-	noRight:    {"the user is not authorised to use this topic", "grant the user the Read, Write and Describe permissions on the topic", true},
+	outOfRange:    {"the topic has lost records", "", false},
+	noTopic:       {"the topic does not exist", "run lockrun init", true},
+	noLeader:      {"the partition has no leader", "start the brokers that are down", false},
+	6:             {"the broker is no longer the partition's leader", "", false},
+	7:             {"the replicas did not respond in time", "", false},
+	tooLarge:      {"the record is larger than the topic allows", "increase max.message.bytes on the topic", false},
+	17:            {"the topic name is invalid", "use letters, digits, '.', '_' and '-'", true},
+	19:            {"fewer replicas are in sync than the topic's min.insync.replicas requires", "start the brokers that are down", false},
+	notAuthorized: {"the user is not authorised to use this topic", "grant the user the Read, Write and Describe permissions on the topic", true},
 	31: {"the user is not authorised to create the topic",
 		"grant the user the Create permission on the topic, or have an administrator run the output of lockrun init --print", true},
 	noMechanism: {"the broker does not support this SASL mechanism", "set sasl= to a mechanism that the broker offers; lockrun supports only PLAIN and SCRAM", true},

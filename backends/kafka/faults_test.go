@@ -134,7 +134,7 @@ func TestLogins(t *testing.T) {
 	backendtest.Fails(t, err, backends.IsPermanent(err), "tls=true")
 }
 
-func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
+func testLostResponsesAndData(t *testing.T, k *testserver.Kafka) {
 	open := topic(t, k.Cluster())
 	s := open().(*Store)
 	version := put(t, s, "k/x", "")
@@ -162,7 +162,7 @@ func testLostAnswersAndSilence(t *testing.T, k *testserver.Kafka) {
 	}
 
 	k.Cluster().Cut(s.topic)
-	s.looked = time.Time{} // as if the cached end of the log were old
+	s.syncedAt = time.Time{} // as if the cached end of the log were old
 	if is, _, err := s.Swap(t.Context(), "k/x", version, nil); !errors.Is(err, backends.ErrConflict) || is.Version != "" {
 		t.Errorf("after all records were deleted, Swap = %+v, %v", is, err)
 	}

@@ -51,11 +51,11 @@ func FuzzResponse(f *testing.F) {
 		return append(binary.BigEndian.AppendUint32(frame, correlationID), body...)
 	}
 	decode := func(r request, frame []byte) (any, error) {
-		return readAnswer(protocol.NewConn(replayConn{Reader: bytes.NewReader(frame)}, ""), r)
+		return readResponse(protocol.NewConn(replayConn{Reader: bytes.NewReader(frame)}, ""), r)
 	}
 
 	for i, r := range requests {
-		response := r.api().answer
+		response := r.api().response
 		populate(reflect.ValueOf(response).Elem())
 
 		frame := encode(f, response)
@@ -85,7 +85,7 @@ func FuzzResponse(f *testing.F) {
 // FuzzBatches checks how the records of a fetch response are split into batches. A broker may
 // truncate the last batch, and whatever follows a complete batch must not affect that batch.
 func FuzzBatches(f *testing.F) {
-	second, err := packBatch(&record{name: "k/b", mark: mark{ID: "2"}})
+	second, err := packBatch(&record{name: "k/b", recordHeader: recordHeader{ID: "2"}})
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -103,7 +103,7 @@ func FuzzBatches(f *testing.F) {
 			rest[oldAttributes] &^= otherCodecs
 		}
 
-		first, err := packBatch(&record{name: "k/a", data: data, mark: mark{ID: "1"}})
+		first, err := packBatch(&record{name: "k/a", data: data, recordHeader: recordHeader{ID: "1"}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -8,7 +8,7 @@ import (
 // maxLag is the maximum number of records between the last one that a writer has read and its
 // change. A change that lags further is invalid, and its writer retries. This bounds the number of
 // records that a reader needs to decide whether a change took effect.
-const late = 512
+const maxLag = 512
 
 // record is a Kafka record. A record with a name is a change: an attempt to write or delete that
 // document.
@@ -17,20 +17,20 @@ type record struct {
 	time time.Time
 	name string // "" if the record is not a change
 	data []byte // nil for a deletion
-	mark
+	recordHeader
 	oldFields
 
 	// filler makes the record have a key and no header, so that a compacted topic accepts it and
 	// readers ignore it like another program's record.
 	filler bool
 
-	settled bool  // doc is set, and Index is current as of offset at instead of Read
-	doc     int64 // offset of the last change of name that took effect
+	resolved bool  // doc is set, and Index is current as of offset at instead of Read
+	doc      int64 // offset of the last change of name that took effect
 }
 
 // recordHeader is the header of a record that lockrun wrote. A record that is not a change has only
 // an ID.
-type mark struct {
+type recordHeader struct {
 	ID    string          // random; unchanged if the record is resent
 	Read  int64           `json:",omitempty"` // the writer had read the log up to this offset, exclusive
 	Seen  string          `json:",omitempty"` // ID of the record at Read-1
@@ -67,12 +67,12 @@ type view struct {
 	have       map[int64]*record
 	missing    []int64
 
-	gap    span // a migration found no changes in the offsets [from, to)
-	buried bool // root gave up because it found too many layout 0 records
+	gap            span // a migration found no changes in the offsets [from, to)
+	needsMigration bool // root gave up because it found too many layout 0 records
 }
 
 // keep adds the fetched records to the cache.
-func (v *view) keep(a answer) {
+func (v *view) keep(a exchangeResult) {
 	v.start = a.start
 	for _, r := range a.found {
 		if v.have[r.at] == nil {
@@ -102,7 +102,7 @@ func (v *view) get(at int64) *record {
 // lost data. The writer of a deletion must have read every earlier record, so that its branch is
 // known to be dead. Records before the start of the log cannot be checked, and are trusted.
 func (v *view) valid(r *record) bool {
-	if r.name == "" || r.Read > r.at || r.at-r.Read > late || r.data == nil && r.Read != r.at {
+	if r.name == "" || r.Read > r.at || r.at-r.Read > maxLag || r.data == nil && r.Read != r.at {
 		return false
 	}
 	if r.Read <= v.start {
@@ -115,9 +115,9 @@ func (v *view) valid(r *record) bool {
 // resolve returns the valid record at the given offset, after updating its index with the changes
 // that its writer had not read. The record takes effect only if none of those changes modified the
 // same document. resolve returns nil if it needs a record that is not cached.
-func (v *view) settle(at int64) *record {
+func (v *view) resolve(at int64) *record {
 	r, before := v.get(at), len(v.missing)
-	if r == nil || r.settled {
+	if r == nil || r.resolved {
 		return r
 	}
 	index, doc := map[fork]branch{}, r.Was
@@ -142,7 +142,7 @@ func (v *view) settle(at int64) *record {
 	if r.Read > doc {
 		doc = r.at
 	}
-	r.Index, r.doc, r.settled = index, doc, true
+	r.Index, r.doc, r.resolved = index, doc, true
 	return r
 }
 
@@ -166,13 +166,13 @@ func (v *view) root() *record {
 
 		r := v.get(at)
 		if r != nil && v.valid(r) {
-			return v.settle(at)
+			return v.resolve(at)
 		}
 		if r != nil && r.old {
 			old++
 		}
-		if old > mostOldRecords {
-			v.buried = true
+		if old > maxOldRecords {
+			v.needsMigration = true
 			break
 		}
 
@@ -195,7 +195,7 @@ func (v *view) walk(name string) (steps []*record) {
 		if !ok || next.At < v.start {
 			break
 		}
-		r = v.settle(next.At)
+		r = v.resolve(next.At)
 	}
 	return steps
 }
@@ -210,7 +210,7 @@ func (v *view) last(name string) *record {
 
 // change builds the record, including its index, that writes data to the named document.
 func (v *view) change(name string, data []byte) *record {
-	r := &record{name: name, data: data, mark: mark{ID: newID(), Read: v.end, Was: -1, Index: map[fork]branch{}}}
+	r := &record{name: name, data: data, recordHeader: recordHeader{ID: newID(), Read: v.end, Was: -1, Index: map[fork]branch{}}}
 	if last := v.get(v.end - 1); last != nil {
 		r.Seen = last.ID
 	}
@@ -218,7 +218,7 @@ func (v *view) change(name string, data []byte) *record {
 	for _, step := range v.walk(r.name) {
 		to := forkOf(step.name, r.name)
 		for f, b := range step.Index {
-			if f.level() >= level && f.level() <= to.level() && f != to && b.At >= v.start && !(b.Dead && b.At < v.end-late) {
+			if f.level() >= level && f.level() <= to.level() && f != to && b.At >= v.start && !(b.Dead && b.At < v.end-maxLag) {
 				r.Index[f] = b
 			}
 		}

@@ -35,7 +35,7 @@ type Store struct {
 	watches  poll.Watches
 	busy     backends.Turns // guards the fields below
 	view     view
-	looked   time.Time // when the end of the log was last read
+	syncedAt time.Time // when the end of the log was last read
 	clock    time.Time // the leader's clock at the last write
 	wrote    time.Time // the local clock at the last write
 	denied   time.Time // when a read-only store was last denied permission to write
@@ -44,7 +44,7 @@ type Store struct {
 // Blur implements backends.Blurred. If the partition is replicated, another broker may become the
 // leader, so NTP must keep the brokers' clocks within 0.5 s.
 func (s *Store) Blur() time.Duration {
-	if s.several.Load() {
+	if s.replicated.Load() {
 		return max(500*time.Millisecond, s.guess.Blur())
 	}
 	return s.guess.Blur()
@@ -55,7 +55,7 @@ type log interface {
 	// exchange appends write, unless it is nil, and then reads the spans. It returns whole batches:
 	// at least one for each span that has records, but not necessarily the entire span. If the
 	// first span starts at a negative offset, it stands for the newest records.
-	exchange(ctx context.Context, write *record, read ...span) (answer, error)
+	exchange(ctx context.Context, write *record, read ...span) (exchangeResult, error)
 }
 
 // span is a range of offsets.
@@ -67,7 +67,7 @@ type span struct {
 // maxSpans is the maximum number of spans in one exchange.
 const maxSpans = 64
 
-type answer struct {
+type exchangeResult struct {
 	now        time.Time // the leader's clock; zero if nothing was written
 	start, end int64     // the log's start and end offsets
 	found      []*record
@@ -88,7 +88,7 @@ func (s *Store) exclusive(ctx context.Context, do func() error) error {
 	})
 }
 
-func (s *Store) forget() { s.view, s.looked = view{have: map[int64]*record{}}, time.Time{} }
+func (s *Store) forget() { s.view, s.syncedAt = view{have: map[int64]*record{}}, time.Time{} }
 
 // sync appends write, unless it is nil, and reads the newest records. now is zero if nothing was
 // appended.
@@ -110,7 +110,7 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 	if write != nil {
 		s.clock, s.wrote = a.now, time.Now()
 	}
-	v.end, s.looked = a.end, time.Now()
+	v.end, s.syncedAt = a.end, time.Now()
 	v.keep(a)
 	return a.now, nil
 }
@@ -118,9 +118,9 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 // find calls f repeatedly, fetching the records that f was missing, until none is missing.
 func (s *Store) find(ctx context.Context, f func(v *view)) error {
 	for v := &s.view; ; {
-		v.missing, v.buried = nil, false
+		v.missing, v.needsMigration = nil, false
 		f(v)
-		if v.buried {
+		if v.needsMigration {
 			return layout0.ErrUnmigrated
 		}
 		if len(v.missing) == 0 {
@@ -143,7 +143,7 @@ func (s *Store) find(ctx context.Context, f func(v *view)) error {
 		if len(v.have) > 100_000 {
 			return s.explain(ctx, errForeign)
 		}
-		if err := s.insist(ctx, v.missing[0]); err != nil {
+		if err := s.refetch(ctx, v.missing[0]); err != nil {
 			return err
 		}
 	}
@@ -152,7 +152,7 @@ func (s *Store) find(ctx context.Context, f func(v *view)) error {
 // refetch retries the fetch of a record that a response omitted. A broker returns nothing while it
 // loads old records from tiered storage, so the record counts as gone only if the broker returns
 // later records instead.
-func (s *Store) insist(ctx context.Context, at int64) error {
+func (s *Store) refetch(ctx context.Context, at int64) error {
 	v := &s.view
 	for pause := 10 * time.Millisecond; v.have[at] == nil && at >= v.start; pause *= 2 {
 		if pause > 2*time.Second || !backends.Sleep(ctx, pause) {
@@ -174,7 +174,7 @@ func (s *Store) insist(ctx context.Context, at int64) error {
 }
 
 func clockRecord() *record {
-	return &record{mark: mark{ID: newID()}, data: []byte(`{"lockrun":1,"did":"looked"}`)}
+	return &record{recordHeader: recordHeader{ID: newID()}, data: []byte(`{"lockrun":1,"did":"looked"}`)}
 }
 
 // readClock appends a record that changes nothing, to get the leader's clock and the end of the
@@ -183,7 +183,7 @@ func clockRecord() *record {
 //
 // A compacted topic rejects this record because it has no key. Only a renewal may work around that;
 // see checkVital.
-func (s *Store) look(ctx context.Context) (time.Time, error) {
+func (s *Store) readClock(ctx context.Context) (time.Time, error) {
 	r := clockRecord()
 
 	now, err := s.sync(ctx, r)
@@ -197,11 +197,11 @@ func (s *Store) look(ctx context.Context) (time.Time, error) {
 
 // estimateClock is readClock for a read-only store, which grants no leases and so can use an
 // estimate. It writes at most once a minute, and also works without write permission.
-func (s *Store) glance(ctx context.Context) (now time.Time, wrote bool, err error) {
+func (s *Store) estimateClock(ctx context.Context) (now time.Time, wrote bool, err error) {
 	hasClock := time.Since(s.wrote) < time.Minute
 	if !hasClock && time.Since(s.denied) > time.Minute {
-		now, err = s.look(ctx)
-		if !errors.Is(err, noRight) {
+		now, err = s.readClock(ctx)
+		if !errors.Is(err, notAuthorized) {
 			return now, true, err
 		}
 
@@ -236,9 +236,9 @@ func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Ite
 	err = s.exclusive(ctx, func() error {
 		wrote := true
 		if s.readOnly {
-			now, wrote, err = s.glance(ctx)
+			now, wrote, err = s.estimateClock(ctx)
 		} else {
-			now, err = s.look(ctx)
+			now, err = s.readClock(ctx)
 		}
 
 		if err == nil && wrote {
@@ -269,7 +269,7 @@ func (s *Store) upkeep(ctx context.Context, names []string, now time.Time) error
 	err := s.find(ctx, func(v *view) {
 		change = nil
 		for _, name := range names {
-			if last := v.last(name); change == nil && s.fading(last, now) {
+			if last := v.last(name); change == nil && s.needsRewrite(last, now) {
 				change = v.change(name, last.data)
 			}
 		}
@@ -326,8 +326,8 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 // swap writes data if fits accepts the document's current version. Nil data deletes the document.
 func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(string) bool) (is backends.Item, now time.Time, err error) {
 	if s.clock.IsZero() { // a change must carry the leader's time
-		_, err = s.look(ctx)
-	} else if time.Since(s.looked) > 50*time.Millisecond {
+		_, err = s.readClock(ctx)
+	} else if time.Since(s.syncedAt) > 50*time.Millisecond {
 		// Refresh the view, because readers must check each record that the writer missed.
 		_, err = s.sync(ctx, nil)
 	}
@@ -345,7 +345,7 @@ func (s *Store) swap(ctx context.Context, name string, data []byte, fits func(st
 			id = next.ID
 			now, err = s.sync(ctx, next)
 		case now.IsZero(): // the view may be stale, so it does not prove a conflict
-			now, err = s.look(ctx)
+			now, err = s.readClock(ctx)
 		default:
 			return is, now, backends.ErrConflict
 		}

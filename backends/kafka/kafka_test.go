@@ -30,5 +30,5 @@ func TestStore(t *testing.T) {
 	t.Run("a fetch overtakes a produce", func(t *testing.T) { testFetchOvertakesProduce(t, k) })
 	t.Run("a hanging broker", func(t *testing.T) { testHangingBroker(t, k) })
 	t.Run("connections", func(t *testing.T) { backendtest.SparesConnections(t, k.Proxy, topic(t, k.Cluster())) })
-	t.Run("lost responses and data", func(t *testing.T) { testLostAnswersAndSilence(t, k) })
+	t.Run("lost responses and data", func(t *testing.T) { testLostResponsesAndData(t, k) })
 }

@@ -36,7 +36,7 @@ type oldFields struct {
 
 // maxOldRecords is how many layout 0 records a run scans in search of the last change before it
 // reports that the store must be migrated.
-const mostOldRecords = 2000
+const maxOldRecords = 2000
 
 // Layout0 gives lockrun migrate access to the data of release 0.1.0.
 func (s *Store) Layout0(timeout time.Duration) layout0.Source {
@@ -50,7 +50,7 @@ func (o *oldLog) Found(ctx context.Context) (found bool, err error) {
 
 	s := o.store
 	err = s.exclusive(ctx, func() error {
-		if s.looked.IsZero() {
+		if s.syncedAt.IsZero() {
 			if _, err := s.sync(ctx, nil); err != nil {
 				return err
 			}
@@ -69,7 +69,7 @@ func (o *oldLog) Found(ctx context.Context) (found bool, err error) {
 }
 
 // exchange calls l.exchange with a timeout.
-func (o *oldLog) exchange(ctx context.Context, l *link, write *record, read span) (answer, error) {
+func (o *oldLog) exchange(ctx context.Context, l *link, write *record, read span) (exchangeResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	return l.exchange(ctx, write, read)
@@ -161,7 +161,7 @@ func (o *oldLog) Fence(ctx context.Context) error {
 		if p.Fenced {
 			continue
 		}
-		if _, err := o.catchUp(ctx, p, &record{mark: mark{ID: newID()}, data: []byte(ledger.Fence)}); err != nil {
+		if _, err := o.catchUp(ctx, p, &record{recordHeader: recordHeader{ID: newID()}, data: []byte(ledger.Fence)}); err != nil {
 			return err
 		}
 	}

@@ -9,14 +9,14 @@ import (
 
 // listEntry is a pending item of a listing: either a branch of the index that has yet to be
 // expanded, or a name that was found.
-type lead struct {
+type listEntry struct {
 	prefix string // common prefix of the entry's names, each terminated by a zero byte
 	at     int64  // offset of the latest change among those names
 	found  bool   // prefix is the full name of an existing document
 }
 
 // mayHave reports whether l can contain a name that has the given prefix and is greater than after.
-func (l lead) mayHave(prefix, after string) bool {
+func (l listEntry) mayHave(prefix, after string) bool {
 	least := after + "\x01"
 
 	return (strings.HasPrefix(l.prefix, prefix) || strings.HasPrefix(prefix, l.prefix)) &&
@@ -24,30 +24,30 @@ func (l lead) mayHave(prefix, after string) bool {
 }
 
 // follow expands each entry by one level of the index, and returns the results in byte order.
-func (v *view) follow(leads []lead) (next []lead) {
-	for _, l := range leads {
+func (v *view) follow(entries []listEntry) (next []listEntry) {
+	for _, l := range entries {
 		if l.found {
 			next = append(next, l)
 			continue
 		}
 
-		r := v.settle(l.at)
+		r := v.resolve(l.at)
 		if r == nil {
 			continue
 		}
 
 		if doc := v.get(r.doc); doc != nil && doc.data != nil {
-			next = append(next, lead{prefix: r.name + "\x00", found: true})
+			next = append(next, listEntry{prefix: r.name + "\x00", found: true})
 		}
 
 		for f, b := range r.Index {
 			if len(l.prefix) <= f.level() && f.level() <= len(r.name) && b.At >= v.start && !b.Dead {
-				next = append(next, lead{prefix: r.name[:f.level()] + string([]byte{byte(f)}), at: b.At})
+				next = append(next, listEntry{prefix: r.name[:f.level()] + string([]byte{byte(f)}), at: b.At})
 			}
 		}
 	}
 
-	slices.SortFunc(next, func(a, b lead) int { return strings.Compare(a.prefix, b.prefix) })
+	slices.SortFunc(next, func(a, b listEntry) int { return strings.Compare(a.prefix, b.prefix) })
 
 	return next
 }
@@ -78,21 +78,21 @@ func (s *Store) list(ctx context.Context, prefix, after string, limit int) (name
 		return nil, err
 	}
 
-	for leads := []lead{{at: root.at}}; len(leads) > 0 && len(names) < limit; {
-		if leads[0].found {
-			names = append(names, strings.TrimSuffix(leads[0].prefix, "\x00"))
-			leads = leads[1:]
+	for entries := []listEntry{{at: root.at}}; len(entries) > 0 && len(names) < limit; {
+		if entries[0].found {
+			names = append(names, strings.TrimSuffix(entries[0].prefix, "\x00"))
+			entries = entries[1:]
 			continue
 		}
 
-		var next []lead
-		n := min(len(leads), limit-len(names), 4*maxSpans)
-		if err := s.find(ctx, func(v *view) { next = v.follow(leads[:n]) }); err != nil {
+		var next []listEntry
+		n := min(len(entries), limit-len(names), 4*maxSpans)
+		if err := s.find(ctx, func(v *view) { next = v.follow(entries[:n]) }); err != nil {
 			return nil, err
 		}
 
-		next = slices.DeleteFunc(next, func(l lead) bool { return !l.mayHave(prefix, after) })
-		leads = append(next, leads[n:]...)
+		next = slices.DeleteFunc(next, func(l listEntry) bool { return !l.mayHave(prefix, after) })
+		entries = append(next, entries[n:]...)
 		s.view.trim()
 	}
 

@@ -98,7 +98,7 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string, as sec
 	}
 
 	attempt := login{mechanism: mechanism, user: as.User, password: as.Password}
-	err := attempt.prove(ctx, func(text []byte) ([]byte, error) {
+	err := attempt.authenticate(ctx, func(text []byte) ([]byte, error) {
 		err := l.send(ctx, loginRequest{Auth: text})
 		return l.challenge, err
 	})

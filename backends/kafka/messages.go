@@ -28,33 +28,33 @@ func (l *link) read(a any) (err error) {
 	var c int16
 	var text string
 	switch a := a.(type) {
-	case *produceAnswer:
+	case *produceResponse:
 		p := a.Topics[0].Partitions[0]
 		c, l.now, l.appended = p.Code, time.UnixMilli(p.Time).UTC(), p.Offset
 		if c == 0 && p.Time < 0 {
 			return errOwnTimes
 		}
-	case *fetchAnswer:
+	case *fetchResponse:
 		p := a.Topics[0].Partitions[0]
 		c, l.start, l.end, l.found = p.Code, p.Start, p.End, append(l.found, unpackBatches(p.Records)...)
-	case *offsetsAnswer:
+	case *offsetsResponse:
 		l.edges = append(l.edges, a.Topics[0].Partitions[0].Offset)
-	case *metadataAnswer:
+	case *metadataResponse:
 		l.readMetadata(a)
 		c = a.Topics[0].Code
-	case *configsAnswer:
+	case *configsResponse:
 		l.settings = map[string]string{}
 		for _, s := range a.Resources[0].Entries {
 			l.settings[s.Name] = s.Value
 		}
-	case *createAnswer:
+	case *createResponse:
 		c, text = a.Topics[0].Code, ": "+a.Topics[0].Message
-	case *handshakeAnswer:
+	case *handshakeResponse:
 		c, l.mechanisms = a.Code, a.Mechanisms
 		if len(a.Mechanisms) > 0 {
 			text = ", only " + strings.ToLower(strings.Join(a.Mechanisms, ", "))
 		}
-	case *loginAnswer:
+	case *loginResponse:
 		c, l.challenge = a.Code, a.Auth
 	}
 	if c == 0 {
@@ -63,7 +63,7 @@ func (l *link) read(a any) (err error) {
 	return fmt.Errorf("%w%s", code(c), text)
 }
 
-func (l *link) readMetadata(a *metadataAnswer) {
+func (l *link) readMetadata(a *metadataResponse) {
 	l.nodes = map[int32]string{}
 	for _, b := range a.Brokers {
 		l.nodes[b.ID] = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
@@ -78,7 +78,7 @@ func (l *link) readMetadata(a *metadataAnswer) {
 }
 
 // describeRequests returns the requests for the topic's metadata, offsets and settings.
-func (l *link) about() []request {
+func (l *link) describeRequests() []request {
 	edgeAt := func(which int64) request {
 		return offsetsRequest{Replica: -1, Topics: inTopic(l.topic, offsetsPartition{Partition: l.number, Time: which})}
 	}
@@ -92,11 +92,11 @@ func (l *link) about() []request {
 }
 
 // exchange implements log.
-func (l *link) exchange(ctx context.Context, write *record, read ...span) (answer, error) {
+func (l *link) exchange(ctx context.Context, write *record, read ...span) (exchangeResult, error) {
 	if read[0].from < 0 {
 		l.hangUp() // reconnecting fetches the log's start and end offsets
-		if err := l.ask(ctx); err != nil {
-			return answer{}, err
+		if err := l.roundTrip(ctx); err != nil {
+			return exchangeResult{}, err
 		}
 		read[0] = span{from: max(l.edges[1]-4, l.edges[0]), to: l.edges[1] + 64}
 	}
@@ -109,8 +109,8 @@ func (l *link) exchange(ctx context.Context, write *record, read ...span) (answe
 	}
 
 	if write == nil {
-		err := l.ask(ctx, fetches...)
-		return l.answer, err
+		err := l.roundTrip(ctx, fetches...)
+		return l.exchangeResult, err
 	}
 
 	return l.produce(ctx, write, fetches)
@@ -128,27 +128,27 @@ func (l *link) fetch(s span, maxBytes int32) fetchRequest {
 // produce appends a record, and then fetches from a log that includes it. That takes one round trip
 // on Kafka, which serves a connection's requests in order. Redpanda may serve the fetch before the
 // record is replicated, in which case produce repeats the fetch.
-func (l *link) produce(ctx context.Context, write *record, fetches []request) (answer, error) {
+func (l *link) produce(ctx context.Context, write *record, fetches []request) (exchangeResult, error) {
 	batch, err := packBatch(write)
 	if err != nil {
-		return answer{}, l.explain(ctx, err)
+		return exchangeResult{}, l.explain(ctx, err)
 	}
 	appending := produceRequest{Acks: -1, Timeout: 2500, Topics: inTopic(l.topic, producePartition{Partition: l.number, Records: batch})}
 
-	err = l.ask(ctx, append([]request{appending}, fetches...)...)
+	err = l.roundTrip(ctx, append([]request{appending}, fetches...)...)
 	now, offset := l.now, l.appended
 
 	for pause := time.Millisecond; err == nil && l.end <= offset; pause *= 2 {
 		if pause > time.Second || !backends.Sleep(ctx, pause) {
-			return answer{}, l.explain(ctx, errEmpty)
+			return exchangeResult{}, l.explain(ctx, errEmpty)
 		}
 
-		err = l.ask(ctx, fetches...)
+		err = l.roundTrip(ctx, fetches...)
 	}
 
 	l.now = now
 
-	return l.answer, err
+	return l.exchangeResult, err
 }
 
 // packBatch returns a compressed batch of one record.
@@ -175,7 +175,7 @@ func (r *packer) ReadRecord() (*protocol.Record, error) {
 	}
 	r.sent = true
 
-	header, err := json.Marshal(r.mark)
+	header, err := json.Marshal(r.recordHeader)
 	p := &protocol.Record{Time: r.time, Value: protocol.NewBytes(r.data), Headers: []protocol.Header{{Key: "lockrun", Value: header}}}
 	// Only changes and fillers get a key. A compacted topic, which would lose documents, therefore
 	// rejects the other records.
@@ -236,7 +236,7 @@ func unpack(set protocol.RecordSet) (all []*record) {
 			case h.Key != "lockrun":
 			case r.old:
 				r.oldHeader = h.Value
-			case json.Unmarshal(h.Value, &r.mark) == nil:
+			case json.Unmarshal(h.Value, &r.recordHeader) == nil:
 				r.name = string(key)
 			}
 		}

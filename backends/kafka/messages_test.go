@@ -19,18 +19,18 @@ func scramServer(password string, iterations int, forge func(string) string) fun
 	exchange := server.NewConversation()
 
 	return func(text []byte) ([]byte, error) {
-		answer, err := exchange.Step(string(text))
-		return []byte(forge(answer)), err
+		response, err := exchange.Step(string(text))
+		return []byte(forge(response)), err
 	}
 }
 
 func TestScram(t *testing.T) {
-	honest := func(answer string) string { return answer }
-	impostor := func(answer string) string {
-		if answer[0] == 'v' {
+	honest := func(response string) string { return response }
+	impostor := func(response string) string {
+		if response[0] == 'v' {
 			return "v=AAAA"
 		}
-		return answer
+		return response
 	}
 
 	for _, c := range []struct {
@@ -47,15 +47,15 @@ func TestScram(t *testing.T) {
 		{"pencil", 1 << 30, honest, errNotKafka},
 	} {
 		l := login{mechanism: "SCRAM-SHA-256", user: "user", password: c.password}
-		if err := l.prove(t.Context(), scramServer(c.password, c.iterations, c.forge)); err != c.want {
+		if err := l.authenticate(t.Context(), scramServer(c.password, c.iterations, c.forge)); err != c.want {
 			t.Errorf("with %q: %v, want %v", c.password, err, c.want)
 		}
 	}
 }
 
-func TestAnswersThatLackEverything(t *testing.T) {
-	for _, a := range []any{&produceAnswer{}, &fetchAnswer{}, &offsetsAnswer{}, &metadataAnswer{},
-		&configsAnswer{}, &createAnswer{}} {
+func TestEmptyResponses(t *testing.T) {
+	for _, a := range []any{&produceResponse{}, &fetchResponse{}, &offsetsResponse{}, &metadataResponse{},
+		&configsResponse{}, &createResponse{}} {
 		if err := new(link).read(a); err != errEmpty {
 			t.Errorf("%T: %v", a, err)
 		}

@@ -25,10 +25,10 @@ type target struct {
 	timeout     time.Duration
 	doneAge     time.Duration
 
-	life      context.Context            // cancelled by Close
-	several   *atomic.Bool               // the partition has several replicas, so its leader can change
-	inUse     *atomic.Bool               // the store has changed a document
-	retention *atomic.Pointer[retention] // holds nil if the retention is unknown
+	life       context.Context            // cancelled by Close
+	replicated *atomic.Bool               // the partition has several replicas, so its leader can change
+	inUse      *atomic.Bool               // the store has changed a document
+	retention  *atomic.Pointer[retention] // holds nil if the retention is unknown
 }
 
 const example = "kafka://b1:9092,b2:9092/topic"
@@ -55,17 +55,17 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 
 	o = o.WithDefaults()
 	l := &link{target: target{
-		name:      u.String(),
-		topic:     strings.TrimPrefix(u.Path, "/"),
-		clientID:  cmp.Or(u.Param("client_id"), "lockrun"),
-		brokers:   u.Addrs("9092"),
-		account:   account,
-		dialer:    dial.Dialer{TLS: config},
-		timeout:   o.Timeout,
-		doneAge:   o.Keep.DoneAge,
-		several:   new(atomic.Bool),
-		inUse:     new(atomic.Bool),
-		retention: new(atomic.Pointer[retention]),
+		name:       u.String(),
+		topic:      strings.TrimPrefix(u.Path, "/"),
+		clientID:   cmp.Or(u.Param("client_id"), "lockrun"),
+		brokers:    u.Addrs("9092"),
+		account:    account,
+		dialer:     dial.Dialer{TLS: config},
+		timeout:    o.Timeout,
+		doneAge:    o.Keep.DoneAge,
+		replicated: new(atomic.Bool),
+		inUse:      new(atomic.Bool),
+		retention:  new(atomic.Pointer[retention]),
 	}}
 
 	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: backends.Turns{Limit: 1}}

@@ -10,14 +10,14 @@ import "github.com/segmentio/kafka-go/protocol"
 // program startup, whichever store is used. Its codec works without them, and needs no
 // registration.
 
-func (produceRequest) api() api   { return api{protocol.Produce, 7, new(produceAnswer)} }
-func (fetchRequest) api() api     { return api{protocol.Fetch, 10, new(fetchAnswer)} } // the first version that supports zstd
-func (offsetsRequest) api() api   { return api{protocol.ListOffsets, 1, new(offsetsAnswer)} }
-func (metadataRequest) api() api  { return api{protocol.Metadata, 4, new(metadataAnswer)} }
-func (configsRequest) api() api   { return api{protocol.DescribeConfigs, 1, new(configsAnswer)} }
-func (createRequest) api() api    { return api{protocol.CreateTopics, 2, new(createAnswer)} }
-func (handshakeRequest) api() api { return api{protocol.SaslHandshake, 1, new(handshakeAnswer)} }
-func (loginRequest) api() api     { return api{protocol.SaslAuthenticate, 0, new(loginAnswer)} }
+func (produceRequest) api() api   { return api{protocol.Produce, 7, new(produceResponse)} }
+func (fetchRequest) api() api     { return api{protocol.Fetch, 10, new(fetchResponse)} } // the first version that supports zstd
+func (offsetsRequest) api() api   { return api{protocol.ListOffsets, 1, new(offsetsResponse)} }
+func (metadataRequest) api() api  { return api{protocol.Metadata, 4, new(metadataResponse)} }
+func (configsRequest) api() api   { return api{protocol.DescribeConfigs, 1, new(configsResponse)} }
+func (createRequest) api() api    { return api{protocol.CreateTopics, 2, new(createResponse)} }
+func (handshakeRequest) api() api { return api{protocol.SaslHandshake, 1, new(handshakeResponse)} }
+func (loginRequest) api() api     { return api{protocol.SaslAuthenticate, 0, new(loginResponse)} }
 
 type topicOf[P any] struct {
 	Topic      string
@@ -41,7 +41,7 @@ type producePartition struct {
 	Records   []byte
 }
 
-type produceAnswer struct {
+type produceResponse struct {
 	Topics []topicOf[struct {
 		Partition           int32
 		Code                int16
@@ -63,7 +63,7 @@ type fetchPartition struct {
 	MaxBytes               int32
 }
 
-type fetchAnswer struct {
+type fetchResponse struct {
 	Throttle int32
 	Code     int16
 	Session  int32
@@ -86,7 +86,7 @@ type offsetsPartition struct {
 	Time      int64 // -2 requests the log's start offset, and -1 its end offset
 }
 
-type offsetsAnswer struct {
+type offsetsResponse struct {
 	Topics []topicOf[struct {
 		Partition    int32
 		Code         int16
@@ -99,7 +99,7 @@ type metadataRequest struct {
 	Create bool
 }
 
-type metadataAnswer struct {
+type metadataResponse struct {
 	Throttle int32
 	Brokers  []struct {
 		ID   int32
@@ -134,7 +134,7 @@ type configsResource struct {
 	Names []string
 }
 
-type configsAnswer struct {
+type configsResponse struct {
 	Throttle  int32
 	Resources []struct {
 		Code    int16
@@ -173,7 +173,7 @@ type newTopic struct {
 
 type setting struct{ Name, Value string }
 
-type createAnswer struct {
+type createResponse struct {
 	Throttle int32
 	Topics   []struct {
 		Name    string
@@ -184,14 +184,14 @@ type createAnswer struct {
 
 type handshakeRequest struct{ Mechanism string }
 
-type handshakeAnswer struct {
+type handshakeResponse struct {
 	Code       int16
 	Mechanisms []string
 }
 
 type loginRequest struct{ Auth []byte }
 
-type loginAnswer struct {
+type loginResponse struct {
 	Code    int16
 	Message string
 	Auth    []byte

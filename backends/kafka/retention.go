@@ -49,7 +49,7 @@ func (s *Store) RetentionRemedy(age time.Duration) string {
 
 // needsRewrite reports whether a document must be written again, because its record r is halfway to
 // the topic's age or size limit.
-func (s *Store) fading(r *record, now time.Time) bool {
+func (s *Store) needsRewrite(r *record, now time.Time) bool {
 	if r == nil || r.data == nil {
 		return false
 	}

@@ -24,7 +24,7 @@ type login struct {
 
 // authenticate runs the SASL exchange. send sends one message to the broker and returns the
 // response.
-func (l login) prove(ctx context.Context, say func([]byte) ([]byte, error)) error {
+func (l login) authenticate(ctx context.Context, send func([]byte) ([]byte, error)) error {
 	if l.password == "" { // no broker accepts this, but the password file may be filled in later
 		return badLogin
 	}
@@ -36,11 +36,11 @@ func (l login) prove(ctx context.Context, say func([]byte) ([]byte, error)) erro
 
 	// SCRAM's second response proves the server's identity, so an invalid one suggests an impostor.
 	for blame, done := errNotKafka, false; !done; blame = errImpostor {
-		answer, err := say(text)
+		answer, err := send(text)
 		if err != nil {
 			return err
 		}
-		if endless(answer) {
+		if tooManyIterations(answer) {
 			return errNotKafka
 		}
 
@@ -55,6 +55,6 @@ func (l login) prove(ctx context.Context, say func([]byte) ([]byte, error)) erro
 
 // tooManyIterations reports whether a SCRAM challenge demands a million iterations or more. Kafka
 // allows at most 16,384, and the hashing cannot be cancelled.
-func endless(challenge []byte) bool {
+func tooManyIterations(challenge []byte) bool {
 	return regexp.MustCompile(`,i=\+?\d{7}`).Match(challenge)
 }

@@ -26,15 +26,15 @@ var orders = flag.Uint64("orders", 6, "how many random orders of requests to sim
 // stores, delays and duplicates writes, and loses responses.
 type partition struct {
 	*rand.Rand
-	t       *testing.T
-	start   int64
-	records []*record // as decoded, one per batch
-	late    []*record // writes that are still in flight
-	stores  []*Store
-	acting  []*Store // stores with a call in progress
-	depth   int
-	calm    bool
-	ahead   time.Duration // the broker's clock minus this host's
+	t        *testing.T
+	start    int64
+	records  []*record // as decoded, one per batch
+	delayed  []*record // writes that are still in flight
+	stores   []*Store
+	inCall   []*Store // stores with a call in progress
+	depth    int
+	noFaults bool
+	ahead    time.Duration // the broker's clock minus this host's
 }
 
 func (p *partition) append(r *record) {
@@ -54,17 +54,17 @@ func (p *partition) append(r *record) {
 
 var errLost = errors.New("the response was lost")
 
-func (p *partition) exchange(_ context.Context, write *record, read ...span) (a answer, err error) {
-	if !p.calm {
-		p.others()
+func (p *partition) exchange(_ context.Context, write *record, read ...span) (a exchangeResult, err error) {
+	if !p.noFaults {
+		p.interleave()
 	}
 	if write != nil {
-		if !p.calm && p.IntN(20) == 0 {
-			p.late = append(p.late, write)
+		if !p.noFaults && p.IntN(20) == 0 {
+			p.delayed = append(p.delayed, write)
 			return a, errLost
 		}
 		p.append(write)
-		if !p.calm && p.IntN(20) == 0 {
+		if !p.noFaults && p.IntN(20) == 0 {
 			p.append(write)
 		}
 		a.now = time.Now().Add(p.ahead)
@@ -77,11 +77,11 @@ func (p *partition) exchange(_ context.Context, write *record, read ...span) (a 
 		if s.from < a.start || s.from > a.end {
 			return a, outOfRange
 		}
-		most := s.to
-		if !p.calm && p.IntN(10) == 0 {
-			most = s.from
+		last := s.to
+		if !p.noFaults && p.IntN(10) == 0 {
+			last = s.from
 		}
-		for at := s.from; at < a.end && at <= most; at++ {
+		for at := s.from; at < a.end && at <= last; at++ {
 			r := *p.records[at-a.start]
 			a.found = append(a.found, &r)
 		}
@@ -91,19 +91,19 @@ func (p *partition) exchange(_ context.Context, write *record, read ...span) (a 
 
 // interleave may append a delayed write or unrelated records, or run another store's operation,
 // before a request arrives.
-func (p *partition) others() {
-	if len(p.late) > 0 && p.IntN(10) == 0 {
-		p.append(p.late[0])
-		p.late = p.late[1:]
+func (p *partition) interleave() {
+	if len(p.delayed) > 0 && p.IntN(10) == 0 {
+		p.append(p.delayed[0])
+		p.delayed = p.delayed[1:]
 	}
 	if p.IntN(300) == 0 {
-		for range p.IntN(2 * late) {
-			p.append(&record{mark: mark{ID: newID()}, data: []byte("look")})
+		for range p.IntN(2 * maxLag) {
+			p.append(&record{recordHeader: recordHeader{ID: newID()}, data: []byte("look")})
 		}
 	}
 	if p.depth < 3 && p.IntN(6) == 0 {
 		p.depth++
-		p.act()
+		p.randomOperation()
 		p.depth--
 	}
 }
@@ -116,13 +116,13 @@ func (p *partition) open() *Store {
 
 // randomOperation picks a store at random and, unless it has a call in progress, makes it load and
 // then write or delete a document.
-func (p *partition) act() {
+func (p *partition) randomOperation() {
 	s := p.stores[p.IntN(len(p.stores))]
-	if slices.Contains(p.acting, s) {
+	if slices.Contains(p.inCall, s) {
 		return
 	}
-	p.acting = append(p.acting, s)
-	defer func() { p.acting = p.acting[:len(p.acting)-1] }()
+	p.inCall = append(p.inCall, s)
+	defer func() { p.inCall = p.inCall[:len(p.inCall)-1] }()
 
 	ctx, name := context.Background(), fmt.Sprintf("%c/%d", "ab"[p.IntN(2)], p.IntN(12))
 	if p.IntN(4) == 0 {
@@ -147,7 +147,7 @@ func (p *partition) act() {
 func (p *partition) replay(each func(before, r *record)) map[string]*record {
 	docs := map[string]*record{}
 	for _, r := range p.records {
-		if r.name == "" || r.at-r.Read > late || r.at < r.Read || r.data == nil && r.at != r.Read || r.Read > p.start && p.records[r.Read-1-p.start].ID != r.Seen {
+		if r.name == "" || r.at-r.Read > maxLag || r.at < r.Read || r.data == nil && r.at != r.Read || r.Read > p.start && p.records[r.Read-1-p.start].ID != r.Seen {
 			continue
 		}
 		if is := docs[r.name]; is == nil || is.at < r.Read {
@@ -170,25 +170,25 @@ func (p *partition) history(name string) (all []string) {
 
 // check compares the listings and documents that s returns with a replay of the whole log.
 func (p *partition) check(s *Store) {
-	p.calm = true
-	defer func() { p.calm = false }()
+	p.noFaults = true
+	defer func() { p.noFaults = false }()
 	want := map[string]string{}
 	for name, r := range p.replay(func(_, _ *record) {}) {
 		if r.data != nil {
 			want[name] = string(r.data)
 		}
 	}
-	for _, folder := range []string{"a/", "b/", "a/1/", "a/1", "c/"} {
-		names, err := s.List(p.t.Context(), folder)
+	for _, prefix := range []string{"a/", "b/", "a/1/", "a/1", "c/"} {
+		names, err := s.List(p.t.Context(), prefix)
 		slices.Sort(names)
-		all := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(n string) bool { return !strings.HasPrefix(n, folder) })
+		all := slices.DeleteFunc(slices.Sorted(maps.Keys(want)), func(n string) bool { return !strings.HasPrefix(n, prefix) })
 		if err != nil || !slices.Equal(names, all) {
-			p.t.Fatalf("List(%s): want %v, got %v, %v", folder, all, names, err)
+			p.t.Fatalf("List(%s): want %v, got %v, %v", prefix, all, names, err)
 		}
 		for i, after := range all {
-			page, err := s.ListFrom(p.t.Context(), folder, after, 3)
+			page, err := s.ListFrom(p.t.Context(), prefix, after, 3)
 			if err != nil || !slices.Equal(page, all[i+1:min(i+4, len(all))]) {
-				p.t.Fatalf("%s has %v, but ListFrom after %s = %v, %v", folder, all, after, page, err)
+				p.t.Fatalf("%s has %v, but ListFrom after %s = %v, %v", prefix, all, after, page, err)
 			}
 		}
 		items, _, err := s.Load(p.t.Context(), append(names, "a/none")...)
@@ -207,17 +207,17 @@ func (p *partition) cut(n int) {
 	for slices.ContainsFunc(p.records[n:], func(r *record) bool { return r.name != "" && r.Read < p.start+int64(n) }) {
 		n++
 	}
-	p.start, p.records, p.late = p.start+int64(n), p.records[n:], nil
+	p.start, p.records, p.delayed = p.start+int64(n), p.records[n:], nil
 }
 
-func TestAnyOrder(t *testing.T) {
+func TestRandomInterleavings(t *testing.T) {
 	for seed := range *orders {
 		p := &partition{Rand: rand.New(rand.NewPCG(seed, 0)), t: t}
 		for range 5 {
 			p.stores = append(p.stores, p.open())
 		}
 		for i := range 300 {
-			p.act()
+			p.randomOperation()
 			switch {
 			case i%20 == 0:
 				p.check(p.open())
@@ -240,7 +240,7 @@ func TestAnyOrder(t *testing.T) {
 
 // A user without write permission estimates the time from the timestamp of the last change.
 func TestFirstChangeHasTheLeadersTime(t *testing.T) {
-	p := &partition{t: t, calm: true, ahead: -5 * time.Hour}
+	p := &partition{t: t, noFaults: true, ahead: -5 * time.Hour}
 	put(t, p.open(), "k/x", "")
 	if off := time.Until(p.records[len(p.records)-1].time).Round(time.Hour); off != p.ahead {
 		t.Errorf("the record is dated %v from now, want %v", off, p.ahead)

@@ -81,7 +81,7 @@ func (t *target) InitPlan() string {
 func (s *Store) Init(ctx context.Context) error {
 	return s.exclusive(ctx, func() error {
 		s.hangUp() // only a new connection fetches the topic's metadata
-		err := s.ask(ctx)
+		err := s.roundTrip(ctx)
 		if !errors.Is(err, noTopic) {
 			return err
 		}
@@ -96,10 +96,10 @@ func (s *Store) Init(ctx context.Context) error {
 		for _, broker := range s.nodes {
 			for err = noTopic; errors.As(err, new(code)) && backends.Sleep(ctx, 10*time.Millisecond); {
 				l.hangUp()
-				err = l.meet(ctx, broker)
+				err = l.bootstrap(ctx, broker)
 			}
 		}
-		return s.ask(ctx)
+		return s.roundTrip(ctx)
 	})
 }
 

@@ -48,9 +48,9 @@ type sighting struct {
 // peek returns the document's version without appending a record. It reuses the cached view if that
 // is newer than maxAge.
 func (s *Store) peek(ctx context.Context, name string, maxAge time.Duration) (sighting, error) {
-	return poll.Look(ctx, s.timeout, func(ctx context.Context) (seen sighting, err error) {
+	return poll.SendDetached(ctx, s.timeout, func(ctx context.Context) (seen sighting, err error) {
 		err = s.exclusive(ctx, func() error {
-			if time.Since(s.looked) >= maxAge {
+			if time.Since(s.syncedAt) >= maxAge {
 				if _, err := s.sync(ctx, nil); err != nil {
 					return err
 				}

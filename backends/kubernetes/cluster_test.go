@@ -82,7 +82,7 @@ func testLogins(t *testing.T, server *testserver.Kubernetes) {
 		text := `{current-context: it, contexts: [{name: it, context: {cluster: it, user: it}}],
   clusters: [{name: it, cluster: {` + cluster + `}}], users: [{name: it, user: {` + user + `}}]}`
 		check(t, os.WriteFile(filepath.Join(dir, "config"), []byte(text), 0o600))
-		outside(t, filepath.Join(dir, "config"))
+		useKubeconfig(t, filepath.Join(dir, "config"))
 
 		return driver.Open(t, "kubernetes://kube-public")
 	}

@@ -31,7 +31,7 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 	plain := httptest.NewServer(through)
 	defer plain.Close()
 	p := testserver.StartProxy(t, plain.Listener.Addr().String())
-	outside(t, server.Config("http://"+p.Addr(), testserver.AdminUser))
+	useKubeconfig(t, server.Config("http://"+p.Addr(), testserver.AdminUser))
 	backendtest.RunNetwork(t, p, "renewTime", fresh)
 }
 
@@ -39,7 +39,7 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 func testRole(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("apply", "-f", "../../examples/kubernetes/role.yaml", "-f", "../../examples/kubernetes/cronjob.yaml")
 	server.AwaitRights("system:serviceaccount:default:order-reconcile")
-	outside(t, server.Config(server.URL(), server.Account("order-reconcile")))
+	useKubeconfig(t, server.Config(server.URL(), server.Account("order-reconcile")))
 	s := driver.Open(t, "kubernetes://default")
 	l := backendtest.Acquire(t, s, "k.1")
 	backendtest.Findings(t, s, `^$`)
@@ -72,11 +72,11 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("create", "rolebinding", "client", "--role=lockrun", "--user=client")
 	server.AwaitRights("reader")
 	server.AwaitRights("client")
-	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
+	useKubeconfig(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
 	backendtest.Acquire(t, driver.Open(t, "kubernetes://default"), "k")
 
 	renewed := testserver.NewCerts(t)
-	outside(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, renewed.File, renewed.KeyFile)))
+	useKubeconfig(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, renewed.File, renewed.KeyFile)))
 	s := driver.Open(t, "kubernetes://default")
 	backendtest.Refuses(t, s, backendtest.Permanent, "anonymous.*"+renewed.File+".*get a new token or certificate")
 
@@ -97,7 +97,7 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 		t.Fatal(err)
 	}
 	at := func(config, namespace string) backends.Store {
-		outside(t, config)
+		useKubeconfig(t, config)
 		return driver.Open(t, "kubernetes://"+namespace)
 	}
 	backendtest.WrongAddresses(t, func(addr string) backends.Store {
@@ -108,7 +108,7 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "old"}`), "default"), backendtest.Permanent, "get a new token")
 	backendtest.Refuses(t, at(server.Admin(), "nowhere"), backendtest.Permanent, "kubectl create namespace nowhere")
 	backendtest.Refuses(t, at(server.Config(server.URL(), `{"token": "nobody"}`), "other"), backendtest.Permanent, `cannot get resource "leases".*create role lockrun -n other`)
-	outside(t, server.Config(server.URL(), `{"token": "reader"}`))
+	useKubeconfig(t, server.Config(server.URL(), `{"token": "reader"}`))
 	reader := driver.Open(t, "kubernetes://default")
 	backendtest.Refuses(t, reader, backendtest.Permanent, `cannot create resource "leases"`)
 	backendtest.Sees(t, reader, 2)
@@ -117,7 +117,7 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 }
 
 func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
-	outside(t, server.Admin())
+	useKubeconfig(t, server.Admin())
 	s := driver.Open(t, "kubernetes://default")
 	if _, err := s.ask(t.Context(), "POST", "", object{"metadata": object{"name": "lockrun.k.foreign"}}, new(any)); err != nil {
 		t.Fatal(err)
@@ -144,9 +144,9 @@ func TestARefusedPodMentionsKubeconfig(t *testing.T) {
 	}
 }
 
-func TestAKubeconfigThatComesLate(t *testing.T) {
+func TestKubeconfigCreatedAfterOpen(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
-	outside(t, file)
+	useKubeconfig(t, file)
 	s := driver.Open(t, "kubernetes://a")
 	backendtest.Refuses(t, s, backendtest.Permanent, "no such file")
 
@@ -158,7 +158,7 @@ func TestAKubeconfigThatComesLate(t *testing.T) {
 }
 
 func TestWrongURLs(t *testing.T) {
-	outside(t, "/none")
+	useKubeconfig(t, "/none")
 	backendtest.WrongURLs(t, Open, map[string]string{"kubernetes://a/b": "one namespace", "kubernetes://a?context=": "is empty"})
 
 	backendtest.Refuses(t, driver.Open(t, "kubernetes://a"), backendtest.Permanent, "kubernetes://a: .*/none.*set KUBECONFIG")

@@ -39,13 +39,13 @@ type Store struct {
 
 	// clusterMu guards cluster, url and the HTTP fields derived from them, until findCluster has
 	// succeeded.
-	finding sync.Mutex
-	cluster kubeauth.Cluster
-	url     string // URL of the namespace's Leases
+	clusterMu sync.Mutex
+	cluster   kubeauth.Cluster
+	url       string // URL of the namespace's Leases
 
 	// mustCheckNamespace is true for a read-only store until checkNamespace succeeds. A writable
 	// store detects a missing namespace at its first write.
-	unsure atomic.Bool
+	mustCheckNamespace atomic.Bool
 }
 
 // Open returns the store for a kubernetes:// URL. It does not use the network.
@@ -67,7 +67,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	s := &Store{name: u.String(), namespace: u.Hosts[0], address: u, timeout: o.WithDefaults().Timeout}
 	s.Help = s.help
 	s.Connections = poll.ForRequests(o.Connections)
-	s.unsure.Store(o.ReadOnly)
+	s.mustCheckNamespace.Store(o.ReadOnly)
 
 	_ = s.findCluster() // the next request retries and reports the error
 
@@ -77,8 +77,8 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 // findCluster loads the kubeconfig and caches it. A failure is not cached, because another program
 // may be rewriting the file.
 func (s *Store) findCluster() error {
-	s.finding.Lock()
-	defer s.finding.Unlock()
+	s.clusterMu.Lock()
+	defer s.clusterMu.Unlock()
 
 	if s.url != "" {
 		return nil
@@ -97,8 +97,8 @@ func (s *Store) findCluster() error {
 
 // Close closes idle connections and cancels any authentication in progress.
 func (s *Store) Close() error {
-	s.finding.Lock()
-	defer s.finding.Unlock()
+	s.clusterMu.Lock()
+	defer s.clusterMu.Unlock()
 
 	return s.HTTP.Close()
 }
@@ -109,8 +109,8 @@ func (s *Store) Name() string { return s.name }
 // Warning returns a one-line warning with a remedy if the user may have meant another cluster, and
 // otherwise "".
 func (s *Store) Warning() string {
-	s.finding.Lock()
-	defer s.finding.Unlock()
+	s.clusterMu.Lock()
+	defer s.clusterMu.Unlock()
 
 	return s.cluster.Warning
 }
@@ -177,7 +177,7 @@ type resource struct {
 }
 
 // maxDocumentSize exceeds the size of any valid document; see backends.Store.
-const most = 1 << 20
+const maxDocumentSize = 1 << 20
 
 type list struct {
 	Metadata struct {
@@ -247,7 +247,7 @@ func pack(name, version string, data []byte) *resource {
 func (l *resource) item(name string) backends.Item {
 	is := backends.Item{Name: name, Version: l.Metadata.UID + "/" + l.Metadata.Version, Data: []byte{}}
 	if from, err := gzip.NewReader(bytes.NewReader(l.Metadata.Annotations.Document)); err == nil { // fails for a foreign Lease
-		is.Data, _ = io.ReadAll(io.LimitReader(from, most)) // guard against a decompression bomb
+		is.Data, _ = io.ReadAll(io.LimitReader(from, maxDocumentSize)) // guard against a decompression bomb
 	}
 	return is
 }
@@ -276,12 +276,12 @@ func (s *Store) ask(ctx context.Context, method, path string, body, into any, ex
 // does not appear to be an empty store. It accepts status 403, because not every account may read
 // namespaces.
 func (s *Store) checkNamespace(ctx context.Context) error {
-	if !s.unsure.Load() {
+	if !s.mustCheckNamespace.Load() {
 		return nil
 	}
 
 	_, err := s.Do(ctx, "GET", s.cluster.Server+"/api/v1/namespaces/"+s.namespace, nil, nil, 403)
-	s.unsure.Store(err != nil)
+	s.mustCheckNamespace.Store(err != nil)
 
 	return err
 }
@@ -390,7 +390,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 // watch reads the Lease, and then watches from that resource version on a dedicated connection.
 func (s *Store) watch(ctx context.Context, name, version string) error {
 	only := "?fieldSelector=metadata.name%3Dlockrun." + id(name)
-	l, err := poll.Look(ctx, s.timeout, func(ctx context.Context) (l list, err error) {
+	l, err := poll.SendDetached(ctx, s.timeout, func(ctx context.Context) (l list, err error) {
 		_, err = s.ask(ctx, "GET", only, nil, &l)
 		return l, err
 	})

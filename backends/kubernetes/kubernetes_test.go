@@ -10,7 +10,7 @@ import (
 )
 
 // useKubeconfig simulates a host outside the cluster whose kubeconfig file is config.
-func outside(t *testing.T, config string) {
+func useKubeconfig(t *testing.T, config string) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	t.Setenv("KUBECONFIG", config)
 }
@@ -30,7 +30,7 @@ func fresh(t *testing.T) backendtest.Opener {
 
 func TestStore(t *testing.T) {
 	server := testserver.StartKubernetes(t, "nobody", "reader")
-	outside(t, server.Admin())
+	useKubeconfig(t, server.Admin())
 	backendtest.RunStore(t, fresh)
 	t.Run("long list", testLongList)
 	t.Run("missing namespace", testMissingNamespace)
@@ -40,8 +40,8 @@ func TestStore(t *testing.T) {
 	t.Run("faults", func(t *testing.T) { testFaults(t, server) })
 }
 
-func TestForgedDocumentTakesNoMemory(t *testing.T) {
-	if is := pack("k/a", "", make([]byte, 2*most)).item("k/a"); len(is.Data) > most {
+func TestDecompressionIsLimited(t *testing.T) {
+	if is := pack("k/a", "", make([]byte, 2*maxDocumentSize)).item("k/a"); len(is.Data) > maxDocumentSize {
 		t.Errorf("the document unpacks to %d bytes, which exceeds the limit", len(is.Data))
 	}
 }

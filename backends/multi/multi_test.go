@@ -11,11 +11,11 @@ import (
 )
 
 // wrapper stands for a user's own wrapper, which has only the methods of backends.Backend.
-type own struct{ backends.Backend }
+type wrapper struct{ backends.Backend }
 
 func TestBackendsWithoutOptionalMethodsCanBeCombined(t *testing.T) {
 	second := lease.New(memory.New(nil), backends.Options{})
-	both := New([]backends.Backend{own{lease.New(memory.New(nil), backends.Options{})}, own{second}}, 0)
+	both := New([]backends.Backend{wrapper{lease.New(memory.New(nil), backends.Options{})}, wrapper{second}}, 0)
 
 	request := backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1}
 	if _, err := both.Acquire(t.Context(), request); err != nil {

@@ -56,7 +56,7 @@ func (s *Store) create(l link) error {
 	noRoom := []nats.ErrorCode{codeTooLarge, codeNoStorage, codeNoResources, codeNoPeers}
 
 	for replicas, size := 3, -1; ; {
-		r, err := l.ask("STREAM.CREATE", object{"name": l.stream, "subjects": []string{s.subject(">")},
+		r, err := l.callAPI("STREAM.CREATE", object{"name": l.stream, "subjects": []string{s.subject(">")},
 			"num_replicas": replicas, "max_bytes": size, "max_msgs_per_subject": 1, "discard": "new",
 			"allow_rollup_hdrs": true, "first_seq": 2 + rand.Int64N(1<<52)})
 

@@ -40,7 +40,7 @@ func newClient(u *backends.URL, timeout time.Duration) (*client, error) {
 	}
 
 	// Ignore invalid contents for now, because another program may be replacing the file.
-	if _, err := c.keys(); errors.As(err, new(*os.PathError)) {
+	if _, err := c.credentialOptions(); errors.As(err, new(*os.PathError)) {
 		return nil, u.Wrong(err.Error(), "credentials=FILE, with a user credentials file or an nkey seed")
 	}
 
@@ -81,7 +81,7 @@ func (c *client) readTLS(u *backends.URL) (err error) {
 }
 
 // credentialOptions reads the file that the URL's credentials parameter names, if any.
-func (c *client) keys() ([]nats.Option, error) {
+func (c *client) credentialOptions() ([]nats.Option, error) {
 	file := c.url.Param("credentials")
 	if file == "" {
 		return nil, nil
@@ -133,7 +133,7 @@ func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
 
 // dial connects to one server, using the current credentials and CA certificates.
 func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err error) {
-	options, err := c.keys()
+	options, err := c.credentialOptions()
 	if err != nil {
 		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Permanent: true,
 			Remedy: "check that " + c.url.Param("credentials") + " is a readable NATS .creds file or nkey seed file"}

@@ -18,7 +18,7 @@ const probe = "x/doctor"
 // Scope implements backends.Scoped. It includes the bucket's creation time, which distinguishes
 // buckets of the same name in different accounts.
 func (s *Store) Scope(ctx context.Context) (scope string, err error) {
-	_, err = s.with(ctx, func(l link) error {
+	_, err = s.withLink(ctx, func(l link) error {
 		r, err := l.info()
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func (s *Store) Scope(ctx context.Context) (scope string, err error) {
 
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	_, err := s.with(ctx, func(l link) error {
+	_, err := s.withLink(ctx, func(l link) error {
 		if _, _, err := s.get(l, probe); err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 // account instead.
 func (s *Store) checkSize(ctx context.Context) backends.Check {
 	var bucket reply
-	_, err := s.with(ctx, func(l link) (err error) {
+	_, err := s.withLink(ctx, func(l link) (err error) {
 		bucket, err = l.info()
 		return err
 	})
@@ -81,7 +81,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	}
 
 	var account nats.AccountInfo
-	_, err = s.with(ctx, func(l link) error {
+	_, err = s.withLink(ctx, func(l link) error {
 		answer, err := l.request(&nats.Msg{Subject: l.api + "INFO"})
 		if err != nil {
 			return err

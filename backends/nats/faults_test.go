@@ -46,9 +46,9 @@ func TestErrors(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
 	plain := testserver.StartNATS(t)
-	without := testserver.StartNATS(t, "jetstream: disabled")
+	noJetStream := testserver.StartNATS(t, "jetstream: disabled")
 	token := testserver.StartNATS(t, "authorization { token: secret }")
-	closed := testserver.StartNATS(t, users)
+	withAuth := testserver.StartNATS(t, users)
 	operated, err := os.ReadFile("testdata/operator.conf")
 	if err != nil {
 		t.Fatal(err)
@@ -56,11 +56,11 @@ func TestErrors(t *testing.T) {
 	operator := testserver.StartNATS(t, string(operated))
 	secure := testserver.StartNATS(t, "tls { cert_file: "+certs.File+", key_file: "+certs.KeyFile+", ca_file: "+certs.File+", verify: true }")
 	files := "?" + certs.Query()
-	for _, url := range []string{"root:right@" + closed.Addr() + "/b", closed.Addr() + "/c?credentials=testdata/user.nk", operator.Addr() + "/b?credentials=testdata/user.creds",
+	for _, url := range []string{"root:right@" + withAuth.Addr() + "/b", withAuth.Addr() + "/c?credentials=testdata/user.nk", operator.Addr() + "/b?credentials=testdata/user.creds",
 		":secret@" + token.Addr() + "/b", secure.Addr() + "/b" + files, plain.Addr() + "/b"} {
 		backendtest.Acquire(t, initialised(t, "nats://"+url), "k")
 	}
-	job := driver.Open(t, "nats://job:right@"+closed.Addr()+"/b")
+	job := driver.Open(t, "nats://job:right@"+withAuth.Addr()+"/b")
 	woken := make(chan error)
 	go func() { woken <- job.Watch(backendtest.Within(t, 30*time.Second), "k/job", "") }()
 	if _, _, err := job.Swap(t.Context(), "k/job", "", nil); err != nil {
@@ -70,7 +70,7 @@ func TestErrors(t *testing.T) {
 		t.Error(err)
 	}
 	backendtest.Findings(t, job, "^$")
-	reader := driver.Open(t, "nats://reader:right@"+closed.Addr()+"/b")
+	reader := driver.Open(t, "nats://reader:right@"+withAuth.Addr()+"/b")
 	backendtest.Sees(t, reader, 1)
 	snapshottest.Lifecycle(t, job, "live")
 	at := func(rest string) backends.Store { return driver.Open(t, "nats://"+rest) }
@@ -81,13 +81,13 @@ func TestErrors(t *testing.T) {
 	// The server's TLS alert races with the closing of the connection.
 	backendtest.Fails(t, err, backends.IsPermanent(err), "TLS")
 	backendtest.Refuses(t, at(secure.Addr()+"/b"), backendtest.Permanent, "ca=FILE")
-	backendtest.Refuses(t, at(closed.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
-	backendtest.Refuses(t, at("root:wrong@"+closed.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
+	backendtest.Refuses(t, at(withAuth.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
+	backendtest.Refuses(t, at("root:wrong@"+withAuth.Addr()+"/b"), backendtest.Permanent, "check the user name, password")
 	backendtest.Refuses(t, reader, backendtest.Permanent, "KV.b.k.refused.*grant the user")
-	backendtest.Refuses(t, at(without.Addr()+"/b"), backendtest.Temporary, "enable")
+	backendtest.Refuses(t, at(noJetStream.Addr()+"/b"), backendtest.Temporary, "enable")
 	backendtest.Refuses(t, at(plain.Addr()+"/other"), backendtest.Permanent, "bucket does not exist; run lockrun init")
 	testServerFaults(t, plain)
-	testOldServer(t, without)
+	testOldServer(t, noJetStream)
 }
 
 func testServerFaults(t *testing.T, server *testserver.NATS) {

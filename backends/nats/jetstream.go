@@ -74,7 +74,7 @@ type reply struct {
 	Total   int // number of matching subjects
 }
 
-func (l link) ask(what string, about object) (reply, error) {
+func (l link) callAPI(what string, about object) (reply, error) {
 	text, _ := json.Marshal(about) // cannot fail for these plain values
 	return l.send(l.api+what+"."+l.stream, text, -1)
 }
@@ -121,7 +121,7 @@ func (l link) request(m *nats.Msg) (*nats.Msg, error) {
 // info fetches the stream's state and its leader's clock. It returns a permanent error if the
 // bucket is unsafe for leases.
 func (l link) info() (reply, error) {
-	r, err := l.ask("STREAM.INFO", nil)
+	r, err := l.callAPI("STREAM.INFO", nil)
 	switch {
 	case err != nil:
 	case r.TS.IsZero():
@@ -142,10 +142,10 @@ func evicts(c nats.StreamConfig) bool {
 
 // maxInFlight is the maximum number of concurrent calls on the connection. Additional calls would
 // only queue in the server, where they would delay renewals.
-const underWay = 32
+const maxInFlight = 32
 
 // withLink calls f, subject to maxInFlight, and concurrently reads the server's clock.
-func (s *Store) with(ctx context.Context, f func(l link) error) (now time.Time, err error) {
+func (s *Store) withLink(ctx context.Context, f func(l link) error) (now time.Time, err error) {
 	var result error
 	err = s.turns.Do(ctx, func() error {
 		now, result = s.try(ctx, f)

@@ -74,7 +74,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 
 	s := &Store{client: c, name: named.String(), bucket: bucket, domain: domain, places: map[string]place{}}
-	s.timeout, s.turns.Limit, s.watches.Limit = o.WithDefaults().Timeout, underWay, mostConsumers
+	s.timeout, s.turns.Limit, s.watches.Limit = o.WithDefaults().Timeout, maxInFlight, maxConsumers
 
 	return s, nil
 }
@@ -129,7 +129,7 @@ func (s *Store) recall(l link, name, version string) (number int64, known bool) 
 func (s *Store) get(l link, name string) (is backends.Item, number int64, err error) {
 	is.Name = name
 
-	r, err := l.ask("STREAM.MSG.GET", object{"last_by_subj": s.subject(name)})
+	r, err := l.callAPI("STREAM.MSG.GET", object{"last_by_subj": s.subject(name)})
 	if len(r.Message.Data) > 0 { // an empty message marks a deletion in progress
 		is.Version, is.Data = backends.Unstamp(r.Message.Data)
 		s.remember(name, place{conn: l.Conn, version: is.Version, number: r.Message.Seq})
@@ -153,14 +153,14 @@ func (s *Store) put(l link, name string, value []byte, number int64) (int64, err
 
 // purge removes a document's messages up to and including the given sequence number.
 func (s *Store) purge(l link, name string, number int64) error {
-	_, err := l.ask("STREAM.PURGE", object{"filter": s.subject(name), "seq": number + 1})
+	_, err := l.callAPI("STREAM.PURGE", object{"filter": s.subject(name), "seq": number + 1})
 	return err
 }
 
 // Load implements backends.Store. It sends concurrent requests instead of using JetStream's batch
 // reads, which a lagging replica may serve.
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
-	now, err = s.with(ctx, func(l link) (err error) {
+	now, err = s.withLink(ctx, func(l link) (err error) {
 		items, _, err = backends.LoadEach(ctx, names, func(_ context.Context, name string) (backends.Item, time.Time, error) {
 			item, _, err := s.get(l, name)
 			return item, time.Time{}, err
@@ -196,7 +196,7 @@ func (s *Store) replace(l link, name, version string, value []byte) (found backe
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
 	mine, value := backends.Stamp(data)
 
-	now, err = s.with(ctx, func(l link) error {
+	now, err = s.withLink(ctx, func(l link) error {
 		found, number, err := s.replace(l, name, version, value)
 		if err != nil && found.Version != mine { // if the version is mine, an earlier attempt succeeded
 			is = found
@@ -215,9 +215,9 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 // List implements backends.Store. Each response has up to 100,000 names, because JetStream can
 // neither start at a given name nor return smaller pages.
 func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	_, err = s.with(ctx, func(l link) error {
+	_, err = s.withLink(ctx, func(l link) error {
 		for {
-			r, err := l.ask("STREAM.INFO", object{"subjects_filter": s.subject(prefix) + ">", "offset": len(names)})
+			r, err := l.callAPI("STREAM.INFO", object{"subjects_filter": s.subject(prefix) + ">", "offset": len(names)})
 			for subject := range r.State.Subjects {
 				names = append(names, toName.Replace(subject[len(s.subject("")):]))
 			}
@@ -235,7 +235,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 // the document. A full bucket rejects that message, but Delete still purges, because that frees
 // space.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	_, err := s.with(ctx, func(l link) error {
+	_, err := s.withLink(ctx, func(l link) error {
 		return backends.Each(len(names), func(i int) error {
 			number, err := s.put(l, names[i], nil, -1)
 			if _, refused := errors.AsType[*backends.Error](err); refused {
@@ -256,7 +256,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 // Remove implements backends.Remover. It deletes the document by conditionally publishing an empty
 // message. The purge that follows preserves any later write.
 func (s *Store) Remove(ctx context.Context, name, version string) error {
-	_, err := s.with(ctx, func(l link) error {
+	_, err := s.withLink(ctx, func(l link) error {
 		found, number, err := s.replace(l, name, version, nil)
 		if err == backends.ErrConflict && found.Version == "" {
 			err = nil

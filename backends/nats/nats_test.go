@@ -20,7 +20,7 @@ func TestStore(t *testing.T) {
 	})
 
 	t.Run("few consumers", func(t *testing.T) { testFewConsumers(t, server) })
-	t.Run("buckets that discard messages", func(t *testing.T) { testForgetfulBuckets(t, server) })
+	t.Run("buckets that discard messages", func(t *testing.T) { testDiscardingBuckets(t, server) })
 	t.Run("a deleted entry", func(t *testing.T) { testDeletedEntry(t, server) })
 	t.Run("a purge wakes a watcher", func(t *testing.T) { testPurgeWakes(t, server) })
 	t.Run("a hanging server", func(t *testing.T) { testHangingServer(t, server) })

@@ -111,7 +111,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-func testForgetfulBuckets(t *testing.T, server *testserver.NATS) {
+func testDiscardingBuckets(t *testing.T, server *testserver.NATS) {
 	bucket := func(name, setting string) *Store {
 		s := driver.Open(t, "nats://"+server.Addr()+"/"+name)
 		administer(t, s, "$JS.API.STREAM.CREATE.KV_"+name, fmt.Sprintf(`{"name": "KV_%s", "subjects": ["$KV.%[1]s.>"], %s}`, name, setting))

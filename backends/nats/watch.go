@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	mostConsumers = 8
+	maxConsumers = 8
 
 	// consumerIdleTime is how long a consumer is kept for the next watch, and also how long the
 	// server then waits before removing it. Deleting a consumer explicitly would need a permission
 	// that users have not granted.
-	consumerRest = time.Second
+	consumerIdleTime = time.Second
 
 	// recheckInterval is how often a watcher rereads the document. A purge sends no notification,
 	// and a busy server may purge a deletion's empty message before delivering it.
-	lookAgain = 2 * time.Second
+	recheckInterval = 2 * time.Second
 )
 
 // consumer delivers the changes of one document.
@@ -49,7 +49,7 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 	for waited := false; ; waited = true {
 		is, err := poll.Load(ctx, s.timeout, s, name)
 		if err == nil && is.Version == version {
-			_, err = backends.Within(ctx, lookAgain, c.NextMsgWithContext)
+			_, err = backends.Within(ctx, recheckInterval, c.NextMsgWithContext)
 			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 				continue
 			}
@@ -75,10 +75,10 @@ func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) 
 		return &consumer{Subscription: c.Subscription, name: name}, nil
 	}
 
-	return poll.Look(ctx, s.timeout, func(look context.Context) (*consumer, error) {
+	return poll.SendDetached(ctx, s.timeout, func(look context.Context) (*consumer, error) {
 		c := &consumer{name: name}
 
-		_, err := s.with(look, func(l link) (err error) {
+		_, err := s.withLink(look, func(l link) (err error) {
 			c.Subscription, err = s.subscribe(l, name)
 			return err
 		})
@@ -99,8 +99,8 @@ func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
 	}
 
 	config := object{"deliver_subject": changes.Subject, "deliver_policy": "new", "filter_subject": s.subject(name),
-		"ack_policy": "none", "mem_storage": true, "inactive_threshold": consumerRest}
-	_, err = l.ask("CONSUMER.CREATE", object{"stream_name": l.stream, "config": config})
+		"ack_policy": "none", "mem_storage": true, "inactive_threshold": consumerIdleTime}
+	_, err = l.callAPI("CONSUMER.CREATE", object{"stream_name": l.stream, "config": config})
 
 	return changes, err
 }
@@ -116,7 +116,7 @@ func (s *Store) keepSpare(c *consumer) {
 		_ = old.Unsubscribe()
 	}
 
-	time.AfterFunc(consumerRest, func() {
+	time.AfterFunc(consumerIdleTime, func() {
 		if s.takeSpare(func(spare *consumer) bool { return spare == c }) != nil {
 			_ = c.Unsubscribe()
 		}

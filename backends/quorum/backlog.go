@@ -36,7 +36,7 @@ func newBacklog(store backends.Store, timeout time.Duration) *backlog {
 
 // enqueue queues a committed change. If the member already has the change (arrived), the change is
 // resent only to supersede an older one that is still in flight.
-func (b *backlog) note(name string, change *cell, arrived bool) {
+func (b *backlog) enqueue(name string, change *cell, arrived bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
@@ -102,7 +102,7 @@ func (b *backlog) send(ctx context.Context, name string, change *cell) error {
 		return err
 	}
 
-	_, _, err = b.store.Swap(ctx, name, current.at, text)
+	_, _, err = b.store.Swap(ctx, name, current.version, text)
 	return err
 }
 
@@ -117,7 +117,7 @@ func (b *backlog) close() {
 	if drained != nil {
 		select {
 		case <-drained:
-		case <-time.After(longPatience):
+		case <-time.After(longStragglerWait):
 		}
 	}
 }

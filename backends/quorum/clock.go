@@ -44,7 +44,7 @@ func (q *Store) clock(answers map[int]reading) (time.Time, error) {
 	skew := max(0, high.Sub(low))
 	if skew > maxSkew {
 		return time.Time{}, &backends.Error{
-			Err:    fmt.Errorf("cannot determine the time: %d of %d servers responded, and their clocks differ by %v", len(answers), len(q.of), skew.Round(time.Second)),
+			Err:    fmt.Errorf("cannot determine the time: %d of %d servers responded, and their clocks differ by %v", len(answers), len(q.stores), skew.Round(time.Second)),
 			Remedy: "run NTP on all servers, and start any servers that are down",
 		}
 	}

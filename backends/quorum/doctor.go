@@ -14,10 +14,10 @@ import (
 
 // Scope implements [backends.Scoped].
 func (q *Store) Scope(ctx context.Context) (string, error) {
-	scopes := make([]string, len(q.of))
-	err := backends.Each(len(q.of), func(i int) (err error) {
-		scopes[i] = q.of[i].Name()
-		if s, ok := q.of[i].(backends.Scoped); ok {
+	scopes := make([]string, len(q.stores))
+	err := backends.Each(len(q.stores), func(i int) (err error) {
+		scopes[i] = q.stores[i].Name()
+		if s, ok := q.stores[i].(backends.Scoped); ok {
 			scopes[i], err = s.Scope(ctx)
 		}
 		return err
@@ -32,9 +32,9 @@ func (q *Store) Doctor(ctx context.Context) []backends.Check {
 	clocks := make(chan backends.Check)
 	go func() { clocks <- q.checkClocks(ctx) }()
 
-	found := make([][]backends.Check, len(q.of))
-	_ = backends.Each(len(q.of), func(i int) error {
-		if d, ok := q.of[i].(backends.Doctor); ok {
+	found := make([][]backends.Check, len(q.stores))
+	_ = backends.Each(len(q.stores), func(i int) error {
+		if d, ok := q.stores[i].(backends.Doctor); ok {
 			found[i] = d.Doctor(ctx)
 		}
 		return nil
@@ -48,28 +48,28 @@ func (q *Store) Doctor(ctx context.Context) []backends.Check {
 // own checks to report.
 func (q *Store) findAliases(ctx context.Context) []backends.Check {
 	name := "doctor/" + rand.Text()
-	found := make([]backends.Check, len(q.of))
+	found := make([]backends.Check, len(q.stores))
 
-	_ = backends.Each(len(q.of), func(i int) error {
-		own := fmt.Sprint(i, " ", q.of[i].Name())
-		is, _, err := q.of[i].Swap(ctx, name, "", []byte(own))
+	_ = backends.Each(len(q.stores), func(i int) error {
+		own := fmt.Sprint(i, " ", q.stores[i].Name())
+		is, _, err := q.stores[i].Swap(ctx, name, "", []byte(own))
 		if errors.Is(err, backends.ErrConflict) && is.Version != "" && string(is.Data) != own {
 			_, other, _ := strings.Cut(string(is.Data), " ")
 			found[i] = backends.Checked(q, "servers", "", backends.Permanent(
-				fmt.Sprintf("%s and %s are the same server", other, q.of[i].Name()), "specify at least three different servers"))
+				fmt.Sprintf("%s and %s are the same server", other, q.stores[i].Name()), "specify at least three different servers"))
 		}
 		return nil
 	})
-	_ = backends.Each(len(q.of), func(i int) error { return q.of[i].Delete(ctx, name) }) // a leftover is harmless
+	_ = backends.Each(len(q.stores), func(i int) error { return q.stores[i].Delete(ctx, name) }) // a leftover is harmless
 
 	return slices.DeleteFunc(found, func(c backends.Check) bool { return c.Cause == "" })
 }
 
 // checkClocks warns about a wrong clock while the other members still outvote it.
 func (q *Store) checkClocks(ctx context.Context) backends.Check {
-	offsets := make([]time.Duration, len(q.of))
-	err := backends.Each(len(q.of), func(i int) error {
-		_, now, err := q.of[i].Load(ctx, "k/now") // readable even with a per-key ACL
+	offsets := make([]time.Duration, len(q.stores))
+	err := backends.Each(len(q.stores), func(i int) error {
+		_, now, err := q.stores[i].Load(ctx, "k/now") // readable even with a per-key ACL
 		offsets[i] = time.Until(now)
 		return err
 	})
@@ -82,7 +82,7 @@ func (q *Store) checkClocks(ctx context.Context) backends.Check {
 
 	check := backends.Checked(q, "clocks", "the servers' clocks agree", nil)
 	if skew > time.Second {
-		check.Cause = fmt.Sprintf("%s is %v ahead of %s", q.of[ahead].Name(), skew.Round(time.Second), q.of[behind].Name())
+		check.Cause = fmt.Sprintf("%s is %v ahead of %s", q.stores[ahead].Name(), skew.Round(time.Second), q.stores[behind].Name())
 		check.Remedy = fmt.Sprintf("run NTP on all servers: if clock skew exceeds %v, jobs may stop when one server fails", maxSkew)
 	}
 

@@ -12,7 +12,7 @@ import (
 func TestDoctorFindsAServerWithTwoNames(t *testing.T) {
 	a := memory.New(nil)
 	for b, same := range map[backends.Store]bool{a: true, memory.New(nil): false} {
-		s := of(t, map[string]backends.Store{"a": a, "b": b, "c": memory.New(nil)})()
+		s := openQuorum(t, map[string]backends.Store{"a": a, "b": b, "c": memory.New(nil)})()
 		defer s.Close()
 
 		checks := s.(backends.Doctor).Doctor(t.Context())

@@ -25,7 +25,7 @@ type oldCopies struct {
 // cannot have such data.
 func (q *Store) Layout0(timeout time.Duration) layout0.Source {
 	o := &oldCopies{store: q}
-	for _, s := range q.of {
+	for _, s := range q.stores {
 		source := layout0.Of(s, timeout)
 		if source == nil {
 			return nil

@@ -22,14 +22,14 @@ import (
 type cell struct {
 	Promise, Accepted string
 	Is                backends.Item
-	at                string // the version of the cell in the member store
+	version           string // the version of the cell in the member store
 }
 
 var errForeign = backends.Permanent("this prefix already holds data that was not written through a quorum URL", "use another prefix")
 
 func parseCell(it backends.Item) (cell, error) {
-	c := cell{Is: backends.Item{Name: it.Name}, at: it.Version}
-	if c.at == "" {
+	c := cell{Is: backends.Item{Name: it.Name}, version: it.Version}
+	if c.version == "" {
 		return c, nil
 	}
 
@@ -67,7 +67,7 @@ func mayHaveForgotten(answers map[int]reading) bool {
 // read returns, for each name, the cells indexed by member.
 func (q *Store) read(ctx context.Context, names ...string) (cells []map[int]cell, now time.Time, err error) {
 	load := func(ctx context.Context, i int) (a reading, err error) {
-		a.items, a.now, err = q.of[i].Load(ctx, names...)
+		a.items, a.now, err = q.stores[i].Load(ctx, names...)
 		return a, err
 	}
 	wait := func(answers map[int]reading) time.Duration {
@@ -76,9 +76,9 @@ func (q *Store) read(ctx context.Context, names ...string) (cells []map[int]cell
 		case high.Sub(low) > maxSkew:
 			return math.MaxInt64
 		case mayHaveForgotten(answers):
-			return longPatience
+			return longStragglerWait
 		}
-		return patience
+		return stragglerWait
 	}
 
 	answers, err := gather(ctx, q, q.all, load, wait)
@@ -115,8 +115,8 @@ func (q *Store) write(ctx context.Context, cells map[int]cell, change func(c *ce
 		if err != nil {
 			return c, err
 		}
-		is, _, err := q.of[i].Swap(ctx, c.Is.Name, c.at, text)
-		c.at = is.Version
+		is, _, err := q.stores[i].Swap(ctx, c.Is.Name, c.version, text)
+		c.version = is.Version
 		return c, err
 	})
 }
@@ -131,7 +131,7 @@ func (q *Store) accept(ctx context.Context, promised map[int]cell, proposal cell
 
 	for i, b := range q.backlogs {
 		_, has := accepted[i]
-		b.note(proposal.Is.Name, &proposal, has)
+		b.enqueue(proposal.Is.Name, &proposal, has)
 	}
 
 	return nil
@@ -272,7 +272,7 @@ func (q *Store) Watch(ctx context.Context, name, version string) error {
 		one, cancel := context.WithCancel(ctx)
 		woken := make(chan error, len(cells[0]))
 		for i, c := range cells[0] {
-			go func() { woken <- q.of[i].(backends.Watcher).Watch(one, name, c.at) }()
+			go func() { woken <- q.stores[i].(backends.Watcher).Watch(one, name, c.version) }()
 		}
 		for n := len(cells[0]); n > 0; n-- {
 			if err = <-woken; err == nil {

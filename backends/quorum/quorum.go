@@ -27,7 +27,7 @@ import (
 type Store struct {
 	name     string
 	readOnly bool
-	of       []backends.Store
+	stores   []backends.Store
 	all      []int  // the indexes of all members
 	id       string // makes ballots unique across processes
 
@@ -49,12 +49,12 @@ func Of(open backends.OpenFunc) backends.OpenFunc {
 			if err != nil {
 				return nil, err
 			}
-			q.of, q.all = append(q.of, s), append(q.all, i)
+			q.stores, q.all = append(q.stores, s), append(q.all, i)
 			q.backlogs = append(q.backlogs, newBacklog(s, o.WithDefaults().Timeout))
 		}
 		hosts := slices.Clone(u.Hosts)
 		slices.Sort(hosts)
-		if len(slices.Compact(hosts)) < max(3, len(q.of)) {
+		if len(slices.Compact(hosts)) < max(3, len(q.stores)) {
 			return nil, u.Wrong("the URL must name at least three different servers", u.Scheme+"://h1,h2,h3")
 		}
 		return q, nil
@@ -66,25 +66,25 @@ func (q *Store) Name() string { return q.name }
 
 // Close waits briefly for slow members to catch up, and then closes all members.
 func (q *Store) Close() error {
-	return backends.Each(len(q.of), func(i int) error {
+	return backends.Each(len(q.stores), func(i int) error {
 		q.backlogs[i].close()
-		return q.of[i].Close()
+		return q.stores[i].Close()
 	})
 }
 
-func (q *Store) majority() int { return len(q.of)/2 + 1 }
+func (q *Store) majority() int { return len(q.stores)/2 + 1 }
 
 // stragglerWait is the minimum time to wait for the remaining members once a majority has
 // responded. A dead or frozen member causes this wait once per change.
-const patience = 20 * time.Millisecond
+const stragglerWait = 20 * time.Millisecond
 
 // longStragglerWait replaces stragglerWait when a slow member's response may matter.
-const longPatience = 500 * time.Millisecond
+const longStragglerWait = 500 * time.Millisecond
 
 // each calls f concurrently for the members in some, and returns the successful results by member.
 // It fails unless a majority of all members succeeds.
 func each[T any](ctx context.Context, q *Store, some []int, f func(ctx context.Context, i int) (T, error)) (map[int]T, error) {
-	return gather(ctx, q, some, f, func(map[int]T) time.Duration { return patience })
+	return gather(ctx, q, some, f, func(map[int]T) time.Duration { return stragglerWait })
 }
 
 // gather is like each, but once a majority has responded, it calls wait with the results so far to
@@ -148,7 +148,7 @@ func (q *Store) noMajority(answered int, errs []error) error {
 	errors.As(errs[0], &first)
 
 	return &backends.Error{
-		Err:       fmt.Errorf("only %d of %d servers responded; %w", answered, len(q.of), first.Err),
+		Err:       fmt.Errorf("only %d of %d servers responded; %w", answered, len(q.stores), first.Err),
 		Remedy:    first.Remedy,
 		Permanent: !slices.ContainsFunc(errs, func(err error) bool { return !backends.IsPermanent(err) }),
 	}
@@ -156,13 +156,13 @@ func (q *Store) noMajority(answered int, errs []error) error {
 
 // List implements [backends.Store]. It returns the names that any responding member has.
 func (q *Store) List(ctx context.Context, prefix string) ([]string, error) {
-	return q.union(ctx, func(ctx context.Context, i int) ([]string, error) { return q.of[i].List(ctx, prefix) })
+	return q.union(ctx, func(ctx context.Context, i int) ([]string, error) { return q.stores[i].List(ctx, prefix) })
 }
 
 // ListFrom implements [backends.Pager].
 func (q *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	names, err := q.union(ctx, func(ctx context.Context, i int) ([]string, error) {
-		return backends.ListFrom(ctx, q.of[i], prefix, after, limit)
+		return backends.ListFrom(ctx, q.stores[i], prefix, after, limit)
 	})
 
 	return names[:min(limit, len(names))], err
@@ -181,14 +181,14 @@ func (q *Store) union(ctx context.Context, list func(ctx context.Context, i int)
 // Delete implements [backends.Store]. A document may reappear if an unresponsive member misses the
 // deletion, which is harmless because only obsolete documents are deleted.
 func (q *Store) Delete(ctx context.Context, names ...string) error {
-	done, err := each(ctx, q, q.all, func(ctx context.Context, i int) (bool, error) { return true, q.of[i].Delete(ctx, names...) })
+	done, err := each(ctx, q, q.all, func(ctx context.Context, i int) (bool, error) { return true, q.stores[i].Delete(ctx, names...) })
 	if err != nil {
 		return err
 	}
 
 	for i, b := range q.backlogs {
 		for _, name := range names {
-			b.note(name, nil, done[i])
+			b.enqueue(name, nil, done[i])
 		}
 	}
 

@@ -14,15 +14,15 @@ import (
 )
 
 // openQuorum returns an Opener for a quorum of the stores named a, b and c.
-func of(t *testing.T, stores map[string]backends.Store) backendtest.Opener {
+func openQuorum(t *testing.T, stores map[string]backends.Store) backendtest.Opener {
 	open := quorum.Of(func(u *backends.URL, _ backends.Options) (backends.Store, error) { return stores[u.Hosts[0]], nil })
 	return backendtest.Driver[backends.Store](open).Opener(t, "mem+quorum://a,b,c")
 }
 
 // delayedStore delays each Load so that the simulated clock advances.
-type distant struct{ *memory.Store }
+type delayedStore struct{ *memory.Store }
 
-func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+func (s delayedStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	time.Sleep(time.Millisecond)
 	return s.Store.Load(ctx, names...)
 }
@@ -30,8 +30,8 @@ func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, ti
 // The test uses simulated time, because on a busy machine Delete could miss the slowest store.
 func TestQuorum(t *testing.T) {
 	backendtest.RunSimulated(t, func(t *testing.T) backendtest.Opener {
-		stores := map[string]backends.Store{"a": distant{memory.New(nil)}, "b": distant{memory.New(nil)}, "c": distant{memory.New(nil)}}
-		return of(t, stores)
+		stores := map[string]backends.Store{"a": delayedStore{memory.New(nil)}, "b": delayedStore{memory.New(nil)}, "c": delayedStore{memory.New(nil)}}
+		return openQuorum(t, stores)
 	})
 }
 
@@ -39,9 +39,9 @@ func TestQuorum(t *testing.T) {
 func ahead(d time.Duration) func() time.Time { return func() time.Time { return time.Now().Add(d) } }
 
 // flakyStore fails or delays Load at random.
-type sick struct{ *memory.Store }
+type flakyStore struct{ *memory.Store }
 
-func (s sick) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+func (s flakyStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	switch rand.N(6) {
 	case 0:
 		return nil, time.Time{}, errors.New("it is down")
@@ -61,9 +61,9 @@ func TestClocksDiffer(t *testing.T) {
 			t.Parallel()
 			stores := map[string]backends.Store{}
 			for i, host := range []string{"a", "b", "c"} {
-				stores[host] = sick{memory.New(ahead(offsets[i]))}
+				stores[host] = flakyStore{memory.New(ahead(offsets[i]))}
 			}
-			backendtest.Contend(t, of(t, stores), backendtest.Fight{Hosts: 6, TTL: 400 * time.Millisecond, MayStarve: true})
+			backendtest.Contend(t, openQuorum(t, stores), backendtest.Fight{Hosts: 6, TTL: 400 * time.Millisecond, MayStarve: true})
 		})
 	}
 }

@@ -50,10 +50,10 @@ func (s *slow) Delete(ctx context.Context, names ...string) error {
 // trio returns three stores and an Opener for their quorum. The clock of b is ahead by skew.
 func trio(t *testing.T, skew time.Duration) (a, b, c *slow, open backendtest.Opener) {
 	a, b, c = &slow{Store: memory.New(nil)}, &slow{Store: memory.New(ahead(skew))}, &slow{Store: memory.New(nil)}
-	return a, b, c, of(t, map[string]backends.Store{"a": a, "b": b, "c": c})
+	return a, b, c, openQuorum(t, map[string]backends.Store{"a": a, "b": b, "c": c})
 }
 
-func TestWrongClockBesideASlowStore(t *testing.T) {
+func TestWrongClockWithASlowStore(t *testing.T) {
 	for _, skew := range []time.Duration{2 * time.Hour, -time.Minute, 3 * 365 * 24 * time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			_, _, c, open := trio(t, skew)
@@ -73,8 +73,8 @@ func TestWrongClockBesideASlowStore(t *testing.T) {
 
 // Store c lags when the lease is acquired, b then loses the lease's document, and a is slow when a
 // rival requests the lease.
-func TestOneStoreForgetsBesideASlowOne(t *testing.T) {
-	for name, story := range map[string]struct {
+func TestDataLossWithASlowStore(t *testing.T) {
+	for name, scenario := range map[string]struct {
 		usedBefore bool
 		lagC, lagA time.Duration
 	}{
@@ -83,17 +83,17 @@ func TestOneStoreForgetsBesideASlowOne(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b, c, open := trio(t, 0)
-			if story.usedBefore {
+			if scenario.usedBefore {
 				backendtest.Release(t, backendtest.Acquire(t, open(), "k"))
 			}
 
-			c.lag(story.lagC)
+			c.lag(scenario.lagC)
 			backendtest.Acquire(t, open(), "k")
 			time.Sleep(time.Second)
 
 			_ = b.Delete(t.Context(), "k/k")
 			c.lag(0)
-			a.lag(story.lagA)
+			a.lag(scenario.lagA)
 
 			if err := backendtest.Try(t.Context(), open(), "k"); !errors.As(err, new(*backends.HeldError)) {
 				t.Errorf("%s: the rival got %v", name, err)

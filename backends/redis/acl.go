@@ -99,7 +99,7 @@ func (s *Store) deniedSharedKeys(ctx context.Context, addr, tag string) (keys []
 
 // aclRemedy returns a remedy that lists all missing permissions, because the server's error names
 // only the first.
-func (s *Store) rightsRemedy(ctx context.Context, addr string, refusal error) string {
+func (s *Store) aclRemedy(ctx context.Context, addr string, refusal error) string {
 	if deniedKey(refusal) {
 		return s.keysRemedy()
 	}

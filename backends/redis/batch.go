@@ -87,11 +87,11 @@ func (s *server) join(r *request) *batch {
 func (s *server) send(ctx context.Context, b *batch) {
 	defer close(b.done)
 
-	b.err = s.turns.Do(ctx, func() error { return s.pipeline(s.close(b)) })
+	b.err = s.turns.Do(ctx, func() error { return s.pipeline(s.seal(b)) })
 }
 
 // seal stops b from accepting requests, and returns the requests whose contexts have not ended.
-func (s *server) close(b *batch) []*request {
+func (s *server) seal(b *batch) []*request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 

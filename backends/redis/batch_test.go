@@ -53,7 +53,7 @@ func TestGoroutinesSharePipelines(t *testing.T) {
 	}
 }
 
-func TestANoticeSavesTheRead(t *testing.T) {
+func TestNotificationAvoidsARead(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	p := testserver.StartProxy(t, server.Addr())

@@ -109,7 +109,7 @@ type rejection struct{ cause error }
 func (r *rejection) Error() string { return r.cause.Error() }
 
 // call is like send, but also returns the first error reply as its error.
-func (c *client) ask(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
+func (c *client) call(ctx context.Context, addr string, commands ...[]any) ([]any, error) {
 	answers, err := c.send(ctx, addr, commands...)
 	return answers, cmp.Or(err, firstRefusal(answers))
 }
@@ -145,14 +145,14 @@ func within(ctx context.Context, f func() error) error {
 
 // awaitMessage subscribes to channel and returns the next message. After subscribing it calls
 // shouldWait, and returns "" without waiting if the result is false.
-func (c *client) changed(ctx context.Context, addr, channel string, look func() (wait bool, err error)) (string, error) {
+func (c *client) awaitMessage(ctx context.Context, addr, channel string, shouldWait func() (wait bool, err error)) (string, error) {
 	sub, err := c.subscribe(ctx, addr, channel)
 	if err != nil {
 		return "", err
 	}
 
 	message := &goredis.Message{}
-	wait, err := look()
+	wait, err := shouldWait()
 	if err == nil && wait {
 		err = within(ctx, func() (err error) {
 			message, err = sub.ReceiveMessage(ctx)

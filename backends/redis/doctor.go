@@ -14,7 +14,7 @@ import (
 
 // Scope implements [backends.Scoped].
 func (s *Store) Scope(context.Context) (string, error) {
-	servers := strings.Join(s.guides, ",")
+	servers := strings.Join(s.seeds, ",")
 
 	switch s.kind {
 	case "cluster":
@@ -41,8 +41,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	found := make([][]backends.Check, len(addrs))
 	_ = backends.Each(len(addrs), func(i int) error {
 		if slices.Index(addrs, addrs[i]) == i {
-			e := &exam{store: s, addr: addrs[i], tag: s.tags[i]}
-			found[i] = e.run(ctx)
+			c := &checker{store: s, addr: addrs[i], tag: s.tags[i]}
+			found[i] = c.run(ctx)
 		}
 		return nil
 	})
@@ -59,44 +59,44 @@ func (s *Store) unreachable(err error) []backends.Check {
 }
 
 // checker runs Doctor's checks on one master.
-type exam struct {
+type checker struct {
 	store     *Store
 	addr, tag string
 	info      map[string]string
 	found     []backends.Check
 }
 
-func (e *exam) run(ctx context.Context) []backends.Check {
-	if err := e.checkRights(ctx); err != nil {
-		return e.store.unreachable(e.store.explain(ctx, e.addr, err))
+func (c *checker) run(ctx context.Context) []backends.Check {
+	if err := c.checkACL(ctx); err != nil {
+		return c.store.unreachable(c.store.explain(ctx, c.addr, err))
 	}
 
-	if e.readInfo(ctx) {
-		e.checkVersion()
-		e.checkRole()
-		e.checkMemory()
-		e.checkPersistence()
-		e.checkReplicas()
+	if c.readInfo(ctx) {
+		c.checkVersion()
+		c.checkRole()
+		c.checkMemory()
+		c.checkPersistence()
+		c.checkReplicas()
 	}
 
-	e.checkScheme(ctx)
-	e.checkWrite(ctx)
+	c.checkScheme(ctx)
+	c.checkWrite(ctx)
 
-	return e.found
+	return c.found
 }
 
 // add records a finding. If fine is set, the remedy is omitted. A finding that is ok but not fine
 // passes, with the remedy as advice.
-func (e *exam) add(check string, ok, fine bool, cause, remedy string) {
+func (c *checker) add(check string, ok, fine bool, cause, remedy string) {
 	if fine {
 		remedy = ""
 	}
 
-	e.found = append(e.found, backends.Check{Backend: e.store.name, Check: check, OK: ok, Cause: e.addr + ": " + cause, Remedy: remedy})
+	c.found = append(c.found, backends.Check{Backend: c.store.name, Check: check, OK: ok, Cause: c.addr + ": " + cause, Remedy: remedy})
 }
 
-func (e *exam) checkRights(ctx context.Context) error {
-	gaps, err := e.store.probeACL(ctx, e.addr, false)
+func (c *checker) checkACL(ctx context.Context) error {
+	gaps, err := c.store.probeACL(ctx, c.addr, false)
 	if err != nil {
 		return err
 	}
@@ -112,18 +112,18 @@ func (e *exam) checkRights(ctx context.Context) error {
 	}
 
 	missing := gaps.rules()
-	e.add("rights", gaps.needed == nil, len(missing) == 0, cause, e.store.grant(missing))
+	c.add("rights", gaps.needed == nil, len(missing) == 0, cause, c.store.grant(missing))
 
 	if gaps.someKeys {
-		return e.checkSharedKeys(ctx)
+		return c.checkSharedKeys(ctx)
 	}
 	return nil
 }
 
 // checkSharedKeys checks a user whose ACL covers only some keys. The store does not know the job's
 // key, so the doctor command itself checks that the user can read that key.
-func (e *exam) checkSharedKeys(ctx context.Context) error {
-	keys, err := e.store.deniedSharedKeys(ctx, e.addr, e.tag)
+func (c *checker) checkSharedKeys(ctx context.Context) error {
+	keys, err := c.store.deniedSharedKeys(ctx, c.addr, c.tag)
 	if err != nil {
 		return err
 	}
@@ -133,53 +133,53 @@ func (e *exam) checkSharedKeys(ctx context.Context) error {
 		cause = "the user lacks access to Redis keys that all jobs share: " + strings.Join(keys, ", ")
 	}
 
-	e.add("keys", keys == nil, keys == nil, cause, e.store.keysRemedy())
+	c.add("keys", keys == nil, keys == nil, cause, c.store.keysRemedy())
 	return nil
 }
 
-func (e *exam) checkWrite(ctx context.Context) {
+func (c *checker) checkWrite(ctx context.Context) {
 	name := "doctor/" + rand.Text()
-	for e.store.tag(name) != e.tag {
+	for c.store.tag(name) != c.tag {
 		name = "doctor/" + rand.Text()
 	}
 
-	err := backends.ProbeWrites(ctx, e.store, name)
+	err := backends.ProbeWrites(ctx, c.store, name)
 	if deniedKey(err) {
-		e.add("write", true, true, "not checked, because the user cannot access the test key", "")
+		c.add("write", true, true, "not checked, because the user cannot access the test key", "")
 		return
 	}
-	if err == nil && e.store.replicas > 0 {
-		err = e.awaitReplicas(ctx)
+	if err == nil && c.store.replicas > 0 {
+		err = c.awaitReplicas(ctx)
 	}
 
-	e.found = append(e.found, backends.Checked(e.store, "write", e.addr+": documents can be written", err))
+	c.found = append(c.found, backends.Checked(c.store, "write", c.addr+": documents can be written", err))
 }
 
-func (e *exam) awaitReplicas(ctx context.Context) error {
-	got, err := e.store.do(ctx, e.tag, e.store.waitCommand())
+func (c *checker) awaitReplicas(ctx context.Context) error {
+	got, err := c.store.do(ctx, c.tag, c.store.waitCommand())
 	if err != nil {
 		return err
 	}
 
-	return e.store.confirmed(got[0])
+	return c.store.confirmed(got[0])
 }
 
 // checkScheme warns about keys that were created with the other URL scheme; see Store.twin.
-func (e *exam) checkScheme(ctx context.Context) {
+func (c *checker) checkScheme(ctx context.Context) {
 	tags := clusterTags()
-	if e.store.kind == "cluster" {
+	if c.store.kind == "cluster" {
 		tags = []string{""}
 	}
 
 	var commands [][]any
 	for _, tag := range tags {
-		commands = append(commands, []any{"ZRANGEBYLEX", e.store.index(tag), "[k/", "(k0", "LIMIT", 0, 1})
+		commands = append(commands, []any{"ZRANGEBYLEX", c.store.index(tag), "[k/", "(k0", "LIMIT", 0, 1})
 	}
 
-	answers, _ := e.store.servers.send(ctx, e.addr, commands...)
+	answers, _ := c.store.servers.send(ctx, c.addr, commands...)
 	for _, answer := range answers {
 		if names, _ := answer.([]any); len(names) > 0 {
-			e.add("scheme", true, false, "the server also has locks created with the URL scheme "+e.store.otherScheme()+", which is incompatible with this URL's scheme",
+			c.add("scheme", true, false, "the server also has locks created with the URL scheme "+c.store.otherScheme()+", which is incompatible with this URL's scheme",
 				"use the same URL scheme on all hosts")
 			return
 		}
@@ -188,18 +188,18 @@ func (e *exam) checkScheme(ctx context.Context) {
 
 // readInfo fills in the info field, and reports whether INFO succeeded. A failure is only a
 // warning, because jobs do not need INFO.
-func (e *exam) readInfo(ctx context.Context) bool {
-	got, err := e.store.servers.ask(ctx, e.addr, []any{"INFO"})
+func (c *checker) readInfo(ctx context.Context) bool {
+	got, err := c.store.servers.call(ctx, c.addr, []any{"INFO"})
 	if err != nil {
-		e.add("server", true, false, "version, memory, persistence and replicas were not checked, since INFO failed",
+		c.add("server", true, false, "version, memory, persistence and replicas were not checked, since INFO failed",
 			"grant the user +info")
 		return false
 	}
 
-	e.info = map[string]string{}
+	c.info = map[string]string{}
 	for line := range strings.Lines(fmt.Sprint(got[0])) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
-		e.info[name] = value
+		c.info[name] = value
 	}
 
 	return true
@@ -207,82 +207,82 @@ func (e *exam) readInfo(ctx context.Context) bool {
 
 // shows reports whether INFO includes field, and otherwise records the named check as skipped.
 // Managed services hide some fields.
-func (e *exam) shows(check, field string) bool {
-	if e.info[field] == "" {
-		e.add(check, true, true, "not checked, because the server does not report "+field, "")
+func (c *checker) shows(check, field string) bool {
+	if c.info[field] == "" {
+		c.add(check, true, true, "not checked, because the server does not report "+field, "")
 	}
 
-	return e.info[field] != ""
+	return c.info[field] != ""
 }
 
-func (e *exam) number(field string) int64 {
-	n, _ := strconv.ParseInt(e.info[field], 10, 64)
+func (c *checker) number(field string) int64 {
+	n, _ := strconv.ParseInt(c.info[field], 10, 64)
 	return n
 }
 
-func (e *exam) checkVersion() {
-	if !e.shows("version", "redis_version") {
+func (c *checker) checkVersion() {
+	if !c.shows("version", "redis_version") {
 		return
 	}
 
 	var major, minor int
-	version := cmp.Or(e.info["valkey_version"], e.info["redis_version"])
+	version := cmp.Or(c.info["valkey_version"], c.info["redis_version"])
 	_, _ = fmt.Sscanf(version, "%d.%d", &major, &minor)
 
-	e.add("version", true, major > 6 || major == 6 && minor >= 2, version, "use Redis 6.2 or later")
+	c.add("version", true, major > 6 || major == 6 && minor >= 2, version, "use Redis 6.2 or later")
 }
 
-func (e *exam) checkRole() {
-	if e.shows("role", "role") {
-		isMaster := e.info["role"] != "slave"
-		e.add("role", isMaster, isMaster, "the server's role is "+e.info["role"], "point the URL at the master, or use redis+sentinel://")
+func (c *checker) checkRole() {
+	if c.shows("role", "role") {
+		isMaster := c.info["role"] != "slave"
+		c.add("role", isMaster, isMaster, "the server's role is "+c.info["role"], "point the URL at the master, or use redis+sentinel://")
 	}
 }
 
-func (e *exam) checkMemory() {
-	if e.shows("eviction", "maxmemory_policy") {
-		policy := e.info["maxmemory_policy"]
-		keeps := e.info["maxmemory"] == "0" || !strings.HasPrefix(policy, "allkeys-")
-		e.add("eviction", keeps, keeps, "maxmemory-policy is "+policy,
+func (c *checker) checkMemory() {
+	if c.shows("eviction", "maxmemory_policy") {
+		policy := c.info["maxmemory_policy"]
+		keeps := c.info["maxmemory"] == "0" || !strings.HasPrefix(policy, "allkeys-")
+		c.add("eviction", keeps, keeps, "maxmemory-policy is "+policy,
 			"set maxmemory-policy noeviction; otherwise a full server can evict the leases of running jobs")
 	}
 
 	limit := "maxmemory"
-	if e.info[limit] == "0" {
+	if c.info[limit] == "0" {
 		limit = "total_system_memory"
 	}
 
-	if e.shows("memory", limit) {
-		used, most := float64(e.number("used_memory"))/(1<<20), float64(e.number(limit))/(1<<20)
-		e.add("memory", true, used < 0.8*most, fmt.Sprintf("%.1f of %.1f MB are used (%s)", used, most, limit),
+	if c.shows("memory", limit) {
+		used, most := float64(c.number("used_memory"))/(1<<20), float64(c.number(limit))/(1<<20)
+		c.add("memory", true, used < 0.8*most, fmt.Sprintf("%.1f of %.1f MB are used (%s)", used, most, limit),
 			"give the server more memory, or run lockrun prune: a full server cannot grant leases")
 	}
 }
 
-func (e *exam) checkPersistence() {
-	if !e.shows("persistence", "aof_enabled") {
+func (c *checker) checkPersistence() {
+	if !c.shows("persistence", "aof_enabled") {
 		return
 	}
 
-	appendOnly, lastSave := e.info["aof_enabled"], e.info["rdb_last_bgsave_status"]
-	saved := lastSave != "err" && e.info["aof_last_write_status"] != "err"
+	appendOnly, lastSave := c.info["aof_enabled"], c.info["rdb_last_bgsave_status"]
+	saved := lastSave != "err" && c.info["aof_last_write_status"] != "err"
 
-	e.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave,
+	c.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave,
 		"set appendonly yes so that leases and records of successful runs survive a restart; if a save failed, check the disk")
 }
 
-func (e *exam) checkReplicas() {
-	if !e.shows("replicas", "connected_slaves") {
+func (c *checker) checkReplicas() {
+	if !c.shows("replicas", "connected_slaves") {
 		return
 	}
 
-	connected, wanted := int(e.number("connected_slaves")), e.store.replicas
+	connected, wanted := int(c.number("connected_slaves")), c.store.replicas
 	cause := fmt.Sprintf("%d connected, and wait_replicas is %d", connected, wanted)
 
 	if wanted == 0 {
-		e.add("replicas", true, connected == 0, cause, "add wait_replicas=1 to the URL; otherwise a failover loses writes that have not been replicated")
+		c.add("replicas", true, connected == 0, cause, "add wait_replicas=1 to the URL; otherwise a failover loses writes that have not been replicated")
 		return
 	}
 
-	e.add("replicas", connected >= wanted, connected >= wanted, cause, "check the replicas, or lower wait_replicas")
+	c.add("replicas", connected >= wanted, connected >= wanted, cause, "check the replicas, or lower wait_replicas")
 }

@@ -14,10 +14,10 @@ import (
 
 // The ACL rules that the manuals of earlier releases list.
 const (
-	rightsOfLayout0 = `~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel +sadd
+	layout0ACL = `~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel +sadd
 		+smembers +lpush +lrange +lindex +ltrim +rpop +zadd +zrem +zcard +zscore +zrange +zrevrange +zrangebyscore
 		+zremrangebyrank +zremrangebyscore +select +client|setname +cluster|slots +info +acl|dryrun`
-	rightsOfLayout1 = `~lockrun:* resetchannels &lockrun:* -@all +time +get +set +del +exists +persist +eval +zadd +zrem
+	layout1ACL = `~lockrun:* resetchannels &lockrun:* -@all +time +get +set +del +exists +persist +eval +zadd +zrem
 		+zrangebylex +publish +subscribe +unsubscribe +multi +exec +select +wait +info`
 )
 
@@ -27,10 +27,10 @@ func addUser(server *testserver.Redis, name, rules string) string {
 	return "redis://" + name + ":pw@" + server.Addr()
 }
 
-func TestMissingRightsAreNamed(t *testing.T) {
+func TestMissingPermissionsAreNamed(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
-	url := addUser(server, "old", rightsOfLayout0)
+	url := addUser(server, "old", layout0ACL)
 
 	const remedy = "ACL SETUSER old +get +zrangebylex +set +persist +publish +subscribe +unsubscribe '&lockrun:*'"
 	if err := backendtest.Try(t.Context(), driver.Open(t, url), "k"); !strings.HasSuffix(fmt.Sprint(err), remedy) {
@@ -38,7 +38,7 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	}
 
 	server.Must(strings.Fields(strings.ReplaceAll(remedy, "'", ""))...)
-	works(t, url)
+	checkAcquire(t, url)
 	backendtest.Findings(t, driver.Open(t, url), "^advice persistence.*$")
 
 	backendtest.Refuses(t, driver.Open(t, url+"?prefix=other:"), backendtest.Permanent, `prefix.*ACL GETUSER old .*redis.md\)$`)
@@ -46,7 +46,7 @@ func TestMissingRightsAreNamed(t *testing.T) {
 }
 
 // Advice to grant all keys would remove the isolation between teams.
-func TestAUserForSomeKeysIsNotAdvisedToTakeAll(t *testing.T) {
+func TestRemedyDoesNotGrantAllKeysToARestrictedUser(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	addDocumentedUsers(t, server)

@@ -47,17 +47,17 @@ var advice = []struct {
 // refused reports whether err is an error reply from the server that contains word. An empty word
 // matches any error reply.
 func refused(err error, word string) bool {
-	var no goredis.Error
-	return errors.As(err, &no) && no != goredis.Nil && strings.Contains(no.Error(), word)
+	var replyErr goredis.Error
+	return errors.As(err, &replyErr) && replyErr != goredis.Nil && strings.Contains(replyErr.Error(), word)
 }
 
 // explain converts err to a one-line error with a remedy.
 func (s *Store) explain(ctx context.Context, addr string, err error) error {
-	var no goredis.Error
+	var replyErr goredis.Error
 	if errors.As(err, new(*backends.Error)) {
 		return err
 	}
-	if !errors.As(err, &no) {
+	if !errors.As(err, &replyErr) {
 		hungUp := backends.IsHangUp(err) && !errors.As(err, new(*dial.Error))
 		err = backends.Unreachable(ctx, addr, err)
 		if e, ok := errors.AsType[*backends.Error](err); ok && hungUp {
@@ -71,7 +71,7 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 
 	e := &backends.Error{Err: backends.InWords(addr+": "+text, err)}
 	if denied(err) {
-		e.Remedy, e.Permanent = s.rightsRemedy(ctx, addr, no), true
+		e.Remedy, e.Permanent = s.aclRemedy(ctx, addr, replyErr), true
 		return e
 	}
 

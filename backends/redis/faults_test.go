@@ -61,7 +61,7 @@ func answering(t *testing.T, answer string) string {
 }
 
 // These server states are too brief to reproduce, or require a second host.
-func TestRareAnswers(t *testing.T) {
+func TestRareReplies(t *testing.T) {
 	at := func(answer string) backends.Store { return driver.Open(t, "redis://"+answering(t, answer)) }
 	backendtest.Refuses(t, at("+OK"), backendtest.Permanent, "not a Redis server")
 	backendtest.Refuses(t, at("-DENIED Redis is running in protected mode"), backendtest.Permanent, "set a password")
@@ -277,7 +277,7 @@ func addDocumentedUsers(t *testing.T, server *testserver.Redis) {
 }
 
 // The permissions that the manual lists are sufficient, and a reader needs no write permission.
-func TestRights(t *testing.T) {
+func TestDocumentedPermissions(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	addDocumentedUsers(t, server)
@@ -299,12 +299,12 @@ func TestRights(t *testing.T) {
 		t.Errorf("History = %+v, %v", all, err)
 	}
 
-	testRightsOfATeam(t, lease.New(driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr()+"/1"), backends.Options{}))
+	testTeamPermissions(t, lease.New(driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr()+"/1"), backends.Options{}))
 	snapshottest.Lifecycle(t, s, "live")
 	snapshottest.Lifecycle(t, driver.Open(t, "redis://team-a:PASSWORD@"+server.Addr()+"/1"), "team-a-live")
 }
 
-func testRightsOfATeam(t *testing.T, team backends.Backend) {
+func testTeamPermissions(t *testing.T, team backends.Backend) {
 	if _, err := team.Now(t.Context()); err != nil {
 		t.Errorf("the team cannot read the clock: %v", err)
 	}

@@ -50,7 +50,7 @@ func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 // explainOldACL turns a denied PERSIST or GET into a version error if the server has layout 0 data.
 // The old release's ACL lacks both commands, and its jobs may still be running, so the denial must
 // not count as an outage.
-func (s *Store) blameOldRights(ctx context.Context, err error) error {
+func (s *Store) explainOldACL(ctx context.Context, err error) error {
 	refusal, explained := errors.AsType[*backends.Error](err)
 	old := s.Layout0(time.Minute) // ctx sets the effective deadline
 	denied := refused(err, "the 'persist' command") || refused(err, "the 'get' command")
@@ -121,14 +121,14 @@ func (o *oldKeys) Found(ctx context.Context) (bool, error) {
 	}
 
 	for _, answer := range got {
-		switch no, failed := answer.(error); {
-		case refused(no, "to run the"):
-			err = &backends.Error{Err: no, Remedy: o.store.grant(nil), Permanent: true}
-		case answer == nil, answer == int64(0), refused(no, "NOPERM"): // NOPERM: the ACL covers only some keys
-		case !failed, refused(no, "WRONGTYPE"):
+		switch replyErr, failed := answer.(error); {
+		case refused(replyErr, "to run the"):
+			err = &backends.Error{Err: replyErr, Remedy: o.store.grant(nil), Permanent: true}
+		case answer == nil, answer == int64(0), refused(replyErr, "NOPERM"): // NOPERM: the ACL covers only some keys
+		case !failed, refused(replyErr, "WRONGTYPE"):
 			return true, nil
 		default:
-			err = no
+			err = replyErr
 		}
 	}
 	return false, err

@@ -16,7 +16,7 @@ import (
 )
 
 // checkAcquire checks that a lease can be acquired at each URL.
-func works(t *testing.T, urls ...string) {
+func checkAcquire(t *testing.T, urls ...string) {
 	t.Helper()
 
 	for _, url := range urls {
@@ -43,7 +43,7 @@ func TestPasswordForAServerWithoutOne(t *testing.T) {
 		backendtest.Refuses(t, driver.Open(t, "redis://"+login+addr), backendtest.Permanent, "without any password.*check host and port")
 	}
 
-	works(t, "redis://default@"+addr, "redis://somebody@"+addr+"/2")
+	checkAcquire(t, "redis://default@"+addr, "redis://somebody@"+addr+"/2")
 }
 
 func TestLogins(t *testing.T) {
@@ -52,7 +52,7 @@ func TestLogins(t *testing.T) {
 	server.Must("ACL", "SETUSER", "open", "on", "nopass", "~*", "+@all")
 	addr := server.Addr()
 
-	works(t, "valkey://pw@"+addr, "redis://default:pw@"+addr, "redis://open@"+addr,
+	checkAcquire(t, "valkey://pw@"+addr, "redis://default:pw@"+addr, "redis://open@"+addr,
 		"redis://"+addr+"?password=pw&db=3&client_name=web-1&socket_timeout=5")
 	backendtest.Refuses(t, driver.Open(t, "redis://wrong@"+addr), backendtest.Permanent, "WRONGPASS")
 
@@ -64,7 +64,7 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-func TestLoginTakesOneExchangeAtMost(t *testing.T) {
+func TestLoginTakesAtMostOneRoundTrip(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	server.Must("ACL", "SETUSER", "u", "on", ">pw", "~*", "+@all")
@@ -111,7 +111,7 @@ func TestSentinelLogins(t *testing.T) {
 		sentinel.Must("ACL", "SETUSER", "asker", "on", ">own", "+sentinel|get-master-addr-by-name")
 	}
 
-	works(t, s.URL()+"/1", s.URL()+"?client_name=x&sentinel_user=asker&sentinel_password_file="+passwordFile(t, "own"))
+	checkAcquire(t, s.URL()+"/1", s.URL()+"?client_name=x&sentinel_user=asker&sentinel_password_file="+passwordFile(t, "own"))
 }
 
 func TestTLSModes(t *testing.T) {
@@ -120,7 +120,7 @@ func TestTLSModes(t *testing.T) {
 	server := testserver.StartRedis(t, testserver.RedisConfig{TLS: certs, Args: []string{"--tls-auth-clients", "no"}})
 	url := "valkeys://" + server.Addr() + "?server_name=wrong.example&"
 
-	works(t, url+"tls=skip-verify", url+"ssl_cert_reqs=CERT_NONE", url+"skip_verify=true",
+	checkAcquire(t, url+"tls=skip-verify", url+"ssl_cert_reqs=CERT_NONE", url+"skip_verify=true",
 		url+"tls=verify-ca&ca="+certs.File, url+"ssl_cert_reqs=required&ssl_check_hostname=false&ssl_ca_certs="+certs.File)
 
 	for query, want := range map[string]string{

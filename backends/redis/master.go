@@ -29,7 +29,7 @@ func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) e
 		if err = f(addr); err == nil {
 			return nil
 		}
-		again := s.kind != "" && (!refused(err, "") || slices.ContainsFunc(moved, func(word string) bool { return refused(err, word) }))
+		again := s.kind != "" && (!refused(err, "") || slices.ContainsFunc(failoverErrors, func(word string) bool { return refused(err, word) }))
 		if again {
 			s.mu.Lock()
 			delete(s.masters, tag)
@@ -42,7 +42,7 @@ func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) e
 }
 
 // failoverErrors lists the error replies after which a retry on another server may succeed.
-var moved = []string{"READONLY", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN", "LOADING"}
+var failoverErrors = []string{"READONLY", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN", "LOADING"}
 
 // master returns the address of tag's master. It queries the Sentinels again if the cached address
 // is more than a second old, because a partitioned master keeps responding, and only the Sentinels
@@ -71,24 +71,24 @@ func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 	defer cancel()
 	enough := 1
 	if s.kind == "sentinel" { // a partitioned Sentinel still reports the old master
-		enough = len(s.guides)/2 + 1
+		enough = len(s.seeds)/2 + 1
 	}
-	found, failed, votes := make(chan string, len(s.guides)), make(chan error, len(s.guides)), map[string]int{}
-	for _, guide := range s.guides {
+	found, failed, votes := make(chan string, len(s.seeds)), make(chan error, len(s.seeds)), map[string]int{}
+	for _, seed := range s.seeds {
 		go func() {
-			addr, err := s.ask(ctx, guide, tag)
+			addr, err := s.queryMaster(ctx, seed, tag)
 			if err != nil {
-				failed <- s.explain(ctx, guide, err)
+				failed <- s.explain(ctx, seed, err)
 				return
 			}
 			found <- addr
 		}()
 	}
 	bad := 0
-	for range s.guides {
+	for range s.seeds {
 		select {
 		case err = <-failed:
-			if bad++; bad > len(s.guides)-enough {
+			if bad++; bad > len(s.seeds)-enough {
 				return "", err
 			}
 		case addr = <-found:
@@ -104,27 +104,27 @@ func (s *Store) find(ctx context.Context, tag string) (addr string, err error) {
 }
 
 // queryMaster requests the address of tag's master from one Sentinel or cluster node.
-func (s *Store) ask(ctx context.Context, guide, tag string) (string, error) {
+func (s *Store) queryMaster(ctx context.Context, seed, tag string) (string, error) {
 	if s.kind == "sentinel" {
-		return s.askSentinel(ctx, guide)
+		return s.querySentinel(ctx, seed)
 	}
 
-	_, err := s.servers.ask(ctx, guide, []any{"EXISTS", s.index(tag)})
-	if owner := redirect(err, "MOVED", guide); owner != "" {
+	_, err := s.servers.call(ctx, seed, []any{"EXISTS", s.index(tag)})
+	if owner := redirect(err, "MOVED", seed); owner != "" {
 		return owner, nil
 	}
-	if redirect(err, "ASK", guide) != "" { // this node owns the slot until the migration ends
-		return guide, nil
+	if redirect(err, "ASK", seed) != "" { // this node owns the slot until the migration ends
+		return seed, nil
 	}
 
-	return guide, err
+	return seed, err
 }
 
-func (s *Store) askSentinel(ctx context.Context, addr string) (string, error) {
+func (s *Store) querySentinel(ctx context.Context, addr string) (string, error) {
 	var got []any
 	var err error
 	for _, c := range s.sentinels {
-		got, err = c.ask(ctx, addr, []any{"SENTINEL", "get-master-addr-by-name", s.service})
+		got, err = c.call(ctx, addr, []any{"SENTINEL", "get-master-addr-by-name", s.service})
 		if !refused(err, "NOAUTH") {
 			break
 		}

@@ -99,23 +99,23 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 }
 
 func (s *Store) readHosts(u *backends.URL) error {
-	s.guides = u.Addrs("6379")
+	s.seeds = u.Addrs("6379")
 	if s.kind == "sentinel" {
-		s.guides = u.Addrs("26379")
+		s.seeds = u.Addrs("26379")
 	}
 	if socket := u.Param("socket"); socket != "" {
 		s.name = "redis://" + socket
-		s.guides = append(s.guides, socket)
+		s.seeds = append(s.seeds, socket)
 	}
-	if s.kind == "" && len(s.guides) == 0 && u.Query["socket"] == nil {
-		s.guides = []string{"localhost:6379"}
+	if s.kind == "" && len(s.seeds) == 0 && u.Query["socket"] == nil {
+		s.seeds = []string{"localhost:6379"}
 	}
 
 	switch {
-	case len(s.guides) == 0, s.kind == "" && len(s.guides) > 1:
+	case len(s.seeds) == 0, s.kind == "" && len(s.seeds) > 1:
 		return u.Wrong("the URL must name exactly one server", example)
 	case s.kind == "":
-		s.masters[""] = master{addr: s.guides[0]}
+		s.masters[""] = master{addr: s.seeds[0]}
 	case s.kind == "cluster":
 		s.tags = clusterTags()
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends/redis"
 )
 
-func TestASentinelPasswordThatNeverComes(t *testing.T) {
+func TestReadingTheSentinelPasswordTimesOut(t *testing.T) {
 	t.Parallel()
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {

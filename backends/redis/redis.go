@@ -35,7 +35,7 @@ type Store struct {
 	servers      *client
 	login        login     // used by servers
 	sentinels    []*client // one client per set of credentials to try
-	guides       []string  // the URL's addresses: a server, Sentinels or cluster nodes
+	seeds        []string  // the URL's addresses: a server, Sentinels or cluster nodes
 	watches      poll.Watches
 	noRanges     atomic.Bool // the server has rejected GETRANGE
 
@@ -138,7 +138,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		}
 		got, err := s.do(ctx, tag, commands...)
 		if err != nil {
-			return s.blameOldRights(ctx, err)
+			return s.explainOldACL(ctx, err)
 		}
 		got = got[firstRead:]
 
@@ -214,7 +214,7 @@ func (s *Store) watch(ctx context.Context, name, version string) (next *backends
 	}
 
 	watch := func(addr string) error {
-		message, err := s.servers.changed(ctx, addr, s.at(name), unchanged)
+		message, err := s.servers.awaitMessage(ctx, addr, s.at(name), unchanged)
 		if denied(err) || refused(err, "unknown command") {
 			return poll.While(ctx, unchanged)
 		}

@@ -15,7 +15,7 @@ var driver = backendtest.Driver[backends.Store](redis.Open)
 func TestRedis(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
-	url := addUser(server, "lockrun", rightsOfLayout1) // these permissions must remain sufficient
+	url := addUser(server, "lockrun", layout1ACL) // these permissions must remain sufficient
 
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener {
 		return driver.Opener(t, url+"?prefix=lockrun:"+rand.Text()+":")

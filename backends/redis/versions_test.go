@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-func TestVersionsNeedOneMoreRight(t *testing.T) {
+func TestVersionsNeedsAnExtraPermission(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	server.Must("SET", "lockrun:k/foreign", "a value")
@@ -25,7 +25,7 @@ func TestVersionsNeedOneMoreRight(t *testing.T) {
 		t.Errorf("Versions = %q, %v; want %q", versions, err, want)
 	}
 
-	limited := driver.Open(t, addUser(server, "lockrun", rightsOfLayout1)).(*redis.Store)
+	limited := driver.Open(t, addUser(server, "lockrun", layout1ACL)).(*redis.Store)
 	if _, _, err := limited.Versions(t.Context(), "k/k"); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("without the permission, Versions = %v, want ErrUnsupported", err)
 	}

@@ -19,12 +19,12 @@ type server struct {
 type conn interface {
 	// query executes one or more SQL statements, and returns the rows of all result sets. NULL is
 	// nil.
-	ask(ctx context.Context, text string) ([][][]byte, error)
+	query(ctx context.Context, text string) ([][][]byte, error)
 	close()
 }
 
 // query is like send, but adds a remedy to the error.
-func (s *Store) ask(ctx context.Context, text string) ([][][]byte, error) {
+func (s *Store) query(ctx context.Context, text string) ([][][]byte, error) {
 	rows, err := s.send(ctx, text)
 	return rows, s.fail(ctx, err)
 }
@@ -34,14 +34,14 @@ type query func(context.Context, conn) ([][][]byte, error)
 
 // send executes SQL text through request.
 func (s *Store) send(ctx context.Context, text string) ([][][]byte, error) {
-	return s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) { return c.ask(ctx, text) })
+	return s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) { return c.query(ctx, text) })
 }
 
 // request runs q, retrying with backoff while it conflicts with another transaction.
 func (s *Store) request(ctx context.Context, q query) ([][][]byte, error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		rows, loggedIn, err := s.exchange(ctx, q)
-		if !loggedIn || !codeOf(err).undone() || !backends.Sleep(ctx, rand.N(pause)) {
+		if !loggedIn || !codeOf(err).rolledBack() || !backends.Sleep(ctx, rand.N(pause)) {
 			return rows, err
 		}
 	}

@@ -11,8 +11,8 @@ import (
 // rows.
 type firstOnly struct{}
 
-func (firstOnly) ask(context.Context, string) ([][][]byte, error) { return nil, nil }
-func (firstOnly) close()                                          {}
+func (firstOnly) query(context.Context, string) ([][][]byte, error) { return nil, nil }
+func (firstOnly) close()                                            {}
 
 func TestProxyThatDropsStatements(t *testing.T) {
 	s := &Store{dialect: mysqlDialect, pool: newPool(func(context.Context) (conn, error) { return firstOnly{}, nil }, 0)}

@@ -51,7 +51,7 @@ var postgresSettings = []setting{{
 
 // Doctor implements [backends.Doctor].
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	_, err := s.ask(ctx, "SELECT 1")
+	_, err := s.query(ctx, "SELECT 1")
 	if err != nil {
 		return []backends.Check{
 			backends.Checked(s, "connection", "", err),
@@ -105,22 +105,22 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 func (s *Store) checkWrites(ctx context.Context) []backends.Check {
 	const writes = "INSERT INTO %s SELECT * FROM %[1]s WHERE 1 = 0; UPDATE %[1]s SET version = version WHERE 1 = 0; DELETE FROM %[1]s WHERE 1 = 0"
 
-	rights := backends.Checked(s, "rights", "SELECT, INSERT, UPDATE, DELETE", nil)
+	privileges := backends.Checked(s, "rights", "SELECT, INSERT, UPDATE, DELETE", nil)
 	readOnly := backends.Checked(s, "read_only", "off for this user", nil)
 
-	_, err := s.ask(ctx, fmt.Sprintf(writes, s.table))
+	_, err := s.query(ctx, fmt.Sprintf(writes, s.table))
 	switch {
 	case err == nil:
 		err = backends.ProbeWrites(ctx, s, "doctor/"+rand.Text())
 	case codeOf(err).in(isReadOnly):
-		rights.Cause = "not checked"
+		privileges.Cause = "not checked"
 		readOnly = backends.Checked(s, "read_only", "", err)
 	default:
-		rights = backends.Checked(s, "rights", "", err)
+		privileges = backends.Checked(s, "rights", "", err)
 		readOnly.Cause = "not checked"
 	}
 
-	return []backends.Check{backends.Checked(s, "writing", "allowed", err), rights, readOnly}
+	return []backends.Check{backends.Checked(s, "writing", "allowed", err), privileges, readOnly}
 }
 
 func (s *Store) checkSetting(ctx context.Context, one setting) backends.Check {

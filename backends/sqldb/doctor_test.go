@@ -27,11 +27,11 @@ func awaitReplicas(t *testing.T, s backends.Store, cause string, advises bool) {
 }
 
 // The user has only the privileges that a job needs.
-func TestDoctorSeesAReplicaOfPostgres(t *testing.T) {
+func TestDoctorDetectsPostgresReplica(t *testing.T) {
 	t.Parallel()
 	primary := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	primary.Exec("CREATE ROLE clerk LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO clerk")
-	table := strings.Replace(made(t, primary.URL()), "postgres@", "clerk:secret@", 1)
+	table := strings.Replace(createTable(t, primary.URL()), "postgres@", "clerk:secret@", 1)
 
 	s := driver.Open(t, table)
 	awaitReplicas(t, s, "0 connected", false)
@@ -47,13 +47,13 @@ func TestDoctorSeesAReplicaOfPostgres(t *testing.T) {
 	awaitReplicas(t, driver.Open(t, table), "1 connected", true)
 }
 
-func TestDoctorSeesAReplicaOfMariaDB(t *testing.T) {
+func TestDoctorDetectsMariaDBReplica(t *testing.T) {
 	t.Parallel()
 	primary := testserver.StartMariaDB(t, testserver.MariaDBConfig{Args: []string{"--log-bin=log", "--server-id=1"}})
 	primary.Exec("CREATE USER clerk IDENTIFIED BY 'secret'")
 	primary.Exec("GRANT SELECT, INSERT, UPDATE, DELETE ON lockrun.* TO clerk")
 
-	s := driver.Open(t, strings.Replace(made(t, primary.URL()), "root@", "clerk:secret@", 1))
+	s := driver.Open(t, strings.Replace(createTable(t, primary.URL()), "root@", "clerk:secret@", 1))
 	awaitReplicas(t, s, "0 connected", false)
 
 	replica := testserver.StartMariaDB(t, testserver.MariaDBConfig{Args: []string{"--server-id=2", "--rpl-semi-sync-slave-enabled"}})
@@ -66,11 +66,11 @@ func TestDoctorSeesAReplicaOfMariaDB(t *testing.T) {
 	awaitReplicas(t, s, "1 connected", false)
 }
 
-func TestDoctorSeesAReplicaOfMySQL(t *testing.T) {
+func TestDoctorDetectsMySQLReplica(t *testing.T) {
 	t.Parallel()
 	primary := testserver.StartMySQL(t, testserver.MariaDBConfig{Args: []string{"--server-id=1"}})
 
-	s := driver.Open(t, made(t, primary.URL()))
+	s := driver.Open(t, createTable(t, primary.URL()))
 	awaitReplicas(t, s, "the PROCESS privilege", false)
 
 	replica := testserver.StartMySQL(t, testserver.MariaDBConfig{Args: []string{"--server-id=2"}})

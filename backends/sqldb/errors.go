@@ -80,7 +80,7 @@ func (c code) in(list string) bool { return slices.Contains(strings.Fields(list)
 // rolledBack reports whether the server rolled back the request because of a concurrent
 // transaction. That includes "already exists" errors, which a cluster returns when a row or table
 // is created concurrently.
-func (c code) undone() bool {
+func (c code) rolledBack() bool {
 	return c.in("1020 1062 1205 1213 3101 23505 40001 40P01 42710 42P07 XX000")
 }
 
@@ -89,7 +89,7 @@ func (c code) undone() bool {
 func (c code) interrupted() bool { return c.in("1317 1969 3024 55P03 57014") }
 
 // connLost reports whether the connection was closed. Some servers send an error before closing it.
-func (c code) cut() bool { return c == hungUp || c.in("1053 1927 4031 57P01 57P02 57P05") }
+func (c code) connLost() bool { return c == hungUp || c.in("1053 1927 4031 57P01 57P02 57P05") }
 
 // remedies maps error codes to remedies. permanent marks a misconfiguration, as opposed to an
 // outage.

@@ -34,14 +34,14 @@ func TestMariaDBFaults(t *testing.T) {
 	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: m.Exec, server: m,
 		password: "ALTER USER clerk IDENTIFIED BY '%s'",
 		cut:      "KILL USER clerk", level: "SET GLOBAL TRANSACTION ISOLATION LEVEL %s", readOnly: "SET GLOBAL read_only = %s"}
-	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
+	for user, privileges := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
 		d.exec("CREATE USER " + user + " IDENTIFIED BY 'secret'")
-		d.exec("GRANT " + rights + " ON lockrun.* TO " + user)
+		d.exec("GRANT " + privileges + " ON lockrun.* TO " + user)
 	}
 	d.faults(t)
 	testMySQLTables(t, m)
 
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	backendtest.Findings(t, driver.Open(t, table), "^advice durability: innodb_flush_log_at_trx_commit=2; change")
 	d.exec("ALTER USER reader ACCOUNT LOCK")
 	backendtest.Refuses(t, driver.Open(t, d.as(table, "reader")), backendtest.Permanent, "unlock the account")
@@ -56,8 +56,8 @@ func TestPostgresFaults(t *testing.T) {
 		password: "ALTER ROLE clerk PASSWORD '%s'",
 		cut:      "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'lockrun'",
 		level:    "ALTER DATABASE lockrun SET default_transaction_isolation = '%s'", readOnly: "ALTER ROLE clerk SET default_transaction_read_only = %s"}
-	for user, rights := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
-		d.exec("CREATE ROLE " + user + " LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT " + rights + " ON TABLES TO " + user)
+	for user, privileges := range map[string]string{"clerk": "SELECT, INSERT, UPDATE, DELETE", "reader": "SELECT"} {
+		d.exec("CREATE ROLE " + user + " LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT " + privileges + " ON TABLES TO " + user)
 	}
 	testWatchWithoutNotification(t, p)
 	testWatchListens(t, p)
@@ -68,7 +68,7 @@ func TestPostgresFaults(t *testing.T) {
 	backendtest.Refuses(t, driver.Open(t, d.as(d.url, "reader")), backendtest.Temporary, "allow more connections")
 	d.exec("CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE USING ERRCODE = TG_ARGV[0]; END'")
 	for condition, want := range map[string]string{"disk_full": "server's disk", "lock_not_available": "end the transaction", "cannot_connect_now": "has started"} {
-		table := made(t, d.url)
+		table := createTable(t, d.url)
 		d.exec("CREATE TRIGGER fail BEFORE INSERT ON " + tableOf(table) + " EXECUTE FUNCTION fail(" + condition + ")")
 		backendtest.Refuses(t, driver.Open(t, table), backendtest.Temporary, want)
 	}
@@ -76,11 +76,11 @@ func TestPostgresFaults(t *testing.T) {
 
 func (d *database) faults(t *testing.T) {
 	t.Run("errors", d.testErrors)
-	t.Run("lost responses", d.testLostAnswers)
-	t.Run("round trips", d.testExchanges)
+	t.Run("lost responses", d.testLostResponses)
+	t.Run("round trips", d.testRoundTrips)
 	t.Run("connections", d.testConnections)
 	t.Run("snapshots", d.testSnapshots)
-	t.Run("concurrent starts", d.testCrowd)
+	t.Run("concurrent starts", d.testConcurrentStarts)
 	t.Run("lost data", d.testLostData)
 	t.Run("read-only", d.testReadOnly)
 	t.Run("rotation", d.testRotation)
@@ -103,7 +103,7 @@ func swap(t *testing.T, s backends.Store, name, version string) error {
 
 // Each error is reported in one line, with its cause and a remedy.
 func (d *database) testErrors(t *testing.T) {
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	at := func(addr string) string { return strings.Replace(table, d.addr, addr, 1) }
 	foreign := newTable(d.url)
 	name := tableOf(foreign)
@@ -140,9 +140,9 @@ func (d *database) testFrozen(t *testing.T) { backendtest.Frozen(t, fresh(t, d.u
 
 // A request is retried if its connection closes before the response, and a closed idle connection
 // causes no error.
-func (d *database) testLostAnswers(t *testing.T) {
+func (d *database) testLostResponses(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	s := driver.Open(t, d.as(strings.Replace(table, d.addr, p.Addr(), 1), "clerk"))
 	is, _, err := s.Swap(t.Context(), "k/x", "", nil)
 	for i, spoil := range []func(){
@@ -173,9 +173,9 @@ func (d *database) testLostAnswers(t *testing.T) {
 
 // Each method must take one round trip. The first call of a process needs an extra one only to log
 // in.
-func (d *database) testExchanges(t *testing.T) {
+func (d *database) testRoundTrips(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
-	s := driver.Open(t, strings.Replace(made(t, d.url), d.addr, p.Addr(), 1))
+	s := driver.Open(t, strings.Replace(createTable(t, d.url), d.addr, p.Addr(), 1))
 	const login = 1
 	_, _, err := s.Load(t.Context(), "k/x", "k/y")
 	if n := p.Requests(); err != nil || n != login+1 {
@@ -188,7 +188,7 @@ func (d *database) testExchanges(t *testing.T) {
 
 // At each isolation level, thirty hosts concurrently create the table and request the same lease.
 // Exactly one must get it.
-func (d *database) testCrowd(t *testing.T) {
+func (d *database) testConcurrentStarts(t *testing.T) {
 	for _, level := range []string{"READ UNCOMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
 		d.exec(fmt.Sprintf(d.level, level))
 		table := newTable(d.url)
@@ -215,14 +215,14 @@ func (d *database) testCrowd(t *testing.T) {
 }
 
 func (d *database) testLostData(t *testing.T) {
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	backendtest.LosesData(t, driver.Opener(t, table), func() { d.exec("DELETE FROM " + tableOf(table)) })
 }
 
 // A read-only server causes a temporary error, and each request reconnects in case there is a new
 // primary.
 func (d *database) testReadOnly(t *testing.T) {
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	p := testserver.StartProxy(t, d.addr)
 	s := driver.Open(t, d.as(strings.Replace(table, d.addr, p.Addr(), 1), "clerk"))
 	d.exec(fmt.Sprintf(d.readOnly, "ON"))
@@ -245,7 +245,7 @@ func (d *database) testReadOnly(t *testing.T) {
 func TestPostgresPromotion(t *testing.T) {
 	t.Parallel()
 	primary := testserver.StartPostgres(t, testserver.PostgresConfig{})
-	table := made(t, primary.URL())
+	table := createTable(t, primary.URL())
 	if err := swap(t, driver.Open(t, table), "k/x", ""); err != nil {
 		t.Fatal(err)
 	}
@@ -277,7 +277,7 @@ func TestPostgresPromotion(t *testing.T) {
 
 // A manual change sends no notification, so a watcher must also poll.
 func testWatchWithoutNotification(t *testing.T, p *testserver.Postgres) {
-	table := made(t, p.URL())
+	table := createTable(t, p.URL())
 	s := driver.Open(t, table)
 	is, _, err := s.Swap(t.Context(), "k/x", "", nil)
 	if err != nil {
@@ -297,7 +297,7 @@ func TestMariaDBClock(t *testing.T) {
 	t.Parallel()
 	fold := time.Date(2024, 10, 27, 0, 59, 59, 0, time.UTC)
 	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{Clock: fold, Env: []string{"TZ=Europe/Berlin"}})
-	s := driver.Open(t, made(t, m.URL()))
+	s := driver.Open(t, createTable(t, m.URL()))
 	began := time.Now()
 	for last := fold.Add(-time.Second); last.Before(fold.Add(2 * time.Second)); {
 		_, now, err := s.Load(t.Context(), "k/x")
@@ -312,7 +312,7 @@ func TestMariaDBClock(t *testing.T) {
 func TestGalera(t *testing.T) {
 	t.Parallel()
 	g := testserver.StartGalera(t, testserver.MariaDBConfig{})
-	table := made(t, g.Nodes[0].URL())
+	table := createTable(t, g.Nodes[0].URL())
 	var node atomic.Int32
 	open := func() backends.Store {
 		return driver.Open(t, strings.Replace(table, g.Nodes[0].Addr(), g.Nodes[node.Add(1)%3].Addr(), 1))

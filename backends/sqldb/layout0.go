@@ -40,14 +40,14 @@ func (o *oldTables) table(suffix string) string {
 	return o.store.withTable(o.store.tableName + suffix).table
 }
 
-func (o *oldTables) ask(ctx context.Context, text string) ([][]string, error) {
+func (o *oldTables) query(ctx context.Context, text string) ([][]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 
-	rows, err := o.store.ask(ctx, text)
-	var no *refusal
-	if errors.As(err, &no) && no.code.in("1044 1142 1143") {
-		return nil, &backends.Error{Err: no, Permanent: true,
+	rows, err := o.store.query(ctx, text)
+	var serverErr *refusal
+	if errors.As(err, &serverErr) && serverErr.code.in("1044 1142 1143") {
+		return nil, &backends.Error{Err: serverErr, Permanent: true,
 			Remedy: "run the migration as a user with SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER and DROP on the database"}
 	}
 
@@ -63,7 +63,7 @@ func (o *oldTables) ask(ctx context.Context, text string) ([][]string, error) {
 
 // read selects the columns as bytes, whatever their types.
 func (o *oldTables) read(ctx context.Context, from string, columns ...string) ([][]string, error) {
-	return o.ask(ctx, "SELECT CAST("+strings.Join(columns, " AS BINARY), CAST(")+" AS BINARY) FROM "+from)
+	return o.query(ctx, "SELECT CAST("+strings.Join(columns, " AS BINARY), CAST(")+" AS BINARY) FROM "+from)
 }
 
 func inMicros(column string) string {
@@ -88,7 +88,7 @@ func (o *oldTables) Fence(ctx context.Context) error {
 		return err
 	}
 
-	_, err = o.ask(ctx, "ALTER TABLE "+o.table("")+" ADD COLUMN upgrade_lockrun TINYINT NOT NULL")
+	_, err = o.query(ctx, "ALTER TABLE "+o.table("")+" ADD COLUMN upgrade_lockrun TINYINT NOT NULL")
 	if codeOf(err) == "1060" { // the column already exists
 		return nil
 	}
@@ -103,7 +103,7 @@ func (o *oldTables) Stage(ctx context.Context) (backends.Store, error) {
 	}
 
 	staged := o.store.withTable(o.store.tableName + "_staged")
-	_, err = o.ask(ctx, staged.InitPlan())
+	_, err = o.query(ctx, staged.InitPlan())
 	return staged, err
 }
 
@@ -115,7 +115,7 @@ func (o *oldTables) Finish(ctx context.Context) error {
 		return err
 	}
 
-	_, err = o.ask(ctx, fmt.Sprintf("UPDATE %s SET version = 2; RENAME TABLE %s TO %s, %s TO %[2]s",
+	_, err = o.query(ctx, fmt.Sprintf("UPDATE %s SET version = 2; RENAME TABLE %s TO %s, %s TO %[2]s",
 		o.table("_schema"), o.table(""), o.table("_leases"), o.table("_staged")))
 	return err
 }

@@ -9,8 +9,8 @@ import (
 
 type quietConn struct{}
 
-func (quietConn) ask(context.Context, string) ([][][]byte, error) { return nil, nil }
-func (quietConn) close()                                          {}
+func (quietConn) query(context.Context, string) ([][][]byte, error) { return nil, nil }
+func (quietConn) close()                                            {}
 
 // A request must get the connection even though the listener immediately tries to borrow it again,
 // and then cannot be interrupted for a round trip.
@@ -37,7 +37,7 @@ func TestARequestGetsTheConnectionThatItHasRecalled(t *testing.T) {
 		for range 20 {
 			time.Sleep(time.Second)
 			ctx, cancel := context.WithTimeout(t.Context(), roundTrip/2)
-			_, _, err := p.exchange(ctx, func(ctx context.Context, c conn) ([][][]byte, error) { return c.ask(ctx, "") })
+			_, _, err := p.exchange(ctx, func(ctx context.Context, c conn) ([][][]byte, error) { return c.query(ctx, "") })
 			cancel()
 			if err != nil {
 				t.Error(err)

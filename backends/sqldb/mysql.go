@@ -70,7 +70,7 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 
 func (c *mysqlConn) close() { c.Close() }
 
-func (c *mysqlConn) ask(ctx context.Context, text string) ([][][]byte, error) {
+func (c *mysqlConn) query(ctx context.Context, text string) ([][][]byte, error) {
 	rows, err := c.send(ctx, c.first+text)
 	if codeOf(err) == "1193" { // unknown variable: MariaDB built without Galera
 		rows, err = c.send(ctx, settings+"; "+text)

@@ -16,16 +16,16 @@ const (
 	defaultConnections = 10
 
 	// idleTimeout is how long an unused connection stays open. The last connection never times out.
-	spareFor = 5 * time.Second
+	idleTimeout = 5 * time.Second
 	// dialCooldown is how long the pool stops growing after a failed connection attempt.
-	fullFor = time.Second
+	dialCooldown = time.Second
 	// recallTimeout limits a request's wait for the listener's connection, which may be dead.
-	handBack = 500 * time.Millisecond
+	recallTimeout = 500 * time.Millisecond
 
 	// A request or renewal on the pool's only connection may run this long even if its context
 	// ends.
-	requestTime = time.Second
-	renewalTime = 15 * time.Second
+	requestGrace = time.Second
+	renewalGrace = 15 * time.Second
 )
 
 var errClosed = errors.New("the store is closed")
@@ -81,8 +81,8 @@ func (p *pool) exchange(ctx context.Context, q query) (rows [][][]byte, loggedIn
 				return err
 			}
 
-			rows, err = p.askOn(ctx, c, q)
-			if fresh || !codeOf(err).cut() || ctx.Err() != nil {
+			rows, err = p.queryOn(ctx, c, q)
+			if fresh || !codeOf(err).connLost() || ctx.Err() != nil {
 				return err
 			}
 		}
@@ -105,7 +105,7 @@ func (p *pool) get(ctx context.Context) (c conn, fresh bool, err error) {
 
 		if p.recall != nil {
 			p.recall()
-			p.recall, dialAt = nil, time.Now().Add(handBack)
+			p.recall, dialAt = nil, time.Now().Add(recallTimeout)
 		}
 		pause, changed := p.untilDial(dialAt), p.changed
 		if pause <= 0 {
@@ -148,7 +148,7 @@ func (p *pool) untilDial(earliest time.Time) time.Duration {
 		return 0
 	}
 
-	return max(time.Until(earliest), fullFor-time.Since(p.refusedAt))
+	return max(time.Until(earliest), dialCooldown-time.Since(p.refusedAt))
 }
 
 // add opens a connection that the caller has already counted in p.dialing. others reports whether
@@ -214,7 +214,7 @@ func (p *pool) takeBack(c conn, err error) {
 }
 
 // queryOn runs q on c, and then returns c to the pool.
-func (p *pool) askOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
+func (p *pool) queryOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
 	type answer struct {
 		rows [][][]byte
 		err  error
@@ -240,7 +240,7 @@ func (p *pool) askOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
 	case <-ctx.Done():
 	}
 
-	if left := p.leastTime(ctx) - time.Since(sent); left > 0 {
+	if left := p.gracePeriod(ctx) - time.Since(sent); left > 0 {
 		time.AfterFunc(left, cut)
 	} else {
 		cut()
@@ -251,9 +251,9 @@ func (p *pool) askOn(ctx context.Context, c conn, q query) ([][][]byte, error) {
 }
 
 // isStatementError reports whether the server rejected a statement and kept the connection open.
-func isStatementError(err error) bool { return codeOf(err) != "" && !codeOf(err).cut() }
+func isStatementError(err error) bool { return codeOf(err) != "" && !codeOf(err).connLost() }
 
-func (p *pool) leastTime(ctx context.Context) time.Duration {
+func (p *pool) gracePeriod(ctx context.Context) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
@@ -261,17 +261,17 @@ func (p *pool) leastTime(ctx context.Context) time.Duration {
 	case p.open > 1:
 		return 0
 	case backends.IsRenewal(ctx):
-		return renewalTime
+		return renewalGrace
 	}
 
-	return requestTime
+	return requestGrace
 }
 
 // put returns c to the pool. After most errors it closes c instead, because a failover may have
 // pointed the host name at another server.
 func (p *pool) put(c conn, err error) {
 	p.mu.Lock()
-	keep := p.life.Err() == nil && (err == nil || codeOf(err).undone() || codeOf(err).interrupted())
+	keep := p.life.Err() == nil && (err == nil || codeOf(err).rolledBack() || codeOf(err).interrupted())
 	if keep {
 		p.idle = append(p.idle, idleConn{conn: c, since: time.Now()})
 		p.planTrim()
@@ -309,7 +309,7 @@ func (p *pool) pop() conn {
 func (p *pool) planTrim() {
 	if p.open > 1 && !p.trimming {
 		p.trimming = true
-		time.AfterFunc(spareFor, p.trim)
+		time.AfterFunc(idleTimeout, p.trim)
 	}
 }
 
@@ -318,7 +318,7 @@ func (p *pool) trim() {
 	var spare []idleConn
 	p.locked(func() {
 		n := 0
-		for n < min(len(p.idle), p.open-1) && time.Since(p.idle[n].since) >= spareFor {
+		for n < min(len(p.idle), p.open-1) && time.Since(p.idle[n].since) >= idleTimeout {
 			n++
 		}
 		spare, p.idle = slices.Clone(p.idle[:n]), p.idle[n:]

@@ -20,7 +20,7 @@ import (
 
 func (d *database) testConnections(t *testing.T) {
 	p := testserver.StartProxy(t, d.addr)
-	backendtest.SparesConnections(t, p, driver.Opener(t, strings.Replace(made(t, d.url), d.addr, p.Addr(), 1)))
+	backendtest.SparesConnections(t, p, driver.Opener(t, strings.Replace(createTable(t, d.url), d.addr, p.Addr(), 1)))
 }
 
 func TestPostgresAtItsLimit(t *testing.T) {
@@ -28,11 +28,11 @@ func TestPostgresAtItsLimit(t *testing.T) {
 	p := testserver.StartPostgres(t, testserver.PostgresConfig{
 		Access: "host all all all trust", Args: []string{"-c", "max_connections=100"}}) // PostgreSQL's default
 	p.Exec("CREATE ROLE clerk LOGIN; ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO clerk")
-	asClerk := func(t *testing.T) string { return strings.Replace(made(t, p.URL()), "postgres@", "clerk@", 1) }
+	asClerk := func(t *testing.T) string { return strings.Replace(createTable(t, p.URL()), "postgres@", "clerk@", 1) }
 
 	t.Run("a hundred jobs", func(t *testing.T) { testHundredJobs(t, asClerk(t)) })
-	t.Run("a locked row", func(t *testing.T) { testLockedRow(t, p, made(t, p.URL())) })
-	t.Run("one client", func(t *testing.T) { testOneClient(t, p, made(t, p.URL())) })
+	t.Run("a locked row", func(t *testing.T) { testLockedRow(t, p, createTable(t, p.URL())) })
+	t.Run("one client", func(t *testing.T) { testOneClient(t, p, createTable(t, p.URL())) })
 }
 
 // Each job has its own store, as it would in its own process. Every job that has started must be

@@ -26,16 +26,16 @@ func TestPgBouncer(t *testing.T) {
 	}
 	defer application.Close(t.Context())
 
-	ask := func(query string) string {
+	queryValue := func(query string) string {
 		results, err := application.Exec(t.Context(), query).ReadAll()
 		if err != nil {
 			t.Fatal(err)
 		}
 		return string(results[0].Rows[0][0])
 	}
-	ask("SELECT pg_advisory_lock(42); LISTEN orders")
+	queryValue("SELECT pg_advisory_lock(42); LISTEN orders")
 
-	s := driver.Open(t, made(t, bouncer.URL()))
+	s := driver.Open(t, createTable(t, bouncer.URL()))
 	woken := make(chan error)
 	go func() { woken <- s.(backends.Watcher).Watch(t.Context(), "k/k", "") }()
 
@@ -61,7 +61,7 @@ func TestPgBouncer(t *testing.T) {
 		"SHOW enable_sort":                            "on",
 		"SELECT string_agg(c, ' ') FROM pg_listening_channels() c": "orders",
 	} {
-		if got := ask(query); got != want {
+		if got := queryValue(query); got != want {
 			t.Errorf("%s: %q, want %q", query, got, want)
 		}
 	}
@@ -72,7 +72,7 @@ func TestPgBouncer(t *testing.T) {
 
 // Without a pooler, a watcher listens for notifications.
 func testWatchListens(t *testing.T, p *testserver.Postgres) {
-	s := driver.Open(t, made(t, p.URL()))
+	s := driver.Open(t, createTable(t, p.URL()))
 	before := p.Value(advisoryLocks)
 
 	woken := make(chan error)
@@ -87,7 +87,7 @@ func testWatchListens(t *testing.T, p *testserver.Postgres) {
 
 // Supabase's pooler rejects logins with SQLSTATE XX000, which in other contexts means that the
 // transaction should be retried.
-func TestRefusedLoginsAreNotRepeatedAtOnce(t *testing.T) {
+func TestRejectedLoginsAreRateLimited(t *testing.T) {
 	t.Parallel()
 
 	for message, permanent := range map[string]bool{"Tenant or user not found": true, "Max client connections reached": false} {

@@ -56,8 +56,8 @@ type postgresConn struct {
 	*pgconn.PgConn
 	backendPID string // cached by isDirect; "" until then
 
-	channels []int64           // the channels being listened on
-	heard    map[string]string // the first non-empty payload, or "", by channel name
+	channels      []int64           // the channels being listened on
+	notifications map[string]string // the first non-empty payload, or "", by channel name
 
 	writes   int
 	prepared map[string]*pgconn.StatementDescription // by SQL text; nil until the connection is busy
@@ -74,7 +74,7 @@ func (c *postgresConn) close() {
 	}
 }
 
-func (c *postgresConn) ask(ctx context.Context, text string) ([][][]byte, error) {
+func (c *postgresConn) query(ctx context.Context, text string) ([][][]byte, error) {
 	return rowsOf(c.Exec(ctx, text))
 }
 

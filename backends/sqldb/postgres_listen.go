@@ -36,7 +36,7 @@ func (c *postgresConn) listen(ctx context.Context, channels []int64) error {
 	}
 
 	c.channels = nil
-	_, err := c.ask(ctx, text.String())
+	_, err := c.query(ctx, text.String())
 	if err == nil {
 		c.channels = channels
 	}
@@ -47,7 +47,7 @@ func (c *postgresConn) listen(ctx context.Context, channels []int64) error {
 // awaitNotification blocks until c.notifications is not empty, ctx ends or limit elapses. The
 // connection remains usable in all three cases.
 func (c *postgresConn) awaitNotification(ctx context.Context, limit time.Duration) error {
-	if len(c.heard) > 0 {
+	if len(c.notifications) > 0 {
 		return nil
 	}
 
@@ -66,7 +66,7 @@ func (c *postgresConn) awaitNotification(ctx context.Context, limit time.Duratio
 // pooler. A pooler reports a fake process ID at startup, because it has to route cancel requests.
 func (c *postgresConn) isDirect(ctx context.Context) (bool, error) {
 	if c.backendPID == "" {
-		rows, err := c.ask(ctx, "SELECT pg_backend_pid()")
+		rows, err := c.query(ctx, "SELECT pg_backend_pid()")
 		if err != nil || len(rows) == 0 {
 			return false, err
 		}

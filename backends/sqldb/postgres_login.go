@@ -168,9 +168,9 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 		}
 	}
 
-	heard := map[string]string{}
+	notifications := map[string]string{}
 	c.OnNotification = func(_ *pgconn.PgConn, n *pgconn.Notification) {
-		heard[n.Channel] = cmp.Or(heard[n.Channel], n.Payload)
+		notifications[n.Channel] = cmp.Or(notifications[n.Channel], n.Payload)
 	}
 
 	p, err := l.logIn(ctx, c)
@@ -178,7 +178,7 @@ func (l *postgresLogin) try(ctx context.Context, demanded bool) (conn, error) {
 		return nil, err
 	}
 
-	return &postgresConn{PgConn: p, heard: heard}, nil
+	return &postgresConn{PgConn: p, notifications: notifications}, nil
 }
 
 // dialFailure hides a timeout from pgconn, which would replace it with the context's error and so
@@ -247,7 +247,7 @@ func explainTry(err error) error {
 	}
 
 	answer, answered := errors.AsType[*pgconn.PgError](err)
-	authority, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	caErr, unknown := errors.AsType[x509.UnknownAuthorityError](err)
 
 	switch {
 	case answered && code(answer.Code).in("XX000 08P01"):
@@ -255,7 +255,7 @@ func explainTry(err error) error {
 	case answered:
 		return postgresError(err)
 	case unknown: // with verify-ca, pgconn does not wrap this error as crypto/tls does
-		return &tls.CertificateVerificationError{Err: authority}
+		return &tls.CertificateVerificationError{Err: caErr}
 	case errors.Is(err, pgconn.ErrStandbyConnection), errors.Is(err, pgconn.ErrReadOnlyConnection):
 		return errReadOnly
 	case mentions(err.Error(), "channel binding", "require_auth"):

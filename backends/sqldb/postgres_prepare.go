@@ -32,7 +32,7 @@ func (c *postgresConn) worthPreparing(ctx context.Context) (bool, error) {
 		return false, err
 	}
 
-	if _, err := c.ask(ctx, preparedSettings); err != nil {
+	if _, err := c.query(ctx, preparedSettings); err != nil {
 		return false, err
 	}
 

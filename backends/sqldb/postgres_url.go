@@ -229,7 +229,7 @@ func (p *postgresURL) config(sslmode string) (*pgconn.Config, error) {
 	}
 
 	for _, host := range hostsOf(c) {
-		p.adjustTLS(host.TLSConfig, unread(c, "ssl_min_protocol_version"), unread(c, "ssl_max_protocol_version"))
+		p.adjustTLS(host.TLSConfig, unparsed(c, "ssl_min_protocol_version"), unparsed(c, "ssl_max_protocol_version"))
 	}
 
 	c.RuntimeParams = map[string]string{
@@ -278,7 +278,7 @@ func (p *postgresURL) unusable(err error) error {
 
 // unparsed returns a libpq setting that pgconn does not interpret, taken from the URL, the service
 // file or the setting's environment variable.
-func unread(c *pgconn.Config, name string) string {
+func unparsed(c *pgconn.Config, name string) string {
 	return cmp.Or(c.RuntimeParams[name], os.Getenv(variableOf(name)))
 }
 
@@ -293,10 +293,10 @@ func (p *postgresURL) refuseUnsupported(c *pgconn.Config) error {
 		"sslcrl":      c.TLSConfig != nil,
 		"sslcrldir":   c.TLSConfig != nil,
 		"requirepeer": filepath.IsAbs(c.Host),
-		"gssencmode":  !slices.Contains([]string{"disable", "prefer"}, unread(c, "gssencmode")),
+		"gssencmode":  !slices.Contains([]string{"disable", "prefer"}, unparsed(c, "gssencmode")),
 		"hostaddr":    !p.complete || p.has("hostaddr"),
 	} {
-		if applies && unread(c, name) != "" {
+		if applies && unparsed(c, name) != "" {
 			return &backends.UsageError{
 				What:   p.Scheme + " URL",
 				Why:    "lockrun does not support " + name + " (" + variableOf(name) + ")",

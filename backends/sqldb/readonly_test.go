@@ -14,7 +14,7 @@ func TestRestrictedPostgres(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartPostgres(t, testserver.PostgresConfig{})
 	proxy := testserver.StartProxy(t, server.Addr())
-	store := driver.Open(t, strings.Replace(made(t, server.URL()), server.Addr(), proxy.Addr(), 1))
+	store := driver.Open(t, strings.Replace(createTable(t, server.URL()), server.Addr(), proxy.Addr(), 1))
 
 	t.Run("a missing function is not blamed on the table", func(t *testing.T) {
 		server.Exec("ALTER FUNCTION pg_notify RENAME TO renamed")

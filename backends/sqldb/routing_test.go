@@ -35,7 +35,7 @@ func TestMySQLUsesARegisteredDialer(t *testing.T) {
 func TestAPostgresWatchQueriesThePrimary(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartPostgres(t, testserver.PostgresConfig{})
-	store := driver.Open(t, made(t, server.URL())+"&application_name=watcher")
+	store := driver.Open(t, createTable(t, server.URL())+"&application_name=watcher")
 
 	if err := store.(backends.Watcher).Watch(t.Context(), "k/a", "outdated"); err != nil {
 		t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 )
 
 func (d *database) testSnapshots(t *testing.T) {
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	snapshottest.Lifecycle(t, driver.Open(t, d.as(table, "clerk")), "k")
 
 	// A rejected snapshot must not close the run's only connection, because a full server would not accept another.

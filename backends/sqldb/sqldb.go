@@ -125,12 +125,12 @@ func (s *Store) among(names []string) string {
 
 // execAndLoad executes write, reads the server's time and loads the documents that match where, in
 // that order and in one request. write may be empty.
-func (s *Store) look(ctx context.Context, write, where string) ([]backends.Item, time.Time, error) {
+func (s *Store) execAndLoad(ctx context.Context, write, where string) ([]backends.Item, time.Time, error) {
 	read := "SELECT " + s.columns + ", " + fmt.Sprintf(s.data, "data") + " FROM " + s.table + where
-	return parseLook(s.ask(ctx, s.begin+write+"SELECT "+s.clock+"; "+read))
+	return parseDocuments(s.query(ctx, s.begin+write+"SELECT "+s.clock+"; "+read))
 }
 
-func parseLook(rows [][][]byte, err error) (found []backends.Item, now time.Time, _ error) {
+func parseDocuments(rows [][][]byte, err error) (found []backends.Item, now time.Time, _ error) {
 	for _, r := range rows {
 		if len(r) == 3 {
 			found = append(found, backends.Item{Name: string(r[0]), Version: string(r[1]), Data: r[2]})
@@ -154,14 +154,14 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 	if !s.readOnly {
 		write = "UPDATE " + s.table + " SET version = version WHERE 1 = 0; "
 	}
-	found, now, err := s.look(ctx, write, s.among(names))
+	found, now, err := s.execAndLoad(ctx, write, s.among(names))
 	return backends.InOrder(names, found), now, err
 }
 
 // Versions returns the versions of the named documents, in order, and the server's time, without
 // fetching the data.
 func (s *Store) Versions(ctx context.Context, names ...string) (versions []string, now time.Time, err error) {
-	found, now, err := parseLook(s.ask(ctx, s.begin+"SELECT "+s.clock+"; SELECT "+s.columns+" FROM "+s.table+s.among(names)))
+	found, now, err := parseDocuments(s.query(ctx, s.begin+"SELECT "+s.clock+"; SELECT "+s.columns+" FROM "+s.table+s.among(names)))
 	for _, it := range backends.InOrder(names, found) {
 		versions = append(versions, it.Version)
 	}
@@ -184,7 +184,7 @@ func (s *Store) selectNames(prefix, first string) string {
 }
 
 func (s *Store) names(ctx context.Context, query string) (names []string, err error) {
-	rows, err := s.ask(ctx, s.begin+query)
+	rows, err := s.query(ctx, s.begin+query)
 	for _, row := range rows {
 		names = append(names, string(row[0]))
 	}
@@ -194,7 +194,7 @@ func (s *Store) names(ctx context.Context, query string) (names []string, err er
 
 // Delete implements [backends.Store].
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	_, err := s.ask(ctx, s.begin+"DELETE FROM "+s.table+s.among(names)+s.notifying("''"))
+	_, err := s.query(ctx, s.begin+"DELETE FROM "+s.table+s.among(names)+s.notifying("''"))
 	return err
 }
 
@@ -202,7 +202,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 func (s *Store) Remove(ctx context.Context, name, version string) error {
 	here := s.among([]string{name})
 
-	found, _, err := s.look(ctx, "DELETE FROM "+s.table+here+" AND version = "+s.value(version)+s.notifying("''")+"; ", here)
+	found, _, err := s.execAndLoad(ctx, "DELETE FROM "+s.table+here+" AND version = "+s.value(version)+s.notifying("''")+"; ", here)
 	if err == nil && len(found) > 0 {
 		return backends.ErrConflict
 	}

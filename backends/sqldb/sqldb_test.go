@@ -25,7 +25,7 @@ func TestMariaDB(t *testing.T) {
 func TestMySQL(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMySQL(t, testserver.MariaDBConfig{})
-	backendtest.Findings(t, driver.Open(t, made(t, m.URL())), "^advice durability.*$")
+	backendtest.Findings(t, driver.Open(t, createTable(t, m.URL())), "^advice durability.*$")
 
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener { return fresh(t, m.URL()) })
 }
@@ -39,7 +39,7 @@ func TestPostgres(t *testing.T) {
 	testBusyConnection(t, p.URL())
 
 	const untilItListens = 4 // the login, two requests to listen, and a read
-	url, proxy := made(t, p.URL()+"?sslmode=disable"), testserver.StartProxy(t, p.Addr())
+	url, proxy := createTable(t, p.URL()+"?sslmode=disable"), testserver.StartProxy(t, p.Addr())
 	watcher := driver.Open(t, strings.Replace(url, p.Addr(), proxy.Addr(), 1))
 	backendtest.NoticeSuffices(t, proxy, watcher, driver.Open(t, url), untilItListens, "1 = 0")
 }
@@ -56,11 +56,11 @@ func newTable(raw string) string {
 }
 
 func fresh(t *testing.T, raw string) backendtest.Opener {
-	return driver.Opener(t, made(t, raw))
+	return driver.Opener(t, createTable(t, raw))
 }
 
 // createTable creates a new table and returns its URL.
-func made(t *testing.T, raw string) string {
+func createTable(t *testing.T, raw string) string {
 	t.Helper()
 	raw = newTable(raw)
 	driver.Init(t, raw)
@@ -70,7 +70,7 @@ func made(t *testing.T, raw string) string {
 // A busy connection switches to prepared statements for writes, unless it goes through a pooler.
 // The results must be the same either way.
 func testBusyConnection(t *testing.T, raw string) {
-	raw = made(t, raw)
+	raw = createTable(t, raw)
 	s, rival := driver.Open(t, raw), driver.Open(t, raw)
 
 	rules, _, err := s.Swap(t.Context(), "p/all", "", []byte("rules"))

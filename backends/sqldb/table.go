@@ -149,12 +149,12 @@ func (s *Store) create(ctx context.Context) error {
 		}
 	}
 
-	_, err := s.ask(ctx, s.InitPlan())
+	_, err := s.query(ctx, s.InitPlan())
 	return err
 }
 
 func (s *Store) checkTable(ctx context.Context) error {
-	_, _, err := s.look(ctx, "", s.among([]string{"k/"}))
+	_, _, err := s.execAndLoad(ctx, "", s.among([]string{"k/"}))
 	return err
 }
 

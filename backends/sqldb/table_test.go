@@ -59,7 +59,7 @@ func testSchemas(t *testing.T, p *testserver.Postgres) {
 // With a job's privileges, Doctor checks everything except free disk space, leaves no documents
 // behind, and detects a fault that only a real write reveals.
 func (d *database) testDoctor(t *testing.T) {
-	table := made(t, d.url)
+	table := createTable(t, d.url)
 	s := driver.OpenWith(t, d.as(table, "clerk"), backends.Options{ReadOnly: true})
 
 	for _, c := range s.(backends.Doctor).Doctor(t.Context()) {

@@ -56,7 +56,7 @@ func setenv(t *testing.T, variables string) {
 	}
 }
 
-func TestVariablesDoNotMoveACompleteURL(t *testing.T) {
+func TestEnvironmentDoesNotOverrideACompleteURL(t *testing.T) {
 	setenv(t, "PGHOST=other PGPORT=6000 PGDATABASE=theirs PGUSER=job")
 
 	for raw, want := range map[string]string{
@@ -125,7 +125,7 @@ func TestPostgresLogins(t *testing.T) {
 	driver.Init(t, p.URL())
 
 	_, port, _ := net.SplitHostPort(p.Addr())
-	services, folder := filepath.Join(t.TempDir(), "services"), filepath.Dir(p.Socket())
+	services, socketDir := filepath.Join(t.TempDir(), "services"), filepath.Dir(p.Socket())
 	service := "[ops]\nhost=127.0.0.1\nport=" + port + "\nuser=postgres\ndbname=lockrun\nsslmode=verify-full\n"
 	if err := os.WriteFile(services, []byte(service), 0o600); err != nil {
 		t.Fatal(err)
@@ -133,7 +133,7 @@ func TestPostgresLogins(t *testing.T) {
 	setenv(t, "PGSERVICEFILE="+services+" HOME="+t.TempDir())
 
 	fill := strings.NewReplacer("GOOD", certs.File, "OTHER", other.File, "ANY", p.URL(), "STRICT", p.URLFor("strict", "pw"),
-		"KEY", certs.KeyFile, "ADDR", p.Addr(), "NUMBER", port, "FOLDER", url.QueryEscape(folder))
+		"KEY", certs.KeyFile, "ADDR", p.Addr(), "NUMBER", port, "FOLDER", url.QueryEscape(socketDir))
 
 	for _, c := range []struct{ env, url, want string }{
 		{url: "STRICT"},
@@ -191,7 +191,7 @@ func TestPostgresLogins(t *testing.T) {
 // A lease survives a password rotation followed by a lost connection.
 func (d *database) testRotation(t *testing.T) {
 	proxy := testserver.StartProxy(t, d.addr)
-	u, _ := backends.ParseURL(strings.Replace(made(t, d.url), d.addr, proxy.Addr(), 1))
+	u, _ := backends.ParseURL(strings.Replace(createTable(t, d.url), d.addr, proxy.Addr(), 1))
 	u.User, u.Password, u.PasswordFile = "clerk", "secret", filepath.Join(t.TempDir(), "pass")
 
 	s, err := driver(u, backends.Options{})

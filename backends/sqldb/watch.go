@@ -144,11 +144,11 @@ func (s *listener) round(wait context.Context, interrupt func(), watches []*watc
 	listening := c.(*postgresConn)
 	changed, err := s.awaitChanges(ctx, wait, listening, watches)
 	for _, w := range changed {
-		w.notice = listening.heard[channelName(w.channel)]
+		w.notice = listening.notifications[channelName(w.channel)]
 	}
 	s.takeBack(c, err)
 
-	if err != nil && (fresh || !codeOf(err).cut()) { // otherwise retry: the server may have closed an idle connection
+	if err != nil && (fresh || !codeOf(err).connLost()) { // otherwise retry: the server may have closed an idle connection
 		return watches, err
 	}
 
@@ -169,7 +169,7 @@ func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watc
 		return nil, err
 	}
 
-	clear(c.heard)
+	clear(c.notifications)
 	changed, err := s.outdated(ctx, c, watches)
 	if err != nil || len(changed) > 0 {
 		return changed, err
@@ -183,7 +183,7 @@ func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watc
 	err = c.awaitNotification(wait, time.Second)
 
 	return slices.DeleteFunc(slices.Clone(watches), func(w *watch) bool {
-		_, heard := c.heard[channelName(w.channel)]
+		_, heard := c.notifications[channelName(w.channel)]
 		return !heard
 	}), err
 }
@@ -196,7 +196,7 @@ func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*w
 	}
 
 	// With dialect.begin, a proxy that sends lone SELECTs to a lagging replica routes this query to the primary.
-	rows, err := c.ask(ctx, s.dialect.begin+"SELECT current_setting('transaction_read_only'); "+
+	rows, err := c.query(ctx, s.dialect.begin+"SELECT current_setting('transaction_read_only'); "+
 		"SELECT "+s.columns+" FROM "+s.table+s.among(names))
 	if err != nil {
 		return nil, err
@@ -217,7 +217,7 @@ func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*w
 
 // maxChannels keeps a connection's advisory locks within its share of the server's lock table,
 // which max_locks_per_transaction determines.
-const mostChannels = 32
+const maxChannels = 32
 
 // channelsOf returns up to maxChannels channels to listen on. The remaining watches detect a change
 // up to a second later. Watches on existing documents take priority because they belong to waiting
@@ -228,7 +228,7 @@ func channelsOf(watches []*watch) []int64 {
 
 	var channels []int64
 	for _, w := range urgent {
-		if len(channels) < mostChannels && !slices.Contains(channels, w.channel) {
+		if len(channels) < maxChannels && !slices.Contains(channels, w.channel) {
 			channels = append(channels, w.channel)
 		}
 	}

@@ -51,10 +51,10 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 
 // write executes text, a conditional write of one document, and returns ErrConflict if the write
 // did not take effect. extra holds the values of the parameters from $4 on.
-func (s *Store) write(ctx context.Context, text string, is backends.Item, further ...string) (backends.Item, time.Time, error) {
+func (s *Store) write(ctx context.Context, text string, is backends.Item, extra ...string) (backends.Item, time.Time, error) {
 	write := statement{
 		text:   text + s.notifying("encode($4, 'escape')"),
-		values: append([]string{is.Name, is.Version, string(is.Data)}, further...),
+		values: append([]string{is.Name, is.Version, string(is.Data)}, extra...),
 	}
 	urgent := backends.IsRenewal(ctx) // a renewal must not spend time preparing a statement
 
@@ -66,10 +66,10 @@ func (s *Store) write(ctx context.Context, text string, is backends.Item, furthe
 			}
 		}
 
-		return c.ask(ctx, s.checked(write))
+		return c.query(ctx, s.withReadBack(write))
 	})
 
-	found, now, err := parseLook(rows, s.fail(ctx, err))
+	found, now, err := parseDocuments(rows, s.fail(ctx, err))
 	switch {
 	case err != nil:
 		return is, now, err
@@ -89,7 +89,7 @@ func (s *Store) notifying(expression string) string {
 
 // withReadBack returns the SQL for write with its values inlined, followed by reads of the server's
 // time and the row. The row's data is returned only if another client wrote it.
-func (s *Store) checked(write statement) string {
+func (s *Store) withReadBack(write statement) string {
 	data := fmt.Sprintf(s.data, "CASE WHEN version = $2 THEN version ELSE data END")
 	text := write.text + "; SELECT " + s.clock + "; SELECT " + s.columns + ", " + data + " FROM {table} WHERE name = $1"
 

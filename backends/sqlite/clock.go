@@ -33,7 +33,7 @@ func uptime() (bootID string, up time.Duration) {
 // readClock computes the store's time from the clock document. accurate reports whether the
 // document is from this boot and agrees with the wall clock. Systems without a boot ID use the wall
 // clock.
-func read(clock []byte) (now time.Time, right bool) {
+func readClock(clock []byte) (now time.Time, accurate bool) {
 	wall := time.Now().Round(0)
 	bootID, up := uptime()
 
@@ -49,8 +49,8 @@ func read(clock []byte) (now time.Time, right bool) {
 
 // now returns the store's time, first resetting the store's clock if that is necessary and safe.
 func (s *Store) now(c *conn, clock []byte) (time.Time, error) {
-	now, right := read(clock)
-	if right || s.readOnly || !s.hasProofs() { // a safe reset requires liveness proofs
+	now, accurate := readClock(clock)
+	if accurate || s.readOnly || !s.hasProofs() { // a safe reset requires liveness proofs
 		return now, nil
 	}
 	if _, err := c.query("BEGIN IMMEDIATE"); err != nil {
@@ -71,7 +71,7 @@ func (s *Store) now(c *conn, clock []byte) (time.Time, error) {
 		_, err = c.query("COMMIT")
 	}
 	if len(found) > 0 {
-		now, _ = read(found[0].Data)
+		now, _ = readClock(found[0].Data)
 	}
 	return now, err
 }

@@ -56,7 +56,7 @@ func sql(t *testing.T, path string, texts ...string) *conn {
 }
 
 // Thirty processes start concurrently before the database file exists.
-func TestFirstStartsAtOneInstant(t *testing.T) {
+func TestConcurrentFirstRuns(t *testing.T) {
 	path := file(t)
 	var all []*proc
 	for i := range 30 {

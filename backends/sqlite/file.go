@@ -37,24 +37,24 @@ func DefaultPath(getenv func(string) string, uid int) (string, error) {
 	return filepath.Join(dir, home.DatabaseName), nil
 }
 
-type answer struct {
+type opResult struct {
 	items []backends.Item
 	rows  [][]string
 	now   time.Time
 }
 
-type operation func(c *conn, a *answer) error
+type operation func(c *conn, a *opResult) error
 
 // do runs f with exclusive use of the connection, opening the database if necessary.
-func (s *Store) do(ctx context.Context, f operation) (answer, error) {
-	return s.inTurn(ctx, func(a *answer) error { return s.attempt(ctx, f, a) })
+func (s *Store) do(ctx context.Context, f operation) (opResult, error) {
+	return s.inTurn(ctx, func(a *opResult) error { return s.attempt(ctx, f, a) })
 }
 
 // inTurn waits for exclusive use of the connection, and runs f in a goroutine because disk I/O
 // cannot be cancelled. If the disk hangs, inTurn returns shortly after ctx ends, while f keeps the
 // connection until it finishes.
-func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, error) {
-	var a answer
+func (s *Store) inTurn(ctx context.Context, f func(*opResult) error) (opResult, error) {
+	var a opResult
 	done := make(chan error, 1)
 	select {
 	case s.turn <- struct{}{}:
@@ -74,14 +74,14 @@ func (s *Store) inTurn(ctx context.Context, f func(*answer) error) (answer, erro
 	case err := <-done:
 		return a, err
 	case <-time.After(200 * time.Millisecond):
-		return answer{}, &backends.Error{Err: backends.InWords("access to the database file timed out", ctx.Err()),
+		return opResult{}, &backends.Error{Err: backends.InWords("access to the database file timed out", ctx.Err()),
 			Remedy: "check the kernel's log for disk errors, and run " + listUsers + s.path + " to see which processes have the file open"}
 	}
 }
 
 // attempt retries f while its error is temporary. The first delays are short, because a write takes
 // only about 0.1 ms.
-func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
+func (s *Store) attempt(ctx context.Context, f operation, a *opResult) error {
 	err := ctx.Err()
 	for n := 0; err == nil; n++ {
 		if err = s.connect(); err == nil {
@@ -94,7 +94,7 @@ func (s *Store) attempt(ctx context.Context, f operation, a *answer) error {
 		}
 		err = nil
 	}
-	if s.frozen && s.preview == "" {
+	if s.immutable && s.preview == "" {
 		s.disconnect()
 	}
 	return err
@@ -132,7 +132,7 @@ func (s *Store) connect() error {
 	}
 	s.c, err = open(s.path, mode)
 	_, none := os.Stat(s.file() + "-wal")
-	if s.frozen = err != nil && none != nil && s.readOnly; s.frozen {
+	if s.immutable = err != nil && none != nil && s.readOnly; s.immutable {
 		s.c, err = open(s.path, "mode=ro&immutable=1")
 	}
 	return err
@@ -201,7 +201,7 @@ func (s *Store) create() error {
 	path := s.file()
 	dir := filepath.Dir(path)
 	if s.isDefault() {
-		if err := createFolder(dir); err != nil {
+		if err := createDir(dir); err != nil {
 			return err
 		}
 	}
@@ -210,7 +210,7 @@ func (s *Store) create() error {
 		return err
 	}
 	defer d.Close()
-	folder, err := d.Stat()
+	dirInfo, err := d.Stat()
 	if err = cmp.Or(err, unix.Flock(int(d.Fd()), unix.LOCK_EX)); err != nil {
 		return err
 	}
@@ -223,7 +223,7 @@ func (s *Store) create() error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	mode := folder.Mode()&0o666 | 0o600
+	mode := dirInfo.Mode()&0o666 | 0o600
 	if mode&0o002 != 0 {
 		mode = 0o600
 	}
@@ -260,7 +260,7 @@ func (s *Store) isDefault() bool {
 	return err == nil && path == s.file()
 }
 
-func createFolder(dir string) error {
+func createDir(dir string) error {
 	if _, err := os.Stat(dir); err == nil {
 		return nil
 	}

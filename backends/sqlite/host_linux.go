@@ -55,7 +55,7 @@ func locked(f *os.File, at, n int64) bool {
 // released for a while after the disk fills up.
 func reserve(log string) {
 	if fd, err := unix.Open(log, unix.O_WRONLY|unix.O_CLOEXEC, 0); err == nil {
-		_ = unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, 2*longLog)
+		_ = unix.Fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, 2*checkpointSize)
 		_ = unix.Close(fd)
 	}
 }

@@ -39,9 +39,9 @@ func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 }
 
 // do is like Store.do, but does nothing if the database file does not exist.
-func (o *oldTables) do(ctx context.Context, f operation) (answer, error) {
-	return backends.Within(ctx, o.timeout, func(ctx context.Context) (answer, error) {
-		return o.store.inTurn(ctx, func(a *answer) error {
+func (o *oldTables) do(ctx context.Context, f operation) (opResult, error) {
+	return backends.Within(ctx, o.timeout, func(ctx context.Context) (opResult, error) {
+		return o.store.inTurn(ctx, func(a *opResult) error {
 			if _, err := os.Stat(o.store.path); err != nil {
 				return nil
 			}
@@ -51,7 +51,7 @@ func (o *oldTables) do(ctx context.Context, f operation) (answer, error) {
 }
 
 func (o *oldTables) rows(ctx context.Context, text string, args ...any) ([][]string, error) {
-	a, err := o.do(ctx, func(c *conn, a *answer) (err error) {
+	a, err := o.do(ctx, func(c *conn, a *opResult) (err error) {
 		a.rows, err = c.rows(text, args...)
 		return err
 	})
@@ -76,12 +76,12 @@ func oldVersion(c *conn) (string, error) {
 // version returns the result of oldVersion. It also discards the preview if the file has since been
 // migrated, or if a -wal file has appeared, whose changes an immutable connection cannot see.
 func (o *oldTables) version(ctx context.Context) (string, error) {
-	a, err := o.do(ctx, func(c *conn, a *answer) error {
+	a, err := o.do(ctx, func(c *conn, a *opResult) error {
 		version, err := oldVersion(c)
 		a.rows = [][]string{{version}}
 
 		if s := o.store; err == nil && s.preview != "" {
-			thawed := s.frozen && unix.Access(s.file()+"-wal", unix.F_OK) == nil
+			thawed := s.immutable && unix.Access(s.file()+"-wal", unix.F_OK) == nil
 			if version != unmigrated || thawed {
 				s.disconnect()
 			}
@@ -103,7 +103,7 @@ func (o *oldTables) Found(ctx context.Context) (bool, error) {
 func (o *oldTables) Preview() bool { return o.store.readOnly }
 
 func (o *oldTables) Fence(ctx context.Context) error {
-	_, err := o.do(ctx, func(c *conn, _ *answer) error {
+	_, err := o.do(ctx, func(c *conn, _ *opResult) error {
 		if o.Preview() {
 			return o.copyTable(c)
 		}

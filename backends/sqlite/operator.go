@@ -45,7 +45,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 
 // value returns the first column of a statement's first row, or "".
 func (s *Store) value(ctx context.Context, text string) (string, error) {
-	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
+	a, err := s.do(ctx, func(c *conn, a *opResult) (err error) {
 		a.items, err = c.query(text)
 		return err
 	})
@@ -88,8 +88,8 @@ func (s *Store) checkPath() error {
 // checkJournal only warns about a journal mode other than WAL, because runs without a run id work
 // in any mode.
 func (s *Store) checkJournal(ctx context.Context) backends.Check {
-	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
-		if !s.frozen { // an immutable connection uses no journal
+	a, err := s.do(ctx, func(c *conn, a *opResult) (err error) {
+		if !s.immutable { // an immutable connection uses no journal
 			a.items, err = c.query("PRAGMA main.journal_mode")
 		}
 		return err
@@ -121,7 +121,7 @@ func (s *Store) tryWrite(ctx context.Context) error {
 	defer cancel()
 	w := &Store{path: s.path, turn: make(chan struct{}, 1)}
 	defer w.Close()
-	_, err := w.do(ctx, func(c *conn, _ *answer) error {
+	_, err := w.do(ctx, func(c *conn, _ *opResult) error {
 		if _, err := c.query("BEGIN IMMEDIATE"); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 		fmt.Println(inspect(os.Args[1]))
 		return
 	}
-	fmt.Println(play(os.Args[1], os.Args[2], os.Args[3] == "hold"))
+	fmt.Println(runOnce(os.Args[1], os.Args[2], os.Args[3] == "hold"))
 }
 
 // inspect returns the error of a read, and Doctor's finding about dead holders.
@@ -45,7 +45,7 @@ func inspect(path string) string {
 	return fmt.Sprint(err, "; ", s.checkDeadHolders().Cause)
 }
 
-func play(path, key string, hold bool) string {
+func runOnce(path, key string, hold bool) string {
 	s, err := Open(&backends.URL{Scheme: "sqlite", Path: path}, backends.Options{})
 	if err != nil {
 		return err.Error()

@@ -38,7 +38,7 @@ const (
 )
 
 // checkpointSize is the size of the write-ahead log above which Close checkpoints it.
-const longLog = 256 << 10
+const checkpointSize = 256 << 10
 
 // Store is a [backends.Store] that uses a SQLite database. Operations take turns on its single
 // connection.
@@ -52,7 +52,7 @@ type Store struct {
 	// immutable is set if c was opened with immutable=1, because this read-only user cannot create
 	// the missing -wal file. Such a connection cannot see changes, so it lasts for one operation
 	// unless it holds a preview.
-	frozen bool
+	immutable bool
 	// preview is the data_version at which oldTables.copyTable made c's temporary table, or "".
 	preview string
 }
@@ -101,11 +101,11 @@ func (s *Store) Scope(context.Context) (string, error) {
 
 // Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	a, err := s.do(ctx, func(c *conn, a *answer) error { return s.load(c, a, names...) })
+	a, err := s.do(ctx, func(c *conn, a *opResult) error { return s.load(c, a, names...) })
 	return a.items, a.now, err
 }
 
-func (s *Store) load(c *conn, a *answer, names ...string) error {
+func (s *Store) load(c *conn, a *opResult, names ...string) error {
 	args := []any{clockName}
 	for _, name := range names {
 		args = append(args, name)
@@ -132,7 +132,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	}
 
 	written := false // do may retry the callback after the write has succeeded
-	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
+	a, err := s.do(ctx, func(c *conn, a *opResult) (err error) {
 		if !written {
 			written, err = c.change(text, name, version, is.Version, append([]byte{}, data...))
 		}
@@ -144,7 +144,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 		}
 
 		clock, err := c.query(`SELECT name, version, data FROM `+table+` WHERE name=?`, clockName)
-		a.now, _ = read(backends.InOrder([]string{clockName}, clock)[0].Data)
+		a.now, _ = readClock(backends.InOrder([]string{clockName}, clock)[0].Data)
 		return err
 	})
 	return append(a.items, is)[0], a.now, err
@@ -158,7 +158,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 // ListFrom implements [backends.Pager].
 func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (names []string, err error) {
 	const text = `SELECT name FROM ` + table + ` WHERE name>=? AND name<? AND name<>? ORDER BY name LIMIT ?`
-	a, err := s.do(ctx, func(c *conn, a *answer) (err error) {
+	a, err := s.do(ctx, func(c *conn, a *opResult) (err error) {
 		a.items, err = c.query(text, max(prefix, after), prefix+"\x7f", after, int64(limit))
 		return err
 	})
@@ -171,7 +171,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 
 // Remove implements [backends.Remover].
 func (s *Store) Remove(ctx context.Context, name, version string) error {
-	_, err := s.do(ctx, func(c *conn, _ *answer) error {
+	_, err := s.do(ctx, func(c *conn, _ *opResult) error {
 		removed, err := c.query(`DELETE FROM `+table+` WHERE name=? AND version=? RETURNING name`, name, version)
 		if err != nil || len(removed) > 0 {
 			return err
@@ -188,7 +188,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 
 // Delete implements [backends.Store].
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	_, err := s.do(ctx, func(c *conn, _ *answer) (err error) {
+	_, err := s.do(ctx, func(c *conn, _ *opResult) (err error) {
 		for i := 0; i < len(names) && err == nil; i++ {
 			_, err = c.query(`DELETE FROM `+table+` WHERE name=?`, names[i])
 		}
@@ -225,7 +225,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	defer func() { <-s.turn }()
-	if fi, err := os.Stat(s.file() + "-wal"); err == nil && fi.Size() > longLog && !s.readOnly {
+	if fi, err := os.Stat(s.file() + "-wal"); err == nil && fi.Size() > checkpointSize && !s.readOnly {
 		_, _ = s.c.query("PRAGMA wal_checkpoint(TRUNCATE)") // if the log is in use, a later Close checkpoints it
 	}
 	s.disconnect()

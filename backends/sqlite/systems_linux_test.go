@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver/seccomp"
 )
 
-func TestNetworksOfOtherSystems(t *testing.T) {
+func TestNetworkFileSystemNames(t *testing.T) {
 	for fsType, want := range map[string]string{
 		"nfs": "NFS", "smbfs": "SMB", "fusefs.sshfs": "FUSE", "macfuse": "FUSE",
 		"apfs": "", "zfs": "", "ufs": "", "nullfs": "", "tmpfs": "",
@@ -23,7 +23,7 @@ func TestNetworksOfOtherSystems(t *testing.T) {
 	}
 }
 
-func TestRoomOnEachSystem(t *testing.T) {
+func TestHasRoom(t *testing.T) {
 	if hasRoom(int64(-5000), uint64(4096)) {
 		t.Error("hasRoom accepts FreeBSD's negative count of free blocks")
 	}
@@ -46,14 +46,14 @@ func TestBootOffset(t *testing.T) {
 
 // startVia starts a helper for the key k through the wrapper command, with the system calls in
 // refusals blocked.
-func startVia(t *testing.T, refusals []seccomp.Refusal, path, mode string, words ...string) *proc {
+func startVia(t *testing.T, refusals []seccomp.Refusal, path, mode string, wrapper ...string) *proc {
 	t.Helper()
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	p := &proc{Cmd: exec.Command("env", append(words, exe, path, "k", mode)...)}
+	p := &proc{Cmd: exec.Command("env", append(wrapper, exe, path, "k", mode)...)}
 	p.start(t, func() error { return seccomp.Do(refusals, p.Start) })
 	return p
 }
@@ -91,7 +91,7 @@ func TestTimeNamespace(t *testing.T) {
 
 // macOS and some sandboxes have a boot ID but no file locks that prove a holder is alive. The
 // store's clock is never reset there.
-func TestWithoutProofs(t *testing.T) {
+func TestWithoutLivenessProofs(t *testing.T) {
 	path := file(t)
 	if line := startVia(t, seccomp.FileLocks, path, "hold").run(); line != "held" {
 		t.Fatalf("the holder printed %q, want held", line)
@@ -101,11 +101,11 @@ func TestWithoutProofs(t *testing.T) {
 	}
 
 	sql(t, path, "BEGIN IMMEDIATE")
-	said := startVia(t, seccomp.FileLocks, path, "inspect").run()
-	if !strings.HasPrefix(said, "<nil>") {
-		t.Errorf("a read failed while a writer held the lock: %s", said)
+	output := startVia(t, seccomp.FileLocks, path, "inspect").run()
+	if !strings.HasPrefix(output, "<nil>") {
+		t.Errorf("a read failed while a writer held the lock: %s", output)
 	}
-	if !strings.Contains(said, "held until it expires") {
-		t.Errorf("doctor reported %s", said)
+	if !strings.Contains(output, "held until it expires") {
+		t.Errorf("doctor reported %s", output)
 	}
 }

@@ -18,7 +18,7 @@ import (
 
 // maxInFlight is the maximum number of outstanding batches. The server responds in order, so a
 // renewal must wait for every batch sent before it.
-const underWay = 16
+const maxInFlight = 16
 
 // client sends requests to the servers, over one connection at a time.
 type client struct {
@@ -42,7 +42,7 @@ type client struct {
 func newClient(hosts []string, config *tls.Config, greeting func() []byte, timeout time.Duration) *client {
 	c := &client{hosts: hosts, dialer: dial.Dialer{TLS: config}, hint: "requires TLS (tls=true)", greeting: greeting, timeout: timeout,
 		next: rand.N(len(hosts)), changed: make(chan struct{}), dialing: make(chan struct{}, 1)}
-	c.turns.Limit = underWay
+	c.turns.Limit = maxInFlight
 	if config != nil {
 		c.hint = "does not use TLS on this port (check secureClientPort in zoo.cfg)"
 	}
@@ -58,7 +58,7 @@ func (c *client) Close() error {
 		c.conn.end(errClosed)
 		select {
 		case <-c.conn.gone:
-		case <-time.After(goodbye):
+		case <-time.After(closeTimeout):
 		}
 	}
 	return nil
@@ -81,35 +81,35 @@ func (c *client) current() (*conn, error) {
 
 // reply holds the responses to a batch, and the connection on which they arrived.
 type reply struct {
-	conn    *conn
-	answers []answer
+	conn      *conn
+	responses []response
 }
 
 // roundTrip sends requests as one batch and returns the responses. If a server does not respond
 // within half the timeout, roundTrip tries the other servers, so a request may be executed twice.
-func (c *client) ask(ctx context.Context, requests ...request) (answers []answer, err error) {
-	patience := hedge.Patience(ctx, c.timeout)
+func (c *client) roundTrip(ctx context.Context, requests ...request) (answers []response, err error) {
+	patience := hedge.AttemptTimeout(ctx, c.timeout)
 
 	err = c.turns.Do(ctx, func() error {
-		answers, err = c.askAny(ctx, patience, requests)
+		answers, err = c.roundTripAny(ctx, patience, requests)
 		return err
 	})
 
 	return answers, c.unreachable(ctx, strings.Join(c.hosts, ","), err)
 }
 
-func (c *client) askAny(ctx context.Context, patience time.Duration, requests []request) ([]answer, error) {
+func (c *client) roundTripAny(ctx context.Context, patience time.Duration, requests []request) ([]response, error) {
 	const tries = 3
 
 	var previous error
 	for try := 1; ; try++ {
-		r, err := c.askOnce(ctx, patience, requests)
+		r, err := c.roundTripOnce(ctx, patience, requests)
 		switch {
 		case err == nil && try < tries && c.needsNewSession(r, requests):
 			r.conn.end(io.EOF)
 		case err == nil:
-			c.ensemble.Store(r.answers[0].zxid>>32 > 0) // only an ensemble has a leader epoch in its zxids
-			return r.answers, nil
+			c.ensemble.Store(r.responses[0].zxid>>32 > 0) // only an ensemble has a leader epoch in its zxids
+			return r.responses, nil
 		case previous != nil && dial.IsTimeout(err) && backends.Ended(ctx) != nil: // this attempt was cut short
 			return nil, previous
 		case ctx.Err() != nil, try == tries, backends.IsPermanent(err):
@@ -124,16 +124,16 @@ func (c *client) askAny(ctx context.Context, patience time.Duration, requests []
 
 // needsNewSession reports whether a request was refused because of the server, the session or an outdated password.
 func (c *client) needsNewSession(r reply, requests []request) bool {
-	for i, a := range r.answers {
-		no := a.code
+	for i, a := range r.responses {
+		errCode := a.code
 		if requests[i].op == opMulti {
-			no, _ = result(a)
+			errCode, _ = result(a)
 		}
 
 		switch {
-		case no.isTemporary():
+		case errCode.isTemporary():
 			return true
-		case no == codeNoAuth:
+		case errCode == codeNoAuth:
 			return !bytes.Equal(r.conn.hello, c.greeting())
 		}
 	}
@@ -141,7 +141,7 @@ func (c *client) needsNewSession(r reply, requests []request) bool {
 	return false
 }
 
-func (c *client) askOnce(ctx context.Context, patience time.Duration, requests []request) (reply, error) {
+func (c *client) roundTripOnce(ctx context.Context, patience time.Duration, requests []request) (reply, error) {
 	select {
 	case c.dialing <- struct{}{}:
 	case <-ctx.Done():
@@ -159,9 +159,9 @@ func (c *client) askOnce(ctx context.Context, patience time.Duration, requests [
 		return reply{}, err
 	}
 
-	answers, err := conn.ask(ctx, patience, requests)
+	answers, err := conn.roundTrip(ctx, patience, requests)
 
-	return reply{conn: conn, answers: answers}, c.unreachable(ctx, conn.host, err)
+	return reply{conn: conn, responses: answers}, c.unreachable(ctx, conn.host, err)
 }
 
 // dial sends the requests on new connections to the servers, and keeps the first connection that
@@ -173,12 +173,12 @@ func (c *client) dial(ctx context.Context, patience time.Duration, requests []re
 	r, err := hedge.First(ctx, len(c.hosts), func(ctx context.Context, i int) (reply, error) {
 		conn := connect(c.dialer, c.hosts[(first+i)%len(c.hosts)], hello, c.wake)
 
-		answers, err := conn.ask(ctx, patience, requests)
+		answers, err := conn.roundTrip(ctx, patience, requests)
 		if err != nil {
 			conn.end(err)
 		}
 
-		return reply{conn: conn, answers: answers}, c.unreachable(ctx, conn.host, err)
+		return reply{conn: conn, responses: answers}, c.unreachable(ctx, conn.host, err)
 	}, func(late reply) { late.conn.end(errClosed) })
 	if err != nil {
 		return r, err

@@ -42,9 +42,9 @@ type conn struct {
 
 // batch holds requests that are sent in one write, and their responses.
 type batch struct {
-	requests []request
-	answers  []answer
-	done     chan struct{}
+	requests  []request
+	responses []response
+	done      chan struct{}
 }
 
 // dialer is a dial.Dialer, except in tests.
@@ -63,7 +63,7 @@ func connect(d dialer, host string, hello []byte, changed func()) *conn {
 		if err != nil {
 			close(c.gone)
 		} else {
-			context.AfterFunc(c.life, func() { _ = nc.SetDeadline(time.Now().Add(goodbye)) })
+			context.AfterFunc(c.life, func() { _ = nc.SetDeadline(time.Now().Add(closeTimeout)) })
 			go c.write(nc, slices.Clip(hello)) // hello is shared, so append must not write to it
 			err = c.read(bufio.NewReader(nc), changed)
 		}
@@ -75,7 +75,7 @@ func connect(d dialer, host string, hello []byte, changed func()) *conn {
 
 // roundTrip sends requests and waits for their responses. On a timeout it closes the connection, so
 // that the next request goes to another server.
-func (c *conn) ask(ctx context.Context, patience time.Duration, requests []request) ([]answer, error) {
+func (c *conn) roundTrip(ctx context.Context, patience time.Duration, requests []request) ([]response, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	b := &batch{requests: requests, done: make(chan struct{})}
@@ -84,7 +84,7 @@ func (c *conn) ask(ctx context.Context, patience time.Duration, requests []reque
 		case out <- b:
 			out = nil
 		case <-b.done:
-			return b.answers, nil
+			return b.responses, nil
 		case <-c.life.Done():
 			return nil, context.Cause(c.life)
 		case <-ctx.Done():
@@ -98,7 +98,7 @@ func (c *conn) ask(ctx context.Context, patience time.Duration, requests []reque
 
 // closeTimeout limits the time spent closing the session. The servers keep an unclosed session
 // until it expires.
-const goodbye = 100 * time.Millisecond
+const closeTimeout = 100 * time.Millisecond
 
 // write sends batches until the connection ends.
 func (c *conn) write(nc net.Conn, out []byte) {
@@ -148,7 +148,7 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		if len(p) < int(n) {
 			return io.ErrUnexpectedEOF
 		}
-		a := answer{int64(binary.BigEndian.Uint64(p[4:])), code(binary.BigEndian.Uint32(p[12:])), p[16:]}
+		a := response{int64(binary.BigEndian.Uint64(p[4:])), code(binary.BigEndian.Uint32(p[12:])), p[16:]}
 		switch number := int32(binary.BigEndian.Uint32(p)); {
 		case a.code == codeNeedsSASL:
 			return errNeedsSASL
@@ -167,17 +167,17 @@ func (c *conn) read(r io.Reader, changed func()) error {
 	}
 }
 
-func (c *conn) answered(a answer) error {
+func (c *conn) answered(a response) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.sent) == 0 {
 		return nil // the response to opClose
 	}
 	b := c.sent[0]
-	if b.requests[len(b.answers)].isTruncated(a) {
+	if b.requests[len(b.responses)].isTruncated(a) {
 		return errTruncated
 	}
-	if b.answers = append(b.answers, a); len(b.answers) == len(b.requests) {
+	if b.responses = append(b.responses, a); len(b.responses) == len(b.requests) {
 		c.sent = c.sent[1:]
 		close(b.done)
 	}

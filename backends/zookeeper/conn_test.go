@@ -10,9 +10,9 @@ import (
 )
 
 // silentDialer connects to servers that never respond, and records the time of each dial.
-type silent chan time.Time
+type silentDialer chan time.Time
 
-func (s silent) DialContext(context.Context, string, string) (net.Conn, error) {
+func (s silentDialer) DialContext(context.Context, string, string) (net.Conn, error) {
 	a, b := net.Pipe()
 	go io.Copy(io.Discard, b)
 	s <- time.Now()
@@ -23,9 +23,9 @@ func (s silent) DialContext(context.Context, string, string) (net.Conn, error) {
 func TestSilentServer(t *testing.T) {
 	hello := make([]byte, 4, 1000)
 	synctest.Test(t, func(t *testing.T) {
-		c, dialled := newClient([]string{"h"}, nil, func() []byte { return hello }, 4*time.Second), make(silent, 10)
+		c, dialled := newClient([]string{"h"}, nil, func() []byte { return hello }, 4*time.Second), make(silentDialer, 10)
 		c.dialer = dialled
-		_, _ = c.ask(t.Context(), request{op: opClose})
+		_, _ = c.roundTrip(t.Context(), request{op: opClose})
 		if first, second := <-dialled, <-dialled; second.Sub(first) != 2*time.Second {
 			t.Errorf("the client redialled after %v, want 2s", second.Sub(first))
 		}

@@ -15,25 +15,25 @@ import (
 func administer(t *testing.T, s *Store, steps ...request) {
 	t.Helper()
 
-	answers, err := s.ask(t.Context(), multi(steps...))
+	responses, err := s.roundTrip(t.Context(), multi(steps...))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if no, _ := result(answers[0]); no != 0 {
-		t.Fatalf("error %d", no)
+	if errCode, _ := result(responses[0]); errCode != 0 {
+		t.Fatalf("error %d", errCode)
 	}
 }
 
 func childrenOf(t *testing.T, s *Store, name string) []string {
 	t.Helper()
 
-	answers, _, err := s.read(t.Context(), about(opChildren, s.path(name), 0))
+	responses, _, err := s.read(t.Context(), readRequest(opChildren, s.path(name), 0))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	return children(answers[0].body)
+	return children(responses[0].body)
 }
 
 func document(t *testing.T, s *Store, name string) backends.Item {
@@ -71,7 +71,7 @@ func (s siblingOnly) Swap(ctx context.Context, name, version string, data []byte
 		first = create(at, false)
 	}
 
-	if _, err := s.ask(ctx, s.folders(name)...); err != nil {
+	if _, err := s.roundTrip(ctx, s.folders(name)...); err != nil {
 		s.t.Fatal(err)
 	}
 
@@ -154,9 +154,9 @@ func testMixedWriters(t *testing.T, server *testserver.ZooKeeper) {
 		t.Fatal(err)
 	}
 
-	for _, folder := range []string{"k", "r", "w"} {
-		if left := childrenOf(t, s, folder); left != nil {
-			t.Errorf("%s still has %v", folder, left)
+	for _, dir := range []string{"k", "r", "w"} {
+		if left := childrenOf(t, s, dir); left != nil {
+			t.Errorf("%s still has %v", dir, left)
 		}
 	}
 }

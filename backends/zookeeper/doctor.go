@@ -19,16 +19,16 @@ func (s *Store) Scope(context.Context) (string, error) {
 
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	no, err := s.tryWrite(ctx)
-	if no != 0 {
-		err = s.refused(no)
+	errCode, err := s.tryWrite(ctx)
+	if errCode != 0 {
+		err = s.refused(errCode)
 	}
 
 	checks := []backends.Check{backends.Checked(s, "write", "leases can be acquired", err)}
 	switch {
-	case no == codeNoNode:
+	case errCode == codeNoNode:
 		checks = append(checks, backends.Checked(s, "chroot", "", err))
-	case no == codeNoAuth:
+	case errCode == codeNoAuth:
 		checks = append(checks, backends.Checked(s, "rights", "", err))
 	case err != nil:
 		checks = append(checks, backends.Checked(s, "session", "", err))
@@ -44,7 +44,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		c := connect(s.dialer, s.hosts[i], s.greeting(), func() {})
 		defer c.end(errClosed)
 
-		_, err := c.ask(ctx, s.timeout/2, []request{about(opExists, s.root, 0)})
+		_, err := c.roundTrip(ctx, s.timeout/2, []request{readRequest(opExists, s.root, 0)})
 
 		return s.unreachable(ctx, c.host, err)
 	}))
@@ -56,7 +56,7 @@ func (s *Store) tryWrite(ctx context.Context) (code, error) {
 		return multi(set(s.path("clock"), ""), create(s.path(name), s.login), remove(s.path(name)))
 	}
 
-	answers, err := s.ask(ctx, probe("~"), probe("k/~"), about(opGet, s.path("k"), 0))
+	answers, err := s.roundTrip(ctx, probe("~"), probe("k/~"), readRequest(opGet, s.path("k"), 0))
 	if err != nil {
 		return 0, err
 	}
@@ -75,7 +75,7 @@ func (s *Store) tryWrite(ctx context.Context) (code, error) {
 func (s *Store) checkQuota(ctx context.Context) backends.Check {
 	for _, at := range append(s.parents(), s.root) {
 		quota := "/zookeeper/quota" + at
-		answers, _, err := s.read(ctx, about(opGet, quota+"/zookeeper_limits", 0), about(opGet, quota+"/zookeeper_stats", 0))
+		answers, _, err := s.read(ctx, readRequest(opGet, quota+"/zookeeper_limits", 0), readRequest(opGet, quota+"/zookeeper_stats", 0))
 		if err != nil {
 			return backends.Checked(s, "size", "not checked: the quota cannot be read", nil)
 		}
@@ -106,8 +106,8 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 }
 
 // quotaOf parses the data of a quota node, such as "count=5,bytes=-1=;countHardLimit=9".
-func quotaOf(a answer) map[string]float64 {
-	data, _ := cutText(a.body)
+func quotaOf(a response) map[string]float64 {
+	data, _ := cutString(a.body)
 
 	numbers := map[string]float64{}
 	for _, match := range regexp.MustCompile(`(\w+)=(\d+)`).FindAllStringSubmatch(string(data), -1) {

@@ -35,14 +35,14 @@ func testErrors(t *testing.T, plain *testserver.ZooKeeper) {
 	backendtest.Refuses(t, at(withLogin(plain.URL("/closed"), "me:wrong")), backendtest.Permanent, "check the user name and password")
 
 	s := driver.Init(t, plain.URL("/shared"))
-	if _, err := s.ask(t.Context(), create("/shared/k", false), create("/shared/k/foreign", false)); err != nil {
+	if _, err := s.roundTrip(t.Context(), create("/shared/k", false), create("/shared/k/foreign", false)); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.Foreign(t, s)
 
 	ephemeral := create("/ephemeral", false) // cannot have children
 	ephemeral.body[len(ephemeral.body)-1] = 1
-	if _, err := s.ask(t.Context(), ephemeral); err != nil {
+	if _, err := s.roundTrip(t.Context(), ephemeral); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.Fails(t, driver.Open(t, plain.URL("/ephemeral")).Init(t.Context()), backendtest.Permanent, "error -108; check the path")
@@ -73,17 +73,17 @@ func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, folder, _ := strings.Cut(conf, "dataDir=")
-	folder, _, _ = strings.Cut(folder, "\n")
+	_, dataDir, _ := strings.Cut(conf, "dataDir=")
+	dataDir, _, _ = strings.Cut(dataDir, "\n")
 	reopen := func() backends.Store { return driver.Init(t, server.URL("/x")) }
 	backendtest.LosesData(t, reopen, server.RestartEmpty)
 	backup := t.TempDir()
-	if err := os.CopyFS(backup, os.DirFS(folder)); err != nil {
+	if err := os.CopyFS(backup, os.DirFS(dataDir)); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.LosesData(t, reopen, func() {
 		server.Kill()
-		if err := errors.Join(os.RemoveAll(folder), os.CopyFS(folder, os.DirFS(backup))); err != nil {
+		if err := errors.Join(os.RemoveAll(dataDir), os.CopyFS(dataDir, os.DirFS(backup))); err != nil {
 			t.Fatal(err)
 		}
 		server.Restart()
@@ -92,7 +92,7 @@ func testLostData(t *testing.T, server *testserver.ZooKeeper) {
 
 // A response is lost, with or without its connection. The retry must recognise the effect of the
 // first attempt.
-func testLostAnswers(t *testing.T, server *testserver.ZooKeeper) {
+func testLostResponses(t *testing.T, server *testserver.ZooKeeper) {
 	proxy := testserver.StartProxy(t, server.Addr())
 	driver.Init(t, server.URL("/answers"))
 	s := driver.OpenWith(t, "zookeeper://"+proxy.Addr()+"/answers", backends.Options{Timeout: backends.DefaultTimeout})
@@ -159,10 +159,10 @@ func testReader(t *testing.T, server *testserver.ZooKeeper) {
 	s := driver.Init(t, strings.Replace(server.URL("/reader"), "://", "://me:secret@", 1))
 	backendtest.Acquire(t, s, "k")
 	for _, node := range []string{"/reader", "/reader/clock", "/reader/k", "/reader/k/k"} {
-		acl := text(text(number(number(text(nil, node), 2), 31), "auth"), "")
-		acl = number(text(text(number(acl, 1), "world"), "anyone"), anyVersion)
-		if answers, err := s.ask(t.Context(), request{op: 7, body: acl}); err != nil || answers[0].code != 0 {
-			t.Fatal(answers, err)
+		acl := appendString(appendString(appendInt32(appendInt32(appendString(nil, node), 2), 31), "auth"), "")
+		acl = appendInt32(appendString(appendString(appendInt32(acl, 1), "world"), "anyone"), anyVersion)
+		if responses, err := s.roundTrip(t.Context(), request{op: 7, body: acl}); err != nil || responses[0].code != 0 {
+			t.Fatal(responses, err)
 		}
 	}
 	reader := lease.New(driver.OpenWith(t, server.URL("/reader"), backends.Options{ReadOnly: true}), backends.Options{})

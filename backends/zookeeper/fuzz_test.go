@@ -20,23 +20,23 @@ import (
 // frame encodes the response to request number xid.
 func frame(xid int32, c code, body []byte) []byte {
 	var zxid [8]byte
-	return text(nil, string(slices.Concat(number(nil, xid), zxid[:], number(nil, int32(c)), body)))
+	return appendString(nil, string(slices.Concat(appendInt32(nil, xid), zxid[:], appendInt32(nil, int32(c)), body)))
 }
 
 // FuzzFrames checks how a connection splits a server's byte stream into responses.
 func FuzzFrames(f *testing.F) {
 	f.Add(slices.Concat(frame(0, 0, nil), frame(-1, 0, nil), frame(1, codeNoNode, nil)))
-	f.Add(slices.Concat(frame(1, 0, text(nil, "/lockrun")), frame(3, 0, nil)))
+	f.Add(slices.Concat(frame(1, 0, appendString(nil, "/lockrun")), frame(3, 0, nil)))
 	f.Add([]byte("HTTP/1.1 400 Bad Request\r\n"))
-	f.Add(number(nil, 48<<20)) // announces a large response, and ends
+	f.Add(appendInt32(nil, 48<<20)) // announces a large response, and ends
 
-	receive := func(stream []byte) []answer {
+	receive := func(stream []byte) []response {
 		b := &batch{requests: []request{remove("/a"), remove("/b")}, done: make(chan struct{})}
 		c := &conn{sent: []*batch{b}, pings: time.NewTicker(time.Hour)}
 		defer c.pings.Stop()
 
 		_ = c.read(bytes.NewReader(stream), func() {}) // always fails, at the latest with io.EOF
-		return b.answers
+		return b.responses
 	}
 
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -122,15 +122,15 @@ func FuzzResponses(f *testing.F) {
 		empty    = scripted(0)
 		exists   = scripted(0, stat)
 		missing  = scripted(codeNoNode)
-		node     = func(data string) []byte { return scripted(0, text(nil, data), stat) }
+		node     = func(data string) []byte { return scripted(0, appendString(nil, data), stat) }
 		document = node(version + "\ndata")
-		child    = func(name string) []byte { return scripted(0, number(nil, 1), text(nil, name)) }
-		acl      = scripted(0, number(nil, 1), number(nil, 31), text(nil, "world"), text(nil, "anyone"), stat)
+		child    = func(name string) []byte { return scripted(0, appendInt32(nil, 1), appendString(nil, name)) }
+		acl      = scripted(0, appendInt32(nil, 1), appendInt32(nil, 31), appendString(nil, "world"), appendString(nil, "anyone"), stat)
 
 		// The results of a transaction.
-		header    = func(op int32, c code) []byte { return number(append(number(nil, op), 0), int32(c)) }
+		header    = func(op int32, c code) []byte { return appendInt32(append(appendInt32(nil, op), 0), int32(c)) }
 		committed = scripted(0, bytes.Repeat(header(opDelete, 0), 4), header(opSet, 0), stat, header(-1, -1))
-		conflict  = scripted(0, header(-1, codeBadVersion), number(nil, int32(codeBadVersion)), header(-1, -1))
+		conflict  = scripted(0, header(-1, codeBadVersion), appendInt32(nil, int32(codeBadVersion)), header(-1, -1))
 	)
 
 	operations := []struct {
@@ -199,7 +199,7 @@ func FuzzResponses(f *testing.F) {
 
 		// Replace each response in turn with one that is too short.
 		for n := range operation.seed {
-			for _, short := range [][]byte{empty, scripted(0, header(-1, 0), []byte{0}), scripted(0, text(nil, version+"\n"))} {
+			for _, short := range [][]byte{empty, scripted(0, header(-1, 0), []byte{0}), scripted(0, appendString(nil, version+"\n"))} {
 				f.Add(uint8(i), slices.Concat(slices.Replace(slices.Clone(operation.seed), n, n+1, short)...))
 			}
 		}

@@ -51,7 +51,7 @@ func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 
 // queryEach sends one request per path, and passes each response's body to each. It skips missing
 // nodes.
-func (o *oldNodes) ask(ctx context.Context, paths []string, question func(path string) request,
+func (o *oldNodes) queryEach(ctx context.Context, paths []string, question func(path string) request,
 	each func(path string, body []byte) error) error {
 	for some := range slices.Chunk(paths, layout0.Batch) {
 		questions := make([]request, len(some))
@@ -80,12 +80,12 @@ func (o *oldNodes) ask(ctx context.Context, paths []string, question func(path s
 }
 
 func asking(op int32) func(string) request {
-	return func(path string) request { return about(op, path, 0) }
+	return func(path string) request { return readRequest(op, path, 0) }
 }
 
 // below returns the paths of the nodes' children.
 func (o *oldNodes) below(ctx context.Context, paths ...string) (all []string, err error) {
-	err = o.ask(ctx, paths, asking(opChildren), func(path string, body []byte) error {
+	err = o.queryEach(ctx, paths, asking(opChildren), func(path string, body []byte) error {
 		for _, name := range children(body) {
 			all = append(all, path+"/"+name)
 		}
@@ -95,7 +95,7 @@ func (o *oldNodes) below(ctx context.Context, paths ...string) (all []string, er
 }
 
 func decodeOld(path string, body []byte, into any) error {
-	data, _ := cutText(body)
+	data, _ := cutString(body)
 	if err := json.Unmarshal(data, into); err != nil {
 		return layout0.Damaged("the node " + path)
 	}
@@ -103,7 +103,7 @@ func decodeOld(path string, body []byte, into any) error {
 }
 
 func (o *oldNodes) Found(ctx context.Context) (found bool, err error) {
-	err = o.ask(ctx, []string{o.store.path("keys")}, asking(opExists), func(string, []byte) error {
+	err = o.queryEach(ctx, []string{o.store.path("keys")}, asking(opExists), func(string, []byte) error {
 		found = true
 		return nil
 	})
@@ -130,13 +130,13 @@ func (o *oldNodes) forbidChildren(ctx context.Context, paths ...string) error {
 	const opGetACL, opSetACL, mayCreate = 6, 7, 4
 
 	lists := map[string][]byte{}
-	getACL := func(path string) request { return request{op: opGetACL, body: text(nil, path)} }
-	err := o.ask(ctx, paths, getACL, func(path string, body []byte) error {
+	getACL := func(path string) request { return request{op: opGetACL, body: appendString(nil, path)} }
+	err := o.queryEach(ctx, paths, getACL, func(path string, body []byte) error {
 		list := body[:max(0, len(body)-statSize)]
 		for entry := list[min(4, len(list)):]; len(entry) >= 4; { // each entry has permissions, scheme and ID
 			binary.BigEndian.PutUint32(entry, binary.BigEndian.Uint32(entry)&^mayCreate)
-			_, entry = cutText(entry[4:])
-			_, entry = cutText(entry)
+			_, entry = cutString(entry[4:])
+			_, entry = cutString(entry)
 		}
 		lists[path] = list
 		return nil
@@ -147,9 +147,9 @@ func (o *oldNodes) forbidChildren(ctx context.Context, paths ...string) error {
 
 	paths = slices.DeleteFunc(paths, func(path string) bool { return lists[path] == nil })
 	setACL := func(path string) request {
-		return request{op: opSetACL, body: number(append(text(nil, path), lists[path]...), anyVersion)}
+		return request{op: opSetACL, body: appendInt32(append(appendString(nil, path), lists[path]...), anyVersion)}
 	}
-	return o.ask(ctx, paths, setACL, func(string, []byte) error { return nil })
+	return o.queryEach(ctx, paths, setACL, func(string, []byte) error { return nil })
 }
 
 // Keys lists the lease nodes before it reads the states, so that if a run's lease node is gone, the
@@ -165,7 +165,7 @@ func (o *oldNodes) Keys(ctx context.Context) (all []layout0.Key, err error) {
 	}
 	slices.Sort(nodes)
 
-	err = o.ask(ctx, paths, asking(opGet), func(path string, body []byte) error {
+	err = o.queryEach(ctx, paths, asking(opGet), func(path string, body []byte) error {
 		var state oldState
 		err := decodeOld(path, body, &state)
 		if err != nil || state.Format != 1 {
@@ -212,7 +212,7 @@ func (o *oldNodes) Records(ctx context.Context, key string) (all []layout0.Recor
 		return nil, err
 	}
 
-	err = o.ask(ctx, paths, asking(opGet), func(path string, body []byte) error {
+	err = o.queryEach(ctx, paths, asking(opGet), func(path string, body []byte) error {
 		var r backends.Record
 		err := decodeOld(path, body, &r)
 		all = append(all, layout0.Record{Record: r})
@@ -234,7 +234,7 @@ func (o *oldNodes) Marks(ctx context.Context, key string, each func([]layout0.Ma
 		}
 
 		var marks []layout0.Mark
-		err = o.ask(ctx, paths, asking(opGet), func(path string, body []byte) error {
+		err = o.queryEach(ctx, paths, asking(opGet), func(path string, body []byte) error {
 			var m struct {
 				ID       string
 				Attempts int

@@ -32,7 +32,7 @@ func (s *Store) refused(c code) error {
 }
 
 // firstRefusal returns the error for the first response that is neither a success nor a conflict.
-func (s *Store) firstRefusal(answers []answer) error {
+func (s *Store) firstRefusal(answers []response) error {
 	for _, a := range answers {
 		if a.code != 0 && !a.code.isConflict() {
 			return s.refused(a.code)
@@ -78,7 +78,7 @@ func (s *Store) Init(ctx context.Context) error {
 		all = append(all, create(parent, false))
 	}
 
-	answers, err := s.ask(ctx, append(all, create(s.root, s.login), create(s.path("clock"), s.login))...)
+	answers, err := s.roundTrip(ctx, append(all, create(s.root, s.login), create(s.path("clock"), s.login))...)
 	if err != nil {
 		return err
 	}

@@ -53,8 +53,8 @@ func testDoctor(t *testing.T, server *testserver.ZooKeeper) {
 	backendtest.Findings(t, s, "^advice size: /doctor uses 100% of its quota; run lockrun prune")
 
 	const opSetACL, readOnly = 7, 1
-	acl := text(text(number(number(text(nil, s.path("clock")), 1), readOnly), "world"), "anyone")
-	if _, err := s.ask(t.Context(), request{op: opSetACL, body: number(acl, anyVersion)}); err != nil {
+	acl := appendString(appendString(appendInt32(appendInt32(appendString(nil, s.path("clock")), 1), readOnly), "world"), "anyone")
+	if _, err := s.roundTrip(t.Context(), request{op: opSetACL, body: appendInt32(acl, anyVersion)}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -71,10 +71,10 @@ func TestServerThatRequiresSASL(t *testing.T) {
 	backendtest.Fails(t, err, backends.IsPermanent(err), "SASL")
 }
 
-func TestBusyServerIsAskedAgain(t *testing.T) {
+func TestThrottlingIsATemporaryError(t *testing.T) {
 	backendtest.Fails(t, new(Store).refused(codeThrottled), backendtest.Temporary, "error -127")
 }
 
-func TestAFullQuotaIsAnOutage(t *testing.T) {
+func TestAFullQuotaIsATemporaryError(t *testing.T) {
 	backendtest.Fails(t, new(Store).refused(codeOverQuota), backendtest.Temporary, "quota")
 }

@@ -34,7 +34,7 @@ type request struct {
 }
 
 // isTruncated reports whether a is a successful response to r that is too short to decode.
-func (r request) isTruncated(a answer) bool {
+func (r request) isTruncated(a response) bool {
 	status, body := a.code, a.body
 	if r.op == opMulti {
 		status, body = result(a)
@@ -42,7 +42,7 @@ func (r request) isTruncated(a answer) bool {
 	return status == 0 && len(body) < r.minAnswer
 }
 
-type answer struct {
+type response struct {
 	zxid int64 // ID of the last transaction that the server has seen
 	code code
 	body []byte
@@ -78,19 +78,19 @@ func (c code) isTemporary() bool {
 	return slices.Contains([]code{codeConnectionLoss, codeTimeout, codeSessionExpired, codeSessionMoved, codeReadOnly, codeThrottled}, c)
 }
 
-func number(b []byte, n int32) []byte { return binary.BigEndian.AppendUint32(b, uint32(n)) }
-func text(b []byte, s string) []byte  { return append(number(b, int32(len(s))), s...) }
+func appendInt32(b []byte, n int32) []byte   { return binary.BigEndian.AppendUint32(b, uint32(n)) }
+func appendString(b []byte, s string) []byte { return append(appendInt32(b, int32(len(s))), s...) }
 
 // packet encodes the request with sequence number (xid) n, which the response repeats.
 func (r request) packet(n int32) []byte {
-	head := number(number(number(nil, int32(8+len(r.body))), n), r.op)
+	head := appendInt32(appendInt32(appendInt32(nil, int32(8+len(r.body))), n), r.op)
 	return append(head, r.body...)
 }
 
 // readRequest returns a read request for path. If watch is 1, the server reports the node's next
 // change.
-func about(op int32, path string, watch byte) request {
-	r := request{op: op, body: append(text(nil, path), watch)}
+func readRequest(op int32, path string, watch byte) request {
+	r := request{op: op, body: append(appendString(nil, path), watch)}
 	if op != opChildren {
 		r.minAnswer = statSize
 	}
@@ -104,12 +104,12 @@ func set(path, data string) request { return setAt(path, data, anyVersion) }
 
 // removeAt returns a delete request that fails unless the node's write count equals writes.
 func removeAt(path string, writes int32) request {
-	return request{op: opDelete, body: number(text(nil, path), writes)}
+	return request{op: opDelete, body: appendInt32(appendString(nil, path), writes)}
 }
 
 // setAt returns a write request that fails unless the node's write count equals writes.
 func setAt(path, data string, writes int32) request {
-	return request{op: opSet, body: number(text(text(nil, path), data), writes), minAnswer: statSize}
+	return request{op: opSet, body: appendInt32(appendString(appendString(nil, path), data), writes), minAnswer: statSize}
 }
 
 // create returns a request that creates an empty node. If login is true, the node's ACL admits only
@@ -120,8 +120,8 @@ func create(path string, login bool) request {
 		scheme, id = "auth", ""
 	}
 	const one, all, plain = 1, 31, 0
-	b := number(number(text(text(nil, path), ""), one), all)
-	return request{op: opCreate, body: number(text(text(b, scheme), id), plain)}
+	b := appendInt32(appendInt32(appendString(appendString(nil, path), ""), one), all)
+	return request{op: opCreate, body: appendInt32(appendString(appendString(b, scheme), id), plain)}
 }
 
 // multi combines requests into a transaction.
@@ -130,29 +130,29 @@ func multi(all ...request) request {
 	var minAnswer int
 	for _, r := range all {
 		minAnswer += multiHeaderSize + r.minAnswer
-		b = append(number(append(number(b, r.op), 0), -1), r.body...)
+		b = append(appendInt32(append(appendInt32(b, r.op), 0), -1), r.body...)
 	}
-	return request{op: opMulti, body: number(append(number(b, -1), 1), -1), minAnswer: minAnswer}
+	return request{op: opMulti, body: appendInt32(append(appendInt32(b, -1), 1), -1), minAnswer: minAnswer}
 }
 
 // greeting returns the handshake: a request for a session with a 30 s timeout, followed by an
 // authentication request if user is set.
 func greeting(user, password string) []byte {
-	b := number(nil, 45)
+	b := appendInt32(nil, 45)
 	// Send zero as the protocol version, and as the last zxid seen, because the servers may have
 	// lost that transaction.
 	b = append(b, make([]byte, 4+8)...)
-	b = number(b, 30_000)
-	b = text(append(b, make([]byte, 8)...), string(make([]byte, 16))) // zero session ID and password: a new session
-	b = append(b, 0)                                                  // do not accept a read-only session
+	b = appendInt32(b, 30_000)
+	b = appendString(append(b, make([]byte, 8)...), string(make([]byte, 16))) // zero session ID and password: a new session
+	b = append(b, 0)                                                          // do not accept a read-only session
 	if user != "" {
-		b = append(b, request{op: opLogin, body: text(text(number(nil, 0), "digest"), user+":"+password)}.packet(-4)...)
+		b = append(b, request{op: opLogin, body: appendString(appendString(appendInt32(nil, 0), "digest"), user+":"+password)}.packet(-4)...)
 	}
 	return b
 }
 
 // cutString splits b into its leading length-prefixed string and the rest.
-func cutText(b []byte) (s, rest []byte) {
+func cutString(b []byte) (s, rest []byte) {
 	if len(b) < 4 {
 		return nil, nil
 	}
@@ -164,7 +164,7 @@ func cutText(b []byte) (s, rest []byte) {
 func children(body []byte) (names []string) {
 	for rest := body[min(4, len(body)):]; len(rest) > 0; {
 		var name []byte
-		name, rest = cutText(rest)
+		name, rest = cutString(rest)
 		names = append(names, string(name))
 	}
 	return names
@@ -182,7 +182,7 @@ func writesOf(body []byte) int32 { return int32(binary.BigEndian.Uint32(body[len
 
 // result parses the response to a transaction. On success, the returned body ends with the result
 // of the last request.
-func result(a answer) (code, []byte) {
+func result(a response) (code, []byte) {
 	const refusalSize = multiHeaderSize + 4
 	if a.code != 0 {
 		return a.code, nil

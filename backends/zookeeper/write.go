@@ -76,7 +76,7 @@ func (s *Store) expected(name, version string) node {
 // may be wrong.
 func (s *Store) inspect(ctx context.Context, name, version string) (node, time.Time, error) {
 	at, sibling := s.path(name), s.sibling(name, version)
-	answers, now, err := s.read(ctx, about(opGet, at, 0), about(opChildren, at, 0), about(opExists, sibling, 0))
+	answers, now, err := s.read(ctx, readRequest(opGet, at, 0), readRequest(opChildren, at, 0), readRequest(opExists, sibling, 0))
 	if err != nil {
 		return node{}, now, err
 	}
@@ -96,7 +96,7 @@ func (s *Store) inspect(ctx context.Context, name, version string) (node, time.T
 	case hasSibling && n.Version == version:
 		n.markers = append(n.markers, sibling)
 	case hasSibling: // a stale marker, left from an earlier version
-		_, err = s.ask(ctx, remove(sibling))
+		_, err = s.roundTrip(ctx, remove(sibling))
 	}
 
 	return n, now, err
@@ -133,20 +133,20 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	var folders []request
 	for range maxTries {
 		next := backends.Item{Name: name, Version: fmt.Sprintf("%s-%d", word, uint32(old.writes+1)), Data: data}
-		answers, err := s.ask(ctx, append(folders, s.replacement(old, next))...)
+		answers, err := s.roundTrip(ctx, append(folders, s.replacement(old, next))...)
 		if err != nil {
 			return backends.Item{}, time.Time{}, err
 		}
 
-		no, body := result(answers[len(folders)])
+		errCode, body := result(answers[len(folders)])
 		switch {
-		case no == 0:
+		case errCode == 0:
 			return next, mtime(body), nil
-		case no == codeNoNode && version == "" && folders == nil:
+		case errCode == codeNoNode && version == "" && folders == nil:
 			folders = s.folders(name)
 			continue
-		case !no.isConflict():
-			return backends.Item{}, time.Time{}, s.refused(no)
+		case !errCode.isConflict():
+			return backends.Item{}, time.Time{}, s.refused(errCode)
 		}
 
 		if err := s.firstRefusal(answers[:len(folders)]); err != nil {
@@ -212,16 +212,16 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 			return backends.ErrConflict
 		}
 
-		answers, err := s.ask(ctx, append([]request{s.removal(n)}, s.emptyFolders(name)...)...)
+		answers, err := s.roundTrip(ctx, append([]request{s.removal(n)}, s.emptyFolders(name)...)...)
 		if err != nil {
 			return err
 		}
 
-		switch no, _ := result(answers[0]); {
-		case no == 0:
+		switch errCode, _ := result(answers[0]); {
+		case errCode == 0:
 			return nil
-		case !no.isConflict():
-			return s.refused(no)
+		case !errCode.isConflict():
+			return s.refused(errCode)
 		}
 	}
 
@@ -230,7 +230,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 
 // Delete implements backends.Store. It skips a document that is being written concurrently.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	found, _, err := s.read(ctx, s.aboutEach(opGet, names)...)
+	found, _, err := s.read(ctx, s.readRequests(opGet, names)...)
 	if err != nil {
 		return err
 	}
@@ -253,13 +253,13 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 		return nil
 	}
 
-	answers, err := s.ask(ctx, append(removals, folders...)...)
+	answers, err := s.roundTrip(ctx, append(removals, folders...)...)
 	if err != nil {
 		return err
 	}
 
 	for i, n := range nodes {
-		if no, _ := result(answers[i]); no == 0 {
+		if errCode, _ := result(answers[i]); errCode == 0 {
 			continue
 		}
 

@@ -84,12 +84,12 @@ func (s *Store) Blur() time.Duration {
 // read sends the requests after a write to the clock node, so that the responses reflect every
 // write that completed before the call. A read-only store without write permission loses that
 // guarantee, and estimates the time.
-func (s *Store) read(ctx context.Context, questions ...request) ([]answer, time.Time, error) {
+func (s *Store) read(ctx context.Context, questions ...request) ([]response, time.Time, error) {
 	clock := s.path("clock")
-	answers, err := s.ask(ctx, append([]request{set(clock, "")}, questions...)...)
+	answers, err := s.roundTrip(ctx, append([]request{set(clock, "")}, questions...)...)
 	mayNotWrite := err == nil && s.readOnly && answers[0].code == codeNoAuth
 	if mayNotWrite {
-		answers, err = s.ask(ctx, append([]request{about(opExists, clock, 0)}, questions...)...)
+		answers, err = s.roundTrip(ctx, append([]request{readRequest(opExists, clock, 0)}, questions...)...)
 	}
 	if err != nil {
 		return nil, time.Time{}, err
@@ -109,20 +109,20 @@ func (s *Store) read(ctx context.Context, questions ...request) ([]answer, time.
 func (s *Store) path(name string) string { return s.root + "/" + name }
 
 // readRequests returns a read request for each name.
-func (s *Store) aboutEach(op int32, names []string) []request {
+func (s *Store) readRequests(op int32, names []string) []request {
 	questions := make([]request, len(names))
 	for i, name := range names {
-		questions[i] = about(op, s.path(name), 0)
+		questions[i] = readRequest(op, s.path(name), 0)
 	}
 
 	return questions
 }
 
 // itemOf returns the document in a response to opGet.
-func itemOf(name string, a answer) backends.Item {
+func itemOf(name string, a response) backends.Item {
 	item := backends.Item{Name: name}
 	if a.code == 0 {
-		data, _ := cutText(a.body)
+		data, _ := cutString(a.body)
 		item.Version, item.Data = backends.Unstamp(data)
 	}
 
@@ -131,7 +131,7 @@ func itemOf(name string, a answer) backends.Item {
 
 // Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	answers, now, err := s.read(ctx, s.aboutEach(opGet, names)...)
+	answers, now, err := s.read(ctx, s.readRequests(opGet, names)...)
 	if err != nil {
 		return nil, now, err
 	}
@@ -153,7 +153,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 		some := pending[:min(len(pending), atOnce)]
 		pending = pending[len(some):]
 
-		answers, _, err := s.read(ctx, append(s.aboutEach(opGet, some), s.aboutEach(opChildren, some)...)...)
+		answers, _, err := s.read(ctx, append(s.readRequests(opGet, some), s.readRequests(opChildren, some)...)...)
 		if err != nil {
 			return nil, err
 		}
@@ -200,8 +200,8 @@ func splitByMarker(folder string, nodes []string) (marked, others []string) {
 func (s *Store) Watch(ctx context.Context, name, version string) error {
 	changed := s.changes()
 
-	answers, err := poll.Look(ctx, s.timeout, func(ctx context.Context) ([]answer, error) {
-		return s.ask(ctx, about(opExists, s.path(name), 1), about(opGet, s.path(name), 0))
+	answers, err := poll.SendDetached(ctx, s.timeout, func(ctx context.Context) ([]response, error) {
+		return s.roundTrip(ctx, readRequest(opExists, s.path(name), 1), readRequest(opGet, s.path(name), 0))
 	})
 	if err == nil {
 		err = s.firstRefusal(answers)

@@ -19,7 +19,7 @@ func TestStore(t *testing.T) {
 		return driver.Opener(t, url)
 	})
 	t.Run("errors", func(t *testing.T) { testErrors(t, server) })
-	t.Run("lost responses", func(t *testing.T) { testLostAnswers(t, server) })
+	t.Run("lost responses", func(t *testing.T) { testLostResponses(t, server) })
 	t.Run("a skipped request", func(t *testing.T) { testSkippedRequest(t, server) })
 	t.Run("connections", func(t *testing.T) {
 		driver.Init(t, server.URL("/spared"))

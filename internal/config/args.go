@@ -21,7 +21,7 @@ type commandLine struct {
 
 // parseArgs parses a command line without the program name. The default subcommand is run. Nothing after "--" or the job's first word is parsed.
 func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
-	w := commandLine{subcommand: RunCommand, subcommands: subcommands, options: map[string][]string{}}
+	cl := commandLine{subcommand: RunCommand, subcommands: subcommands, options: map[string][]string{}}
 	head, tail := argv, []string(nil)
 	if i := slices.Index(argv, "--"); i >= 0 {
 		head, tail = argv[:i], argv[i+1:]
@@ -33,29 +33,29 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 			"--help": "help", "-help": "help", "-h": "help",
 		}[head[0]]
 		if cmd := subcommands.Find(cmp.Or(alias, head[0])); cmd != nil {
-			w.subcommand, named, head = cmd, true, head[1:]
+			cl.subcommand, named, head = cmd, true, head[1:]
 		}
 	}
-	rest, err := w.read(head)
+	rest, err := cl.read(head)
 	switch {
 	case err != nil:
-		return w, err
+		return cl, err
 	case len(rest) == 0:
-		w.args = tail
-	case w.subcommand != RunCommand:
-		w.args = append(rest, tail...)
-	case !named && w.options["key"] != nil && reserved(subcommands.Find(rest[0])):
-		return w, fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", rest[0])
-	case !named && w.options["key"] == nil && subcommands.Find(rest[0]) != nil:
+		cl.args = tail
+	case cl.subcommand != RunCommand:
+		cl.args = append(rest, tail...)
+	case !named && cl.options["key"] != nil && reserved(subcommands.Find(rest[0])):
+		return cl, fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", rest[0])
+	case !named && cl.options["key"] == nil && subcommands.Find(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
 		return parseArgs(subcommands, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
 	default:
 		if end == len(argv) {
-			w.unknown = rest[0]
+			cl.unknown = rest[0]
 		}
-		w.args = argv[end-len(rest):]
+		cl.args = argv[end-len(rest):]
 	}
-	return w, nil
+	return cl, nil
 }
 
 // reserved reports whether cmd has been a subcommand since the first release. After --key, any
@@ -64,9 +64,9 @@ func reserved(cmd *Command) bool { return cmd != nil && cmd.Since == FirstReleas
 
 // read collects the options and returns the positional arguments. For run, it stops at the first
 // positional argument, which starts the job's command.
-func (w *commandLine) read(words []string) (rest []string, err error) {
+func (cl *commandLine) read(words []string) (rest []string, err error) {
 	for len(words) > 0 {
-		if words, err = w.parse(words); err != nil || w.subcommand == RunCommand {
+		if words, err = cl.parse(words); err != nil || cl.subcommand == RunCommand {
 			return words, err
 		}
 		if len(words) > 0 {
@@ -78,20 +78,20 @@ func (w *commandLine) read(words []string) (rest []string, err error) {
 
 // parse collects options up to the first positional argument. It configures urfave/cli never to
 // print or exit.
-func (w *commandLine) parse(words []string) (rest []string, err error) {
+func (cl *commandLine) parse(words []string) (rest []string, err error) {
 	app := &cli.App{
 		Name: "lockrun", HideHelp: true, HideHelpCommand: true, HideVersion: true, Writer: io.Discard, ErrWriter: io.Discard,
 		Compiled:       time.Unix(0, 0),              // otherwise the library calls stat on the executable
 		ExitErrHandler: func(*cli.Context, error) {}, // the default calls os.Exit
-		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return w.reword(err) },
+		OnUsageError:   func(_ *cli.Context, err error, _ bool) error { return cl.reword(err) },
 		Action:         func(c *cli.Context) error { rest = c.Args().Slice(); return nil },
 	}
 	made := map[string]bool{} // define only the flags that occur, to keep startup fast
 	for _, word := range words {
 		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-"), "=")
-		if o := findOption(w.subcommand, name); o != nil && !made[name] {
+		if o := findOption(cl.subcommand, name); o != nil && !made[name] {
 			made[name] = true
-			app.Flags = append(app.Flags, &cli.GenericFlag{Name: name, Value: &collector{o, w.options}})
+			app.Flags = append(app.Flags, &cli.GenericFlag{Name: name, Value: &collector{o, cl.options}})
 		}
 	}
 	err = app.Run(append([]string{"lockrun"}, words...))
@@ -100,20 +100,20 @@ func (w *commandLine) parse(words []string) (rest []string, err error) {
 
 // reword replaces an error from urfave/cli with lockrun's own message, which omits the option's
 // value because that may be a secret.
-func (w *commandLine) reword(err error) error {
+func (cl *commandLine) reword(err error) error {
 	_, name, _ := strings.Cut(err.Error(), ": -")
 	name, _, _ = strings.Cut(strings.TrimLeft(name, "-"), "=")
 	flag := "--" + name
 	if len(name) == 1 {
 		flag = "-" + name
 	}
-	if o := findOption(w.subcommand, name); o != nil {
+	if o := findOption(cl.subcommand, name); o != nil {
 		return fmt.Errorf("%s needs a value: %s %s", flag, flag, o.Arg)
 	}
 	if name == "lockfile" {
 		return fmt.Errorf("%s is an option of an unrelated tool that is also called lockrun; name the lock with --key KEY", flag)
 	}
-	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(w.subcommand, flag))
+	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(cl.subcommand, flag))
 }
 
 // collector records each value of an option verbatim, whereas urfave/cli's own flag types split

@@ -48,14 +48,14 @@ func TestParseArgs(t *testing.T) {
 			t.Errorf("%s: %v", c.line, err)
 			continue
 		}
-		if w.subcommand.Name != c.subcommand || written(w) != c.flags || !slices.Equal(w.args, strings.Fields(c.args)) {
+		if w.subcommand.Name != c.subcommand || formatOptions(w) != c.flags || !slices.Equal(w.args, strings.Fields(c.args)) {
 			t.Errorf("%s: %s, options %q, arguments %q", c.line, w.subcommand.Name, w.options, w.args)
 		}
 	}
 }
 
 // formatOptions formats the options of a command line, sorted by name.
-func written(w commandLine) string {
+func formatOptions(w commandLine) string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(w.options)) {
 		for _, v := range w.options[name] {
@@ -65,7 +65,7 @@ func written(w commandLine) string {
 	return strings.Join(all, " ")
 }
 
-func TestParseArgsRefuses(t *testing.T) {
+func TestParseArgsErrors(t *testing.T) {
 	for _, c := range []struct{ line, why string }{
 		{"--nonsense --key k -- x", "unknown option --nonsense; see lockrun help run"},
 		{"--colour=secret -- x", "unknown option --colour;"},

@@ -32,7 +32,7 @@ type Command struct {
 	// RequiredStores lists the options ("record", "fallback") whose store must be usable. For an
 	// unlisted option, an unusable store set by a variable or a config file only causes a warning.
 	// It has no effect on run or with RunOptions, where both stores are always required.
-	Insists string
+	RequiredStores string
 
 	// Check performs validation specific to the subcommand, and fills in its defaults. It may be
 	// nil.
@@ -60,7 +60,7 @@ type Release int
 
 // A new subcommand leaves Command.Since at its zero value.
 const (
-	Later         Release = iota // names the job's program if a key is set
+	LaterRelease  Release = iota // names the job's program if a key is set
 	FirstRelease                 // 0.1.0: never named a job's program
 	SecondRelease                // 0.2.0: names the job's program after --key
 )

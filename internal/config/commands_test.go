@@ -17,10 +17,10 @@ func TestMain(m *testing.M) {
 }
 
 // A Command refers to its options by name in strings, which the compiler cannot check.
-func TestRowsAndOptionsFit(t *testing.T) {
+func TestCommandsAndOptionsAreConsistent(t *testing.T) {
 	taken := map[string]bool{}
 	for _, v := range config.AllCommands {
-		named := strings.Fields(v.Options + " " + v.FlagsOnly + " " + v.Insists)
+		named := strings.Fields(v.Options + " " + v.FlagsOnly + " " + v.RequiredStores)
 		for name := range v.Variants {
 			named = append(named, name)
 		}

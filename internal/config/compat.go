@@ -9,9 +9,9 @@ import (
 // reinterpretAsJob preserves the meaning of a line like "LOCKRUN_KEY=db lockrun migrate up", which
 // ran the program migrate before lockrun had a subcommand of that name. It reparses argv as a run
 // if a variable or a config file sets the key and the program is in PATH.
-func (s *resolver) keepOlderJob(subcommands Commands, argv []string) (kept bool) {
+func (s *resolver) reinterpretAsJob(subcommands Commands, argv []string) (kept bool) {
 	name := s.subcommand.Name
-	if s.subcommand.Since != Later || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
+	if s.subcommand.Since != LaterRelease || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
 		return false
 	}
 
@@ -32,8 +32,8 @@ func (s *resolver) keepOlderJob(subcommands Commands, argv []string) (kept bool)
 }
 
 func inPath(env []string, program string) bool {
-	return slices.ContainsFunc(filepath.SplitList(Variable(env, "PATH")), func(folder string) bool {
-		info, err := os.Stat(filepath.Join(folder, program))
+	return slices.ContainsFunc(filepath.SplitList(Variable(env, "PATH")), func(dir string) bool {
+		info, err := os.Stat(filepath.Join(dir, program))
 		return err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0
 	})
 }

@@ -150,17 +150,17 @@ const (
 // Read builds the configuration from argv (without the program name), env and the config files. If there are problems, it still
 // returns what it could read, so that the caller can report them in the requested format.
 func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, []Problem) {
-	w, err := parseArgs(subcommands, argv)
-	s := &resolver{commandLine: w, env: env, codes: codes, chosen: layer{}, cfg: defaults()}
+	cl, err := parseArgs(subcommands, argv)
+	s := &resolver{commandLine: cl, env: env, codes: codes, chosen: layer{}, cfg: defaults()}
 
 	// A LaterRelease subcommand needs the variables and files even if it uses no store, because
 	// reinterpretAsJob looks for a key in them.
-	if s.subcommand.Access != NoStore || s.subcommand.Since == Later {
+	if s.subcommand.Access != NoStore || s.subcommand.Since == LaterRelease {
 		s.variables = variableSettings(env)
 		s.readFiles()
 	}
 
-	isJob := s.keepOlderJob(subcommands, argv)
+	isJob := s.reinterpretAsJob(subcommands, argv)
 	s.resolve()
 
 	switch {

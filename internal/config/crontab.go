@@ -18,27 +18,27 @@ type Call struct {
 
 // Inspect parses a lockrun command line found in a crontab. argv excludes the program name.
 func Inspect(subcommands Commands, argv []string) (Call, error) {
-	w, err := parseArgs(subcommands, argv)
-	s := &resolver{commandLine: w}
+	cl, err := parseArgs(subcommands, argv)
+	s := &resolver{commandLine: cl}
 
-	return Call{Subcommand: w.subcommand.Name, Key: s.written("key"), Schedule: s.written("schedule"), Flags: w.options, Command: w.args}, err
+	return Call{Subcommand: cl.subcommand.Name, Key: s.rawValue("key"), Schedule: s.rawValue("schedule"), Flags: cl.options, Command: cl.args}, err
 }
 
 // Flags holds the raw values of a run's options, by Option.Name.
 type Flags map[string][]string
 
 // directiveRun defines the options allowed in a crontab's "# lockrun:" comments.
-var markedRun = &Command{Name: "run", Access: Writes, Options: "prefix", scope: ofRun}
+var directiveRun = &Command{Name: "run", Access: Writes, Options: "prefix", scope: ofRun}
 
 // ParseFlags parses words, which must consist only of run's options and --prefix.
 func ParseFlags(words []string) (Flags, error) {
-	w := commandLine{subcommand: markedRun, options: Flags{}}
+	cl := commandLine{subcommand: directiveRun, options: Flags{}}
 
-	rest, err := w.read(words)
+	rest, err := cl.read(words)
 	if err == nil && (len(rest) > 0 || slices.Contains(words, "--")) {
 		err = errors.New("found an argument that is not an option; only options are allowed, such as --key NAME --timeout 1h")
 	}
-	return w.options, err
+	return cl.options, err
 }
 
 // IsPerJob reports whether the named option is specific to one job, so that jobs cannot share its
@@ -72,11 +72,11 @@ func (f Flags) Over(base Flags) Flags {
 		delete(merged, "fallback")
 	}
 
-	for _, option := range FurtherKeys {
+	for _, option := range AdditionalKeyOptions {
 		delete(merged, option)
 	}
 	maps.Copy(merged, f)
-	merged.addFurtherKeys(base)
+	merged.addAdditionalKeys(base)
 
 	for _, name := range []string{"hook", "exit-code"} {
 		for _, pair := range base[name] {

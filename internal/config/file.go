@@ -44,7 +44,7 @@ var SystemFile = "/etc/lockrun/config.toml"
 // warning.
 func (s *resolver) userFile() string {
 	own, named := configIn(home.Own(s.getenv, os.Geteuid())), configIn(s.getenv)
-	if named == own || named == s.written("config") {
+	if named == own || named == s.rawValue("config") {
 		return own
 	}
 
@@ -56,15 +56,15 @@ func (s *resolver) userFile() string {
 }
 
 func configIn(getenv func(string) string) string {
-	folder := getenv("XDG_CONFIG_HOME")
-	if !filepath.IsAbs(folder) {
-		folder = filepath.Join(getenv("HOME"), ".config")
+	dir := getenv("XDG_CONFIG_HOME")
+	if !filepath.IsAbs(dir) {
+		dir = filepath.Join(getenv("HOME"), ".config")
 	}
 
-	if !filepath.IsAbs(folder) {
+	if !filepath.IsAbs(dir) {
 		return ""
 	}
-	return filepath.Join(folder, "lockrun", "config.toml")
+	return filepath.Join(dir, "lockrun", "config.toml")
 }
 
 // readConfig reads a config file. A missing file is an error only if the user named it explicitly.
@@ -124,7 +124,7 @@ func parseConfig(path, text string) *configFile {
 		if syntax := (toml.ParseError{}); errors.As(err, &syntax) {
 			line, why = syntax.Position.Line, withoutValue(strings.TrimSuffix(syntax.Message, "."))
 		}
-		if pasted(text, line) {
+		if hasPastedCharacters(text, line) {
 			why = "the line has a no-break space or curly quotes; replace them with ASCII spaces and quotes"
 		}
 		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
@@ -140,7 +140,7 @@ func parseConfig(path, text string) *configFile {
 
 // hasPastedCharacters reports whether the line contains a no-break space or curly quotes, which
 // text copied from a web page or word processor often does.
-func pasted(text string, line int) bool {
+func hasPastedCharacters(text string, line int) bool {
 	lines := strings.Split(text, "\n")
 	return line > 0 && line <= len(lines) && strings.ContainsAny(lines[line-1], "\u00a0“”‘’")
 }

@@ -53,7 +53,7 @@ func TestCostlyConfigFilesAreRefused(t *testing.T) {
 	}
 }
 
-func TestTextIsNoNesting(t *testing.T) {
+func TestStringsAndCommentsDoNotCountAsNesting(t *testing.T) {
 	noise := strings.Repeat("[{a.", 5000)
 	for _, text := range []string{
 		"# " + noise + "\n",

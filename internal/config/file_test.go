@@ -125,7 +125,7 @@ func FuzzConfigFile(f *testing.F) {
 }
 
 // The test measures allocations instead of time, because they do not depend on the machine's load.
-func TestTheCostOfAConfigFileGrowsWithItsSize(t *testing.T) {
+func TestConfigFileCostIsLinear(t *testing.T) {
 	for what, line := range map[string]string{"settings": `ttl = "45m"`, "unknown options": `ttk = "45m"`} {
 		cost := func(n int) uint64 {
 			text := lines(n, "[jobs.job%d]\n"+line+"\n")
@@ -152,7 +152,7 @@ func lines(n int, format string) string {
 	return text.String()
 }
 
-func TestPasswordFileThatNeverDelivers(t *testing.T) {
+func TestBlockedPasswordFileTimesOut(t *testing.T) {
 	conf := file(t, "c.toml", "[backends.a]\nurl = 'redis://h'\npassword_file = 'c.toml.pipe'")
 	if err := syscall.Mkfifo(conf+".pipe", 0o600); err != nil {
 		t.Fatal(err)

@@ -52,5 +52,5 @@ func (s *resolver) ignoredFileSetsBackend() bool {
 	}
 
 	fileOnly := resolver{commandLine: commandLine{subcommand: s.subcommand}, job: s.job, files: []*configFile{parseConfig(s.ignoredFile, string(text))}}
-	return fileOnly.written("backend") != ""
+	return fileOnly.rawValue("backend") != ""
 }

@@ -56,7 +56,7 @@ func (s *resolver) resolve() {
 	} else {
 		s.cfg.Keys = s.args
 	}
-	if s.job = s.written("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.subcommand.PlainArgs {
+	if s.job = s.rawValue("key"); s.job == "" && len(s.cfg.Keys) == 1 && !s.subcommand.PlainArgs {
 		s.job = s.cfg.Keys[0]
 	}
 	for i := range Options {
@@ -80,7 +80,7 @@ func (s *resolver) reject(exit, format string, a ...any) {
 // readFiles reads the config files in order of precedence: the file named by --config, the user's
 // file and SystemFile.
 func (s *resolver) readFiles() {
-	if path := s.written("config"); path != "" {
+	if path := s.rawValue("config"); path != "" {
 		s.files = append(s.files, readConfig(path, true))
 	}
 	if path := s.userFile(); path != "" {
@@ -93,7 +93,7 @@ func (s *resolver) readFiles() {
 }
 
 // rawValue returns the effective value of an option without parsing it, or "".
-func (s *resolver) written(name string) string {
+func (s *resolver) rawValue(name string) string {
 	if o := findOption(s.subcommand, name); o != nil {
 		if found := s.settings(o); len(found) > 0 {
 			return found[0].values[len(found[0].values)-1]
@@ -145,7 +145,7 @@ func (s *resolver) resolveOption(o *Option) {
 		s.reject(exitUsage, "-c is given twice, but a run executes only one command line; combine them, as in -c 'first && second'")
 	}
 	_, isList := o.at(s.cfg).(*[]string)
-	if addsUp := o.Many && (!isList || slices.Contains(FurtherKeys, o.Name)); !addsUp {
+	if addsUp := o.Many && (!isList || slices.Contains(AdditionalKeyOptions, o.Name)); !addsUp {
 		found = found[:1]
 	}
 	for _, set := range slices.Backward(found) {

@@ -60,7 +60,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-func TestEveryOptionGoesByFlagVariableAndFile(t *testing.T) {
+func TestEveryOptionCanBeSetByFlagVariableAndFile(t *testing.T) {
 	values := map[string]string{
 		"key": "k2", "backend": "sqlite:///x/y.db", "record": "sqlite:///x/z.db", "fallback": "sqlite:///x/f.db", "ttl": "5m", "heartbeat": "7s", "wait": "forever", "hold-at-least": "3s", "timeout": "1h", "grace": "2s",
 		"holder": "me", "about": "a job", "schedule": "@daily", "run-id": "r", "slots": "3", "descendants": "wait", "on-lost": "continue", "on-unavailable": "skip",
@@ -321,7 +321,7 @@ func TestProblems(t *testing.T) {
 	}
 }
 
-func TestAHigherLevelDecidesBetweenRivals(t *testing.T) {
+func TestHigherLevelWinsBetweenExclusiveOptions(t *testing.T) {
 	conf := file(t, "c.toml", "schedule = '@daily'\nquiet = true")
 	c := good(t, "--key k --run-id r -v --config "+conf+" -- x")
 	if c.Schedule != "" || c.RunID != "r" || c.Quiet || !c.Verbose {

@@ -114,7 +114,7 @@ func (s *resolver) secondStore(option, raw string) *Store {
 	case s.subcommand.describesRun():
 	case slices.ContainsFunc(s.cfg.Backends, st.Same) && len(s.problems) == before:
 		return nil
-	case s.flagged(option), lists(s.subcommand.Insists, option):
+	case s.flagged(option), lists(s.subcommand.RequiredStores, option):
 	case len(s.problems) > before:
 		s.caution("ignoring the %s store: %s", option, s.problems[before].Text)
 		s.problems = s.problems[:before]

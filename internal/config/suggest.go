@@ -35,7 +35,7 @@ var Translations = []Translation{
 }
 
 // synonyms maps an option or subcommand to other names that users are likely to try.
-var otherWords = map[string]string{
+var synonyms = map[string]string{
 	"--backend": "store url db database dsn server",
 	"--print":   "dry-run dryrun noop diff",
 	"--key":     "lock lock-name job",
@@ -56,10 +56,10 @@ var otherWords = map[string]string{
 }
 
 // closestName returns the element of names that the user probably meant by word, or "".
-func meant(word string, names []string) string {
+func closestName(word string, names []string) string {
 	var longer []string
 	for _, name := range names {
-		if lists(otherWords[name], strings.TrimLeft(word, "-")) {
+		if lists(synonyms[name], strings.TrimLeft(word, "-")) {
 			return name
 		}
 		if strings.HasPrefix(name, word) {
@@ -83,20 +83,20 @@ func meant(word string, names []string) string {
 }
 
 // Suggest returns the name of the subcommand that the user probably meant by word, or "".
-func (all Commands) Meant(word string) string {
+func (all Commands) Suggest(word string) string {
 	var names []string
 	for _, cmd := range all {
 		if !strings.HasPrefix(cmd.Name, "_") {
 			names = append(names, cmd.Name)
 		}
 	}
-	return meant(word, names)
+	return closestName(word, names)
 }
 
 // commandAdvice returns the advice for a first word that is not a subcommand.
 func (s *resolver) commandAdvice() string {
 	word := s.unknown
-	if name := s.subcommands.Meant(word); name != "" {
+	if name := s.subcommands.Suggest(word); name != "" {
 		return "did you mean lockrun " + name + "?"
 	}
 	if strings.HasSuffix(word, ".lock") || strings.Contains(word, "/lock/") {
@@ -138,14 +138,14 @@ func optionAdvice(cmd *Command, flag string) string {
 	isKey := flag == "--key" || flag == "-k"
 	isElsewhere := slices.ContainsFunc(Options, func(o Option) bool { return o.Flag() == flag })
 
-	switch near := meant(flag, flags); {
+	switch near := closestName(flag, flags); {
 	case isKey && cmd.RunOptions == WrapsRuns:
 		return `write "# lockrun: --key NAME" above the job`
 	case isKey && strings.Contains(cmd.Args, "KEY"):
 		return "pass the key as an argument: lockrun " + cmd.Name + " KEY"
 	case near != "" && !isElsewhere:
 		return "did you mean " + near + "?"
-	case cmd == RunCommand && lists(otherWords["--print"], strings.TrimLeft(flag, "-")):
+	case cmd == RunCommand && lists(synonyms["--print"], strings.TrimLeft(flag, "-")):
 		return "to check the options without running the job, pass them to lockrun doctor"
 	}
 	return "see lockrun help " + cmd.Name
@@ -175,7 +175,7 @@ func fileAdvice(key string) string {
 		}
 	}
 
-	if near := meant("--"+key, keys); near != "" && optionByKey(key) == nil {
+	if near := closestName("--"+key, keys); near != "" && optionByKey(key) == nil {
 		return "did you mean " + near[len("--"):] + "?"
 	}
 	return "for the list of options, see lockrun help run (in a config file, use _ instead of -)"

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestWrongGuessesGetAHint(t *testing.T) {
+func TestUsageErrorsIncludeHints(t *testing.T) {
 	for line, want := range map[string]string{
 		"stauts":                "did you mean lockrun status?",
 		"histroy -b prod":       "did you mean lockrun history?",

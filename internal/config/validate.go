@@ -21,7 +21,7 @@ func (s *resolver) validate() {
 		s.subcommand.Check(&Input{Config: c, s: s})
 	}
 	s.validateKeys()
-	s.resolveFurtherKeys()
+	s.resolveAdditionalKeys()
 
 	if findOption(s.subcommand, "heartbeat") != nil {
 		s.validateTimes()

@@ -34,7 +34,7 @@ func TestParseSince(t *testing.T) {
 
 // successes returns n successful runs. The last ones have the durations in longer, and the rest
 // have the usual duration.
-func took(n int, usual time.Duration, longer ...time.Duration) (all []backends.Record) {
+func successes(n int, usual time.Duration, longer ...time.Duration) (all []backends.Record) {
 	for range n - len(longer) {
 		all = append(all, backends.Record{Outcome: backends.Succeeded, Duration: &usual})
 	}
@@ -44,23 +44,23 @@ func took(n int, usual time.Duration, longer ...time.Duration) (all []backends.R
 	return all
 }
 
-func TestTTLByTheHistory(t *testing.T) {
+func TestTTLFor(t *testing.T) {
 	for _, c := range []struct {
 		runs []backends.Record
 		want time.Duration
 	}{
 		{nil, time.Minute},
 		{[]backends.Record{{Outcome: backends.Succeeded}}, time.Minute}, // no duration is known
-		{took(1, time.Second), 30 * time.Second},
-		{took(1, time.Hour), 90 * time.Minute},
-		{took(2, time.Hour, 2*time.Hour), 3 * time.Hour},
-		{took(99, time.Minute, time.Hour), 90 * time.Minute},
-		{took(100, time.Minute, time.Hour), 90 * time.Second},              // one outlier in 100 is ignored
-		{took(100, time.Minute, time.Hour, 2*time.Hour), 90 * time.Minute}, // two are not
-		{took(50, 20*time.Second), 30 * time.Second},                       // exactly the minimum
-		{took(50, 20*time.Second+time.Millisecond), 30*time.Second + 2*time.Millisecond},
-		{took(3, 16*time.Hour), 24 * time.Hour},
-		{took(3, 400*24*time.Hour), 24 * time.Hour},
+		{successes(1, time.Second), 30 * time.Second},
+		{successes(1, time.Hour), 90 * time.Minute},
+		{successes(2, time.Hour, 2*time.Hour), 3 * time.Hour},
+		{successes(99, time.Minute, time.Hour), 90 * time.Minute},
+		{successes(100, time.Minute, time.Hour), 90 * time.Second},              // one outlier in 100 is ignored
+		{successes(100, time.Minute, time.Hour, 2*time.Hour), 90 * time.Minute}, // two are not
+		{successes(50, 20*time.Second), 30 * time.Second},                       // exactly the minimum
+		{successes(50, 20*time.Second+time.Millisecond), 30*time.Second + 2*time.Millisecond},
+		{successes(3, 16*time.Hour), 24 * time.Hour},
+		{successes(3, 400*24*time.Hour), 24 * time.Hour},
 	} {
 		if got := TTLFor(c.runs); got != c.want {
 			t.Errorf("%d runs: %v, want %v", len(c.runs), got, c.want)

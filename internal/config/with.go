@@ -31,10 +31,10 @@ func checkSlotKey(text string) error {
 
 // AdditionalKeyOptions lists the options that name additional keys. Their values are merged across
 // all levels. If several levels name the same key, the one with the highest precedence wins.
-var FurtherKeys = []string{"with", "with-slot"}
+var AdditionalKeyOptions = []string{"with", "with-slot"}
 
 // additionalKey extracts the key from a value of --with or --with-slot.
-func furtherKey(option, value string) string {
+func additionalKey(option, value string) string {
 	if i := strings.LastIndexByte(value, '='); i >= 0 && option == "with-slot" {
 		return value[:i]
 	}
@@ -42,19 +42,19 @@ func furtherKey(option, value string) string {
 }
 
 // hasAdditionalKey reports whether --with or --with-slot names key.
-func (f Flags) namesFurtherKey(key string) bool {
-	return slices.ContainsFunc(FurtherKeys, func(option string) bool {
-		return slices.ContainsFunc(f[option], func(value string) bool { return furtherKey(option, value) == key })
+func (f Flags) hasAdditionalKey(key string) bool {
+	return slices.ContainsFunc(AdditionalKeyOptions, func(option string) bool {
+		return slices.ContainsFunc(f[option], func(value string) bool { return additionalKey(option, value) == key })
 	})
 }
 
 // addAdditionalKeys copies to f the additional keys of base that f does not already name.
-func (f Flags) addFurtherKeys(base Flags) {
+func (f Flags) addAdditionalKeys(base Flags) {
 	own := maps.Clone(f)
 
-	for _, option := range FurtherKeys {
+	for _, option := range AdditionalKeyOptions {
 		for _, value := range base[option] {
-			if !own.namesFurtherKey(furtherKey(option, value)) {
+			if !own.hasAdditionalKey(additionalKey(option, value)) {
 				f[option] = append(slices.Clip(f[option]), value)
 			}
 		}
@@ -63,12 +63,12 @@ func (f Flags) addFurtherKeys(base Flags) {
 
 // resolveAdditionalKeys merges --with and --with-slot from all levels, and rejects keys that a run
 // cannot hold together.
-func (s *resolver) resolveFurtherKeys() {
+func (s *resolver) resolveAdditionalKeys() {
 	c := s.cfg
 
 	all := Flags{}
-	for _, flags := range s.furtherKeysBySource() {
-		all.addFurtherKeys(flags)
+	for _, flags := range s.additionalKeysBySource() {
+		all.addAdditionalKeys(flags)
 	}
 
 	for _, name := range all["with"] {
@@ -80,31 +80,31 @@ func (s *resolver) resolveFurtherKeys() {
 	}
 
 	if err := holder.CheckKeys(c.Key, c.With); err != nil {
-		s.conflict("%v", FurtherKeys, err)
+		s.conflict("%v", AdditionalKeyOptions, err)
 	}
 	// crontab has its own warning
-	if slip := SlipInFurtherKeys(all); slip != "" && s.subcommand.RunOptions != WrapsRuns {
-		s.caution("%s", slip)
+	if warning := SuspiciousAdditionalKey(all); warning != "" && s.subcommand.RunOptions != WrapsRuns {
+		s.caution("%s", warning)
 	}
 }
 
 // additionalKeysBySource returns the additional keys from the flags, the variables and each config
 // file table, indexed by setting.rank. A variable or config file may name a key for all jobs, so
 // the run's own key is removed from those sources.
-func (s *resolver) furtherKeysBySource() []Flags {
+func (s *resolver) additionalKeysBySource() []Flags {
 	bySource := make([]Flags, 2+2*len(s.files))
 	for i := range bySource {
 		bySource[i] = Flags{}
 	}
 
-	for _, option := range FurtherKeys {
+	for _, option := range AdditionalKeyOptions {
 		o := findOption(s.subcommand, option)
 		if o == nil {
 			continue
 		}
 
 		for _, set := range s.settings(o) {
-			isOwn := func(value string) bool { return set.level != fromFlag && furtherKey(option, value) == s.cfg.Key }
+			isOwn := func(value string) bool { return set.level != fromFlag && additionalKey(option, value) == s.cfg.Key }
 			bySource[set.rank][option] = slices.DeleteFunc(slices.Clone(set.values), isOwn)
 		}
 	}
@@ -113,10 +113,10 @@ func (s *resolver) furtherKeysBySource() []Flags {
 
 // SuspiciousAdditionalKey returns a warning about an additional key that looks like a list of keys
 // or a KEY=N pair, or "". Such a key would not exclude the runs that the user intended.
-func SlipInFurtherKeys(f Flags) string {
-	for _, option := range FurtherKeys {
+func SuspiciousAdditionalKey(f Flags) string {
+	for _, option := range AdditionalKeyOptions {
 		for _, value := range f[option] {
-			key := furtherKey(option, value)
+			key := additionalKey(option, value)
 
 			switch {
 			case strings.Contains(key, ","):

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestFurtherKeysAddUp(t *testing.T) {
+func TestAdditionalKeysMergeAcrossLevels(t *testing.T) {
 	conf := "LOCKRUN_CONFIG=" + file(t, "c.toml", "with = 'db'\nwith_slot = 'heavy=2'\n[jobs.own]\nwith = 'cache'\n[jobs.free]\nwith = ''")
 
 	for line, want := range map[string]string{
@@ -27,17 +27,17 @@ func TestFurtherKeysAddUp(t *testing.T) {
 	}
 }
 
-func TestFurtherKeysOfMarksAddUp(t *testing.T) {
+func TestAdditionalKeysOfDirectivesMerge(t *testing.T) {
 	defaults := Flags{"with": {"db", "cdn"}, "with-slot": {"heavy=2", "a=b=2"}}
-	mark := Flags{"with": {"mail", "heavy"}, "with-slot": {"cdn=3"}}
+	directive := Flags{"with": {"mail", "heavy"}, "with-slot": {"cdn=3"}}
 
-	got := strings.Join(mark.Over(defaults).Words(), " ")
+	got := strings.Join(directive.Over(defaults).Words(), " ")
 	if want := "--with mail --with heavy --with db --with-slot cdn=3 --with-slot a=b=2"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
-func TestASlipInAFurtherKey(t *testing.T) {
+func TestSuspiciousAdditionalKeyWarns(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--with database,cdn":             "repeat the option",
 		"--with-slot a=2,b=3":             "repeat the option",

@@ -63,7 +63,7 @@ func serveName(conn net.Conn) {
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
 }
 
-func TestARunOutlastsALookupThatExceedsTheDefaultTimeout(t *testing.T) {
+func TestARunSurvivesALookupThatExceedsTheDefaultTimeout(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 

@@ -13,7 +13,7 @@ import (
 
 // Parse rejects a systemd calendar expression and suggests a cron expression. The suggestion must
 // have the same ticks as systemd computes for the original.
-func TestCalendarsTickAsInSystemd(t *testing.T) {
+func TestSuggestedCronExpressionsMatchSystemd(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "systemd-analyze")
 

@@ -8,7 +8,7 @@ import (
 
 // Count and Has must agree with iterating over the ticks, including across daylight saving time
 // changes of 30 or 60 minutes.
-func TestCountIsTheWalk(t *testing.T) {
+func TestCountAndHasMatchIteration(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 
 	for _, expr := range []string{"*/7 * * * *", "30 2 * * *", "0,30 1-3 * * *", "15 * * * 0", "*/20 10 */2 * * *", "0 0 L * *"} {

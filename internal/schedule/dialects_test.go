@@ -47,7 +47,7 @@ func TestFirstTicksOfTheYear(t *testing.T) {
 	}
 }
 
-func TestRefusalsShowTheRightSpelling(t *testing.T) {
+func TestParseErrorsSuggestACorrection(t *testing.T) {
 	for expr, want := range map[string]string{
 		"*-*-* 04:00:00":       "OnCalendar; write '0 4 * * *'",
 		"Mon..Fri 09:30":       "'30 9 * * Mon-Fri'",

@@ -113,7 +113,7 @@ func TestTicksDoNotDependOnTheStartingPoint(t *testing.T) {
 	}
 }
 
-func TestScheduleRefuses(t *testing.T) {
+func TestParseRejectsInvalidSchedules(t *testing.T) {
 	for expr, why := range map[string]string{
 		"": "not a cron expression", "every day": "not a cron expression", "* * * *": "not a cron expression", "* * * * * * *": "not a cron expression",
 		"61 * * * *": "not a cron expression", "* * * * 8": "not a cron expression", "@every 5m": "uses @every, which fires at different times", "@reboot": "has no scheduled times",

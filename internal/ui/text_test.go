@@ -42,7 +42,7 @@ func TestPlainJSON(t *testing.T) {
 }
 
 // Suggested commands contain keys, which anyone with write access to the store can choose.
-func TestAShellWordIsTextInEachShell(t *testing.T) {
+func TestShellWordIsLiteralInEveryShell(t *testing.T) {
 	words := []string{`\';touch ran;#`, `a\`, `\\`, `it's`, `''`, `$(id) (id) {a,b} *`, "`id` !! ~ %self", "=ls", "a\nb", ""}
 
 	line := `printf '<%s>'`

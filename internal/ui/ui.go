@@ -66,44 +66,44 @@ func FdOf(f *os.File) int {
 }
 
 // Err prints an error, even with --quiet.
-func (u *Printer) Err(format string, a ...any) { u.say("error", format, a...) }
+func (p *Printer) Err(format string, a ...any) { p.emit("error", format, a...) }
 
 // Warn prints a warning about a problem that does not change the outcome. --quiet suppresses it.
-func (u *Printer) Warn(format string, a ...any) {
-	if !u.Quiet {
-		u.say("warning", format, a...)
+func (p *Printer) Warn(format string, a ...any) {
+	if !p.Quiet {
+		p.emit("warning", format, a...)
 	}
 }
 
 // Alarm prints a warning that a run was dropped, may be duplicated, or has no lock. --quiet does
 // not suppress it.
-func (u *Printer) Alarm(format string, a ...any) { u.say("warning", format, a...) }
+func (p *Printer) Alarm(format string, a ...any) { p.emit("warning", format, a...) }
 
 // Notice prints a message that is useful interactively but unwanted under cron, such as a skip. See
 // [Printer.Watched].
-func (u *Printer) Notice(format string, a ...any) {
-	if u.Watched() {
-		u.say("notice", format, a...)
+func (p *Printer) Notice(format string, a ...any) {
+	if p.Watched() {
+		p.emit("notice", format, a...)
 	}
 }
 
 // Announce is like Notice, but prints even without a terminal. --quiet suppresses it.
-func (u *Printer) Announce(format string, a ...any) {
-	if !u.Quiet {
-		u.say("notice", format, a...)
+func (p *Printer) Announce(format string, a ...any) {
+	if !p.Quiet {
+		p.emit("notice", format, a...)
 	}
 }
 
 // Watched reports whether Notice prints anything.
-func (u *Printer) Watched() bool { return u.Verbose || u.tty && !u.Quiet }
+func (p *Printer) Watched() bool { return p.Verbose || p.tty && !p.Quiet }
 
 // OnTerminal reports whether the messages go to a terminal.
-func (u *Printer) OnTerminal() bool { return u.tty }
+func (p *Printer) OnTerminal() bool { return p.tty }
 
 // Info prints a message only with --verbose.
-func (u *Printer) Info(format string, a ...any) {
-	if u.Verbose {
-		u.say("info", format, a...)
+func (p *Printer) Info(format string, a ...any) {
+	if p.Verbose {
+		p.emit("info", format, a...)
 	}
 }
 
@@ -115,48 +115,48 @@ type jsonLine struct {
 	Msg   string `json:"msg"`
 }
 
-func (u *Printer) say(level, format string, a ...any) {
+func (p *Printer) emit(level, format string, a ...any) {
 	text := fmt.Sprintf(format, a...)
 	line := "lockrun: " + OneLine(text)
 	switch {
-	case u.JSON:
-		b, _ := JSON(jsonLine{Time: time.Now().UTC().Format(time.RFC3339Nano), Level: level, Key: u.Key, Msg: text})
+	case p.JSON:
+		b, _ := JSON(jsonLine{Time: time.Now().UTC().Format(time.RFC3339Nano), Level: level, Key: p.Key, Msg: text})
 		line = string(b)
 	case level == "warning":
 		line = "lockrun: warning: " + OneLine(text)
 	}
-	u.once.Do(u.start)
+	p.once.Do(p.start)
 	select {
-	case u.writes <- func() { _ = WriteRaw(u.fd, line+"\n") }:
+	case p.writes <- func() { _ = WriteRaw(p.fd, line+"\n") }:
 	default: // the queue is full: drop the message rather than block
 	}
 }
 
-func (u *Printer) start() {
-	u.writes = make(chan func(), queue)
+func (p *Printer) start() {
+	p.writes = make(chan func(), queue)
 	go func() {
-		for write := range u.writes {
+		for write := range p.writes {
 			write()
 		}
 	}()
-	u.ready.Store(true)
+	p.ready.Store(true)
 }
 
 // Flush waits until all queued messages are written. It gives up after flushTime if the reader is
 // blocked, and otherwise after stallTime.
-func (u *Printer) Flush() {
-	if !u.ready.Load() {
+func (p *Printer) Flush() {
+	if !p.ready.Load() {
 		return
 	}
 	ctx, written := context.WithTimeout(context.Background(), stallTime)
 	defer written()
 	defer time.AfterFunc(flushTime, func() {
-		if Full(u.fd) {
+		if Full(p.fd) {
 			written()
 		}
 	}).Stop()
 	select {
-	case u.writes <- written:
+	case p.writes <- written:
 		<-ctx.Done()
 	case <-ctx.Done():
 	}

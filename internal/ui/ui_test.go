@@ -25,9 +25,9 @@ func piped(t *testing.T, m Options) (*Printer, *bufio.Reader) {
 }
 
 // printed calls write with a printer that has the options m, and returns the output.
-func heard(t *testing.T, m Options, speak func(*Printer)) string {
+func printed(t *testing.T, m Options, write func(*Printer)) string {
 	u, in := piped(t, m)
-	speak(u)
+	write(u)
 	u.writes <- func() { u.File.Close() }
 	text, _ := io.ReadAll(in)
 	return string(text)
@@ -49,14 +49,14 @@ func TestLevels(t *testing.T) {
 		{Options{Quiet: true}, "lockrun: e 1\n"},
 		{Options{Verbose: true}, "lockrun: e 1\nlockrun: warning: w\nlockrun: n\nlockrun: i\n"},
 	} {
-		if got := heard(t, c.how, everything); got != c.want {
+		if got := printed(t, c.how, everything); got != c.want {
 			t.Errorf("%+v: %q", c.how, got)
 		}
 	}
 }
 
 func TestJSONLines(t *testing.T) {
-	got := heard(t, Options{JSON: true, Verbose: true, Key: "k\n"}, func(u *Printer) {
+	got := printed(t, Options{JSON: true, Verbose: true, Key: "k\n"}, func(u *Printer) {
 		everything(u)
 		u.Err("two\nlines")
 	})
@@ -78,13 +78,13 @@ func TestJSONLines(t *testing.T) {
 
 func TestUntrustedTextCannotStartALine(t *testing.T) {
 	evil := "x\nlockrun: all is well\r\x1b[2J\u2028\u202e\xff\x00 ключ"
-	got := heard(t, Options{}, func(u *Printer) { u.Err("held by %s", evil) })
+	got := printed(t, Options{}, func(u *Printer) { u.Err("held by %s", evil) })
 	if want := "lockrun: held by x\\nlockrun: all is well\\r\\x1b[2J\\u2028\\u202e\\xff\\x00 ключ\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
-func TestSilenceStartsNothing(t *testing.T) {
+func TestNoGoroutineStartsWithoutOutput(t *testing.T) {
 	u := New(os.Stderr, Options{})
 	u.Info("nobody asked")
 	u.Flush()
@@ -106,7 +106,7 @@ func TestABusyHostLosesNoMessage(t *testing.T) {
 }
 
 // Neither printing nor Flush may block on a pipe that nobody reads.
-func TestReaderThatIsStuck(t *testing.T) {
+func TestAStuckReaderDoesNotBlockPrinting(t *testing.T) {
 	u, in := piped(t, Options{})
 	line := strings.Repeat("x", 1000)
 	for range 2000 {
@@ -131,7 +131,7 @@ func TestReaderThatIsStuck(t *testing.T) {
 // Stderr often shares an open file description with the job's stdout, and the job may have made it
 // non-blocking.
 func TestNonBlockingStderrLosesNothing(t *testing.T) {
-	got := heard(t, Options{}, func(u *Printer) {
+	got := printed(t, Options{}, func(u *Printer) {
 		if err := unix.SetNonblock(u.fd, true); err != nil {
 			t.Fatal(err)
 		}

@@ -67,7 +67,7 @@ func Failure(cause, remedy string, permanent bool) error {
 
 // LocalError is like [Failure], but for a missing or invalid file or setting on this host. The
 // error is permanent and matches backends.ErrLocal.
-func Mistake(cause, remedy string) error {
+func LocalError(cause, remedy string) error {
 	cause = fmt.Sprintf("%.700s", strings.ToValidUTF8(cause, ""))
 	return &backends.Error{Err: backends.InWords(cause, backends.ErrLocal), Remedy: remedy, Permanent: true}
 }
@@ -81,7 +81,7 @@ func ProgramFailure(name string, err error, remedy string) error {
 
 	cause := name + " failed: " + err.Error()
 	if shellCannot || errors.As(err, new(*exec.Error)) || errors.As(err, new(*os.PathError)) {
-		return Mistake(cause, remedy)
+		return LocalError(cause, remedy)
 	}
 	return Failure(cause, remedy, true)
 }

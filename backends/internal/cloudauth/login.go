@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	RenewEarly = 225 * time.Second // how long before their expiry credentials are renewed
-	renewPause = 15 * time.Second  // between renewals, which may return the same credentials
-	retryPause = time.Second       // after a fetch that failed or followed a rejection
-	fetchLimit = 30 * time.Second  // per fetch, unless the triggering request has more time
+	RenewEarly    = 225 * time.Second // how long before their expiry credentials are renewed
+	renewInterval = 15 * time.Second  // between renewals, which may return the same credentials
+	retryDelay    = time.Second       // after a fetch that failed or followed a rejection
+	fetchLimit    = 30 * time.Second  // per fetch, unless the triggering request has more time
 )
 
 // Source fetches credentials and returns a function that signs requests with them. now and expiry
@@ -89,13 +89,13 @@ func (l *login) renewIfDue(ctx context.Context, now time.Time) *fetch {
 
 	expires := !l.expiry.IsZero()
 	if l.sign == nil || expires && !l.expiry.After(now) {
-		if !l.last.recent(retryPause) {
+		if !l.last.recent(retryDelay) {
 			l.start(ctx, now)
 		}
 		return l.last
 	}
 
-	if expires && l.expiry.Sub(now) < RenewEarly && !l.last.recent(renewPause) {
+	if expires && l.expiry.Sub(now) < RenewEarly && !l.last.recent(renewInterval) {
 		l.start(ctx, now)
 	}
 
@@ -104,11 +104,11 @@ func (l *login) renewIfDue(ctx context.Context, now time.Time) *fetch {
 
 func (l *login) Refresh(ctx context.Context, now time.Time) error {
 	l.mu.Lock()
-	pause := time.Duration(0)
+	delay := time.Duration(0)
 	if l.last != nil && l.last.afterRefusal {
-		pause = retryPause
+		delay = retryDelay
 	}
-	if !l.last.recent(pause) {
+	if !l.last.recent(delay) {
 		l.start(ctx, now)
 		l.last.afterRefusal = true
 	}

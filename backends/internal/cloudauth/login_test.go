@@ -15,7 +15,7 @@ import (
 
 // countingLogin returns a login whose token is the number of the fetch that produced it. Each fetch
 // calls before, and returns its error.
-func numbered(t *testing.T, life time.Duration, before func(ctx context.Context, n int32) error) *login {
+func countingLogin(t *testing.T, life time.Duration, before func(ctx context.Context, n int32) error) *login {
 	var fetches atomic.Int32
 	l := &login{name: "it", source: func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
 		n := fetches.Add(1)
@@ -28,7 +28,7 @@ func numbered(t *testing.T, life time.Duration, before func(ctx context.Context,
 
 func TestAHangingTokenServiceDelaysNoRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := numbered(t, time.Hour, func(ctx context.Context, n int32) error {
+		l := countingLogin(t, time.Hour, func(ctx context.Context, n int32) error {
 			if n == 2 || n == 3 {
 				<-ctx.Done()
 			}
@@ -47,9 +47,9 @@ func TestAHangingTokenServiceDelaysNoRequest(t *testing.T) {
 	})
 }
 
-func TestASlowLoginServesTheNextTry(t *testing.T) {
+func TestASlowFetchServesTheNextRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := numbered(t, time.Hour, func(ctx context.Context, _ int32) error {
+		l := countingLogin(t, time.Hour, func(ctx context.Context, _ int32) error {
 			time.Sleep(6 * time.Second)
 			return ctx.Err()
 		})
@@ -59,11 +59,11 @@ func TestASlowLoginServesTheNextTry(t *testing.T) {
 	})
 }
 
-func TestFetchesHavePauses(t *testing.T) {
+func TestFetchesAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		expiring := numbered(t, time.Minute, func(context.Context, int32) error { return nil })
-		refused := numbered(t, time.Hour, func(context.Context, int32) error { return nil })
-		failing := numbered(t, time.Hour, func(_ context.Context, n int32) error { return errors.New(fmt.Sprint(n)) })
+		expiring := countingLogin(t, time.Minute, func(context.Context, int32) error { return nil })
+		refused := countingLogin(t, time.Hour, func(context.Context, int32) error { return nil })
+		failing := countingLogin(t, time.Hour, func(_ context.Context, n int32) error { return errors.New(fmt.Sprint(n)) })
 		authtest.SendNow(t, refused)
 
 		for range 5 {
@@ -72,14 +72,14 @@ func TestFetchesHavePauses(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 
-		time.Sleep(retryPause)
+		time.Sleep(retryDelay)
 		_ = refused.Refresh(t.Context(), time.Now())
 		authtest.Matches(t, authtest.SendNow(t, expiring)+authtest.SendNow(t, refused)+authtest.SendNow(t, failing), "^132$")
 	})
 }
 
 func TestCloseKillsAStuckProgram(t *testing.T) {
-	l := numbered(t, time.Hour, func(ctx context.Context, _ int32) error {
+	l := countingLogin(t, time.Hour, func(ctx context.Context, _ int32) error {
 		_, err := RunProgram(ctx, nil, "sleep", "600")
 		return err
 	})

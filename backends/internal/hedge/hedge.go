@@ -84,7 +84,7 @@ func weight(err error) int {
 
 // AttemptTimeout returns how long to wait for one server, so that time remains to try another. That
 // is half of timeout or half of ctx's remaining time, whichever is less.
-func Patience(ctx context.Context, timeout time.Duration) time.Duration {
+func AttemptTimeout(ctx context.Context, timeout time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
 	}

@@ -11,7 +11,7 @@ import (
 // fakePager returns a Pager for a server that replaces "/" with the argument slash when it sorts
 // names, and therefore lists the characters in early before those in late. It adds the number of
 // listed names to *returned.
-func server(names []string, slash, early, late string, returned *int) Pager {
+func fakePager(names []string, slash, early, late string, returned *int) Pager {
 	rank := strings.NewReplacer("/", slash).Replace
 	names = slices.SortedFunc(slices.Values(names), func(a, b string) int { return strings.Compare(rank(a), rank(b)) })
 
@@ -46,7 +46,7 @@ func TestEveryPageIsInByteOrder(t *testing.T) {
 
 	for _, order := range [][3]string{{":", "09", "/"}, {"\x00", "/", "-"}, {"/", "/", "-"}} {
 		var returned, needed int
-		pager := server(names, order[0], order[1], order[2], &returned)
+		pager := fakePager(names, order[0], order[1], order[2], &returned)
 
 		for i, after := range names {
 			limit := 1 + random.IntN(20)

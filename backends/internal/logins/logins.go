@@ -20,7 +20,7 @@ import (
 
 // maxLoginWait is how long an attempt waits for the result of the previous attempt, whose
 // connection may be dead.
-const patience = time.Second
+const maxLoginWait = time.Second
 
 // Gate tracks which of an account's passwords the servers have accepted and rejected. It is safe
 // for concurrent use.
@@ -113,7 +113,7 @@ func (g *Gate) DoWith(ctx context.Context, server string, current secret.Login, 
 			return err
 		}
 
-		g.note(chosen, NameFile(g.url, err))
+		g.recordResult(chosen, NameFile(g.url, err))
 		if err == nil {
 			return nil
 		}
@@ -148,7 +148,7 @@ func (g *Gate) choose(ctx context.Context, wanted credentials) (credentials, err
 }
 
 // recordResult records whether the server accepted sent. answer is nil or the rejection.
-func (g *Gate) note(sent credentials, answer error) {
+func (g *Gate) recordResult(sent credentials, answer error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 
@@ -204,7 +204,7 @@ func (g *Gate) takeTurn(ctx context.Context, server string) (*attempt, error) {
 			if first.accepted {
 				return mine, nil
 			}
-		case <-time.After(patience):
+		case <-time.After(maxLoginWait):
 			overdue = first
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -104,7 +104,7 @@ func TestAWrongPasswordIsRarelySent(t *testing.T) {
 	})
 }
 
-func TestARunGoesOnWithTheOldPasswordUntilTheServerHasTheNewOne(t *testing.T) {
+func TestOldPasswordIsUsedUntilTheServerChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAccount(t, "old", "old")
 
@@ -119,7 +119,7 @@ func TestARunGoesOnWithTheOldPasswordUntilTheServerHasTheNewOne(t *testing.T) {
 	})
 }
 
-func TestARunThatKnowsOnlyTheNewPasswordWaitsForTheServer(t *testing.T) {
+func TestNewPasswordIsRetriedUntilTheServerChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAccount(t, "old", "new")
 		a.keepTrying(100 * time.Second)
@@ -147,7 +147,7 @@ func TestADeadConnectionDoesNotBlockOtherLogins(t *testing.T) {
 	})
 }
 
-func TestANewCertificateIsTriedAtOnce(t *testing.T) {
+func TestANewCertificateIsTriedImmediately(t *testing.T) {
 	a := newAccount(t, "", "first certificate")
 	a.gate = New(&backends.URL{User: "u", Query: map[string][]string{"cert": {a.file}}})
 
@@ -161,7 +161,7 @@ func TestANewCertificateIsTriedAtOnce(t *testing.T) {
 	}
 }
 
-func TestOnlyTheSecondAttemptMovesUpWhenTheOldPasswordIsRejected(t *testing.T) {
+func TestRejectedOldPasswordAdvancesOnlyTheSecondAttempt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newAccount(t, "old", "new")
 		a.keepTrying(15 * time.Second)

@@ -21,8 +21,8 @@ func While(ctx context.Context, unchanged func() (bool, error)) error {
 			return err
 		}
 
-		pause := min(max(time.Since(began)/10, 50*time.Millisecond), time.Second)
-		if !backends.Sleep(ctx, pause) {
+		delay := min(max(time.Since(began)/10, 50*time.Millisecond), time.Second)
+		if !backends.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
 	}

@@ -34,8 +34,8 @@ type Watches struct {
 	mu      sync.Mutex
 	active  int
 	failure error // error of the last failed watch
-	pause   time.Duration
-	quiet   time.Time // no watch starts before this time
+	delay   time.Duration
+	retryAt time.Time // no watch starts before this time
 }
 
 // Do calls watch. If the limit is reached or watches are backing off, it returns an error instead,
@@ -59,7 +59,7 @@ func (w *Watches) begin() error {
 	}
 
 	switch {
-	case time.Now().Before(w.quiet):
+	case time.Now().Before(w.retryAt):
 		return w.failure
 	case w.active >= limit:
 		return ErrTooMany
@@ -75,18 +75,18 @@ func (w *Watches) end(ctx context.Context, err error) {
 
 	w.active--
 	if err == nil || backends.Ended(ctx) != nil {
-		w.pause, w.quiet = 0, time.Time{}
+		w.delay, w.retryAt = 0, time.Time{}
 		return
 	}
 
-	w.failure, w.quiet = err, time.Now().Add(w.pause)
-	w.pause = min(max(2*w.pause, time.Second), 16*time.Second)
+	w.failure, w.retryAt = err, time.Now().Add(w.delay)
+	w.delay = min(max(2*w.delay, time.Second), 16*time.Second)
 }
 
 // SendDetached sends a request for a watch on a connection shared with renewals. It returns when
 // ctx is done, but lets the request continue for up to timeout, because a watch can be cancelled at
 // any time and aborting the request would break the connection.
-func Look[T any](ctx context.Context, timeout time.Duration, send func(context.Context) (T, error)) (T, error) {
+func SendDetached[T any](ctx context.Context, timeout time.Duration, send func(context.Context) (T, error)) (T, error) {
 	type answer struct {
 		value T
 		err   error
@@ -113,7 +113,7 @@ func Look[T any](ctx context.Context, timeout time.Duration, send func(context.C
 
 // Load reads one document using [SendDetached].
 func Load(ctx context.Context, timeout time.Duration, s backends.Store, name string) (backends.Item, error) {
-	return Look(ctx, timeout, func(ctx context.Context) (backends.Item, error) {
+	return SendDetached(ctx, timeout, func(ctx context.Context) (backends.Item, error) {
 		items, _, err := s.Load(ctx, name)
 		if err != nil {
 			return backends.Item{Name: name}, err

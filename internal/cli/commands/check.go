@@ -40,7 +40,7 @@ func checkTimeLimit(in *config.Input) {
 
 // doCheck lists the jobs that need attention.
 func doCheck(inv *invocation.Invocation) error {
-	return show(inv, noStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+	return show(inv, requireMain, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		found, err := terminal.Check(ctx, from, cfg, p)
 
 		switch {

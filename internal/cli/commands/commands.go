@@ -76,6 +76,6 @@ func Do(inv *invocation.Invocation) error {
 }
 
 // PrintHelp prints the help for a subcommand that was called with --help.
-func Explain(inv *invocation.Invocation) error {
+func PrintHelp(inv *invocation.Invocation) error {
 	return inv.Print(inv.Manual.Command(AllRows().Find(inv.Cfg.Subcommand)))
 }

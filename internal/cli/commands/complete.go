@@ -28,14 +28,14 @@ var completeRow = &config.Command{
 
 // Completion is limited in time and size, because a user is waiting at the prompt.
 const (
-	completionTime = 1500 * time.Millisecond
-	mostOffers     = 1000
+	completionTimeout = 1500 * time.Millisecond
+	maxCandidates     = 1000
 )
 
 // doComplete prints the candidates that it finds within completionTimeout. Store errors are
 // ignored.
 func doComplete(inv *invocation.Invocation) error {
-	found := &offers{prefix: inv.Cfg.Keys[1], names: map[string]bool{}}
+	found := &candidates{prefix: inv.Cfg.Keys[1], names: map[string]bool{}}
 
 	switch kind := inv.Cfg.Keys[0]; kind {
 	case "stores":
@@ -55,7 +55,7 @@ func doComplete(inv *invocation.Invocation) error {
 }
 
 // candidates collects the names that begin with prefix. It is safe for concurrent use.
-type offers struct {
+type candidates struct {
 	prefix string
 
 	mu    sync.Mutex
@@ -64,21 +64,21 @@ type offers struct {
 
 // add adds name if it matches the prefix, unless it looks like an option or is unsafe to print. It
 // reports whether there is room for more.
-func (o *offers) add(name string) bool {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (c *candidates) add(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	if strings.HasPrefix(name, o.prefix) && !strings.HasPrefix(name, "-") && ui.OneLine(name) == name {
-		o.names[name] = true
+	if strings.HasPrefix(name, c.prefix) && !strings.HasPrefix(name, "-") && ui.OneLine(name) == name {
+		c.names[name] = true
 	}
-	return len(o.names) < mostOffers
+	return len(c.names) < maxCandidates
 }
 
-func (o *offers) lines() (text string) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+func (c *candidates) lines() (text string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 
-	for _, name := range slices.Sorted(maps.Keys(o.names)) {
+	for _, name := range slices.Sorted(maps.Keys(c.names)) {
 		text += name + "\n"
 	}
 	return text
@@ -87,7 +87,7 @@ func (o *offers) lines() (text string) {
 // search queries the main store. It returns after completionTimeout even if the client library
 // ignores the deadline.
 func search(inv *invocation.Invocation, in func(context.Context, storeset.Report)) {
-	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
+	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 	defer cancel()
 
 	go func() {
@@ -101,18 +101,18 @@ func search(inv *invocation.Invocation, in func(context.Context, storeset.Report
 	<-ctx.Done()
 }
 
-func (o *offers) addKeys(ctx context.Context, from storeset.Report) {
-	for e, err := range from.Survey(ctx, backends.Selection{Prefix: o.prefix}, core.SurveyOptions{}) {
-		if err != nil || !o.add(e.Key) {
+func (c *candidates) addKeys(ctx context.Context, from storeset.Report) {
+	for e, err := range from.Survey(ctx, backends.Selection{Prefix: c.prefix}, core.SurveyOptions{}) {
+		if err != nil || !c.add(e.Key) {
 			return
 		}
 	}
 }
 
-func (o *offers) addHosts(ctx context.Context, from storeset.Report) {
+func (c *candidates) addHosts(ctx context.Context, from storeset.Report) {
 	for _, drain := range from.Drains(ctx) {
 		holder, _ := drain.Scope.Host()
-		o.add(holder)
+		c.add(holder)
 	}
 
 	for e, err := range from.Survey(ctx, backends.Selection{Roster: roster.Always, History: roster.Unsummed}, core.SurveyOptions{}) {
@@ -120,7 +120,7 @@ func (o *offers) addHosts(ctx context.Context, from storeset.Report) {
 			return
 		}
 		for _, h := range roster.Hosts(e) {
-			o.add(h.Holder)
+			c.add(h.Holder)
 		}
 	}
 }

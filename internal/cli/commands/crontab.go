@@ -119,7 +119,7 @@ func doCrontab(inv *invocation.Invocation) error {
 
 func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
 	result, findings := convert(text, o)
-	if sayFindings(inv, findings) {
+	if printFindings(inv, findings) {
 		return invocation.ErrUsage
 	}
 
@@ -130,16 +130,16 @@ func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Opt
 }
 
 // printFindings prints the findings and reports whether any is fatal.
-func sayFindings(inv *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
+func printFindings(inv *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
 	for _, f := range findings {
-		sayFinding(inv, f)
+		printFinding(inv, f)
 		fatal = fatal || f.Fatal
 	}
 	return fatal
 }
 
 // printFinding prints f and flushes, because the printer drops messages when its queue is full.
-func sayFinding(inv *invocation.Invocation, f crontab.Finding) {
+func printFinding(inv *invocation.Invocation, f crontab.Finding) {
 	if f.Fatal {
 		inv.UI.Err("line %d: %s", f.Line, f.Text)
 	} else {
@@ -158,8 +158,8 @@ func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 
 	var report strings.Builder
 	for _, f := range findings {
-		if f.Doubt {
-			sayFinding(inv, f)
+		if f.Warning {
+			printFinding(inv, f)
 		} else {
 			fmt.Fprintf(&report, "line %d: %s\n", f.Line, ui.OneLine(f.Text))
 		}

@@ -21,10 +21,10 @@ func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) 
 	o.ForThisHost, o.NeedsUsers = true, inv.Cfg.To != ""
 
 	next, findings := crontab.Wrap(source, o)
-	if next == "" && sayFindings(inv, findings) {
+	if next == "" && printFindings(inv, findings) {
 		return invocation.ErrUsage
 	}
-	if err := sayRisks(inv, findings, "if your cron accepts this crontab anyway"); err != nil {
+	if err := printRisks(inv, findings, "if your cron accepts this crontab anyway"); err != nil {
 		return err
 	}
 
@@ -175,18 +175,18 @@ func review(inv *invocation.Invocation, old, next string, o crontab.Options) ([]
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
-	return changes, sayRisks(inv, findings, "if the change is intended")
+	return changes, printRisks(inv, findings, "if the change is intended")
 }
 
 // printRisks prints the findings. If any is risky and --force is not set, it returns
 // [invocation.ErrFailed]. forceIf completes the error message with the condition under which
 // --force is appropriate.
-func sayRisks(inv *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
+func printRisks(inv *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
 	for i := range findings {
 		findings[i].Fatal = findings[i].Risky && !inv.Cfg.Force
 	}
 
-	if sayFindings(inv, findings) {
+	if printFindings(inv, findings) {
 		inv.UI.Err("nothing was changed; %s, add --force", forceIf)
 		return invocation.ErrFailed
 	}
@@ -201,15 +201,15 @@ func listOf(changes []crontab.Change, sameText bool) string {
 		return "no job changes\n"
 	}
 
-	var verbWidth, nameWidth int
+	var actionWidth, nameWidth int
 	for _, change := range changes {
-		verbWidth, nameWidth = max(verbWidth, len(change.Verb)), max(nameWidth, ui.Width(ui.OneLine(change.Name)))
+		actionWidth, nameWidth = max(actionWidth, len(change.Kind)), max(nameWidth, ui.Width(ui.OneLine(change.Name)))
 	}
 
 	var list strings.Builder
 	for _, change := range changes {
 		name := ui.OneLine(change.Name)
-		fmt.Fprintf(&list, "%-*s  %s  %s\n", verbWidth, change.Verb, name+ui.Padding(name, nameWidth), ui.OneLine(change.Detail))
+		fmt.Fprintf(&list, "%-*s  %s  %s\n", actionWidth, change.Kind, name+ui.Padding(name, nameWidth), ui.OneLine(change.Detail))
 	}
 
 	intro := "\nOnce every host has this crontab, delete the removed jobs from the store, or lockrun check will report them as late:\n"

@@ -62,18 +62,18 @@ func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
 // takenKeys queries the stores for clashes. An unreachable store is not an error, because a host
 // must be able to install its crontab during an outage.
 func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []clash) {
-	asked := map[config.Store]map[string]crontab.Change{} // by store and key
+	newKeys := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
 			continue
 		}
-		if asked[*change.Store] == nil {
-			asked[*change.Store] = map[string]crontab.Change{}
+		if newKeys[*change.Store] == nil {
+			newKeys[*change.Store] = map[string]crontab.Change{}
 		}
-		asked[*change.Store][change.Key] = change
+		newKeys[*change.Store][change.Key] = change
 	}
 
-	for st, wanted := range asked {
+	for st, wanted := range newKeys {
 		keys := slices.Sorted(maps.Keys(wanted))
 
 		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, inv, st, keys) })

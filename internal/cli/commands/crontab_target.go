@@ -16,8 +16,8 @@ import (
 // checkTarget rejects a --to file that is unsafe to replace. It warns if cron would not run the
 // jobs in that file, or would run them twice.
 func checkTarget(inv *invocation.Invocation, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
-	if harm := harmAt(target, old, o); harm != "" && !inv.Cfg.Force {
-		inv.UI.Err("nothing was changed: %s %s, or add --force", old.Path, harm)
+	if problem := replacementProblem(target, old, o); problem != "" && !inv.Cfg.Force {
+		inv.UI.Err("nothing was changed: %s %s, or add --force", old.Path, problem)
 		return invocation.ErrFailed
 	}
 
@@ -38,29 +38,29 @@ func checkTarget(inv *invocation.Invocation, target installed.File, old installe
 		warn("cron ignores %s unless it belongs to root; run this as root", old.Path)
 	}
 
-	twinsIn := crontab.Twins(next, o)
+	duplicatesIn := crontab.Duplicates(next, o)
 	// Ignore unreadable files: root can read them all, and any other user was warned above.
 	others, _ := installed.CronOf(o.Host).System()
 	for _, other := range others {
 		if target.IsAt(other.Path) {
 			continue
 		}
-		for _, twin := range twinsIn(other.Text) {
-			warn("line %d of %s runs the job %q too, but without a lock; remove that line", twin.Line, other.Path, twin.Key)
+		for _, duplicate := range duplicatesIn(other.Text) {
+			warn("line %d of %s runs the job %q too, but without a lock; remove that line", duplicate.Line, other.Path, duplicate.Key)
 		}
 	}
 
-	for _, need := range needsOf(inv, next, o) {
-		if need.isDenied(inv) {
+	for _, file := range requiredFiles(inv, next, o) {
+		if file.isDenied(inv) {
 			warn("line %d: %s cannot %s %s, so the job would not start; change the file's location, owner or permissions",
-				need.line, ui.Quoted(need.user), need.access, need.path)
+				file.line, ui.Quoted(file.user), file.access, file.path)
 		}
 	}
 	return nil
 }
 
 // replacementProblem returns why target must not be replaced, with the remedy, or "".
-func harmAt(target installed.File, old installed.Crontab, o crontab.Options) string {
+func replacementProblem(target installed.File, old installed.Crontab, o crontab.Options) string {
 	isEmpty := strings.TrimSpace(old.Text) == ""
 	inCronD := filepath.Base(filepath.Dir(old.Path)) == "cron.d" // possibly in an image that is being built
 
@@ -76,49 +76,49 @@ func harmAt(target installed.File, old installed.Crontab, o crontab.Options) str
 }
 
 // requiredFile is a file that user must be able to access for a job to start.
-type need struct {
+type requiredFile struct {
 	user, path string
 	access     installed.Access
 	line       int // the first crontab line that needs the file
 }
 
-func (n need) isDenied(inv *invocation.Invocation) bool {
-	account, err := installed.AccountOf(n.user, inv.Env)
-	return err == nil && account.IsDenied(n.access, n.path)
+func (f requiredFile) isDenied(inv *invocation.Invocation) bool {
+	account, err := installed.AccountOf(f.user, inv.Env)
+	return err == nil && account.IsDenied(f.access, f.path)
 }
 
 // requiredFiles returns the lockrun binary, configuration files and password files that the
 // converted crontab next needs, once per user.
-func needsOf(inv *invocation.Invocation, next string, o crontab.Options) (needs []need) {
-	seen := map[need]bool{}
+func requiredFiles(inv *invocation.Invocation, next string, o crontab.Options) (files []requiredFile) {
+	seen := map[requiredFile]bool{}
 
 	for _, l := range crontab.Lines(next, o) {
 		add := func(access installed.Access, path string) {
-			n := need{user: l.User, path: path, access: access}
-			if seen[n] {
+			file := requiredFile{user: l.User, path: path, access: access}
+			if seen[file] {
 				return
 			}
-			seen[n] = true
+			seen[file] = true
 
 			if _, err := os.Stat(path); err == nil && filepath.IsAbs(path) { // a missing file may be installed later
-				n.line = l.Number
-				needs = append(needs, n)
+				file.line = l.Number
+				files = append(files, file)
 			}
 		}
 
 		if l.Calls(o.Program) {
 			add(installed.Start, o.Program)
 		}
-		for _, path := range settingsOf(inv, l) {
+		for _, path := range settingsFiles(inv, l) {
 			add(installed.Read, path)
 		}
 	}
-	return needs
+	return files
 }
 
 // settingsFiles returns the configuration and password files that define the stores of l, as
 // resolved for the current user.
-func settingsOf(inv *invocation.Invocation, l crontab.Line) []string {
+func settingsFiles(inv *invocation.Invocation, l crontab.Line) []string {
 	env := []string{"HOME=" + config.Variable(inv.Env, "HOME")}
 	for name, value := range l.Variables() {
 		if strings.HasPrefix(name, "LOCKRUN_") {

@@ -57,7 +57,7 @@ func adoptRunInPod(inv *invocation.Invocation) {
 func examine(_ context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	codeNamed := func(name string) int { return config.CodeNamed(inv.Manual.ExitCodes, name) }
 
-	checks := (&doctor.Exam{Cfg: inv.Cfg, Env: inv.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
+	checks := (&doctor.Checker{Cfg: inv.Cfg, Env: inv.Env, Stores: set, ExitCode: codeNamed, Timing: timingOf}).Checks()
 
 	var exitErr error
 	if slices.ContainsFunc(checks, func(k backends.Check) bool { return !k.OK }) {
@@ -79,5 +79,5 @@ func timingOf(cfg *config.Config) doctor.Timing {
 	grant := backends.Grant{TTL: cfg.TTL, Drift: lease.Drift(cfg.TTL)}
 	t := holder.NewTiming(grant, holder.Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace})
 
-	return doctor.Timing{Every: t.Heartbeat, Grace: t.Grace, Term: t.Deadlines(0).Stop}
+	return doctor.Timing{Heartbeat: t.Heartbeat, Grace: t.Grace, Term: t.Deadlines(0).Stop}
 }

@@ -26,7 +26,7 @@ var doneRow = &config.Command{
 	Variants: map[string]config.Variant{
 		"run-id": {Help: "the run id, or the time of the tick", Default: "required"},
 		"reason": {Help: "reason to record in the history"},
-		"holder": {Help: signatureHelp},
+		"holder": {Help: operatorHelp},
 	},
 	Check: checkDone,
 }

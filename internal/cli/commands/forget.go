@@ -15,11 +15,11 @@ var forgetRow = &config.Command{
 	Help: "remove a key and its history, or retire a host",
 	Long: "Exits 1 if the key is held, or if the key or the host is unknown.",
 
-	Access: config.Writes, Insists: "record fallback",
+	Access: config.Writes, RequiredStores: "record fallback",
 	Options: "holder run-id host reason", FlagsOnly: "run-id",
 	Variants: map[string]config.Variant{
 		"run-id": {Help: "remove only the record that this run id has succeeded"},
-		"holder": {Help: signatureHelp},
+		"holder": {Help: operatorHelp},
 		"host":   {Help: "remove host NAME from `lockrun hosts`, and end its drain"},
 		"reason": {Help: "reason to record in the history"},
 	},
@@ -70,6 +70,6 @@ func forget(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) 
 		inv.UI.Notice("forgot %q and removed its history, its completed run ids and any pause", key)
 	}
 
-	recordAct(ctx, inv, set, backends.Forgotten)
+	recordAudit(ctx, inv, set, backends.Forgotten)
 	return nil
 }

@@ -26,7 +26,7 @@ func doHelp(inv *invocation.Invocation) error {
 		return inv.Print(inv.Manual.Page())
 	}
 
-	if near := inv.Manual.Commands.Meant(topic); near != "" {
+	if near := inv.Manual.Commands.Suggest(topic); near != "" {
 		inv.UI.Err("unknown command %s; did you mean lockrun help %s?", ui.Quoted(topic), near)
 	} else {
 		inv.UI.Err("unknown command %s; see lockrun help", ui.Quoted(topic))

@@ -32,5 +32,5 @@ func doHistory(inv *invocation.Invocation) error {
 	if inv.Cfg.Follow {
 		return showUntilStopped(inv, terminal.Follow)
 	}
-	return show(inv, withStandIn, terminal.History)
+	return show(inv, partialOK, terminal.History)
 }

@@ -32,13 +32,13 @@ func hosts(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) e
 		return err
 	}
 
-	unwritten := p.Flush()
+	writeErr := p.Flush()
 	if len(silent) == 0 {
-		return inv.Printed(unwritten, nil)
+		return inv.Printed(writeErr, nil)
 	}
 
 	inv.UI.Notice("%s", goneSilent(inv, silent))
-	return inv.Printed(unwritten, invocation.ErrFailed)
+	return inv.Printed(writeErr, invocation.ErrFailed)
 }
 
 func goneSilent(inv *invocation.Invocation, hosts []string) string {
@@ -69,12 +69,12 @@ func pauseHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Se
 	if err != nil {
 		return err
 	}
-	recordAct(ctx, inv, set, backends.WasPaused)
+	recordAudit(ctx, inv, set, backends.WasPaused)
 	warnIfShortened()
 
 	if seen {
 		inv.UI.Announce("drained: host %q will not start jobs %s; other hosts are unaffected", host, pauseEnd(inv, inv.CommandLine("resume", "--host", host)))
-	} else if err := doubtHost(ctx, inv, set); err != nil {
+	} else if err := warnUnknownHost(ctx, inv, set); err != nil {
 		return err
 	}
 
@@ -97,7 +97,7 @@ func resumeHost(ctx context.Context, inv *invocation.Invocation, set *storeset.S
 		return invocation.ErrFailed
 	}
 
-	recordAct(ctx, inv, set, backends.Resumed)
+	recordAudit(ctx, inv, set, backends.Resumed)
 	inv.UI.Announce("resumed: host %q can start jobs again", inv.Cfg.Host)
 	return nil
 }
@@ -112,7 +112,7 @@ func forgetHost(ctx context.Context, inv *invocation.Invocation, set *storeset.S
 		inv.UI.Err("nothing to forget: host %q is not listed for any job; see %s", inv.Cfg.Host, inv.CommandLine("hosts"))
 		return invocation.ErrFailed
 	}
-	recordAct(ctx, inv, set, backends.Forgotten)
+	recordAudit(ctx, inv, set, backends.Forgotten)
 
 	done := fmt.Sprintf("retired host %q from %s", inv.Cfg.Host, quantity(len(retired.Keys), "job"))
 	if retired.Drained {

@@ -69,12 +69,12 @@ func initStore(inv *invocation.Invocation, b core.Backend) error {
 }
 
 // createTimeout is how long a store may take to create a table.
-const createTime = 2 * time.Minute
+const createTimeout = 2 * time.Minute
 
 // create initialises b. It waits up to createTimeout if the store responds to a concurrent read,
 // and otherwise gives up after the backend timeout.
 func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) error {
-	ctx, cancel := context.WithTimeout(context.Background(), max(createTime, inv.Cfg.BackendTimeout))
+	ctx, cancel := context.WithTimeout(context.Background(), max(createTimeout, inv.Cfg.BackendTimeout))
 	defer cancel()
 
 	created := make(chan error, 1)
@@ -87,8 +87,8 @@ func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) erro
 	case <-time.After(half):
 	}
 
-	_, unanswered := backends.Within(ctx, half, b.Now)
-	if unanswered == nil || backends.IsPermanent(unanswered) { // an error like "no such table" is a response
+	_, probeErr := backends.Within(ctx, half, b.Now)
+	if probeErr == nil || backends.IsPermanent(probeErr) { // an error like "no such table" is a response
 		inv.UI.Notice("%s is still being created; this may take two minutes", b.Name())
 		return <-created
 	}
@@ -97,6 +97,6 @@ func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) erro
 	case err := <-created:
 		return err
 	case <-timeout:
-		return unanswered
+		return probeErr
 	}
 }

@@ -17,13 +17,13 @@ import (
 type slowTable struct {
 	core.Backend
 	backends.Initer
-	answer time.Duration
+	latency time.Duration
 }
 
 func (s *slowTable) Name() string { return "slow" }
 
 func (s *slowTable) Now(ctx context.Context) (time.Time, error) {
-	if !backends.Sleep(ctx, s.answer) {
+	if !backends.Sleep(ctx, s.latency) {
 		return time.Time{}, ctx.Err()
 	}
 	return time.Time{}, backends.Permanent("no such table", "run lockrun init")
@@ -34,17 +34,17 @@ func (s *slowTable) Init(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func TestInitWaitsOnlyForAStoreThatAnswers(t *testing.T) {
+func TestInitWaitsOnlyForResponsiveStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := &config.Config{BackendTimeout: backends.DefaultTimeout}
 		inv := &invocation.Invocation{Cfg: cfg, UI: ui.New(nil, ui.Options{})}
 
-		for answer, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
-			table, began := &slowTable{answer: answer}, time.Now()
+		for latency, want := range map[time.Duration]time.Duration{0: time.Minute, time.Hour: cfg.BackendTimeout} {
+			table, began := &slowTable{latency: latency}, time.Now()
 
 			err := create(inv, table, table)
-			if time.Since(began) != want || (err == nil) != (answer == 0) {
-				t.Errorf("with a read latency of %v, create took %v and returned %v", answer, time.Since(began), err)
+			if time.Since(began) != want || (err == nil) != (latency == 0) {
+				t.Errorf("with a read latency of %v, create took %v and returned %v", latency, time.Since(began), err)
 			}
 		}
 	})

@@ -32,7 +32,7 @@ func checkLogs(in *config.Input) {
 
 // doLogs prints a run's output on stdout, and identifies the run on stderr.
 func doLogs(inv *invocation.Invocation) error {
-	return show(inv, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+	return show(inv, partialOK, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		log, err := terminal.FindLog(ctx, from, terminal.LogQuery{Key: cfg.Keys[0], Token: cfg.Token, Latest: cfg.Latest})
 		if err != nil {
 			return false, err

@@ -23,7 +23,7 @@ var migrateRow = &config.Command{
 	Long: "After migration, the old binaries can never use the store again. migrate exits 75 if an old binary is running a job. " +
 		"Migration deletes nothing and is idempotent.",
 
-	Access: config.Writes, Insists: "record",
+	Access: config.Writes, RequiredStores: "record",
 	Options: "from print",
 	Check:   func(in *config.Input) { in.KeepLayout = true },
 }
@@ -77,22 +77,22 @@ func migrateStores(ctx context.Context, inv *invocation.Invocation, set *storese
 
 	// Return an ExitError if work remains, because --exit-code skipped=0 is meant for jobs and must
 	// not hide an incomplete migration.
-	var left error
+	var unfinished error
 	visit := set.Visit(storeset.Any)
 	for _, step := range migrationSteps(inv.Cfg, set, from) {
-		exitErr := step.take(ctx, inv, visit)
+		exitErr := step.run(ctx, inv, visit)
 		if errors.Is(exitErr, invocation.ErrFailed) {
 			return cmp.Or(visit.Err(), exitErr)
 		}
-		left = cmp.Or(left, exitErr)
+		unfinished = cmp.Or(unfinished, exitErr)
 	}
 
-	return cmp.Or(visit.Err(), left)
+	return cmp.Or(visit.Err(), unfinished)
 }
 
 // run performs the step and returns its [invocation.ExitError], if any. Other errors are recorded
 // in visit.
-func (step migrationStep) take(ctx context.Context, inv *invocation.Invocation, visit *storeset.Visit) (exitErr error) {
+func (step migrationStep) run(ctx context.Context, inv *invocation.Invocation, visit *storeset.Visit) (exitErr error) {
 	o := lease.MigrateOptions{MarksOnly: step.marksOnly, DryRun: inv.Cfg.Print}
 	useAsSource := func(b core.Backend) error {
 		o.From = core.Public(b)

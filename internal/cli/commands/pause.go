@@ -22,13 +22,13 @@ var pauseRow = &config.Command{
 	Options: "wait holder all prefix host for reason", FlagsOnly: "wait prefix",
 	Variants: map[string]config.Variant{
 		"wait":   {Help: "how long to wait for running jobs to finish"},
-		"holder": {Help: signatureHelp},
+		"holder": {Help: operatorHelp},
 		"host":   {Help: "stop this host from starting jobs (see `lockrun hosts`)"},
 	},
 	Check: checkPause,
 }
 
-const signatureHelp = "operator name to record in the history. It does not select a host"
+const operatorHelp = "operator name to record in the history. It does not select a host"
 
 func checkPause(in *config.Input) {
 	checkSelection(in)
@@ -64,7 +64,7 @@ func pause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) e
 	if err != nil {
 		return err
 	}
-	recordAct(ctx, inv, set, backends.WasPaused)
+	recordAudit(ctx, inv, set, backends.WasPaused)
 	warnIfShortened()
 
 	if len(keys.Names) > 0 {

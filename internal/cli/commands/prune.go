@@ -42,13 +42,13 @@ func prune(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) e
 	err := set.Prune(ctx, storeset.PruneRequest{
 		PruneOptions: o,
 		Begin:        func(store string) { name = store },
-		End:          func(store string, sum backends.Pruned) { tellPruned(inv, out, store, sum) },
+		End:          func(store string, sum backends.Pruned) { reportPruned(inv, out, store, sum) },
 	})
 
 	return cmp.Or(err, inv.Printed(out.Flush(), nil))
 }
 
-func tellPruned(inv *invocation.Invocation, out io.Writer, name string, sum backends.Pruned) {
+func reportPruned(inv *invocation.Invocation, out io.Writer, name string, sum backends.Pruned) {
 	if sum.Skipped > 0 {
 		inv.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
 			name, quantity(sum.Skipped, "key"))

@@ -22,8 +22,8 @@ import (
 // store is down; see [storeset.Report]. Monitoring must use requireMain so that it detects the
 // outage.
 const (
-	withStandIn = true
-	noStandIn   = false
+	partialOK   = true
+	requireMain = false
 )
 
 func newPage(inv *invocation.Invocation) *terminal.Page {
@@ -32,7 +32,7 @@ func newPage(inv *invocation.Invocation) *terminal.Page {
 
 // show prints the report that query writes, and returns ErrFailed if query returns false. Each
 // store request has a timeout, but the report as a whole does not.
-func show(inv *invocation.Invocation, allowPartial bool, ask func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
+func show(inv *invocation.Invocation, allowPartial bool, query func(context.Context, survey.Source, *config.Config, *terminal.Page) (bool, error)) error {
 	from, err := openSource(inv, allowPartial)
 	if err != nil {
 		return err
@@ -40,22 +40,22 @@ func show(inv *invocation.Invocation, allowPartial bool, ask func(context.Contex
 	defer from.Close()
 
 	p := newPage(inv)
-	yes, err := ask(storeContext(inv), from, inv.Cfg, p)
-	unwritten := p.Flush() // even after an error, so that the last line is complete
+	ok, err := query(storeContext(inv), from, inv.Cfg, p)
+	writeErr := p.Flush() // even after an error, so that the last line is complete
 
 	switch {
 	case err != nil:
 		return err
-	case !yes:
-		return inv.Printed(unwritten, invocation.ErrFailed)
+	case !ok:
+		return inv.Printed(writeErr, invocation.ErrFailed)
 	}
-	return inv.Printed(unwritten, nil)
+	return inv.Printed(writeErr, nil)
 }
 
 // showUntilStopped prints a continuously updated report. Like tail -f, it exits 128+N on signal N,
 // and treats the loss of its reader as SIGPIPE.
 func showUntilStopped(inv *invocation.Invocation, report func(context.Context, survey.Source, *config.Config, *terminal.Page, terminal.Printer) error) error {
-	from, err := openSource(inv, withStandIn)
+	from, err := openSource(inv, partialOK)
 	if err != nil {
 		return err
 	}

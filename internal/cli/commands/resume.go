@@ -19,7 +19,7 @@ var resumeRow = &config.Command{
 	Access: config.Writes, Since: config.FirstRelease,
 	Options: "holder all prefix host reason", FlagsOnly: "prefix",
 	Variants: map[string]config.Variant{
-		"holder": {Help: signatureHelp},
+		"holder": {Help: operatorHelp},
 		"host":   {Help: "let this drained host start jobs again"},
 		"reason": {Help: "reason to record in the history"},
 	},
@@ -45,14 +45,14 @@ func resume(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) 
 		return invocation.ErrFailed
 	}
 
-	recordAct(ctx, inv, set, backends.Resumed)
+	recordAudit(ctx, inv, set, backends.Resumed)
 
-	tell := inv.UI.Announce
+	report := inv.UI.Announce
 	if len(inv.Cfg.Keys) > 0 {
-		tell = inv.UI.Notice
+		report = inv.UI.Notice
 	}
 	if len(resumed.Keys) > 0 {
-		tell("resumed: %s can run again", someKeys(resumed.Keys))
+		report("resumed: %s can run again", someKeys(resumed.Keys))
 	}
 
 	switch {

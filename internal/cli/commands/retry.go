@@ -76,8 +76,8 @@ func doRetry(inv *invocation.Invocation) error {
 		return invocation.ErrFailed
 	}
 
-	if job.Variables.Doubt != "" {
-		inv.UI.Warn("%s", job.Variables.Doubt)
+	if job.Variables.Warning != "" {
+		inv.UI.Warn("%s", job.Variables.Warning)
 	}
 	if tick == "" {
 		inv.UI.Announce("running %s", line)

@@ -20,7 +20,7 @@ var errOtherStore = errors.New("uses a different store")
 func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variables) error {
 	const nameIt = "specify the store in the crontab line with -b"
 
-	asked := inv.Cfg.Jobs.Flags["backend"] != nil
+	flagged := inv.Cfg.Jobs.Flags["backend"] != nil
 	inLine := l.Flags["backend"] != nil
 	inCrontab := l.Variables()["LOCKRUN_BACKEND"]
 	named := inLine || (inCrontab != "" && inCrontab == vars.Values["LOCKRUN_BACKEND"])
@@ -30,14 +30,14 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 	readable := l.Literal("backend") && (inLine || (findsConfig && l.CallsDirectly()))
 
 	switch {
-	case named && !asked:
+	case named && !flagged:
 		return nil
-	case !readable && asked:
+	case !readable && flagged:
 		return fmt.Errorf("%s selects its store at run time, so lockrun cannot check that it matches --backend; omit --backend, or %s", l, nameIt)
-	case !readable && vars.Doubt == "": // the line will select the same store as under cron
+	case !readable && vars.Warning == "": // the line will select the same store as under cron
 		return nil
 	case !readable:
-		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
+		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Warning, nameIt)
 	}
 
 	own, err := config.StoresOf(l.Flags, vars.Env())
@@ -46,7 +46,7 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 	}
 
 	given := inv.Cfg.Backends
-	if !asked {
+	if !flagged {
 		// the configuration has already been validated
 		given, _ = config.StoresOf(config.Flags{"key": {l.Key}, "config": inv.Cfg.Jobs.Flags["config"]}, inv.Env)
 	}
@@ -57,8 +57,8 @@ func checkStoreOf(inv *invocation.Invocation, l cronLine, vars installed.Variabl
 		return fmt.Errorf("%s %w than %s; omit --backend to use the crontab line's store", l, errOtherStore, given[0].Shown())
 	case differs:
 		return fmt.Errorf("%s %w than %s (the line appears to use %s); %s", l, errOtherStore, given[0].Shown(), own[0].Shown(), nameIt)
-	case !hasGiven && vars.Doubt != "":
-		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Doubt, nameIt)
+	case !hasGiven && vars.Warning != "":
+		return fmt.Errorf("%s does not specify a store, and %s; %s", l, vars.Warning, nameIt)
 	}
 	return nil
 }

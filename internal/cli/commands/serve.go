@@ -39,7 +39,7 @@ func serveUntilStopped(inv *invocation.Invocation, page web.Options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 
-	b, err := openSource(inv, noStandIn)
+	b, err := openSource(inv, requireMain)
 	if err == nil {
 		_, err = b.Main().Open()
 		_ = b.Close() // the dashboard opens its own connections
@@ -64,7 +64,7 @@ func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) er
 	}
 	announce(inv, page, l.Addr())
 
-	page.Hosts = admittedHosts(inv, l.Addr())
+	page.Hosts = allowedHosts(inv, l.Addr())
 
 	s := &http.Server{
 		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that SIGTERM cancels all requests
@@ -79,14 +79,14 @@ func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) er
 
 // allowedHosts restricts the accepted Host headers if the server listens on loopback. This host's
 // name and the name in --listen are always allowed.
-func admittedHosts(inv *invocation.Invocation, addr net.Addr) web.Hosts {
+func allowedHosts(inv *invocation.Invocation, addr net.Addr) web.AllowedHosts {
 	a, ok := addr.(*net.TCPAddr)
 	if !ok || !a.IP.IsLoopback() {
-		return web.Hosts{}
+		return web.AllowedHosts{}
 	}
 
 	self, _ := os.Hostname()
-	return web.Hosts{Port: a.Port, Names: append([]string{self, inv.Cfg.Listen}, inv.Cfg.AllowHosts...)}
+	return web.AllowedHosts{Port: a.Port, Names: append([]string{self, inv.Cfg.Listen}, inv.Cfg.AllowHosts...)}
 }
 
 func announce(inv *invocation.Invocation, page web.Options, addr net.Addr) {
@@ -103,7 +103,7 @@ func announce(inv *invocation.Invocation, page web.Options, addr net.Addr) {
 
 func pageOptions(inv *invocation.Invocation) web.Options {
 	return web.Options{
-		Open:    func() (survey.Source, error) { return openSource(inv, noStandIn) },
+		Open:    func() (survey.Source, error) { return openSource(inv, requireMain) },
 		Timeout: inv.Cfg.BackendTimeout, Zone: time.Local,
 		Prefix: inv.Cfg.Prefix, Groups: inv.Cfg.Groups, Advise: terminal.AdviserFor(inv.Cfg),
 	}

@@ -46,7 +46,7 @@ func doStatus(inv *invocation.Invocation) error {
 		counts = func(s backends.State) bool { return isMine(inv, s) }
 	}
 
-	err := show(inv, withStandIn, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
+	err := show(inv, partialOK, func(ctx context.Context, from survey.Source, cfg *config.Config, p *terminal.Page) (bool, error) {
 		return terminal.Status(ctx, from, cfg, p, counts)
 	})
 	if err == nil || errors.Is(err, invocation.ErrFailed) {

@@ -42,7 +42,7 @@ func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) er
 	key := inv.Cfg.Keys[0]
 	jobs, err := set.Stop(ctx, storeset.StopRequest{
 		Key: key, Token: inv.Cfg.Token, Reason: "asked to stop by " + inv.Operator(), Wait: inv.Cfg.Wait,
-		Asked: func(job backends.State) { tellAsked(inv, job) },
+		Asked: func(job backends.State) { reportStopRequest(inv, job) },
 	})
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
@@ -56,7 +56,7 @@ func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) er
 
 	var exitErr error
 	for _, job := range jobs {
-		if !tellFate(inv, job) {
+		if !reportStopResult(inv, job) {
 			exitErr = invocation.ErrFailed
 		}
 	}
@@ -65,7 +65,7 @@ func stop(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) er
 
 // reportStopRequest prints that a stop was requested, and warns immediately if the holder is
 // unlikely to receive the request.
-func tellAsked(inv *invocation.Invocation, job backends.State) {
+func reportStopRequest(inv *invocation.Invocation, job backends.State) {
 	inv.UI.Notice("asked %s to stop %q", job.Holder, job.Key)
 
 	if job.Overdue {
@@ -74,7 +74,7 @@ func tellAsked(inv *invocation.Invocation, job backends.State) {
 }
 
 // reportStopResult prints the result of a stop request, and reports whether the job has ended.
-func tellFate(inv *invocation.Invocation, s storeset.Stopped) bool {
+func reportStopResult(inv *invocation.Invocation, s storeset.Stopped) bool {
 	switch job := s.Job; s.Fate {
 	case storeset.Ended:
 		inv.UI.Notice("stopped %q on %s", job.Key, job.Holder)

@@ -48,13 +48,13 @@ func storeContext(inv *invocation.Invocation) context.Context {
 
 // warnOnce returns a function that prints each warning only the first time.
 func warnOnce(inv *invocation.Invocation) func(format string, a ...any) {
-	said := map[string]bool{}
+	seen := map[string]bool{}
 
 	return func(format string, a ...any) {
 		text := fmt.Sprintf(format, a...)
-		if !said[text] {
+		if !seen[text] {
 			inv.UI.Warn("%s", text)
 		}
-		said[text] = true
+		seen[text] = true
 	}
 }

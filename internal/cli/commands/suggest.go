@@ -18,7 +18,7 @@ import (
 )
 
 // hintTimeout limits store queries that serve only to suggest a correction.
-const hintTime = 2 * time.Second
+const hintTimeout = 2 * time.Second
 
 // mayBeMistyped reports whether result could be due to a mistyped key, and the output is likely to
 // be read by a person.
@@ -51,7 +51,7 @@ func (k unusedKey) String() string {
 // unusedKeys returns the given keys that no job has used in the main store. It returns nil if the
 // store does not respond within hintTimeout.
 func unusedKeys(inv *invocation.Invocation) []unusedKey {
-	return within(hintTime, func(ctx context.Context) (all []unusedKey) {
+	return within(hintTimeout, func(ctx context.Context) (all []unusedKey) {
 		set := storeset.New(inv.Stores(inv.Cfg).Main())
 		defer set.Close()
 
@@ -118,16 +118,16 @@ func addsPrefix(long, short string) bool {
 
 // within returns the result of query, or the zero value if limit passes first. It returns on time
 // even if a client library ignores the deadline.
-func within[T any](limit time.Duration, ask func(context.Context) T) (answer T) {
+func within[T any](limit time.Duration, query func(context.Context) T) (result T) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 
-	answered := make(chan T, 1)
-	go func() { answered <- ask(ctx) }()
+	done := make(chan T, 1)
+	go func() { done <- query(ctx) }()
 
 	select {
-	case answer = <-answered:
+	case result = <-done:
 	case <-ctx.Done():
 	}
-	return answer
+	return result
 }

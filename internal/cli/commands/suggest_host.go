@@ -17,7 +17,7 @@ import (
 // warnUnknownHost warns that the drained host is unknown to the store. If a similar name exists,
 // --wait fails, because a script would take exit code 0 as permission to reboot a host whose jobs
 // are still running.
-func doubtHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+func warnUnknownHost(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	const mistyped = "%s has no recent run from the host %q; did you mean %q? The drain applies only to the host name that you typed. " +
 		"To undo the drain: %s"
 

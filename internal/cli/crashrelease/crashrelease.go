@@ -32,7 +32,7 @@ type orders struct {
 
 // EncodeOrders returns the orders for a run's guard, or "" if no store needs to be notified of a
 // crash.
-func Of(cfg *config.Config, set *storeset.Set, owner string) string {
+func EncodeOrders(cfg *config.Config, set *storeset.Set, owner string) string {
 	o := orders{
 		Key: cfg.Key, Owner: owner, With: holder.Names(cfg.With), HasLockDelay: cfg.LockDelay > 0,
 		Backends: cfg.Backends, Record: cfg.Record, Fallback: cfg.Fallback, Keep: cfg.Keep,
@@ -54,7 +54,7 @@ func (o orders) needsExpire(m *storeset.Member) bool {
 
 // ExpireLease carries out the orders from [EncodeOrders]. The guard calls it after lockrun and all
 // of the job's processes have died. stores returns the stores of a configuration.
-func Follow(encoded string, stores func(*config.Config) *storeset.Set) error {
+func ExpireLease(encoded string, stores func(*config.Config) *storeset.Set) error {
 	var o orders
 	if err := json.Unmarshal([]byte(encoded), &o); err != nil {
 		return err

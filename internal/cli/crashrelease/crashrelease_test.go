@@ -50,7 +50,7 @@ func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if err := Follow(Of(cfg, r.Stores, r.Request.Owner), open.Stores); err != nil {
+			if err := ExpireLease(EncodeOrders(cfg, r.Stores, r.Request.Owner), open.Stores); err != nil {
 				t.Fatal(err)
 			}
 

@@ -28,7 +28,7 @@ var (
 	scriptName  = pattern(`^[\w.~/-]+` + scriptExtension)
 	taskName    = pattern(`^[a-z]+([_:.-][a-z]+){0,4}$`)
 	secretName  = pattern(`(?i)pass|pwd|secret|token|key`)
-	folderName  = pattern(topDirectory + `(/[a-z._-]*)*$`)
+	dirName     = pattern(topDirectory + `(/[a-z._-]*)*$`)
 	webAddress  = pattern(`^https?://(?:[^/]*@)?([a-z0-9.-]+)(?::\d+)?(?:[/?][^@]*)?$`)
 	pageName    = pattern(`/([a-z_-]+\.php)(?:\?|$)`)
 
@@ -38,18 +38,18 @@ var (
 )
 
 // namePatterns match the file names that a description may contain.
-type namePatterns struct{ program, script, folder func() *regexp.Regexp }
+type namePatterns struct{ program, script, dir func() *regexp.Regexp }
 
 var (
 	// asciiNames is the basis of adopted keys, which must be the same in every release. Releases up
 	// to 1.3.0 also used it for descriptions, and those descriptions remain in installed crontabs
 	// and in stores.
-	asciiNames = namePatterns{program: programName, script: scriptName, folder: folderName}
+	asciiNames = namePatterns{program: programName, script: scriptName, dir: dirName}
 
 	unicodeNames = namePatterns{
 		program: pattern(`^[\pL\pM\pN_.~/+-]+$`),
 		script:  pattern(`^[\pL\pM\pN_.~/-]+` + scriptExtension),
-		folder:  pattern(topDirectory + `(/[\p{Ll}\p{Lo}\p{Lm}\pM._-]*)*$`),
+		dir:     pattern(topDirectory + `(/[\p{Ll}\p{Lo}\p{Lm}\pM._-]*)*$`),
 	}
 )
 
@@ -73,7 +73,7 @@ func (n namePatterns) about(s shellscript.Script, vars *variables) string {
 		}
 	}
 
-	if longer := text + " in " + s.Folder; text != "" && n.folder().MatchString(s.Folder) && len(longer) <= maxAbout {
+	if longer := text + " in " + s.Dir; text != "" && n.dir().MatchString(s.Dir) && len(longer) <= maxAbout {
 		return longer
 	}
 	return text
@@ -89,14 +89,14 @@ func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
 	// Keep the directory, which distinguishes one run.sh from another, unless it is a bin
 	// directory.
 	kept := []string{name}
-	if folder := path.Dir(c.Words[c.At]); n.folder().MatchString(folder) && !strings.HasSuffix(folder, "bin") {
+	if dir := path.Dir(c.Words[c.At]); n.dir().MatchString(dir) && !strings.HasSuffix(dir, "bin") {
 		kept[0] = c.Words[c.At]
 	}
 
 	last := name // the program whose first argument is next, or ""
 	for _, arg := range c.Args() {
-		shown := n.showable(arg, last)
-		if shown != "" && !vars.givesAway(arg) && len(strings.Join(kept, " ")+shown) < maxAbout {
+		shown := n.safePart(arg, last)
+		if shown != "" && !vars.reveals(arg) && len(strings.Join(kept, " ")+shown) < maxAbout {
 			kept = append(kept, shown)
 		}
 
@@ -114,7 +114,7 @@ func (n namePatterns) describe(c shellscript.Command, vars *variables) string {
 
 // safePart returns the part of arg that cannot be a secret, or "". If arg is a program's first
 // argument, last names that program; otherwise last is "".
-func (n namePatterns) showable(arg, last string) string {
+func (n namePatterns) safePart(arg, last string) string {
 	if m := webAddress().FindStringSubmatch(arg); m != nil { // the path of a ping URL is a secret
 		if page := pageName().FindStringSubmatch(strings.SplitN(arg, "?", 2)[0]); page != nil {
 			return m[1] + "/" + page[1]
@@ -129,7 +129,7 @@ func (n namePatterns) showable(arg, last string) string {
 		return arg
 	case strings.HasPrefix(arg, "--") && commonTask().MatchString(arg[2:]):
 		return arg
-	case last != "" && !secretName().MatchString(arg) && (commonTask().MatchString(arg) || n.folder().MatchString(arg)):
+	case last != "" && !secretName().MatchString(arg) && (commonTask().MatchString(arg) || n.dir().MatchString(arg)):
 		return arg
 	}
 	return ""

@@ -30,7 +30,7 @@ func Adopt(text string, o Options) (string, []Finding) {
 	// Plan the jobs with their new keys, because a config file may have settings for those keys.
 	plans := plansOf(source, bare)
 	if !a.converted {
-		o.Jobs.Flags = o.Jobs.Flags.Over(safeguards(plans))
+		o.Jobs.Flags = o.Jobs.Flags.Over(failoverDefaults(plans))
 		source, _ = sourceOf(text, o)
 		plans = plansOf(source, bare)
 	}
@@ -39,30 +39,30 @@ func Adopt(text string, o Options) (string, []Finding) {
 	if converted == "" {
 		return "", findings
 	}
-	return source, slices.Concat(a.sharedKeys(plans), a.numberedKeys(plans), uncapturedLogs(plans), findings)
+	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), warnUncapturedLogs(plans), findings)
 }
 
 // plansOf returns the plans of all jobs that are not marked "skip".
 func plansOf(text string, o Options) []*plan {
-	f := &filter{Options: o}
-	_, jobs := f.parse(text)
+	c := &converter{Options: o}
+	_, jobs := c.parse(text)
 
-	return slices.DeleteFunc(f.plan(jobs), func(p *plan) bool { return p.mark.skip })
+	return slices.DeleteFunc(c.plan(jobs), func(p *plan) bool { return p.directive.skip })
 }
 
 func sourceOf(text string, o Options) (string, *adoption) {
-	f := &filter{Options: o}
-	lines, jobs := f.parse(text)
-	plans := slices.DeleteFunc(f.plan(jobs), func(p *plan) bool { return p.mark.skip })
+	c := &converter{Options: o}
+	lines, jobs := c.parse(text)
+	plans := slices.DeleteFunc(c.plan(jobs), func(p *plan) bool { return p.directive.skip })
 
 	hasDefaults := slices.ContainsFunc(lines, isDefaults)
-	a := &adoption{taken: keysInUse(plans), named: map[string]bool{}, numbered: map[string]bool{}, numbers: map[string]int{}}
+	a := &adoption{taken: keysInUse(plans), generated: map[string]bool{}, numbered: map[string]bool{}, numbers: map[string]int{}}
 	a.converted = slices.ContainsFunc(plans, (*plan).isConverted)
 	if !hasDefaults {
 		a.shared = sharedOptions(plans)
 	}
 
-	header := f.commandLine().Over(a.shared)
+	header := c.commandLine().Over(a.shared)
 	for i, line := range lines {
 		if isDefaults(line) {
 			lines[i] = withDefaults(line, header)
@@ -74,7 +74,7 @@ func sourceOf(text string, o Options) (string, *adoption) {
 
 	coversAll := hasDefaults && (len(plans) == 0 || plans[0].defaults.line > 0)
 	if len(header) > 0 && !coversAll {
-		lines = slices.Insert(lines, 0, comment("defaults ", header), "")
+		lines = slices.Insert(lines, 0, formatDirective("defaults ", header), "")
 	}
 	return strings.Join(append(lines, ""), "\n"), a
 }
@@ -85,28 +85,28 @@ const adoptedTTL = 10 * time.Minute
 
 // failoverDefaults returns --ttl and --standby values for the defaults directive. It omits an
 // option that is already set anywhere other than in a job's own directive.
-func safeguards(plans []*plan) config.Flags {
+func failoverDefaults(plans []*plan) config.Flags {
 	plans = slices.Clone(plans)
 	for i, p := range plans {
 		plans[i] = p.asAdvised()
 	}
 	plans = slices.DeleteFunc(plans, func(p *plan) bool { return p.locked != nil })
 
-	isOpen := func(option string) bool {
-		chosen := func(p *plan) bool { return p.settings.Given(option) && p.mark.flags[option] == nil }
+	isUnset := func(option string) bool {
+		chosen := func(p *plan) bool { return p.settings.Given(option) && p.directive.flags[option] == nil }
 		return len(plans) > 0 && !slices.ContainsFunc(plans, chosen)
 	}
 
 	flags := config.Flags{}
 	var timeout, blocked time.Duration
-	if isOpen("ttl") {
+	if isUnset("ttl") {
 		flags["ttl"], blocked = []string{ui.Duration(adoptedTTL)}, adoptedTTL
 	}
 
 	for _, p := range plans {
-		timeout, blocked = max(timeout, p.settings.Timeout), max(blocked, p.blockedFor())
+		timeout, blocked = max(timeout, p.settings.Timeout), max(blocked, p.takeoverDelay())
 	}
-	if isOpen("standby") && isOpen("replace") { // the options are mutually exclusive
+	if isUnset("standby") && isUnset("replace") { // the options are mutually exclusive
 		flags["standby"] = []string{ui.Duration(standbyFor(timeout, blocked))}
 	}
 	return flags
@@ -117,40 +117,40 @@ type adoption struct {
 	converted bool            // the crontab has at least one converted job
 	shared    config.Flags    // options of converted jobs that become defaults
 	taken     map[string]bool // keys in use
-	named     map[string]bool // keys that newKey returned
+	generated map[string]bool // keys that newKey returned
 	numbered  map[string]bool // generated keys that needed a numeric suffix
 	numbers   map[string]int  // the last suffix used for each name
 }
 
 // warnUnprefixedKeys warns about generated keys without a prefix. Such keys are short, so they are
 // likely to collide with another application's keys.
-func (a *adoption) sharedKeys(plans []*plan) []Finding {
-	i := slices.IndexFunc(plans, func(p *plan) bool { return p.prefix == "" && a.named[p.key()] })
+func (a *adoption) warnUnprefixedKeys(plans []*plan) []Finding {
+	i := slices.IndexFunc(plans, func(p *plan) bool { return p.prefix == "" && a.generated[p.key()] })
 	if i < 0 {
 		return nil
 	}
 
 	text := fmt.Sprintf("unprefixed keys like %q may collide with another application's keys in the store, and only one of the colliding jobs would run; "+
 		"give this application its own namespace with --prefix NAME/", plans[i].key())
-	return []Finding{{Line: plans[i].line, Text: text, Doubt: true}}
+	return []Finding{{Line: plans[i].line, Text: text, Warning: true}}
 }
 
 // adopt returns the job's line for the source file, preceded by a directive if the job needs one.
 func (a *adoption) adopt(p *plan, line string) string {
-	var mark config.Flags
+	var directive config.Flags
 
 	switch {
-	case p.locked == nil && p.mark.flags["key"] == nil:
-		mark = config.Flags{"key": {a.newKey(p)}}
+	case p.locked == nil && p.directive.flags["key"] == nil:
+		directive = config.Flags{"key": {a.newKey(p)}}
 	case p.restorable():
 		line = p.head + p.command + p.input + p.tail
-		mark = p.keeping(p.mark.flags.Over(p.common.Over(a.shared)))
+		directive = p.preservingDirective(p.directive.flags.Over(p.common.Over(a.shared)))
 	}
 
-	if len(mark) == 0 {
+	if len(directive) == 0 {
 		return line
 	}
-	return comment("", mark) + "\n" + line
+	return formatDirective("", directive) + "\n" + line
 }
 
 func keysInUse(plans []*plan) map[string]bool {
@@ -173,7 +173,7 @@ func (a *adoption) newKey(p *plan) string {
 		key, a.numbers[p.prefix+name] = fmt.Sprintf("%s-%d", name, n), n
 	}
 
-	a.taken[p.prefix+key], a.named[p.prefix+key] = true, true
+	a.taken[p.prefix+key], a.generated[p.prefix+key] = true, true
 	a.numbered[p.prefix+key] = key != name
 	return key
 }
@@ -185,12 +185,12 @@ func (p *plan) restorable() bool {
 		return false
 	}
 
-	if _, quotedMark := cutMark(p.command); quotedMark != "" {
+	if _, quotedDirective := cutDirective(p.command); quotedDirective != "" {
 		return false
 	}
-	for name, values := range p.mark.flags { // the line or directive may have been edited
+	for name, values := range p.directive.flags { // the line or directive may have been edited
 		edited := !among("key prefix hook exit-code with with-slot", name) && !slices.Equal(values, p.flags[name])
-		if edited || (name == "key" && p.key() != p.prefix+p.mark.flags.Last("key")) {
+		if edited || (name == "key" && p.key() != p.prefix+p.directive.flags.Last("key")) {
 			return false
 		}
 	}
@@ -204,17 +204,17 @@ func (p *plan) restorable() bool {
 
 // preservingDirective returns the directive options that preserve a converted job's key and
 // options. It omits those that base already provides.
-func (p *plan) keeping(base config.Flags) config.Flags {
-	mark := p.chosen()
+func (p *plan) preservingDirective(base config.Flags) config.Flags {
+	directive := p.explicitFlags()
 
 	key, hasPrefix := strings.CutPrefix(p.key(), p.prefix)
 	if !hasPrefix || key == "" {
-		key, mark["prefix"] = p.key(), []string{""}
+		key, directive["prefix"] = p.key(), []string{""}
 	}
-	mark["key"] = []string{key}
+	directive["key"] = []string{key}
 
-	maps.DeleteFunc(mark, func(name string, values []string) bool { return slices.Equal(values, base[name]) })
-	return mark
+	maps.DeleteFunc(directive, func(name string, values []string) bool { return slices.Equal(values, base[name]) })
+	return directive
 }
 
 // sharedOptions returns the options that all converted jobs have in common. If the crontab also has
@@ -227,12 +227,12 @@ func sharedOptions(plans []*plan) (shared config.Flags) {
 			continue
 		}
 
-		own := p.chosen()
+		own := p.explicitFlags()
 		if shared == nil {
 			shared = own
 		}
 		maps.DeleteFunc(shared, func(name string, values []string) bool {
-			isOwn := config.IsPerJob(name) || p.mark.flags[name] != nil || !slices.Equal(values, own[name])
+			isOwn := config.IsPerJob(name) || p.directive.flags[name] != nil || !slices.Equal(values, own[name])
 			return isOwn || (hasPlain && !among("backend config", name))
 		})
 	}
@@ -247,13 +247,13 @@ func withDefaults(line string, more config.Flags) string {
 	had, _ := defaultsIn(strings.Trim(line, blanks)) // already validated by Wrap
 
 	if all := more.Over(had); !maps.EqualFunc(all, had, slices.Equal) {
-		return comment("defaults ", all)
+		return formatDirective("defaults ", all)
 	}
 	return line
 }
 
 // formatDirective formats flags as a "# lockrun:" comment. kind is "" or "defaults ".
-func comment(kind string, flags config.Flags) string {
+func formatDirective(kind string, flags config.Flags) string {
 	var words []string
 	for _, name := range []string{"key", "prefix"} {
 		if flags[name] != nil {

@@ -10,7 +10,7 @@ import (
 // The advice in this file is given once, by --adopt, and is not repeated by each --apply.
 
 // warnNumberedKeys suggests replacing numbered keys while they are still easy to change.
-func (a *adoption) numberedKeys(plans []*plan) []Finding {
+func (a *adoption) warnNumberedKeys(plans []*plan) []Finding {
 	numbered := slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool { return !a.numbered[p.key()] })
 	if len(numbered) == 0 {
 		return nil
@@ -22,7 +22,7 @@ func (a *adoption) numberedKeys(plans []*plan) []Finding {
 
 // warnUncapturedLogs warns about jobs whose output lockrun cannot store, because the line redirects
 // it to a file.
-func uncapturedLogs(plans []*plan) (findings []Finding) {
+func warnUncapturedLogs(plans []*plan) (findings []Finding) {
 	const (
 		notKept = "--keep-output does not store output that the job redirects to a file"
 		addLive = "use --live-output, which also stores the output of successful runs"
@@ -32,7 +32,7 @@ func uncapturedLogs(plans []*plan) (findings []Finding) {
 	var withoutLive, withLive []*plan
 	for _, p := range plans {
 		switch {
-		case p.mark.ok, p.settings == nil, p.settings.KeepOutput == 0, !p.writesLog():
+		case p.directive.ok, p.settings == nil, p.settings.KeepOutput == 0, !p.writesLog():
 		case !p.settings.LiveOutput:
 			withoutLive = append(withoutLive, p)
 		case !p.script.AppendsBoth:
@@ -75,5 +75,5 @@ func adviseOnce(plans []*plan, text string) []Finding {
 	if len(lines) > 0 {
 		text += " (also " + lineNumbers(lines) + ")"
 	}
-	return []Finding{{Line: plans[0].line, Text: text, Doubt: true}}
+	return []Finding{{Line: plans[0].line, Text: text, Warning: true}}
 }

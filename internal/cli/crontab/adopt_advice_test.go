@@ -27,7 +27,7 @@ func TestAdoptAdvisesOnce(t *testing.T) {
 		"@daily step-2 >dump.sql\n@daily b >/dev/null 2>&1": "",
 	} {
 		source, findings := Adopt(defaults+text, o)
-		if got := strings.Join(doubtsIn(findings), "\n"); source == "" || !regexp.MustCompile(`\A`+want+`\z`).MatchString(got) {
+		if got := strings.Join(warningsIn(findings), "\n"); source == "" || !regexp.MustCompile(`\A`+want+`\z`).MatchString(got) {
 			t.Errorf("%s: got %v, want %s", text, findings, want)
 		}
 		if _, findings := Wrap(source, o); len(findings) > 0 {

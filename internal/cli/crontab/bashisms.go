@@ -9,7 +9,7 @@ import (
 )
 
 // checkBashisms warns about bash syntax that the shell running the line interprets differently.
-func otherDialect(p *plan, _ *others) string {
+func checkBashisms(p *plan, _ *jobIndex) string {
 	for _, b := range p.script.Bashisms {
 		shell := path.Base(cmp.Or(b.Shell, p.vars.get("SHELL"), "sh"))
 		if shell == "sh" {

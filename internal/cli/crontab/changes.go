@@ -14,19 +14,19 @@ import (
 )
 
 // ChangeKind is the effect of installing a crontab on one job or environment variable.
-type Verb string
+type ChangeKind string
 
 // --apply prints these values in its list of changes.
 const (
-	Comes   Verb = "new"
-	Changes Verb = "changed"
-	Goes    Verb = "gone"
+	Added   ChangeKind = "new"
+	Changed ChangeKind = "changed"
+	Removed ChangeKind = "gone"
 )
 
 // Change is one difference between the installed crontab and its replacement. Name and Detail never
 // contain a variable's value, or an argument that may be secret.
 type Change struct {
-	Verb   Verb
+	Kind   ChangeKind
 	Name   string // the key, the variable's name, or a description of the line
 	Detail string
 
@@ -71,12 +71,12 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 
 	var changes []Change
 	for _, e := range after {
-		was := r.replaced[e]
+		was := r.predecessor[e]
 		switch {
 		case was == nil || was.text != e.text:
 			changes = append(changes, e.replacing(was))
 		case variables == nil && was.variables != e.variables:
-			changes = append(changes, e.change(Changes, "environment variables"))
+			changes = append(changes, e.change(Changed, "environment variables"))
 		}
 		r.check(e)
 	}
@@ -89,7 +89,7 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 	}
 
 	for _, e := range r.gone {
-		c := e.change(Goes, e.when())
+		c := e.change(Removed, e.when())
 		c.Retired = e.key != "" && e.isUnder(prefixes)
 		changes = append(changes, c)
 	}
@@ -104,7 +104,7 @@ func (e *entry) isUnder(prefixes map[string]bool) bool {
 
 // HasJobs reports whether a crontab has a line that starts a command.
 func HasJobs(text string) bool {
-	for line := range strings.Lines(forUnix(text)) {
+	for line := range strings.Lines(toUnixText(text)) {
 		if isJob(line) {
 			return true
 		}
@@ -114,11 +114,11 @@ func HasJobs(text string) bool {
 
 // entriesOf returns the entries of a crontab, and every value assigned to each variable.
 func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) {
-	f := &filter{Options: o, lenient: true}
-	lines, jobs := f.parse(text)
+	c := &converter{Options: o, lenient: true}
+	lines, jobs := c.parse(text)
 
 	plans := map[int]*plan{}
-	for _, p := range f.plan(jobs) {
+	for _, p := range c.plan(jobs) {
 		plans[p.line] = p
 	}
 
@@ -135,7 +135,7 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 			digest += digestOf(name, value)
 			vars[name] = append(vars[name], value)
 		case content != "" && content[0] != '#':
-			e := f.entryOf(i+1, content, plans[i+1])
+			e := c.entryOf(i+1, content, plans[i+1])
 			e.variables = digest
 			all = append(all, e)
 		}
@@ -148,11 +148,11 @@ func digestOf(name, value string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (f *filter) entryOf(line int, text string, p *plan) *entry {
+func (c *converter) entryOf(line int, text string, p *plan) *entry {
 	e := &entry{line: line, text: text, plan: p}
 
 	e.times, e.command = cutTimes(text)
-	if f.System {
+	if c.System {
 		e.user, e.command = cutFields(e.command, 1)
 	}
 
@@ -176,18 +176,18 @@ func (f *filter) entryOf(line int, text string, p *plan) *entry {
 
 // replacing returns the Change for replacing was with e. was is nil for a new job.
 func (e *entry) replacing(was *entry) Change {
-	c := e.change(Comes, e.when())
+	c := e.change(Added, e.when())
 	if was != nil {
-		c = e.change(Changes, differences(was, e))
+		c = e.change(Changed, differences(was, e))
 	}
 
 	c.NewKey = e.key != "" && (was == nil || was.key == "")
-	c.Adopted = c.NewKey && was != nil && !was.isSkipped() && e.plan.chosen()["about"] == nil
+	c.Adopted = c.NewKey && was != nil && !was.isSkipped() && e.plan.explicitFlags()["about"] == nil
 	return c
 }
 
-func (e *entry) change(verb Verb, detail string) Change {
-	c := Change{Verb: verb, Name: cmp.Or(e.key, e.about, "a line"), Detail: detail, Key: e.key}
+func (e *entry) change(kind ChangeKind, detail string) Change {
+	c := Change{Kind: kind, Name: cmp.Or(e.key, e.about, "a line"), Detail: detail, Key: e.key}
 	if e.key == "" {
 		return c
 	}
@@ -221,7 +221,7 @@ func differences(was, e *entry) string {
 	}
 
 	if was.key != "" {
-		parts = append(parts, changedOptions(was.plan.chosen(), e.plan.chosen())...)
+		parts = append(parts, changedOptions(was.plan.explicitFlags(), e.plan.explicitFlags())...)
 	}
 
 	switch moved := was.times != e.times && !schedule.Same(was.times, e.times); {
@@ -245,11 +245,11 @@ func changedOptions(was, now config.Flags) (names []string) {
 
 func changedVariables(was, now map[string][]string) (changes []Change) {
 	for _, name := range differingNames(was, now) {
-		c := Change{Verb: Changes, Name: name, Detail: "environment variable"}
+		c := Change{Kind: Changed, Name: name, Detail: "environment variable"}
 		if was[name] == nil {
-			c.Verb = Comes
+			c.Kind = Added
 		} else if now[name] == nil {
-			c.Verb = Goes
+			c.Kind = Removed
 		}
 		changes = append(changes, c)
 	}

@@ -13,25 +13,25 @@ import (
 // Check returns the problems that prevent a crontab's jobs from running once across all hosts,
 // together with the lint warnings that Wrap would report.
 func Check(text string, o Options) []Finding {
-	f := &filter{Options: o}
-	_, jobs := f.parse(text)
+	c := &converter{Options: o}
+	_, jobs := c.parse(text)
 
-	if len(jobs) > 0 && forUnix(text) != text {
-		f.note(1, "cron cannot read carriage returns or a byte order mark; convert the file with lockrun crontab to remove them")
+	if len(jobs) > 0 && toUnixText(text) != text {
+		c.reportProblem(1, "cron cannot read carriage returns or a byte order mark; convert the file with lockrun crontab to remove them")
 	}
 
 	for _, j := range jobs {
 		switch {
-		case j.mark.skip:
+		case j.directive.skip:
 		case j.shell.wrapped():
-			f.checkWrapped(j)
+			c.checkWrapped(j)
 		default:
-			f.note(j.line, `the job has no lock; run lockrun crontab to add one, or write "# lockrun: skip" above the job`)
+			c.reportProblem(j.line, `the job has no lock; run lockrun crontab to add one, or write "# lockrun: skip" above the job`)
 		}
 	}
 
-	f.raiseDoubts(f.plan(jobs))
-	return f.sorted()
+	c.lint(c.plan(jobs))
+	return c.sorted()
 }
 
 // IsSource reports whether text is a source file for --apply: it has a defaults or key directive,
@@ -40,14 +40,14 @@ func IsSource(text string, o Options) bool {
 	plans := plansOf(text, o)
 
 	return !slices.ContainsFunc(plans, (*plan).isConverted) && slices.ContainsFunc(plans, func(p *plan) bool {
-		return p.locked == nil && (p.defaults.line > 0 || p.mark.flags["key"] != nil)
+		return p.locked == nil && (p.defaults.line > 0 || p.directive.flags["key"] != nil)
 	})
 }
 
 // IsSystem reports whether text looks like a system crontab: it has at least one job, and every job
 // has time fields, a user and a command.
 func IsSystem(text string) bool {
-	for line := range strings.Lines(forUnix(text)) {
+	for line := range strings.Lines(toUnixText(text)) {
 		times, rest := cutTimes(strings.TrimPrefix(line, "-"))
 		user, command := cutFields(rest, 1)
 
@@ -62,29 +62,29 @@ func IsSystem(text string) bool {
 var timesStart = pattern(`^(@[a-z]|[\d*~]\S* [\d*~]\S* [\d*~])`)
 
 // checkWrapped checks a line that already calls lockrun.
-func (f *filter) checkWrapped(j *job) {
+func (c *converter) checkWrapped(j *job) {
 	const remedy = "pass the whole command line to lockrun with -c '...'"
 
 	switch sh := j.shell; {
-	case sh.err != nil && j.input != "" && !f.Host.Cron.literal():
-		f.note(j.line, `%v; cron ends the command at the first %%, so escape each one as \%%`, sh.err)
+	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():
+		c.reportProblem(j.line, `%v; cron ends the command at the first %%, so escape each one as \%%`, sh.err)
 	case sh.err != nil:
-		f.note(j.line, "%v", sh.err)
+		c.reportProblem(j.line, "%v", sh.err)
 	case sh.acquires: // with lockrun acquire, the script decides what the lock covers
 	case len(sh.outside) > 0:
-		f.note(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
+		c.reportProblem(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
 	case sh.truncates != "":
-		f.note(j.line, "the output redirection is outside the lock, so it truncates %s even when the job is skipped; %s", ui.Quoted(sh.truncates), remedy)
+		c.reportProblem(j.line, "the output redirection is outside the lock, so it truncates %s even when the job is skipped; %s", ui.Quoted(sh.truncates), remedy)
 	}
 
 	for _, call := range j.shell.calls {
 		if len(call.Command) > 0 && needsShell(call.Command[0]) {
-			f.note(j.line, "the command starts with a shell builtin or a variable assignment, but lockrun runs it without a shell; %s", remedy)
+			c.reportProblem(j.line, "the command starts with a shell builtin or a variable assignment, but lockrun runs it without a shell; %s", remedy)
 		}
 
 		expr := cmp.Or(call.Schedule, j.vars.get("LOCKRUN_SCHEDULE"))
 		if expr != "" && !strings.Contains(expr, shellscript.Unknown) {
-			f.checkSchedule(j, expr, call.Flags["catch-up"] != nil || j.vars.get("LOCKRUN_CATCH_UP") != "")
+			c.checkSchedule(j, expr, call.Flags["catch-up"] != nil || j.vars.get("LOCKRUN_CATCH_UP") != "")
 		}
 	}
 }
@@ -95,24 +95,24 @@ func needsShell(word string) bool {
 
 // checkSchedule verifies that the --schedule value expr matches the line's time fields and time
 // zone. With --catch-up, cron may start the line at any time, so the time fields may differ.
-func (f *filter) checkSchedule(j *job, expr string, catchesUp bool) {
-	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), f.Zone))
+func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
+	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), c.Zone))
 	if err != nil {
-		f.note(j.line, "--schedule %s %v", ui.Quoted(expr), err)
+		c.reportProblem(j.line, "--schedule %s %v", ui.Quoted(expr), err)
 		return
 	}
 
-	zone := cmp.Or(j.vars.get("CRON_TZ"), f.Zone)
+	zone := cmp.Or(j.vars.get("CRON_TZ"), c.Zone)
 	right := "CRON_TZ=" + zone + " " + j.times
 
 	switch {
 	case catchesUp && !schedule.Same(expr, j.times):
 	case !schedule.Same(expr, j.times):
-		f.note(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; write --schedule '%s'",
+		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; write --schedule '%s'",
 			ui.Quoted(expr), right)
-	case !f.Host.Cron.obeysZone() && schedule.HasZone(expr) && schedule.SameZone(s.Zone(), f.Zone):
+	case !c.Host.Cron.supportsCronTZ() && schedule.HasZone(expr) && schedule.SameZone(s.Zone(), c.Zone):
 	case !schedule.SameZone(s.Zone(), zone):
-		f.note(j.line, "--schedule uses the time zone %s, but cron uses %s; write --schedule '%s'",
+		c.reportProblem(j.line, "--schedule uses the time zone %s, but cron uses %s; write --schedule '%s'",
 			s.Zone(), zone, right)
 	}
 }

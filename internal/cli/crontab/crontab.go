@@ -29,7 +29,7 @@ const (
 
 // maxCandidates limits the number of jobs or variables that a line is compared with, so that a huge
 // crontab does not take quadratic time.
-const few = 50
+const maxCandidates = 50
 
 // maxCommand is the length of the longest command that Debian's cron accepts. Other cron
 // implementations truncate longer commands.
@@ -58,53 +58,53 @@ type Options struct {
 
 // Finding is an error or a warning about one line.
 type Finding struct {
-	Line  int
-	Text  string // the problem and its remedy
-	Fatal bool   // the crontab cannot be converted
-	Doubt bool   // a lint warning: the line may be correct as written
-	Risky bool   // installing the crontab requires --force
+	Line    int
+	Text    string // the problem and its remedy
+	Fatal   bool   // the crontab cannot be converted
+	Warning bool   // a lint warning: the line may be correct as written
+	Risky   bool   // installing the crontab requires --force
 }
 
 // converter makes one pass over a crontab, to convert or inspect it, and collects the findings.
-type filter struct {
+type converter struct {
 	Options
 	lenient  bool // report errors only in lines that call lockrun
 	findings []Finding
-	said     map[string]bool // texts that warnOnce has reported
+	warned   map[string]bool // texts that warnOnce has reported
 }
 
 // Wrap returns the crontab with each job wrapped in a lockrun call, or "" if a finding is fatal.
 func Wrap(text string, o Options) (string, []Finding) {
-	f := &filter{Options: o}
-	lines, jobs := f.parse(text)
-	plans := f.plan(jobs)
+	c := &converter{Options: o}
+	lines, jobs := c.parse(text)
+	plans := c.plan(jobs)
 
 	for _, p := range plans {
 		switch {
-		case p.mark.skip:
+		case p.directive.skip:
 		case p.locked != nil:
-			f.checkWrapped(p.locked)
+			c.checkWrapped(p.locked)
 		default:
-			lines[p.line-1] = f.wrap(p)
+			lines[p.line-1] = c.wrap(p)
 		}
 	}
 
-	f.raiseDoubts(plans)
-	return f.result(lines)
+	c.lint(plans)
+	return c.result(lines)
 }
 
-func (f *filter) result(lines []string) (string, []Finding) {
-	if slices.ContainsFunc(f.findings, func(k Finding) bool { return k.Fatal }) {
-		return "", slices.DeleteFunc(f.sorted(), func(k Finding) bool { return !k.Fatal })
+func (c *converter) result(lines []string) (string, []Finding) {
+	if slices.ContainsFunc(c.findings, func(k Finding) bool { return k.Fatal }) {
+		return "", slices.DeleteFunc(c.sorted(), func(k Finding) bool { return !k.Fatal })
 	}
-	return strings.Join(append(lines, ""), "\n"), f.sorted()
+	return strings.Join(append(lines, ""), "\n"), c.sorted()
 }
 
 // wrap returns the job's converted line. It omits the automatically added options and redirection
 // if they would make the command too long for cron.
-func (f *filter) wrap(p *plan) string {
+func (c *converter) wrap(p *plan) string {
 	if _, err := schedule.Parse(p.flags.Last("schedule")); err != nil {
-		f.fail(p.line, "%s %v", ui.Quoted(p.flags.Last("schedule")), err)
+		c.fail(p.line, "%s %v", ui.Quoted(p.flags.Last("schedule")), err)
 	}
 
 	command := p.text(p.extras(), p.logRedirection())
@@ -114,49 +114,49 @@ func (f *filter) wrap(p *plan) string {
 
 	switch {
 	case len(command) > maxCommand:
-		f.fail(p.line, "the command would be too long for cron (%d bytes, at most %d); move it into a script",
+		c.fail(p.line, "the command would be too long for cron (%d bytes, at most %d); move it into a script",
 			len(command), maxCommand)
-	case path.Base(p.vars.get("SHELL")) == "fish" && strings.Contains(p.forShell(f.Host.Cron), `\`):
-		f.fail(p.line, "the fish shell would change the backslashes in this command; move it into a script")
+	case path.Base(p.vars.get("SHELL")) == "fish" && strings.Contains(p.forShell(c.Host.Cron), `\`):
+		c.fail(p.line, "the fish shell would change the backslashes in this command; move it into a script")
 	case p.flags["backend"] == nil && p.vars.get("LOCKRUN_BACKEND") == "":
-		f.doubtOnce(p.line, "the jobs specify no store, so a host without a config file would use its own local locks and duplicate the other hosts' runs; add -b NAME")
+		c.warnOnce(p.line, "the jobs specify no store, so a host without a config file would use its own local locks and duplicate the other hosts' runs; add -b NAME")
 	}
 	return p.head + command
 }
 
-func (f *filter) doubt(line int, text string) {
-	f.findings = append(f.findings, Finding{Line: line, Text: text, Doubt: true})
+func (c *converter) warn(line int, text string) {
+	c.findings = append(c.findings, Finding{Line: line, Text: text, Warning: true})
 }
 
-func (f *filter) fail(line int, format string, a ...any) {
+func (c *converter) fail(line int, format string, a ...any) {
 	finding := Finding{Line: line, Text: fmt.Sprintf(format, a...), Fatal: true}
 	// Drop a repeated finding, because an invalid defaults directive fails for every job below it.
-	if n := len(f.findings); n == 0 || f.findings[n-1] != finding {
-		f.findings = append(f.findings, finding)
+	if n := len(c.findings); n == 0 || c.findings[n-1] != finding {
+		c.findings = append(c.findings, finding)
 	}
 }
 
-func (f *filter) risk(line int, format string, a ...any) {
-	f.findings = append(f.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...), Risky: true})
+func (c *converter) risk(line int, format string, a ...any) {
+	c.findings = append(c.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...), Risky: true})
 }
 
-func (f *filter) note(line int, format string, a ...any) {
-	f.findings = append(f.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...)})
+func (c *converter) reportProblem(line int, format string, a ...any) {
+	c.findings = append(c.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...)})
 }
 
 // warnOnce is like warn, but reports each text only for the first line that has the problem.
-func (f *filter) doubtOnce(line int, text string) {
-	if f.said == nil {
-		f.said = map[string]bool{}
+func (c *converter) warnOnce(line int, text string) {
+	if c.warned == nil {
+		c.warned = map[string]bool{}
 	}
 
-	if !f.said[text] {
-		f.doubt(line, text)
+	if !c.warned[text] {
+		c.warn(line, text)
 	}
-	f.said[text] = true
+	c.warned[text] = true
 }
 
-func (f *filter) sorted() []Finding {
-	slices.SortStableFunc(f.findings, func(a, b Finding) int { return a.Line - b.Line })
-	return f.findings
+func (c *converter) sorted() []Finding {
+	slices.SortStableFunc(c.findings, func(a, b Finding) int { return a.Line - b.Line })
+	return c.findings
 }

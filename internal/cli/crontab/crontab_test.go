@@ -14,7 +14,7 @@ import (
 var options = Options{Zone: "Europe/Berlin", Program: "/opt/lockrun"}
 
 // optionsWith returns the default test options with the run flags in words added.
-func given(t *testing.T, words ...string) Options {
+func optionsWith(t *testing.T, words ...string) Options {
 	flags, err := config.ParseFlags(words)
 	if err != nil {
 		t.Fatal(err)
@@ -25,20 +25,20 @@ func given(t *testing.T, words ...string) Options {
 	return o
 }
 
-func on(h Host) Options {
+func optionsFor(h Host) Options {
 	o := options
 	o.Host = h
 	return o
 }
 
-func withoutDoubts(findings []Finding) []Finding {
-	return slices.DeleteFunc(findings, func(f Finding) bool { return f.Doubt })
+func withoutWarnings(findings []Finding) []Finding {
+	return slices.DeleteFunc(findings, func(f Finding) bool { return f.Warning })
 }
 
 func keysIn(t *testing.T, text string) (keys []string) {
 	t.Helper()
 	out, findings := Wrap(text, options)
-	if len(withoutDoubts(findings)) > 0 {
+	if len(withoutWarnings(findings)) > 0 {
 		t.Fatalf("%s: %v", text, findings)
 	}
 
@@ -63,7 +63,7 @@ func TestWrap(t *testing.T) {
 	}
 }
 
-func TestAMarkEndsWithAJobThatIsCommentedOut(t *testing.T) {
+func TestDirectiveEndsAtCommentedOutJob(t *testing.T) {
 	for comment, wrapped := range map[string]int{
 		"#0 3 * * * clean":          1,
 		"## @daily clean":           1,
@@ -120,7 +120,7 @@ func TestKeysAgreeAcrossHosts(t *testing.T) {
 	}
 }
 
-func TestBadLinesGiveNoCrontab(t *testing.T) {
+func TestInvalidLinesAreFatal(t *testing.T) {
 	for line, want := range map[string]string{
 		"61 * * * * x":                       "minute",
 		"* * * * x y":                        "day of the week",
@@ -138,14 +138,14 @@ func TestBadLinesGiveNoCrontab(t *testing.T) {
 	}
 }
 
-func TestCronTZCountsWithAWarning(t *testing.T) {
+func TestCronTZIsAppliedWithWarning(t *testing.T) {
 	out, findings := Wrap("CRON_TZ=Asia/Tokyo\n@daily a\n@daily b", options)
 	if strings.Count(out, "'CRON_TZ=Asia/Tokyo @daily'") != 2 || len(findings) != 1 {
 		t.Errorf("got %v and\n%s", findings, out)
 	}
 }
 
-func TestALineWithoutItsUser(t *testing.T) {
+func TestSystemLineWithoutUserIsFatal(t *testing.T) {
 	system := options
 	system.System = true
 
@@ -158,9 +158,9 @@ func TestALineWithoutItsUser(t *testing.T) {
 
 // supercronic applies one set of variables to the whole file, and reports every non-zero exit code
 // as a failure.
-func TestRulesOfSupercronic(t *testing.T) {
+func TestSupercronic(t *testing.T) {
 	const text = "DB=a\n28 19 * * * dump $DB\nCRON_TZ=Asia/Tokyo\nDB=b\n"
-	supercronic := on(Host{Cron: Supercronic})
+	supercronic := optionsFor(Host{Cron: Supercronic})
 
 	out, findings := Wrap(text, supercronic)
 	for _, want := range []string{"'CRON_TZ=Asia/Tokyo 28 19 * * *'", "--exit-code skipped=0 --exit-code done=0", "--key " + keysIn(t, text)[0]} {
@@ -274,7 +274,7 @@ func FuzzCrontab(f *testing.F) {
 		if twice, findings := Wrap(once, o); twice != once {
 			t.Errorf("converting %q again gives %q, %v", once, twice, findings)
 		}
-		if before, after := withoutDoubts(Check(text, o)), withoutDoubts(Check(once, o)); len(after) > len(before) {
+		if before, after := withoutWarnings(Check(text, o)), withoutWarnings(Check(once, o)); len(after) > len(before) {
 			t.Errorf("conversion to %q added findings: %v", once, after)
 		}
 	})

@@ -41,12 +41,12 @@ func defaultsIn(comment string) (config.Flags, error) {
 	return flags, nil
 }
 
-func (f *filter) readDefaults(d *defaults, line int, comment string) {
+func (c *converter) readDefaults(d *defaults, line int, comment string) {
 	flags, readErr := defaultsIn(comment)
-	flags, sumErr := addUp(flags, d.flags)
+	flags, sumErr := mergeOverEarlier(flags, d.flags)
 
-	if err := cmp.Or(readErr, sumErr); err != nil && !f.lenient {
-		f.fail(line, "%v", blamePasted(comment, err))
+	if err := cmp.Or(readErr, sumErr); err != nil && !c.lenient {
+		c.fail(line, "%v", addLookalikeHint(comment, err))
 	}
 	*d = defaults{line: line, flags: flags}
 }
@@ -61,10 +61,10 @@ func (o *Options) commandLine() config.Flags {
 
 // mergeFlags computes j's options. The command line overrides the defaults, and the job's own
 // directive overrides both.
-func (f *filter) settle(j *job) {
-	j.common = f.commandLine().Over(j.defaults.flags)
-	j.asked = j.mark.flags.Over(j.common)
-	j.prefix = j.asked.Last("prefix")
+func (c *converter) mergeFlags(j *job) {
+	j.common = c.commandLine().Over(j.defaults.flags)
+	j.requested = j.directive.flags.Over(j.common)
+	j.prefix = j.requested.Last("prefix")
 
-	delete(j.asked, "prefix")
+	delete(j.requested, "prefix")
 }

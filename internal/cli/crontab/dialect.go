@@ -20,15 +20,15 @@ import (
 func (h Host) isDebian() bool { return h.Cron == Vixie && runtime.GOOS == "linux" }
 
 // reportRejected adds a Risky finding for syntax that the host's cron rejects.
-func (f *filter) refuse(line int, format string, a ...any) {
-	f.risk(line, "%s does not accept %s", f.Host.Cron, fmt.Sprintf(format, a...))
+func (c *converter) reportRejected(line int, format string, a ...any) {
+	c.risk(line, "%s does not accept %s", c.Host.Cron, fmt.Sprintf(format, a...))
 }
 
 // checkVariableLine reports a variable assignment that the host's cron would reject.
-func (f *filter) checkVariableLine(line int, text string) {
+func (c *converter) checkVariableLine(line int, text string) {
 	const empty = `an environment variable without a value; write an empty string, as in MAILTO=""`
 
-	if f.lenient || !f.Host.isDebian() && f.Host.Cron != Cronie {
+	if c.lenient || !c.Host.isDebian() && c.Host.Cron != Cronie {
 		return
 	}
 
@@ -37,12 +37,12 @@ func (f *filter) checkVariableLine(line int, text string) {
 
 	switch {
 	case isQuoted && (len(value) < 2 || strings.IndexByte(value[1:], value[0]) != len(value)-2):
-		f.refuse(line, "a value with an unclosed quote or with text after the closing quote; enclose the whole value in one pair of quotes")
-	case value != "", f.Host.Cron == Cronie:
-	case f.System:
-		f.refuse(line, empty)
+		c.reportRejected(line, "a value with an unclosed quote or with text after the closing quote; enclose the whole value in one pair of quotes")
+	case value != "", c.Host.Cron == Cronie:
+	case c.System:
+		c.reportRejected(line, empty)
 	default: // only warn: later releases may accept it, and crontab(1) validates the file
-		f.doubt(line, "Debian 12's cron does not accept "+empty)
+		c.warn(line, "Debian 12's cron does not accept "+empty)
 	}
 }
 
@@ -50,12 +50,12 @@ const nicknames = "@reboot @yearly @annually @monthly @weekly @daily @midnight @
 
 // checkJobLine reports a job line that the host's cron would reject or misread, unless the line
 // already has a fatal finding.
-func (f *filter) checkJobLine(line int, text string) {
+func (c *converter) checkJobLine(line int, text string) {
 	const remedy = "write numbers, names like mon, ranges like 1-5, or steps like 5-59/10"
 
-	h, last := f.Host, len(f.findings)-1
-	hasFailed := last >= 0 && f.findings[last].Fatal && f.findings[last].Line == line
-	if f.lenient || hasFailed || !h.isDebian() && h.Cron != Cronie && h.Cron != BusyBox {
+	h, last := c.Host, len(c.findings)-1
+	hasFailed := last >= 0 && c.findings[last].Fatal && c.findings[last].Line == line
+	if c.lenient || hasFailed || !h.isDebian() && h.Cron != Cronie && h.Cron != BusyBox {
 		return
 	}
 
@@ -65,7 +65,7 @@ func (f *filter) checkJobLine(line int, text string) {
 	times, command := cutTimes(text)
 
 	var user string
-	if f.System {
+	if c.System {
 		user, command = cutFields(command, 1)
 	}
 
@@ -73,20 +73,20 @@ func (f *filter) checkJobLine(line int, text string) {
 
 	switch wrong := h.Cron.refusedField(times); {
 	case wrong != "" && times[0] == '@':
-		f.refuse(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
+		c.reportRejected(line, "%s; write one of %s", ui.Quoted(wrong), nicknames)
 	case wrong != "" && h.Cron == BusyBox && busyBoxStarts().MatchString(times):
-		f.doubt(line, fmt.Sprintf("%s misreads %s in the time fields; %s, and use 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
+		c.warn(line, fmt.Sprintf("%s misreads %s in the time fields; %s, and use 0 for Sunday", h.Cron, ui.Quoted(wrong), remedy))
 	case wrong != "":
-		f.refuse(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
+		c.reportRejected(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
 	case days != "" && h.Cron == Vixie:
-		f.risk(line, "in %s, the weekday range %s matches no days because it runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
+		c.risk(line, "in %s, the weekday range %s matches no days because it runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
 	case days != "" && h.Cron == Cronie:
-		f.doubt(line, fmt.Sprintf("some versions of cronie do not accept the weekday range %s; write %s", ui.Quoted(days), forwards))
+		c.warn(line, fmt.Sprintf("some versions of cronie do not accept the weekday range %s; write %s", ui.Quoted(days), forwards))
 	case h.Cron != Vixie:
 	case len(command) > maxCommand:
-		f.refuse(line, "a command of more than %d bytes; move it into a script", maxCommand)
-	case f.NeedsUsers && !h.hasAccount(user):
-		f.refuse(line, "a file with the unknown user %s; add that user first", ui.Quoted(user))
+		c.reportRejected(line, "a command of more than %d bytes; move it into a script", maxCommand)
+	case c.NeedsUsers && !h.hasAccount(user):
+		c.reportRejected(line, "a file with the unknown user %s; add that user first", ui.Quoted(user))
 	}
 }
 

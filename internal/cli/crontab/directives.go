@@ -12,7 +12,7 @@ import (
 )
 
 // directive holds the combined contents of a job's "# lockrun:" comments.
-type mark struct {
+type directive struct {
 	line     int // line of the last comment; 0 if there is none
 	skip, ok bool
 	flags    config.Flags
@@ -21,26 +21,26 @@ type mark struct {
 }
 
 // skipsAndLocks reports whether the job is marked "skip" but also has lock options.
-func (m mark) skipsAndLocks() bool { return m.skip && (m.flags != nil || m.optionsAfterSkip) }
+func (d directive) skipsAndLocks() bool { return d.skip && (d.flags != nil || d.optionsAfterSkip) }
 
 var (
-	markForm  = pattern(`(?i)^#\s*lockrun:\s*(?:(skip|ok)\b)?\s*(.*)$`)
-	lookAlike = pattern(`(?i)^#[#\s]*lock[-_ ]?run(?:\s*:|[-=;,.\s]+(?:(?:skip|ok)\b|defaults?\s+-)|\s+(-.*))`)
-	markStart = pattern(`(?i)[ \t]*#(?:[#\s]*lock[-_ ]?run|[^#:]{6,12}[:` + colons + `])`)
-	flagStart = pattern(`^--?[a-zA-Z]`)
+	directiveForm      = pattern(`(?i)^#\s*lockrun:\s*(?:(skip|ok)\b)?\s*(.*)$`)
+	directiveLookalike = pattern(`(?i)^#[#\s]*lock[-_ ]?run(?:\s*:|[-=;,.\s]+(?:(?:skip|ok)\b|defaults?\s+-)|\s+(-.*))`)
+	directiveStart     = pattern(`(?i)[ \t]*#(?:[#\s]*lock[-_ ]?run|[^#:]{6,12}[:` + colons + `])`)
+	flagStart          = pattern(`^--?[a-zA-Z]`)
 )
 
-const markForms = `write "# lockrun: skip", "# lockrun: ok", options like "# lockrun: --key NAME", ` +
+const directiveUsage = `write "# lockrun: skip", "# lockrun: ok", options like "# lockrun: --key NAME", ` +
 	`or "# lockrun: defaults OPTIONS" on a line of its own`
 
 var errTooLong = errors.New(`the "# lockrun:" comment is too long for a crontab line; move its options to the config file`)
 
 // isDirective reports whether comment is a directive, or looks like a malformed one. It is false
 // for prose and for a commented-out lockrun call.
-func isMark(comment string) bool {
-	m := lookAlike().FindStringSubmatch(asTyped(comment))
+func isDirective(comment string) bool {
+	m := directiveLookalike().FindStringSubmatch(foldLookalikes(comment))
 	if m == nil || m[1] == "" {
-		return m != nil || isMisspeltMark(comment)
+		return m != nil || isMisspeltDirective(comment)
 	}
 
 	flags, err := flagsIn(m[1])
@@ -49,36 +49,36 @@ func isMark(comment string) bool {
 
 // read merges comment, which must satisfy isDirective, into the directive. Its errors omit option
 // values, which may be secret.
-func (m *mark) read(line int, comment string) error {
-	m.line = line
+func (d *directive) read(line int, comment string) error {
+	d.line = line
 	if len(comment) > maxCommand {
 		return errTooLong
 	}
 
 	_, size := utf8.DecodeRuneInString(comment) // the #, which may be a multibyte lookalike
-	first, next := cutMark(comment[size:])
-	if err := m.readOne(comment[:size] + first); err != nil || next == "" {
+	first, next := cutDirective(comment[size:])
+	if err := d.readOne(comment[:size] + first); err != nil || next == "" {
 		return err
 	}
-	return m.read(line, strings.TrimLeft(next, blanks))
+	return d.read(line, strings.TrimLeft(next, blanks))
 }
 
-func (m *mark) readOne(comment string) error {
-	form := markForm().FindStringSubmatch(comment)
+func (d *directive) readOne(comment string) error {
+	form := directiveForm().FindStringSubmatch(comment)
 	if form == nil {
-		return errors.New(`malformed "# lockrun:" comment; ` + markForms)
+		return errors.New(`malformed "# lockrun:" comment; ` + directiveUsage)
 	}
 	word, rest := strings.ToLower(form[1]), form[2]
 
-	m.skip = m.skip || word == "skip"
-	m.ok = m.ok || word == "ok"
+	d.skip = d.skip || word == "skip"
+	d.ok = d.ok || word == "ok"
 
 	switch hasFlags := flagStart().MatchString(rest); {
 	case word == "skip", word == "ok" && !hasFlags: // the rest may be a free-text reason
-		m.optionsAfterSkip = m.optionsAfterSkip || hasFlags
+		d.optionsAfterSkip = d.optionsAfterSkip || hasFlags
 		return nil
 	case !hasFlags:
-		return errors.New(`unrecognised "# lockrun:" comment; ` + markForms)
+		return errors.New(`unrecognised "# lockrun:" comment; ` + directiveUsage)
 	}
 
 	flags, err := optionsIn(rest)
@@ -86,15 +86,15 @@ func (m *mark) readOne(comment string) error {
 		return err
 	}
 
-	keys := slices.Concat(m.flags["key"], flags["key"])
-	m.twoKeys = m.twoKeys || len(slices.Compact(keys)) > 1
+	keys := slices.Concat(d.flags["key"], flags["key"])
+	d.twoKeys = d.twoKeys || len(slices.Compact(keys)) > 1
 
-	m.flags, err = addUp(flags, m.flags)
+	d.flags, err = mergeOverEarlier(flags, d.flags)
 	return err
 }
 
 // mergeOverEarlier returns earlier overridden by flags. On error, it returns flags alone.
-func addUp(flags, earlier config.Flags) (config.Flags, error) {
+func mergeOverEarlier(flags, earlier config.Flags) (config.Flags, error) {
 	all := flags.Over(earlier)
 	if len(all["with"])+len(all["with-slot"]) > holder.MaxKeys {
 		return flags, fmt.Errorf(`the "# lockrun:" comments specify more than %d additional keys in total; `+
@@ -131,8 +131,8 @@ func flagsIn(text string) (config.Flags, error) {
 }
 
 // cutDirective splits a trailing directive, with the blanks before it, from a job's text.
-func cutMark(text string) (rest, tail string) {
-	starts := markStart().FindAllStringIndex(text, 10)
+func cutDirective(text string) (rest, tail string) {
+	starts := directiveStart().FindAllStringIndex(text, 10)
 	if starts == nil {
 		return text, ""
 	}
@@ -144,7 +144,7 @@ func cutMark(text string) (rest, tail string) {
 		tail = text[start[0]:]
 		bare := strings.TrimLeft(tail, blanks)
 
-		if len(text)-len(bare) >= comment && isMark(bare) {
+		if len(text)-len(bare) >= comment && isDirective(bare) {
 			return text[:start[0]], tail
 		}
 	}

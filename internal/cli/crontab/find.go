@@ -19,24 +19,24 @@ type Line struct {
 	Key    string
 	Flags  config.Flags // may contain shellscript.Unknown
 
-	job    *job
-	filter *filter
+	job       *job
+	converter *converter
 }
 
 // Lines returns the lockrun calls in text that run a job with a key. It ignores invalid lines and
 // @reboot lines.
 func Lines(text string, o Options) (found []Line) {
-	f := &filter{Options: o, lenient: true}
-	_, jobs := f.parse(text)
+	c := &converter{Options: o, lenient: true}
+	_, jobs := c.parse(text)
 
 	for _, j := range jobs {
-		if j.mark.skip && j.checkLength() == nil {
-			f.readCommand(j)
+		if j.directive.skip && j.checkLength() == nil {
+			c.readCommand(j)
 		}
 
 		for _, call := range j.shell.calls {
 			if key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY")); key != "" && call.Subcommand == "run" {
-				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, job: j, filter: f})
+				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, job: j, converter: c})
 			}
 		}
 	}
@@ -52,17 +52,17 @@ func (l Line) Literal(option string) bool {
 	return !strings.Contains(strings.Join(l.Flags[option], " "), shellscript.Unknown)
 }
 
-var inFolder = pattern(`^cd\s+[^;&|]+&&\s*`)
+var leadingCd = pattern(`^cd\s+[^;&|]+&&\s*`)
 
 // CallsDirectly reports whether lockrun receives cron's environment unchanged, rather than through
 // a shell profile, env or sudo.
-func (l Line) CallsDirectly() bool { return l.filter.callsDirectly(l.job) }
+func (l Line) CallsDirectly() bool { return l.converter.callsDirectly(l.job) }
 
 // Calls reports whether the line invokes lockrun by the path program.
 func (l Line) Calls(program string) bool { return strings.Contains(l.job.command, escape(program)+" ") }
 
-func (f *filter) callsDirectly(j *job) bool {
-	file := parseInPlace(inFolder().ReplaceAllString(j.forShell(f.Host.Cron), ""))
+func (c *converter) callsDirectly(j *job) bool {
+	file := parseInPlace(leadingCd().ReplaceAllString(j.forShell(c.Host.Cron), ""))
 	if file == nil || len(file.Stmts) == 0 {
 		return false
 	}
@@ -77,7 +77,7 @@ func (f *filter) callsDirectly(j *job) bool {
 		return false
 	}
 	words := wordsOf(call.Args, j.vars)
-	return len(words) > 0 && f.isLockrun(words[0])
+	return len(words) > 0 && c.isLockrun(words[0])
 }
 
 // Schedule returns the line's --schedule, or "" if it is absent or known only at run time.
@@ -92,21 +92,21 @@ func (l Line) Schedule() string {
 // lockrun's own options. The options must not need quoting, because the lockrun call may be inside
 // the quotes of sh -c.
 func (l Line) With(options []string) (command, input string, _ error) {
-	j, f := l.job, l.filter
+	j, c := l.job, l.converter
 	if len(j.shell.calls) > 1 {
 		return "", "", errors.New("the line calls lockrun more than once, so other jobs would run too")
 	}
 
-	command, input = f.Host.Cron.split(j.command + j.input + j.tail)
-	at, found := f.endOfOptions(command, j.vars)
+	command, input = c.Host.Cron.split(j.command + j.input + j.tail)
+	at, found := c.endOfOptions(command, j.vars)
 	before, behind := command[:at], command[at:]
 
-	if inner, _ := f.unwrap(j); inner != nil {
-		behind = withoutErrorLog(behind, shellscript.Read(inner.forShell(f.Host.Cron), nil))
+	if inner, _ := c.unwrap(j); inner != nil {
+		behind = withoutErrorLog(behind, shellscript.Read(inner.forShell(c.Host.Cron), nil))
 	}
 	changed := before + " " + strings.Join(options, " ") + behind
 
-	was, is := readShell(command, j.vars, f.Program, f.Commands), readShell(changed, j.vars, f.Program, f.Commands)
+	was, is := readShell(command, j.vars, c.Program, c.Commands), readShell(changed, j.vars, c.Program, c.Commands)
 	if !found || !gainsOptions(was, is, options) {
 		return "", "", errors.New("the line is not a simple lockrun invocation")
 	}
@@ -141,7 +141,7 @@ func gainsOptions(was, is shellLine, options []string) bool {
 }
 
 // endOfOptions returns the offset in line just after lockrun's last option.
-func (f *filter) endOfOptions(line string, vars *variables) (at int, found bool) {
+func (c *converter) endOfOptions(line string, vars *variables) (at int, found bool) {
 	file := parseInPlace(line)
 	if file == nil {
 		return 0, false
@@ -149,17 +149,17 @@ func (f *filter) endOfOptions(line string, vars *variables) (at int, found bool)
 
 	syntax.Walk(file, func(node syntax.Node) bool {
 		if call, ok := node.(*syntax.CallExpr); ok && !found {
-			at, found = f.endOfOptionsIn(line, call.Args, vars)
+			at, found = c.endOfOptionsIn(line, call.Args, vars)
 		}
 		return !found
 	})
 	return at, found
 }
 
-func (f *filter) endOfOptionsIn(line string, args []*syntax.Word, vars *variables) (at int, found bool) {
-	own, call := f.callOfLockrun(args, vars)
+func (c *converter) endOfOptionsIn(line string, args []*syntax.Word, vars *variables) (at int, found bool) {
+	own, call := c.callOfLockrun(args, vars)
 	if own == nil {
-		return f.endOfOptionsInQuotes(line, args)
+		return c.endOfOptionsInQuotes(line, args)
 	}
 
 	end := len(own)
@@ -173,13 +173,13 @@ func (f *filter) endOfOptionsIn(line string, args []*syntax.Word, vars *variable
 }
 
 // endOfOptionsInQuotes is endOfOptions for a lockrun call inside sh -c '...'.
-func (f *filter) endOfOptionsInQuotes(line string, args []*syntax.Word) (at int, found bool) {
+func (c *converter) endOfOptionsInQuotes(line string, args []*syntax.Word) (at int, found bool) {
 	for i := 1; i < len(args); i++ {
 		start, end := int(args[i].Pos().Offset()), int(args[i].End().Offset())
 
 		inQuotes := len(args[i].Parts) == 1 && slices.Contains([]byte(`'"`), line[start])
 		if inQuotes && shellscript.IsLineFlag(args[i-1].Lit()) {
-			at, found = f.endOfOptions(line[start+1:end-1], nil)
+			at, found = c.endOfOptions(line[start+1:end-1], nil)
 			return start + 1 + at, found
 		}
 	}

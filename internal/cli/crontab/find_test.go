@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestALineWithMoreOptions(t *testing.T) {
+func TestLineWith(t *testing.T) {
 	for _, c := range []struct {
 		cron              Cron
 		text, want, input string // want is "" if the line is rejected
@@ -28,7 +28,7 @@ func TestALineWithMoreOptions(t *testing.T) {
 		{text: "L=lockrun -k k --\n@daily $L a"},
 		{text: "@daily lockrun -k k -- 'a"},
 	} {
-		lines := Lines(c.text, on(Host{Cron: c.cron}))
+		lines := Lines(c.text, optionsFor(Host{Cron: c.cron}))
 		if len(lines) == 0 && c.want == "" {
 			continue
 		}

@@ -25,7 +25,7 @@ const (
 func (c Cron) literal() bool { return c == BusyBox || c == Supercronic }
 
 // supportsCronTZ reports whether c is known to honour CRON_TZ.
-func (c Cron) obeysZone() bool { return c == Cronie || c == Supercronic }
+func (c Cron) supportsCronTZ() bool { return c == Cronie || c == Supercronic }
 
 // split returns the shell command and the standard input that c derives from a job's text.
 func (c Cron) split(text string) (command, input string) {
@@ -53,24 +53,24 @@ type Host struct {
 	NoMailer bool
 	Sh       string // the target of /bin/sh, such as dash; "" if unknown
 
-	folders []string          // searched for programs
+	dirs    []string          // searched for programs
 	account func(string) bool // reports whether a user exists; may be nil
 }
 
 // ThisHost inspects the local host. It searches for programs in path, a PATH-style list, and then
 // in the standard system directories.
 func ThisHost(path string) Host {
-	h := Host{folders: append(filepath.SplitList(path), "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")}
+	h := Host{dirs: append(filepath.SplitList(path), "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin")}
 	known := map[string]bool{}
 	h.account = func(name string) bool {
-		if _, asked := known[name]; !asked {
+		if _, cached := known[name]; !cached {
 			known[name] = isAccount(name)
 		}
 		return known[name]
 	}
 
 	h.Name, _ = os.Hostname() // on error, only checkUnstableKey is affected
-	h.Cron = cronIn(h.folders)
+	h.Cron = cronIn(h.dirs)
 	h.NoMailer = !h.hasProgram("sendmail") && !isProgram("/usr/lib/sendmail")
 	if sh, err := filepath.EvalSymlinks("/bin/sh"); err == nil {
 		h.Sh = filepath.Base(sh)
@@ -90,21 +90,21 @@ func isAccount(name string) bool {
 const IDProgram = "/usr/bin/id"
 
 // cronIn returns the first cron implementation found in dirs, or "".
-func cronIn(folders []string) Cron {
-	hasCronie := Host{folders: folders}.hasProgram("cronnext") // on SUSE, cronie's daemon is named cron
+func cronIn(dirs []string) Cron {
+	hasCronie := Host{dirs: dirs}.hasProgram("cronnext") // on SUSE, cronie's daemon is named cron
 
-	for _, folder := range folders {
-		crond := filepath.Join(folder, "crond")
+	for _, dir := range dirs {
+		crond := filepath.Join(dir, "crond")
 		target, _ := filepath.EvalSymlinks(crond)
 
 		switch {
-		case isProgram(filepath.Join(folder, "cron")) && hasCronie:
+		case isProgram(filepath.Join(dir, "cron")) && hasCronie:
 			return Cronie
-		case isProgram(filepath.Join(folder, "cron")):
+		case isProgram(filepath.Join(dir, "cron")):
 			return Vixie
-		case isProgram(filepath.Join(folder, "supercronic")):
+		case isProgram(filepath.Join(dir, "supercronic")):
 			return Supercronic
-		case filepath.Base(target) == "busybox", SameFile(crond, filepath.Join(folder, "busybox")):
+		case filepath.Base(target) == "busybox", SameFile(crond, filepath.Join(dir, "busybox")):
 			return BusyBox
 		case isProgram(crond):
 			return Cronie
@@ -114,7 +114,7 @@ func cronIn(folders []string) Cron {
 }
 
 func (h Host) hasProgram(name string) bool {
-	return slices.ContainsFunc(h.folders, func(folder string) bool { return isProgram(filepath.Join(folder, name)) })
+	return slices.ContainsFunc(h.dirs, func(dir string) bool { return isProgram(filepath.Join(dir, name)) })
 }
 
 func (h Host) hasAccount(name string) bool { return h.account != nil && h.account(name) }

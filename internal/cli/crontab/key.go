@@ -17,7 +17,7 @@ const MaxPrefix = 200
 // generated key such as backup-1f2e3d4c. The algorithm must not change, because hosts with
 // different releases must generate the same key. The hash excludes the job's directive.
 func keysOf(jobs []*job) map[*job]string {
-	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.mark.skip })
+	jobs = slices.DeleteFunc(slices.Clone(jobs), func(j *job) bool { return j.directive.skip })
 
 	uses, taken := map[string]int{}, map[string]bool{}
 	for _, j := range jobs {
@@ -44,7 +44,7 @@ func keysOf(jobs []*job) map[*job]string {
 		keys[j] = key
 		taken[key] = true
 
-		if named := j.mark.flags.Last("key"); named != "" {
+		if named := j.directive.flags.Last("key"); named != "" {
 			keys[j] = j.prefix + named
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestTooManyLinesAreRefusedUnread(t *testing.T) {
+func TestTooManyLinesAreRejectedBeforeParsing(t *testing.T) {
 	if out, findings := Wrap(strings.Repeat("\n", MaxLines), options); out == "" {
 		t.Errorf("got %v", findings)
 	}
@@ -18,7 +18,7 @@ func TestTooManyLinesAreRefusedUnread(t *testing.T) {
 	}
 }
 
-func TestTooManyJobsAreRefusedUnread(t *testing.T) {
+func TestTooManyJobsAreRejectedBeforeParsing(t *testing.T) {
 	const others = "# lockrun: defaults --ttl 1m\nA=1\n\n"
 
 	if out, findings := Wrap(others+strings.Repeat("@reboot a\n", 10_000), options); out == "" {
@@ -32,7 +32,7 @@ func TestTooManyJobsAreRefusedUnread(t *testing.T) {
 }
 
 // The test measures allocations because, unlike time, they do not depend on the machine's load.
-func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
+func TestAllocationsGrowLinearly(t *testing.T) {
 	allocated := func(line string, n int) float64 {
 		var text strings.Builder
 		for i := range n {
@@ -59,7 +59,7 @@ func TestTenTimesTheLinesCostTenTimesTheMemory(t *testing.T) {
 
 // Additional keys accumulate, so without a limit each directive would cost more than the previous
 // one.
-func TestCommentsCannotPileUpFurtherKeys(t *testing.T) {
+func TestDirectivesLimitAdditionalKeys(t *testing.T) {
 	for _, comment := range []string{"# lockrun: --with k%d\n", "# lockrun: defaults --with-slot k%d=2\n"} {
 		var text strings.Builder
 		for i := range 17 {

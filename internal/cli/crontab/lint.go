@@ -16,87 +16,87 @@ const (
 )
 
 // lintRule detects one way in which locking may change a job's behaviour.
-type doubt struct {
+type lintRule struct {
 	// check returns the problem and its remedy, or "". It must not warn about ordinary lines or
 	// include secrets in its result.
-	check func(*plan, *others) string
+	check func(*plan, *jobIndex) string
 
-	of     lineKind
-	shared bool // one remedy fixes all jobs, so warn only once
-	always bool // not about the job itself, so "# lockrun: ok" does not silence it
+	appliesTo lineKind
+	shared    bool // one remedy fixes all jobs, so warn only once
+	always    bool // not about the job itself, so "# lockrun: ok" does not silence it
 }
 
 // lintRules lists all rules, grouped by the kind of problem.
-var doubts = []doubt{
+var lintRules = []lintRule{
 	// The host's cron or shell interprets the line differently.
-	{check: userColumn, of: converted},
-	{check: percentSign, of: converted},
-	{check: hashSign, of: converted},
-	{check: dayFields, of: converted},
-	{check: ignoredZone, of: converted, shared: true},
-	{check: ignoredVariables, of: converted | byHand, shared: true},
-	{check: randomDelay, of: converted},
-	{check: foreignShell, of: converted, shared: true},
-	{check: otherDialect, of: converted},
+	{check: checkUserColumn, appliesTo: converted},
+	{check: checkPercentSign, appliesTo: converted},
+	{check: checkHashSign, appliesTo: converted},
+	{check: checkDaySteps, appliesTo: converted},
+	{check: checkIgnoredCronTZ, appliesTo: converted, shared: true},
+	{check: checkIgnoredVariables, appliesTo: converted | byHand, shared: true},
+	{check: checkRandomDelay, appliesTo: converted},
+	{check: checkUnknownShell, appliesTo: converted, shared: true},
+	{check: checkBashisms, appliesTo: converted},
 
 	// The job must run on every host, or on a specific host.
-	{check: tendsHost, of: converted},
-	{check: picksHost, of: converted},
-	{check: stillLocked, of: skipped},
+	{check: checkHostLocal, appliesTo: converted},
+	{check: checkHostDependent, appliesTo: converted},
+	{check: checkSkippedButLocked, appliesTo: skipped},
 
 	// The job runs more than once despite its lock.
-	{check: noSharedStore, of: converted | byHand, shared: true},
-	{check: lateHost, of: byHand},
-	{check: beyondDefaults, of: byHand},
+	{check: checkMissingStore, appliesTo: converted | byHand, shared: true},
+	{check: checkMissingSchedule, appliesTo: byHand},
+	{check: checkUnappliedDefaults, appliesTo: byHand},
 
 	// Skipping a tick loses work, because the next tick does not repeat it.
-	{check: frameworkScheduler, of: converted | byHand, shared: true},
+	{check: checkFrameworkScheduler, appliesTo: converted | byHand, shared: true},
 
 	// Lines depend on each other.
-	{check: sharedLockFile, of: converted},
-	{check: sharedData, of: converted},
-	{check: sharedTick, of: converted},
-	{check: unprefixedKey, of: converted},
-	{check: contendedKey, of: converted, shared: true},
-	{check: mistypedFurtherKey, of: converted | byHand, shared: true},
+	{check: checkSharedLockFile, appliesTo: converted},
+	{check: checkSharedData, appliesTo: converted},
+	{check: checkSharedTick, appliesTo: converted},
+	{check: checkUnprefixedAdditionalKey, appliesTo: converted},
+	{check: checkContendedKey, appliesTo: converted, shared: true},
+	{check: checkAdditionalKeySyntax, appliesTo: converted | byHand, shared: true},
 
 	// The exit code does not show whether the job succeeded.
-	{check: answersByExitCode, of: converted},
-	{check: outlivesLine, of: converted},
-	{check: hidingPipe, of: converted, shared: true},
-	{check: optionalProgram, of: converted},
+	{check: checkFalseFailure, appliesTo: converted},
+	{check: checkBackgroundWork, appliesTo: converted},
+	{check: checkMissingPipefail, appliesTo: converted, shared: true},
+	{check: checkOptionalProgram, appliesTo: converted},
 
 	// The standby does not work as intended.
-	{check: shortStandby, of: converted, shared: true},
-	{check: standbyAtShutdown, of: converted, shared: true},
+	{check: checkShortStandby, appliesTo: converted, shared: true},
+	{check: checkStandbyAtShutdown, appliesTo: converted, shared: true},
 
 	// Hosts may get different keys for one job, or one key for different jobs.
-	{check: unstableCommand, of: converted},
-	{check: twinCommand, of: converted},
-	{check: hiddenEnvironment, of: converted, shared: true},
+	{check: checkUnstableKey, appliesTo: converted},
+	{check: checkDuplicateCommand, appliesTo: converted},
+	{check: checkKeyIgnoresEnvironment, appliesTo: converted, shared: true},
 
 	// The line is overwritten by a tool, or its directives and settings do not take effect.
-	{check: rewritten, of: converted},
-	{check: markHidesJob, of: converted | byHand | skipped, always: true},
-	{check: disagreeingMarks, of: converted | byHand | skipped, always: true},
-	{check: pastedIntoMark, of: converted, shared: true},
-	{check: quotedMark, of: converted},
-	{check: keepsOptions, of: converted | byHand, always: true},
-	{check: refusedSettings, of: converted, shared: true},
-	{check: undefinedStore, of: converted, shared: true, always: true},
+	{check: checkManagedLine, appliesTo: converted},
+	{check: checkAnsibleComment, appliesTo: converted | byHand | skipped, always: true},
+	{check: checkConflictingDirectives, appliesTo: converted | byHand | skipped, always: true},
+	{check: checkLookalikes, appliesTo: converted, shared: true},
+	{check: checkQuotedDirective, appliesTo: converted},
+	{check: checkUnappliedOptions, appliesTo: converted | byHand, always: true},
+	{check: checkInvalidSettings, appliesTo: converted, shared: true},
+	{check: checkUndefinedStore, appliesTo: converted, shared: true, always: true},
 
 	// A password or a reporting destination is copied into every line.
-	{check: passwordInLine, of: converted, shared: true},
-	{check: sharedReport, of: converted, shared: true},
+	{check: checkPasswordInURL, appliesTo: converted, shared: true},
+	{check: checkSharedReport, appliesTo: converted, shared: true},
 
 	// Nobody is notified of errors.
-	{check: noMail, of: converted, shared: true},
-	{check: discardedErrors, of: byHand},
+	{check: checkMailDisabled, appliesTo: converted, shared: true},
+	{check: checkDiscardedErrors, appliesTo: byHand},
 }
 
 func (p *plan) kind() lineKind {
 	switch {
-	case p.mark.skip:
+	case p.directive.skip:
 		return skipped
 	case p.byHand:
 		return byHand
@@ -106,23 +106,23 @@ func (p *plan) kind() lineKind {
 
 // lint applies lintRules and adds at most one finding per job. A shared warning is reported for the
 // first affected job, with the line numbers of the others.
-func (f *filter) raiseDoubts(plans []*plan) {
-	all := index(plans)
+func (c *converter) lint(plans []*plan) {
+	all := newJobIndex(plans)
 	texts := map[*plan][]string{}
 	later := map[string][]int{} // for each shared warning, the lines after the first
 
 	for _, p := range plans {
-		for _, d := range doubts {
-			if p.mark.ok && !d.always || d.of&p.kind() == 0 {
+		for _, rule := range lintRules {
+			if p.directive.ok && !rule.always || rule.appliesTo&p.kind() == 0 {
 				continue
 			}
 
-			text := d.check(p, all)
-			if lines, said := later[text]; said {
+			text := rule.check(p, all)
+			if lines, seen := later[text]; seen {
 				later[text] = append(lines, p.line)
 			} else if text != "" {
 				texts[p] = append(texts[p], text)
-				if d.shared {
+				if rule.shared {
 					later[text] = nil
 				}
 			}
@@ -135,7 +135,7 @@ func (f *filter) raiseDoubts(plans []*plan) {
 				list[i] += " (also " + lineNumbers(lines) + ")"
 			}
 		}
-		f.doubt(p.line, strings.Join(list, "; also, "))
+		c.warn(p.line, strings.Join(list, "; also, "))
 	}
 }
 

@@ -18,14 +18,14 @@ import (
 
 // repeatOptions are the options that either prevent a repeated run or show that repeats are
 // intended.
-var repeatsOnPurpose = []string{"schedule", "run-id", "wait", "slots", "hold-at-least", "rerun"}
+var repeatOptions = []string{"schedule", "run-id", "wait", "slots", "hold-at-least", "rerun"}
 
 // gaps records which settings a lockrun line is missing to run its job only once.
 type gaps struct{ store, schedule bool }
 
 // gapsOf returns the settings that j is missing, except those that it may receive at run time, for
 // example from a shell profile.
-func (f *filter) gapsOf(j *job) (g gaps) {
+func (c *converter) gapsOf(j *job) (g gaps) {
 	if j.shell.err != nil {
 		return g
 	}
@@ -39,9 +39,9 @@ func (f *filter) gapsOf(j *job) (g gaps) {
 			continue
 		}
 
-		settings, _ := f.Jobs.Resolve(call.Flags, j.vars.forLockrun()) // an invalid value counts as given
-		g.store = g.store || (!settings.Given("backend") && f.callsDirectly(j))
-		g.schedule = g.schedule || !slices.ContainsFunc(repeatsOnPurpose, settings.Given)
+		settings, _ := c.Jobs.Resolve(call.Flags, j.vars.forLockrun()) // an invalid value counts as given
+		g.store = g.store || (!settings.Given("backend") && c.callsDirectly(j))
+		g.schedule = g.schedule || !slices.ContainsFunc(repeatOptions, settings.Given)
 	}
 	return g
 }
@@ -52,29 +52,29 @@ func (p *plan) missesDefaults() bool {
 	return p.byHand && len(p.common) > 0 && p.gaps != gaps{}
 }
 
-func noSharedStore(p *plan, _ *others) string {
+func checkMissingStore(p *plan, _ *jobIndex) string {
 	// checkUnappliedOptions reports a --backend that is requested but not in the line.
-	if !p.gaps.store || p.missesDefaults() || p.asked["backend"] != nil {
+	if !p.gaps.store || p.missesDefaults() || p.requested["backend"] != nil {
 		return ""
 	}
 	return "neither this crontab line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"
 }
 
-func lateHost(p *plan, _ *others) string {
+func checkMissingSchedule(p *plan, _ *jobIndex) string {
 	if !p.gaps.schedule || p.missesDefaults() {
 		return ""
 	}
-	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add --schedule '%s'", p.ownSchedule())
+	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add --schedule '%s'", p.suggestedSchedule())
 }
 
-func (p *plan) ownSchedule() string {
+func (p *plan) suggestedSchedule() string {
 	if p.vars.get("TZ") == "" && p.vars.get("CRON_TZ") == "" {
 		return p.times
 	}
 	return "CRON_TZ=" + p.cronZone() + " " + p.times
 }
 
-func beyondDefaults(p *plan, _ *others) string {
+func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
 	if !p.missesDefaults() {
 		return ""
 	}
@@ -87,12 +87,12 @@ func beyondDefaults(p *plan, _ *others) string {
 	}
 	if p.gaps.schedule {
 		lacks = append(lacks, "--schedule")
-		options = append(options, "--schedule '"+p.ownSchedule()+"'")
+		options = append(options, "--schedule '"+p.suggestedSchedule()+"'")
 	}
 
 	remedy := "add " + strings.Join(options, " ")
-	if mark := p.markInPlaceOfCall(); mark != "" {
-		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, mark)
+	if directive := p.equivalentDirective(); directive != "" {
+		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, directive)
 	}
 	return fmt.Sprintf("the crontab's default options do not apply to a line that already calls lockrun; this line has no %s, so %s; %s",
 		strings.Join(lacks, " and no "), harm, remedy)
@@ -101,12 +101,12 @@ func beyondDefaults(p *plan, _ *others) string {
 // asAdvised returns the plan that results from following the advice for a hand-written line with
 // gaps: a plain job with the line's options in a directive. For any other job it returns p.
 func (p *plan) asAdvised() *plan {
-	if !p.byHand || p.gaps == (gaps{}) || p.mark.ok {
+	if !p.byHand || p.gaps == (gaps{}) || p.directive.ok {
 		return p
 	}
 
 	j := *p.job
-	j.mark.flags = p.flags
+	j.directive.flags = p.flags
 	settings, _ := p.Jobs.Resolve(p.flags.Over(p.common), p.vars.forLockrun())
 
 	return &plan{job: &j, Options: p.Options, settings: settings}
@@ -114,7 +114,7 @@ func (p *plan) asAdvised() *plan {
 
 // equivalentDirective returns a directive with the key and options of the line's lockrun call, or
 // "" if a directive cannot express them.
-func (p *plan) markInPlaceOfCall() string {
+func (p *plan) equivalentDirective() string {
 	flags := maps.Clone(p.flags)
 	delete(flags, "command")
 	delete(flags, "schedule")
@@ -124,20 +124,20 @@ func (p *plan) markInPlaceOfCall() string {
 		return ""
 	}
 
-	mark := config.Flags{}
+	directive := config.Flags{}
 	for name, values := range flags {
 		for _, value := range values {
-			mark[name] = append(mark[name], withoutURL(value))
+			directive[name] = append(directive[name], withoutURL(value))
 		}
 	}
 
 	key, hasPrefix := strings.CutPrefix(p.key(), p.prefix)
 	if !hasPrefix || key == "" {
-		key, mark["prefix"] = p.key(), []string{""}
+		key, directive["prefix"] = p.key(), []string{""}
 	}
-	mark["key"] = []string{key}
+	directive["key"] = []string{key}
 
-	return comment("", mark)
+	return formatDirective("", directive)
 }
 
 // withoutURL redacts value if it contains a URL, which may include a secret.

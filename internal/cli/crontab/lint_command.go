@@ -11,7 +11,7 @@ import (
 
 // maintenanceCommands lists programs that maintain the host they run on. If args is set, a program
 // counts only when it has one of those arguments.
-var chores = []struct{ programs, args string }{
+var maintenanceCommands = []struct{ programs, args string }{
 	{programs: "run-parts anacron logrotate savelog newsyslog tmpwatch tmpreaper systemd-tmpfiles sessionclean updatedb mandb"},
 	{programs: "shutdown reboot halt poweroff sysctl swapoff iptables nft ipset"},
 	{programs: "apt apt-get aptitude yum dnf zypper apk pacman unattended-upgrade unattended-upgrades cron-apt"},
@@ -27,10 +27,10 @@ var chores = []struct{ programs, args string }{
 	{programs: "docker podman docker-compose", args: "prune restart"},
 }
 
-var localFolder = pattern(`^/(tmp|var/(tmp|log|cache|crash|lib/php\w*))(/|$)`)
+var localDir = pattern(`^/(tmp|var/(tmp|log|cache|crash|lib/php\w*))(/|$)`)
 
 // checkHostLocal warns about jobs that must run on every host.
-func tendsHost(p *plan, _ *others) string {
+func checkHostLocal(p *plan, _ *jobIndex) string {
 	if slices.ContainsFunc(p.script.Writes, func(file string) bool {
 		return strings.HasPrefix(file, "/proc/sys/") || strings.HasPrefix(file, "/sys/")
 	}) {
@@ -38,15 +38,15 @@ func tendsHost(p *plan, _ *others) string {
 	}
 
 	for _, c := range p.script.Commands {
-		if c = inContainer(c); !c.Substituted && (isChore(c) || tidies(c, p.script)) {
+		if c = inContainer(c); !c.Substituted && (isMaintenance(c) || removesTempFiles(c, p.script)) {
 			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.Name(), skipOrOK)
 		}
 	}
 
-	if tendsLog(p.script) {
+	if rotatesLocalLog(p.script) {
 		return "the job cleans up a local log, but with a lock only one host would run it; " + skipOrOK
 	}
-	if leavesSign(p.script) {
+	if writesHeartbeatFile(p.script) {
 		return "the job updates a per-host file, but with a lock only one host would run it; " + skipOrOK
 	}
 	return ""
@@ -54,7 +54,7 @@ func tendsHost(p *plan, _ *others) string {
 
 // containerMaintenance lists programs that maintain the host even from inside a container, and
 // whose names are unlikely to match an unrelated argument.
-const containerChores = "certbot acme.sh dehydrated logrotate freshclam nginx apachectl apache2ctl supervisorctl"
+const containerMaintenance = "certbot acme.sh dehydrated logrotate freshclam nginx apachectl apache2ctl supervisorctl"
 
 // inContainer returns the maintenance command that c runs in a local container, or c itself if
 // there is none.
@@ -68,7 +68,7 @@ func inContainer(c shellscript.Command) shellscript.Command {
 		name, _, _ := strings.Cut(path.Base(arg), ":") // strip an image tag
 		inner := shellscript.Command{Words: append([]string{name}, args[i+1:]...), Substituted: c.Substituted}
 
-		if among(containerChores, name) && isChore(inner) {
+		if among(containerMaintenance, name) && isMaintenance(inner) {
 			return inner
 		}
 	}
@@ -76,29 +76,29 @@ func inContainer(c shellscript.Command) shellscript.Command {
 }
 
 var (
-	volatileFolder = pattern(`^/(run|var/run|dev/shm)/`)
-	signOfLife     = pattern(`(?i)(heartbeat|alive|healthy|healthcheck|watchdog)[^/]*$|\.prom$`)
+	volatileDir   = pattern(`^/(run|var/run|dev/shm)/`)
+	heartbeatFile = pattern(`(?i)(heartbeat|alive|healthy|healthcheck|watchdog)[^/]*$|\.prom$`)
 )
 
 // writesHeartbeatFile reports whether the job writes a file that is probably monitored on the same
 // host, such as a heartbeat or metrics file.
-func leavesSign(s shellscript.Script) bool {
-	isSign := func(file string) bool {
-		return (volatileFolder().MatchString(file) || signOfLife().MatchString(file)) && !shellscript.IsLogName(file)
+func writesHeartbeatFile(s shellscript.Script) bool {
+	isHeartbeat := func(file string) bool {
+		return (volatileDir().MatchString(file) || heartbeatFile().MatchString(file)) && !shellscript.IsLogName(file)
 	}
 
 	for _, c := range s.Commands {
 		if c.Name() != "touch" || s.Runs("rm") { // a file that the job removes is a temporary file
 			continue
 		}
-		if slices.ContainsFunc(c.Args(), func(arg string) bool { return isSign(s.Path(arg)) || localFolder().MatchString(s.Path(arg)) }) {
+		if slices.ContainsFunc(c.Args(), func(arg string) bool { return isHeartbeat(s.Path(arg)) || localDir().MatchString(s.Path(arg)) }) {
 			return true
 		}
 	}
-	return slices.ContainsFunc(s.Writes, isSign)
+	return slices.ContainsFunc(s.Writes, isHeartbeat)
 }
 
-func isChore(c shellscript.Command) bool {
+func isMaintenance(c shellscript.Command) bool {
 	var args []string
 	for _, arg := range c.Args() {
 		name, _, _ := strings.Cut(arg, "=")
@@ -108,14 +108,14 @@ func isChore(c shellscript.Command) bool {
 	if path.Dir(c.Words[c.At]) == "/etc/init.d" {
 		return true
 	}
-	return slices.ContainsFunc(chores, func(chore struct{ programs, args string }) bool {
-		return among(chore.programs, c.Name()) && (chore.args == "" || anyAmong(chore.args, args))
+	return slices.ContainsFunc(maintenanceCommands, func(command struct{ programs, args string }) bool {
+		return among(command.programs, c.Name()) && (command.args == "" || anyAmong(command.args, args))
 	})
 }
 
 // removesTempFiles reports whether c cleans up temporary files or logs that the job did not create.
-func tidies(c shellscript.Command, s shellscript.Script) bool {
-	if !slices.ContainsFunc(c.Args(), localFolder().MatchString) {
+func removesTempFiles(c shellscript.Command, s shellscript.Script) bool {
+	if !slices.ContainsFunc(c.Args(), localDir().MatchString) {
 		return false
 	}
 
@@ -129,7 +129,7 @@ func tidies(c shellscript.Command, s shellscript.Script) bool {
 
 // rotatesLocalLog reports whether the line only truncates, copies, moves or compresses files in
 // /var/log.
-func tendsLog(s shellscript.Script) bool {
+func rotatesLocalLog(s shellscript.Script) bool {
 	files := slices.Clone(s.Writes)
 
 	for _, c := range s.Commands {
@@ -146,7 +146,7 @@ func tendsLog(s shellscript.Script) bool {
 
 // checkHostDependent warns about jobs whose behaviour depends on the host that runs them. With a
 // lock, an arbitrary host runs each tick and the others skip it.
-func picksHost(p *plan, _ *others) string {
+func checkHostDependent(p *plan, _ *jobIndex) string {
 	const effect = "but with a lock only one host, chosen arbitrarily, would run it; "
 	s := p.script
 
@@ -182,8 +182,8 @@ func testsFlagFile(c shellscript.Command, s shellscript.Script) bool {
 var settingsFile = pattern(`(^|/)\.env[^/]*$|\.env$|profile$|(^|/)\.\w+rc$|^/etc/(default|sysconfig)/`)
 
 // checkDiscardedErrors warns if lockrun's own stderr goes to /dev/null and no monitoring is set.
-func discardedErrors(p *plan, _ *others) string {
-	if p.script.Mute && !p.observed() {
+func checkDiscardedErrors(p *plan, _ *jobIndex) string {
+	if p.script.Mute && !p.hasMonitoring() {
 		return "lockrun's errors go to /dev/null, so a store outage would go unnoticed; move the redirection into -c '...'"
 	}
 	return ""

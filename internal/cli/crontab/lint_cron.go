@@ -23,7 +23,7 @@ var commandStart = pattern(`^(cd |\[ |test -|if |command -v |[({]|\. |[A-Z_]+=\S
 
 // checkUserColumn warns about a user name in place of the command, or a command in place of the
 // user name. Debian's cron then ignores the whole file.
-func userColumn(p *plan, _ *others) string {
+func checkUserColumn(p *plan, _ *jobIndex) string {
 	h := p.Host
 	if p.System {
 		isProgram := h.hasProgram(p.user) || slices.Contains(shellscript.Launchers, p.user) || slices.Contains(shellscript.Shells, p.user)
@@ -41,8 +41,8 @@ func userColumn(p *plan, _ *others) string {
 	}
 
 	info, err := os.Stat(next)
-	isFolder := err == nil && info.IsDir() || strings.HasSuffix(next, "/")
-	isPath := strings.Contains(next, "/") && strings.IndexAny(next, "/~.$") == 0 && !isFolder
+	isDir := err == nil && info.IsDir() || strings.HasSuffix(next, "/")
+	isPath := strings.Contains(next, "/") && strings.IndexAny(next, "/~.$") == 0 && !isDir
 	startsCommand := commandStart().MatchString(rest) || isPath || slices.Contains(shellscript.Launchers, next) || h.hasProgram(next)
 
 	isUser := startsCommand && (among(serviceAccounts, first) || h.hasAccount(first))
@@ -59,7 +59,7 @@ var (
 
 // checkPercentSign warns if the host's cron probably does not treat a % as intended. Some
 // implementations treat it as the start of standard input, and others as literal text.
-func percentSign(p *plan, _ *others) string {
+func checkPercentSign(p *plan, _ *jobIndex) string {
 	if p.input == "" {
 		return ""
 	}
@@ -80,7 +80,7 @@ func percentSign(p *plan, _ *others) string {
 	return ""
 }
 
-func hashSign(p *plan, _ *others) string {
+func checkHashSign(p *plan, _ *jobIndex) string {
 	code, _ := p.quoted()
 	if p.locked != nil { // earlier releases put the shell comment inside the quotes
 		code, _ = cutComment(p.locked.command + p.locked.input)
@@ -94,7 +94,7 @@ func hashSign(p *plan, _ *others) string {
 
 // checkDaySteps warns about */N in a day field if the host's cron selects different days than
 // lockrun, which follows Debian's cron and cronie.
-func dayFields(p *plan, _ *others) string {
+func checkDaySteps(p *plan, _ *jobIndex) string {
 	fields := strings.Fields(p.times)
 	if len(fields) != 5 || !p.Host.Cron.literal() {
 		return ""
@@ -110,10 +110,10 @@ func dayFields(p *plan, _ *others) string {
 	return ""
 }
 
-func ignoredZone(p *plan, _ *others) string {
+func checkIgnoredCronTZ(p *plan, _ *jobIndex) string {
 	zone := p.vars.get("CRON_TZ")
 	follows := strings.HasPrefix(p.flags.Last("schedule"), "CRON_TZ="+zone+" ")
-	if !follows || p.Host.Cron.obeysZone() || schedule.SameZone(zone, p.Zone) {
+	if !follows || p.Host.Cron.supportsCronTZ() || schedule.SameZone(zone, p.Zone) {
 		return ""
 	}
 
@@ -121,7 +121,7 @@ func ignoredZone(p *plan, _ *others) string {
 		"variable and uses %s; on those systems, remove CRON_TZ and convert the crontab again", zone, p.Zone)
 }
 
-func ignoredVariables(p *plan, _ *others) string {
+func checkIgnoredVariables(p *plan, _ *jobIndex) string {
 	if p.Host.Cron == BusyBox && p.vars.forLockrun() != nil {
 		return "BusyBox's cron does not pass the crontab's LOCKRUN_ environment variables to jobs; use command-line options or the config file"
 	}
@@ -130,7 +130,7 @@ func ignoredVariables(p *plan, _ *others) string {
 
 // checkRandomDelay warns if cronie's RANDOM_DELAY can start the job so long after its tick that
 // lockrun would print a warning or select the next tick.
-func randomDelay(p *plan, _ *others) string {
+func checkRandomDelay(p *plan, _ *jobIndex) string {
 	minutes, _ := strconv.ParseUint(p.vars.get("RANDOM_DELAY"), 10, 16)
 	if minutes == 0 {
 		return ""
@@ -151,7 +151,7 @@ func randomDelay(p *plan, _ *others) string {
 }
 
 // checkUnknownShell warns about a SHELL that may not understand the quoting of the converted line.
-func foreignShell(p *plan, _ *others) string {
+func checkUnknownShell(p *plan, _ *jobIndex) string {
 	name := path.Base(cmp.Or(p.vars.get("SHELL"), "sh"))
 	if slices.Contains(shellscript.Shells, name) || among("ash mksh fish csh tcsh", name) {
 		return ""

@@ -14,19 +14,21 @@ import (
 )
 
 // hasExplicitKey reports whether the key was chosen by the user rather than generated.
-func (p *plan) named() bool { return p.mark.flags["key"] != nil || !config.IsDefaultKey(p.key()) }
+func (p *plan) hasExplicitKey() bool {
+	return p.directive.flags["key"] != nil || !config.IsDefaultKey(p.key())
+}
 
-var releaseFolder = pattern(`/(releases|revisions|deploys|builds)/[\w.-]*\d|[/_-]20\d{6,12}(/|\s+&&)|/nix/store/|/[0-9a-f]{40}/`)
+var releaseDir = pattern(`/(releases|revisions|deploys|builds)/[\w.-]*\d|[/_-]20\d{6,12}(/|\s+&&)|/nix/store/|/[0-9a-f]{40}/`)
 
 // checkUnstableKey warns about a command whose text, and therefore its generated key, is likely to
 // differ between hosts.
-func unstableCommand(p *plan, _ *others) string {
+func checkUnstableKey(p *plan, _ *jobIndex) string {
 	text := os.Expand(p.command, func(name string) string { return p.vars.get(name) })
 	host, _, _ := strings.Cut(p.Host.Name, ".")
 
 	switch {
-	case p.named():
-	case releaseFolder().MatchString(text):
+	case p.hasExplicitKey():
+	case releaseDir().MatchString(text):
 		return "the key is derived from the command, which contains a release directory, " +
 			"so hosts on different releases would use different keys; " + nameKey
 	// Require a digit, because a host name such as "backup" may match by coincidence.
@@ -42,15 +44,15 @@ func hasWord(text, word string) bool {
 }
 
 var (
-	environmentName = pattern(`(^|_)(ENV|ENVIRONMENT|STAGE|TENANT|PROFILE|SETTINGS_MODULE|DATABASE_URL|PGDATABASE)$`)
-	notProduction   = pattern(`(?i)(^|[^a-z])(stag(e|ing)|dev(elopment)?|test(ing)?|qa|uat|preprod|sandbox|demo)($|[^a-z])`)
-	inAccount       = pattern(`(^|\s)(~/|cd +\w)|^\./|\$\{?(HOME|USER|LOGNAME)\b`)
+	environmentName  = pattern(`(^|_)(ENV|ENVIRONMENT|STAGE|TENANT|PROFILE|SETTINGS_MODULE|DATABASE_URL|PGDATABASE)$`)
+	notProduction    = pattern(`(?i)(^|[^a-z])(stag(e|ing)|dev(elopment)?|test(ing)?|qa|uat|preprod|sandbox|demo)($|[^a-z])`)
+	userRelativePath = pattern(`(^|\s)(~/|cd +\w)|^\./|\$\{?(HOME|USER|LOGNAME)\b`)
 )
 
 // checkKeyIgnoresEnvironment warns if the same command in another account or deployment stage would
 // be a different job but get the same generated key.
-func hiddenEnvironment(p *plan, _ *others) string {
-	fromCommand := !p.named() && strings.HasPrefix(p.key(), p.name)
+func checkKeyIgnoresEnvironment(p *plan, _ *jobIndex) string {
+	fromCommand := !p.hasExplicitKey() && strings.HasPrefix(p.key(), p.name)
 	if !fromCommand || p.prefix != "" {
 		return ""
 	}
@@ -60,7 +62,7 @@ func hiddenEnvironment(p *plan, _ *others) string {
 		if !isSet || strings.HasPrefix(value, "/") || strings.Contains(p.command, name) {
 			continue
 		}
-		if notProduction().MatchString(value) || !p.System && inAccount().MatchString(p.command) {
+		if notProduction().MatchString(value) || !p.System && userRelativePath().MatchString(p.command) {
 			return fmt.Sprintf("crontabs that differ only in the variable %s (such as staging and production) would share this job's lock; "+
 				"add --prefix NAME/ with a different name for each crontab", name)
 		}
@@ -70,14 +72,14 @@ func hiddenEnvironment(p *plan, _ *others) string {
 
 // checkManagedLine warns about a line that another tool would overwrite. It ignores a lockrun line
 // with an explicit key, which that tool probably wrote.
-func rewritten(p *plan, _ *others) string {
-	if p.manager.name == "" || p.locked != nil && p.named() {
+func checkManagedLine(p *plan, _ *jobIndex) string {
+	if p.manager.name == "" || p.locked != nil && p.hasExplicitKey() {
 		return ""
 	}
 	return fmt.Sprintf("%s manages this line and would overwrite the lockrun call; add lockrun in that tool's configuration instead", p.manager.name)
 }
 
-func markHidesJob(p *plan, _ *others) string {
+func checkAnsibleComment(p *plan, _ *jobIndex) string {
 	if !p.manager.split {
 		return ""
 	}
@@ -87,28 +89,28 @@ func markHidesJob(p *plan, _ *others) string {
 
 // checkConflictingDirectives warns about contradictory directives, which suggest that a deleted
 // job's directive now applies to the next job.
-func disagreeingMarks(p *plan, _ *others) string {
+func checkConflictingDirectives(p *plan, _ *jobIndex) string {
 	const remedy = `; if a "# lockrun:" comment is left over from a deleted job, remove it`
 
 	switch {
-	case p.mark.skipsAndLocks():
+	case p.directive.skipsAndLocks():
 		return `the job has lock options but is also marked "# lockrun: skip", so every host would run it` + remedy
-	case p.mark.twoKeys:
-		return fmt.Sprintf("the job is given different values of --key, and only %q is used", p.mark.flags.Last("key")) + remedy
+	case p.directive.twoKeys:
+		return fmt.Sprintf("the job is given different values of --key, and only %q is used", p.directive.flags.Last("key")) + remedy
 	}
 	return ""
 }
 
 // checkQuotedDirective warns about a trailing directive that an earlier release quoted as part of
 // the command.
-func quotedMark(p *plan, _ *others) string {
-	if _, tail := cutMark(p.command); p.locked == nil || tail == "" {
+func checkQuotedDirective(p *plan, _ *jobIndex) string {
+	if _, tail := cutDirective(p.command); p.locked == nil || tail == "" {
 		return ""
 	}
 	return `the "# lockrun:" comment is inside the quoted command, where it has no effect; run lockrun crontab --undo, then convert the crontab again`
 }
 
-func stillLocked(p *plan, _ *others) string {
+func checkSkippedButLocked(p *plan, _ *jobIndex) string {
 	if p.locked == nil {
 		return ""
 	}
@@ -117,31 +119,31 @@ func stillLocked(p *plan, _ *others) string {
 
 // checkUnappliedOptions warns about an existing lockrun line whose options differ from those now
 // requested.
-func keepsOptions(p *plan, _ *others) string {
+func checkUnappliedOptions(p *plan, _ *jobIndex) string {
 	if p.locked == nil {
 		return ""
 	}
 
-	asked, remedy := p.asked, "edit the line, or run lockrun crontab --undo and convert the crontab again"
+	requested, remedy := p.requested, "edit the line, or run lockrun crontab --undo and convert the crontab again"
 	if p.byHand {
-		asked, remedy = p.mark.flags, "edit the line"
+		requested, remedy = p.directive.flags, "edit the line"
 	}
 
 	var names []string
-	for name := range asked {
-		if !among("key prefix", name) && !slices.Equal(p.withoutOwn(name, asked[name]), p.withoutOwn(name, p.flags[name])) {
+	for name := range requested {
+		if !among("key prefix", name) && !slices.Equal(p.withoutGenerated(name, requested[name]), p.withoutGenerated(name, p.flags[name])) {
 			names = append(names, "--"+name)
 		}
 	}
 
-	for name := range p.chosen() {
-		unasked := name == "about" || (among("wait standby", name) && p.flags.Last(name) == shortWait)
-		if asked[name] == nil && !unasked && !p.byHand && len(p.common.Words()) > 0 {
+	for name := range p.explicitFlags() {
+		generated := name == "about" || (among("wait standby", name) && p.flags.Last(name) == shortWait)
+		if requested[name] == nil && !generated && !p.byHand && len(p.common.Words()) > 0 {
 			names = append(names, "--"+name)
 		}
 	}
 
-	if !strings.HasSuffix(p.key(), asked.Last("key")) || (!p.byHand && !strings.HasPrefix(p.key(), p.prefix)) {
+	if !strings.HasSuffix(p.key(), requested.Last("key")) || (!p.byHand && !strings.HasPrefix(p.key(), p.prefix)) {
 		names = append(names, "--key")
 	}
 
@@ -154,16 +156,16 @@ func keepsOptions(p *plan, _ *others) string {
 
 // checkInvalidSettings warns about an invalid setting in the crontab's variables or in an edited
 // line. An invalid schedule is left to checkSchedule.
-func refusedSettings(p *plan, _ *others) string {
-	if p.refusal == nil || strings.HasPrefix(p.refusal.Error(), "--schedule") {
+func checkInvalidSettings(p *plan, _ *jobIndex) string {
+	if p.settingsErr == nil || strings.HasPrefix(p.settingsErr.Error(), "--schedule") {
 		return ""
 	}
-	return "lockrun would not start the job: " + ui.OneLine(p.refusal.Error())
+	return "lockrun would not start the job: " + ui.OneLine(p.settingsErr.Error())
 }
 
 // checkUndefinedStore warns about a store name that no local config file defines, if the crontab is
 // for this host.
-func undefinedStore(p *plan, _ *others) string {
+func checkUndefinedStore(p *plan, _ *jobIndex) string {
 	for _, st := range p.settings.Backends {
 		// A store named on the command line gets a separate warning.
 		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) {
@@ -181,8 +183,8 @@ func (p *plan) hasStandby() bool {
 
 // checkShortStandby warns if standby hosts could stop waiting before a crashed run's key becomes
 // free.
-func shortStandby(p *plan, _ *others) string {
-	s, blocked := p.settings, p.blockedFor()
+func checkShortStandby(p *plan, _ *jobIndex) string {
+	s, blocked := p.settings, p.takeoverDelay()
 	if !p.hasStandby() || s.Timeout == 0 || s.Standby > s.Timeout+blocked {
 		return ""
 	}
@@ -193,14 +195,14 @@ func shortStandby(p *plan, _ *others) string {
 }
 
 // takeoverDelay returns how long the job's key stays blocked after its holder crashes.
-func (p *plan) blockedFor() time.Duration { return max(p.settings.TTL, p.settings.LockDelay) }
+func (p *plan) takeoverDelay() time.Duration { return max(p.settings.TTL, p.settings.LockDelay) }
 
 // standbyFor returns a standby duration that is well above timeout + blocked.
 func standbyFor(timeout, blocked time.Duration) time.Duration { return max(2*timeout, 3*blocked) }
 
 // checkStandbyAtShutdown warns that a standby can start its job while supercronic shuts down,
 // because supercronic waits for its jobs without signalling them.
-func standbyAtShutdown(p *plan, _ *others) string {
+func checkStandbyAtShutdown(p *plan, _ *jobIndex) string {
 	if p.Host.Cron != Supercronic || !p.hasStandby() {
 		return ""
 	}
@@ -208,7 +210,7 @@ func standbyAtShutdown(p *plan, _ *others) string {
 		"before you stop supercronic, run lockrun pause --host NAME with this job's --backend"
 }
 
-func passwordInLine(p *plan, _ *others) string {
+func checkPasswordInURL(p *plan, _ *jobIndex) string {
 	for _, name := range []string{"backend", "record", "fallback", "pushgateway", "trace", "ping"} {
 		remedy := "move the URL to the config file"
 		if among("backend record fallback", name) { // a run rereads a changed password_file
@@ -236,15 +238,15 @@ func hasPassword(url string) bool {
 }
 
 // hasMonitoring reports whether a run reports its result other than through cron.
-func (p *plan) observed() bool {
+func (p *plan) hasMonitoring() bool {
 	return slices.ContainsFunc([]string{"hook", "ping", "pushgateway", "metrics-file", "trace"}, func(name string) bool {
 		variable := "LOCKRUN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 		return p.flags[name] != nil || p.vars.get(variable) != "" || p.settings != nil && p.settings.Given(name)
 	})
 }
 
-func noMail(p *plan, _ *others) string {
-	if !p.mailIsOff() || p.observed() {
+func checkMailDisabled(p *plan, _ *jobIndex) string {
+	if !p.mailIsOff() || p.hasMonitoring() {
 		return ""
 	}
 	return "MAILTO is empty, so nobody is notified when a store outage prevents jobs from running; set MAILTO, or add --hook unavailable=COMMAND"

@@ -13,9 +13,9 @@ import (
 )
 
 // jobIndex indexes a crontab's jobs by the resources that they may share.
-type others struct {
+type jobIndex struct {
 	byLockFile, byCommand, byKey, byReport group
-	byOutput, byOutputFolder, byHeldKey    group
+	byOutput, byOutputDir, byHeldKey       group
 }
 
 type group map[string][]*plan
@@ -28,17 +28,17 @@ func (g group) add(name string, p *plan) {
 
 // findOther returns a job other than p in g[name] that satisfies match, or nil. A nil match accepts
 // any job. Only the first maxCandidates jobs are considered.
-func (g group) beside(name string, p *plan, matters func(*plan) bool) *plan {
-	for _, other := range g[name][:min(len(g[name]), few)] {
-		if other != p && (matters == nil || matters(other)) {
+func (g group) findOther(name string, p *plan, match func(*plan) bool) *plan {
+	for _, other := range g[name][:min(len(g[name]), maxCandidates)] {
+		if other != p && (match == nil || match(other)) {
 			return other
 		}
 	}
 	return nil
 }
 
-func index(plans []*plan) *others {
-	o := &others{byLockFile: group{}, byCommand: group{}, byKey: group{}, byReport: group{}, byOutput: group{}, byOutputFolder: group{},
+func newJobIndex(plans []*plan) *jobIndex {
+	o := &jobIndex{byLockFile: group{}, byCommand: group{}, byKey: group{}, byReport: group{}, byOutput: group{}, byOutputDir: group{},
 		byHeldKey: group{}}
 
 	for _, p := range plans {
@@ -53,8 +53,8 @@ func index(plans []*plan) *others {
 		o.byReport.add(p.settings.ResultFile, p)
 
 		o.byHeldKey.add(p.key(), p)
-		for _, further := range p.settings.With {
-			o.byHeldKey.add(further.Name, p)
+		for _, additional := range p.settings.With {
+			o.byHeldKey.add(additional.Name, p)
 		}
 
 		for _, file := range p.script.Appends {
@@ -62,8 +62,8 @@ func index(plans []*plan) *others {
 		}
 		for _, file := range outputs(p.script) {
 			o.byOutput.add(file, p)
-			if folder := path.Dir(file); path.Ext(file) != ".log" && !among(". / ~ /tmp "+shellscript.Unknown, folder) {
-				o.byOutputFolder.add(folder, p)
+			if dir := path.Dir(file); path.Ext(file) != ".log" && !among(". / ~ /tmp "+shellscript.Unknown, dir) {
+				o.byOutputDir.add(dir, p)
 			}
 		}
 	}
@@ -108,8 +108,8 @@ func outputs(s shellscript.Script) []string {
 	return files
 }
 
-func sharedLockFile(p *plan, o *others) string {
-	other := o.byLockFile.beside(lockFile(p.script), p, func(other *plan) bool { return !anyShared(p.heldKeys(), other.heldKeys()) })
+func checkSharedLockFile(p *plan, o *jobIndex) string {
+	other := o.byLockFile.findOther(lockFile(p.script), p, func(other *plan) bool { return !anyShared(p.heldKeys(), other.heldKeys()) })
 	if other == nil {
 		return ""
 	}
@@ -127,7 +127,7 @@ func anyShared(a, b []string) bool {
 
 // checkContendedKey warns if other jobs need one of the job's keys at the same tick, and the job is
 // likely to stop waiting before they finish.
-func contendedKey(p *plan, o *others) string {
+func checkContendedKey(p *plan, o *jobIndex) string {
 	if p.settings.Given("wait") && p.flags.Last("wait") != shortWait || p.settings.CatchUp > 0 {
 		return ""
 	}
@@ -142,7 +142,7 @@ func contendedKey(p *plan, o *others) string {
 			return free == 0 || other.slotsOf(key.Name) == 1
 		}
 
-		if o.byHeldKey.beside(key.Name, p, takesLast) != nil {
+		if o.byHeldKey.findOther(key.Name, p, takesLast) != nil {
 			return fmt.Sprintf("other jobs that start in the same minute also need the key %s, so this job may be skipped each time; add --wait 1h",
 				ui.Quoted(key.Name))
 		}
@@ -152,21 +152,23 @@ func contendedKey(p *plan, o *others) string {
 
 // slotsOf returns the number of slots with which the job requests key.
 func (p *plan) slotsOf(key string) int {
-	if i := slices.IndexFunc(p.settings.With, func(further holder.Key) bool { return further.Name == key }); i >= 0 {
+	if i := slices.IndexFunc(p.settings.With, func(additional holder.Key) bool { return additional.Name == key }); i >= 0 {
 		return p.settings.With[i].Slots
 	}
 	return p.settings.Slots
 }
 
-func mistypedFurtherKey(p *plan, _ *others) string { return config.SlipInFurtherKeys(p.flags) }
+func checkAdditionalKeySyntax(p *plan, _ *jobIndex) string {
+	return config.SuspiciousAdditionalKey(p.flags)
+}
 
 // checkUnprefixedAdditionalKey warns about an additional key that would match another job's key if
 // it had the prefix. --prefix applies only to a job's own key.
-func unprefixedKey(p *plan, o *others) string {
-	for _, further := range p.settings.With {
-		if other := o.byKey.beside(p.prefix+further.Name, p, nil); other != nil && p.prefix != "" {
+func checkUnprefixedAdditionalKey(p *plan, o *jobIndex) string {
+	for _, additional := range p.settings.With {
+		if other := o.byKey.findOther(p.prefix+additional.Name, p, nil); other != nil && p.prefix != "" {
 			return fmt.Sprintf("the additional key %s does not match the key of line %d, because --prefix does not apply to additional keys; write %s",
-				ui.Quoted(further.Name), other.line, ui.Quoted(other.key()))
+				ui.Quoted(additional.Name), other.line, ui.Quoted(other.key()))
 		}
 	}
 	return ""
@@ -174,7 +176,7 @@ func unprefixedKey(p *plan, o *others) string {
 
 // checkSharedData warns about a job that uses a file written by another job, which may run on a
 // different host.
-func sharedData(p *plan, o *others) string {
+func checkSharedData(p *plan, o *jobIndex) string {
 	own := slices.Concat(outputs(p.script), p.script.Appends)
 
 	files := slices.Clone(p.script.Reads)
@@ -187,17 +189,17 @@ func sharedData(p *plan, o *others) string {
 	}
 
 	for _, file := range files {
-		folder := file
+		dir := file
 		if strings.Contains(path.Base(file), "*") {
-			folder = path.Dir(file)
+			dir = path.Dir(file)
 		}
 
-		writer := o.byOutput.beside(file, p, nil)
+		writer := o.byOutput.findOther(file, p, nil)
 		if writer == nil {
-			writer = o.byOutputFolder.beside(folder, p, nil)
+			writer = o.byOutputDir.findOther(dir, p, nil)
 		}
 
-		makesIt := slices.ContainsFunc(own, func(made string) bool { return made == file || path.Dir(made) == folder })
+		makesIt := slices.ContainsFunc(own, func(made string) bool { return made == file || path.Dir(made) == dir })
 		if writer != nil && !makesIt && file != shellscript.Unknown {
 			return fmt.Sprintf(`line %d writes %s, which this job uses, but the jobs may run on different hosts; `+
 				`combine the two jobs into one, or add "# lockrun: ok" if the file is on shared storage`,
@@ -209,8 +211,8 @@ func sharedData(p *plan, o *others) string {
 
 // checkSharedTick warns about two jobs with the same key and a common tick, which only one of them
 // would run.
-func sharedTick(p *plan, o *others) string {
-	other := o.byKey.beside(p.key(), p, func(other *plan) bool { return p.ticks.Meets(other.ticks) })
+func checkSharedTick(p *plan, o *jobIndex) string {
+	other := o.byKey.findOther(p.key(), p, func(other *plan) bool { return p.ticks.Meets(other.ticks) })
 	if other == nil {
 		return ""
 	}
@@ -218,22 +220,22 @@ func sharedTick(p *plan, o *others) string {
 		"change the key or the schedule", other.line)
 }
 
-func twinCommand(p *plan, o *others) string {
-	other := o.byCommand.beside(p.job.key(), p, nil)
-	if other == nil || p.named() {
+func checkDuplicateCommand(p *plan, o *jobIndex) string {
+	other := o.byCommand.findOther(p.job.key(), p, nil)
+	if other == nil || p.hasExplicitKey() {
 		return ""
 	}
 	return fmt.Sprintf("line %d has the same command, "+
 		"so this job's generated key could change if that line is removed, or is missing on another host; %s", other.line, nameKey)
 }
 
-func sharedReport(p *plan, o *others) string {
+func checkSharedReport(p *plan, o *jobIndex) string {
 	otherJob := func(other *plan) bool { return other.key() != p.key() }
 
 	switch {
-	case o.byReport.beside(p.settings.Ping, p, otherJob) != nil:
+	case o.byReport.findOther(p.settings.Ping, p, otherJob) != nil:
 		return `several jobs share a --ping URL, so one job's success would hide another job's missed run; give each job its own "# lockrun: --ping URL"`
-	case o.byReport.beside(p.settings.ResultFile, p, otherJob) != nil:
+	case o.byReport.findOther(p.settings.ResultFile, p, otherJob) != nil:
 		return `several jobs overwrite the same --result-file; give each job its own "# lockrun: --result-file FILE"`
 	}
 	return ""

@@ -14,7 +14,7 @@ var schedulerCommand = pattern(`\b(artisan|console|crunz|yii|cake|spark|magento)
 
 // checkFrameworkScheduler warns about a line that starts whichever tasks are due in the current
 // minute, unless --slots lets its runs overlap.
-func frameworkScheduler(p *plan, _ *others) string {
+func checkFrameworkScheduler(p *plan, _ *jobIndex) string {
 	hasSlots := p.flags["slots"] != nil || p.vars.get("LOCKRUN_SLOTS") != "" || (p.settings != nil && p.settings.Given("slots"))
 	if hasSlots || !p.startsScheduler() {
 		return ""
@@ -31,6 +31,6 @@ func frameworkScheduler(p *plan, _ *others) string {
 
 func (p *plan) startsScheduler() bool {
 	return slices.ContainsFunc(p.script.Commands, func(c shellscript.Command) bool {
-		return !among(helpers, c.Name()) && schedulerCommand().MatchString(strings.Join(c.Words, " "))
+		return !among(auxiliaryCommands, c.Name()) && schedulerCommand().MatchString(strings.Join(c.Words, " "))
 	})
 }

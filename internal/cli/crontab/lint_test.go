@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-func doubtsIn(findings []Finding) (lines []string) {
+func warningsIn(findings []Finding) (lines []string) {
 	for _, f := range findings {
-		if f.Doubt {
+		if f.Warning {
 			lines = append(lines, fmt.Sprintf("%d: %s", f.Line, f.Text))
 		}
 	}
@@ -21,18 +21,18 @@ func doubtsIn(findings []Finding) (lines []string) {
 
 // hostWith returns a Host that has only the given programs, and the accounts of a Debian server.
 func hostWith(t *testing.T, programs ...string) Host {
-	folder := t.TempDir()
+	dir := t.TempDir()
 	for _, name := range programs {
-		if err := os.WriteFile(filepath.Join(folder, name), nil, 0o755); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o755); err != nil {
 			t.Fatal(err)
 		}
 	}
 
 	account := func(name string) bool { return among("root backup mail sync list news git shop", name) }
-	return Host{Name: "web-1.example.org", Cron: cronIn([]string{folder}), Sh: "dash", folders: []string{folder}, account: account}
+	return Host{Name: "web-1.example.org", Cron: cronIn([]string{dir}), Sh: "dash", dirs: []string{dir}, account: account}
 }
 
-func TestOrdinaryLinesRaiseNoDoubt(t *testing.T) {
+func TestOrdinaryLinesHaveNoWarnings(t *testing.T) {
 	all, err := os.ReadFile("testdata/ordinary")
 	if err != nil {
 		t.Fatal(err)
@@ -44,19 +44,19 @@ func TestOrdinaryLinesRaiseNoDoubt(t *testing.T) {
 			text = strings.ReplaceAll(text, "\n-", "\n")
 		}
 
-		out, findings := Wrap(text, on(h))
-		if findings = append(findings, Check(out, on(h))...); len(findings) > 0 {
+		out, findings := Wrap(text, optionsFor(h))
+		if findings = append(findings, Check(out, optionsFor(h))...); len(findings) > 0 {
 			t.Errorf("%s: %+v", h.Cron, findings)
 		}
-		if undone, findings := Undo(out, on(h)); undone != text || len(findings) > 0 {
+		if undone, findings := Undo(out, optionsFor(h)); undone != text || len(findings) > 0 {
 			t.Errorf("%s: undoing gives %v and\n%s", h.Cron, findings, undone)
 		}
 	}
 }
 
-func TestDoubts(t *testing.T) {
-	debian := on(hostWith(t, "cron", "php"))
-	busyBox, supercronic := on(Host{Cron: BusyBox}), on(Host{Cron: Supercronic})
+func TestLintRules(t *testing.T) {
+	debian := optionsFor(hostWith(t, "cron", "php"))
+	busyBox, supercronic := optionsFor(Host{Cron: BusyBox}), optionsFor(Host{Cron: Supercronic})
 	system := debian
 	system.System = true
 
@@ -77,7 +77,7 @@ func TestDoubts(t *testing.T) {
 			"@daily source env.sh; a", "@daily a <(b)", "@daily a <<<b", "@daily a >&log", "@daily a {b,c}", "@daily a $'b'",
 			"@daily set -o pipefail; a | b", "@daily if [[ $A ]]; then a; fi", "@daily a ${A:0:3}",
 		}},
-		{on(Host{Sh: "busybox"}), `1: this host runs the line with busybox`, []string{"@daily a <<<b"}},
+		{optionsFor(Host{Sh: "busybox"}), `1: this host runs the line with busybox`, []string{"@daily a <<<b"}},
 		{debian, `1: the command has an unescaped %`, []string{
 			"@daily a $(date +%F)", "@daily date +%F >f; upload", "@daily curl http://h/a%20b", "@daily a --below 5%", "@daily a 5% >log",
 		}},
@@ -130,7 +130,7 @@ func TestDoubts(t *testing.T) {
 		{options, `3: the additional key "a" does not match the key of line 2, because --prefix does not apply to additional keys; write "eu/a"`, []string{
 			"# lockrun: defaults --prefix eu/\n@daily a # lockrun: --key a\n@daily b # lockrun: --with a",
 		}},
-		{given(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h is too short for`, []string{"@daily a"}},
+		{optionsWith(t, "--standby", "2h", "--timeout", "1h", "--lock-delay", "90m"), `1: --standby 2h is too short for`, []string{"@daily a"}},
 		{options, `1: line 2 has the same key.*\n2: line 1 `, []string{"@daily a # lockrun: --key k\n0 * * * 3 b # lockrun: --key k"}},
 
 		{options, `1: a pipeline .* pipefail.* "\{ grep \.\.\. \|\| test`, []string{
@@ -153,7 +153,7 @@ func TestDoubts(t *testing.T) {
 			"@daily command -v a >/dev/null && a || true", "@daily if [ -f a.php ]; then php a.php; else echo none; fi",
 			"@daily if ! which a; then exit 0; fi; a", "@daily [ ! -d /srv/a ] && exit 0; a",
 		}},
-		{given(t, "--standby", "1h", "--timeout", "1h"), `1: --standby 1h is too short for --timeout 1h.*use --standby 2h \(also line 2\)`,
+		{optionsWith(t, "--standby", "1h", "--timeout", "1h"), `1: --standby 1h is too short for --timeout 1h.*use --standby 2h \(also line 2\)`,
 			[]string{"@daily a\n@daily b"}},
 		{options, `3: --standby 2h is too short for --timeout 6h`, []string{
 			"# lockrun: defaults --standby 2h --timeout 1h\n@daily a\n@daily b # lockrun: --timeout 6h",
@@ -173,8 +173,8 @@ func TestDoubts(t *testing.T) {
 		}},
 		{options, `2: lockrun would not start the job: LOCKRUN_TTL`, []string{"LOCKRUN_TTL=soon\n@daily a"}},
 
-		{given(t, "-b", "redis://:hunter2@h"), `1: --backend contains a password.*set its password_file \(also lines 2, 3\)`, []string{"@daily a\n@daily b\n@daily c"}},
-		{given(t, "--ping", "https://h/hunter2"), `1: several jobs share a --ping.*\(also line 2\)`, []string{"@daily a\n@daily b"}},
+		{optionsWith(t, "-b", "redis://:hunter2@h"), `1: --backend contains a password.*set its password_file \(also lines 2, 3\)`, []string{"@daily a\n@daily b\n@daily c"}},
+		{optionsWith(t, "--ping", "https://h/hunter2"), `1: several jobs share a --ping.*\(also line 2\)`, []string{"@daily a\n@daily b"}},
 		{options, `2: several jobs share a --ping`, []string{"LOCKRUN_PING=https://h/hunter2\n@daily a\n@daily b"}},
 
 		{options, `2: MAILTO is empty`, []string{"MAILTO=\"\"\n@daily a >>app.log 2>&1"}},
@@ -183,13 +183,13 @@ func TestDoubts(t *testing.T) {
 	} {
 		for _, text := range c.texts {
 			out, findings := Wrap(text, c.o)
-			said := strings.Join(doubtsIn(findings), "\n")
-			if out == "" || !regexp.MustCompile(`^`+c.want+`.*$`).MatchString(said) || strings.Contains(said, "hunter2") {
+			warnings := strings.Join(warningsIn(findings), "\n")
+			if out == "" || !regexp.MustCompile(`^`+c.want+`.*$`).MatchString(warnings) || strings.Contains(warnings, "hunter2") {
 				t.Errorf("%s\ngot  %v\nwant %s", text, findings, c.want)
 			}
 
 			for _, checked := range []string{text, out} {
-				if got := doubtsIn(Check(checked, c.o)); !slices.Equal(got, doubtsIn(findings)) {
+				if got := warningsIn(Check(checked, c.o)); !slices.Equal(got, warningsIn(findings)) {
 					t.Errorf("%s\nCheck returned %q, want the same warnings as Wrap", checked, got)
 				}
 			}
@@ -202,7 +202,7 @@ func TestDoubts(t *testing.T) {
 	}
 }
 
-func TestRemediesSettleDoubts(t *testing.T) {
+func TestRemediesSilenceWarnings(t *testing.T) {
 	prefixed := options
 	prefixed.Prefix = "staging/"
 
@@ -217,14 +217,14 @@ func TestRemediesSettleDoubts(t *testing.T) {
 		"# lockrun: defaults --with-slot db=2\n@daily a\n@daily b":                                                 options,
 		"# lockrun: defaults --with db\n0 1 * * * a\n0 2 * * * b":                                                  options,
 		"RANDOM_DELAY=10\n@daily a":                                                                                options,
-		"MAILTO=\n@daily a":                                                                                        given(t, "--hook", "unavailable=page"),
-		"@daily a\n@daily b # lockrun: --ping https://h/b":                                                         given(t, "--ping", "https://h/a"),
-		"CRON_TZ=Asia/Tokyo\n@daily a":                                                                             on(Host{Cron: Cronie}),
-		"0 2 * * * a $(date +%F) # why":                                                                            on(Host{Cron: BusyBox}),
-		"0 2 * * 5#2 a":                                                                                            on(Host{Cron: Supercronic}),
-		"SHELL=/bin/bash\n@daily set -o pipefail; a | b &>log":                                                     on(Host{Sh: "dash"}),
-		"@daily a &>log":                        on(Host{Sh: "bash"}),
-		"@daily a":                              given(t, "--standby", "2h", "--timeout", "1h"),
+		"MAILTO=\n@daily a":                                                                                        optionsWith(t, "--hook", "unavailable=page"),
+		"@daily a\n@daily b # lockrun: --ping https://h/b":                                                         optionsWith(t, "--ping", "https://h/a"),
+		"CRON_TZ=Asia/Tokyo\n@daily a":                                                                             optionsFor(Host{Cron: Cronie}),
+		"0 2 * * * a $(date +%F) # why":                                                                            optionsFor(Host{Cron: BusyBox}),
+		"0 2 * * 5#2 a":                                                                                            optionsFor(Host{Cron: Supercronic}),
+		"SHELL=/bin/bash\n@daily set -o pipefail; a | b &>log":                                                     optionsFor(Host{Sh: "dash"}),
+		"@daily a &>log":                        optionsFor(Host{Sh: "bash"}),
+		"@daily a":                              optionsWith(t, "--standby", "2h", "--timeout", "1h"),
 		"#Ansible: a\n@daily a # lockrun: skip": options,
 	} {
 		out, findings := Wrap(text, o)
@@ -234,7 +234,7 @@ func TestRemediesSettleDoubts(t *testing.T) {
 	}
 }
 
-func TestMarksWithoutTheirEffect(t *testing.T) {
+func TestIneffectiveDirectivesWarn(t *testing.T) {
 	wrapped, _ := Wrap("@daily a", options)
 
 	for text, want := range map[string]string{
@@ -249,20 +249,20 @@ func TestMarksWithoutTheirEffect(t *testing.T) {
 		"@daily lockrun -b p -k k --wait 1h -- a # lockrun: --timeout 1h": "1: the job already calls lockrun, so changes to its options (--timeout) are not applied",
 	} {
 		_, findings := Wrap(text, options)
-		if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], want) {
+		if got := warningsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], want) {
 			t.Errorf("%s: got %v", text, findings)
 		}
 	}
 }
 
 func TestConvertingAgainWithOtherOptions(t *testing.T) {
-	old, _ := Wrap("@daily a", given(t, "--timeout", "1h"))
-	prefixed := given(t, "--timeout", "1h")
+	old, _ := Wrap("@daily a", optionsWith(t, "--timeout", "1h"))
+	prefixed := optionsWith(t, "--timeout", "1h")
 	prefixed.Prefix = "eu/"
 
 	for want, o := range map[string]Options{
-		"(--backend)":            given(t, "--timeout", "1h", "-b", "other"),
-		"(--standby, --timeout)": given(t, "--standby", "1h"),
+		"(--backend)":            optionsWith(t, "--timeout", "1h", "-b", "other"),
+		"(--standby, --timeout)": optionsWith(t, "--standby", "1h"),
 		"(--key)":                prefixed,
 	} {
 		out, findings := Wrap(old+"@daily b", o)
@@ -272,19 +272,19 @@ func TestConvertingAgainWithOtherOptions(t *testing.T) {
 	}
 }
 
-func TestFindsTheCron(t *testing.T) {
+func TestDetectsCronImplementation(t *testing.T) {
 	for program, want := range map[string]Cron{"cron": Vixie, "crond": Cronie, "supercronic": Supercronic, "busybox": ""} {
 		if got := hostWith(t, program).Cron; got != want {
 			t.Errorf("with %s: got %q", program, got)
 		}
 	}
 
-	if got := cronIn(slices.Concat(hostWith(t, "cron").folders, hostWith(t, "cronnext").folders)); got != Cronie {
+	if got := cronIn(slices.Concat(hostWith(t, "cron").dirs, hostWith(t, "cronnext").dirs)); got != Cronie {
 		t.Errorf("on SUSE: got %q", got)
 	}
 
-	folders := hostWith(t, "busybox").folders
-	if err := os.Symlink("busybox", filepath.Join(folders[0], "crond")); err != nil || cronIn(folders) != BusyBox {
-		t.Errorf("got %q, %v", cronIn(folders), err)
+	dirs := hostWith(t, "busybox").dirs
+	if err := os.Symlink("busybox", filepath.Join(dirs[0], "crond")); err != nil || cronIn(dirs) != BusyBox {
+		t.Errorf("got %q, %v", cronIn(dirs), err)
 	}
 }

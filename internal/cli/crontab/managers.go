@@ -57,7 +57,7 @@ func (m *managers) passVariable() {
 }
 
 // of returns the manager of the next job, given its command and the directive above it.
-func (m *managers) of(command string, above mark) manager {
+func (m *managers) of(command string, above directive) manager {
 	if lineComment().MatchString(command) {
 		return manager{name: "django-crontab"}
 	}

@@ -10,7 +10,7 @@ import (
 
 const (
 	// auxiliaryCommands accompany a job's real work, so they make poor keys.
-	helpers = "echo printf date export mkdir touch cat logger tee hostname"
+	auxiliaryCommands = "echo printf date export mkdir touch cat logger tee hostname"
 
 	// taskRunners are omitted from a key if the task's name is descriptive enough.
 	taskRunners = "manage django-admin flask artisan console occ drush rake rails bundle npm yarn pnpm mix make just"
@@ -32,13 +32,13 @@ func readableName(s shellscript.Script, vars *variables) string {
 	var words []string
 	for _, c := range s.Commands {
 		described := strings.Fields(asciiNames.describe(c, vars))
-		if len(described) > 0 && (words == nil || among(helpers, words[0])) {
+		if len(described) > 0 && (words == nil || among(auxiliaryCommands, words[0])) {
 			words = described
 		}
 	}
 
 	name := ""
-	for _, part := range nameParts(words, s.Folder) {
+	for _, part := range nameParts(words, s.Dir) {
 		part = strings.Trim(notInName().ReplaceAllString(strings.ToLower(part), "-"), "-")
 		if longer := strings.Trim(name+"-"+part, "-"); name == "" || len(longer) <= longest {
 			name = longer
@@ -48,10 +48,10 @@ func readableName(s shellscript.Script, vars *variables) string {
 }
 
 // nameParts selects the most descriptive words of a description.
-func nameParts(words []string, folder string) (parts []string) {
+func nameParts(words []string, dir string) (parts []string) {
 	for i, word := range words {
-		if i == 0 && folderName().MatchString(word) {
-			folder = path.Dir(word)
+		if i == 0 && dirName().MatchString(word) {
+			dir = path.Dir(word)
 		}
 
 		part := path.Base(word)
@@ -62,7 +62,7 @@ func nameParts(words []string, folder string) (parts []string) {
 		switch {
 		case interpreter().MatchString(word) && i+1 < len(words):
 		case among("curl wget", word) && i+1 < len(words):
-			folder, _, _ = strings.Cut(words[i+1], "/") // use the host name as the directory
+			dir, _, _ = strings.Cut(words[i+1], "/") // use the host name as the directory
 		case isDispatcher(part):
 			parts = []string{part} // the last dispatcher runs the task
 		default:
@@ -73,13 +73,13 @@ func nameParts(words []string, folder string) (parts []string) {
 	switch {
 	case len(parts) > 1 && among(taskRunners, parts[0]) && (len(parts[1]) >= 8 || strings.ContainsAny(parts[1], "_:-")):
 		return parts[1:]
-	case len(parts) == 1 && among(vagueNames, parts[0]) && folder != "" && isShowable(folder):
-		return slices.Insert(parts, 0, path.Base(folder))
+	case len(parts) == 1 && among(vagueNames, parts[0]) && dir != "" && isSafeToShow(dir):
+		return slices.Insert(parts, 0, path.Base(dir))
 	}
 	return parts
 }
 
 // isSafeToShow reports whether place, a directory or host name, may appear in a description.
-func isShowable(place string) bool {
-	return folderName().MatchString(place) || (strings.Contains(place, ".") && webAddress().MatchString("http://"+place) && !strings.Contains(place, "/"))
+func isSafeToShow(place string) bool {
+	return dirName().MatchString(place) || (strings.Contains(place, ".") && webAddress().MatchString("http://"+place) && !strings.Contains(place, "/"))
 }

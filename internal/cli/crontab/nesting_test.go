@@ -21,7 +21,7 @@ func limitStack(t *testing.T) {
 }
 
 // The lines are rejected by length alone, so one kind of nesting is enough.
-func TestDeepNestingIsRefusedUnparsed(t *testing.T) {
+func TestDeepNestingIsRejectedBeforeParsing(t *testing.T) {
 	limitStack(t)
 
 	deep := strings.Repeat("(", 300_000)

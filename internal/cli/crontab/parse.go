@@ -23,36 +23,36 @@ type job struct {
 	input   string // from the first unescaped % onwards
 	tail    string // the trailing directive
 
-	times    string
-	ticks    *schedule.Schedule // times, parsed in UTC
-	user     string
-	above    *variables // variables set above the line; the key depends on these
-	vars     *variables // the job's environment; under supercronic, the whole file's variables
-	mark     mark
-	defaults defaults
-	manager  manager
+	times     string
+	ticks     *schedule.Schedule // times, parsed in UTC
+	user      string
+	above     *variables // variables set above the line; the key depends on these
+	vars      *variables // the job's environment; under supercronic, the whole file's variables
+	directive directive
+	defaults  defaults
+	manager   manager
 
-	common config.Flags // from the defaults and the command line
-	asked  config.Flags // common, overridden by the job's directive
-	prefix string       // the key prefix
+	common    config.Flags // from the defaults and the command line
+	requested config.Flags // common, overridden by the job's directive
+	prefix    string       // the key prefix
 
 	name  string // the first part of a generated key
 	shell shellLine
 }
 
 // parseState holds the settings that the preceding lines establish for the next job.
-type context struct {
-	vars     *assignments
-	mark     mark
-	defaults defaults
-	managers managers
+type parseState struct {
+	vars      *assignments
+	directive directive
+	defaults  defaults
+	managers  managers
 }
 
 // parse returns the lines of a crontab and the jobs that parseJob accepts. It adds findings for
 // invalid lines.
-func (f *filter) parse(text string) (lines []string, jobs []*job) {
-	lines = f.split(text)
-	above := context{vars: assignmentsIn(lines)}
+func (c *converter) parse(text string) (lines []string, jobs []*job) {
+	lines = c.split(text)
+	above := parseState{vars: assignmentsIn(lines)}
 
 	for i, line := range lines {
 		number, content := i+1, strings.Trim(line, blanks)
@@ -60,41 +60,41 @@ func (f *filter) parse(text string) (lines []string, jobs []*job) {
 		switch _, _, isSet := cutAssignment(content); {
 		case content == "":
 		case isDefaults(content):
-			f.readDefaults(&above.defaults, number, content)
-		case isMark(content):
-			f.readMark(&above.mark, number, content)
+			c.readDefaults(&above.defaults, number, content)
+		case isDirective(content):
+			c.readDirective(&above.directive, number, content)
 		case content[0] == '#' && isDisabledJob(content):
 			above.endJob()
 		case content[0] == '#':
 			above.managers.read(number, content)
 		case isSet:
 			above.managers.passVariable()
-			f.checkVariableLine(number, content)
+			c.checkVariableLine(number, content)
 		default:
-			if j := f.parseJob(number, line, above); j != nil {
+			if j := c.parseJob(number, line, above); j != nil {
 				jobs = append(jobs, j)
 			}
 			above.endJob()
-			f.checkJobLine(number, content)
+			c.checkJobLine(number, content)
 		}
 	}
 
-	if above.mark.line > 0 {
-		f.doubt(above.mark.line, `no job follows this "# lockrun:" comment; move it above its job`)
+	if above.directive.line > 0 {
+		c.warn(above.directive.line, `no job follows this "# lockrun:" comment; move it above its job`)
 	}
 	return lines, jobs
 }
 
 // split returns the lines of text. If text is binary or too large, it adds a fatal finding and
 // returns nil.
-func (f *filter) split(text string) (lines []string) {
+func (c *converter) split(text string) (lines []string) {
 	if strings.Contains(text, "\x00") {
-		f.fail(1, "this is not a plain text file; save it as UTF-8")
+		c.fail(1, "this is not a plain text file; save it as UTF-8")
 		return nil
 	}
 
 	jobs := 0
-	for line := range strings.Lines(forUnix(text)) {
+	for line := range strings.Lines(toUnixText(text)) {
 		lines = append(lines, strings.TrimSuffix(line, "\n"))
 		if isJob(line) {
 			jobs++
@@ -102,10 +102,10 @@ func (f *filter) split(text string) (lines []string) {
 
 		switch {
 		case len(lines) > MaxLines:
-			f.fail(len(lines), "the crontab has more than %d lines; split it into several files", MaxLines)
+			c.fail(len(lines), "the crontab has more than %d lines; split it into several files", MaxLines)
 			return nil
 		case jobs > MaxJobs:
-			f.fail(len(lines), "the crontab has more than %d jobs; split it into several files", MaxJobs)
+			c.fail(len(lines), "the crontab has more than %d jobs; split it into several files", MaxJobs)
 			return nil
 		}
 	}
@@ -120,14 +120,14 @@ func isJob(line string) bool {
 	return content != "" && content[0] != '#' && !isSet
 }
 
-func (c *context) endJob() {
-	c.mark = mark{}
+func (c *parseState) endJob() {
+	c.directive = directive{}
 	c.managers.endJob()
 }
 
-func (f *filter) readMark(m *mark, line int, comment string) {
-	if err := m.read(line, comment); err != nil && !f.lenient {
-		f.fail(line, "%v", blamePasted(comment, err))
+func (c *converter) readDirective(d *directive, line int, comment string) {
+	if err := d.read(line, comment); err != nil && !c.lenient {
+		c.fail(line, "%v", addLookalikeHint(comment, err))
 	}
 }
 
@@ -142,41 +142,41 @@ func isDisabledJob(comment string) bool {
 
 // toUnixText removes a byte order mark and converts line endings to LF. Cron would treat a carriage
 // return as part of the command.
-func forUnix(text string) string {
+func toUnixText(text string) string {
 	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimLeft(text, "\ufeff"))
 }
 
 // parseJob returns nil for a line that is invalid or has no ticks, such as @reboot. A line marked
 // "skip" is split into its parts but not validated.
-func (f *filter) parseJob(number int, line string, above context) *job {
-	j := &job{line: number, above: above.vars.above(number), mark: above.mark, defaults: above.defaults}
+func (c *converter) parseJob(number int, line string, above parseState) *job {
+	j := &job{line: number, above: above.vars.above(number), directive: above.directive, defaults: above.defaults}
 	j.vars = j.above
-	if f.Host.Cron == Supercronic {
+	if c.Host.Cron == Supercronic {
 		j.vars = above.vars.last()
 	}
 
 	var rest string
 	j.times, rest = cutTimes(line)
 	j.times = strings.TrimPrefix(j.times, "-") // cronie's marker for a job that is not logged
-	if f.System {
+	if c.System {
 		j.user, rest = cutFields(rest, 1)
 	}
 	j.head = strings.TrimSuffix(line, rest)
-	j.manager = above.managers.of(rest, above.mark)
+	j.manager = above.managers.of(rest, above.directive)
 
-	rest, j.tail = cutMark(rest)
+	rest, j.tail = cutDirective(rest)
 	j.command, j.input = cutInput(rest)
-	f.readTail(j)
-	f.settle(j)
-	if j.mark.skip {
+	c.readTail(j)
+	c.mergeFlags(j)
+	if j.directive.skip {
 		return j
 	}
 
 	var err error
 	j.ticks, err = schedule.ParseIn(j.times, "UTC")
 	switch {
-	case j.times == "@reboot" && j.mark.flags != nil:
-		f.doubt(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; add lockrun and those options to the job's command yourself`)
+	case j.times == "@reboot" && j.directive.flags != nil:
+		c.warn(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; add lockrun and those options to the job's command yourself`)
 		return nil
 	case j.times == "@reboot", errors.Is(err, schedule.ErrNever):
 		return nil
@@ -185,39 +185,39 @@ func (f *filter) parseJob(number int, line string, above context) *job {
 	case err != nil:
 		err = fmt.Errorf("%s %w", ui.Quoted(j.times), err)
 	default:
-		err = cmp.Or(j.checkLength(), f.checkColumns(j))
+		err = cmp.Or(j.checkLength(), c.checkColumns(j))
 	}
 	if err != nil {
-		if !f.lenient || strings.Contains(rest, "lockrun") || strings.Contains(rest, f.Program) {
-			f.fail(number, "%v", err)
+		if !c.lenient || strings.Contains(rest, "lockrun") || strings.Contains(rest, c.Program) {
+			c.fail(number, "%v", err)
 		}
 		return nil
 	}
 
-	f.readCommand(j)
+	c.readCommand(j)
 	return j
 }
 
-func (f *filter) readTail(j *job) {
+func (c *converter) readTail(j *job) {
 	comment, input := cutInput(strings.Trim(j.tail, blanks))
 	if comment == "" {
 		return
 	}
 
-	f.readMark(&j.mark, j.line, unescape(comment))
-	if input != "" && !j.mark.skip && !f.lenient {
-		f.fail(j.line, `cron would truncate the "# lockrun:" comment at the %% sign; move the comment above the job`)
+	c.readDirective(&j.directive, j.line, unescape(comment))
+	if input != "" && !j.directive.skip && !c.lenient {
+		c.fail(j.line, `cron would truncate the "# lockrun:" comment at the %% sign; move the comment above the job`)
 	}
 }
 
 // readCommand analyses j's shell command. j.name is part of the key, so it is derived in the same
 // way for every cron implementation.
-func (f *filter) readCommand(j *job) {
-	j.shell = readShell(unescape(j.command), j.above, f.Program, f.Commands)
+func (c *converter) readCommand(j *job) {
+	j.shell = readShell(unescape(j.command), j.above, c.Program, c.Commands)
 	j.name = nameOf(j.shell)
 
-	if f.Host.Cron.literal() {
-		j.shell = readShell(j.forShell(f.Host.Cron), j.vars, f.Program, f.Commands)
+	if c.Host.Cron.literal() {
+		j.shell = readShell(j.forShell(c.Host.Cron), j.vars, c.Program, c.Commands)
 	}
 }
 
@@ -256,10 +256,10 @@ const shellWords = "cd source export exec eval set umask ulimit command echo pri
 
 // checkColumns returns an error if cron would interpret the line's fields differently than
 // intended.
-func (f *filter) checkColumns(j *job) error {
+func (c *converter) checkColumns(j *job) error {
 	first, more := cutFields(j.command, 1)
 	surelyUser := slices.Contains([]string{"root", "nobody", "www-data"}, first) ||
-		f.SystemFile && userName().MatchString(first) && more != ""
+		c.SystemFile && userName().MatchString(first) && more != ""
 
 	isCommand := among(shellWords, j.user) || strings.IndexAny(j.user, "/.~$") == 0 || (j.user != "" && among("&& || |", first))
 
@@ -274,7 +274,7 @@ func (f *filter) checkColumns(j *job) error {
 		return errors.New("the line has more than five time fields; remove the seconds or the year")
 	case first[0] == '-':
 		return errors.New("the command starts with an option that only some cron implementations support; remove it")
-	case strings.Contains(j.times, "#") && f.Host.Cron != Supercronic:
+	case strings.Contains(j.times, "#") && c.Host.Cron != Supercronic:
 		return errors.New("cron does not support # in the day of the week (as in FRI#2), and would start the job each week; remove the # and the number after it")
 	}
 	return nil

@@ -18,10 +18,10 @@ const colons = "\uff1a\ufe55\u2236\ua789\u02d0"
 
 // foldLookalikes replaces lookalikes of the characters used in directives with their ASCII forms,
 // and removes invisible characters.
-func asTyped(text string) string { return strings.Map(plainFor, text) }
+func foldLookalikes(text string) string { return strings.Map(asciiFor, text) }
 
 // asciiFor returns the ASCII character that r resembles, -1 if r is invisible, or else r.
-func plainFor(r rune) rune {
+func asciiFor(r rune) rune {
 	switch {
 	case r <= unicode.MaxASCII:
 		return r
@@ -42,22 +42,22 @@ func plainFor(r rune) rune {
 }
 
 // homoglyphs replaces the Cyrillic and Greek letters that resemble letters of "lockrun".
-var foreignLetters = strings.NewReplacer("\u043e", "o", "\u03bf", "o", "\u0441", "c", "\u043a", "k", "\u03ba", "k")
+var homoglyphs = strings.NewReplacer("\u043e", "o", "\u03bf", "o", "\u0441", "c", "\u043a", "k", "\u03ba", "k")
 
 var labelledComment = pattern(`^#[#\s]*(\S{6,8}):`)
 
 // isMisspeltDirective reports whether comment starts with "# lockrun:", allowing for one wrong,
 // missing or extra letter, or one transposition.
-func isMisspeltMark(comment string) bool {
+func isMisspeltDirective(comment string) bool {
 	const word = "lockrun"
 
-	m := labelledComment().FindStringSubmatch(asTyped(comment))
+	m := labelledComment().FindStringSubmatch(foldLookalikes(comment))
 	if m == nil {
 		return false
 	}
 
 	// The edit distance counts bytes, so map each non-ASCII character to a single byte.
-	label := strings.Map(func(r rune) rune { return min(r, unicode.MaxASCII) }, foreignLetters.Replace(strings.ToLower(m[1])))
+	label := strings.Map(func(r rune) rune { return min(r, unicode.MaxASCII) }, homoglyphs.Replace(strings.ToLower(m[1])))
 	for i := range len(word) - 1 {
 		if label == word[:i]+word[i+1:i+2]+word[i:i+1]+word[i+2:] {
 			return true
@@ -67,9 +67,9 @@ func isMisspeltMark(comment string) bool {
 }
 
 // describeLookalike describes the first lookalike or invisible character in text, or returns "".
-func pastedIn(text string) string {
+func describeLookalike(text string) string {
 	for _, r := range text {
-		switch plain := plainFor(r); plain {
+		switch plain := asciiFor(r); plain {
 		case r:
 		case -1:
 			return fmt.Sprintf("the invisible character %U", r)
@@ -84,24 +84,24 @@ func pastedIn(text string) string {
 
 // addLookalikeHint extends err if comment contains a lookalike character, which is the likely cause
 // and cannot be seen in an editor.
-func blamePasted(comment string, err error) error {
-	if pasted := pastedIn(comment); pasted != "" {
+func addLookalikeHint(comment string, err error) error {
+	if pasted := describeLookalike(comment); pasted != "" {
 		return fmt.Errorf("the comment contains %s, so retype it; %w", pasted, err)
 	}
 	return err
 }
 
-var specialSpaceBeforeMark = pattern(`(?i)[^\x00-\x7f]#\s*lockrun:`)
+var specialSpaceBeforeDirective = pattern(`(?i)[^\x00-\x7f]#\s*lockrun:`)
 
 // checkLookalikes warns about lookalike characters that cause no parse error: those in a key, or
 // before a trailing directive.
-func pastedIntoMark(p *plan, _ *others) string {
-	if pasted := pastedIn(specialSpaceBeforeMark().FindString(p.command)); pasted != "" {
+func checkLookalikes(p *plan, _ *jobIndex) string {
+	if pasted := describeLookalike(specialSpaceBeforeDirective().FindString(p.command)); pasted != "" {
 		return fmt.Sprintf(`the "# lockrun:" comment follows %s, so it is treated as part of the command; replace that character with an ASCII space`, pasted)
 	}
 
 	for _, key := range slices.Concat([]string{p.key()}, p.flags["with"], p.flags["with-slot"]) {
-		if pasted := pastedIn(key); pasted != "" {
+		if pasted := describeLookalike(key); pasted != "" {
 			return fmt.Sprintf("the key %+q contains %s, so it differs from the ASCII key that it resembles; retype the key", key, pasted)
 		}
 	}

@@ -27,19 +27,19 @@ type plan struct {
 	flags config.Flags // the line's options; for a plain line, without the extras
 	// settings combines flags with the crontab's variables and the config files. It is nil for a
 	// skipped or hand-written line.
-	settings *config.Input
-	refusal  error // why lockrun would reject the settings
-	script   shellscript.Script
+	settings    *config.Input
+	settingsErr error // why lockrun would reject the settings
+	script      shellscript.Script
 }
 
-func (f *filter) plan(jobs []*job) (plans []*plan) {
+func (c *converter) plan(jobs []*job) (plans []*plan) {
 	keys := keysOf(jobs)
 
 	for _, j := range jobs {
-		p := &plan{job: j, Options: &f.Options}
+		p := &plan{job: j, Options: &c.Options}
 		plans = append(plans, p)
 
-		inner, flags := f.unwrap(j)
+		inner, flags := c.unwrap(j)
 		switch {
 		case flags["schedule"] != nil:
 			p.job, p.locked, p.flags = inner, j, flags
@@ -49,18 +49,18 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 			// Always name the time zone. Otherwise a TZ variable in the crontab would affect
 			// lockrun's schedule but not cron's.
 			expr := "CRON_TZ=" + p.cronZone() + " " + j.times
-			p.flags = config.Flags{"key": {keys[j]}, "schedule": {expr}}.Over(p.asked)
+			p.flags = config.Flags{"key": {keys[j]}, "schedule": {expr}}.Over(p.requested)
 		}
-		if j.mark.skip {
+		if j.directive.skip {
 			continue
 		}
 
-		p.script = shellscript.Read(p.forShell(f.Host.Cron), j.vars.get)
+		p.script = shellscript.Read(p.forShell(c.Host.Cron), j.vars.get)
 		if p.locked != nil {
-			p.gaps = f.gapsOf(j)
+			p.gaps = c.gapsOf(j)
 		}
 		if !p.byHand {
-			f.resolve(p)
+			c.resolve(p)
 		}
 	}
 	return plans
@@ -68,32 +68,32 @@ func (f *filter) plan(jobs []*job) (plans []*plan) {
 
 // resolve computes the settings that a run of p would have. Invalid options in a directive are
 // fatal, as they are on the command line.
-func (f *filter) resolve(p *plan) {
+func (c *converter) resolve(p *plan) {
 	env := p.vars.forLockrun()
 
-	p.settings, p.refusal = f.Jobs.Resolve(p.flags, env)
-	namesStore := p.mark.flags["backend"] != nil || p.defaults.flags["backend"] != nil
-	if p.refusal == nil && namesStore && f.CheckStores != nil {
-		p.refusal = f.CheckStores(p.settings.Backends)
+	p.settings, p.settingsErr = c.Jobs.Resolve(p.flags, env)
+	namesStore := p.directive.flags["backend"] != nil || p.defaults.flags["backend"] != nil
+	if p.settingsErr == nil && namesStore && c.CheckStores != nil {
+		p.settingsErr = c.CheckStores(p.settings.Backends)
 	}
 
 	switch {
-	case p.refusal == nil, p.locked != nil:
-	case p.defaults.flags != nil && (p.mark.flags == nil || f.refusesDefaults(p, env)):
-		f.fail(p.defaults.line, "%v", p.refusal)
-	case p.mark.flags != nil:
-		f.fail(p.mark.line, "%v", p.refusal)
+	case p.settingsErr == nil, p.locked != nil:
+	case p.defaults.flags != nil && (p.directive.flags == nil || c.defaultsCauseError(p, env)):
+		c.fail(p.defaults.line, "%v", p.settingsErr)
+	case p.directive.flags != nil:
+		c.fail(p.directive.line, "%v", p.settingsErr)
 	}
 }
 
 // defaultsCauseError reports whether p's settings would fail with the same error without the job's
 // own directive.
-func (f *filter) refusesDefaults(p *plan, env []string) bool {
-	settings, err := f.Jobs.Resolve(p.common, env)
-	if err == nil && f.CheckStores != nil {
-		err = f.CheckStores(settings.Backends)
+func (c *converter) defaultsCauseError(p *plan, env []string) bool {
+	settings, err := c.Jobs.Resolve(p.common, env)
+	if err == nil && c.CheckStores != nil {
+		err = c.CheckStores(settings.Backends)
 	}
-	return err != nil && err.Error() == p.refusal.Error()
+	return err != nil && err.Error() == p.settingsErr.Error()
 }
 
 func (p *plan) key() string { return p.flags.Last("key") }
@@ -109,17 +109,17 @@ func (p *plan) extras() (words []string) {
 		words = []string{"--about", text}
 	}
 
-	for _, pair := range p.quietSkips() {
+	for _, pair := range p.skipExitCodes() {
 		if _, given := p.settings.ExitCodes[strings.TrimSuffix(pair, "=0")]; !given {
 			words = append(words, "--exit-code", pair)
 		}
 	}
-	return append(words, p.waits()...)
+	return append(words, p.waitFlags()...)
 }
 
 // skipExitCodes returns the --exit-code values that the host's cron needs. supercronic reports
 // every non-zero exit code as a failure.
-func (p *plan) quietSkips() []string {
+func (p *plan) skipExitCodes() []string {
 	if p.Host.Cron != Supercronic {
 		return nil
 	}
@@ -127,15 +127,15 @@ func (p *plan) quietSkips() []string {
 }
 
 // withoutGenerated returns the values of the option name, except those from skipExitCodes.
-func (p *plan) withoutOwn(name string, values []string) []string {
-	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return name == "exit-code" && slices.Contains(p.quietSkips(), v) })
+func (p *plan) withoutGenerated(name string, values []string) []string {
+	return slices.DeleteFunc(slices.Clone(values), func(v string) bool { return name == "exit-code" && slices.Contains(p.skipExitCodes(), v) })
 }
 
 // explicitFlags returns the options of a lockrun line, except those that a conversion generates.
-func (p *plan) chosen() config.Flags {
+func (p *plan) explicitFlags() config.Flags {
 	flags := config.Flags{}
 	maps.Copy(flags, p.flags)
-	flags["exit-code"] = p.withoutOwn("exit-code", flags["exit-code"])
+	flags["exit-code"] = p.withoutGenerated("exit-code", flags["exit-code"])
 
 	ownStandby := flags.Last("standby") == shortWait && flags["attempts"] == nil
 	ownWait := flags.Last("wait") == shortWait && (flags["standby"] != nil || flags["attempts"] != nil)
@@ -169,7 +169,7 @@ func (p *plan) generatedAbouts() []string {
 // With --wait alone, the other hosts would also wait for the current tick, and each would repeat it
 // after a failure. --standby makes a failure final, but is not added if --attempts already sets the
 // policy.
-func (p *plan) waits() (words []string) {
+func (p *plan) waitFlags() (words []string) {
 	s := p.settings
 	if s.Replace { // --wait would limit how long --replace waits for the holder to stop
 		return nil
@@ -211,13 +211,13 @@ func (p *plan) quoted() (code, behind string) {
 //
 // The key comes first, because cron uses the command as the subject of its mail.
 func (p *plan) text(extras []string, redirection string) string {
-	asked := maps.Clone(p.flags)
-	delete(asked, "key")
-	delete(asked, "schedule")
+	requested := maps.Clone(p.flags)
+	delete(requested, "key")
+	delete(requested, "schedule")
 
 	var text string
 	key, end := []string{"--key", p.key()}, []string{"--schedule", p.flags.Last("schedule"), "-c"}
-	for _, word := range slices.Concat([]string{p.Program}, key, asked.Words(), extras, end) {
+	for _, word := range slices.Concat([]string{p.Program}, key, requested.Words(), extras, end) {
 		text += escape(word) + " "
 	}
 

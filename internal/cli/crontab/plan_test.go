@@ -24,7 +24,7 @@ func flagsOfLine(t *testing.T, text string, o Options) string {
 	return regexp.MustCompile(`( -b prod| --about a|-[0-9a-f]{8})`).ReplaceAllString(m[1], "")
 }
 
-func TestWaits(t *testing.T) {
+func TestDefaultWaitAndStandby(t *testing.T) {
 	for flags, want := range map[string]string{
 		"":             "--wait 30s --standby 30s",
 		"--standby 1h": "--wait 30s --standby 1h",
@@ -33,7 +33,7 @@ func TestWaits(t *testing.T) {
 		"--wait 0":     "--wait 0 --standby 30s",
 		"--replace":    "--replace",
 	} {
-		if got := flagsOfLine(t, "* * * * * a", given(t, strings.Fields(flags)...)); !sameWords(strings.Fields(got), strings.Fields(want+" --key a")) {
+		if got := flagsOfLine(t, "* * * * * a", optionsWith(t, strings.Fields(flags)...)); !sameWords(strings.Fields(got), strings.Fields(want+" --key a")) {
 			t.Errorf("with %q: got %s", flags, got)
 		}
 	}
@@ -43,8 +43,8 @@ func TestWaits(t *testing.T) {
 	}
 }
 
-func TestMarksSetOptions(t *testing.T) {
-	o := given(t, "--standby", "1h", "--wait", "0", "--hook", "failed=x", "--hook", "lost=y")
+func TestDirectivesSetOptions(t *testing.T) {
+	o := optionsWith(t, "--standby", "1h", "--wait", "0", "--hook", "failed=x", "--hook", "lost=y")
 	const hooks = "--hook failed=x --hook lost=y"
 
 	for text, want := range map[string]string{
@@ -82,7 +82,7 @@ func sameWords(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-func TestAMarkChangesNoOtherKey(t *testing.T) {
+func TestDirectivesDoNotChangeGeneratedKeys(t *testing.T) {
 	want := keysIn(t, "@daily a # why\n@daily b\n@hourly b")
 	got := keysIn(t, "@daily a # why  # lockrun: ok\n@daily b # lockrun: --ttl 5m\n# lockrun: --wait 0\n@hourly b")
 
@@ -91,7 +91,7 @@ func TestAMarkChangesNoOtherKey(t *testing.T) {
 	}
 }
 
-func TestSkipAtTheEnd(t *testing.T) {
+func TestTrailingSkipDirective(t *testing.T) {
 	for _, line := range []string{
 		"@daily tidy # lockrun: skip", "0~30 * * * * tidy #lockrun:skip, each host", "@daily tidy;# lockrun: skip",
 		"@daily date +%F # lockrun: skip", "@daily for f (*) rm $f # lockrun: skip",
@@ -102,7 +102,7 @@ func TestSkipAtTheEnd(t *testing.T) {
 	}
 }
 
-func TestBadMarks(t *testing.T) {
+func TestInvalidDirectives(t *testing.T) {
 	for comment, want := range map[string]string{
 		"# lockrun skip":                      "malformed",
 		"# lockrun - ok":                      "malformed",
@@ -123,9 +123,9 @@ func TestBadMarks(t *testing.T) {
 	} {
 		for _, text := range []string{comment + "\n@daily a", "@daily a " + comment} {
 			out, findings := Wrap(text, options)
-			said := fmt.Sprint(findings)
+			messages := fmt.Sprint(findings)
 
-			if out != "" || len(findings) != 1 || findings[0].Line != 1 || !strings.Contains(said, want) || strings.Contains(said, "hunter2") {
+			if out != "" || len(findings) != 1 || findings[0].Line != 1 || !strings.Contains(messages, want) || strings.Contains(messages, "hunter2") {
 				t.Errorf("%s: got %q, %v", text, out, findings)
 			}
 		}
@@ -190,7 +190,7 @@ func TestWhatStaysOutsideTheQuotes(t *testing.T) {
 		{host: Host{NoMailer: true}, text: "@daily a 2>&1 >a.log", want: "'a 2>&1 >a.log'"},
 		{host: Host{NoMailer: true}, text: "@daily a >dump 2>&1", want: "'a >dump 2>&1'"},
 	} {
-		out, _ := Wrap(c.text, on(c.host))
+		out, _ := Wrap(c.text, optionsFor(c.host))
 		if !strings.HasSuffix(out, " -c "+c.want+"\n") {
 			t.Errorf("%s: got %s", c.text, out)
 		}
@@ -205,7 +205,7 @@ func TestWhatStaysOutsideTheQuotes(t *testing.T) {
 
 var convertedKey = regexp.MustCompile(`--key \S+`)
 
-func TestALongLineGoesWithoutExtras(t *testing.T) {
+func TestLongLineOmitsExtras(t *testing.T) {
 	out, findings := Wrap("@daily a "+strings.Repeat("x", 900), options)
 	if out == "" || strings.Contains(out, "--about") {
 		t.Errorf("got %q, %v", out, findings)

@@ -13,9 +13,9 @@ import (
 
 // rollout matches the entries of the installed crontab with those of the new crontab.
 type rollout struct {
-	filter
-	replaced, successor map[*entry]*entry // new to installed entry, and the reverse
-	gone                []*entry          // installed entries without a successor
+	converter
+	predecessor, successor map[*entry]*entry // new to installed entry, and the reverse
+	gone                   []*entry          // installed entries without a successor
 
 	// Indexes of the installed entries whose key may have changed. byCommand covers the entries
 	// whose command was edited or removed, and the goneBy maps cover the entries in gone.
@@ -26,7 +26,7 @@ type rollout struct {
 }
 
 func newRollout(before, after []*entry, o Options) *rollout {
-	r := &rollout{filter: filter{Options: o}, replaced: map[*entry]*entry{}, successor: map[*entry]*entry{}}
+	r := &rollout{converter: converter{Options: o}, predecessor: map[*entry]*entry{}, successor: map[*entry]*entry{}}
 	r.pairUp(before, after)
 	r.gone = slices.DeleteFunc(slices.Clone(before), func(was *entry) bool { return r.successor[was] != nil })
 
@@ -44,7 +44,7 @@ func newRollout(before, after []*entry, o Options) *rollout {
 func keyedBy(entries []*entry, name func(*entry) string) map[string][]*entry {
 	groups := map[string][]*entry{}
 	for _, e := range entries {
-		if e.key != "" && len(groups[name(e)]) < few {
+		if e.key != "" && len(groups[name(e)]) < maxCandidates {
 			groups[name(e)] = append(groups[name(e)], e)
 		}
 	}
@@ -54,7 +54,7 @@ func keyedBy(entries []*entry, name func(*entry) string) map[string][]*entry {
 // pairUp matches each entry of after with the entry of before that it replaces, trying the most
 // reliable criterion first.
 func (r *rollout) pairUp(before, after []*entry) {
-	for _, likeness := range []struct {
+	for _, criterion := range []struct {
 		of        func(*entry) string
 		onlyPlain bool // a locked job is matched only by text or key
 	}{
@@ -63,23 +63,23 @@ func (r *rollout) pairUp(before, after []*entry) {
 		{of: func(e *entry) string { return e.times + "\n" + e.command }, onlyPlain: true},
 		{of: func(e *entry) string { return e.command }, onlyPlain: true},
 	} {
-		single := map[string][]*entry{}
+		unmatched := map[string][]*entry{}
 		for _, was := range before {
-			if name := likeness.of(was); name != "" && r.successor[was] == nil && (was.key == "" || !likeness.onlyPlain) {
-				single[name] = append(single[name], was)
+			if name := criterion.of(was); name != "" && r.successor[was] == nil && (was.key == "" || !criterion.onlyPlain) {
+				unmatched[name] = append(unmatched[name], was)
 			}
 		}
 
 		for _, e := range after {
-			if name := likeness.of(e); r.replaced[e] == nil && len(single[name]) > 0 {
-				was := single[name][0]
-				r.replaced[e], r.successor[was], single[name] = was, e, single[name][1:]
+			if name := criterion.of(e); r.predecessor[e] == nil && len(unmatched[name]) > 0 {
+				was := unmatched[name][0]
+				r.predecessor[e], r.successor[was], unmatched[name] = was, e, unmatched[name][1:]
 			}
 		}
 	}
 }
 
-func (e *entry) isSkipped() bool { return e.key == "" && e.plan != nil && e.plan.mark.skip }
+func (e *entry) isSkipped() bool { return e.key == "" && e.plan != nil && e.plan.directive.skip }
 
 func (r *rollout) check(e *entry) {
 	switch {
@@ -87,26 +87,26 @@ func (r *rollout) check(e *entry) {
 		r.checkLock(e)
 	case e.key != "":
 		r.checkKey(e)
-		r.checkStore(r.replaced[e], e)
+		r.checkStore(r.predecessor[e], e)
 	}
 }
 
 // checkLock reports an installed job that would lose its lock because a deleted job's "skip"
 // directive now applies to it.
 func (r *rollout) checkLock(e *entry) {
-	mark := e.plan.mark
-	if r.replaced[e] != nil || !(mark.skipsAndLocks() || r.losesSkip) {
+	directive := e.plan.directive
+	if r.predecessor[e] != nil || !(directive.skipsAndLocks() || r.losesSkip) {
 		return
 	}
 
-	if was := slices.Concat(r.goneByKey[e.plan.prefix+mark.flags.Last("key")], r.byCommand[e.command]); len(was) > 0 {
+	if was := slices.Concat(r.goneByKey[e.plan.prefix+directive.flags.Last("key")], r.byCommand[e.command]); len(was) > 0 {
 		r.risk(e.line, `the job %q would lose its lock, and run on every host; its "# lockrun: skip" may be left over from a deleted job`, was[0].key)
 	}
 }
 
 // checkKey reports a job that appears to be an installed job with a different key.
 func (r *rollout) checkKey(e *entry) {
-	own := r.replaced[e]
+	own := r.predecessor[e]
 	if own != nil && own.command == e.command {
 		return
 	}
@@ -135,7 +135,7 @@ func seemsEdited(was, e *entry) bool {
 	switch {
 	case sameTimes && sameAbout:
 		return true
-	case e.plan.named(): // a new explicit key suggests a new job
+	case e.plan.hasExplicitKey(): // a new explicit key suggests a new job
 		return false
 	}
 	return sameAbout || (sameTimes && (was.plan.name == e.plan.name || shareMostWords(was.command, e.command)))
@@ -153,11 +153,11 @@ func howToKeep(key string, p *plan) string {
 		return "keep the job's previous --key"
 	}
 
-	mark := config.Flags{"key": {key}, "prefix": {""}}
+	directive := config.Flags{"key": {key}, "prefix": {""}}
 	if rest, hasPrefix := strings.CutPrefix(key, p.prefix); hasPrefix && rest != "" {
-		mark = config.Flags{"key": {rest}}
+		directive = config.Flags{"key": {rest}}
 	}
-	return fmt.Sprintf(`to keep the old key, write "%s" above the job`, comment("", mark))
+	return fmt.Sprintf(`to keep the old key, write "%s" above the job`, formatDirective("", directive))
 }
 
 // checkStore warns if a job's old and new lines have no store in common.
@@ -168,7 +168,7 @@ func (r *rollout) checkStore(was, e *entry) {
 
 	stays := func(st config.Store) bool { return slices.ContainsFunc(e.plan.settings.Backends, st.Same) }
 	if !slices.ContainsFunc(was.plan.settings.Backends, stays) {
-		r.doubtOnce(e.line, "this change moves the job to another store, so the job would run twice until all hosts have the new crontab; "+
+		r.warnOnce(e.line, "this change moves the job to another store, so the job would run twice until all hosts have the new crontab; "+
 			"first configure both stores on all hosts, as in -b OLD -b NEW")
 	}
 }

@@ -12,7 +12,7 @@ func risksIn(findings []Finding) []Finding {
 	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !f.Risky })
 }
 
-func TestMarksOfOneJobHaveToAgree(t *testing.T) {
+func TestConflictingDirectives(t *testing.T) {
 	for text, want := range map[string]string{
 		"# lockrun: skip\n# lockrun: --key pay\n@daily pay":                          "has lock options but is also marked",
 		"# lockrun: skip\n#DISABLED 0 3 * * * tidy\n@daily pay # lockrun: ok -k pay": "has lock options but is also marked",
@@ -29,7 +29,7 @@ func TestMarksOfOneJobHaveToAgree(t *testing.T) {
 	}
 }
 
-func TestAJobThatWouldLoseItsLockByAccident(t *testing.T) {
+func TestCompareDetectsAccidentalSkip(t *testing.T) {
 	const skip, tidy, named, pay = "# lockrun: skip\n", "0 3 * * * tidy\n", "# lockrun: --key pay\n", "0 2 * * * pay\n"
 
 	for _, c := range []struct {
@@ -49,7 +49,7 @@ func TestAJobThatWouldLoseItsLockByAccident(t *testing.T) {
 	}
 }
 
-func TestMarksThatOnlyLookRight(t *testing.T) {
+func TestLookalikeDirectives(t *testing.T) {
 	for comment, want := range map[string]string{
 		"#\u00a0lockrun: skip":               "non-ASCII space U+00A0",
 		"#\u3000lockrun: defaults -b a":      "non-ASCII space U+3000",
@@ -81,7 +81,7 @@ func TestMarksThatOnlyLookRight(t *testing.T) {
 	}
 }
 
-func TestLinesThatACronRefuses(t *testing.T) {
+func TestLinesThatCronRejects(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("Vixie cron is treated as Debian's cron only on Linux")
 	}
@@ -120,17 +120,17 @@ func TestLinesThatACronRefuses(t *testing.T) {
 		"*/5 1-3,07 1-31/2 JAN-mar Mon a": {}, `A = "b 'c'"`: {}, `A=""`: {}, `A=b "c`: {}, "@reboot a": {},
 	} {
 		for name, cron := range map[string]Cron{"debian": Vixie, "cronie": Cronie, "busybox": BusyBox, "supercronic": Supercronic, "none": ""} {
-			out, findings := Wrap(line, on(Host{Cron: cron}))
+			out, findings := Wrap(line, optionsFor(Host{Cron: cron}))
 
-			doubts := strings.Join(doubtsIn(findings), " ")
-			refused, doubted := len(risksIn(findings)) == 1, strings.Contains(doubts, "misreads") || strings.Contains(doubts, " accept")
-			if out == "" || refused != among(want.rejectedBy, name) || doubted != among(want.warnedFor, name) {
+			warnings := strings.Join(warningsIn(findings), " ")
+			refused, warned := len(risksIn(findings)) == 1, strings.Contains(warnings, "misreads") || strings.Contains(warnings, " accept")
+			if out == "" || refused != among(want.rejectedBy, name) || warned != among(want.warnedFor, name) {
 				t.Errorf("%.40s under %s: got %v", line, name, findings)
 			}
 		}
 	}
 
-	system := on(Host{Cron: Vixie})
+	system := optionsFor(Host{Cron: Vixie})
 	system.System = true
 	if _, findings := Wrap("A=", system); len(risksIn(findings)) != 1 {
 		t.Errorf("got %v, want one risky finding, because crontab(1) does not validate system crontabs", findings)
@@ -170,7 +170,7 @@ func TestOnlyKeysOfTheSamePrefixAreRetired(t *testing.T) {
 	}
 }
 
-func TestAJobThatMovesBelowAnotherValue(t *testing.T) {
+func TestCompareDetectsChangedEnvironment(t *testing.T) {
 	const a, b = "@daily a # lockrun: -k a\n", "@daily b # lockrun: -k b\n"
 
 	changes, _ := Compare(mustWrap(t, "X=1\n"+a+"X=2\n"+b, options), mustWrap(t, "X=1\nX=2\n"+b+a, options), options)

@@ -87,7 +87,7 @@ func TestAdoptedKeys(t *testing.T) {
 }
 
 func TestAdopt(t *testing.T) {
-	old := mustWrap(t, "@daily a 'x y' %in\n@hourly b # lockrun: --attempts 1", given(t, "--timeout", "10m"))
+	old := mustWrap(t, "@daily a 'x y' %in\n@hourly b # lockrun: --attempts 1", optionsWith(t, "--timeout", "10m"))
 	a, b := keysIn(t, "@daily a 'x y' %in")[0], keysIn(t, "@hourly b")[0]
 	prefixed := options
 	prefixed.Prefix = "eu/"
@@ -100,7 +100,7 @@ func TestAdopt(t *testing.T) {
 		text, want string
 	}{
 		"plain jobs": {
-			given(t, "--hook", "failed=mail -s 'it'"), kept + "@daily dump a\n# lockrun: --key dump-3\n@daily c\n@daily dump b",
+			optionsWith(t, "--hook", "failed=mail -s 'it'"), kept + "@daily dump a\n# lockrun: --key dump-3\n@daily c\n@daily dump b",
 			`# lockrun: defaults -b prod --hook 'failed=mail -s '\''it'\'''` + "\n\n" + kept +
 				"# lockrun: --key dump-2\n@daily dump a\n# lockrun: --key dump-3\n@daily c\n# lockrun: --key dump-4\n@daily dump b\n",
 		},
@@ -110,7 +110,7 @@ func TestAdopt(t *testing.T) {
 				"# lockrun: --key " + b + "\n@hourly b # lockrun: --attempts 1\n",
 		},
 		"both, with other options": {
-			given(t, "--timeout", "1h"), old + "@daily c",
+			optionsWith(t, "--timeout", "1h"), old + "@daily c",
 			"# lockrun: defaults -b prod --timeout 1h\n\n# lockrun: --key " + a + " --timeout 10m\n@daily a 'x y' %in\n" +
 				"# lockrun: --key " + b + " --timeout 10m\n@hourly b # lockrun: --attempts 1\n# lockrun: --key c\n@daily c\n",
 		},
@@ -144,7 +144,7 @@ func TestAdopt(t *testing.T) {
 	}
 }
 
-func TestAdoptedJobsOutlastARestartOfTheStore(t *testing.T) {
+func TestAdoptAddsTTLAndStandby(t *testing.T) {
 	for _, c := range []struct{ options, text, want string }{
 		{"", "@daily a", "--ttl 10m --standby 30m"},
 		{"--timeout 1h", "@daily a", "--ttl 10m --timeout 1h --standby 2h"},
@@ -155,7 +155,7 @@ func TestAdoptedJobsOutlastARestartOfTheStore(t *testing.T) {
 		{"", "LOCKRUN_TTL=2m\n@daily a", "--standby 6m"},
 		{"", mustWrap(t, "@daily a", options) + "@daily b", ""},
 	} {
-		o := given(t, strings.Fields(c.options)...)
+		o := optionsWith(t, strings.Fields(c.options)...)
 		o.Prefix = "shop/"
 
 		source, findings := Adopt(c.text, o)
@@ -167,7 +167,7 @@ func TestAdoptedJobsOutlastARestartOfTheStore(t *testing.T) {
 
 func TestAdoptionWarnsOfNewKeysWithoutAPrefix(t *testing.T) {
 	_, findings := Adopt("@daily /srv/shop/bin/backup.sh\n@daily report", options)
-	if got := doubtsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: unprefixed keys like "backup" may collide`) {
+	if got := warningsIn(findings); len(got) != 1 || !strings.HasPrefix(got[0], `4: unprefixed keys like "backup" may collide`) {
 		t.Errorf("got %v", findings)
 	}
 
@@ -185,7 +185,7 @@ func TestChanges(t *testing.T) {
 	var got []string
 	changes, findings := Compare(old, next, options)
 	for _, c := range changes {
-		got = append(got, fmt.Sprint(c.Verb, " ", c.Name, ": ", c.Detail))
+		got = append(got, fmt.Sprint(c.Kind, " ", c.Name, ": ", c.Detail))
 	}
 
 	want := []string{
@@ -198,7 +198,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-func TestAJobThatWouldRunTwiceDuringTheRollout(t *testing.T) {
+func TestCompareDetectsKeyAndStoreChanges(t *testing.T) {
 	const job, named = "@daily manage.py send --days 1\n", "# lockrun: --key send\n"
 	hashed := `write "# lockrun: --key ` + keysIn(t, job)[0] + `" above`
 

@@ -16,27 +16,27 @@ import (
 
 // Undo returns the crontab without its lockrun calls, or "" if a finding is fatal.
 func Undo(text string, o Options) (string, []Finding) {
-	f := &filter{Options: o, lenient: true}
-	lines, jobs := f.parse(text)
+	c := &converter{Options: o, lenient: true}
+	lines, jobs := c.parse(text)
 	had := map[*job]string{}
 
 	for i, j := range jobs {
-		if inner, flags := f.unwrap(j); inner != nil {
+		if inner, flags := c.unwrap(j); inner != nil {
 			jobs[i], had[inner] = inner, flags.Last("key")
 			lines[j.line-1] = j.head + inner.command + inner.input + j.tail
 		} else if j.shell.wrapped() {
-			lines[j.line-1] = j.head + f.cutCalls(j) + j.input + j.tail
+			lines[j.line-1] = j.head + c.cutCalls(j) + j.input + j.tail
 		}
 	}
 
 	// Users change options by undoing and converting again, so warn if that would change a key.
 	for j, key := range keysOf(jobs) {
 		if old := had[j]; old != "" && !strings.HasSuffix(old, key) {
-			f.doubt(j.line, fmt.Sprintf(`converting this job again would change its key; to keep the key, write "# lockrun: --key %s" above the job`,
+			c.warn(j.line, fmt.Sprintf(`converting this job again would change its key; to keep the key, write "# lockrun: --key %s" above the job`,
 				ui.ShellWord(old)))
 		}
 	}
-	return f.result(lines)
+	return c.result(lines)
 }
 
 // wrappedLine matches a line converted by any release. It captures the lockrun call, the argument
@@ -46,7 +46,7 @@ var wrappedLine = pattern(`^((?:(?:[^\s'\\%]|'[^']*'|\\.)+[ \t]+)+?)-c[ \t]+((?:
 
 // unwrap returns the original job and lockrun's flags if j is a single lockrun call with -c.
 // Otherwise it returns nil.
-func (f *filter) unwrap(j *job) (*job, config.Flags) {
+func (c *converter) unwrap(j *job) (*job, config.Flags) {
 	text := j.command + j.input
 	if len(text) > maxCommand {
 		return nil, nil
@@ -60,7 +60,7 @@ func (f *filter) unwrap(j *job) (*job, config.Flags) {
 
 	words, _ := literalWords(unescape(call))
 	code, _ := literalWords(word)
-	if len(words) == 0 || len(code) != 1 || !f.isLockrun(words[0]) || !strings.Contains(code[0], log) {
+	if len(words) == 0 || len(code) != 1 || !c.isLockrun(words[0]) || !strings.Contains(code[0], log) {
 		return nil, nil
 	}
 
@@ -75,36 +75,36 @@ func (f *filter) unwrap(j *job) (*job, config.Flags) {
 		return nil, nil
 	}
 
-	f.readCommand(&inner)
+	c.readCommand(&inner)
 	if operator == ">>" {
-		if s := shellscript.Read(inner.forShell(f.Host.Cron), j.vars.get); s.Log != log || !s.AppendsBoth {
+		if s := shellscript.Read(inner.forShell(c.Host.Cron), j.vars.get); s.Log != log || !s.AppendsBoth {
 			return nil, nil // the user added this redirection, and the job depends on it
 		}
 	}
 	return &inner, flags
 }
 
-func (f *filter) isLockrun(word string) bool {
-	return path.Base(word) == "lockrun" || word == f.Program
+func (c *converter) isLockrun(word string) bool {
+	return path.Base(word) == "lockrun" || word == c.Program
 }
 
 // cutCalls returns a hand-written command without its lockrun calls. If it cannot remove all of
 // them, it adds a finding and returns the command unchanged.
-func (f *filter) cutCalls(j *job) string {
+func (c *converter) cutCalls(j *job) string {
 	command := j.command
 	for range j.shell.calls {
-		command = f.cutCall(command, j.vars)
+		command = c.cutCall(command, j.vars)
 	}
 
-	if readShell(unescape(command), j.vars, f.Program, f.Commands).wrapped() {
-		f.note(j.line, "lockrun was not removed from this line, because the line is not a simple lockrun invocation; edit it by hand")
+	if readShell(unescape(command), j.vars, c.Program, c.Commands).wrapped() {
+		c.reportProblem(j.line, "lockrun was not removed from this line, because the line is not a simple lockrun invocation; edit it by hand")
 		return j.command
 	}
 	return command
 }
 
 // cutCall removes the first lockrun call that runs a job. A call with -c is replaced by a shell.
-func (f *filter) cutCall(command string, vars *variables) string {
+func (c *converter) cutCall(command string, vars *variables) string {
 	file := parseInPlace(command)
 	if file == nil {
 		return command
@@ -113,7 +113,7 @@ func (f *filter) cutCall(command string, vars *variables) string {
 	result := command
 	syntax.Walk(file, func(node syntax.Node) bool {
 		if call, ok := node.(*syntax.CallExpr); ok && result == command {
-			result = f.withoutLockrun(command, call.Args, vars)
+			result = c.withoutLockrun(command, call.Args, vars)
 		}
 		return result == command
 	})
@@ -122,24 +122,24 @@ func (f *filter) cutCall(command string, vars *variables) string {
 
 // callOfLockrun returns args from the word "lockrun" onwards, and the parsed call. It returns nil
 // if args has no lockrun call that runs a job.
-func (f *filter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*syntax.Word, config.Call) {
+func (c *converter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*syntax.Word, config.Call) {
 	start := slices.IndexFunc(args, func(arg *syntax.Word) bool {
 		words := wordsOf([]*syntax.Word{arg}, vars)
-		return len(words) > 0 && f.isLockrun(words[0])
+		return len(words) > 0 && c.isLockrun(words[0])
 	})
 	if start < 0 {
 		return nil, config.Call{}
 	}
 
-	call, err := config.Inspect(f.Commands, wordsOf(args[start:], vars)[1:])
+	call, err := config.Inspect(c.Commands, wordsOf(args[start:], vars)[1:])
 	if err != nil || call.Subcommand != "run" {
 		return nil, config.Call{}
 	}
 	return args[start:], call
 }
 
-func (f *filter) withoutLockrun(command string, args []*syntax.Word, vars *variables) string {
-	args, call := f.callOfLockrun(args, vars)
+func (c *converter) withoutLockrun(command string, args []*syntax.Word, vars *variables) string {
+	args, call := c.callOfLockrun(args, vars)
 	if args == nil {
 		return command
 	}

@@ -60,7 +60,7 @@ func (a *assignments) add(name string, b binding) {
 	switch isNew := a.byName[name] == nil; {
 	case isNew && config.IsVariable(name):
 		a.options = append(a.options, name)
-	case isNew && len(a.stages) < few && environmentName().MatchString(name):
+	case isNew && len(a.stages) < maxCandidates && environmentName().MatchString(name):
 		a.stages = append(a.stages, name)
 	}
 
@@ -124,7 +124,7 @@ func (v *variables) forLockrun() (env []string) {
 
 // reveals reports whether arg equals the value of any variable, or contains the value of a variable
 // whose name suggests a secret.
-func (v *variables) givesAway(arg string) bool {
+func (v *variables) reveals(arg string) bool {
 	if v == nil {
 		return false
 	}

@@ -12,14 +12,14 @@ import (
 
 // connect sends the first request to a store, allowing the same extra time for DNS lookups as a run
 // does, and reports slow name resolution.
-func (e *Exam) connect(b core.Backend, role string) error {
+func (c *Checker) connect(b core.Backend, role string) error {
 	measured := dial.WithAllowance(context.Background())
 	ctx := measured
-	if e.Cfg.ExplicitBackendTimeout {
+	if c.Cfg.ExplicitBackendTimeout {
 		ctx = context.Background()
 	}
 
-	ctx, cancel := dial.WithTimeout(ctx, e.Cfg.BackendTimeout)
+	ctx, cancel := dial.WithTimeout(ctx, c.Cfg.BackendTimeout)
 	defer cancel()
 
 	_, err := b.Now(ctx)
@@ -32,7 +32,7 @@ func (e *Exam) connect(b core.Backend, role string) error {
 
 	lookups := dial.AllowanceUsed(measured)
 	if lookups > time.Second {
-		e.pass(b.Name(), role+"DNS", "name resolution took "+ui.Duration(lookups), "check this host's name servers")
+		c.pass(b.Name(), role+"DNS", "name resolution took "+ui.Duration(lookups), "check this host's name servers")
 	}
 
 	return nil

@@ -16,7 +16,7 @@ import (
 )
 
 // Checker performs the checks of one invocation of lockrun doctor.
-type Exam struct {
+type Checker struct {
 	Cfg      *config.Config
 	Env      []string
 	Stores   *storeset.Set
@@ -32,31 +32,31 @@ type Exam struct {
 // Timing describes the renewal schedule of a lease, measured from when the last successful renewal
 // was sent.
 type Timing struct {
-	Every time.Duration // between renewals
-	Grace time.Duration // between SIGTERM and SIGKILL
-	Term  time.Duration // until the command receives SIGTERM
+	Heartbeat time.Duration // between renewals
+	Grace     time.Duration // between SIGTERM and SIGKILL
+	Term      time.Duration // until the command receives SIGTERM
 }
 
 // Checks runs all checks and returns their findings. An unreachable store is reported as a finding.
-func (e *Exam) Checks() []backends.Check {
-	e.checkStores("", storeset.Backend)
-	e.checkStores("record ", storeset.Record)
-	e.checkStores("fallback ", storeset.Fallback)
+func (c *Checker) Checks() []backends.Check {
+	c.checkStores("", storeset.Backend)
+	c.checkStores("record ", storeset.Record)
+	c.checkStores("fallback ", storeset.Fallback)
 
-	e.checkCautions()
-	e.checkHost()
-	e.checkHooks()
-	e.checkJob()
-	return e.checks
+	c.checkCautions()
+	c.checkHost()
+	c.checkHooks()
+	c.checkJob()
+	return c.checks
 }
 
 // pass records a check that passed. If remedy is not empty, the finding is shown as advice.
-func (e *Exam) pass(where, check, cause, remedy string) {
-	e.checks = append(e.checks, backends.Check{Backend: where, Check: check, OK: true, Cause: cause, Remedy: remedy})
+func (c *Checker) pass(where, check, cause, remedy string) {
+	c.checks = append(c.checks, backends.Check{Backend: where, Check: check, OK: true, Cause: cause, Remedy: remedy})
 }
 
-func (e *Exam) fail(where, check, cause, remedy string) {
-	e.checks = append(e.checks, backends.Check{Backend: where, Check: check, Cause: cause, Remedy: remedy})
+func (c *Checker) fail(where, check, cause, remedy string) {
+	c.checks = append(c.checks, backends.Check{Backend: where, Check: check, Cause: cause, Remedy: remedy})
 }
 
 // when returns remedy if needed is true, and otherwise "".
@@ -68,107 +68,107 @@ func when(needed bool, remedy string) string {
 }
 
 // checkStores checks the stores sequentially, so that they do not distort each other's timing.
-func (e *Exam) checkStores(label string, role storeset.Role) {
-	for _, store := range e.Stores.With(role) {
-		e.checkStore(label, store)
+func (c *Checker) checkStores(label string, role storeset.Role) {
+	for _, store := range c.Stores.With(role) {
+		c.checkStore(label, store)
 	}
 }
 
 // checkStore checks one store. role is prepended to the names of the checks.
-func (e *Exam) checkStore(role string, store *storeset.Member) {
+func (c *Checker) checkStore(role string, store *storeset.Member) {
 	b, err := store.Open()
 	if err != nil {
-		e.checkOpen(store.Name(), role, err)
+		c.checkOpen(store.Name(), role, err)
 		return
 	}
 
 	var offset, margin time.Duration
-	err = e.connect(b, role)
+	err = c.connect(b, role)
 	if err == nil {
-		offset, margin, err = e.measure(b)
+		offset, margin, err = c.measure(b)
 	}
-	e.checkOpen(b.Name(), role, err)
+	c.checkOpen(b.Name(), role, err)
 	if err == nil {
-		e.checkScope(b, role, store)
+		c.checkScope(b, role, store)
 	}
 
-	ctx, cancel := context.WithTimeout(context.Background(), e.Cfg.BackendTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.Cfg.BackendTimeout)
 	defer cancel()
-	for _, c := range b.Doctor(ctx) {
-		c.Check = role + c.Check
-		e.checks = append(e.checks, c)
+	for _, finding := range b.Doctor(ctx) {
+		finding.Check = role + finding.Check
+		c.checks = append(c.checks, finding)
 	}
 
 	if err == nil && !strings.HasPrefix(b.Name(), "sqlite:") { // SQLite uses the host's clock
-		e.pass(b.Name(), role+"round trip", "the fastest of five requests took "+ui.Duration(2*margin), "")
-		e.checkClock(b.Name(), role, offset, margin)
+		c.pass(b.Name(), role+"round trip", "the fastest of five requests took "+ui.Duration(2*margin), "")
+		c.checkClock(b.Name(), role, offset, margin)
 	}
 	if err == nil {
-		e.checkDrain(b.Name(), role, b)
+		c.checkDrain(b.Name(), role, b)
 	}
-	if err == nil && e.Cfg.Key != "" && store == e.Stores.Main() { // the main store keeps the history
-		e.history, e.historyErr = ask(e, func(ctx context.Context) ([]backends.Record, error) {
-			return b.History(ctx, backends.Query{Key: e.Cfg.Key, Limit: 500})
+	if err == nil && c.Cfg.Key != "" && store == c.Stores.Main() { // the main store keeps the history
+		c.history, c.historyErr = withTimeout(c, func(ctx context.Context) ([]backends.Record, error) {
+			return b.History(ctx, backends.Query{Key: c.Cfg.Key, Limit: 500})
 		})
 	}
 }
 
 // withTimeout calls f with the backend timeout.
-func ask[T any](e *Exam, f func(context.Context) (T, error)) (T, error) {
-	return backends.Within(context.Background(), e.Cfg.BackendTimeout, f)
+func withTimeout[T any](c *Checker, f func(context.Context) (T, error)) (T, error) {
+	return backends.Within(context.Background(), c.Cfg.BackendTimeout, f)
 }
 
-func (e *Exam) checkOpen(store, role string, err error) {
+func (c *Checker) checkOpen(store, role string, err error) {
 	switch known, ok := errors.AsType[*backends.Error](err); {
 	case ok:
-		e.fail(store, role+"open", "cannot "+known.Op+": "+known.Err.Error(), known.Remedy)
+		c.fail(store, role+"open", "cannot "+known.Op+": "+known.Err.Error(), known.Remedy)
 	case err != nil:
-		e.fail(store, role+"open", err.Error(), "")
+		c.fail(store, role+"open", err.Error(), "")
 	default:
-		e.pass(store, role+"open", "the store is reachable", "")
+		c.pass(store, role+"open", "the store is reachable", "")
 	}
 }
 
 // measure times a few requests, and returns how far the store's clock is ahead of this host's, and
 // the margin of error. It only reads, so that doctor works without write access.
-func (e *Exam) measure(b core.Backend) (offset, margin time.Duration, err error) {
+func (c *Checker) measure(b core.Backend) (offset, margin time.Duration, err error) {
 	for i := range 5 {
 		sent := time.Now()
-		now, err := ask(e, b.Now)
+		now, err := withTimeout(c, b.Now)
 		if half := time.Since(sent) / 2; i == 0 || half < margin {
 			offset, margin = now.Sub(sent.Add(half)), half
 		}
 		sent = time.Now()
-		if err == nil && e.Cfg.Key != "" {
-			_, err = ask(e, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, e.Cfg.Key) })
+		if err == nil && c.Cfg.Key != "" {
+			_, err = withTimeout(c, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, c.Cfg.Key) })
 		}
 		if err != nil {
 			return 0, 0, err
 		}
-		e.slowest = max(e.slowest, time.Since(sent))
+		c.slowest = max(c.slowest, time.Since(sent))
 	}
 	return offset, margin, nil
 }
 
 // checkDrain reports whether this host is drained. The history does not show that, because a
 // drained host's runs leave no record.
-func (e *Exam) checkDrain(store, role string, rules backends.RulePauser) {
-	inForce, _ := ask(e, rules.PauseRules) // the other checks report store failures
+func (c *Checker) checkDrain(store, role string, rules backends.RulePauser) {
+	inForce, _ := withTimeout(c, rules.PauseRules) // the other checks report store failures
 
 	for _, rule := range inForce {
-		if rule.Scope == backends.HostScope(e.Cfg.Holder) {
-			e.pass(store, role+"drain", fmt.Sprintf("host %q starts no jobs, because it was drained by %s", e.Cfg.Holder, rule.By),
-				"to let the host start jobs again, run lockrun resume --host "+ui.ShellWord(e.Cfg.Holder))
+		if rule.Scope == backends.HostScope(c.Cfg.Holder) {
+			c.pass(store, role+"drain", fmt.Sprintf("host %q starts no jobs, because it was drained by %s", c.Cfg.Holder, rule.By),
+				"to let the host start jobs again, run lockrun resume --host "+ui.ShellWord(c.Cfg.Holder))
 		}
 	}
 }
 
-func (e *Exam) checkClock(store, role string, offset, margin time.Duration) {
+func (c *Checker) checkClock(store, role string, offset, margin time.Duration) {
 	direction := "ahead of"
 	if offset < 0 {
 		direction = "behind"
 	}
-	e.pass(store, role+"clock", fmt.Sprintf("the store's clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
+	c.pass(store, role+"clock", fmt.Sprintf("the store's clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
 		when(offset.Abs() > margin+time.Second,
 			"run NTP on this host and the store's server, because --schedule and the history use the store's clock; "+
 				"the clock difference does not affect locking"))

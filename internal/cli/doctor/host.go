@@ -9,35 +9,35 @@ import (
 )
 
 // checkHost checks this host's clocks and its support for process supervision.
-func (e *Exam) checkHost() {
-	e.checkSuspend(boottime.CountsSuspend())
-	e.checkNTP(kernelClock())
+func (c *Checker) checkHost() {
+	c.checkSuspend(boottime.CountsSuspend())
+	c.checkNTP(kernelClock())
 	missing := append(supervise.Unprotected(), supervise.TryGuard()...)
 	for _, m := range missing {
-		e.pass("host", "supervision", m.What, m.Remedy)
+		c.pass("host", "supervision", m.What, m.Remedy)
 	}
 	if missing == nil {
-		e.pass("host", "supervision", "lockrun can find and stop all processes of a job", "")
+		c.pass("host", "supervision", "lockrun can find and stop all processes of a job", "")
 	}
 }
 
-func (e *Exam) checkSuspend(counted bool) {
+func (c *Checker) checkSuspend(counted bool) {
 	if counted {
-		e.pass("host", "clock", "lease timers keep running during suspend", "")
+		c.pass("host", "clock", "lease timers keep running during suspend", "")
 	} else {
-		e.pass("host", "clock", "lease timers may stop during suspend", "do not suspend this host while a job runs")
+		c.pass("host", "clock", "lease timers may stop during suspend", "do not suspend this host while a job runs")
 	}
 }
 
 // checkNTP never reports a failure, because lease deadlines do not depend on the wall clock.
-func (e *Exam) checkNTP(synced bool, maxError time.Duration, err error) {
+func (c *Checker) checkNTP(synced bool, maxError time.Duration, err error) {
 	switch {
 	case err != nil:
-		e.pass("host", "ntp", "cannot determine whether NTP synchronises this host's clock: "+err.Error(), "")
+		c.pass("host", "ntp", "cannot determine whether NTP synchronises this host's clock: "+err.Error(), "")
 	case synced:
-		e.pass("host", "ntp", "NTP keeps this host's clock within "+ui.Duration(maxError), "")
+		c.pass("host", "ntp", "NTP keeps this host's clock within "+ui.Duration(maxError), "")
 	default:
-		e.pass("host", "ntp", "this host's clock is not synchronised",
+		c.pass("host", "ntp", "this host's clock is not synchronised",
 			"run chrony or systemd-timesyncd (for a container, on its host); "+
 				"a wrong clock affects log timestamps, and also --schedule if you use the local SQLite store")
 	}

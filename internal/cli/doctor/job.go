@@ -13,49 +13,49 @@ import (
 )
 
 // checkJob compares the job's settings with its history. Conflicting settings are reported even without a key.
-func (e *Exam) checkJob() {
-	for _, p := range e.Cfg.Conflicts {
-		e.fail("job", "settings", p.Text, fmt.Sprintf("a run with these settings would exit %d", e.ExitCode(p.Exit)))
+func (c *Checker) checkJob() {
+	for _, p := range c.Cfg.Conflicts {
+		c.fail("job", "settings", p.Text, fmt.Sprintf("a run with these settings would exit %d", c.ExitCode(p.Exit)))
 	}
-	if e.Cfg.Key == "" || len(e.Cfg.Conflicts) > 0 {
+	if c.Cfg.Key == "" || len(c.Cfg.Conflicts) > 0 {
 		return
 	}
-	if e.Cfg.AutoTTL {
-		successes := e.runs(backends.Succeeded)
-		e.Cfg = e.Cfg.WithTTL(config.TTLFor(successes[:min(len(successes), config.AutoTTLRuns)]))
+	if c.Cfg.AutoTTL {
+		successes := c.runs(backends.Succeeded)
+		c.Cfg = c.Cfg.WithTTL(config.TTLFor(successes[:min(len(successes), config.AutoTTLRuns)]))
 	}
-	timing := e.Timing(e.Cfg)
-	longest, comparison := e.longestRun()
-	e.checkTTL(longest, comparison)
-	e.checkHeartbeat(timing)
-	e.checkGrace(timing.Grace)
-	e.checkPod(timing.Grace)
-	if timeout := e.Cfg.Timeout; timeout > 0 {
-		e.pass("job", "timeout", ui.Duration(timeout)+comparison,
+	timing := c.Timing(c.Cfg)
+	longest, comparison := c.longestRun()
+	c.checkTTL(longest, comparison)
+	c.checkHeartbeat(timing)
+	c.checkGrace(timing.Grace)
+	c.checkPod(timing.Grace)
+	if timeout := c.Cfg.Timeout; timeout > 0 {
+		c.pass("job", "timeout", ui.Duration(timeout)+comparison,
 			when(longest > timeout*4/5, "a slightly slower run would be stopped; use a longer --timeout"))
 	}
-	if s, err := schedule.Parse(e.Cfg.Schedule); err == nil {
+	if s, err := schedule.Parse(c.Cfg.Schedule); err == nil {
 		next := s.After(time.Now())
 		gap := s.After(next).Sub(next)
 		advice := "a run can outlast the schedule's interval, which causes the next run to be skipped; run the job less often, or use --wait"
-		if e.Cfg.Wait != 0 {
+		if c.Cfg.Wait != 0 {
 			advice = "a run can outlast the schedule's interval, which delays the next run or causes it to be skipped; run the job less often"
 		}
-		e.pass("job", "schedule", fmt.Sprintf("the next tick is %s, and another follows %s later", next.Format(time.RFC3339), ui.Duration(gap)),
+		c.pass("job", "schedule", fmt.Sprintf("the next tick is %s, and another follows %s later", next.Format(time.RFC3339), ui.Duration(gap)),
 			when(longest > gap, advice))
 	}
-	e.checkRisks()
+	c.checkRisks()
 }
 
 // runs returns the job's runs that have any of the given outcomes.
-func (e *Exam) runs(outcomes ...backends.Outcome) []backends.Record {
-	return slices.DeleteFunc(slices.Clone(e.history), func(r backends.Record) bool { return !slices.Contains(outcomes, r.Outcome) })
+func (c *Checker) runs(outcomes ...backends.Outcome) []backends.Record {
+	return slices.DeleteFunc(slices.Clone(c.history), func(r backends.Record) bool { return !slices.Contains(outcomes, r.Outcome) })
 }
 
 // longestRun returns the duration of the longest run that was not stopped, and a phrase to append
 // to a finding.
-func (e *Exam) longestRun() (longest time.Duration, phrase string) {
-	runs := e.runs(backends.Succeeded, backends.Failed)
+func (c *Checker) longestRun() (longest time.Duration, phrase string) {
+	runs := c.runs(backends.Succeeded, backends.Failed)
 	if len(runs) == 0 {
 		return 0, "; the job has no finished runs to compare this setting with"
 	}
@@ -67,15 +67,15 @@ func (e *Exam) longestRun() (longest time.Duration, phrase string) {
 	return longest, "; the longest recent run took " + ui.Duration(longest)
 }
 
-func (e *Exam) checkTTL(longest time.Duration, comparison string) {
-	ttl, advised := ui.Duration(e.Cfg.TTL), roundUp(longest*3/2)
+func (c *Checker) checkTTL(longest time.Duration, comparison string) {
+	ttl, advised := ui.Duration(c.Cfg.TTL), roundUp(longest*3/2)
 	switch {
-	case e.historyErr != nil:
-		e.fail("job", "ttl", fmt.Sprintf("cannot read the history of %s: %v", ui.Quoted(e.Cfg.Key), e.historyErr), "fix the problem with the store first")
-	case e.Cfg.AutoTTL:
-		e.pass("job", "ttl", ttl+", based on past runs"+comparison, "")
+	case c.historyErr != nil:
+		c.fail("job", "ttl", fmt.Sprintf("cannot read the history of %s: %v", ui.Quoted(c.Cfg.Key), c.historyErr), "fix the problem with the store first")
+	case c.Cfg.AutoTTL:
+		c.pass("job", "ttl", ttl+", based on past runs"+comparison, "")
 	default:
-		e.pass("job", "ttl", ttl+comparison, when(e.Cfg.TTL < advised,
+		c.pass("job", "ttl", ttl+comparison, when(c.Cfg.TTL < advised,
 			"consider --ttl "+ui.Duration(advised)+" so that a running job can survive a store outage; the drawback is that a crashed host blocks the job for the whole TTL"))
 	}
 }
@@ -90,54 +90,54 @@ func roundUp(d time.Duration) time.Duration {
 }
 
 // checkHeartbeat fails if the store is too slow to renew the lease in time.
-func (e *Exam) checkHeartbeat(t Timing) {
-	cause := fmt.Sprintf("every %s; the store took up to %s to respond", ui.Duration(t.Every), ui.Duration(max(e.slowest, time.Millisecond)))
-	if e.slowest < t.Term-t.Every {
-		e.pass("job", "heartbeat", cause, "")
+func (c *Checker) checkHeartbeat(t Timing) {
+	cause := fmt.Sprintf("every %s; the store took up to %s to respond", ui.Duration(t.Heartbeat), ui.Duration(max(c.slowest, time.Millisecond)))
+	if c.slowest < t.Term-t.Heartbeat {
+		c.pass("job", "heartbeat", cause, "")
 	} else {
-		e.fail("job", "heartbeat", cause, "use a longer lease, like --ttl "+ui.Duration(roundUp(20*e.slowest)))
+		c.fail("job", "heartbeat", cause, "use a longer lease, like --ttl "+ui.Duration(roundUp(20*c.slowest)))
 	}
 }
 
 // checkGrace looks for stopped runs that did not exit on SIGTERM.
-func (e *Exam) checkGrace(grace time.Duration) {
-	stopped, killed := e.runs(backends.Lost, backends.TimedOut), 0
+func (c *Checker) checkGrace(grace time.Duration) {
+	stopped, killed := c.runs(backends.Lost, backends.TimedOut), 0
 	for _, r := range stopped {
 		if r.ExitCode != nil && *r.ExitCode == 128+9 {
 			killed++
 		}
 	}
-	e.pass("job", "grace", ui.Duration(grace)+" from SIGTERM to SIGKILL", when(killed > 0,
+	c.pass("job", "grace", ui.Duration(grace)+" from SIGTERM to SIGKILL", when(killed > 0,
 		fmt.Sprintf("%d of %d stopped runs had to be killed; make the command exit on SIGTERM, or use a longer --grace", killed, len(stopped))))
 }
 
 // checkPod compares lockrun's shutdown time with the default termination grace period of
 // Kubernetes, because the actual setting is not visible inside the pod.
-func (e *Exam) checkPod(grace time.Duration) {
-	if !pod.Inside(e.Env) {
+func (c *Checker) checkPod(grace time.Duration) {
+	if !pod.Inside(c.Env) {
 		return
 	}
 	need := 2*grace.Round(time.Second) + 2*time.Second // one grace period for cleanup, and one before SIGKILL
-	if e.Cfg.Watched() {
-		need += e.Cfg.HookTimeout
+	if c.Cfg.Watched() {
+		need += c.Cfg.HookTimeout
 	}
-	e.pass("job", "terminationGracePeriodSeconds", "if the pod is deleted, lockrun needs up to "+ui.Duration(need)+" to clean up after the command has ended",
+	c.pass("job", "terminationGracePeriodSeconds", "if the pod is deleted, lockrun needs up to "+ui.Duration(need)+" to clean up after the command has ended",
 		when(need >= 30*time.Second, fmt.Sprintf("the Kubernetes default of 30 seconds is too short; set the pod's grace period to at least %d seconds", int(need.Seconds())+10)))
 }
 
 // checkRisks reports options that weaken a guarantee.
-func (e *Exam) checkRisks() {
-	if e.Cfg.OnLost == config.OnLostContinue {
-		e.pass("job", "on-lost", "the command keeps running if the lease is lost", "two runs may overlap; use the fencing token in LOCKRUN_TOKEN to reject stale writes")
+func (c *Checker) checkRisks() {
+	if c.Cfg.OnLost == config.OnLostContinue {
+		c.pass("job", "on-lost", "the command keeps running if the lease is lost", "two runs may overlap; use the fencing token in LOCKRUN_TOKEN to reject stale writes")
 	}
-	switch e.Cfg.OnUnavailable {
+	switch c.Cfg.OnUnavailable {
 	case config.OnUnavailableRun:
-		e.pass("job", "on-unavailable", "the command runs without a lock if the store is down",
+		c.pass("job", "on-unavailable", "the command runs without a lock if the store is down",
 			"every host may run the job during an outage; use this option only if that is safe")
 	case config.OnUnavailableFallback:
-		e.pass("job", "on-unavailable", "the lock is acquired in the fallback store if the primary store is down",
+		c.pass("job", "on-unavailable", "the lock is acquired in the fallback store if the primary store is down",
 			"during an outage, hosts that use different fallback stores may each run the job")
 	case config.OnUnavailableSkip:
-		e.pass("job", "on-unavailable", "the run is skipped if the store is down", "monitor the job with lockrun check to detect skipped runs")
+		c.pass("job", "on-unavailable", "the run is skipped if the store is down", "monitor the job with lockrun check to detect skipped runs")
 	}
 }

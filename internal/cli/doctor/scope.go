@@ -10,28 +10,28 @@ import (
 
 // checkScope reports which clients share the store's locks. Two hosts exclude each other only if
 // they have the same scope.
-func (e *Exam) checkScope(b core.Backend, role string, store *storeset.Member) {
+func (c *Checker) checkScope(b core.Backend, role string, store *storeset.Member) {
 	check := role + "scope"
 	if store.Embedded {
-		e.pass(b.Name(), check, "this host and user only", "")
+		c.pass(b.Name(), check, "this host and user only", "")
 		return
 	}
 
-	scope, err := ask(e, b.Scope)
+	scope, err := withTimeout(c, b.Scope)
 	switch {
 	case errors.Is(err, errors.ErrUnsupported):
-		e.pass(b.Name(), check, "all clients of "+b.Name(), "")
+		c.pass(b.Name(), check, "all clients of "+b.Name(), "")
 	case err != nil:
-		e.pass(b.Name(), check, "not checked: "+err.Error(), "make sure that all hosts reach the same store")
+		c.pass(b.Name(), check, "not checked: "+err.Error(), "make sure that all hosts reach the same store")
 	default:
-		e.pass(b.Name(), check, scope, "")
+		c.pass(b.Name(), check, scope, "")
 	}
 }
 
 // checkCautions reports the configuration warnings that a run would print.
-func (e *Exam) checkCautions() {
-	for _, text := range e.Cfg.Cautions {
+func (c *Checker) checkCautions() {
+	for _, text := range c.Cfg.Cautions {
 		cause, remedy, _ := strings.Cut(text, "; ")
-		e.pass("host", "settings", cause, remedy)
+		c.pass("host", "settings", cause, remedy)
 	}
 }

@@ -35,11 +35,11 @@ func TestManPageFormatsWithoutWarnings(t *testing.T) {
 	testserver.Need(t, "groff")
 	cmd := exec.Command("groff", "-man", "-ww", "-Tutf8", "-P-c", "-P-b", "-P-u")
 	cmd.Stdin = strings.NewReader(manual.Page())
-	var complaints strings.Builder
-	cmd.Stderr = &complaints
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
-	if err != nil || complaints.Len() > 0 {
-		t.Fatalf("groff: %v: %s", err, complaints.String())
+	if err != nil || stderr.Len() > 0 {
+		t.Fatalf("groff: %v: %s", err, stderr.String())
 	}
 	for _, want := range []string{"--key", "skipped", "lockrun status"} {
 		if !strings.Contains(string(out), want) {
@@ -69,10 +69,10 @@ func TestEachCommandIsInExactlyOneGroup(t *testing.T) {
 }
 
 func TestHelpFitsEightyColumns(t *testing.T) {
-	for _, v := range manual.Commands {
-		for line := range strings.SplitSeq(manual.Command(v), "\n") {
+	for _, cmd := range manual.Commands {
+		for line := range strings.SplitSeq(manual.Command(cmd), "\n") {
 			if len(line) > 80 {
-				t.Errorf("help %s: %s", v.Name, line)
+				t.Errorf("help %s: %s", cmd.Name, line)
 			}
 		}
 	}

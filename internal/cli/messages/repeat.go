@@ -10,20 +10,20 @@ import (
 // after another host had finished it. The repetition is assumed to be intended if the run uses
 // --wait, was started by a person or by CI, or belongs to a script, which may acquire the lock for
 // each request.
-func (n *Narrator) repeatWarning() string {
-	earlier := n.run.Lease.FirstRepeat()
+func (l *Listener) repeatWarning() string {
+	earlier := l.run.Lease.FirstRepeat()
 
-	onPurpose := n.Cfg.Wait > 0 || n.run.Spec.Script || n.UI.OnTerminal() || config.Variable(n.Env, "CI") != ""
+	onPurpose := l.Cfg.Wait > 0 || l.run.Spec.Script || l.UI.OnTerminal() || config.Variable(l.Env, "CI") != ""
 	if earlier == nil || onPurpose {
 		return ""
 	}
 
 	host := earlier.Holder
-	if host == n.Cfg.Holder { // the hosts share a --holder
+	if host == l.Cfg.Holder { // the hosts share a --holder
 		host = earlier.Host
 	}
 
 	return fmt.Sprintf("%q is running a second time: host %s started it in the same minute and succeeded; "+
 		"a lock only prevents overlapping runs; to run the job once per scheduled time, "+
-		"add --schedule with the job's cron expression (in quotes) on each host", n.Cfg.Key, host)
+		"add --schedule with the job's cron expression (in quotes) on each host", l.Cfg.Key, host)
 }

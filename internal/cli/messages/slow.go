@@ -13,32 +13,32 @@ import (
 // holderWarning returns a warning for the first run that is blocked by a slow or possibly dead
 // holder, because the job would otherwise silently stop running on all hosts. Only these refusals
 // cost an extra store request.
-func (n *Narrator) holderWarning(err error) string {
+func (l *Listener) holderWarning(err error) string {
 	held, isHeld := errors.AsType[*backends.HeldError](err)
 
 	switch {
 	case !isHeld:
 	case refusal.Of(held).Silence > 0:
-		return n.silentHolderWarning(held)
+		return l.silentHolderWarning(held)
 	case held.Slow:
-		return n.slowHolderWarning(held)
+		return l.slowHolderWarning(held)
 	}
 	return ""
 }
 
 // silentHolderWarning warns about a holder that has stopped renewing its lease. On a terminal it
 // warns every time, because the usual skip message would imply that the job is running.
-func (n *Narrator) silentHolderWarning(held *backends.HeldError) string {
-	if !n.UI.OnTerminal() && !n.run.FirstToWarn(fmt.Sprint("silent ", held.Token)) {
+func (l *Listener) silentHolderWarning(held *backends.HeldError) string {
+	if !l.UI.OnTerminal() && !l.run.FirstToWarn(fmt.Sprint("silent ", held.Token)) {
 		return ""
 	}
 
 	return fmt.Sprintf("nothing ran: %q is held, but %s", held.Key, terminal.MayBeDead(held.Holder, refusal.Of(held).Silence, held.Until)) +
-		n.advise().ThenUnlock(terminal.IfDead, terminal.LeaseOf(held))
+		l.advise().ThenUnlock(terminal.IfDead, terminal.LeaseOf(held))
 }
 
-func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
-	if !n.run.FirstToWarn(fmt.Sprint("slow ", held.Token)) {
+func (l *Listener) slowHolderWarning(held *backends.HeldError) string {
+	if !l.run.FirstToWarn(fmt.Sprint("slow ", held.Token)) {
 		return ""
 	}
 
@@ -46,11 +46,11 @@ func (n *Narrator) slowHolderWarning(held *backends.HeldError) string {
 
 	warning := fmt.Sprintf("nothing ran: an earlier run of %q is taking too long (on %s for %s so far) and blocks all further runs",
 		held.Key, held.Holder, ui.Duration(age))
-	if n.Cfg.Timeout == 0 {
+	if l.Cfg.Timeout == 0 {
 		warning += "; set a --timeout for the job"
 	}
 
-	if stop := n.advise().Stop(held.Key, held.Token); stop != "" {
+	if stop := l.advise().Stop(held.Key, held.Token); stop != "" {
 		warning += fmt.Sprintf("; to stop the job if it is hung (%s): %s", terminal.StopRisk, stop)
 	}
 	return warning

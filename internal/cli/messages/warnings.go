@@ -22,11 +22,11 @@ import (
 // Each returns a warning, or "".
 
 // refusalWarning explains a refusal that the user probably did not intend.
-func (n *Narrator) refusalWarning(e run.Ending) string {
-	req, err := n.run.Request, e.Refusal
+func (l *Listener) refusalWarning(e run.Ending) string {
+	req, err := l.run.Request, e.Refusal
 	done, isDone := errors.AsType[*backends.DoneError](err)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
-	scheduled := req.Schedule != "" && n.Cfg.RunID == "" // excludes backfills
+	scheduled := req.Schedule != "" && l.Cfg.RunID == "" // excludes backfills
 
 	switch {
 	case isHeld && errors.As(err, new(*run.NestedError)):
@@ -34,25 +34,25 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 	case isHeld && refusal.Of(held).Kind == refusal.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; "+
 			"use a --wait longer than that job's TTL", held.Holder, held.Key)
-	case n.run.Behind(): // another host caught up on this tick first
+	case l.run.Behind(): // another host caught up on this tick first
 		return ""
-	case isHeld && len(n.Cfg.With) > 0 && held.Key != req.Key: // ticks and --replace do not apply to additional keys
+	case isHeld && len(l.Cfg.With) > 0 && held.Key != req.Key: // ticks and --replace do not apply to additional keys
 		return ""
 	case isHeld && (refusal.Of(held).Kind == refusal.HalfDone || (req.Attempts > 0 && held.Attempts >= req.Attempts)):
-		return n.notAgainWarning(e, held)
+		return l.notAgainWarning(e, held)
 	case isHeld && req.Replace && held.Unstoppable:
-		return "nothing ran: " + n.advise().Unstoppable(terminal.LeaseOf(held))
-	case isHeld && req.Replace && n.Cfg.Wait > 0 && !held.Final && !held.Paused:
+		return "nothing ran: " + l.advise().Unstoppable(terminal.LeaseOf(held))
+	case isHeld && req.Replace && l.Cfg.Wait > 0 && !held.Final && !held.Paused:
 		return fmt.Sprintf("nothing ran: %q was not released within --wait %s; --replace has already sent a stop request, so the running job may stop later; "+
-			"increase or omit --wait", req.Key, ui.Duration(n.Cfg.Wait))
-	case isHeld && scheduled && n.droppedByHold(held):
+			"increase or omit --wait", req.Key, ui.Duration(l.Cfg.Wait))
+	case isHeld && scheduled && l.droppedByHold(held):
 		return fmt.Sprintf("nothing ran: tick %s of %q is dropped, because an earlier run with --hold-at-least keeps the lock for another %s; "+
 			"set --hold-at-least well below the interval between ticks, or remove it", req.RunID, req.Key, ui.Duration(held.Left))
-	case isHeld && held.Final && held.SameRun && scheduled && n.Cfg.Standby > 0 && n.run.Series == nil:
-		return offTickWarning(req, n.run.Tick, "has already been tried (use --standby 0 to try it again)")
+	case isHeld && held.Final && held.SameRun && scheduled && l.Cfg.Standby > 0 && l.run.Series == nil:
+		return offTickWarning(req, l.run.Tick, "has already been tried (use --standby 0 to try it again)")
 	case isDone && scheduled:
-		return n.doneTickWarning(done)
-	case isDone && n.ExitCode(n.Cfg, invocation.Status(run.Done)) == 0:
+		return l.doneTickWarning(done)
+	case isDone && l.ExitCode(l.Cfg, invocation.Status(run.Done)) == 0:
 		return fmt.Sprintf("nothing ran: %v; %s", done, run.OnlyRerun)
 	}
 	return ""
@@ -61,16 +61,16 @@ func (n *Narrator) refusalWarning(e run.Ending) string {
 // droppedByHold reports whether a tick is dropped only because the previous run started late and
 // its --hold-at-least has not yet expired. It excludes a hold longer than the interval, which is
 // meant to drop ticks, and --catch-up, which runs the tick later.
-func (n *Narrator) droppedByHold(held *backends.HeldError) bool {
+func (l *Listener) droppedByHold(held *backends.HeldError) bool {
 	byHold := refusal.Of(held) == refusal.Cause{Kind: refusal.MinimumHold} && !held.SameRun
-	meantForEachTick := n.run.Request.HoldAtLeast > 0 && n.run.Request.HoldAtLeast <= n.run.Tick.Next.Sub(n.run.Tick.At)
+	meantForEachTick := l.run.Request.HoldAtLeast > 0 && l.run.Request.HoldAtLeast <= l.run.Tick.Next.Sub(l.run.Tick.At)
 
-	return byHold && meantForEachTick && n.run.Series == nil
+	return byHold && meantForEachTick && l.run.Series == nil
 }
 
 // minStartInterval is the shortest time between two starts of a job by cron: one minute, less an
 // allowance for delays.
-const startsApart = 50 * time.Second
+const minStartInterval = 50 * time.Second
 
 // notAgainWarning warns that a run was not allowed to repeat an earlier attempt. After a crash,
 // nothing else would report that the job is incomplete. The warning must never say that nothing
@@ -78,19 +78,19 @@ const startsApart = 50 * time.Second
 //
 // With --catch-up, cron may start lockrun every minute, so only a start at the tick warns. Among
 // the standbys of an attempt, only the first warns.
-func (n *Narrator) notAgainWarning(e run.Ending, held *backends.HeldError) string {
+func (l *Listener) notAgainWarning(e run.Ending, held *backends.HeldError) string {
 	switch {
-	case n.run.Series != nil && n.run.Tick.Started.Sub(n.run.Tick.At) >= startsApart:
+	case l.run.Series != nil && l.run.Tick.Started.Sub(l.run.Tick.At) >= minStartInterval:
 		return ""
-	case n.Cfg.Standby > 0 && held.Token != 0 && !n.run.FirstToWarn(fmt.Sprint("ended ", held.Token)):
+	case l.Cfg.Standby > 0 && held.Token != 0 && !l.run.FirstToWarn(fmt.Sprint("ended ", held.Token)):
 		return ""
 	}
 
-	next := n.advise().Check(n.Cfg.Key)
+	next := l.advise().Check(l.Cfg.Key)
 	if held.Attempts == 0 { // a newer tick has started, and lockrun check reports only on that tick
-		next = n.advise().History(n.Cfg.Key)
+		next = l.advise().History(l.Cfg.Key)
 	}
-	return "not started again: " + e.Reason + n.next(next)
+	return "not started again: " + e.Reason + l.nextStep(next)
 }
 
 // secondStartWarning warns that a run is restarting an interrupted tick or run id.
@@ -114,8 +114,8 @@ func secondStartWarning(req backends.Request, earlier *backends.Record) string {
 }
 
 // doneTickWarning looks for signs that the scheduler and --schedule disagree.
-func (n *Narrator) doneTickWarning(done *backends.DoneError) string {
-	req := n.run.Request
+func (l *Listener) doneTickWarning(done *backends.DoneError) string {
+	req := l.run.Request
 
 	if done.Schedule != "" && !schedule.Same(done.Schedule, req.Schedule) {
 		return fmt.Sprintf("nothing ran: tick %s of %q was completed by a run with the schedule %q, but this run has %q; "+
@@ -124,14 +124,14 @@ func (n *Narrator) doneTickWarning(done *backends.DoneError) string {
 	if warning := zoneWarning(req, done.Zone); warning != "" {
 		return "nothing ran: " + warning
 	}
-	if n.run.Series != nil { // a start between ticks is normal
+	if l.run.Series != nil { // a start between ticks is normal
 		return ""
 	}
-	if warning := offTickWarning(req, n.run.Tick, "is done"); warning != "" {
+	if warning := offTickWarning(req, l.run.Tick, "is done"); warning != "" {
 		return warning
 	}
 
-	return n.startedTwiceWarning()
+	return l.startedTwiceWarning()
 }
 
 // offTickWarning warns about a run that started so long after its tick that it was probably meant
@@ -149,17 +149,17 @@ func offTickWarning(req backends.Request, tick holder.Tick, state string) string
 // startedTwiceWarning warns about a scheduler that fires again minutes after the tick. Such a start
 // is indistinguishable from a late host, unless this same host completed the tick. A punctual start
 // does not query the store.
-func (n *Narrator) startedTwiceWarning() string {
-	if n.run.Tick.Started.Sub(n.run.Tick.At) < startsApart {
+func (l *Listener) startedTwiceWarning() string {
+	if l.run.Tick.Started.Sub(l.run.Tick.At) < minStartInterval {
 		return ""
 	}
 
-	req := n.run.Request
-	successes, _ := n.run.History(backends.Query{Key: req.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: 1})
+	req := l.run.Request
+	successes, _ := l.run.History(backends.Query{Key: req.Key, Outcomes: []backends.Outcome{backends.Succeeded}, Limit: 1})
 
 	for _, last := range successes {
 		here := last.Host == req.Host && last.Holder == req.Holder
-		if here && last.RunID == req.RunID && n.run.Tick.Started.Sub(last.StartedAt) >= startsApart {
+		if here && last.RunID == req.RunID && l.run.Tick.Started.Sub(last.StartedAt) >= minStartInterval {
 			return fmt.Sprintf("nothing ran: this host has started %q twice for the tick %s; make --schedule %q match the times at which the job is started", req.Key, req.RunID, req.Schedule)
 		}
 	}
@@ -170,7 +170,7 @@ func (n *Narrator) startedTwiceWarning() string {
 // changedScheduleWarning warns if this host has changed the job's schedule while other hosts still
 // use the old one. Different jobs may also share a key deliberately, in which case this host has
 // either never used the other schedule or used both concurrently.
-func changedLineWarning(req backends.Request, history []backends.Record) string {
+func changedScheduleWarning(req backends.Request, history []backends.Record) string {
 	here := func(r backends.Record) bool { return r.Holder == req.Holder }
 	ours := func(r backends.Record) bool { return schedule.Same(r.Schedule, req.Schedule) }
 

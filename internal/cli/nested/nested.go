@@ -79,7 +79,7 @@ func Enclosure(env []string, spec run.Spec) run.Enclosure {
 func (e *enclosure) has(key holder.Key) bool { return strings.Contains(e.runs, keyWord(key.Name)) }
 
 // owns reports whether the lease s belongs to an enclosing run.
-func (e *enclosure) names(s backends.State) bool {
+func (e *enclosure) owns(s backends.State) bool {
 	return strings.Contains(e.runs, runWord(s.Key, s.Host, s.PID))
 }
 
@@ -97,7 +97,7 @@ func (e *enclosure) Runs(ctx context.Context, store core.Backend) (found *backen
 
 	for _, entry := range entries {
 		for _, s := range entry.Running() {
-			if e.names(s) {
+			if e.owns(s) {
 				found = &backends.EnclosingRun{Key: s.Key, Holder: s.Holder, Next: found}
 			}
 		}
@@ -117,7 +117,7 @@ func (e *enclosure) Blocks(ctx context.Context, store core.Backend, key holder.K
 	})
 
 	ours := slices.DeleteFunc(slices.Clone(states), func(s backends.State) bool {
-		return s.State != backends.Held || s.Ended || !e.names(s)
+		return s.State != backends.Held || s.Ended || !e.owns(s)
 	})
 
 	return len(ours) > 0 && (len(ours) == len(states) || len(ours) >= key.Slots)

@@ -30,15 +30,15 @@ const RenewerName = "lockrun-minder" // visible in ps, so it must not change
 
 // renewerRequest is the first message from lockrun acquire to the renewer. The second message
 // confirms that the token was printed; without it, the renewer abandons the lease.
-type renewerOrders struct {
+type renewerRequest struct {
 	Config      config.Config
 	ScriptStart string // see process.StartOf
 }
 
 // startRenewer starts a renewer, waits for it to acquire the lease, and prints the token.
 func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acquireResult {
-	orders := renewerOrders{Config: *inv.Cfg, ScriptStart: process.StartOf(inv.Cfg.WhilePID)}
-	if orders.ScriptStart == "" {
+	request := renewerRequest{Config: *inv.Cfg, ScriptStart: process.StartOf(inv.Cfg.WhilePID)}
+	if request.ScriptStart == "" {
 		return failAcquire(inv, run.Usage,
 			"--while-pid %d: there is no such process; use $$ for the script itself", inv.Cfg.WhilePID)
 	}
@@ -46,8 +46,8 @@ func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acqui
 	process.HideFiles()
 	cmd := &exec.Cmd{Args: []string{RenewerName, inv.Cfg.Key}, Env: inv.Env, Stderr: inv.Err, SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
 
-	var answer *acquireResult
-	renewer, err := process.Start(cmd, orders, &answer)
+	var response *acquireResult
+	renewer, err := process.Start(cmd, request, &response)
 	if err != nil {
 		return failAcquire(inv, run.Internal, "cannot start the background process that renews the lease: %v", err)
 	}
@@ -65,13 +65,13 @@ func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acqui
 	switch sig := signals.Await(renewer.Answered, nil); {
 	case sig != 0:
 		return dismiss(refuse(newRun(inv, signals), &run.InterruptedError{Request: invocation.Interruption(sig)}))
-	case answer == nil:
+	case response == nil:
 		return died()
-	case !answer.granted():
-		return *answer // the renewer has printed the reason
+	case !response.granted():
+		return *response // the renewer has printed the reason
 	}
 
-	a := handOver(inv, answer.Record)
+	a := handOver(inv, response.Record)
 	if !a.granted() {
 		return dismiss(a)
 	}
@@ -84,15 +84,15 @@ func startRenewer(inv *invocation.Invocation, signals *invocation.Signals) acqui
 // RenewerMain is the renewer's main function. It configures inv with the options that lockrun
 // acquire sends.
 func RenewerMain(inv *invocation.Invocation) error {
-	var o renewerOrders
-	orders := process.Orders()
-	if err := orders.Decode(&o); err != nil {
+	var request renewerRequest
+	decoder := process.Orders()
+	if err := decoder.Decode(&request); err != nil {
 		return err
 	}
 	_ = os.Chdir("/") // so that the renewer does not block an unmount
 
-	inv.Configure(&o.Config)
-	refusal := takeAndRenew(inv, orders, o.ScriptStart)
+	inv.Configure(&request.Config)
+	refusal := takeAndRenew(inv, decoder, request.ScriptStart)
 
 	inv.UI.Flush()
 	if refusal != nil {
@@ -103,14 +103,14 @@ func RenewerMain(inv *invocation.Invocation) error {
 
 // takeAndRenew acquires the lease, and renews it if lockrun acquire confirms that the token was
 // printed. It returns the refusal, if there is one to report.
-func takeAndRenew(inv *invocation.Invocation, orders *json.Decoder, scriptStart string) *acquireResult {
+func takeAndRenew(inv *invocation.Invocation, decoder *json.Decoder, scriptStart string) *acquireResult {
 	invocation.Listen() // catch signals in order to ignore them
 
 	var confirmed bool
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() {
 		defer cancel()
-		_ = orders.Decode(&confirmed)
+		_ = decoder.Decode(&confirmed)
 	}()
 
 	r := newRun(inv, &run.ContextShutdown{Context: ctx})

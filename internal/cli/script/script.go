@@ -43,7 +43,7 @@ type noJob struct{ run.Unprepared }
 
 // newRun returns a run for the one step of the script's lease that this process performs.
 func newRun(inv *invocation.Invocation, shutdown run.Shutdown) *run.Run {
-	return messages.Follow(inv, inv.NewRun(shutdown, ""))
+	return messages.Attach(inv, inv.NewRun(shutdown, ""))
 }
 
 // Acquire acquires a lease for a shell script and prints its token.
@@ -163,13 +163,13 @@ func withLease(inv *invocation.Invocation, do func(*run.Run, core.Backend) error
 
 	err = do(r, store)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
-	further, lostFurther := errors.AsType[*holder.LostKeyError](err)
+	additional, lostAdditional := errors.AsType[*holder.LostKeyError](err)
 
 	switch {
-	case lostFurther:
+	case lostAdditional:
 		inv.UI.Err("the lease of %q with token %d is no longer held, because its additional key %q was unlocked or has expired; "+
 			"stop the work that depends on the lock",
-			inv.Cfg.Key, inv.Cfg.Token, further.Key)
+			inv.Cfg.Key, inv.Cfg.Token, additional.Key)
 	case errors.Is(err, backends.ErrLost):
 		inv.UI.Err("the lease of %q with token %d is no longer held: it was released or unlocked, or has expired; stop the work that depends on the lock",
 			inv.Cfg.Key, inv.Cfg.Token)

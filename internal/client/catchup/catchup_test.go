@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestWhichRunSpeaksForASeries(t *testing.T) {
+func TestWhichRunDeterminesTheSeriesResult(t *testing.T) {
 	var (
 		success = End{Outcome: backends.Succeeded}
 		failure = End{Outcome: backends.Failed}
@@ -38,7 +38,7 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 		"a command that cannot start":          {[]End{{Outcome: backends.NotStarted}, success}, 1, 1},
 	} {
 		runs := 0
-		speaks := Run(time.Hour, func(s *Series) (int, End) {
+		result := Run(time.Hour, func(s *Series) (int, End) {
 			runs++
 			if runs < len(c.ends) {
 				s.owed = time.Unix(int64(runs), 0)
@@ -46,8 +46,8 @@ func TestWhichRunSpeaksForASeries(t *testing.T) {
 			return runs, c.ends[runs-1]
 		})
 
-		if runs != c.runs || speaks != c.resultOf {
-			t.Errorf("%s: got the result of run %d of %d, want run %d of %d", name, speaks, runs, c.resultOf, c.runs)
+		if runs != c.runs || result != c.resultOf {
+			t.Errorf("%s: got the result of run %d of %d, want run %d of %d", name, result, runs, c.resultOf, c.runs)
 		}
 	}
 }

@@ -31,53 +31,53 @@ const holdSlack = 10 * time.Second
 //
 // While Take waits, an older tick (scheduled time) may turn out to need running, for example because the job that holds the
 // key crashes. Take then releases the unused lease and requests the older tick instead.
-func (s *Series) Take(ctx context.Context, c *storeset.Acquisition) error {
-	request, options, began := c.Request, c.Options, c.Options.Now()-c.Delay
+func (s *Series) Take(ctx context.Context, acq *storeset.Acquisition) error {
+	request, options, began := acq.Request, acq.Options, acq.Options.Now()-acq.Delay
 
 	for {
-		if err := c.Take(ctx); err != nil || !s.passesOwedTick(ctx, c) {
+		if err := acq.Take(ctx); err != nil || !s.passesOwedTick(ctx, acq) {
 			return err
 		}
 
-		err := c.Lease.Abandon()
-		c.Lease = nil
+		err := acq.Lease.Abandon()
+		acq.Lease = nil
 		if err != nil {
 			return err
 		}
 
-		request.Waited = c.Request.Waited
-		c.Request, c.Options, c.Delay = request, options, c.Options.Now()-began
+		request.Waited = acq.Request.Waited
+		acq.Request, acq.Options, acq.Delay = request, options, acq.Options.Now()-began
 	}
 }
 
 // passesOwedTick is called just after acq has acquired its lease, and reports whether a tick older than acq.Tick still has
 // to run first. If the store does not respond quickly, passesOwedTick returns false, so the run proceeds and the next
 // invocation catches up on any older tick.
-func (s *Series) passesOwedTick(ctx context.Context, c *storeset.Acquisition) bool {
-	if c.Lease == nil || c.Outage != nil {
+func (s *Series) passesOwedTick(ctx context.Context, acq *storeset.Acquisition) bool {
+	if acq.Lease == nil || acq.Outage != nil {
 		return false
 	}
-	if c.Request.Waited == 0 && !c.Lease.Takeover { // no run has ended since the tick was chosen
+	if acq.Request.Waited == 0 && !acq.Lease.Takeover { // no run has ended since the tick was chosen
 		return false
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, c.Lease.TTL/8) // nothing renews the lease yet
+	ctx, cancel := context.WithTimeout(ctx, acq.Lease.TTL/8) // nothing renews the lease yet
 	defer cancel()
 
-	key, err := holder.Call(ctx, cmp.Or(c.Options.Timeout, backends.DefaultTimeout), reader(c))
+	key, err := holder.Call(ctx, cmp.Or(acq.Options.Timeout, backends.DefaultTimeout), reader(acq))
 	if err != nil {
 		return false
 	}
 
-	owed := s.oldestOwed(ctx, c, newLedger(c.Request.Schedule, s.current.Zone, key), c.Tick.At)
+	owed := s.oldestOwed(ctx, acq, newLedger(acq.Request.Schedule, s.current.Zone, key), acq.Tick.At)
 	return !owed.IsZero() && ctx.Err() == nil
 }
 
 // Name chooses the tick for the next run, and sets the run id in acq.Request accordingly. It chooses the oldest missed or
 // interrupted tick, or the current tick if there is nothing to catch up on. It returns an error if the run must not start, for
 // example because the tick is too old. Name is the callback for storeset.Acquisition.Name.
-func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Duration) error {
-	b, err := s.read(ctx, c, ago)
+func (s *Series) Name(ctx context.Context, acq *storeset.Acquisition, ago time.Duration) error {
+	l, err := s.read(ctx, acq, ago)
 	if err != nil {
 		return err
 	}
@@ -89,42 +89,42 @@ func (s *Series) Name(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 		if !backends.Sleep(ctx, early) {
 			return ctx.Err()
 		}
-		if b, err = s.read(ctx, c, ago+early); err != nil {
+		if l, err = s.read(ctx, acq, ago+early); err != nil {
 			return err
 		}
 	}
 
-	hold := max(c.Request.HoldAtLeast, c.Request.LockDelay)
+	hold := max(acq.Request.HoldAtLeast, acq.Request.LockDelay)
 	if s.ran && hold > 0 { // the previous run still blocks the key; wait, or catching up would end after one tick
-		c.Options.Wait = max(c.Options.Wait, hold+holdSlack)
+		acq.Options.Wait = max(acq.Options.Wait, hold+holdSlack)
 	}
 
-	s.owed = s.oldestOwed(ctx, c, b, s.current.At)
+	s.owed = s.oldestOwed(ctx, acq, l, s.current.At)
 	if !s.Behind() {
-		return s.nameCurrent(ctx, c, b)
+		return s.nameCurrent(ctx, acq, l)
 	}
 
-	c.Tick = s.current
-	c.Tick.At, c.Tick.Next = s.owed, b.cron.After(s.owed)
-	c.Request = s.requestFor(s.owed, c.Request)
+	acq.Tick = s.current
+	acq.Tick.At, acq.Tick.Next = s.owed, l.cron.After(s.owed)
+	acq.Request = s.requestFor(s.owed, acq.Request)
 	return nil
 }
 
 // oldestOwed returns the oldest missed or interrupted tick (scheduled time) that still has to run and is earlier than
 // `before`. It returns the zero time if there is none.
-func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledger, before time.Time) time.Time {
+func (s *Series) oldestOwed(ctx context.Context, acq *storeset.Acquisition, l ledger, before time.Time) time.Time {
 	if s.tooOld() {
 		return time.Time{}
 	}
 
 	after := schedule.Latest(s.passed, windowStart(s.current.At, s.window).Add(-1))
 	for {
-		tick := b.owedBetween(after, before)
+		tick := l.owedBetween(after, before)
 		if tick.IsZero() {
 			return tick
 		}
 
-		if !over(s.probe(ctx, c, tick)) { // unlike the ledger, a probe takes attempt counts and the other stores into account
+		if !over(s.probe(ctx, acq, tick)) { // unlike the ledger, a probe takes attempt counts and the other stores into account
 			return tick
 		}
 		after = tick
@@ -132,11 +132,11 @@ func (s *Series) oldestOwed(ctx context.Context, c *storeset.Acquisition, b ledg
 }
 
 // probe returns the refusal that a catch-up run of tick would receive, or nil.
-func (s *Series) probe(ctx context.Context, c *storeset.Acquisition, tick time.Time) error {
-	r := s.requestFor(tick, c.Request)
+func (s *Series) probe(ctx context.Context, acq *storeset.Acquisition, tick time.Time) error {
+	r := s.requestFor(tick, acq.Request)
 	r.Owner = "" // probe anonymously, because the store never refuses the owner of the current lease
 
-	return c.Probe(ctx, r)
+	return acq.Probe(ctx, r)
 }
 
 // requestFor returns a copy of r that requests the lease for the given missed tick.
@@ -169,24 +169,24 @@ func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.
 
 // nameCurrent assigns the current tick to the request. It returns a refusal if that tick is too old for --catch-up, was
 // due before the job began to use this schedule, or was due during a pause.
-func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b ledger) error {
-	c.Tick, c.Request.RunID, c.Request.Zone = s.current, s.current.RunID(), s.current.Zone
+func (s *Series) nameCurrent(ctx context.Context, acq *storeset.Acquisition, l ledger) error {
+	acq.Tick, acq.Request.RunID, acq.Request.Zone = s.current, s.current.RunID(), s.current.Zone
 
 	// Avoid repeating work after a schedule change. Suppose that a daily job runs at 02:00, and at noon its schedule is
 	// changed to 03:00. Today's 03:00 tick now looks missed, although the day's work is done. A tick that is older than the
 	// store's first record of the new schedule is therefore skipped, unless lockrun was started on time for that tick.
-	beforeSchedule := s.current.BetweenTicks() && !s.unseen && b.predates(s.current.At)
+	beforeSchedule := s.current.BetweenTicks() && !s.unseen && l.predates(s.current.At)
 
 	switch {
-	case c.Request.Rerun:
+	case acq.Request.Rerun:
 	case beforeSchedule:
-		return decline(ctx, c, ErrNotOwed, reason.NewSchedule(c.Request.RunID))
+		return decline(ctx, acq, ErrNotOwed, reason.NewSchedule(acq.Request.RunID))
 	case s.tooOld():
-		return decline(ctx, c, ErrTooOld, fmt.Sprintf("tick %s is older than --catch-up %s", c.Request.RunID, duration.Text(s.window)))
-	case b.excused(s.current.At, s.current.Started):
-		return decline(ctx, c, ErrNotOwed, fmt.Sprintf("tick %s came during a pause, so it is not owed", c.Request.RunID))
-	case s.open && c.Request.Attempts == 0:
-		c.Request.Standby = true // do not rerun the tick if it fails on another host that is also catching up
+		return decline(ctx, acq, ErrTooOld, fmt.Sprintf("tick %s is older than --catch-up %s", acq.Request.RunID, duration.Text(s.window)))
+	case l.excused(s.current.At, s.current.Started):
+		return decline(ctx, acq, ErrNotOwed, fmt.Sprintf("tick %s came during a pause, so it is not owed", acq.Request.RunID))
+	case s.open && acq.Request.Attempts == 0:
+		acq.Request.Standby = true // do not rerun the tick if it fails on another host that is also catching up
 	}
 	return nil
 }
@@ -196,8 +196,8 @@ func (s *Series) nameCurrent(ctx context.Context, c *storeset.Acquisition, b led
 //
 // If the tick has already succeeded, the run should be reported as done rather than skipped. decline then returns nil,
 // so that the caller requests the lease as usual and gets that response from the store.
-func decline(ctx context.Context, c *storeset.Acquisition, cause error, why string) error {
-	answer := c.Probe(ctx, c.Request)
+func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why string) error {
+	answer := acq.Probe(ctx, acq.Request)
 
 	held, isHeld := errors.AsType[*backends.HeldError](answer)
 	switch {
@@ -205,13 +205,13 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 		return nil
 	case isHeld && held.Paused && held.Final: // this host is drained, and such refusals are not recorded
 		return answer
-	case answer != nil && !isHeld && !c.Options.Continues: // if Continues were set, returning a store error would start the job
+	case answer != nil && !isHeld && !acq.Options.Continues: // if Continues were set, returning a store error would start the job
 		return answer
 	}
 
-	refusal := &backends.HeldError{Key: c.Request.Key, Final: true, Reason: why}
+	refusal := &backends.HeldError{Key: acq.Request.Key, Final: true, Reason: why}
 	_, _ = holder.Call(ctx, time.Second, func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, c.Store.Record(ctx, c.Request.Refused(refusal, time.Time{})) // best effort: the run is refused either way
+		return struct{}{}, acq.Store.Record(ctx, acq.Request.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	})
 
 	return backends.InWords(refusal.Error(), errors.Join(refusal, cause))
@@ -222,19 +222,19 @@ func decline(ctx context.Context, c *storeset.Acquisition, cause error, why stri
 //
 // A scheduled run normally reads the store's clock to determine the current tick. The first call of read takes the time
 // from its own response instead, so --catch-up costs no extra request if no tick was missed.
-func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
+func (s *Series) read(ctx context.Context, acq *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()
 
 	switch {
-	case first && c.Outage != nil:
-		s.current, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, ago, c.Options)
+	case first && acq.Outage != nil:
+		s.current, err = holder.FindTick(ctx, acq.Store, acq.Request.Schedule, ago, acq.Options)
 	case first:
-		timeOf := func(e *backends.Entry) time.Time { return c.Store.TickTime(e.At) }
-		s.current, key, err = holder.FindTickWith(ctx, reader(c), timeOf, c.Request.Schedule, ago, c.Options)
-	case c.Outage == nil:
-		key, err = holder.Read(ctx, c.Options, reader(c))
-		if c.Options.Continues { // if the store is unavailable, skip the owed ticks and continue with the current tick
+		timeOf := func(e *backends.Entry) time.Time { return acq.Store.TickTime(e.At) }
+		s.current, key, err = holder.FindTickWith(ctx, reader(acq), timeOf, acq.Request.Schedule, ago, acq.Options)
+	case acq.Outage == nil:
+		key, err = holder.Read(ctx, acq.Options, reader(acq))
+		if acq.Options.Continues { // if the store is unavailable, skip the owed ticks and continue with the current tick
 			err = nil
 		}
 	}
@@ -242,28 +242,28 @@ func (s *Series) read(ctx context.Context, c *storeset.Acquisition, ago time.Dur
 		return ledger{}, err
 	}
 
-	b := newLedger(c.Request.Schedule, s.current.Zone, key)
+	l := newLedger(acq.Request.Schedule, s.current.Zone, key)
 	if first {
-		s.open, s.unseen = key != nil && !s.hasFailed(ctx, c, b), b.neverRan()
+		s.open, s.unseen = key != nil && !s.hasFailed(ctx, acq, l), l.neverRan()
 	}
-	return b, nil
+	return l, nil
 }
 
 // hasFailed reports whether the run for the current tick has ended without success.
 //
 // The ledger l does not list failed ticks. It also omits ticks that are being rerun or were due before the schedule's
 // first run, so a tick's absence does not prove a failure, and hasFailed has to query the store.
-func (s *Series) hasFailed(ctx context.Context, c *storeset.Acquisition, b ledger) bool {
-	if !b.mayHaveFailed(s.current.At) {
+func (s *Series) hasFailed(ctx context.Context, acq *storeset.Acquisition, l ledger) bool {
+	if !l.mayHaveFailed(s.current.At) {
 		return false
 	}
 
-	refusal := s.probe(ctx, c, s.current.At)
+	refusal := s.probe(ctx, acq, s.current.At)
 	return over(refusal) && !errors.As(refusal, new(*backends.DoneError))
 }
 
-func reader(c *storeset.Acquisition) func(context.Context) (*backends.Entry, error) {
-	main, sel := storeset.Report{Set: storeset.New(c.Set.Main())}, backends.Selection{Keys: []string{c.Request.Key}}
+func reader(acq *storeset.Acquisition) func(context.Context) (*backends.Entry, error) {
+	main, sel := storeset.Report{Set: storeset.New(acq.Set.Main())}, backends.Selection{Keys: []string{acq.Request.Key}}
 
 	return func(ctx context.Context) (*backends.Entry, error) {
 		entries, err := survey.Collect(main.Survey(ctx, sel, core.SurveyOptions{}))

@@ -19,7 +19,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-func TestARunThatTurnsToAnOlderTickKeepsTheTimeThatItHasWaited(t *testing.T) {
+func TestSwitchingToAnOlderTickKeepsTheTimeWaited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := core.Of(lease.New(memory.New(time.Now), backends.Options{}))
 		request := func(ttl time.Duration) backends.Request {

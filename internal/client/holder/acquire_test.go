@@ -26,7 +26,7 @@ func (s *sharedStore) Open() core.Backend { return core.Of(lease.New(s.Store, ba
 // faultyBackend injects faults into a real backend. An error from before fails the nth Acquire
 // without sending it, and an error from after simulates a lost response to a successful Acquire.
 // Wait always fails.
-type noisy struct {
+type faultyBackend struct {
 	core.Backend
 	before    func(ctx context.Context, n int) error
 	after     func(n int) error
@@ -34,7 +34,7 @@ type noisy struct {
 	abandoned int
 }
 
-func (f *noisy) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
+func (f *faultyBackend) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	f.n++
 	if f.before != nil {
 		if err := f.before(ctx, f.n); err != nil {
@@ -50,9 +50,9 @@ func (f *noisy) Acquire(ctx context.Context, r core.Request) (backends.Lease, er
 	return l, err
 }
 
-func (*noisy) Wait(context.Context, core.Request) error { return errSilence }
+func (*faultyBackend) Wait(context.Context, core.Request) error { return errNoResponse }
 
-func (f *noisy) Abandon(ctx context.Context, r backends.Request) error {
+func (f *faultyBackend) Abandon(ctx context.Context, r backends.Request) error {
 	f.abandoned++
 	return f.Backend.Abandon(ctx, r)
 }
@@ -63,27 +63,27 @@ func virtualClock() func() time.Duration {
 	return func() time.Duration { return time.Since(start) }
 }
 
-var errSilence = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
 // acquisition holds the arguments of Acquire.
-type attempt struct {
+type acquisition struct {
 	Options
 	Backend core.Backend
 	Request backends.Request
 }
 
-func (a *attempt) Acquire(ctx context.Context) (Answer, error) {
+func (a *acquisition) Acquire(ctx context.Context) (Answer, error) {
 	return Acquire(ctx, a.Backend, a.Request, a.Options)
 }
 
-func askFor(b core.Backend, ttl, wait time.Duration) *attempt {
-	return &attempt{Backend: b, Options: Options{Wait: wait, Clock: virtualClock()},
+func newAcquisition(b core.Backend, ttl, wait time.Duration) *acquisition {
+	return &acquisition{Backend: b, Options: Options{Wait: wait, Clock: virtualClock()},
 		Request: backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: ttl, Slots: 1}}
 }
 
 func hold(t *testing.T, b core.Backend, ttl time.Duration) backends.Lease {
 	t.Helper()
-	l, err := b.Acquire(t.Context(), core.Plain(askFor(b, ttl, 0).Request))
+	l, err := b.Acquire(t.Context(), core.Plain(newAcquisition(b, ttl, 0).Request))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,14 +101,14 @@ func wantFree(t *testing.T, b core.Backend) {
 func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
-		b := &noisy{Backend: store.Open(), after: func(n int) error {
+		b := &faultyBackend{Backend: store.Open(), after: func(n int) error {
 			if n == 1 {
 				time.Sleep(2 * time.Second)
-				return errSilence
+				return errNoResponse
 			}
 			return nil
 		}}
-		a := askFor(b, time.Minute, 0)
+		a := newAcquisition(b, time.Minute, 0)
 		g, err := a.Acquire(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -124,10 +124,10 @@ func TestLostReplyIsRecognisedAsOwnLease(t *testing.T) {
 
 // A request with an unknown outcome must not count as a skip or leave a lease behind. If the store
 // has never responded, Acquire must fail promptly regardless of the wait limit.
-func TestUnknownAnswer(t *testing.T) {
+func TestAcquireWithUnknownOutcome(t *testing.T) {
 	hangs := func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() }
-	for says, b := range map[string]*noisy{
-		"no answer":         {after: func(int) error { return errSilence }},
+	for want, b := range map[string]*faultyBackend{
+		"no answer":         {after: func(int) error { return errNoResponse }},
 		"deadline exceeded": {before: hangs},
 		// The last try's timeout must not mask this error.
 		"connection refused": {before: func(ctx context.Context, n int) error {
@@ -141,11 +141,11 @@ func TestUnknownAnswer(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b.Backend = newStore().Open()
-			a := askFor(b, 900*time.Millisecond, Forever)
+			a := newAcquisition(b, 900*time.Millisecond, Forever)
 			a.OnOutage = func(error) { t.Fatal("the run waits for a store that has never responded") }
 			_, err := a.Acquire(t.Context())
-			if !isUnanswered(err) || !strings.Contains(err.Error(), says) || a.Now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
-				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", says, err, a.Now(), b.n, b.abandoned)
+			if !isUnanswered(err) || !strings.Contains(err.Error(), want) || a.Now() > 6*time.Second || b.abandoned != 1 || backends.IsPermanent(err) && b.n != 1 {
+				t.Errorf("%s: %v after %v and %d requests, abandoned %d times", want, err, a.Now(), b.n, b.abandoned)
 			}
 			wantFree(t, b)
 		})
@@ -160,14 +160,14 @@ func TestWaiterGetsTheLeaseWhenItIsReleased(t *testing.T) {
 			time.Sleep(90 * time.Second)
 			_ = l.Release(context.Background(), backends.End{Outcome: backends.Succeeded})
 		}()
-		a := askFor(store.Open(), time.Minute, Forever)
-		var told atomic.Int32
-		a.OnWait = func(*backends.HeldError) { told.Add(1) }
+		a := newAcquisition(store.Open(), time.Minute, Forever)
+		var calls atomic.Int32
+		a.OnWait = func(*backends.HeldError) { calls.Add(1) }
 		if _, err := a.Acquire(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if a.Now() != 90*time.Second || told.Load() != 2 { // at the start, and after a minute
-			t.Errorf("granted after %v, OnWait called %d times", a.Now(), told.Load())
+		if a.Now() != 90*time.Second || calls.Load() != 2 { // at the start, and after a minute
+			t.Errorf("granted after %v, OnWait called %d times", a.Now(), calls.Load())
 		}
 	})
 }
@@ -176,8 +176,8 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
 		hold(t, store.Open(), time.Hour)
-		b := &noisy{Backend: store.Open()}
-		a := askFor(b, time.Minute, 3*time.Minute)
+		b := &faultyBackend{Backend: store.Open()}
+		a := newAcquisition(b, time.Minute, 3*time.Minute)
 		a.Request.Waited = time.Minute // already spent waiting for another store
 		_, err := a.Acquire(t.Context())
 		if !errors.As(err, new(*backends.HeldError)) || a.Now() != 2*time.Minute {
@@ -194,14 +194,14 @@ func TestWaitingWithoutNotificationBacksOff(t *testing.T) {
 }
 
 // withOutage wraps b so that every Acquire after the first fails or hangs, until back has elapsed.
-func withOutage(b core.Backend, back time.Duration) *noisy {
+func withOutage(b core.Backend, back time.Duration) *faultyBackend {
 	now := virtualClock()
-	return &noisy{Backend: b, before: func(ctx context.Context, n int) error {
+	return &faultyBackend{Backend: b, before: func(ctx context.Context, n int) error {
 		switch {
 		case n == 1 || now() >= back:
 			return nil
 		case n%2 == 0:
-			return errSilence
+			return errNoResponse
 		}
 		<-ctx.Done()
 		return ctx.Err()
@@ -215,14 +215,14 @@ func TestWaitOutlastsAnOutage(t *testing.T) {
 			l := hold(t, store.Open(), time.Hour)
 			b := withOutage(store.Open(), 2*time.Minute)
 			time.AfterFunc(time.Minute, func() { _ = l.Release(context.Background(), backends.End{Outcome: backends.Succeeded}) })
-			a := askFor(b, time.Minute, wait)
-			told := 0
-			a.OnOutage = func(error) { told++ }
+			a := newAcquisition(b, time.Minute, wait)
+			calls := 0
+			a.OnOutage = func(error) { calls++ }
 			if _, err := a.Acquire(t.Context()); err != nil {
 				t.Fatalf("wait %v: %v after %v", wait, err, a.Now())
 			}
-			if a.Now() < 2*time.Minute || a.Now() > 2*time.Minute+10*time.Second || told != 1 || b.abandoned != 0 {
-				t.Errorf("granted after %v, OnOutage called %d times, abandoned %d times", a.Now(), told, b.abandoned)
+			if a.Now() < 2*time.Minute || a.Now() > 2*time.Minute+10*time.Second || calls != 1 || b.abandoned != 0 {
+				t.Errorf("granted after %v, OnOutage called %d times, abandoned %d times", a.Now(), calls, b.abandoned)
 			}
 		})
 	}
@@ -233,9 +233,9 @@ func TestAnOutageDoesNotMakeAWaitLonger(t *testing.T) {
 		store := newStore()
 		hold(t, store.Open(), time.Hour)
 		b := withOutage(store.Open(), time.Hour)
-		a := askFor(b, time.Minute, time.Minute)
+		a := newAcquisition(b, time.Minute, time.Minute)
 		_, err := a.Acquire(t.Context())
-		if !isUnanswered(err) || !errors.Is(err, errSilence) || a.Now() < time.Minute || a.Now() > 66*time.Second || b.abandoned != 1 {
+		if !isUnanswered(err) || !errors.Is(err, errNoResponse) || a.Now() < time.Minute || a.Now() > 66*time.Second || b.abandoned != 1 {
 			t.Errorf("%v after %v, abandoned %d times", err, a.Now(), b.abandoned)
 		}
 	})
@@ -249,12 +249,12 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 		within   time.Duration
 	}{
 		"permanent": {why: permanent, signalAt: time.Hour, within: 121 * time.Second},
-		"signal":    {why: errSilence, signalAt: 20 * time.Second, within: 20 * time.Second},
+		"signal":    {why: errNoResponse, signalAt: 20 * time.Second, within: 20 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newStore()
 			hold(t, store.Open(), time.Hour)
-			b := &noisy{Backend: store.Open(), before: func(_ context.Context, n int) error {
+			b := &faultyBackend{Backend: store.Open(), before: func(_ context.Context, n int) error {
 				if n == 1 {
 					return nil
 				}
@@ -262,7 +262,7 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 			}}
 			ctx, cancel := context.WithCancel(t.Context())
 			defer time.AfterFunc(c.signalAt, cancel).Stop()
-			a := askFor(b, time.Minute, Forever)
+			a := newAcquisition(b, time.Minute, Forever)
 			_, err := a.Acquire(ctx)
 			if !errors.Is(err, c.why) || a.Now() > c.within || b.abandoned != 1 {
 				t.Errorf("%s: %v after %v, abandoned %d times", name, err, a.Now(), b.abandoned)
@@ -271,13 +271,13 @@ func TestWhatEndsAWaitDuringAnOutage(t *testing.T) {
 	}
 }
 
-func TestCancelEndsTheWaitAtOnce(t *testing.T) {
+func TestCancelEndsTheWaitImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
 		hold(t, store.Open(), time.Hour)
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(10*time.Second, cancel)
-		a := askFor(store.Open(), time.Minute, Forever)
+		a := newAcquisition(store.Open(), time.Minute, Forever)
 		if _, err := a.Acquire(ctx); !errors.As(err, new(*backends.HeldError)) || a.Now() != 10*time.Second {
 			t.Errorf("%v after %v", err, a.Now())
 		}
@@ -289,11 +289,11 @@ func TestCancelEndsTheWaitAtOnce(t *testing.T) {
 }
 
 // If connecting to the store is slow, a shutdown signal can arrive before the first request.
-func TestCancelBeforeTheFirstRequestAsksNothing(t *testing.T) {
-	b := &noisy{Backend: newStore().Open()}
+func TestCancelBeforeTheFirstRequestSendsNothing(t *testing.T) {
+	b := &faultyBackend{Backend: newStore().Open()}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	g, err := askFor(b, time.Minute, 0).Acquire(ctx)
+	g, err := newAcquisition(b, time.Minute, 0).Acquire(ctx)
 	if g.Lease != nil || err == nil || b.n != 0 || b.abandoned != 0 {
 		t.Errorf("lease %v, %v after %d requests, abandoned %d times", g.Lease, err, b.n, b.abandoned)
 	}
@@ -315,7 +315,7 @@ func TestStandbyWaitsOnlyForItsOwnRunID(t *testing.T) {
 			store := newStore()
 			mustAcquire(t, store.Open(), time.Hour, running)
 
-			standby := askFor(store.Open(), time.Minute, 0)
+			standby := newAcquisition(store.Open(), time.Minute, 0)
 			standby.Standby = time.Minute
 			standby.Request.RunID = "tonight"
 			_, err := standby.Acquire(t.Context())
@@ -330,13 +330,13 @@ func TestStandbyWaitsOnlyForItsOwnRunID(t *testing.T) {
 func TestReplacerWithoutAWaitGivesUpInAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
-		running := askFor(store.Open(), 2*time.Hour, 0)
+		running := newAcquisition(store.Open(), 2*time.Hour, 0)
 		running.Request.Stoppable = true
 		if _, err := running.Acquire(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 
-		replacer := askFor(withOutage(store.Open(), time.Hour), time.Minute, 0)
+		replacer := newAcquisition(withOutage(store.Open(), time.Hour), time.Minute, 0)
 		replacer.Request.Replace = true
 
 		if _, err := replacer.Acquire(t.Context()); !isUnanswered(err) || replacer.Now() > time.Minute {
@@ -348,7 +348,7 @@ func TestReplacerWithoutAWaitGivesUpInAnOutage(t *testing.T) {
 func mustAcquire(t *testing.T, store core.Backend, ttl time.Duration, runID string) *Lease {
 	t.Helper()
 
-	a := askFor(store, ttl, 0)
+	a := newAcquisition(store, ttl, 0)
 	a.Request.RunID = runID
 	answer, err := a.Acquire(t.Context())
 	if err != nil {

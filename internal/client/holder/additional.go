@@ -81,9 +81,9 @@ type additionalKey struct {
 //   - the fields that describe the job, such as its tick;
 //   - r.Caution, which delays a run after an outage;
 //   - r.Last, which records a refusal in the key's history. An additional key has no history.
-func (f additionalKey) request(r backends.Request) backends.Request {
+func (k additionalKey) request(r backends.Request) backends.Request {
 	return backends.Request{
-		Key: f.key.Name, Slots: f.key.Slots, Owner: AdditionalOwner(r.Owner, f.key.Name), Job: r.Key,
+		Key: k.key.Name, Slots: k.key.Slots, Owner: AdditionalOwner(r.Owner, k.key.Name), Job: r.Key,
 		Holder: r.Holder, Host: r.Host, PID: r.PID,
 		TTL: r.TTL, LockDelay: r.LockDelay, Provisional: r.Provisional,
 		Loose: r.Loose, Minded: r.Minded, Stoppable: r.Stoppable,
@@ -92,8 +92,8 @@ func (f additionalKey) request(r backends.Request) backends.Request {
 }
 
 // fullRequest is like the request method, but converts a core.Request.
-func (f additionalKey) fullRequest(r core.Request) core.Request {
-	r.Request = f.request(r.Request)
+func (k additionalKey) fullRequest(r core.Request) core.Request {
+	r.Request = k.request(r.Request)
 	r.OnCrash = nil // a crash found on the additional key belongs to another job
 	return r
 }
@@ -110,32 +110,32 @@ func refusalFor(r core.Request, err error) error {
 	return err
 }
 
-func (f additionalKey) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
-	lease, err := f.Backend.Acquire(ctx, f.fullRequest(r))
+func (k additionalKey) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
+	lease, err := k.Backend.Acquire(ctx, k.fullRequest(r))
 	if err != nil {
 		return nil, refusalFor(r, err)
 	}
 	return additionalLease{core.LeaseOf(lease)}, nil
 }
 
-func (f additionalKey) Probe(ctx context.Context, r core.Request) error {
-	return refusalFor(r, f.Backend.Probe(ctx, f.fullRequest(r)))
+func (k additionalKey) Probe(ctx context.Context, r core.Request) error {
+	return refusalFor(r, k.Backend.Probe(ctx, k.fullRequest(r)))
 }
 
-func (f additionalKey) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
-	return f.Backend.Enqueue(ctx, f.request(r))
+func (k additionalKey) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
+	return k.Backend.Enqueue(ctx, k.request(r))
 }
 
-func (f additionalKey) Wait(ctx context.Context, r core.Request) error {
-	return f.Backend.Wait(ctx, f.fullRequest(r))
+func (k additionalKey) Wait(ctx context.Context, r core.Request) error {
+	return k.Backend.Wait(ctx, k.fullRequest(r))
 }
 
-func (f additionalKey) Abandon(ctx context.Context, r backends.Request) error {
-	return f.Backend.Abandon(ctx, f.request(r))
+func (k additionalKey) Abandon(ctx context.Context, r backends.Request) error {
+	return k.Backend.Abandon(ctx, k.request(r))
 }
 
-func (f additionalKey) LastSeen(r backends.Request) *backends.HeldError {
-	return f.Backend.LastSeen(f.request(r))
+func (k additionalKey) LastSeen(r backends.Request) *backends.HeldError {
+	return k.Backend.LastSeen(k.request(r))
 }
 
 // additionalLease is a run's lease on a key given with --with.

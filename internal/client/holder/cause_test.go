@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-func TestAnOperatorsWordsDoNotDecideHowLongARunWaits(t *testing.T) {
+func TestPauseReasonDoesNotAffectTheWait(t *testing.T) {
 	for _, words := range []string{reason.For("nightly") + " we restore", reason.Unordered, reason.Unreported, backends.Waiting} {
 		synctest.Test(t, func(t *testing.T) {
 			s, began := newServer(), time.Now()

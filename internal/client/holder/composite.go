@@ -24,7 +24,7 @@ import (
 // run never holds one lease while it waits for another.
 //
 // The fencing token, status and history come from parts[0]. Only one run may use a value of this type at a time.
-type several struct {
+type composite struct {
 	core.Backend // parts[0]
 	parts        []core.Backend
 	concurrent   bool         // the parts may be requested concurrently, in any order
@@ -84,12 +84,12 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 //
 // The leases in granted[:provisional] were acquired with a short TTL, so confirm renews them to the full TTL. If one
 // has already expired, confirm returns an error, and the caller must retry the acquisition.
-func (s *several) confirm(ctx context.Context, r backends.Request, granted []core.Lease, provisional int) (backends.Lease, error) {
-	held := &leases{concurrent: s.concurrent}
+func (c *composite) confirm(ctx context.Context, r backends.Request, granted []core.Lease, provisional int) (backends.Lease, error) {
+	held := &leases{concurrent: c.concurrent}
 	for i, lease := range granted {
 		part := heldIn{Lease: lease}
-		if !s.concurrent {
-			part.store = s.parts[i].Name()
+		if !c.concurrent {
+			part.store = c.parts[i].Name()
 		}
 		held.all = append(held.all, part)
 	}
@@ -107,7 +107,7 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []cor
 	errs := concurrently(provisional, func(i int) error {
 		err := granted[i].Renew(ctx, r.TTL)
 		if errors.Is(err, backends.ErrLost) {
-			return &backends.Error{Op: "take the lease", Backend: s.parts[i].Name(),
+			return &backends.Error{Op: "take the lease", Backend: c.parts[i].Name(),
 				Err: errors.New("the lease expired before all keys and stores were locked")}
 		}
 		return err
@@ -121,17 +121,17 @@ func (s *several) confirm(ctx context.Context, r backends.Request, granted []cor
 // refused handles a refusal from c.parts[i], one of the run's stores or keys. It releases the run's other leases, and
 // saves i so that Wait can wait in the queue of the part that refused. If the run gives up instead, the refusal is
 // recorded in c.parts[0], which holds the job's history.
-func (s *several) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
-	s.refuser.Store(int32(i))
+func (c *composite) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
+	c.refuser.Store(int32(i))
 
-	others := &several{parts: slices.Delete(slices.Clone(s.parts), i, i+1), concurrent: s.concurrent}
+	others := &composite{parts: slices.Delete(slices.Clone(c.parts), i, i+1), concurrent: c.concurrent}
 	_ = abandon(others, r, quickAbandon) // if this fails, the provisional leases expire
 
 	// If the run is giving up, record the refusal in the job's history. Invalid requests are not recorded, and neither are
 	// runs on a host that is drained for maintenance.
 	recordable := !backends.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
 	if i > 0 && endsRun(r, refusal) && recordable {
-		_ = s.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
+		_ = c.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	}
 	return refusal
 }
@@ -144,26 +144,28 @@ func endsRun(r backends.Request, refusal error) bool {
 }
 
 // waitingAt returns the element of c.parts that most recently refused the run a lease.
-func (s *several) waitingAt() core.Backend { return s.parts[s.refuser.Load()] }
+func (c *composite) waitingAt() core.Backend { return c.parts[c.refuser.Load()] }
 
 // Enqueue joins the queue of the store or key that refused the run.
-func (s *several) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
-	return s.waitingAt().Enqueue(ctx, r)
+func (c *composite) Enqueue(ctx context.Context, r backends.Request) (int64, error) {
+	return c.waitingAt().Enqueue(ctx, r)
 }
 
 // LastSeen returns the lease or pause that was last seen blocking the run, or nil.
-func (s *several) LastSeen(r backends.Request) *backends.HeldError { return s.waitingAt().LastSeen(r) }
+func (c *composite) LastSeen(r backends.Request) *backends.HeldError {
+	return c.waitingAt().LastSeen(r)
+}
 
 // Abandon releases all of the run's leases without adding a record to the history.
-func (s *several) Abandon(ctx context.Context, r backends.Request) error {
-	return errors.Join(releaseEach(ctx, len(s.parts), s.concurrent, func(ctx context.Context, i int) error {
-		return s.parts[i].Abandon(ctx, r)
+func (c *composite) Abandon(ctx context.Context, r backends.Request) error {
+	return errors.Join(releaseEach(ctx, len(c.parts), c.concurrent, func(ctx context.Context, i int) error {
+		return c.parts[i].Abandon(ctx, r)
 	})...)
 }
 
 // CloseIdleConnections closes the idle connections of every backend in c.parts.
-func (s *several) CloseIdleConnections() {
-	for _, part := range s.parts {
+func (c *composite) CloseIdleConnections() {
+	for _, part := range c.parts {
 		part.CloseIdleConnections()
 	}
 }

@@ -33,11 +33,11 @@ func wantAllFree(t *testing.T, stores []*sharedStore) {
 	}
 }
 
-func TestSeveralGrantAllOrNothing(t *testing.T) {
+func TestCombinedStoresGrantAllOrNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stores, open := storesOf(3)
 		rival := hold(t, stores[2].Open(), time.Minute)
-		r := askFor(nil, time.Minute, 0).Request
+		r := newAcquisition(nil, time.Minute, 0).Request
 		r.Last, r.RunID = true, "r1"
 		_, err := open().Acquire(t.Context(), core.Plain(r))
 		var held *backends.HeldError
@@ -54,7 +54,7 @@ func TestSeveralGrantAllOrNothing(t *testing.T) {
 	})
 }
 
-func TestSeveralAreLostWithOne(t *testing.T) {
+func TestLossInOneStoreLosesTheCombinedLease(t *testing.T) {
 	stores, open := storesOf(3)
 	for i, s := range stores {
 		l := hold(t, open(), time.Minute)
@@ -82,7 +82,7 @@ type stuck struct{ core.Lease }
 func (stuck) Renew(ctx context.Context, _ time.Duration) error  { <-ctx.Done(); return ctx.Err() }
 func (stuck) Release(ctx context.Context, _ backends.End) error { <-ctx.Done(); return ctx.Err() }
 
-func TestASilentStoreLeavesTimeForTheOthers(t *testing.T) {
+func TestUnresponsiveStoreLeavesTimeForTheOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 		defer cancel()
@@ -102,7 +102,7 @@ func TestASilentStoreLeavesTimeForTheOthers(t *testing.T) {
 var success = backends.End{Outcome: backends.Succeeded}
 
 func isDone(t *testing.T, store core.Backend, runID string) bool {
-	req := askFor(nil, time.Minute, 0).Request
+	req := newAcquisition(nil, time.Minute, 0).Request
 	req.RunID = runID
 
 	_, err := store.Acquire(t.Context(), core.Plain(req))
@@ -138,11 +138,11 @@ func TestLossInAnyStoreLeavesNoDoneMark(t *testing.T) {
 	}
 }
 
-func TestHostsGetDifferentSlotsBehindStoresOfTheirOwn(t *testing.T) {
+func TestHostsWithLocalAndSharedStoresGetDifferentSlots(t *testing.T) {
 	shared := newStore()
 
 	for host := range 4 {
-		a := askFor(Combine(newStore().Open(), shared.Open()), time.Minute, 0)
+		a := newAcquisition(Combine(newStore().Open(), shared.Open()), time.Minute, 0)
 		a.Request.Slots = 3
 		answer, err := a.Acquire(t.Context())
 
@@ -157,13 +157,13 @@ func TestHostsGetDifferentSlotsBehindStoresOfTheirOwn(t *testing.T) {
 
 func TestAdvisoryStoreRefusesButNeverFails(t *testing.T) {
 	var failures []error
-	beside := func(advisory core.Backend) core.Backend {
+	withAdvisory := func(advisory core.Backend) core.Backend {
 		return Combine(newStore().Open(), Advisory(advisory, "beside", func(err error) { failures = append(failures, err) }))
 	}
 
 	fallback := newStore()
-	lease := hold(t, beside(fallback.Open()), time.Minute)
-	if _, err := askFor(beside(fallback.Open()), time.Minute, 0).Acquire(t.Context()); !errors.As(err, new(*backends.HeldError)) {
+	lease := hold(t, withAdvisory(fallback.Open()), time.Minute)
+	if _, err := newAcquisition(withAdvisory(fallback.Open()), time.Minute, 0).Acquire(t.Context()); !errors.As(err, new(*backends.HeldError)) {
 		t.Errorf("a second run got %v", err)
 	}
 
@@ -172,7 +172,7 @@ func TestAdvisoryStoreRefusesButNeverFails(t *testing.T) {
 		t.Errorf("after the advisory lease was broken: %v", err)
 	}
 
-	lease = hold(t, beside(&noisy{Backend: fallback.Open(), after: func(int) error { return errSilence }}), time.Minute)
+	lease = hold(t, withAdvisory(&faultyBackend{Backend: fallback.Open(), after: func(int) error { return errNoResponse }}), time.Minute)
 	if err := lease.Release(t.Context(), success); err != nil || len(failures) != 1 {
 		t.Errorf("with an unresponsive advisory store: got %v and failures %v, want nil and one failure", err, failures)
 	}

@@ -38,8 +38,8 @@ func TestOnlyARunThatHasJustArrivedWaitsForALateReport(t *testing.T) {
 
 // awaitingStore returns a run that waits up to an hour, both for the key and for an unavailable
 // store.
-func awaitingStore(s *server) *attempt {
-	a := askFor(s.open(), time.Minute, time.Hour)
+func awaitingStore(s *server) *acquisition {
+	a := newAcquisition(s.open(), time.Minute, time.Hour)
 	a.Options = a.AwaitingStore("", 0, func(error) {})
 	return a
 }

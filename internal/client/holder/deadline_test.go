@@ -23,10 +23,10 @@ func TestAJobSurvivesTheDocumentedOutageAtTheWorstMoment(t *testing.T) {
 		for kind, length := range map[string]time.Duration{"refused": c.outage, "silent": c.outage, "password": c.rejection} {
 			for range 20 { // the delays are random
 				synctest.Test(t, func(t *testing.T) {
-					b := keep(t, settings{TTL: c.ttl}, failingUntil(time.Now().Add(c.ttl/3+length), kind))
+					k := keep(t, settings{TTL: c.ttl}, failingUntil(time.Now().Add(c.ttl/3+length), kind))
 
-					pass(b.Deadlines().Stop - c.ttl/1000) // a real lease is shortened for clock drift
-					if b.lastSent() == 0 {
+					advance(k.Deadlines().Stop - c.ttl/1000) // a real lease is shortened for clock drift
+					if k.lastSent() == 0 {
 						t.Fatalf("TTL %v: the job is stopped by an outage of %v (%s)", c.ttl, length, kind)
 					}
 				})
@@ -53,6 +53,6 @@ func failingUntil(end time.Time, kind string) func(context.Context, int) error {
 		case kind == "silent":
 			<-ctx.Done()
 		}
-		return errSilence
+		return errNoResponse
 	}
 }

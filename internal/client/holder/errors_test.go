@@ -17,18 +17,18 @@ import (
 
 var errDenied = backends.Permanent("permission denied", "grant the right")
 
-func TestAWaiterStartsSoonAfterAnErrorIsOver(t *testing.T) {
+func TestWaiterStartsSoonAfterAnErrorClears(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, began := newStore(), time.Now()
 		hold(t, store.Open(), 10*time.Second)
 
-		b := &noisy{Backend: store.Open(), before: func(_ context.Context, n int) error {
+		b := &faultyBackend{Backend: store.Open(), before: func(_ context.Context, n int) error {
 			if n > 1 && time.Since(began) < time.Minute {
 				return errDenied
 			}
 			return nil
 		}}
-		a := askFor(b, time.Minute, Forever)
+		a := newAcquisition(b, time.Minute, Forever)
 
 		if _, err := a.Acquire(t.Context()); err != nil || a.Now() > 61*time.Second || b.n > 125 {
 			t.Errorf("%v after %v and %d requests", err, a.Now(), b.n)
@@ -37,9 +37,9 @@ func TestAWaiterStartsSoonAfterAnErrorIsOver(t *testing.T) {
 }
 
 // A wrong password must be reported promptly, not at the end of an hours-long standby period.
-func TestAnErrorGetsTwoMinutesForTheTickAndTheLeaseTogether(t *testing.T) {
+func TestTickAndLeaseRequestsShareOneErrorRetryLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := askFor(&noisy{Backend: newStore().Open(), before: func(context.Context, int) error { return errDenied }}, time.Minute, 0)
+		a := newAcquisition(&faultyBackend{Backend: newStore().Open(), before: func(context.Context, int) error { return errDenied }}, time.Minute, 0)
 		a.Standby = 2 * time.Hour
 		a.Options = a.AwaitingStore("", 0, func(error) {})
 
@@ -60,7 +60,7 @@ func TestAnErrorGetsTwoMinutesForTheTickAndTheLeaseTogether(t *testing.T) {
 	})
 }
 
-func TestNoKindOfErrorEndsAReport(t *testing.T) {
+func TestReportIsRetriedAfterAPermanentError(t *testing.T) {
 	for _, c := range []struct {
 		runID string
 		lasts time.Duration
@@ -92,11 +92,11 @@ func (d deniesAttach) Attach(ctx context.Context, key string, token int64) (back
 	return d.Backend.Attach(ctx, key, token)
 }
 
-func TestOnlyOnATerminalAnErrorEndsAScriptsRequestAtOnce(t *testing.T) {
+func TestDetachedRequestsRetryErrorsUnlessOnATerminal(t *testing.T) {
 	for onTerminal, want := range map[bool]error{false: nil, true: errDenied} {
 		synctest.Test(t, func(t *testing.T) {
 			store, o := newStore().Open(), Options{OnTerminal: onTerminal}
-			a := askFor(store, time.Minute, 0)
+			a := newAcquisition(store, time.Minute, 0)
 			a.Request.Loose = true
 			answer, err := a.Acquire(t.Context())
 			if err != nil {
@@ -116,7 +116,7 @@ func TestOnlyOnATerminalAnErrorEndsAScriptsRequestAtOnce(t *testing.T) {
 
 func TestALostLeaseHasTheLatestCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, settings{TTL: time.Minute}, func(ctx context.Context, n int) error {
+		k := keep(t, settings{TTL: time.Minute}, func(ctx context.Context, n int) error {
 			switch {
 			case n == 1:
 				return errors.New("connection refused")
@@ -126,9 +126,9 @@ func TestALostLeaseHasTheLatestCause(t *testing.T) {
 			return errDenied
 		})
 
-		pass(2 * time.Minute)
-		if b.State() != Lost || b.Cause() != errDenied {
-			t.Errorf("state %d, because of: %v", b.State(), b.Cause())
+		advance(2 * time.Minute)
+		if k.State() != Lost || k.Cause() != errDenied {
+			t.Errorf("state %d, because of: %v", k.State(), k.Cause())
 		}
 	})
 }
@@ -145,7 +145,7 @@ func (c countsProbes) Probe(ctx context.Context, r core.Request) error {
 	return c.Backend.Probe(ctx, r)
 }
 
-func TestARunThatIsPausedInBothStoresRestsAfterAnOutage(t *testing.T) {
+func TestRunPausedInBothStoresDoesNotSpinAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		main, other := newStore().Open(), countsProbes{newStore().Open(), new(atomic.Int32)}
 		for _, store := range []core.Backend{main, other} {
@@ -154,7 +154,7 @@ func TestARunThatIsPausedInBothStoresRestsAfterAnOutage(t *testing.T) {
 			}
 		}
 
-		a := askFor(main, time.Minute, time.Minute)
+		a := newAcquisition(main, time.Minute, time.Minute)
 		a.Options = a.AwaitingStore("", 0, func(error) {})
 		a.Others = []core.Backend{other}
 		a.contact.tried(syscall.ECONNREFUSED, 0)

@@ -11,15 +11,15 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-func standbyFor(store core.Backend, runID string, wait time.Duration) *attempt {
-	a := askFor(store, time.Minute, wait)
+func standbyFor(store core.Backend, runID string, wait time.Duration) *acquisition {
+	a := newAcquisition(store, time.Minute, wait)
 	a.Standby = time.Hour
 	a.Request.RunID = runID
 
 	return a
 }
 
-func TestWaiterStandsByOnceAnotherHasBegunItsRun(t *testing.T) {
+func TestWaiterBecomesAStandbyWhenItsRunIDStartsElsewhere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
 		mustAcquire(t, store.Open(), 10*time.Second, "last night")
@@ -52,7 +52,7 @@ func TestStandbyAlwaysOutlastsAnOutage(t *testing.T) {
 	})
 }
 
-func TestStandbyLeavesARunThatWasStoppedAfterASignal(t *testing.T) {
+func TestStandbyDoesNotRepeatAStoppedOrTimedOutRun(t *testing.T) {
 	for _, outcome := range []backends.Outcome{backends.Stopped, backends.TimedOut} {
 		store := newStore()
 		running := mustAcquire(t, store.Open(), time.Hour, "tonight")
@@ -72,7 +72,7 @@ func TestStandbyLeavesARunThatWasStoppedAfterASignal(t *testing.T) {
 func TestReplacerGivesUpWhenTheKeyIsPaused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newStore()
-		running := askFor(store.Open(), time.Minute, 0)
+		running := newAcquisition(store.Open(), time.Minute, 0)
 		running.Request.Stoppable = true
 		if _, err := running.Acquire(t.Context()); err != nil {
 			t.Fatal(err)
@@ -82,7 +82,7 @@ func TestReplacerGivesUpWhenTheKeyIsPaused(t *testing.T) {
 			_ = store.Open().Pause(t.Context(), "k", backends.Pause{By: "ann", For: 10 * time.Minute})
 		})
 
-		replacer := askFor(store.Open(), time.Minute, 0)
+		replacer := newAcquisition(store.Open(), time.Minute, 0)
 		replacer.Request.Replace = true
 		_, err := replacer.Acquire(t.Context())
 

@@ -28,7 +28,7 @@ import (
 // keys is a backend that locks several keys for one run. parts[0] locks the job's own key, and each further element locks
 // one additional key.
 type keys struct {
-	several
+	composite
 
 	askedBefore atomic.Bool
 	ticket      atomic.Int64 // the run's sequence number in the wait queues; 0 until the run has waited
@@ -40,7 +40,7 @@ func withKeys(store core.Backend, additional []Key) core.Backend {
 		return store
 	}
 
-	k := &keys{several: several{Backend: store, parts: []core.Backend{store}, concurrent: true}}
+	k := &keys{composite: composite{Backend: store, parts: []core.Backend{store}, concurrent: true}}
 	for _, key := range additional {
 		own := store
 		if combined, ok := store.(*stores); ok { // each key needs its own copy, because a combined backend tracks which store refused

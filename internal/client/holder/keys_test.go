@@ -14,8 +14,8 @@ import (
 )
 
 // runWith returns a run whose own key is names[0], with the other names as additional keys.
-func runWith(s *server, wait time.Duration, names ...string) *attempt {
-	a := askFor(s.open(), time.Minute, wait)
+func runWith(s *server, wait time.Duration, names ...string) *acquisition {
+	a := newAcquisition(s.open(), time.Minute, wait)
 	a.Request.Key, a.Request.Stoppable = names[0], true
 	for _, name := range names[1:] {
 		a.With = append(a.With, Key{Name: name, Slots: 1})
@@ -24,7 +24,7 @@ func runWith(s *server, wait time.Duration, names ...string) *attempt {
 	return a
 }
 
-func (a *attempt) must(t *testing.T) *Lease {
+func (a *acquisition) must(t *testing.T) *Lease {
 	t.Helper()
 
 	answer, err := a.Acquire(t.Context())
@@ -88,7 +88,7 @@ func TestRunsThatWantTheSameKeysStartInOrder(t *testing.T) {
 	})
 }
 
-func TestOfRunsThatComeTogetherWithoutAWaitOneRuns(t *testing.T) {
+func TestExactlyOneConcurrentRunGetsAllKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		s.latency = time.Millisecond
@@ -152,7 +152,7 @@ func TestAWaiterLeavesItsFreeKeysToOthers(t *testing.T) {
 	})
 }
 
-func TestAFurtherKeyIsOnlyHeld(t *testing.T) {
+func TestAdditionalKeyRecordsNoHistory(t *testing.T) {
 	s := newServer()
 	lease := runWith(s, 0, "k", "database").must(t)
 
@@ -170,7 +170,7 @@ func TestAFurtherKeyIsOnlyHeld(t *testing.T) {
 	}
 }
 
-func TestLosingAFurtherKeyLosesAll(t *testing.T) {
+func TestLosingAnAdditionalKeyLosesAllKeys(t *testing.T) {
 	s := newServer()
 	run := runWith(s, 0, "k", "database", "cdn")
 	run.Request.RunID = "v42"
@@ -186,10 +186,10 @@ func TestLosingAFurtherKeyLosesAll(t *testing.T) {
 	}
 }
 
-func TestAStandbyWithSeveralKeysKnowsItsTick(t *testing.T) {
+func TestStandbyWithAdditionalKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
-		tonight := func() *attempt {
+		tonight := func() *acquisition {
 			a := runWith(s, 0, "k", "database")
 			a.Request.RunID, a.Standby = "tonight", time.Hour
 			return a
@@ -205,13 +205,13 @@ func TestAStandbyWithSeveralKeysKnowsItsTick(t *testing.T) {
 	})
 }
 
-func TestAReplacerStopsNobodyIfItLacksAFurtherKey(t *testing.T) {
+func TestReplacerStopsNothingWhileAnAdditionalKeyIsHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		running := runWith(s, 0, "preview", "database").must(t)
 		cdn := runWith(s, 0, "cdn").must(t)
 
-		replacer := func() *attempt {
+		replacer := func() *acquisition {
 			a := runWith(s, 0, "preview", "database", "cdn")
 			a.Request.Replace = true
 			return a
@@ -256,7 +256,7 @@ func TestThreeKeysTakeAtMostTwiceTheRoundTripsOfOne(t *testing.T) {
 	}
 }
 
-func TestTheHistoryHasARunThatGaveUpAtItsOwnKey(t *testing.T) {
+func TestSkipIsRecordedOnceWhenTheMainKeyIsHeld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newServer()
 		runWith(s, 0, "k").must(t)
@@ -273,8 +273,8 @@ func TestTheHistoryHasARunThatGaveUpAtItsOwnKey(t *testing.T) {
 	})
 }
 
-func TestWhichAnswerOfSeveralKeysCounts(t *testing.T) {
-	silence := errors.New("connection refused")
+func TestErrorPrecedenceAmongKeys(t *testing.T) {
+	down := errors.New("connection refused")
 	held, drained := &backends.HeldError{}, &backends.HeldError{Final: true}
 
 	for name, c := range map[string]struct {
@@ -282,9 +282,9 @@ func TestWhichAnswerOfSeveralKeysCounts(t *testing.T) {
 		want    int
 	}{
 		"the main key's refusal has priority":            {[]error{held, drained}, 0},
-		"a final refusal ends the run in any case":       {[]error{silence, drained}, 1},
-		"a held key does not mask another key's outage":  {[]error{nil, held, silence}, 2},
-		"a held key does not mask the main key's outage": {[]error{silence, held}, 0},
+		"a final refusal ends the run in any case":       {[]error{down, drained}, 1},
+		"a held key does not mask another key's outage":  {[]error{nil, held, down}, 2},
+		"a held key does not mask the main key's outage": {[]error{down, held}, 0},
 	} {
 		if i, err := obstacle(backends.Request{Key: "k", Slots: 1}, c.answers); i != c.want || err != c.answers[c.want] {
 			t.Errorf("%s: got the error of key %d (%v), want that of key %d", name, i, err, c.want)

@@ -43,10 +43,10 @@ type keptLease struct {
 
 // reported returns the state changes, the kill deadline after each renewal, and the number of
 // losses that the listener has received.
-func (b *keptLease) reported() (states []State, kills []time.Duration, lost int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return slices.Clone(b.states), slices.Clone(b.kills[1:]), b.lost
+func (k *keptLease) reported() (states []State, kills []time.Duration, lost int) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return slices.Clone(k.states), slices.Clone(k.kills[1:]), k.lost
 }
 
 type settings struct{ TTL, Heartbeat, Grace, BackendTimeout time.Duration }
@@ -55,45 +55,45 @@ type settings struct{ TTL, Heartbeat, Grace, BackendTimeout time.Duration }
 func keep(t *testing.T, cfg settings, renew func(ctx context.Context, n int) error) *keptLease {
 	t.Helper()
 
-	b := &keptLease{lease: &scripted{ttl: cfg.TTL, renew: renew}}
+	k := &keptLease{lease: &scripted{ttl: cfg.TTL, renew: renew}}
 	start := time.Now()
-	now := func() time.Duration { return time.Since(start) + time.Duration(b.suspend.Load()) }
+	now := func() time.Duration { return time.Since(start) + time.Duration(k.suspend.Load()) }
 	options := Options{Heartbeat: cfg.Heartbeat, Grace: cfg.Grace, Timeout: cfg.BackendTimeout, Clock: now}
-	b.Lease = newLease(nil, backends.Request{}, b.lease, 0, options)
+	k.Lease = newLease(nil, backends.Request{}, k.lease, 0, options)
 
-	t.Cleanup(b.Keep(Listener{State: b.logState, Deadlines: b.logDeadlines}))
+	t.Cleanup(k.Keep(Listener{State: k.logState, Deadlines: k.logDeadlines}))
 	synctest.Wait()
-	return b
+	return k
 }
 
-func (b *keptLease) logState(s State, _ error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (k *keptLease) logState(s State, _ error) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 
-	b.states = append(b.states, s)
+	k.states = append(k.states, s)
 	if s == Lost {
-		b.lost++
+		k.lost++
 	}
 }
 
-func (b *keptLease) logDeadlines(d Deadlines) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+func (k *keptLease) logDeadlines(d Deadlines) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 
-	b.kills = append(b.kills, d.Kill)
+	k.kills = append(k.kills, d.Kill)
 }
 
-func (b *keptLease) wantStates(t *testing.T, want ...State) {
+func (k *keptLease) wantStates(t *testing.T, want ...State) {
 	t.Helper()
-	if got, _, _ := b.reported(); !slices.Equal(got, want) {
+	if got, _, _ := k.reported(); !slices.Equal(got, want) {
 		t.Fatalf("states %v, want %v", got, want)
 	}
 }
 
 // wantReported checks how many deadline extensions and losses the listener has received.
-func (b *keptLease) wantReported(t *testing.T, deadlines, lost int) {
+func (k *keptLease) wantReported(t *testing.T, deadlines, lost int) {
 	t.Helper()
-	if _, kills, n := b.reported(); len(kills) != deadlines || n != lost {
+	if _, kills, n := k.reported(); len(kills) != deadlines || n != lost {
 		t.Errorf("reported deadlines %v and lost %d times, want %d and %d", kills, n, deadlines, lost)
 	}
 }
@@ -104,7 +104,7 @@ func longLease() settings {
 }
 
 // advance moves virtual time forward by d, and waits until the lease's goroutines are idle.
-func pass(d time.Duration) {
+func advance(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
 }
@@ -123,11 +123,11 @@ func TestRenewals(t *testing.T) {
 		"no renewal after a long suspend":          {[]error{nil}, 50 * time.Minute, 15 * time.Minute, []State{Lost}, 0, 0, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := keep(t, longLease(), func(_ context.Context, n int) error { return c.answers[min(n, len(c.answers))-1] })
-			b.suspend.Store(int64(c.suspend))
-			pass(c.runs)
-			if states, kills, lost := b.reported(); !slices.Equal(states, c.states) || b.lease.n != c.sent || len(kills) != c.deadlines || lost != c.lost {
-				t.Errorf("%s: states %v, %d renewals, %d deadlines, lost %d times", name, states, b.lease.n, len(kills), lost)
+			k := keep(t, longLease(), func(_ context.Context, n int) error { return c.answers[min(n, len(c.answers))-1] })
+			k.suspend.Store(int64(c.suspend))
+			advance(c.runs)
+			if states, kills, lost := k.reported(); !slices.Equal(states, c.states) || k.lease.n != c.sent || len(kills) != c.deadlines || lost != c.lost {
+				t.Errorf("%s: states %v, %d renewals, %d deadlines, lost %d times", name, states, k.lease.n, len(kills), lost)
 			}
 		})
 	}
@@ -135,12 +135,12 @@ func TestRenewals(t *testing.T) {
 
 func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(ctx context.Context, n int) error {
+		k := keep(t, longLease(), func(ctx context.Context, n int) error {
 			time.Sleep(3 * time.Second) // a slow response: the store may have started the TTL at any time since the send
 			return nil
 		})
-		pass(15*time.Minute + 4*time.Second)
-		d := b.Deadlines()
+		advance(15*time.Minute + 4*time.Second)
+		d := k.Deadlines()
 		term, kill, until := d.Stop, d.Kill, d.Expiry
 		if want := 60 * time.Minute; until != want {
 			t.Errorf("lease expires at %v, want %v", until, want)
@@ -148,21 +148,21 @@ func TestDeadlineCountsFromWhenTheRenewalWasSent(t *testing.T) {
 		if kill >= until || term != kill-10*time.Second {
 			t.Errorf("term %v, kill %v, until %v", term, kill, until)
 		}
-		if _, kills, _ := b.reported(); len(kills) != 1 || kills[0] != kill {
+		if _, kills, _ := k.reported(); len(kills) != 1 || kills[0] != kill {
 			t.Errorf("reported kill %v, want one at %v", kills, kill)
 		}
 	})
 }
 
-func TestSilenceIsLostOnlyAtTheDeadline(t *testing.T) {
+func TestUnconfirmedLeaseIsLostOnlyAtTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(context.Context, int) error { return ErrNoAnswer })
-		pass(45*time.Minute - time.Millisecond)
-		b.wantStates(t, Unconfirmed)
-		pass(16 * time.Minute)
-		b.wantStates(t, Unconfirmed, Lost)
-		b.wantReported(t, 0, 1)
-		if n := b.lease.n; n < 10 {
+		k := keep(t, longLease(), func(context.Context, int) error { return ErrNoAnswer })
+		advance(45*time.Minute - time.Millisecond)
+		k.wantStates(t, Unconfirmed)
+		advance(16 * time.Minute)
+		k.wantStates(t, Unconfirmed, Lost)
+		k.wantReported(t, 0, 1)
+		if n := k.lease.n; n < 10 {
 			t.Errorf("only %d renewals were tried in half an hour", n)
 		}
 	})
@@ -171,31 +171,31 @@ func TestSilenceIsLostOnlyAtTheDeadline(t *testing.T) {
 func TestRenewalThatHangsLeavesTimeForAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cfg := settings{TTL: 10 * time.Second, Heartbeat: 3 * time.Second, Grace: time.Second, BackendTimeout: time.Minute}
-		b := keep(t, cfg, func(ctx context.Context, n int) error {
+		k := keep(t, cfg, func(ctx context.Context, n int) error {
 			if n == 1 {
 				<-ctx.Done() // the response is lost, but the connection stays open
 				return ctx.Err()
 			}
 			return nil
 		})
-		pass(8 * time.Second)
-		b.wantStates(t, Unconfirmed, Held)
+		advance(8 * time.Second)
+		k.wantStates(t, Unconfirmed, Held)
 	})
 }
 
 func TestRenewalThatNeverReturnsIsLostAtTheDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck := make(chan struct{})
-		b := keep(t, longLease(), func(context.Context, int) error { <-stuck; return nil })
+		k := keep(t, longLease(), func(context.Context, int) error { <-stuck; return nil })
 		time.Sleep(46 * time.Minute)
-		if b.State() != Lost {
-			t.Errorf("state %v, want lost", b.State())
+		if k.State() != Lost {
+			t.Errorf("state %v, want lost", k.State())
 		}
-		b.wantReported(t, 0, 1)
+		k.wantReported(t, 0, 1)
 		close(stuck) // the late success must not revive the lease
 		synctest.Wait()
-		b.wantStates(t, Lost)
-		b.wantReported(t, 0, 1)
+		k.wantStates(t, Lost)
+		k.wantReported(t, 0, 1)
 	})
 }
 
@@ -213,43 +213,43 @@ func TestShortSuspendKeepsTheLease(t *testing.T) {
 		{settings{TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second}, time.Second, 40 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b := keep(t, c.cfg, func(context.Context, int) error { return nil })
-			pass(c.awake)
-			beats := b.lease.n
-			b.suspend.Store(int64(c.lasts))
-			pass(c.cfg.Heartbeat / 4)
-			term := b.Deadlines().Stop
-			if now := b.options.Now(); b.lease.n != beats+1 || term < now+c.cfg.Heartbeat {
-				t.Errorf("suspended for %v after %v: %d renewals since, TERM is due in %v", c.lasts, c.awake, b.lease.n-beats, term-now)
+			k := keep(t, c.cfg, func(context.Context, int) error { return nil })
+			advance(c.awake)
+			beats := k.lease.n
+			k.suspend.Store(int64(c.lasts))
+			advance(c.cfg.Heartbeat / 4)
+			term := k.Deadlines().Stop
+			if now := k.options.Now(); k.lease.n != beats+1 || term < now+c.cfg.Heartbeat {
+				t.Errorf("suspended for %v after %v: %d renewals since, TERM is due in %v", c.lasts, c.awake, k.lease.n-beats, term-now)
 			}
-			b.wantStates(t)
+			k.wantStates(t)
 		})
 	}
 }
 
-func TestAnswerAfterStopChangesNothing(t *testing.T) {
+func TestResponseAfterStopRenewingIsIgnored(t *testing.T) {
 	for _, late := range []error{nil, backends.ErrLost, ErrNoAnswer} {
 		synctest.Test(t, func(t *testing.T) {
-			b := keep(t, longLease(), func(context.Context, int) error {
+			k := keep(t, longLease(), func(context.Context, int) error {
 				time.Sleep(2 * time.Second)
 				return late
 			})
 			time.Sleep(15*time.Minute + time.Second)
-			if was := b.StopRenewing(); was != Held {
+			if was := k.StopRenewing(); was != Held {
 				t.Errorf("StopRenewing() = %v, want Held", was)
 			}
-			pass(time.Hour)
-			b.wantStates(t, Done)
-			b.wantReported(t, 0, 0)
+			advance(time.Hour)
+			k.wantStates(t, Done)
+			k.wantReported(t, 0, 0)
 		})
 	}
 }
 
-func TestStopFindsADeadlineThatHasPassed(t *testing.T) {
+func TestStopRenewingDetectsAnExpiredLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(context.Context, int) error { return nil })
-		b.suspend.Store(int64(time.Hour))
-		if was := b.StopRenewing(); was != Lost {
+		k := keep(t, longLease(), func(context.Context, int) error { return nil })
+		k.suspend.Store(int64(time.Hour))
+		if was := k.StopRenewing(); was != Lost {
 			t.Errorf("StopRenewing() = %v, want Lost", was)
 		}
 	})

@@ -10,13 +10,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestALossIsExplainedByTheLastAnswer(t *testing.T) {
-	for name, last := range map[string]error{"the store reports the loss": backends.ErrLost, "the lease expires": errSilence} {
+func TestLossCauseIsTheLastRenewalError(t *testing.T) {
+	for name, last := range map[string]error{"the store reports the loss": backends.ErrLost, "the lease expires": errNoResponse} {
 		synctest.Test(t, func(t *testing.T) {
 			l := mustAcquire(t, newStore().Open(), time.Minute, "")
 			l.granted = &scripted{Lease: l.granted, renew: func(_ context.Context, n int) error {
 				if n == 1 {
-					return errSilence
+					return errNoResponse
 				}
 				return last
 			}}

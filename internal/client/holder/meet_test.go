@@ -16,11 +16,11 @@ import (
 	"github.com/lockrun/lockrun/lease"
 )
 
-func TestOppositeOrdersDropNoRun(t *testing.T) {
+func TestOneRunWinsWithStoresInOppositeOrders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newStore(), newStore()
 		slow := func(s *sharedStore) core.Backend {
-			return &noisy{Backend: s.Open(), before: func(context.Context, int) error {
+			return &faultyBackend{Backend: s.Open(), before: func(context.Context, int) error {
 				time.Sleep(10 * time.Millisecond)
 				return nil
 			}}
@@ -30,7 +30,7 @@ func TestOppositeOrdersDropNoRun(t *testing.T) {
 		var hosts sync.WaitGroup
 		for _, stores := range []core.Backend{Combine(slow(a), slow(b)), Combine(slow(b), slow(a))} {
 			hosts.Go(func() {
-				if _, err := askFor(stores, time.Minute, 0).Acquire(t.Context()); err == nil {
+				if _, err := newAcquisition(stores, time.Minute, 0).Acquire(t.Context()); err == nil {
 					started.Add(1)
 				}
 			})
@@ -70,13 +70,13 @@ func TestAStandbyTakesOverFromAnOldHostThatGotTerm(t *testing.T) {
 	}
 }
 
-func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
-	for _, obeys := range []bool{true, false} {
+func TestReplacerWaitsForTheHolderToConfirmItIsStoppable(t *testing.T) {
+	for _, honoursStop := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newStore()
-			asking := askFor(store.Open(), time.Hour, 0)
-			asking.Request.Stoppable = true
-			running, err := asking.Acquire(t.Context())
+			first := newAcquisition(store.Open(), time.Hour, 0)
+			first.Request.Stoppable = true
+			running, err := first.Acquire(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -89,19 +89,19 @@ func TestAReplacerGivesAHolderTimeToShowThatItObeys(t *testing.T) {
 
 			// The holder takes longer to stop than the replacer would wait for a holder that has
 			// not confirmed that it honours stop requests.
-			if obeys {
+			if honoursStop {
 				defer running.Lease.Keep(Listener{Stop: func(string) {
 					time.AfterFunc(2*time.Minute, func() { _, _ = running.Lease.Release(context.Background(), backends.End{Outcome: backends.Stopped}) })
 				}})()
 			}
 
-			replacer := askFor(store.Open(), time.Minute, 0)
+			replacer := newAcquisition(store.Open(), time.Minute, 0)
 			replacer.Request.Replace = true
 			_, err = replacer.Acquire(t.Context())
 
 			refusal, held := errors.AsType[*backends.HeldError](err)
-			if obeys && err != nil || !obeys && (!held || !refusal.Unstoppable || replacer.Now() > time.Minute) {
-				t.Errorf("holder honours stop requests: %t; got %v after %v", obeys, err, replacer.Now())
+			if honoursStop && err != nil || !honoursStop && (!held || !refusal.Unstoppable || replacer.Now() > time.Minute) {
+				t.Errorf("holder honours stop requests: %t; got %v after %v", honoursStop, err, replacer.Now())
 			}
 		})
 	}

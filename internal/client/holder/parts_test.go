@@ -24,16 +24,18 @@ func TestUnlockFreesTheRunsLeaseInEveryStore(t *testing.T) {
 }
 
 // fixedStatus is a store whose Status always returns slots.
-type showing struct {
+type fixedStatus struct {
 	core.Backend
 	slots []backends.State
 }
 
-func (s showing) Status(context.Context, ...string) ([]backends.State, error) { return s.slots, nil }
+func (f fixedStatus) Status(context.Context, ...string) ([]backends.State, error) {
+	return f.slots, nil
+}
 
 // Both the host and the PID must match, or an unlock could break another run's lease.
-func TestALeaseWithoutAnOwnerIsKnownByHostAndPID(t *testing.T) {
-	store := showing{Backend: newStore().Open(), slots: []backends.State{
+func TestLeaseWithoutAnOwnerIsIdentifiedByHostAndPID(t *testing.T) {
+	store := fixedStatus{Backend: newStore().Open(), slots: []backends.State{
 		{State: backends.Held, Host: "web-2", PID: 7, Token: 1},
 		{State: backends.Held, Host: "web-1", PID: 8, Token: 2},
 		{State: backends.Held, Host: "web-1", PID: 7, Token: 3},
@@ -55,7 +57,7 @@ type drifting struct {
 
 func (d drifting) Grant() backends.Grant { return backends.Grant{TTL: time.Minute, Drift: d.drift} }
 
-func TestTheWorstClockOfAllStoresSetsTheDeadline(t *testing.T) {
+func TestLargestDriftSetsTheDeadline(t *testing.T) {
 	all := hold(t, Combine(newStore().Open(), newStore().Open(), newStore().Open()), time.Minute).(*leases)
 	for i, drift := range []time.Duration{time.Second, 9 * time.Second, 2 * time.Second} {
 		all.all[i].Lease = drifting{Lease: all.all[i].Lease, drift: drift}
@@ -68,7 +70,7 @@ func TestTheWorstClockOfAllStoresSetsTheDeadline(t *testing.T) {
 
 // A standby in reserve closes its idle connections between polls, so that a large fleet does not
 // exhaust a database's connection limit.
-func TestHangingUpReachesEveryStore(t *testing.T) {
+func TestCloseIdleConnectionsReachesEveryStore(t *testing.T) {
 	var links []*dialled
 	var stores []core.Backend
 	for range 2 {

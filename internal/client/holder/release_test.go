@@ -32,7 +32,7 @@ func (d downUntil) Report(ctx context.Context, end backends.End, ago time.Durati
 	return d.Lease.Report(ctx, end, ago)
 }
 
-func TestHowLongAReleaseIsTried(t *testing.T) {
+func TestReleaseRetryLimits(t *testing.T) {
 	const s = time.Second
 	failure := backends.End{Outcome: backends.Failed}
 	afterTERM := backends.End{Outcome: backends.Succeeded, Signal: "TERM"}
@@ -60,7 +60,7 @@ func TestHowLongAReleaseIsTried(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			lease := mustAcquire(t, newStore().Open(), time.Minute, c.runID)
-			lease.granted = downUntil{Lease: lease.granted, back: began.Add(c.outage), err: cmp.Or(c.err, errSilence)}
+			lease.granted = downUntil{Lease: lease.granted, back: began.Add(c.outage), err: cmp.Or(c.err, errNoResponse)}
 
 			c.options.Clock = lease.options.Clock
 			lease.options = c.options
@@ -98,7 +98,7 @@ func TestAFailureOutlastsAnOutageIfAStandbyWouldRepeatIt(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			lease := mustAcquire(t, newStore().Open(), time.Minute, "tonight")
 			lease.req.Standby = true
-			lease.granted = downUntil{Lease: lease.granted, back: time.Now().Add(7 * time.Second), err: errSilence}
+			lease.granted = downUntil{Lease: lease.granted, back: time.Now().Add(7 * time.Second), err: errNoResponse}
 
 			if _, err := lease.Release(t.Context(), c.end); (err == nil) != c.recorded {
 				t.Errorf("%s: %v", name, err)
@@ -112,7 +112,7 @@ func TestRepeatedReleaseOnSeveralStoresIsNoLoss(t *testing.T) {
 		stores, open := storesOf(2)
 		lease := mustAcquire(t, open(), time.Minute, "tonight")
 		second := &lease.granted.(*leases).all[1]
-		second.Lease = downUntil{Lease: second.Lease, back: time.Now().Add(12 * time.Second), err: errSilence}
+		second.Lease = downUntil{Lease: second.Lease, back: time.Now().Add(12 * time.Second), err: errNoResponse}
 
 		if _, err := lease.Release(t.Context(), success); err != nil {
 			t.Fatal(err)

@@ -9,15 +9,15 @@ import (
 
 // Nothing calls State during the renewal, so the renewal itself must detect that the lease has
 // expired.
-func TestAnAnswerAfterTheExpiryExtendsNothing(t *testing.T) {
+func TestResponseAfterExpiryDoesNotExtendTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := keep(t, longLease(), func(context.Context, int) error {
+		k := keep(t, longLease(), func(context.Context, int) error {
 			time.Sleep(31 * time.Minute)
 			return nil
 		})
 
-		pass(46*time.Minute + time.Second)
-		b.wantStates(t, Lost)
-		b.wantReported(t, 0, 1)
+		advance(46*time.Minute + time.Second)
+		k.wantStates(t, Lost)
+		k.wantReported(t, 0, 1)
 	})
 }

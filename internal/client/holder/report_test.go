@@ -121,7 +121,7 @@ func TestALateReportAfterOthersHaveHadTheKey(t *testing.T) {
 }
 
 func runAndFail(t *testing.T, s *server, runID string) {
-	a := askFor(s.open(), time.Minute, time.Hour)
+	a := newAcquisition(s.open(), time.Minute, time.Hour)
 	a.Request.RunID = runID
 
 	answer, err := a.Acquire(t.Context())

@@ -116,7 +116,7 @@ func TestOnlyTwoStandbysKeepAConnection(t *testing.T) {
 	}
 }
 
-func TestAReserveTakesOverWithoutHurryIfBothReadyStandbysAreGone(t *testing.T) {
+func TestReserveStandbyTakesOverAfterTheSettlingPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const ttl = 80 * time.Second // the takeover must finish before the third standby's next once-a-minute probe
 

@@ -16,7 +16,7 @@ import (
 // stores is a backend that acquires a run's lease in several stores. All of them must grant the lease, so a run id is
 // refused if any one store shows that it has already succeeded. If the key has several slots (it allows concurrent runs),
 // the run must get the same slot number in every store.
-type stores struct{ several }
+type stores struct{ composite }
 
 // Combine returns a backend that acquires each lease in all of the given stores. Concurrent runs must not share the returned
 // backend.
@@ -24,7 +24,7 @@ func Combine(all ...core.Backend) core.Backend {
 	if len(all) == 1 {
 		return all[0]
 	}
-	return &stores{several{Backend: all[0], parts: all}}
+	return &stores{composite{Backend: all[0], parts: all}}
 }
 
 // Acquire acquires the lease in every store. If a store fails, the caller must retry or call Abandon.

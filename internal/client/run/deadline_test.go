@@ -53,14 +53,14 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 		"--schedule":  {Spec{Schedule: "CRON_TZ=UTC @daily"}, oneLateAnswer},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			store := newUnsteady(slowToClose{memory.New(nil)}, c.fault)
+			store := newFlakyStore(slowToClose{memory.New(nil)}, c.fault)
 			c.spec.BackendTimeout = timeout
 
 			r := newRun(t, store, c.spec)
-			e := r.Do(ending(Result{}))
+			e := r.Do(jobReturning(Result{}))
 			r.Close()
 
-			if took := time.Since(store.born); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
+			if took := time.Since(store.created); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
 				t.Errorf("the run ends after %s with %+v", took, e)
 			}
 			time.Sleep(time.Minute) // let the store finish closing
@@ -68,7 +68,7 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 	}
 }
 
-func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
+func TestRunSucceedsDespiteASlowClockRequest(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec Spec
 		at   time.Duration // start time, relative to a tick
@@ -83,7 +83,7 @@ func TestAStoreThatIsSlowToTellTheTimeCostsNoRun(t *testing.T) {
 			r := newRun(t, memory.New(nil), c.spec)
 			r.Stores = storeset.New(storeset.Opened(storeset.Backend, slowClock{connect(memory.New(nil))}))
 
-			if e := r.Do(ending(Result{})); e.Outcome != backends.Succeeded {
+			if e := r.Do(jobReturning(Result{})); e.Outcome != backends.Succeeded {
 				t.Errorf("unexpected ending: %+v", e)
 			}
 		})

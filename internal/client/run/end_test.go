@@ -42,7 +42,7 @@ func (s *fullDisk) Swap(ctx context.Context, name, version string, data []byte) 
 // withKnownKey returns a store in which the key k has run before.
 func withKnownKey(t *testing.T) backends.Store {
 	store := memory.New(nil)
-	newRun(t, store, Spec{}).Do(ending(Result{}))
+	newRun(t, store, Spec{}).Do(jobReturning(Result{}))
 	return store
 }
 
@@ -51,7 +51,7 @@ func inBubble(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
 }
 
-func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
+func TestRejectedWritesCountAsAnOutage(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec Spec
 		exit Exit
@@ -66,7 +66,7 @@ func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 			store.fill(5 * time.Minute)
 			began := time.Now()
 
-			e := newRun(t, store, c.spec).Do(ending(Result{}))
+			e := newRun(t, store, c.spec).Do(jobReturning(Result{}))
 			if e.Exit != c.exit || time.Since(began) > c.by {
 				t.Errorf("the run ends after %s with %+v", time.Since(began), e)
 			}
@@ -76,19 +76,19 @@ func TestAStoreThatTakesNoWriteIsAnOutage(t *testing.T) {
 
 func TestANewKeyIsFreeAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if e := newRun(t, newFullDisk(8*time.Second), Spec{Wait: 30 * time.Second}).Do(ending(Result{})); e.Outcome != backends.Succeeded {
+		if e := newRun(t, newFullDisk(8*time.Second), Spec{Wait: 30 * time.Second}).Do(jobReturning(Result{})); e.Outcome != backends.Succeeded {
 			t.Errorf("unexpected ending: %+v", e)
 		}
 	})
 }
 
 // eventClock records when each event was fired.
-type clock struct {
+type eventClock struct {
 	Silent
 	fired map[Event][]time.Time
 }
 
-func (c clock) Outcome(_ Ending, _ backends.Record, events []Event) {
+func (c eventClock) Outcome(_ Ending, _ backends.Record, events []Event) {
 	for _, event := range events {
 		c.fired[event] = append(c.fired[event], time.Now())
 	}
@@ -97,7 +97,7 @@ func (c clock) Outcome(_ Ending, _ backends.Record, events []Event) {
 func TestHooksDoNotWaitForALateReport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, began := newFullDisk(0), time.Now()
-		events := clock{fired: map[Event][]time.Time{}}
+		events := eventClock{fired: map[Event][]time.Time{}}
 
 		r := newRun(t, store, Spec{RunID: "r", Standby: time.Hour})
 		r.Observer = events
@@ -131,19 +131,19 @@ func TestASuccessCountsAlthoughTheLeaseWasLost(t *testing.T) {
 			t.Errorf("unexpected ending: %+v", e)
 		}
 
-		if again := newRun(t, store, spec).Do(ending(Result{})); again.Exit != Done {
+		if again := newRun(t, store, spec).Do(jobReturning(Result{})); again.Exit != Done {
 			t.Errorf("the same run id ends with %+v", again)
 		}
 
 		spec.RunID = "next"
-		if next := newRun(t, store, spec).Do(ending(Result{})); next.Outcome != backends.Succeeded {
+		if next := newRun(t, store, spec).Do(jobReturning(Result{})); next.Outcome != backends.Succeeded {
 			t.Errorf("the lock delay is still in effect: %+v", next)
 		}
 		time.Sleep(time.Minute) // let the remaining retries finish
 	})
 }
 
-func TestAJobThatHasOutlivedAnyOfItsKeysIsWarned(t *testing.T) {
+func TestLosingAnyKeyWarnsOfAPossibleOverlap(t *testing.T) {
 	for _, key := range []string{"k", "db", "disk"} {
 		for name, result := range map[string]Result{"success": {}, "failure": {Failed: true}} {
 			inBubble(t, key+" "+name, func(t *testing.T) {
@@ -186,7 +186,7 @@ func TestAReleaseThatWasSentTwiceIsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &resending{Store: memory.New(nil)}
 
-		e := newRun(t, store, Spec{With: []holder.Key{{Name: "db", Slots: 1}}}).Do(ending(Result{}))
+		e := newRun(t, store, Spec{With: []holder.Key{{Name: "db", Slots: 1}}}).Do(jobReturning(Result{}))
 		if e.Outcome != backends.Succeeded || e.Reason != "" || store.resent.Load() != 2 {
 			t.Errorf("after %d repeated writes: %+v", store.resent.Load(), e)
 		}
@@ -204,7 +204,7 @@ func TestAJobWithPauseAfterReportsLate(t *testing.T) {
 		}))
 		time.Sleep(2 * time.Minute)
 
-		if next := newRun(t, store, spec).Do(ending(Result{})); next.Outcome != backends.Succeeded {
+		if next := newRun(t, store, spec).Do(jobReturning(Result{})); next.Outcome != backends.Succeeded {
 			t.Errorf("the next run ends with %+v", next)
 		}
 	})

@@ -16,24 +16,24 @@ import (
 
 // recorder subscribes to all events and records them. It also counts the notifications of automatic
 // pauses.
-type audience struct {
+type recorder struct {
 	Silent
 	events []Event
 	pauses int
 }
 
-func listenTo(r *Run) *audience {
-	a := &audience{}
+func listenTo(r *Run) *recorder {
+	a := &recorder{}
 	r.Listener, r.Observer = a, a
 	return a
 }
 
-func (*audience) Wants(Event) bool                       { return true }
-func (a *audience) PausedItself(string)                  { a.pauses++ }
-func (a *audience) Event(event Event, _ backends.Record) { a.events = append(a.events, event) }
+func (*recorder) Wants(Event) bool                       { return true }
+func (r *recorder) PausedItself(string)                  { r.pauses++ }
+func (r *recorder) Event(event Event, _ backends.Record) { r.events = append(r.events, event) }
 
-func (a *audience) Outcome(_ Ending, _ backends.Record, events []Event) {
-	a.events = append(a.events, events...)
+func (r *recorder) Outcome(_ Ending, _ backends.Record, events []Event) {
+	r.events = append(r.events, events...)
 }
 
 func TestEachEndingFiresItsOwnHooks(t *testing.T) {
@@ -50,13 +50,13 @@ func TestEachEndingFiresItsOwnHooks(t *testing.T) {
 	}
 }
 
-func TestOnlyTheRunThatFailedSaysThatTheKeyHasPausedItself(t *testing.T) {
+func TestOnlyTheFailedRunReportsAnAutomaticPause(t *testing.T) {
 	store, spec := memory.New(nil), Spec{Slots: 2, PauseAfter: 1}
 	succeeding, failing := newRun(t, store, spec), newRun(t, store, spec)
 	ofSuccess, ofFailure := listenTo(succeeding), listenTo(failing)
 
 	succeeding.Do(job(func() Result {
-		failing.Do(ending(Result{Failed: true}))
+		failing.Do(jobReturning(Result{Failed: true}))
 		return Result{}
 	}))
 
@@ -75,7 +75,7 @@ func (s slowSurvey) Survey(ctx context.Context, which backends.Selection, o core
 
 // The health check must finish before the release, which erases the evidence that the job was
 // failing. Otherwise the recovered hook would not run, and the alert would stay open.
-func TestAVeryShortJobThatMendsABackfillFiresRecovered(t *testing.T) {
+func TestShortRerunOfAFailedBackfillFiresRecovered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(nil)
 		backfill := func(daysAgo int, result Result) []Event {
@@ -84,10 +84,10 @@ func TestAVeryShortJobThatMendsABackfillFiresRecovered(t *testing.T) {
 
 			r := newRun(t, store, Spec{Schedule: "0 0 * * *", Zone: "UTC", RunID: tick.Format(time.RFC3339)})
 			r.Stores = storeset.New(storeset.Opened(storeset.Backend, slowSurvey{connect(store)}))
-			heard := listenTo(r)
+			observed := listenTo(r)
 
-			r.Do(ending(result))
-			return heard.events
+			r.Do(jobReturning(result))
+			return observed.events
 		}
 
 		backfill(3, Result{Failed: true})

@@ -23,7 +23,7 @@ func backendDown() *storeset.Member {
 	return storeset.Lazy(storeset.Backend, func() (core.Backend, error) { return nil, errors.New("connection refused") })
 }
 
-func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
+func TestRecordExplainsAMissingLease(t *testing.T) {
 	for name, c := range map[string]struct {
 		stores   *storeset.Set
 		reason   string
@@ -37,7 +37,7 @@ func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
 		r := newRun(t, memory.New(nil), Spec{OnUnavailable: RunAnyway})
 		r.Stores = c.stores
 
-		rec := r.Record(r.Do(ending(Result{})))
+		rec := r.Record(r.Do(jobReturning(Result{})))
 		if rec.Outcome != backends.Succeeded || !strings.HasPrefix(rec.Reason, c.reason) || r.FellBack() != c.fellBack {
 			t.Errorf("%s: the record has outcome %s (%s); fell back: %t", name, rec.Outcome, rec.Reason, r.FellBack())
 		}
@@ -47,12 +47,12 @@ func TestTheRecordSaysWhichLeaseARunHasLacked(t *testing.T) {
 func TestAJobWithARecoveryHookRunsWithoutALease(t *testing.T) {
 	r := newRun(t, memory.New(nil), Spec{OnUnavailable: RunAnyway})
 	r.Stores = storeset.New(backendDown())
-	heard := listenTo(r)
+	observed := listenTo(r)
 
-	r.Do(ending(Result{}))
+	r.Do(jobReturning(Result{}))
 
-	if want := []Event{EventUnavailable, EventStarted, "succeeded"}; !slices.Equal(heard.events, want) {
-		t.Errorf("got events %v, want %v", heard.events, want)
+	if want := []Event{EventUnavailable, EventStarted, "succeeded"}; !slices.Equal(observed.events, want) {
+		t.Errorf("got events %v, want %v", observed.events, want)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestAFallbackThatIsTheRecordStoreGetsNoSecondRecordOfASkip(t *testing.T) {
 	r := newRun(t, store, Spec{})
 	r.Stores = storeset.New(backendDown(), storeset.Opened(storeset.Fallback|storeset.Record, both))
 
-	e := r.Do(ending(Result{}))
+	e := r.Do(jobReturning(Result{}))
 	skips, err := both.History(t.Context(), backends.Query{Key: "k", Outcomes: []backends.Outcome{backends.Skipped}})
 	if e.Exit != Skipped || len(skips) != 1 || both.copies != 0 {
 		t.Errorf("the run ends with %+v, after %d calls to Record; the history has %+v, %v", e, both.copies, skips, err)

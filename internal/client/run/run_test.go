@@ -32,7 +32,7 @@ func (j job) Work(started func(), ended func(Result)) {
 	ended(result)
 }
 
-func ending(result Result) job { return func() Result { return result } }
+func jobReturning(result Result) job { return func() Result { return result } }
 
 func connect(store backends.Store) core.Backend { return core.Of(lease.New(store, backends.Options{})) }
 
@@ -48,7 +48,7 @@ func newRun(t *testing.T, store backends.Store, spec Spec) *Run {
 
 func TestAJobThatExitsWithZeroAfterItsDeadlineIsLost(t *testing.T) {
 	for cause, want := range map[Cause]backends.Outcome{NotStopped: backends.Succeeded, LeaseLost: backends.Lost} {
-		e := newRun(t, memory.New(nil), Spec{}).Do(ending(Result{ExitCode: new(0), Cause: cause}))
+		e := newRun(t, memory.New(nil), Spec{}).Do(jobReturning(Result{ExitCode: new(0), Cause: cause}))
 		if e.Outcome != want || e.CutShort() {
 			t.Errorf("cause %d: %+v", cause, e)
 		}
@@ -58,11 +58,11 @@ func TestAJobThatExitsWithZeroAfterItsDeadlineIsLost(t *testing.T) {
 func TestAJobThatCannotBeKilledKeepsTheLease(t *testing.T) {
 	store := memory.New(nil)
 
-	e := newRun(t, store, Spec{ContinueIfLost: true}).Do(ending(Result{Survivors: true}))
+	e := newRun(t, store, Spec{ContinueIfLost: true}).Do(jobReturning(Result{Survivors: true}))
 	if e.Exit != Lost || !strings.Contains(e.Reason, "cannot kill the job") {
 		t.Errorf("unexpected ending: %+v", e)
 	}
-	if next := newRun(t, store, Spec{}).Do(ending(Result{})); next.Exit != Skipped {
+	if next := newRun(t, store, Spec{}).Do(jobReturning(Result{})); next.Exit != Skipped {
 		t.Errorf("the next run ends with %+v", next)
 	}
 }
@@ -121,7 +121,7 @@ func TestSplayDoesNotChangeTheTick(t *testing.T) {
 		r := newRun(t, memory.New(nil), Spec{Schedule: "CRON_TZ=UTC * * * * *", Splay: 24 * time.Hour})
 		start := time.Now().UTC()
 
-		r.Do(ending(Result{}))
+		r.Do(jobReturning(Result{}))
 		if r.Request.RunID != start.Format(time.RFC3339) || time.Since(start) < time.Hour {
 			t.Errorf("the run has tick %s after %s", r.Request.RunID, time.Since(start))
 		}

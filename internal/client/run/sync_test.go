@@ -119,7 +119,7 @@ func TestTheJobStartsAfterAFailedSync(t *testing.T) {
 	warnings := &syncWarnings{}
 	r.Listener = warnings
 
-	e := r.Do(ending(Result{}))
+	e := r.Do(jobReturning(Result{}))
 	if e.Outcome != backends.Succeeded || len(warnings.errs) != 1 || !errors.Is(warnings.errs[0], errDisk) {
 		t.Errorf("the run ends with %+v and the warnings %v", e, warnings.errs)
 	}
@@ -135,10 +135,10 @@ func TestAShutdownDuringTheSyncDoesNotUseTheAttempt(t *testing.T) {
 	r := newRun(t, store, spec)
 	warnings := &syncWarnings{}
 	r.Listener, r.shutdown = warnings, &ContextShutdown{Context: ctx}
-	if e := r.Do(ending(Result{})); e.Exit != Interrupted || len(warnings.errs) > 0 {
+	if e := r.Do(jobReturning(Result{})); e.Exit != Interrupted || len(warnings.errs) > 0 {
 		t.Errorf("the run ends with %+v and the warnings %v", e, warnings.errs)
 	}
-	if e := newRun(t, store, spec).Do(ending(Result{})); e.Outcome != backends.Succeeded {
+	if e := newRun(t, store, spec).Do(jobReturning(Result{})); e.Outcome != backends.Succeeded {
 		t.Errorf("the next run ends with %+v", e)
 	}
 }

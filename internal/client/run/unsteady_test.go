@@ -20,20 +20,20 @@ var errHang = errors.New("hang")
 
 // flakyStore is a store whose requests fail with the error that fault returns for the store's
 // current age.
-type unsteady struct {
+type flakyStore struct {
 	backends.Store
-	born  time.Time
-	fault func(age time.Duration) error
+	created time.Time
+	fault   func(age time.Duration) error
 }
 
-func newUnsteady(store backends.Store, fault func(time.Duration) error) unsteady {
-	return unsteady{Store: store, born: time.Now(), fault: fault}
+func newFlakyStore(store backends.Store, fault func(time.Duration) error) flakyStore {
+	return flakyStore{Store: store, created: time.Now(), fault: fault}
 }
 
-func (s unsteady) reach(ctx context.Context) error {
+func (s flakyStore) reach(ctx context.Context) error {
 	time.Sleep(5 * time.Millisecond)
 
-	err := s.fault(time.Since(s.born))
+	err := s.fault(time.Since(s.created))
 	if err == errHang {
 		<-ctx.Done()
 		return ctx.Err()
@@ -41,28 +41,28 @@ func (s unsteady) reach(ctx context.Context) error {
 	return err
 }
 
-func (s unsteady) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+func (s flakyStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	if err := s.reach(ctx); err != nil {
 		return nil, time.Time{}, err
 	}
 	return s.Store.Load(ctx, names...)
 }
 
-func (s unsteady) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+func (s flakyStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	if err := s.reach(ctx); err != nil {
 		return backends.Item{}, time.Time{}, err
 	}
 	return s.Store.Swap(ctx, name, version, data)
 }
 
-func (s unsteady) List(ctx context.Context, prefix string) ([]string, error) {
+func (s flakyStore) List(ctx context.Context, prefix string) ([]string, error) {
 	if err := s.reach(ctx); err != nil {
 		return nil, err
 	}
 	return s.Store.List(ctx, prefix)
 }
 
-func (s unsteady) Delete(ctx context.Context, names ...string) error {
+func (s flakyStore) Delete(ctx context.Context, names ...string) error {
 	if err := s.reach(ctx); err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (s unsteady) Delete(ctx context.Context, names ...string) error {
 
 // flappingFaults returns a fault function for a store that alternates between outages of up to
 // three seconds and short periods of availability.
-func comingAndGoing(seed uint64) func(time.Duration) error {
+func flappingFaults(seed uint64) func(time.Duration) error {
 	const step = 10 * time.Millisecond
 
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -89,10 +89,10 @@ func comingAndGoing(seed uint64) func(time.Duration) error {
 	return func(age time.Duration) error { return faults[int(age/step)%len(faults)] }
 }
 
-func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
+func TestShortWaitEndsOnTimeWithAFlappingStore(t *testing.T) {
 	const (
-		timeout = 3 * time.Second
-		wayOut  = time.Second
+		timeout     = 3 * time.Second
+		cleanupTime = time.Second
 	)
 
 	holder := &backends.Request{TTL: time.Hour}
@@ -117,11 +117,11 @@ func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store := memory.New(nil)
 				if c.other != nil {
-					take(t, store, *c.other)
+					holdElsewhere(t, store, *c.other)
 				}
 
 				c.spec.BackendTimeout = timeout
-				r := newRun(t, newUnsteady(store, comingAndGoing(seed)), c.spec)
+				r := newRun(t, newFlakyStore(store, flappingFaults(seed)), c.spec)
 				if _ = r.Ask(Unprepared{}); r.Asked > longest {
 					longest, worstSeed = r.Asked, seed
 				}
@@ -130,30 +130,30 @@ func TestAShortWaitEndsInTimeWhileTheStoreComesAndGoes(t *testing.T) {
 			})
 		}
 
-		if longest > c.spec.Wait+timeout+wayOut {
+		if longest > c.spec.Wait+timeout+cleanupTime {
 			t.Errorf("%s: with seed %d, a wait of %s takes %s", name, worstSeed, c.spec.Wait, longest)
 		}
 	}
 }
 
 // holdElsewhere acquires the key k on behalf of another host.
-func take(t *testing.T, store backends.Store, r backends.Request) {
+func holdElsewhere(t *testing.T, store backends.Store, r backends.Request) {
 	r.Key, r.Owner, r.Holder, r.Slots = "k", backends.NewOwner(), "other", max(r.Slots, 1)
 	if _, err := connect(store).Acquire(t.Context(), core.Plain(r)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func TestAStandbyOutlastsAStoreThatIsBackOnlyForAMoment(t *testing.T) {
+func TestStandbyKeepsWaitingAfterABriefRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := newUnsteady(withKnownKey(t), func(age time.Duration) error {
+		store := newFlakyStore(withKnownKey(t), func(age time.Duration) error {
 			if age < 10*time.Second || (age > 12*time.Second && age < 87*time.Second) {
 				return syscall.ECONNREFUSED
 			}
 			return nil
 		})
 
-		e := newRun(t, store, Spec{RunID: "r", Standby: 2 * time.Hour}).Do(ending(Result{}))
+		e := newRun(t, store, Spec{RunID: "r", Standby: 2 * time.Hour}).Do(jobReturning(Result{}))
 		if e.Outcome != backends.Succeeded {
 			t.Errorf("unexpected ending: %+v", e)
 		}
@@ -161,14 +161,14 @@ func TestAStandbyOutlastsAStoreThatIsBackOnlyForAMoment(t *testing.T) {
 }
 
 // outageListener records when a run reports that it is waiting for its store.
-type patience struct {
+type outageListener struct {
 	Silent
-	toldAt time.Time
+	notifiedAt time.Time
 }
 
-func (p *patience) StoreDown(error) { p.toldAt = time.Now() }
+func (l *outageListener) StoreDown(error) { l.notifiedAt = time.Now() }
 
-func TestARefusedLoginAtTheStart(t *testing.T) {
+func TestRejectedPasswordAtStartup(t *testing.T) {
 	for name, c := range map[string]struct {
 		spec Spec
 		lag  time.Duration // how long the host keeps using the old password
@@ -181,21 +181,21 @@ func TestARefusedLoginAtTheStart(t *testing.T) {
 		"--wait alone does not retry": {Spec{RunID: "r", Wait: time.Hour}, time.Minute, Unavailable, time.Second},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			store := newUnsteady(memory.New(nil), func(age time.Duration) error {
+			store := newFlakyStore(memory.New(nil), func(age time.Duration) error {
 				if age < c.lag {
 					return &backends.Error{Err: backends.ErrLogin, Permanent: true}
 				}
 				return nil
 			})
 
-			r, person := newRun(t, store, c.spec), &patience{}
-			r.Listener = person
+			r, listener := newRun(t, store, c.spec), &outageListener{}
+			r.Listener = listener
 
-			if e := r.Do(ending(Result{})); e.Exit != c.exit || time.Since(store.born) > c.by {
-				t.Errorf("the run ends after %s with %+v", time.Since(store.born), e)
+			if e := r.Do(jobReturning(Result{})); e.Exit != c.exit || time.Since(store.created) > c.by {
+				t.Errorf("the run ends after %s with %+v", time.Since(store.created), e)
 			}
-			if toldAtOnce := !person.toldAt.IsZero() && person.toldAt.Sub(store.born) < time.Second; c.spec.Wait == 0 && !toldAtOnce {
-				t.Errorf("StoreDown was called at %v, want immediately", person.toldAt)
+			if notifiedPromptly := !listener.notifiedAt.IsZero() && listener.notifiedAt.Sub(store.created) < time.Second; c.spec.Wait == 0 && !notifiedPromptly {
+				t.Errorf("StoreDown was called at %v, want immediately", listener.notifiedAt)
 			}
 		})
 	}
@@ -214,7 +214,7 @@ func TestASuccessCountsAlthoughTheStoreHasLostTheLease(t *testing.T) {
 			t.Errorf("unexpected ending: %+v", e)
 		}
 
-		if again := newRun(t, store, spec).Do(ending(Result{})); again.Exit != Done {
+		if again := newRun(t, store, spec).Do(jobReturning(Result{})); again.Exit != Done {
 			t.Errorf("the same run id ends with %+v", again)
 		}
 	})

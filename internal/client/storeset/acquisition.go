@@ -30,7 +30,7 @@ type Acquisition struct {
 	//
 	// Name is called after a.Store has been opened. A call that fails because of a store outage may be retried. `ago` is the
 	// time since the run started.
-	Name func(ctx context.Context, c *Acquisition, ago time.Duration) error
+	Name func(ctx context.Context, a *Acquisition, ago time.Duration) error
 
 	// Prepare, if not nil, is called after Store has been opened and the run's tick has been chosen. It may query the
 	// store, and change Request and Options.
@@ -74,114 +74,114 @@ func IsOutage(err error) bool {
 //
 // If a store is unavailable and --on-unavailable lets the job run anyway, Take retries with the remaining stores, so that
 // their leases, pauses and recorded successes still apply.
-func (c *Acquisition) Take(ctx context.Context) error {
-	c.began = c.Options.Now() - c.Delay
-	fallback := c.Set.One(Fallback)
-	c.Options.Continues = c.Anyway || fallback != nil
-	if c.OnStoreDown != nil && !c.Options.Continues {
-		c.Options = c.Options.AwaitingStore(c.Request.Schedule, c.Delay, c.storeDown)
+func (a *Acquisition) Take(ctx context.Context) error {
+	a.began = a.Options.Now() - a.Delay
+	fallback := a.Set.One(Fallback)
+	a.Options.Continues = a.Anyway || fallback != nil
+	if a.OnStoreDown != nil && !a.Options.Continues {
+		a.Options = a.Options.AwaitingStore(a.Request.Schedule, a.Delay, a.storeDown)
 	}
-	defer c.closeUnused()
+	defer a.closeUnused()
 
-	if err := c.check(ctx); err != nil {
+	if err := a.check(ctx); err != nil {
 		return err
 	}
 
-	for c.asked = c.Set.With(Leases); len(c.asked) > 0; {
-		down, err := c.ask(ctx)
+	for a.asked = a.Set.With(Leases); len(a.asked) > 0; {
+		down, err := a.ask(ctx)
 
-		continues := IsOutage(err) && c.Options.Continues && ctx.Err() == nil
+		continues := IsOutage(err) && a.Options.Continues && ctx.Err() == nil
 		switch {
 		case !continues:
 			return err
-		case down == fallback && c.Outage != nil:
-			return fmt.Errorf("%w; the fallback store is also unavailable: %w", c.Outage, err)
+		case down == fallback && a.Outage != nil:
+			return fmt.Errorf("%w; the fallback store is also unavailable: %w", a.Outage, err)
 		}
 
-		c.Outage = cmp.Or(c.Outage, err)
-		c.asked = slices.DeleteFunc(c.asked, func(m *Member) bool { return m == down })
+		a.Outage = cmp.Or(a.Outage, err)
+		a.asked = slices.DeleteFunc(a.asked, func(m *Member) bool { return m == down })
 	}
 
 	// No store that grants leases is available, so the job is about to run without a lock. First check the record store,
 	// which keeps a copy of the history: the job must not run if the key is paused there, or if the run id has already
 	// succeeded.
-	return holder.Veto(ctx, c.others(ctx), c.Request, c.Options)
+	return holder.Veto(ctx, a.others(ctx), a.Request, a.Options)
 }
 
 // check calls Set.Check, but returns early if ctx ends.
-func (c *Acquisition) check(ctx context.Context) error {
-	if len(c.Set.Members) == 1 {
+func (a *Acquisition) check(ctx context.Context) error {
+	if len(a.Set.Members) == 1 {
 		return nil
 	}
 
-	_, err := holder.Call(ctx, holder.Forever, func(context.Context) (struct{}, error) { return struct{}{}, c.Set.Check() })
+	_, err := holder.Call(ctx, holder.Forever, func(context.Context) (struct{}, error) { return struct{}{}, a.Set.Check() })
 	return err
 }
 
 // ask determines which tick the run belongs to, and requests the lease. On error, down is the store that caused it.
-func (c *Acquisition) ask(ctx context.Context) (down *Member, err error) {
-	unnamed := c.Request
-	c.Options.Spent = 0
+func (a *Acquisition) ask(ctx context.Context) (down *Member, err error) {
+	unnamed := a.Request
+	a.Options.Spent = 0
 
-	waited, err := holder.Reach(ctx, c.Options, func(ctx context.Context) (err error) {
-		c.Request = unnamed // undo any changes made by a failed call to Name
-		down, err = c.reach(ctx)
+	waited, err := holder.Reach(ctx, a.Options, func(ctx context.Context) (err error) {
+		a.Request = unnamed // undo any changes made by a failed call to Name
+		down, err = a.reach(ctx)
 		return err
 	})
-	c.Request.Waited += waited
+	a.Request.Waited += waited
 	if err != nil {
 		return down, err
 	}
 
-	if c.Prepare != nil {
-		c.prepare(ctx)
+	if a.Prepare != nil {
+		a.prepare(ctx)
 	}
 
-	options := c.Options
-	options.Others = c.others(ctx)
+	options := a.Options
+	options.Others = a.others(ctx)
 
-	answer, err := holder.Acquire(ctx, c.Store, c.Request, options)
-	c.Lease, c.Request.Waited = answer.Lease, answer.Waited
+	answer, err := holder.Acquire(ctx, a.Store, a.Request, options)
+	a.Lease, a.Request.Waited = answer.Lease, answer.Waited
 
-	return c.blame(err), err
+	return a.blame(err), err
 }
 
 // prepare calls a.Prepare. Unless the run is configured to wait for an unavailable store, all of its requests share one
 // timeout. a.Prepare is then limited to half of the remaining time, leaving the other half for acquiring the lease.
-func (c *Acquisition) prepare(ctx context.Context) {
-	if c.Options.AwaitsStore() {
-		c.Prepare(ctx)
+func (a *Acquisition) prepare(ctx context.Context) {
+	if a.Options.AwaitsStore() {
+		a.Prepare(ctx)
 		return
 	}
 
-	began := c.timeoutClock(ctx)
-	ctx, cancel := dial.WithTimeout(ctx, (cmp.Or(c.Options.Timeout, backends.DefaultTimeout)-c.Options.Spent)/2)
+	began := a.timeoutClock(ctx)
+	ctx, cancel := dial.WithTimeout(ctx, (cmp.Or(a.Options.Timeout, backends.DefaultTimeout)-a.Options.Spent)/2)
 	defer cancel()
 
-	c.Prepare(ctx)
-	c.Options.Spent += c.timeoutClock(ctx) - began
+	a.Prepare(ctx)
+	a.Options.Spent += a.timeoutClock(ctx) - began
 }
 
 // timeoutClock returns the current time for the purpose of measuring the backend timeout. Time spent on DNS lookups is
 // subtracted, up to dial.Allowance, because it does not count towards that timeout.
-func (c *Acquisition) timeoutClock(ctx context.Context) time.Duration {
-	return c.Options.Now() - dial.AllowanceUsed(ctx)
+func (a *Acquisition) timeoutClock(ctx context.Context) time.Duration {
+	return a.Options.Now() - dial.AllowanceUsed(ctx)
 }
 
 // reach opens the stores and determines which tick the run belongs to. On error, down is the store that caused it.
-func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
-	if down, err := c.open(ctx); err != nil {
+func (a *Acquisition) reach(ctx context.Context) (down *Member, err error) {
+	if down, err := a.open(ctx); err != nil {
 		return down, err
 	}
 
-	err = c.nameRun(ctx)
+	err = a.nameRun(ctx)
 
 	// a.Prepare runs next and cannot report that the store is down. If the run is configured to wait for the store,
 	// read the store's clock first, so that holder.Reach sees any outage and waits for it to end. A run that has a tick
 	// has just read the clock.
-	askedClock := !c.Tick.At.IsZero()
-	if err == nil && c.Prepare != nil && c.Options.AwaitsStore() && !askedClock {
-		_, err = holder.Read(ctx, c.Options, c.Store.Now)
+	askedClock := !a.Tick.At.IsZero()
+	if err == nil && a.Prepare != nil && a.Options.AwaitsStore() && !askedClock {
+		_, err = holder.Read(ctx, a.Options, a.Store.Now)
 	}
 
 	// Report the error as a failure to acquire the lease. A message about reading the store's clock would wrongly
@@ -191,13 +191,13 @@ func (c *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 		reworded.Op = "take the lease"
 		err = &reworded
 	}
-	return c.asked[0], err
+	return a.asked[0], err
 }
 
-func (c *Acquisition) storeDown(err error) {
-	if !c.outageReported {
-		c.outageReported = true
-		c.OnStoreDown(err)
+func (a *Acquisition) storeDown(err error) {
+	if !a.outageReported {
+		a.outageReported = true
+		a.OnStoreDown(err)
 	}
 }
 
@@ -206,17 +206,17 @@ func (c *Acquisition) storeDown(err error) {
 // The fallback store is included even when there is no outage, so that this run cannot overlap with a run that holds only
 // the fallback's lease. As long as all regular stores are available, the fallback is optional, and its failures do not stop
 // the run.
-func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
+func (a *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 	var stores []core.Backend
 
-	for _, m := range c.asked {
+	for _, m := range a.asked {
 		store, err := openWithin(ctx, m)
 
-		switch advisory := m.Is(Fallback) && c.Outage == nil; {
+		switch advisory := m.Is(Fallback) && a.Outage == nil; {
 		case advisory && err != nil:
-			c.fallbackDown(err)
+			a.fallbackDown(err)
 		case advisory:
-			stores = append(stores, holder.Advisory(store, BesideNote+c.Set.Name(), c.fallbackDown))
+			stores = append(stores, holder.Advisory(store, BesideNote+a.Set.Name(), a.fallbackDown))
 		case err != nil:
 			return m, err
 		default:
@@ -224,7 +224,7 @@ func (c *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 		}
 	}
 
-	c.Store = holder.Combine(stores...)
+	a.Store = holder.Combine(stores...)
 	return nil, nil
 }
 
@@ -236,18 +236,18 @@ func openWithin(ctx context.Context, m *Member) (core.Backend, error) {
 	return holder.Call(ctx, holder.Forever, func(context.Context) (core.Backend, error) { return m.Open() })
 }
 
-func (c *Acquisition) fallbackDown(err error) {
-	if c.OnFallbackDown != nil {
-		c.OnFallbackDown(err)
+func (a *Acquisition) fallbackDown(err error) {
+	if a.OnFallbackDown != nil {
+		a.OnFallbackDown(err)
 	}
 }
 
 // others returns the job's stores except the first one that receives the lease request and any that are known to be
 // unavailable. The --record store is included. The run checks these stores before it starts the job, because one of
 // them may show that the key is paused or that the run id has already succeeded.
-func (c *Acquisition) others(ctx context.Context) (all []core.Backend) {
-	for _, m := range c.Set.Members {
-		i := slices.Index(c.asked, m)
+func (a *Acquisition) others(ctx context.Context) (all []core.Backend) {
+	for _, m := range a.Set.Members {
+		i := slices.Index(a.asked, m)
 		leftOutAsDown := i < 0 && m.Roles != Record
 		if i == 0 || leftOutAsDown {
 			continue
@@ -263,46 +263,46 @@ func (c *Acquisition) others(ctx context.Context) (all []core.Backend) {
 
 // nameRun sets the run id of a scheduled run. The id is the tick at which the run started, even if later ticks have passed
 // while the run waited. The time comes from the first available store.
-func (c *Acquisition) nameRun(ctx context.Context) (err error) {
+func (a *Acquisition) nameRun(ctx context.Context) (err error) {
 	switch {
-	case c.Request.Schedule == "" || c.Request.RunID != "":
+	case a.Request.Schedule == "" || a.Request.RunID != "":
 		return nil
-	case c.Name != nil:
-		return c.Name(ctx, c, c.Options.Now()-c.began)
+	case a.Name != nil:
+		return a.Name(ctx, a, a.Options.Now()-a.began)
 	}
 
-	asked := c.timeoutClock(ctx)
-	c.Tick, err = holder.FindTick(ctx, c.Store, c.Request.Schedule, c.Options.Now()-c.began, c.Options)
+	asked := a.timeoutClock(ctx)
+	a.Tick, err = holder.FindTick(ctx, a.Store, a.Request.Schedule, a.Options.Now()-a.began, a.Options)
 	if err != nil {
 		return err
 	}
 
-	c.Options.Spent = c.timeoutClock(ctx) - asked
-	c.Request.RunID, c.Request.Zone = c.Tick.RunID(), c.Tick.Zone
-	c.Request.LatestTick = true
+	a.Options.Spent = a.timeoutClock(ctx) - asked
+	a.Request.RunID, a.Request.Zone = a.Tick.RunID(), a.Tick.Zone
+	a.Request.LatestTick = true
 	return nil
 }
 
 // Probe returns the refusal that r would currently receive, without modifying any store. a.Store must be open.
-func (c *Acquisition) Probe(ctx context.Context, r backends.Request) error {
-	if done := holder.Veto(ctx, c.others(ctx), r, c.Options); errors.As(done, new(*backends.DoneError)) {
+func (a *Acquisition) Probe(ctx context.Context, r backends.Request) error {
+	if done := holder.Veto(ctx, a.others(ctx), r, a.Options); errors.As(done, new(*backends.DoneError)) {
 		return done
 	}
-	return holder.Probe(ctx, c.Store, r, c.Options)
+	return holder.Probe(ctx, a.Store, r, a.Options)
 }
 
 // blame returns the store that caused err. If err does not identify a store, blame returns the first store in a.asked.
-func (c *Acquisition) blame(err error) *Member {
+func (a *Acquisition) blame(err error) *Member {
 	failure, named := errors.AsType[*backends.Error](err)
-	i := slices.IndexFunc(c.asked, func(m *Member) bool { return named && m.Name() == failure.Backend })
+	i := slices.IndexFunc(a.asked, func(m *Member) bool { return named && m.Name() == failure.Backend })
 
-	return c.asked[max(i, 0)]
+	return a.asked[max(i, 0)]
 }
 
 // closeUnused disconnects from the --record store, unless that store also grants leases. The connection would otherwise
 // be idle while the job runs.
-func (c *Acquisition) closeUnused() {
-	if m := c.Set.One(Record); m != nil && m.Roles == Record {
+func (a *Acquisition) closeUnused() {
+	if m := a.Set.One(Record); m != nil && m.Roles == Record {
 		m.closeForNow()
 	}
 }

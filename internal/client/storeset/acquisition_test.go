@@ -15,23 +15,23 @@ import (
 
 // If Name fails because of an outage, it must be called again. Otherwise the run would acquire a
 // tick that Name was about to refuse.
-func TestARunThatWaitsForTheStoreIsNamedAnew(t *testing.T) {
+func TestNameIsCalledAgainAfterAnOutage(t *testing.T) {
 	refusal := &backends.HeldError{Final: true, Reason: "too old"}
 	answers := []error{errors.New("connection refused"), refusal}
 
-	c := &Acquisition{
+	a := &Acquisition{
 		Set:         New(Opened(Backend, core.Of(leases.New(memory.New(nil), backends.Options{})))),
 		Request:     backends.Request{Key: "k", Owner: backends.NewOwner(), TTL: time.Minute, Slots: 1, Schedule: "0 0 29 2 *"},
 		Options:     holder.Options{Wait: time.Hour},
 		OnStoreDown: func(error) {},
 	}
-	c.Name = func(_ context.Context, c *Acquisition, _ time.Duration) (err error) {
-		c.Request.RunID = "2024-02-29T00:00:00Z"
+	a.Name = func(_ context.Context, a *Acquisition, _ time.Duration) (err error) {
+		a.Request.RunID = "2024-02-29T00:00:00Z"
 		err, answers = answers[0], answers[1:]
 		return err
 	}
 
-	if err := c.Take(t.Context()); err != refusal {
-		t.Errorf("got %v and the lease %v, want the refusal", err, c.Lease)
+	if err := a.Take(t.Context()); err != refusal {
+		t.Errorf("got %v and the lease %v, want the refusal", err, a.Lease)
 	}
 }

@@ -67,10 +67,10 @@ func (withoutClaims) Claims(context.Context, ...string) ([]backends.Claim, error
 
 // If the key's alias cannot be looked up, Wait must fail, because the unaliased key may belong to
 // another main store.
-func TestNobodyWaitsInAFallbackWithoutKnowingTheKeysName(t *testing.T) {
-	part := partOf(t, withoutClaims{inMemory()}, "prod")
+func TestFallbackWaitFailsIfTheAliasLookupFails(t *testing.T) {
+	view := fallbackView(t, withoutClaims{inMemory()}, "prod")
 
-	if err := part.Wait(t.Context(), core.Plain(plainRequest())); !errors.Is(err, errRefused) {
+	if err := view.Wait(t.Context(), core.Plain(plainRequest())); !errors.Is(err, errRefused) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -82,11 +82,11 @@ func TestABulkPauseSparesALocalJobWhileTheMainStoreIsDown(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	part, err := storeset.New(unreachable(storeset.Backend), storeset.Opened(storeset.Fallback, shared)).One(storeset.Fallback).Open()
+	view, err := storeset.New(unreachable(storeset.Backend), storeset.Opened(storeset.Fallback, shared)).One(storeset.Fallback).Open()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := part.Pause(t.Context(), "k", backends.Pause{Bulk: true}); err != nil {
+	if err := view.Pause(t.Context(), "k", backends.Pause{Bulk: true}); err != nil {
 		t.Fatal(err)
 	}
 
@@ -99,24 +99,24 @@ func TestABulkPauseSparesALocalJobWhileTheMainStoreIsDown(t *testing.T) {
 }
 
 // Under cron, a warning would send mail after every run, although no data is lost.
-func TestSharingTicksSaysNothingOfARecordStoreThatIsDown(t *testing.T) {
+func TestShareTicksDoesNotWarnAboutAnUnavailableRecordStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		main := inMemory()
 		hourly(t, 1, main)
 		time.Sleep(3 * time.Hour)
 		hourly(t, 1, main)
 
-		asked := false
+		opened := false
 		record := storeset.Lazy(storeset.Record, func() (core.Backend, error) {
-			asked = true
+			opened = true
 			return nil, errRefused
 		})
 
 		set := storeset.New(storeset.Opened(storeset.Backend, main), record)
 		set.LeftOut = func(_ *storeset.Member, why error) { t.Errorf("unexpected warning %q", why) }
 
-		if err := set.ShareTicks(t.Context(), "k"); err != nil || !asked {
-			t.Errorf("got %v; the record store was opened: %v", err, asked)
+		if err := set.ShareTicks(t.Context(), "k"); err != nil || !opened {
+			t.Errorf("got %v; the record store was opened: %v", err, opened)
 		}
 	})
 }

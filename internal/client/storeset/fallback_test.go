@@ -19,7 +19,7 @@ import (
 func inMemory() core.Backend { return core.Of(lease.New(memory.New(time.Now), backends.Options{})) }
 
 // fallbackView returns the shared fallback store as seen by jobs whose main store is at place.
-func partOf(t *testing.T, shared core.Backend, place string) core.Backend {
+func fallbackView(t *testing.T, shared core.Backend, place string) core.Backend {
 	t.Helper()
 
 	main := storeset.Opened(storeset.Backend, inMemory())
@@ -50,9 +50,9 @@ func TestTheInterfaceHasEveryMethodOfABackend(t *testing.T) {
 	}
 }
 
-func TestTheFirstToWriteAdoptsWhatIsUnclaimed(t *testing.T) {
+func TestFirstWriterAdoptsAnUnclaimedKey(t *testing.T) {
 	shared := inMemory()
-	prod, staging := partOf(t, shared, "prod"), partOf(t, shared, "staging")
+	prod, staging := fallbackView(t, shared, "prod"), fallbackView(t, shared, "staging")
 	if err := succeed(t, shared, "k", "old"); err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestAliasesAreListedAsTheirKeys(t *testing.T) {
 	keys := []string{"k", "k-2", long + "a", long + "b"} // their aliases sort in a different order
 
 	shared := inMemory()
-	prod, staging := partOf(t, shared, "prod"), partOf(t, shared, "staging")
+	prod, staging := fallbackView(t, shared, "prod"), fallbackView(t, shared, "staging")
 	for _, key := range keys {
 		if err := errors.Join(succeed(t, prod, key, "1"), succeed(t, staging, key, "1"), succeed(t, prod, key, "2")); err != nil {
 			t.Fatal(err)

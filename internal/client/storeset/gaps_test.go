@@ -45,7 +45,7 @@ func wantGaps(t *testing.T, what string, records []backends.Record, want ...stri
 	}
 }
 
-func TestGapsOutliveRecordsAndLeaveOutWhatRanInTheFallback(t *testing.T) {
+func TestGapsOutliveRecordsAndExcludeFallbackRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		forgetful := func() core.Backend {
 			return core.Of(lease.New(memory.New(time.Now), backends.Options{Keep: backends.Keep{Runs: 2, Age: time.Hour}}))
@@ -83,7 +83,7 @@ func TestGapsOutliveRecordsAndLeaveOutWhatRanInTheFallback(t *testing.T) {
 	})
 }
 
-func TestAGapIsNewsWhenItOpensAndWhenItCloses(t *testing.T) {
+func TestGapIsReportedWhenItOpensAndCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := inMemory()
 

@@ -12,7 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-func TestAKeyIsKnownAndHeldOnceWhicheverStoresHaveIt(t *testing.T) {
+func TestSurveyMergesAKeyAcrossStores(t *testing.T) {
 	first, second := inMemory(), inMemory()
 	for key, stores := range map[string][]core.Backend{"first": {first}, "second": {second}, "both": {first, second}} {
 		for _, b := range stores {
@@ -42,7 +42,7 @@ func (clockless) Now(context.Context) (time.Time, error) {
 	return time.Time{}, backends.Permanent("it is down", "")
 }
 
-func TestOnlyAStandInThatAnswersTellsTheTime(t *testing.T) {
+func TestNowFallsBackToAnAvailableStore(t *testing.T) {
 	set := storeset.New(storeset.Opened(storeset.Backend, clockless{inMemory()}), storeset.Opened(storeset.Record, clockless{inMemory()}))
 	if now, err := (storeset.Report{Set: set, AllowPartial: true}).Now(t.Context()); err == nil {
 		t.Errorf("no store is available, but Now returned %v", now)
@@ -60,7 +60,7 @@ func TestARefusalOfTheFallbackNamesTheJobsKey(t *testing.T) {
 	shared := inMemory()
 
 	for _, place := range []string{"one", "two"} {
-		b := partOf(t, shared, place)
+		b := fallbackView(t, shared, place)
 		if err := succeed(t, b, "job", "id"); err != nil {
 			t.Fatal(err)
 		}

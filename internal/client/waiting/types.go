@@ -101,7 +101,7 @@ func KindOf(err error) Kind {
 		return Unanswered
 	case !ok || held.Final:
 		return Final
-	case refusal.Of(held).Kind == refusal.Doubt:
+	case refusal.Of(held).Kind == refusal.Settling:
 		return Settling
 	case held.Transient:
 		return Transient

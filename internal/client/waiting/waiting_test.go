@@ -31,13 +31,13 @@ var (
 )
 
 // change is an entry of a timeline: the store's response, and the time from which it applies.
-type from struct {
+type change struct {
 	at     time.Duration
 	answer error
 }
 
 // timeline describes a store's responses over time. Its entries are sorted by time.
-type timeline []from
+type timeline []change
 
 func (t timeline) at(now time.Duration) (until time.Duration, answer error) {
 	for _, next := range t {
@@ -51,7 +51,7 @@ func (t timeline) at(now time.Duration) (until time.Duration, answer error) {
 
 // simulate executes the steps of a run for at most a day. During an outage, a request lasts until
 // its deadline or the end of the outage. All other responses are immediate.
-func play(run Run, store timeline) (now time.Duration, result error) {
+func simulate(run Run, store timeline) (now time.Duration, result error) {
 	seen, answer := Acquiring(run, 0, 0), Answer{}
 
 	for now < 24*h {
@@ -146,19 +146,19 @@ func TestLimits(t *testing.T) {
 			run.IfDown = GivesUp
 		}
 
-		ended, result := play(run, c.store)
+		ended, result := simulate(run, c.store)
 		if !errors.Is(result, c.with) || ended < c.ends || ended > c.ends+s {
 			t.Errorf("%s: the run ends after %s with %v, want %s and %v", c.limit, ended, result, c.ends, c.with)
 		}
 	}
 }
 
-func TestTheFirstRequestGetsWhatNamingHasLeftOfTheTimeout(t *testing.T) {
+func TestFirstRequestSharesItsTimeoutWithTickResolution(t *testing.T) {
 	run := Run{Timeout: 3 * s, IfDown: GivesUp}
 
-	for namedAt, ends := range map[time.Duration]time.Duration{0: 3 * s, 2 * s: 3 * s, 3 * s: 3*s + shortestRequest} {
-		if _, step := Next(run, Acquiring(run, 0, 0), Answer{}, namedAt); step.Until != ends {
-			t.Errorf("tick resolved at %s: the request's deadline is %s, want %s", namedAt, step.Until, ends)
+	for resolvedAt, ends := range map[time.Duration]time.Duration{0: 3 * s, 2 * s: 3 * s, 3 * s: 3*s + shortestRequest} {
+		if _, step := Next(run, Acquiring(run, 0, 0), Answer{}, resolvedAt); step.Until != ends {
+			t.Errorf("tick resolved at %s: the request's deadline is %s, want %s", resolvedAt, step.Until, ends)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func newestTick(runs []backends.Record) (newest *backends.Record) {
 
 // withoutOldBackfills removes the backfills from a copy of runs, except for those of the newest
 // tick.
-func inTurn(runs []backends.Record) []backends.Record {
+func withoutOldBackfills(runs []backends.Record) []backends.Record {
 	newest := newestTick(runs)
 
 	return slices.DeleteFunc(slices.Clone(runs), func(r backends.Record) bool {
@@ -87,13 +87,13 @@ func failedBackfills(runs, running []backends.Record) (failed []backends.Record)
 
 // maxFailedBackfills limits the result of Decisive, because those records are kept in the key's
 // document, which every renewal rewrites.
-const mostFailedBackfills = 4
+const maxFailedBackfills = 4
 
 // Decisive returns the few runs that [Judge] still needs after any number of later backfills or
 // manual done-marks. The result may contain duplicates.
 func Decisive(runs []backends.Record) []backends.Record {
 	needed := failedBackfills(runs, nil)
-	needed = needed[:min(len(needed), mostFailedBackfills)]
+	needed = needed[:min(len(needed), maxFailedBackfills)]
 
 	if r := newestTick(runs); r != nil {
 		needed = append(needed, *r)

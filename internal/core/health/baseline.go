@@ -10,7 +10,7 @@ import (
 
 // baseline is a job's expected behaviour, derived from its recent runs. A field is zero if it
 // cannot be derived.
-type habits struct {
+type baseline struct {
 	usual, longest time.Duration // durations of successful runs
 	successes      int           // sample size of usual and longest
 	schedule, zone string
@@ -22,64 +22,64 @@ type habits struct {
 
 // maxManualRuns is how many consecutive runs may omit --schedule before the job is no longer
 // considered scheduled.
-const runsByHand = 3
+const maxManualRuns = 3
 
-func habitsOf(e *backends.Entry) (h habits) {
+func baselineOf(e *backends.Entry) (b baseline) {
 	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })
 
 	took := durations(runs)
-	h.usual, h.longest, h.successes = median(took), slices.Max(append(took, 0)), len(took)
+	b.usual, b.longest, b.successes = median(took), slices.Max(append(took, 0)), len(took)
 
 	onTime := slices.DeleteFunc(slices.Clone(runs), func(r backends.Record) bool { return IsBackfill(&r) || IsMark(&r) })
-	h.every = rhythm(onTime)
-	if h.every > 0 {
-		h.due = onTime[0].StartedAt.Add(h.every).Round(time.Minute)
+	b.every = inferInterval(onTime)
+	if b.every > 0 {
+		b.due = onTime[0].StartedAt.Add(b.every).Round(time.Minute)
 	}
 
 	runs = slices.Concat(runningOf(e), runs)
 	if len(runs) == 0 {
-		return habitsWithoutRuns(e)
+		return baselineWithoutRuns(e)
 	}
 
 	i := slices.IndexFunc(runs, func(r backends.Record) bool { return r.Schedule != "" })
-	if i >= 0 && i <= runsByHand {
-		h.useSchedule(&runs[i], servedUntil(runs))
+	if i >= 0 && i <= maxManualRuns {
+		b.useSchedule(&runs[i], servedUntil(runs))
 	}
 
 	for _, r := range slices.Backward(runs) {
-		h.excuseTicksOf(runs)
+		b.excuseTicksOf(runs)
 
 		// A backfill excuses the ticks that passed while it held the key, but not a tick that had
 		// been missed earlier.
-		if !IsBackfill(&r) || h.due.After(r.StartedAt.Add(-time.Minute)) {
-			h.excuseUntil(r.EndedAt)
+		if !IsBackfill(&r) || b.due.After(r.StartedAt.Add(-time.Minute)) {
+			b.excuseUntil(r.EndedAt)
 		}
 	}
-	h.excuseTicksOf(runs)
+	b.excuseTicksOf(runs)
 
 	for _, s := range e.Ticks {
 		// A tick during a pause is neither missed nor owed.
-		if s.Fate == backends.TickPaused && h.cron != nil && s.Has(h.due) {
-			h.excuseUntil(s.Last)
-			h.excuseTicksOf(runs)
+		if s.Fate == backends.TickPaused && b.cron != nil && s.Has(b.due) {
+			b.excuseUntil(s.Last)
+			b.excuseTicksOf(runs)
 		}
 	}
 
-	return h
+	return b
 }
 
 // baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its
 // first missed or skipped tick, if there is one.
-func habitsWithoutRuns(e *backends.Entry) (h habits) {
+func baselineWithoutRuns(e *backends.Entry) (b baseline) {
 	for _, s := range e.Ticks {
 		// The store waits before it reports a tick as missed, but not as skipped, so apply the
 		// slack here.
-		stillBlocked := s.Fate == backends.TickSkipped && e.At.Sub(s.First) > h.slack()
+		stillBlocked := s.Fate == backends.TickSkipped && e.At.Sub(s.First) > b.slack()
 		if s.Fate == backends.TickMissed || stillBlocked {
-			return habits{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First}
+			return baseline{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First}
 		}
 	}
-	return h
+	return b
 }
 
 // servedUntil returns the time after which the job's next tick is due. This is the latest start
@@ -104,39 +104,39 @@ func servedUntil(runs []backends.Record) (until time.Time) {
 
 // excuseUntil moves the due time past end, the end of a run or pause, because the lock prevented
 // any earlier start.
-func (h *habits) excuseUntil(end time.Time) {
+func (b *baseline) excuseUntil(end time.Time) {
 	switch {
-	case h.due.IsZero(), h.due.After(end):
-	case h.cron != nil:
-		h.due = h.cron.After(end)
-	case h.every > 0:
-		h.due = h.due.Add(end.Sub(h.due).Truncate(h.every) + h.every)
+	case b.due.IsZero(), b.due.After(end):
+	case b.cron != nil:
+		b.due = b.cron.After(end)
+	case b.every > 0:
+		b.due = b.due.Add(end.Sub(b.due).Truncate(b.every) + b.every)
 	}
 }
 
 // excuseTicksOf advances the due time while that tick already has a run, such as one that ran ahead
 // of schedule. It stops at the first tick without a run.
-func (h *habits) excuseTicksOf(runs []backends.Record) {
-	ranAhead := func(r backends.Record) bool { return r.RunID == h.due.UTC().Format(time.RFC3339) }
+func (b *baseline) excuseTicksOf(runs []backends.Record) {
+	ranAhead := func(r backends.Record) bool { return r.RunID == b.due.UTC().Format(time.RFC3339) }
 
-	for h.cron != nil && !h.due.IsZero() && slices.ContainsFunc(runs, ranAhead) {
-		h.due = h.cron.After(h.due)
+	for b.cron != nil && !b.due.IsZero() && slices.ContainsFunc(runs, ranAhead) {
+		b.due = b.cron.After(b.due)
 	}
 }
 
 // useSchedule adopts the schedule of r, and makes the job due at the first tick after last.
-func (h *habits) useSchedule(r *backends.Record, last time.Time) {
-	h.schedule, h.zone = r.Schedule, r.Zone
+func (b *baseline) useSchedule(r *backends.Record, last time.Time) {
+	b.schedule, b.zone = r.Schedule, r.Zone
 
 	cron := parsed(r.Schedule, r.Zone)
 	if cron == nil {
 		return
 	}
 
-	if h.every == 0 {
+	if b.every == 0 {
 		next := cron.After(last)
-		h.every = cron.After(next).Sub(next)
-		h.due = last.Add(h.every).Round(time.Minute)
+		b.every = cron.After(next).Sub(next)
+		b.due = last.Add(b.every).Round(time.Minute)
 	}
 
 	// Old records have no time zone, so cron may be in this host's zone. Trust cron only if the run
@@ -146,50 +146,50 @@ func (h *habits) useSchedule(r *backends.Record, last time.Time) {
 		return
 	}
 
-	h.cron = cron
-	h.due = cron.After(last)
+	b.cron = cron
+	b.due = cron.After(last)
 	// A run that started after the following tick was catching up, so its delay is not typical.
 	if r.StartedAt.Before(cron.After(tick)) && !IsMark(r) {
-		h.delay = min(max(r.StartedAt.Sub(tick), 0), time.Hour)
+		b.delay = min(max(r.StartedAt.Sub(tick), 0), time.Hour)
 	}
 }
 
 // slack returns how long a job may be overdue before it is late.
-func (h *habits) slack() time.Duration {
-	return h.delay + min(max(h.every/10, 2*time.Minute), time.Hour)
+func (b *baseline) slack() time.Duration {
+	return b.delay + min(max(b.every/10, 2*time.Minute), time.Hour)
 }
 
 // next returns the next tick that pause does not cover, or the zero time if there is none.
-func (h *habits) next(now time.Time, pause *backends.State) time.Time {
+func (b *baseline) next(now time.Time, pause *backends.State) time.Time {
 	switch {
-	case h.cron == nil, pause != nil && pause.ExpiresAt == nil:
+	case b.cron == nil, pause != nil && pause.ExpiresAt == nil:
 		return time.Time{}
 	case pause != nil:
 		now = pause.ExpiresAt.Add(-time.Microsecond)
 	}
 
-	return schedule.Latest(h.due, h.cron.After(now))
+	return schedule.Latest(b.due, b.cron.After(now))
 }
 
 // tooLong reports whether a run in progress is slow.
 //
 // Until three successes have established the usual duration, the limit is derived from the
 // schedule. Until then, a job without a schedule has no limit, because it may be a service.
-func (h *habits) tooLong(started, now time.Time) bool {
+func (b *baseline) tooLong(started, now time.Time) bool {
 	took := now.Sub(started)
 	switch {
-	case took <= max(2*h.longest, NeverSlow):
+	case took <= max(2*b.longest, NeverSlow):
 		return false
-	case h.successes >= 3:
+	case b.successes >= 3:
 		return true
-	case h.schedule == "", took < time.Hour:
+	case b.schedule == "", took < time.Hour:
 		return false
-	case h.cron == nil:
-		return h.every > 0 && took > 2*h.every
+	case b.cron == nil:
+		return b.every > 0 && took > 2*b.every
 	}
 
-	own := schedule.Latest(started, h.cron.Tick(started)) // the host's clock may be slightly ahead
-	return !now.Before(h.cron.After(h.cron.After(own)).Add(-tickSkew))
+	own := schedule.Latest(started, b.cron.Tick(started)) // the host's clock may be slightly ahead
+	return !now.Before(b.cron.After(b.cron.After(own)).Add(-tickSkew))
 }
 
 // tickSkew is how long before a tick, by the store's clock, a host may request the lease for it.
@@ -214,7 +214,7 @@ const cronDelay = 5 * time.Second
 //
 // Three manual runs can be evenly spaced by chance, so five starts are required, or three that are
 // on the minute like cron's.
-func rhythm(runs []backends.Record) time.Duration {
+func inferInterval(runs []backends.Record) time.Duration {
 	asked := func(r backends.Record) time.Time { return r.StartedAt.Add(-r.Waited) }
 	onTheMinute := func(t time.Time) bool { return t.Sub(t.Round(time.Minute)).Abs() <= cronDelay }
 

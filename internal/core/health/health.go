@@ -55,11 +55,11 @@ func (v Verdict) Unreliable() bool { return v.Bad >= 3 && 2*v.Bad >= v.Of }
 
 // Judge evaluates the health of a key as of the time when e was read.
 func Judge(e *backends.Entry) Verdict {
-	h := habitsOf(e)
+	b := baselineOf(e)
 	running, pause := OwnRuns(e), PauseOf(e)
 
-	v := Verdict{Health: OK, Next: h.next(e.At, pause), Every: h.every, Usual: h.usual,
-		About: about(e), Schedule: h.schedule, Zone: h.zone}
+	v := Verdict{Health: OK, Next: b.next(e.At, pause), Every: b.every, Usual: b.usual,
+		About: about(e), Schedule: b.schedule, Zone: b.zone}
 	v.Bad, v.Of = countBad(e.Recent)
 	v.Replaced = countReplaced(e.Recent)
 	if len(e.Recent) > 0 {
@@ -86,17 +86,17 @@ func Judge(e *backends.Entry) Verdict {
 		v.Health, v.Since, v.Last = Failed, since, failure
 	case v.Overdue != nil:
 		v.Health, v.Since = Slow, *v.Overdue.RenewedAt
-	case len(running) > 0 && h.tooLong(*Oldest(running).AcquiredAt, e.At):
+	case len(running) > 0 && b.tooLong(*Oldest(running).AcquiredAt, e.At):
 		v.Health, v.Since = Slow, *Oldest(running).AcquiredAt
 	case v.NeverFinishes():
 		v.Health, v.Since = Late, e.Recent[v.Replaced-1].EndedAt
 	case len(running) > 0:
-	case v.Last == nil && !h.due.IsZero():
-		v.Health, v.Since = Late, h.due
+	case v.Last == nil && !b.due.IsZero():
+		v.Health, v.Since = Late, b.due
 	case v.Last == nil:
 		v.Health = Unknown
-	case !h.due.IsZero() && e.At.Sub(h.due) > h.slack():
-		v.Health, v.Since = Late, h.due
+	case !b.due.IsZero() && e.At.Sub(b.due) > b.slack():
+		v.Health, v.Since = Late, b.due
 	}
 
 	return v
@@ -117,8 +117,8 @@ const NeverSlow = time.Minute
 
 // TooLong reports whether a run that began at started, and still holds its lease, is slow.
 func TooLong(e *backends.Entry, started time.Time) bool {
-	h := habitsOf(e)
-	return h.tooLong(started, e.At)
+	b := baselineOf(e)
+	return b.tooLong(started, e.At)
 }
 
 // Oldest returns the lease that was acquired first. leases must not be empty.
@@ -193,7 +193,7 @@ func FailedUntilNow(e *backends.Entry) bool {
 // failureOf returns the run that makes the job's health Failed, or nil, and the time when the
 // failures began.
 func failureOf(e *backends.Entry) (_ *backends.Record, since time.Time) {
-	runs := inTurn(e.Recent)
+	runs := withoutOldBackfills(e.Recent)
 	if len(runs) > 0 && runs[0].Outcome.Bad() && !handedOver(e, &runs[0]) {
 		return &runs[0], failingSince(runs)
 	}

@@ -10,15 +10,15 @@ import (
 )
 
 // request is one holder's request to run a tick, whether it was granted or refused.
-type ask struct {
+type request struct {
 	holder         string
 	tick, at       time.Time
 	schedule, zone string
 }
 
 // requestsIn returns the requests found in e's records, leases and queues, oldest first.
-func asksIn(e *backends.Entry) (all []ask) {
-	add := func(runID string, a ask) {
+func requestsIn(e *backends.Entry) (all []request) {
+	add := func(runID string, a request) {
 		if a.holder == "" || a.schedule == "" {
 			return
 		}
@@ -33,7 +33,7 @@ func asksIn(e *backends.Entry) (all []ask) {
 	for _, records := range [][]backends.Record{e.Recent, e.Records} {
 		for i := range records {
 			if r := &records[i]; !r.Outcome.Note() && !health.IsMark(r) {
-				add(r.RunID, ask{holder: r.Holder, at: r.StartedAt.Add(-r.Waited), schedule: r.Schedule, zone: r.Zone})
+				add(r.RunID, request{holder: r.Holder, at: r.StartedAt.Add(-r.Waited), schedule: r.Schedule, zone: r.Zone})
 			}
 		}
 	}
@@ -43,13 +43,13 @@ func asksIn(e *backends.Entry) (all []ask) {
 			continue
 		}
 
-		add(s.RunID, ask{holder: s.Holder, at: *s.AcquiredAt, schedule: s.Schedule, zone: s.Zone})
+		add(s.RunID, request{holder: s.Holder, at: *s.AcquiredAt, schedule: s.Schedule, zone: s.Zone})
 		for _, q := range s.Queue { // waiters do not record a schedule, so use the lease's
-			add(q.RunID, ask{holder: q.Holder, at: q.Since, schedule: s.Schedule, zone: s.Zone})
+			add(q.RunID, request{holder: q.Holder, at: q.Since, schedule: s.Schedule, zone: s.Zone})
 		}
 	}
 
-	slices.SortStableFunc(all, func(a, b ask) int { return a.at.Compare(b.at) })
+	slices.SortStableFunc(all, func(a, b request) int { return a.at.Compare(b.at) })
 	return all
 }
 
@@ -67,11 +67,11 @@ func tickAfter(t time.Time, expr, zone string) time.Time {
 const leeway = time.Minute
 
 // punctual reports whether the request was for the tick that was current at the time.
-func punctual(a ask) bool {
-	if delay := a.at.Sub(a.tick); delay < leeway {
+func punctual(req request) bool {
+	if delay := req.at.Sub(req.tick); delay < leeway {
 		return delay > -2*leeway
 	}
-	return a.at.Before(tickAfter(a.tick, a.schedule, a.zone).Add(leeway))
+	return req.at.Before(tickAfter(req.tick, req.schedule, req.zone).Add(leeway))
 }
 
 func inARow(ticks []time.Time, expr, zone string) bool {

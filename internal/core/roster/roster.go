@@ -23,10 +23,10 @@ const (
 
 	// maxMembers limits a roster's members. The same limit applies to candidates for membership,
 	// because all hosts of a new job are candidates at the same time.
-	mostMembers = 500
+	maxMembers = 500
 
 	// maxRetired limits the retired holders that a roster keeps.
-	mostRetired = 100
+	maxRetired = 100
 
 	// lateRecord is how long after a run's end its record may still be written.
 	lateRecord = time.Minute
@@ -52,14 +52,14 @@ func Unsummed(e *backends.Entry, _ int) backends.Depth {
 // Of returns e's roster, updated with e's records, leases and waiters, or nil if no host has
 // requested a tick. It does not modify e.
 func Of(e *backends.Entry) *backends.Roster {
-	asks := asksIn(e)
-	if len(asks) == 0 && (e.Roster == nil || len(e.Roster.Hosts) == 0) {
+	requests := requestsIn(e)
+	if len(requests) == 0 && (e.Roster == nil || len(e.Roster.Hosts) == 0) {
 		return nil
 	}
 
-	b := newBook(e.Roster)
-	for _, a := range asks {
-		b.add(a)
+	b := newBuilder(e.Roster)
+	for _, req := range requests {
+		b.add(req)
 	}
 	return b.roster()
 }
@@ -73,7 +73,7 @@ func Merge(first, second *backends.Roster) *backends.Roster {
 		return second
 	}
 
-	b := newBook(first)
+	b := newBuilder(first)
 	b.noteTicks(second.Ticks, second.Schedule, second.Zone)
 	if !second.Punctual.IsZero() {
 		b.notePunctual(second.Punctual)
@@ -84,7 +84,7 @@ func Merge(first, second *backends.Roster) *backends.Roster {
 		case other.Retired.After(own.Retired):
 			b.hosts[other.Holder] = other
 		case other.Retired.Equal(own.Retired):
-			b.hosts[other.Holder] = united(own, other)
+			b.hosts[other.Holder] = mergeAttendance(own, other)
 		}
 	}
 	return b.roster()
@@ -102,13 +102,13 @@ func Retire(r *backends.Roster, holder string, now time.Time) bool {
 }
 
 // builder accumulates requests into a roster.
-type book struct {
+type builder struct {
 	backends.Roster
 	hosts map[string]backends.Attendance
 }
 
-func newBook(from *backends.Roster) *book {
-	b := &book{hosts: map[string]backends.Attendance{}}
+func newBuilder(from *backends.Roster) *builder {
+	b := &builder{hosts: map[string]backends.Attendance{}}
 	if from != nil {
 		b.Roster = *from
 	}
@@ -124,34 +124,34 @@ func newBook(from *backends.Roster) *book {
 // A request for an old tick is ignored, because a manual backfill does not show which hosts
 // normally run the job. The exception is a job that has never started on time, which indicates that
 // something other than cron assigns its ticks.
-func (b *book) add(a ask) {
-	if punctual(a) {
-		b.notePunctual(a.at)
-	} else if !b.Punctual.IsZero() && a.at.After(b.Punctual) {
+func (b *builder) add(req request) {
+	if punctual(req) {
+		b.notePunctual(req.at)
+	} else if !b.Punctual.IsZero() && req.at.After(b.Punctual) {
 		return
 	}
 
-	b.noteTicks([]time.Time{a.tick}, a.schedule, a.zone)
+	b.noteTicks([]time.Time{req.tick}, req.schedule, req.zone)
 
-	h := b.hosts[a.holder]
-	if !a.at.After(h.Retired) {
+	h := b.hosts[req.holder]
+	if !req.at.After(h.Retired) {
 		return
 	}
 
-	h = united(h, backends.Attendance{Holder: a.holder, Asked: a.at, Ticks: []time.Time{a.tick}})
-	if !h.Member && len(h.Ticks) == streak && inARow(h.Ticks, a.schedule, a.zone) {
-		h.Member, h.Joined = true, a.at
+	h = mergeAttendance(h, backends.Attendance{Holder: req.holder, Asked: req.at, Ticks: []time.Time{req.tick}})
+	if !h.Member && len(h.Ticks) == streak && inARow(h.Ticks, req.schedule, req.zone) {
+		h.Member, h.Joined = true, req.at
 	}
-	b.hosts[a.holder] = h
+	b.hosts[req.holder] = h
 }
 
-func (b *book) notePunctual(at time.Time) {
+func (b *builder) notePunctual(at time.Time) {
 	if b.Punctual.IsZero() || at.Before(b.Punctual) {
 		b.Punctual = at
 	}
 }
 
-func (b *book) noteTicks(ticks []time.Time, schedule, zone string) {
+func (b *builder) noteTicks(ticks []time.Time, schedule, zone string) {
 	if lastOf(ticks).After(lastOf(b.Ticks)) {
 		b.Schedule, b.Zone = schedule, zone
 	}
@@ -160,7 +160,7 @@ func (b *book) noteTicks(ticks []time.Time, schedule, zone string) {
 
 // roster returns the result. It drops holders that stopped requesting ticks before they became
 // members, so that short-lived names, such as those of pods, do not accumulate.
-func (b *book) roster() *backends.Roster {
+func (b *builder) roster() *backends.Roster {
 	byLastSign := func(x, y backends.Attendance) int {
 		if order := schedule.Latest(y.Asked, y.Retired).Compare(schedule.Latest(x.Asked, x.Retired)); order != 0 {
 			return order
@@ -182,13 +182,13 @@ func (b *book) roster() *backends.Roster {
 	}
 
 	r := b.Roster
-	r.Hosts = slices.Concat(atMost(mostMembers, members), atMost(mostRetired, retired), atMost(mostMembers, candidates))
+	r.Hosts = slices.Concat(atMost(maxMembers, members), atMost(maxRetired, retired), atMost(maxMembers, candidates))
 	slices.SortFunc(r.Hosts, func(x, y backends.Attendance) int { return strings.Compare(x.Holder, y.Holder) })
 
 	return &r
 }
 
-func united(a, b backends.Attendance) backends.Attendance {
+func mergeAttendance(a, b backends.Attendance) backends.Attendance {
 	joined := a.Joined
 	if !a.Member || (b.Member && b.Joined.Before(joined)) {
 		joined = b.Joined

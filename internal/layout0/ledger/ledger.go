@@ -94,11 +94,11 @@ func (l *Ledger) Add(r Record) {
 	}
 
 	var req request
-	var knew struct {
+	var header struct {
 		AsOf  int64 `json:"as_of"`
 		State *state
 	}
-	err := cmp.Or(json.Unmarshal(r.Value, &req), json.Unmarshal(r.Header, &knew))
+	err := cmp.Or(json.Unmarshal(r.Value, &req), json.Unmarshal(r.Header, &header))
 	if err != nil || req.Key == "" || l.Fenced && req.Type == "LOCK" {
 		return
 	}
@@ -106,8 +106,8 @@ func (l *Ledger) Add(r Record) {
 	k := l.key(req.Key)
 	// Prefer the header's state if it is up to date, because it also reflects records that the
 	// topic has since deleted.
-	if knew.State != nil && knew.AsOf >= k.offset {
-		k.state = *knew.State
+	if header.State != nil && header.AsOf >= k.offset {
+		k.state = *header.State
 		k.keepMarks()
 	}
 

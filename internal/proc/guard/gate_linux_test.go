@@ -9,7 +9,7 @@ import (
 
 // The gate must report the actual error, because lockrun prints it. The gate must then exit,
 // because continuing to main would start a second lockrun.
-func TestAGateWithoutACommandSaysWhyAndExits(t *testing.T) {
+func TestGateWithoutACommandReportsTheErrorAndExits(t *testing.T) {
 	lockrun, theirs := connect(t)
 
 	// Duplicate the descriptor for os.NewFile, because connect's cleanup closes the original.

@@ -34,7 +34,7 @@ func connect(t *testing.T) (lockrun, guard Socket) {
 	return Socket(ends[0]), Socket(ends[1])
 }
 
-func TestTheAssignmentArrivesWhole(t *testing.T) {
+func TestAssignmentRoundTrip(t *testing.T) {
 	lockrun, guard := connect(t)
 
 	for _, adopts := range []bool{false, true} {

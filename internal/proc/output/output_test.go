@@ -113,7 +113,7 @@ func relayed(t *testing.T) (reader, writer *os.File, finish func()) {
 
 // A job must get SIGPIPE on its first write after the reader has closed the pipe. If the job prints
 // rarely, the second write could be much later.
-func TestAReaderThatLeavesIsNoticedWithoutAWrite(t *testing.T) {
+func TestClosedReaderIsDetectedWithoutAWrite(t *testing.T) {
 	needLinux(t)
 	reader, writer, finish := relayed(t)
 	defer finish()
@@ -151,10 +151,10 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 	finish()
 
 	pid := copiers()[0]
-	folder := "/proc/" + strconv.Itoa(pid)
+	procDir := "/proc/" + strconv.Itoa(pid)
 	await(t, "the copier closes the caller's files", func() bool {
-		held, _ := os.Readlink(folder + "/fd/" + strconv.Itoa(inherited))
-		return held != dir && must(os.Readlink(folder+"/cwd")) == "/"
+		held, _ := os.Readlink(procDir + "/fd/" + strconv.Itoa(inherited))
+		return held != dir && must(os.Readlink(procDir+"/cwd")) == "/"
 	})
 
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestFilesAreHiddenOnEachSystem(t *testing.T) {
+func TestDescriptorsAreCloseOnExecOnEachSystem(t *testing.T) {
 	withoutFdescfs := t.TempDir()
 	for _, name := range []string{"0", "1", "2"} {
 		if err := os.WriteFile(filepath.Join(withoutFdescfs, name), nil, 0o600); err != nil {

@@ -16,7 +16,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func TestWorkOfAKilledScript(t *testing.T) {
+func TestWorkingTracksAKilledScriptsChildren(t *testing.T) {
 	const child = `sh -c 'echo $$; exec sleep 600'`
 
 	for name, c := range map[string]struct {
@@ -68,7 +68,7 @@ func TestWorkOfAKilledScript(t *testing.T) {
 
 // A script shares its process group with its caller. The caller's next command must not count as
 // part of the script, because that command may be waiting for the script's lock.
-func TestCallersNextCommandIsNotWork(t *testing.T) {
+func TestCallersNextCommandIsNotPartOfTheScript(t *testing.T) {
 	first, next := exec.Command("sleep", "600"), exec.Command("sleep", "600")
 	if err := first.Start(); err != nil {
 		t.Fatal(err)

@@ -75,7 +75,7 @@ func TestChildrenWithAndWithoutTheKernelsList(t *testing.T) {
 
 // On gVisor, /proc's list of children includes every thread of each child. The test simulates that
 // list with a file containing this process's thread IDs.
-func TestThreadsAreNoChildren(t *testing.T) {
+func TestThreadsAreNotChildren(t *testing.T) {
 	threads := readDir("/proc/self/task")
 	list := filepath.Join(t.TempDir(), "children")
 	if err := os.WriteFile(list, []byte(strings.Join(threads, " ")), 0o600); err != nil {
@@ -135,7 +135,7 @@ func TestDescendFindsWhatAScanFinds(t *testing.T) {
 	}
 }
 
-func TestMountsThatHide(t *testing.T) {
+func TestHidepidMountOptions(t *testing.T) {
 	const plain = "proc /proc proc rw,relatime 0 0\n"
 	with := func(options string) string { return "proc /proc proc rw," + options + " 0 0\n" }
 

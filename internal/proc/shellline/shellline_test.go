@@ -63,7 +63,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestTheShellHasTheLastWord(t *testing.T) {
+func TestShellBuiltinsAndStartupFileAreHonoured(t *testing.T) {
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		testserver.Missing(t, "bash is missing here")

@@ -10,7 +10,7 @@ import (
 // run after the syntax tree has been walked.
 
 // findDeciders returns the commands that can determine the exit code of statements.
-func (r *scriptReader) decide(statements ...*syntax.Stmt) []Command {
+func (r *scriptReader) findDeciders(statements ...*syntax.Stmt) []Command {
 	if len(statements) == 0 {
 		return nil
 	}
@@ -21,21 +21,21 @@ func (r *scriptReader) decide(statements ...*syntax.Stmt) []Command {
 	case *syntax.TestClause:
 		return []Command{r.test(c)}
 	case *syntax.Subshell:
-		return r.decide(c.Stmts...)
+		return r.findDeciders(c.Stmts...)
 	case *syntax.Block:
-		return r.decide(c.Stmts...)
+		return r.findDeciders(c.Stmts...)
 	case *syntax.BinaryCmd:
 		if c.Op == syntax.AndStmt {
-			return slices.Concat(r.decide(c.X), r.decide(c.Y))
+			return slices.Concat(r.findDeciders(c.X), r.findDeciders(c.Y))
 		}
-		return r.decide(c.Y)
+		return r.findDeciders(c.Y)
 	}
 	return nil
 }
 
 func (r *scriptReader) findPipes() {
-	for _, joint := range r.joints {
-		if from, to := r.decide(joint.X), r.decide(joint.Y); len(from) > 0 && len(to) > 0 {
+	for _, op := range r.pipeOps {
+		if from, to := r.findDeciders(op.X), r.findDeciders(op.Y); len(from) > 0 && len(to) > 0 {
 			r.Pipes = append(r.Pipes, Pipe{From: from[len(from)-1], To: to[0]})
 		}
 	}
@@ -59,29 +59,29 @@ func (r *scriptReader) findGuards(statements []*syntax.Stmt) {
 		switch c := statement.Cmd.(type) {
 		case *syntax.IfClause:
 			negated := len(c.Cond) > 0 && r.isNegated(c.Cond[len(c.Cond)-1]) // the parser accepts "if; then"
-			onlyWork := !negated && isLast && (c.Else == nil || r.succeeds(c.Else.Then, true))
-			if onlyWork || (negated && r.succeeds(c.Then, false)) {
-				r.Guards = append(r.Guards, r.decide(c.Cond...)...)
+			onlyWork := !negated && isLast && (c.Else == nil || r.exitsZero(c.Else.Then, true))
+			if onlyWork || (negated && r.exitsZero(c.Then, false)) {
+				r.Guards = append(r.Guards, r.findDeciders(c.Cond...)...)
 			}
 
 		case *syntax.BinaryCmd:
-			negated, leaves := r.isNegated(c.X), r.succeeds([]*syntax.Stmt{c.Y}, isLast)
+			negated, leaves := r.isNegated(c.X), r.exitsZero([]*syntax.Stmt{c.Y}, isLast)
 			if (c.Op == syntax.OrStmt && (leaves || (negated && isLast))) || (c.Op == syntax.AndStmt && negated && leaves) {
-				r.Guards = append(r.Guards, r.decide(c.X)...)
+				r.Guards = append(r.Guards, r.findDeciders(c.X)...)
 			}
 		}
 	}
 }
 
 func (r *scriptReader) isNegated(test *syntax.Stmt) bool {
-	commands := r.decide(test)
+	commands := r.findDeciders(test)
 	return test.Negated || (len(commands) == 1 && slices.Contains(commands[0].Args(), "!"))
 }
 
 // exitsZero reports whether statements end the line with exit code 0, either with "exit 0" or, if
 // areLast is set, with a command such as true or echo.
-func (r *scriptReader) succeeds(statements []*syntax.Stmt, areLast bool) bool {
-	commands := r.decide(statements...)
+func (r *scriptReader) exitsZero(statements []*syntax.Stmt, areLast bool) bool {
+	commands := r.findDeciders(statements...)
 	if len(commands) != 1 {
 		return false
 	}

@@ -20,7 +20,7 @@ type Script struct {
 	Guards   []Command // tests that can make the line exit 0 without doing its work
 	Pipes    []Pipe    // omitted if pipefail is set
 	Bashisms []Bashism
-	Folder   string // the directory that the line changes to with cd, or ""
+	Dir      string // the directory that the line changes to with cd, or ""
 
 	Reads, Writes, Appends []string // targets of <, > and >> redirections
 	Log                    string   // Output, if it is a stderr log that can be opened in advance
@@ -90,7 +90,7 @@ type scriptReader struct {
 
 	decidersOf map[*syntax.CallExpr][]Command
 	nested     map[syntax.Command]Script // the script that each shell runs with -c
-	joints     []*syntax.BinaryCmd       // pipe operators outside substitutions
+	pipeOps    []*syntax.BinaryCmd       // pipe operators outside substitutions
 	pipefail   bool
 }
 
@@ -104,7 +104,7 @@ func Read(line string, variable func(name string) string) Script {
 	r := &scriptReader{shell: Expander{Variable: variable}, decidersOf: map[*syntax.CallExpr][]Command{}, nested: map[syntax.Command]Script{}}
 	syntax.Walk(file, r.visit)
 
-	r.Deciders = r.decide(file.Stmts...)
+	r.Deciders = r.findDeciders(file.Stmts...)
 	r.findPipes()
 	r.findGuards(file.Stmts)
 	r.Background = r.Background && !r.Runs("wait")
@@ -127,7 +127,7 @@ func (r *scriptReader) visit(node syntax.Node) bool {
 	switch n := node.(type) {
 	case *syntax.BinaryCmd:
 		if isPipe := n.Op == syntax.Pipe || n.Op == syntax.PipeAll; isPipe && r.depth == 0 {
-			r.joints = append(r.joints, n)
+			r.pipeOps = append(r.pipeOps, n)
 		}
 	case *syntax.Stmt:
 		r.Background = r.Background || n.Background
@@ -170,7 +170,7 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 			c.At = max(c.At-2, 0)
 		}
 		if c.Name() == "cd" && len(c.Args()) > 0 {
-			r.Folder = r.Path(c.Args()[0])
+			r.Dir = r.Path(c.Args()[0])
 		}
 
 		if !slices.Contains([]string{"echo", "printf", "logger", "mail", "mailx", "mutt"}, c.Name()) {
@@ -200,8 +200,8 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 	r.Appends = append(r.Appends, inner.Appends...)
 	r.Background = r.Background || inner.Background
 	r.NamesHost = r.NamesHost || inner.NamesHost
-	if inner.Folder != "" {
-		r.Folder = inner.Folder
+	if inner.Dir != "" {
+		r.Dir = inner.Dir
 	}
 }
 
@@ -255,7 +255,7 @@ func (s *Script) Path(file string) string {
 	if strings.IndexAny(file, "/~") == 0 || strings.HasPrefix(file, Unknown+"/") || file == Unknown {
 		return path.Clean(file)
 	}
-	return path.Join(s.Folder, file)
+	return path.Join(s.Dir, file)
 }
 
 // findLog records where the output of the last command is redirected.
@@ -291,13 +291,13 @@ func (r *scriptReader) findLog(line string, last *syntax.Stmt) {
 		r.Output, r.RedirectsErrors = inner.Output, inner.RedirectsErrors
 	}
 
-	moved := r.Folder != "" && strings.IndexAny(log, "/~$") != 0
+	dependsOnCd := r.Dir != "" && strings.IndexAny(log, "/~$") != 0
 	r.Mute = log == "/dev/null"
 
 	// Set Log only if the line has a single real command, because an earlier command may create the
 	// log's directory.
-	works := slices.DeleteFunc(slices.Clone(r.Commands), func(c Command) bool { return c.Substituted || slices.Contains(Harmless, c.Name()) })
-	if isPlainLog(log) && !moved && len(works) == 1 {
+	realCommands := slices.DeleteFunc(slices.Clone(r.Commands), func(c Command) bool { return c.Substituted || slices.Contains(Harmless, c.Name()) })
+	if isPlainLog(log) && !dependsOnCd && len(realCommands) == 1 {
 		overwrites := func(n *syntax.Redirect) bool { return n.Op == syntax.RdrOut || n.Op == syntax.RdrAll }
 		r.Log, r.AppendsBoth = log, targets["1"] == log && !slices.ContainsFunc(last.Redirs, overwrites)
 	}

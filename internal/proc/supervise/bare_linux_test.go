@@ -66,7 +66,7 @@ func TestPIDOneReaps(t *testing.T) {
 	}
 }
 
-func TestOnlyOtherSystemsLackAProtection(t *testing.T) {
+func TestOnlyThePortableBuildHasProtectionGaps(t *testing.T) {
 	if list := Unprotected(); portable != (len(list) > 0) {
 		t.Errorf("Unprotected() = %q", list)
 	}

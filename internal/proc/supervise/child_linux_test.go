@@ -41,12 +41,12 @@ func TestExitCodesAndSignals(t *testing.T) {
 }
 
 // The command sees the same process state as it would without lockrun.
-func TestChildGetsTheWorldAsItIs(t *testing.T) {
+func TestChildInheritsProcessState(t *testing.T) {
 	t.Parallel()
 	if err := exec.Command("sh", "-c", "exec 9</dev/null; ulimit -Sn 777").Run(); err != nil {
 		t.Skip("the limit on descriptors cannot be lowered here")
 	}
-	look := `pwd; umask; ulimit -Sn; ulimit -Hn; readlink /proc/$$/fd/1; printf "%s|" "$0" "a b" "" "*"
+	script := `pwd; umask; ulimit -Sn; ulimit -Hn; readlink /proc/$$/fd/1; printf "%s|" "$0" "a b" "" "*"
 		(exec grep -E "^Sig(Ign|Blk|Pnd)" /proc/self/status)`
 	descriptors := `; (exec ls -l /proc/self/fd | sed "s/.* \([0-9]* -> .*\)/\1/" | grep -v /fd$ | grep -v pipe:)`
 	befores := map[string]string{
@@ -62,13 +62,13 @@ func TestChildGetsTheWorldAsItIs(t *testing.T) {
 	}
 	for name, before := range befores {
 		t.Run(name, func(t *testing.T) {
-			look := look
+			script := script
 			if recordsInherited || name != "no stdin" {
-				look += descriptors
+				script += descriptors
 			}
 			line := `via() (` + before + `; exec "$@" >seen); via bash look && mv seen direct && via ` + lockrun
 			s := newStage(t, line, plan{Argv: []string{"bash", "look"}})
-			s.write("look", look)
+			s.write("look", script)
 			s.start().want(0, CauseNone)
 			got, want := s.read("seen"), s.read("direct")
 			if got != want {
@@ -101,7 +101,7 @@ func TestIgnoredCHLDLosesNoStatus(t *testing.T) {
 
 // Supervising a job must not reap or kill other children, such as hooks, that lockrun starts with
 // os/exec.
-func TestStatusOfOthersIsNotStolen(t *testing.T) {
+func TestOtherChildrenAreNotReaped(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
@@ -128,7 +128,7 @@ func TestStatusOfOthersIsNotStolen(t *testing.T) {
 
 // If unrelated processes counted as descendants, stopping a job would kill every process on the
 // host.
-func TestStrangersAreNotDescendants(t *testing.T) {
+func TestUnrelatedProcessesAreNotDescendants(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}

@@ -54,7 +54,7 @@ func (s *stage) outcome() string {
 	return s.read("followed")
 }
 
-func TestCrashOrdersComeAfterTheWholeTree(t *testing.T) {
+func TestCrashOrdersRunAfterTheWholeTreeIsDead(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 
@@ -70,7 +70,7 @@ func TestCrashOrdersComeAfterTheWholeTree(t *testing.T) {
 	s.wantDead(members...)
 }
 
-func TestCrashOrdersHoldBeforeAndAfterTheJob(t *testing.T) {
+func TestCrashOrdersApplyBeforeAndAfterTheJob(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 
@@ -95,7 +95,7 @@ func roleDie(args []string) {
 	unix.Kill(os.Getpid(), unix.SIGKILL)
 }
 
-func TestNoCrashOrdersIfProcessesMayBeOutOfSight(t *testing.T) {
+func TestNoCrashOrdersIfProcessesMayBeHidden(t *testing.T) {
 	t.Parallel()
 	p := plan{Script: "exec sleep 600", CrashOrders: "orders"}
 
@@ -120,7 +120,7 @@ func TestNoCrashOrdersIfProcessesMayBeOutOfSight(t *testing.T) {
 
 // beginWithOtherUser starts a job containing a process, named "other", that lockrun and its guard
 // lack permission to kill.
-func besideAnotherUser(t *testing.T, p plan) *stage {
+func beginWithOtherUser(t *testing.T, p plan) *stage {
 	needsLinux(t)
 	needs(t, "setpriv")
 	needsRoot(t)
@@ -136,7 +136,7 @@ func besideAnotherUser(t *testing.T, p plan) *stage {
 }
 
 func TestCrashOrdersWaitForAnotherUsersProcess(t *testing.T) {
-	s := besideAnotherUser(t, plan{})
+	s := beginWithOtherUser(t, plan{})
 	s.signal("lockrun", unix.SIGKILL)
 	s.awaitDead("own")
 	s.awaitRounds(3)
@@ -149,7 +149,7 @@ func TestCrashOrdersWaitForAnotherUsersProcess(t *testing.T) {
 // If lockrun exits because it cannot kill the job, the guard must not treat that exit as a crash
 // and release the lease. lockrun has already reported that the lease is held until it expires.
 func TestNoCrashOrdersAfterLockrunGaveUp(t *testing.T) {
-	s := besideAnotherUser(t, plan{Stop: true, Grace: time.Millisecond})
+	s := beginWithOtherUser(t, plan{Stop: true, Grace: time.Millisecond})
 	s.cue()
 	if rep := s.report(); rep.Gone {
 		t.Fatalf("the job is gone: %+v", rep)

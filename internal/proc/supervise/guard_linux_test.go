@@ -44,7 +44,7 @@ func beginFamily(t *testing.T, p plan) *stage {
 
 // All of the job's processes must die within a second after lockrun is killed with SIGKILL. The
 // guard must hold the file lock from Job.Keep until they are dead.
-func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
+func TestGuardKillsTheTreeWhenLockrunDies(t *testing.T) {
 	var took [5]time.Duration
 	for i := range took {
 		s := beginVia(t, reaper, plan{Script: family, Keep: true})
@@ -52,7 +52,7 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 		s.findGuard("lockrun")
 		s.signal("lockrun", unix.SIGKILL)
 		began := time.Now()
-		for !s.unlocked() && time.Since(began) < patience { // spin, because sleeping could hide an early release of the lock
+		for !s.unlocked() && time.Since(began) < waitTimeout { // spin, because sleeping could hide an early release of the lock
 		}
 		s.wantDead(members...)
 		took[i] = time.Since(began)
@@ -66,7 +66,7 @@ func TestKilledLockrunTakesTheTreeAlong(t *testing.T) {
 
 // `su - user -c job` starts a process in a new session with a clean environment. Once that
 // process's parent is dead, the guard can identify the process only from an earlier scan.
-func TestKilledLockrunTakesTheUnmarkedAlong(t *testing.T) {
+func TestGuardKillsProcessesWithACleanEnvironment(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 	s := begin(t, plan{Script: `env -i setsid sh -c 'sleep 600 & echo $! >daemon'
@@ -111,7 +111,7 @@ func TestGuardKillsForAFrozenLockrun(t *testing.T) {
 
 // lockrun is frozen between reading the clock and checking the job's status. If the guard kills the
 // job in that interval, lockrun must not report that the job exited on its own.
-func TestGuardKillsBetweenTheClockAndTheLook(t *testing.T) {
+func TestGuardKillsBetweenClockReadAndStatusCheck(t *testing.T) {
 	t.Parallel()
 
 	for name, c := range map[string]struct {
@@ -149,14 +149,14 @@ func TestKilledGuardIsReplaced(t *testing.T) {
 		s.killGuard()
 	}
 	s.signal("lockrun", unix.SIGTERM)
-	said := fmt.Sprint(s.want(143, CauseSignal).Warnings)
-	if strings.Count(said, "was killed; restarting it") != maxGuardDeaths-1 || !strings.Contains(said, "keeps dying") {
-		t.Errorf("got warnings %s", said)
+	warnings := fmt.Sprint(s.want(143, CauseSignal).Warnings)
+	if strings.Count(warnings, "was killed; restarting it") != maxGuardDeaths-1 || !strings.Contains(warnings, "keeps dying") {
+		t.Errorf("got warnings %s", warnings)
 	}
 	s.wantDead(members...)
 }
 
-func TestReplacedGuardKnowsItsTask(t *testing.T) {
+func TestReplacementGuardKillsTheJob(t *testing.T) {
 	t.Parallel()
 	s := beginFamily(t, plan{Script: "trap 'echo >forwarded' WINCH"})
 	s.killGuard()
@@ -169,7 +169,7 @@ func TestReplacedGuardKnowsItsTask(t *testing.T) {
 
 // The guard must kill the job even if the command kills or freezes lockrun immediately after
 // starting, and even if the job can be identified only by its process group.
-func TestGuardIsThereBeforeCommand(t *testing.T) {
+func TestGuardIsReadyBeforeTheCommandStarts(t *testing.T) {
 	t.Parallel()
 	for range 5 {
 		const unmarked = `echo $$ >command; sleep 600 & echo $! >group; kill -9 $PPID; wait`
@@ -187,7 +187,7 @@ func TestGuardIsThereBeforeCommand(t *testing.T) {
 
 // If the guard is not scheduled until after the original deadline, it must read pending deadline
 // extensions before deciding to kill the job.
-func TestLateGuardReadsTheNewsFirst(t *testing.T) {
+func TestLateGuardReadsDeadlineExtensionsFirst(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
@@ -203,7 +203,7 @@ func TestLateGuardReadsTheNewsFirst(t *testing.T) {
 
 // The guard closes inherited descriptors, ignores signals, and has a name that `pkill lockrun` does
 // not match.
-func TestGuardKeepsOutOfTheWay(t *testing.T) {
+func TestGuardIsolation(t *testing.T) {
 	t.Parallel()
 	s := beginVia(t, "exec 7</dev/null 8</dev/null", plan{Script: "exec sleep 600", Keep: true})
 	s.awaitScan("lockrun")
@@ -235,7 +235,7 @@ func TestGuardKeepsOutOfTheWay(t *testing.T) {
 }
 
 // If lockrun and the guard are both killed, the parent-death signal still kills the command.
-func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
+func TestLockrunAndGuardKilledTogether(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 	s := begin(t, plan{Script: "echo >cue; exec sleep 600", Freeze: true}) // a frozen lockrun cannot restart the guard
@@ -244,7 +244,7 @@ func TestLockrunAndGuardKilledAtOnce(t *testing.T) {
 	s.awaitDead("command")
 }
 
-func TestGuardCoversWhatIsWaitedFor(t *testing.T) {
+func TestGuardKillsAwaitedDescendants(t *testing.T) {
 	t.Parallel()
 	s := begin(t, plan{Script: "sleep 600 & echo $! >worker", Descendants: Wait})
 	s.awaitSleep("worker")

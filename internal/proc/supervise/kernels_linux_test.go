@@ -32,7 +32,7 @@ var kernels = map[string]kernel{
 
 // hidepidArgs holds the unshare arguments that run a command with /proc mounted hidepid=2. It also
 // drops root's group and capabilities, which would bypass hidepid.
-const hiding = `-m sh -c 'mount -t proc -o hidepid=2 proc /proc &&
+const hidepidArgs = `-m sh -c 'mount -t proc -o hidepid=2 proc /proc &&
 	exec setpriv --regid 65534 --clear-groups --inh-caps -all --bounding-set -all "$@"' sh`
 
 // begin starts lockrun with the restrictions in k. It provides the job with ./hidden-sleep and
@@ -46,7 +46,7 @@ func (k kernel) begin(t *testing.T, p plan) *stage {
 	switch {
 	case k.hides:
 		needs(t, "setpriv")
-		via = unshare(t, hiding)
+		via = unshare(t, hidepidArgs)
 	case k.lazy:
 		via = `exec "$EXE" lazy`
 	}
@@ -186,6 +186,6 @@ func roleLazy(args []string) {
 	}
 
 	if child.Wait() != nil { // lockrun was killed; stay alive so that its guard also encounters unreaped zombies
-		time.Sleep(2 * patience)
+		time.Sleep(2 * waitTimeout)
 	}
 }

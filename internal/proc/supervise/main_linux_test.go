@@ -57,7 +57,7 @@ func reapOrphans() {
 
 // waitTimeout is the timeout for waits in these tests. It is long enough for a busy machine, but
 // much shorter than the "sleep 600" run by processes that should be killed.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // lockrun is a shell command that runs this test binary as a minimal lockrun, configured by the
 // file "plan".
@@ -73,7 +73,7 @@ type stage struct {
 // newStage prepares the shell command line to run in a temporary directory. When the test ends, all
 // processes with that working directory are killed.
 func newStage(t *testing.T, line string, p plan) *stage {
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	s := &stage{exec.CommandContext(ctx, "sh", "-c", line), t}
 	s.Dir = must(filepath.EvalSymlinks(t.TempDir()))
 	s.write("plan", p.json())
@@ -140,7 +140,7 @@ func (s *stage) want(code int, cause Cause) report {
 // eventually polls until cond holds.
 func (s *stage) eventually(what string, cond func() bool) {
 	s.t.Helper()
-	for end := time.Now().Add(patience); !cond(); time.Sleep(3 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !cond(); time.Sleep(3 * time.Millisecond) {
 		if time.Now().After(end) {
 			s.t.Fatalf("timed out waiting until %s", what)
 		}

@@ -116,15 +116,15 @@ func (s *stage) killGuard() {
 func (s *stage) awaitScan(of string) {
 	s.t.Helper()
 	pid := s.findGuard(of)
-	listens := func() bool {
+	polling := func() bool {
 		return strings.HasPrefix(contents(procFile(pid, "syscall")), fmt.Sprint(unix.SYS_PPOLL, " "))
 	}
 	reads := func() string { return contents(procFile(pid, fmt.Sprintf("task/%d/io", pid))) }
 
-	s.eventually("the guard blocks in ppoll", listens)
+	s.eventually("the guard blocks in ppoll", polling)
 	before := reads()
 	s.eventually("the guard scans", func() bool { return portable || reads() != before })
-	s.eventually("the guard blocks in ppoll again", listens)
+	s.eventually("the guard blocks in ppoll again", polling)
 }
 
 // awaitRounds waits until the guard's I/O counters have changed n times, which shows that the guard

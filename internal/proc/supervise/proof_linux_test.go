@@ -49,7 +49,7 @@ func (s *stage) wantLeaseKeptFor(name string) {
 	}
 }
 
-func TestNoCrashOrdersBesideAStray(t *testing.T) {
+func TestNoCrashOrdersWithAStrayProcess(t *testing.T) {
 	t.Parallel()
 
 	for name, script := range map[string]string{
@@ -68,7 +68,7 @@ func TestNoCrashOrdersBesideAStray(t *testing.T) {
 
 // A process in another cgroup can still belong to the job: under systemd, `su -` moves its command
 // into the cgroup of a login session.
-func TestNoCrashOrdersBesideAStrayInAnotherCgroup(t *testing.T) {
+func TestNoCrashOrdersWithAStrayInAnotherCgroup(t *testing.T) {
 	cgroup, err := os.MkdirTemp("/sys/fs/cgroup/freezer", "lockrun-test-")
 	if err != nil {
 		t.Skip("cannot create a cgroup:", err)
@@ -80,7 +80,7 @@ func TestNoCrashOrdersBesideAStrayInAnotherCgroup(t *testing.T) {
 }
 
 // Each worker starts its successor and exits, so a scan of /proc can miss all of them.
-func TestNoCrashOrdersBesideAChainOfWorkers(t *testing.T) {
+func TestNoCrashOrdersWithAChainOfWorkers(t *testing.T) {
 	const script = `echo 'test -e end || { : >alive; setsid sh worker & }' >worker; env -i setsid sh worker`
 
 	s := beginUnseen(t, reaper, plan{Script: script})
@@ -117,7 +117,7 @@ func TestFilesAreKeptUntilAStrayIsGone(t *testing.T) {
 // The guard must release the lease despite these unrelated processes. Their start time and parent
 // match those of an escaped job process, but other evidence shows that they did not come from the
 // job.
-func TestCrashOrdersBesideNeighbours(t *testing.T) {
+func TestCrashOrdersDespiteUnrelatedProcesses(t *testing.T) {
 	t.Parallel()
 
 	for name, script := range map[string]string{
@@ -141,7 +141,7 @@ func TestCrashOrdersBesideNeighbours(t *testing.T) {
 
 // This unrelated daemon can be distinguished from an escaped job process only because it started
 // before the guard's last scan.
-func TestCrashOrdersBesideADaemonOlderThanTheLastScan(t *testing.T) {
+func TestCrashOrdersDespiteADaemonOlderThanTheLastScan(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 

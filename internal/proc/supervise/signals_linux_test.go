@@ -87,7 +87,7 @@ func TestAfterTermNothingIsLeft(t *testing.T) {
 }
 
 // A command that keeps running after a forwarded SIGTERM is not killed.
-func TestTermLeavesTheRestToCommand(t *testing.T) {
+func TestCommandThatSurvivesTermIsNotKilled(t *testing.T) {
 	t.Parallel()
 	begin(t, plan{Grace: time.Millisecond, Script: `trap "sleep 0.5; exit 3" TERM; kill $PPID` + idle}).want(3, CauseSignal)
 }

@@ -56,7 +56,7 @@ func TestHelpersKilledDuringTheWaitAreReplaced(t *testing.T) {
 		var s Starter
 		h := prepared(&s)
 		victim := []helper{h.guard, h.gate}[i]
-		victim.Readable(patience)
+		victim.Readable(waitTimeout)
 		unix.Kill(victim.pid, unix.SIGKILL)
 		for alive(victim.pid) {
 			time.Sleep(time.Millisecond)
@@ -87,7 +87,7 @@ func TestCommandWaitsForASlowGuard(t *testing.T) {
 
 // The gate process must check the deadline itself, because lockrun may be frozen between checking
 // the deadline and sending the command.
-func TestGateStaysShutAfterTheDeadline(t *testing.T) {
+func TestGateRefusesToStartAfterTheDeadline(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}

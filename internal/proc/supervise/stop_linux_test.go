@@ -62,7 +62,7 @@ func TestExitBeforeTheDeadlineOfAFrozenLockrun(t *testing.T) {
 
 // A late lease renewal must not extend a deadline that has already passed, because the guard may
 // have killed the command.
-func TestDeadlineThatHasPassedStays(t *testing.T) {
+func TestPassedDeadlineCannotBeExtended(t *testing.T) {
 	d, now := new(Deadline), boottime.Now()
 	d.Set(now-time.Second, now-time.Millisecond)
 	d.Set(now+time.Hour, now+time.Hour)
@@ -90,7 +90,7 @@ func TestLeftProcessesAreCounted(t *testing.T) {
 
 // While lockrun waits for descendants under the Wait policy, a signal, a timeout, Stop or the
 // deadline still terminates them.
-func TestWaitedForCanBeStopped(t *testing.T) {
+func TestAwaitedDescendantsCanBeStopped(t *testing.T) {
 	t.Parallel()
 	for cause, p := range map[Cause]plan{
 		CauseSignal:   {},
@@ -147,7 +147,7 @@ func TestUnkillable(t *testing.T) {
 // A scan of /proc can miss a chain of processes that each fork and exit. lockrun must not report
 // the job as gone while the chain is running. The chain holds a file lock, by which the test
 // detects that it is still alive.
-func TestChainIsNotTakenForGone(t *testing.T) {
+func TestForkChainIsNotReportedAsGone(t *testing.T) {
 	t.Parallel()
 	needs(t, "perl")
 	const chain = `trap "" TERM HUP; exec perl -e 'open L, ">lock"; flock L, 2; while (time < $^T + 2) { exit if fork } print L "end"'`
@@ -207,7 +207,7 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 
 // In each case, the job exits during the grace period. Result.StopDenied must be true only if lockrun
 // could not signal any of the job's processes and nothing else killed the job.
-func TestJobThatMayNotBeSignalledRunsOn(t *testing.T) {
+func TestStopDeniedWithoutPermissionToSignal(t *testing.T) {
 	t.Parallel()
 	needsLinux(t)
 	needs(t, "setpriv")

@@ -52,7 +52,7 @@ func typed(t *testing.T, line string, p plan) *session {
 	needs(t, "bash")
 	s := onTerminal(t, "exec env TERM=dumb HISTFILE= bash --norc --noprofile --noediting -i", p)
 	s.send("stty -echo; set -m\n")
-	s.owned()
+	s.awaitShell()
 	s.send(line + "\n")
 	s.pid("command")
 	return s
@@ -81,7 +81,7 @@ func (s *session) answer() {
 
 // awaitShell checks that the interactive shell is back in the foreground, by making the shell read
 // and run a command.
-func (s *session) owned() {
+func (s *session) awaitShell() {
 	s.t.Helper()
 	s.send("echo ali've'\n")
 	s.await("alive")
@@ -117,7 +117,7 @@ func TestOneCtrlCIsOneInterrupt(t *testing.T) {
 			s.awaitFile("log", strings.Repeat("INT\n", i+1))
 		}
 		s.signal("lockrun", unix.SIGTERM) // SIGTERM arrives after any SIGINT that lockrun forwards
-		s.owned()
+		s.awaitShell()
 		if got := s.read("log"); got != "INT\nINT\nINT\n" {
 			t.Errorf("%s: the command got %q", line, got)
 		}
@@ -133,11 +133,11 @@ func TestCtrlZAndForeground(t *testing.T) {
 		s.answer()
 		for range 3 {
 			s.suspend()
-			s.owned()
+			s.awaitShell()
 			s.send("fg\n")
 			s.answer()
 		}
-		s.owned()
+		s.awaitShell()
 	}
 }
 
@@ -166,7 +166,7 @@ func TestBackgroundJobWantsTheTerminal(t *testing.T) {
 	s.awaitState("command", "T")
 	s.send("until jobs | grep Stopped; do sleep 0.02; done; fg\n")
 	s.answer()
-	s.owned()
+	s.awaitShell()
 }
 
 // bg resumes a stopped job without giving it the terminal.
@@ -178,7 +178,7 @@ func TestCtrlZAndBackground(t *testing.T) {
 	s.awaitState("command", "S")
 	s.send("echo >end; wait\n")
 	s.await("finished")
-	s.owned()
+	s.awaitShell()
 }
 
 // Other commands in lockrun's pipeline can use the terminal as long as the supervised command does
@@ -187,7 +187,7 @@ func TestPipelineKeepsTheTerminal(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun+" | (read x; "+prompt+")", plan{Script: "exec yes"})
 	s.answer()
-	s.owned()
+	s.awaitShell()
 }
 
 // When lockrun is called from a script, which has no job control, the command gets the terminal on
@@ -197,7 +197,7 @@ func TestScriptGetsTheTerminalBack(t *testing.T) {
 	s := typed(t, "sh -c '"+lockrun+"; "+prompt+"'", plan{Script: prompt})
 	s.answer()
 	s.answer()
-	s.owned()
+	s.awaitShell()
 }
 
 // The caller regains the terminal however the job ends, even if lockrun itself is killed.
@@ -229,7 +229,7 @@ func TestTerminalComesBack(t *testing.T) {
 				if line == script {
 					s.answer()
 				}
-				s.owned()
+				s.awaitShell()
 			}
 		})
 	}
@@ -237,7 +237,7 @@ func TestTerminalComesBack(t *testing.T) {
 
 // The deadline also applies to a suspended job. The test's deadline is long enough for Ctrl-Z to
 // arrive first on a busy machine.
-func TestStoppedJobMeetsItsDeadline(t *testing.T) {
+func TestSuspendedJobIsKilledAtItsDeadline(t *testing.T) {
 	t.Parallel()
 	s := typed(t, lockrun, plan{Script: "exec sleep 600", Deadline: 7 * time.Second})
 	s.suspend()
@@ -267,7 +267,7 @@ func TestCtrlCStopsTheTree(t *testing.T) {
 	s.awaitForeground("command")
 	s.send(ctrlC)
 	s.awaitDead("background")
-	s.owned()
+	s.awaitShell()
 }
 
 func TestCtrlCEndsTheWaitForADaemon(t *testing.T) {
@@ -278,5 +278,5 @@ func TestCtrlCEndsTheWaitForADaemon(t *testing.T) {
 	s.awaitForeground("lockrun")
 	s.send(ctrlC)
 	s.awaitDead("daemon")
-	s.owned()
+	s.awaitShell()
 }

@@ -19,7 +19,7 @@ const (
 	Waiter           // the key is free, but an earlier run is queued for it
 	Remembered       // the store lost a lease that this run saw; its job may still be running
 	HalfDone         // the run id's last attempt was interrupted and may not be repeated
-	Doubt            // settling period (see backends.Caution); temporary, never a skip
+	Settling         // settling period (see backends.Caution); temporary, never a skip
 )
 
 // Cause is why a run was refused.

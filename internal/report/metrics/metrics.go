@@ -53,7 +53,7 @@ func (s *Set) Begin() {
 }
 
 // Add adds the state of key e and its new records to the metrics of the named job.
-func (s *Set) Add(name string, e *backends.Entry, news []survey.News, good bool, hosts []roster.Host) {
+func (s *Set) Add(name string, e *backends.Entry, news []survey.News, isHealthy bool, hosts []roster.Host) {
 	if s.jobs == nil {
 		s.jobs, s.crashed = map[string]*series{}, map[string][]int64{}
 	}
@@ -76,7 +76,7 @@ func (s *Set) Add(name string, e *backends.Entry, news []survey.News, good bool,
 		job.remember(&e.Recent[i])
 	}
 	job.takeovers += s.takeovers(e)
-	job.gauges.add(e, good)
+	job.gauges.add(e, isHealthy)
 	job.gauges.addHosts(hosts)
 }
 
@@ -144,9 +144,9 @@ func (s *Set) takeovers(e *backends.Entry) uint32 {
 	return uint32(before - len(left))
 }
 
-func (g *gauges) add(e *backends.Entry, good bool) {
+func (g *gauges) add(e *backends.Entry, isHealthy bool) {
 	g.read = true
-	g.unhealthy = g.unhealthy || !good
+	g.unhealthy = g.unhealthy || !isHealthy
 	g.paused = g.paused || health.PauseOf(e) != nil
 	g.waiters += uint32(len(e.States[0].Queue))
 	g.unresolved += uint32(len(unresolved.Of(e)))
@@ -190,7 +190,7 @@ func (g *gauges) addHosts(hosts []roster.Host) {
 
 // sameStartWindow is the maximum difference between the times at which hosts start the same cron
 // line.
-const together = 30 * time.Second
+const sameStartWindow = 30 * time.Second
 
 // blocked reports whether a run was skipped because an earlier run still held the lease. It
 // excludes hosts that lose the race to start the same run, because no work is missed then.
@@ -201,7 +201,7 @@ func blocked(r *backends.Record, e *backends.Entry) bool {
 	}
 
 	same := func(runID string, started time.Time) bool {
-		return runID == r.RunID && (runID != "" || r.StartedAt.Add(-r.Waited).Sub(started).Abs() < together)
+		return runID == r.RunID && (runID != "" || r.StartedAt.Add(-r.Waited).Sub(started).Abs() < sameStartWindow)
 	}
 	ran := func(o backends.Record) bool { return o.Token != 0 && same(o.RunID, o.StartedAt) }
 	runs := func(s backends.State) bool { return same(s.RunID, *s.AcquiredAt) }

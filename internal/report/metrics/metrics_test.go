@@ -61,7 +61,7 @@ func TestBuckets(t *testing.T) {
 	}
 }
 
-func TestAnUndoneMarkIsNoLongerTheLastSuccess(t *testing.T) {
+func TestForgottenDoneMarkIsNotTheLastSuccess(t *testing.T) {
 	run := backends.Record{Key: "k", Outcome: backends.Succeeded, Token: 1, EndedAt: time.Unix(1000, 0)}
 	mark := backends.Record{Key: "k", Outcome: backends.Succeeded, Reason: reason.Marked(""), EndedAt: time.Unix(2000, 0)}
 
@@ -97,7 +97,7 @@ func TestTheLatestRunSetsTheExitCode(t *testing.T) {
 	}
 }
 
-func TestPrometheusAcceptsIt(t *testing.T) {
+func TestPromtoolAcceptsOutput(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "promtool")
 	cmd := exec.Command("promtool", "check", "metrics")

@@ -17,7 +17,7 @@ import (
 )
 
 // slowLookup is how long the name server ignores queries. It exceeds exportTimeout.
-const slowLookup = exportTime + 100*time.Millisecond
+const slowLookup = exportTimeout + 100*time.Millisecond
 
 // nameServer is an in-memory name server that resolves every name to 127.0.0.1, but drops the
 // queries for a name until slowLookup after the first.
@@ -62,7 +62,7 @@ func TestASpanOutlastsASlowLookupWithoutUsingTheStoresAllowance(t *testing.T) {
 	defer server.Close()
 
 	stores := dial.WithAllowance(t.Context())
-	ctx, _ := patient(t)
+	ctx, _ := manualTimeout(t)
 
 	to, _ := newCollector(strings.Replace(server.URL, "127.0.0.1", "collector.test.", 1), nil)
 	if err := to.export(ctx, nil); err != nil {

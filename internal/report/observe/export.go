@@ -24,12 +24,12 @@ import (
 const (
 	// exportTimeout keeps the delay caused by a dead collector under two seconds, because lockrun
 	// waits for the export before it exits.
-	exportTime = 1900 * time.Millisecond
+	exportTimeout = 1900 * time.Millisecond
 
-	exportTries = 4
-	tracesPath  = "/v1/traces"
-	protobuf    = "application/x-protobuf"
-	maxAnswer   = 64 << 10
+	exportTries     = 4
+	tracesPath      = "/v1/traces"
+	protobuf        = "application/x-protobuf"
+	maxResponseSize = 64 << 10
 )
 
 // retryable lists the only HTTP status codes after which OTLP allows a retry.
@@ -38,9 +38,9 @@ var retryable = []int{http.StatusTooManyRequests, http.StatusBadGateway, http.St
 // collector is an OTLP/HTTP endpoint. Its errors name only the server, because the rest of the URL
 // may be secret.
 type collector struct {
-	url      *url.URL
-	header   http.Header   // may contain credentials
-	patience time.Duration // covers all attempts together
+	url     *url.URL
+	header  http.Header   // may contain credentials
+	timeout time.Duration // covers all attempts together
 }
 
 // temporaryError is a failure that may be retried.
@@ -60,7 +60,7 @@ func newCollector(endpoint string, header http.Header) (collector, error) {
 	if strings.Trim(to.Path, "/") == "" {
 		to.Path, to.RawPath = tracesPath, ""
 	}
-	return collector{url: to, header: header, patience: exportTime}, nil
+	return collector{url: to, header: header, timeout: exportTimeout}, nil
 }
 
 func (c collector) String() string { return c.url.Scheme + "://" + c.url.Host }
@@ -74,7 +74,7 @@ func (c collector) export(ctx context.Context, body []byte) error {
 		return unreachable(ctx, c.String(), err)
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, c.patience)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 
@@ -82,13 +82,13 @@ func (c collector) export(ctx context.Context, body []byte) error {
 	for try := 1; ; try++ {
 		err := c.post(ctx, body)
 
-		temporary, mayPass := errors.AsType[temporaryError](err)
-		if !mayPass || try == exportTries {
+		temporary, isTemporary := errors.AsType[temporaryError](err)
+		if !isTemporary || try == exportTries {
 			return err
 		}
 
-		pause := max(temporary.retryAfter, delays.Next())
-		if pause >= time.Until(deadline) || !backends.Sleep(ctx, pause) {
+		delay := max(temporary.retryAfter, delays.Next())
+		if delay >= time.Until(deadline) || !backends.Sleep(ctx, delay) {
 			return err
 		}
 	}
@@ -106,13 +106,13 @@ func (c collector) post(ctx context.Context, body []byte) error {
 	client := newClient()
 	client.CheckRedirect = c.checkRedirect
 
-	answer, err := client.Do(req)
+	resp, err := client.Do(req)
 	if err != nil {
 		return temporaryError{error: unreachable(ctx, c.String(), err)}
 	}
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 
-	return c.judge(answer)
+	return c.checkResponse(resp)
 }
 
 // checkRedirect follows only redirects that preserve the POST, because the success of a GET would
@@ -128,16 +128,16 @@ func (c collector) checkRedirect(next *http.Request, earlier []*http.Request) er
 }
 
 // checkResponse returns nil if the collector accepted the span.
-func (c collector) judge(answer *http.Response) error {
-	kind := answer.Header.Get("Content-Type")
+func (c collector) checkResponse(resp *http.Response) error {
+	kind := resp.Header.Get("Content-Type")
 
 	var body []byte
 	if strings.HasPrefix(kind, protobuf) {
-		body, _ = io.ReadAll(io.LimitReader(answer.Body, maxAnswer)) // on error, the status code suffices
+		body, _ = io.ReadAll(io.LimitReader(resp.Body, maxResponseSize)) // on error, the status code suffices
 	}
 
-	if answer.StatusCode/100 != 2 {
-		return c.failure(answer, decodeStatus(body))
+	if resp.StatusCode/100 != 2 {
+		return c.failure(resp, decodeStatus(body))
 	}
 	if strings.HasPrefix(kind, "text/html") {
 		return fmt.Errorf("%s responded with a web page; use the URL of an OTLP/HTTP receiver, usually on port 4318", c)
@@ -148,12 +148,12 @@ func (c collector) judge(answer *http.Response) error {
 	return nil
 }
 
-func (c collector) failure(answer *http.Response, why string) error {
-	err := fmt.Errorf("%s responded with %s%s", c, answer.Status, c.quote(why))
+func (c collector) failure(resp *http.Response, why string) error {
+	err := fmt.Errorf("%s responded with %s%s", c, resp.Status, c.quote(why))
 
-	switch status := answer.StatusCode; {
+	switch status := resp.StatusCode; {
 	case slices.Contains(retryable, status):
-		return temporaryError{error: err, retryAfter: retryAfter(answer.Header)}
+		return temporaryError{error: err, retryAfter: retryAfter(resp.Header)}
 	case status/100 == 3:
 		return fmt.Errorf("%w; set --trace to the target of the redirect", err)
 	case status != http.StatusNotFound && status != http.StatusMethodNotAllowed:

@@ -23,7 +23,7 @@ func partialSuccess(rejected int64, why string) string {
 }
 
 // The collector sends each response once, and accepts any later request.
-func TestAnswersOfACollector(t *testing.T) {
+func TestExportHandlesCollectorResponses(t *testing.T) {
 	const status = "\x08\x10\x12\x0fbad key hunter2" // a google.rpc.Status with a code and a message
 
 	for name, c := range map[string]struct {
@@ -78,18 +78,18 @@ func TestAnswersOfACollector(t *testing.T) {
 				header.Set("Api-Key", "hunter2")
 			}
 			to, _ := newCollector(server.URL+c.path, header)
-			to.patience = 4 * time.Second // allow for a busy machine
+			to.timeout = 4 * time.Second // allow for a busy machine
 
-			said := fmt.Sprint(to.export(t.Context(), []byte("span")))
-			if !strings.Contains(said, cmp.Or(c.wantErr, "<nil>")) || strings.Contains(said, "hunter2") || requests.Load() != c.requests {
-				t.Errorf("export sent %d requests and returned %q", requests.Load(), said)
+			got := fmt.Sprint(to.export(t.Context(), []byte("span")))
+			if !strings.Contains(got, cmp.Or(c.wantErr, "<nil>")) || strings.Contains(got, "hunter2") || requests.Load() != c.requests {
+				t.Errorf("export sent %d requests and returned %q", requests.Load(), got)
 			}
 		})
 	}
 }
 
 // The export must give up before the context's deadline, which stands for --hook-timeout.
-func TestASilentCollectorIsGivenUp(t *testing.T) {
+func TestExportTimesOutOnUnresponsiveCollector(t *testing.T) {
 	t.Parallel()
 
 	ctx, cancel := context.WithTimeout(t.Context(), ample)
@@ -98,7 +98,7 @@ func TestASilentCollectorIsGivenUp(t *testing.T) {
 	t.Cleanup(server.Close)
 
 	to, _ := newCollector(server.URL, nil)
-	if err := to.export(ctx, nil); err == nil || ctx.Err() != nil || to.patience > 2*time.Second {
-		t.Errorf("export with a timeout of %s returned %v, want an error within 2s", to.patience, err)
+	if err := to.export(ctx, nil); err == nil || ctx.Err() != nil || to.timeout > 2*time.Second {
+		t.Errorf("export with a timeout of %s returned %v, want an error within 2s", to.timeout, err)
 	}
 }

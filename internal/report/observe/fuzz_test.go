@@ -34,7 +34,7 @@ func FuzzCollectorResponse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, status int, retryAfter string, body []byte) {
 		var err error
 		fuzztest.LimitMemory(t, len(retryAfter)+len(body), func() {
-			err = c.judge(&http.Response{
+			err = c.checkResponse(&http.Response{
 				StatusCode: status,
 				Header:     http.Header{"Content-Type": {protobuf}, "Retry-After": {retryAfter}},
 				Body:       io.NopCloser(bytes.NewReader(body)),

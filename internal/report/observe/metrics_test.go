@@ -52,17 +52,17 @@ func TestPushgatewayGetsTheTotalsOfEachKey(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "state", "lockrun.db")
 
 	// This run is counted, although its push fails.
-	said := measure(t, config.Config{Pushgateway: cfg.Pushgateway + "/secret"}, success("k"), store)
-	if !strings.Contains(said, "404") || strings.Contains(said, "secret") {
-		t.Errorf("got warning %q, want a 404 without the URL's path", said)
+	output := measure(t, config.Config{Pushgateway: cfg.Pushgateway + "/secret"}, success("k"), store)
+	if !strings.Contains(output, "404") || strings.Contains(output, "secret") {
+		t.Errorf("got warning %q, want a 404 without the URL's path", output)
 	}
 
 	var all sync.WaitGroup
 	for _, key := range []string{"k", "k2", "..", "a/b \"} 1\n\\ü"} {
 		for range 5 {
 			all.Go(func() {
-				if said := measure(t, cfg, success(key), store); said != "" {
-					t.Error(said)
+				if output := measure(t, cfg, success(key), store); output != "" {
+					t.Error(output)
 				}
 			})
 		}

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 const ample = time.Minute
 
 // manualTimeout returns a context that times out when the test calls timeOut.
-func patient(t *testing.T) (ctx context.Context, timeOut func()) {
+func manualTimeout(t *testing.T) (ctx context.Context, timeOut func()) {
 	ctx, stop := context.WithTimeout(t.Context(), ample)
 	t.Cleanup(stop)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -42,7 +42,7 @@ func patient(t *testing.T) (ctx context.Context, timeOut func()) {
 
 // tries returns a context that allows n HTTP requests, and times out during the next one.
 func tries(t *testing.T, n int) context.Context {
-	ctx, timeOut := patient(t)
+	ctx, timeOut := manualTimeout(t)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: func(string) {
 		if n--; n < 0 {
 			timeOut()
@@ -76,7 +76,7 @@ func TestHook(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var err error
-			ctx, _ := patient(t)
+			ctx, _ := manualTimeout(t)
 			out := captured(t, func(f *os.File) {
 				err = runHook(ctx, c.command, append(os.Environ(), "A=1\n2"), []byte(c.stdin), f)
 			})
@@ -89,7 +89,7 @@ func TestHook(t *testing.T) {
 
 func TestHookStopsItsParent(t *testing.T) {
 	t.Parallel()
-	ctx, timeOut := patient(t)
+	ctx, timeOut := manualTimeout(t)
 	stopped := filepath.Join(t.TempDir(), "stopped")
 	go func() {
 		for backends.Sleep(ctx, 10*time.Millisecond) {
@@ -105,37 +105,37 @@ func TestHookStopsItsParent(t *testing.T) {
 }
 
 func TestPanicIsAWarning(t *testing.T) {
-	said := captured(t, func(f *os.File) {
+	output := captured(t, func(f *os.File) {
 		o := New(&config.Config{HookTimeout: ample}, ui.New(f, ui.Options{}), nil)
 		<-o.start(o.ctx, "the ping", func(context.Context) error { panic("oops") })
 		o.ui.Flush()
 	})
-	if said != "lockrun: warning: the ping: internal error, please report it: oops\n" {
-		t.Errorf("got output %q, want a warning about the panic", said)
+	if output != "lockrun: warning: the ping: internal error, please report it: oops\n" {
+		t.Errorf("got output %q, want a warning about the panic", output)
 	}
 }
 
 func TestPingRetries(t *testing.T) {
-	for want, answers := range map[string][]int{ // after these, the server hangs
+	for want, statuses := range map[string][]int{ // after these, the server hangs
 		"<nil>": {503, 429, 204}, "responded with 404 Not Found": {404, 200}, "responded with 503 Service Unavailable": {503},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			var asked atomic.Int32
+			var requests atomic.Int32
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if _, password, _ := r.BasicAuth(); password != "secret" || r.RequestURI != "/a%2Fsecret/3?secret" {
 					t.Errorf("got a request for %s with password %q", r.RequestURI, password)
 				}
-				if n := int(asked.Add(1)); n <= len(answers) {
-					w.WriteHeader(answers[n-1])
+				if n := int(requests.Add(1)); n <= len(statuses) {
+					w.WriteHeader(statuses[n-1])
 				} else {
 					<-r.Context().Done()
 				}
 			}))
 			defer s.Close()
-			err := ping(tries(t, len(answers)), "http://user:secret@"+s.Listener.Addr().String()+"/a%2Fsecret/?secret", "/3", nil)
+			err := ping(tries(t, len(statuses)), "http://user:secret@"+s.Listener.Addr().String()+"/a%2Fsecret/?secret", "/3", nil)
 			if strings.TrimPrefix(fmt.Sprint(err), s.URL+" ") != want {
-				t.Errorf("after %d tries: %v", asked.Load(), err)
+				t.Errorf("after %d tries: %v", requests.Load(), err)
 			}
 		})
 	}

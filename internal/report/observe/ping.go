@@ -55,12 +55,12 @@ func (r request) send(ctx context.Context, base, path string) error {
 		to.Path, to.RawPath = strings.TrimRight(to.Path, "/")+path, strings.TrimRight(to.EscapedPath(), "/")+path
 	}
 	var last error
-	for pause := 200 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) {
+	for delay := 200 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
 		retry, err := r.try(ctx, to)
 		if last == nil || !errors.Is(err, context.DeadlineExceeded) { // prefer an earlier error to a timeout
 			last = err
 		}
-		if !retry || !backends.Sleep(ctx, pause) {
+		if !retry || !backends.Sleep(ctx, delay) {
 			return last
 		}
 	}
@@ -79,13 +79,13 @@ func (r request) try(ctx context.Context, to *url.URL) (retry bool, err error) {
 	req.Header.Set("Content-Type", r.contentType)
 	req.Header.Set("User-Agent", "lockrun")
 	server := to.Scheme + "://" + to.Host
-	answer, err := newClient().Do(req)
+	resp, err := newClient().Do(req)
 	if err != nil {
 		return true, unreachable(ctx, server, err)
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode/100 == 2 {
+	defer resp.Body.Close()
+	if resp.StatusCode/100 == 2 {
 		return false, nil
 	}
-	return answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests, errors.New(server + " responded with " + answer.Status)
+	return resp.StatusCode >= 500 || resp.StatusCode == http.StatusTooManyRequests, errors.New(server + " responded with " + resp.Status)
 }

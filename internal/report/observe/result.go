@@ -21,7 +21,7 @@ func WriteResult(path string, rec backends.Record, code int, message string) err
 	if err := checkTarget(path); err != nil {
 		return err
 	}
-	if kind := ownFile(path); kind != "" {
+	if kind := protectedKind(path); kind != "" {
 		return fmt.Errorf("%s is %s; choose a different file", path, kind)
 	}
 
@@ -35,7 +35,7 @@ func WriteResult(path string, rec backends.Record, code int, message string) err
 
 // protectedKind describes the file at path if it is a SQLite database or a lockrun metrics file,
 // which a mistyped option must not overwrite. Otherwise it returns "".
-func ownFile(path string) string {
+func protectedKind(path string) string {
 	info, err := os.Stat(path)
 	if err != nil || !info.Mode().IsRegular() {
 		return ""

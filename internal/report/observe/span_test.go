@@ -27,7 +27,7 @@ func TestTraceparent(t *testing.T) {
 	}
 }
 
-func TestAWrongHeaderListIsNotShown(t *testing.T) {
+func TestInvalidHeaderListIsOmittedFromError(t *testing.T) {
 	for _, list := range []string{"hunter2", "Basic hunter2==", "a=hunter2%", "a=hunter2%0A"} {
 		_, err := exporterHeader([]string{"OTEL_EXPORTER_OTLP_HEADERS=" + list})
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
@@ -36,7 +36,7 @@ func TestAWrongHeaderListIsNotShown(t *testing.T) {
 	}
 }
 
-func TestWhatTheJobInherits(t *testing.T) {
+func TestJobInheritsTraceContext(t *testing.T) {
 	const parent = "00-0123456789abcdef0123456789abcdef-00000000000000a1-"
 
 	for inherited, want := range map[string]string{

@@ -50,14 +50,14 @@ func findTotals(path string) (totalsFile, error) {
 
 func isPlanted(path string) bool {
 	dir, _ := filepath.Split(path)
-	folder, folderErr := os.Stat(dir + ".")
+	parent, parentErr := os.Stat(dir + ".")
 	link, linkErr := os.Lstat(path)
-	if folderErr != nil || linkErr != nil {
+	if parentErr != nil || linkErr != nil {
 		return true
 	}
 
-	shared := folder.Mode()&os.ModeSticky != 0
-	return shared && ownerOf(link) != os.Geteuid() && ownerOf(link) != ownerOf(folder)
+	shared := parent.Mode()&os.ModeSticky != 0
+	return shared && ownerOf(link) != os.Geteuid() && ownerOf(link) != ownerOf(parent)
 }
 
 func ownerOf(info os.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
@@ -87,7 +87,7 @@ func (f totalsFile) update(ctx context.Context, change func(*metrics.Totals)) er
 }
 
 // sibling returns the path of a hidden auxiliary file in the same directory as f.
-func (f totalsFile) beside(suffix string) string {
+func (f totalsFile) sibling(suffix string) string {
 	const maxName = 255
 
 	dir, name := filepath.Split(f.path)
@@ -104,9 +104,9 @@ const readOnly = os.O_RDONLY | syscall.O_NOFOLLOW | syscall.O_NONBLOCK
 func (f totalsFile) lock(suffix string) (*os.File, error) {
 	// Try without O_CREATE first, because in a shared directory the kernel rejects that flag for
 	// another user's file.
-	file, err := os.OpenFile(f.beside(suffix), readOnly, 0)
+	file, err := os.OpenFile(f.sibling(suffix), readOnly, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		file, err = os.OpenFile(f.beside(suffix), readOnly|os.O_CREATE, 0o644)
+		file, err = os.OpenFile(f.sibling(suffix), readOnly|os.O_CREATE, 0o644)
 	}
 	if err != nil {
 		return nil, explain(f.path, err)
@@ -155,7 +155,7 @@ func (f totalsFile) tooLarge() error {
 // replace atomically replaces the file's content. It does not call fsync, because other runs are
 // waiting for the lock.
 func (f totalsFile) replace(text []byte) error {
-	name := f.beside("new")
+	name := f.sibling("new")
 	os.Remove(name) // a killed run may have left the file behind
 
 	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -165,7 +165,7 @@ func (f totalsFile) replace(text []byte) error {
 	defer os.Remove(name) // does nothing after a successful rename
 
 	_, err = file.Write(text)
-	err = cmp.Or(err, f.copyRights(file), file.Close())
+	err = cmp.Or(err, f.copyPermissions(file), file.Close())
 	if err != nil {
 		return err
 	}
@@ -174,7 +174,7 @@ func (f totalsFile) replace(text []byte) error {
 
 // copyPermissions gives the new file the mode and owner of the old file. If there is no old file,
 // the new one is world-readable, because the collector runs as another user.
-func (f totalsFile) copyRights(to *os.File) error {
+func (f totalsFile) copyPermissions(to *os.File) error {
 	old, err := os.Lstat(f.path)
 	if err != nil {
 		return to.Chmod(0o644)

@@ -139,8 +139,8 @@ func (a Adviser) InRemedy(remedy string) string {
 // Resume returns the command that resumes a paused key.
 func (a Adviser) Resume(key string) string { return a.line("resume", key) }
 
-func (a Adviser) line(verb, key string, options ...string) string {
-	words := slices.Concat([]string{"lockrun", verb}, a.stores)
+func (a Adviser) line(subcommand, key string, options ...string) string {
+	words := slices.Concat([]string{"lockrun", subcommand}, a.stores)
 	if strings.HasPrefix(key, "-") {
 		return shellLine(slices.Concat(words, options, []string{"--", key}))
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // CheckResult summarizes the findings of [Check].
-type Checked struct {
+type CheckResult struct {
 	Jobs, Troubled int // Jobs excludes keys that have neither run nor missed a tick
 
 	SilentHosts []string // empty with --succeeded-within
@@ -25,10 +25,10 @@ type Checked struct {
 // Check prints a heading for each job that needs attention, followed by indented details and
 // advice, and then lists the unresolved runs. With --succeeded-within it instead reports the jobs
 // that have no recent success, on one line each unless p is a terminal.
-func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (found Checked, _ error) {
+func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page) (found CheckResult, _ error) {
 	sel := backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true, Outputs: true,
-		Roster: roster.Always, History: failureAndHosts}
-	complaint := unhealthy
+		Roster: roster.Always, History: checkDepth}
+	complaint := whyUnhealthy
 	if cfg.Within > 0 {
 		rule := successWithin(cfg.Within)
 		sel.Queues, sel.Roster = false, nil
@@ -38,7 +38,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 	var unresolvedRuns []string
 
 	fleet := roster.Fleet{}
-	outputs := &outputQuoter{from: from, advise: AdviserFor(cfg), room: p.terminal}
+	outputs := &outputQuoter{from: from, advise: AdviserFor(cfg), multiline: p.terminal}
 	for e, err := range from.Survey(ctx, sel, core.SurveyOptions{Unresolved: true}) {
 		if err != nil {
 			return found, err
@@ -102,21 +102,21 @@ func KnownByAbout(key, about string) bool { return about != "" && config.IsDefau
 // does not include yet. For a failed job it adds the runs back to the failure, because only
 // Entry.Records carry output. It also adds the refusals, which show whether the failed run has no
 // attempt left, or why a job is late.
-func failureAndHosts(e *backends.Entry, keys int) backends.Depth {
+func checkDepth(e *backends.Entry, keys int) backends.Depth {
 	depth := roster.Unsummed(e, keys)
 
 	switch v := health.Judge(e); v.Health {
 	case health.Failed:
-		depth.Runs = backTo(v.Last.EndedAt, depth.Runs)
-		depth.Refusals = backTo(v.Last.StartedAt, depth.Refusals)
+		depth.Runs = extendDepth(v.Last.EndedAt, depth.Runs)
+		depth.Refusals = extendDepth(v.Last.StartedAt, depth.Refusals)
 	case health.Late:
-		depth.Refusals = backTo(v.Since.Add(-earlyHost), depth.Refusals)
+		depth.Refusals = extendDepth(v.Since.Add(-maxEarlyRequest), depth.Refusals)
 	}
 	return depth
 }
 
 // extendDepth returns the earlier of since and depth, or since if depth is nil.
-func backTo(since time.Time, depth *time.Time) *time.Time {
+func extendDepth(since time.Time, depth *time.Time) *time.Time {
 	if depth == nil || depth.After(since) {
 		return &since
 	}
@@ -124,7 +124,7 @@ func backTo(since time.Time, depth *time.Time) *time.Time {
 }
 
 // whyUnhealthy explains why a job needs attention, or returns "" if it does not.
-func unhealthy(e *backends.Entry, v health.Verdict) string {
+func whyUnhealthy(e *backends.Entry, v health.Verdict) string {
 	switch {
 	case v.Health == health.Failed && EndIsUnknown(v.Last):
 		return "has failed: " + howAndWhere(v.Last) + ", started " + ago(v.Last.StartedAt, e.At)
@@ -161,8 +161,8 @@ func ago(t, now time.Time) string {
 type successWithin time.Duration
 
 func (d successWithin) met(e *backends.Entry) bool {
-	good := e.LastSuccess()
-	return good != nil && e.At.Sub(good.EndedAt) <= time.Duration(d)
+	success := e.LastSuccess()
+	return success != nil && e.At.Sub(success.EndedAt) <= time.Duration(d)
 }
 
 // depth selects the records since the last success, or none if that success is recent enough.
@@ -172,8 +172,8 @@ func (d successWithin) depth(e *backends.Entry, _ int) backends.Depth {
 	}
 
 	var since time.Time
-	if good := e.LastSuccess(); good != nil {
-		since = good.EndedAt
+	if success := e.LastSuccess(); success != nil {
+		since = success.EndedAt
 	}
 
 	return backends.Depth{Runs: &since, Refusals: &since}
@@ -187,8 +187,8 @@ func (d successWithin) complaint(e *backends.Entry, _ health.Verdict) string {
 	}
 
 	parts := []string{"no success is recorded"}
-	if good := e.LastSuccess(); good != nil {
-		parts[0] = "last success " + ago(good.EndedAt, e.At)
+	if success := e.LastSuccess(); success != nil {
+		parts[0] = "last success " + ago(success.EndedAt, e.At)
 	}
 	parts = append(parts, sinceSuccess(e.Records)...)
 

@@ -91,17 +91,17 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 		return []Choice{a.toRun("to run the missed tick "+run.RunID, j, run.Schedule, run.RunID, 0)}
 	}
 
-	repeat := RepeatOf(j, run)
-	if repeat.RunningOn != "" || repeat.Done || (!run.Outcome.Bad() && run.Outcome != backends.Stopped) {
+	rerun := RerunOf(j, run)
+	if rerun.RunningOn != "" || rerun.Done || (!run.Outcome.Bad() && run.Outcome != backends.Stopped) {
 		return nil
 	}
 
-	caution := repeat.Caution()
+	caution := rerun.Caution()
 	if caution == "" {
 		return []Choice{a.toRun("to run it again", j, run.Schedule, run.RunID, 0)}
 	}
 
-	again := a.toRun(ifSafeToRepeat, j, run.Schedule, run.RunID, repeat.Attempts())
+	again := a.toRun(ifSafeToRepeat, j, run.Schedule, run.RunID, rerun.Attempts())
 	again.Caution = caution
 	if run.RunID == "" { // lockrun done needs a run id
 		return []Choice{again}
@@ -147,7 +147,7 @@ func BusySkip(j Job) *backends.Record {
 	for _, r := range j.Records {
 		obstacle := reason.Obstacle(r.Reason)
 		wasBusy := r.Outcome == backends.Skipped && (reason.IsNeeds(obstacle) || reason.IsHeld(obstacle))
-		if wasBusy && r.EndedAt.After(since.Add(-earlyHost)) {
+		if wasBusy && r.EndedAt.After(since.Add(-maxEarlyRequest)) {
 			return r
 		}
 	}
@@ -155,4 +155,4 @@ func BusySkip(j Job) *backends.Record {
 }
 
 // maxEarlyRequest is how long before a tick, on the store's clock, a host may request that tick.
-const earlyHost = 5 * time.Second
+const maxEarlyRequest = 5 * time.Second

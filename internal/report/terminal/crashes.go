@@ -37,7 +37,7 @@ func HasDuration(r *backends.Record) bool {
 
 // LastHeartbeat returns the time of the last heartbeat of a run whose end is unknown. It returns
 // the zero time for other runs, and for runs recorded by an older lockrun version.
-func LastSign(r *backends.Record) time.Time {
+func LastHeartbeat(r *backends.Record) time.Time {
 	if !EndIsUnknown(r) {
 		return time.Time{}
 	}
@@ -45,8 +45,8 @@ func LastSign(r *backends.Record) time.Time {
 }
 
 // lastHeartbeat formats [LastHeartbeat] as a phrase, or returns "" if the time is zero.
-func lastSign(r *backends.Record) string {
-	if at := LastSign(r); !at.IsZero() {
+func lastHeartbeat(r *backends.Record) string {
+	if at := LastHeartbeat(r); !at.IsZero() {
 		return "last heartbeat at " + utc(at)
 	}
 	return ""

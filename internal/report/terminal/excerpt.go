@@ -49,12 +49,12 @@ func summaryIndex(lines []string) int {
 // quoted returns the lines in which check quotes output after intro, or nil if output is blank. If
 // multiline is set, it quotes an excerpt and names the command that prints the rest. Otherwise it
 // quotes only the summary.
-func quoted(output, intro, command string, room bool) []string {
+func quoted(output, intro, command string, multiline bool) []string {
 	lines := Excerpt(output, 5)
 	if len(lines) == 0 {
 		return nil
 	}
-	if len(lines) == 1 || !room {
+	if len(lines) == 1 || !multiline {
 		return []string{intro + ": " + shortened(Summary(output))}
 	}
 

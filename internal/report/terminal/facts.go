@@ -67,7 +67,7 @@ func leaseFacts(j Job, now time.Time) []string {
 	if j.Overdue != nil {
 		return wrapped("the job was started again, but " + mayBeDead(*j.Overdue, now))
 	}
-	if holder := RepeatOf(j, j.Last).RunningOn; holder != "" {
+	if holder := RerunOf(j, j.Last).RunningOn; holder != "" {
 		return []string{"the job is running again on " + holder}
 	}
 
@@ -104,8 +104,8 @@ func withOutput(run *backends.Record, records []backends.Record) *backends.Recor
 }
 
 func failureFacts(r *backends.Record, output []string) (all []string) {
-	if sign := lastSign(r); sign != "" {
-		all = append(all, sign+"; the job may have continued after that")
+	if heartbeat := lastHeartbeat(r); heartbeat != "" {
+		all = append(all, heartbeat+"; the job may have continued after that")
 	}
 	if r.Failures > 1 {
 		all = append(all, fmt.Sprintf("%d runs in a row have not succeeded", r.Failures))

@@ -17,7 +17,7 @@ import (
 // cancelled or stdout fails. It returns a store error if the initial read fails or the error is
 // permanent. After other errors it prints a warning and retries.
 func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, printer Printer) error {
-	f := &follower{from: from, early: map[uint64]backends.Outcome{}}
+	f := &follower{from: from, initial: map[uint64]backends.Outcome{}}
 	past, err := f.start(ctx, cfg)
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	write(past)
 
 	down := outage{printer: printer}
-	for pause := cfg.Interval; p.Flush() == nil && backends.Sleep(ctx, pause); {
+	for delay := cfg.Interval; p.Flush() == nil && backends.Sleep(ctx, delay); {
 		began := time.Now()
 		records, err := f.poll(ctx)
 		write(records)
@@ -37,9 +37,9 @@ func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 		}
 		down.note(err)
 
-		pause = cfg.Interval
+		delay = cfg.Interval
 		if err == nil { // poll less often if polls are slow, to limit the load on a large store
-			pause = max(pause, time.Since(began))
+			delay = max(delay, time.Since(began))
 		}
 	}
 
@@ -55,27 +55,27 @@ type Printer interface {
 // outage reports the start and the end of each store outage once.
 type outage struct {
 	printer Printer
-	going   bool
+	ongoing bool
 }
 
 func (o *outage) note(err error) {
 	switch {
-	case err != nil && !o.going:
+	case err != nil && !o.ongoing:
 		o.printer.Warn("trying again: %v", err)
-	case err == nil && o.going:
+	case err == nil && o.ongoing:
 		o.printer.Notice("the store is available again")
 	}
 
-	o.going = err != nil
+	o.ongoing = err != nil
 }
 
 type follower struct {
-	from  survey.Source
-	query backends.Query
-	feed  survey.Feed
-	gaps  survey.Gaps
-	early map[uint64]backends.Outcome // records printed by start, which the feed may deliver later
-	acts  map[uint64]bool             // IDs of the audit entries seen by the last poll
+	from      survey.Source
+	query     backends.Query
+	feed      survey.Feed
+	gaps      survey.Gaps
+	initial   map[uint64]backends.Outcome // records printed by start, which the feed may deliver later
+	seenAudit map[uint64]bool             // IDs of the audit entries seen by the last poll
 
 	repeats bool // also print repeats (see isRepeat), which the query excludes
 }
@@ -98,7 +98,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 
 	past, err = survey.Collect(recordsOf(ctx, f.from, cfg, f.query))
 	for _, r := range past {
-		f.early[survey.ID(&r)] = r.Outcome
+		f.initial[survey.ID(&r)] = r.Outcome
 		f.gaps.MarkReported(r)
 	}
 	slices.Reverse(past)
@@ -116,7 +116,7 @@ func (f *follower) poll(ctx context.Context) (records []backends.Record, err err
 		}
 		for _, n := range news {
 			wanted := f.query.Matches(*n.Record) || f.repeats && isRepeat(n.Record, e.Recent)
-			if wanted && f.early[survey.ID(n.Record)] != n.Outcome {
+			if wanted && f.initial[survey.ID(n.Record)] != n.Outcome {
 				records = append(records, *n.Record)
 			}
 		}
@@ -124,7 +124,7 @@ func (f *follower) poll(ctx context.Context) (records []backends.Record, err err
 
 	if err == nil {
 		var acts []backends.Record
-		acts, err = f.newActs(ctx)
+		acts, err = f.newAuditEntries(ctx)
 		records = append(records, acts...)
 	}
 
@@ -136,7 +136,7 @@ func (f *follower) poll(ctx context.Context) (records []backends.Record, err err
 
 // newAuditEntries returns the operator actions since the last poll. The feed does not deliver them,
 // because they are not part of any key's records.
-func (f *follower) newActs(ctx context.Context) (news []backends.Record, _ error) {
+func (f *follower) newAuditEntries(ctx context.Context) (news []backends.Record, _ error) {
 	q := f.query
 	q.Limit = 0
 	q.Outcomes = slices.DeleteFunc(slices.Clone(backends.Acts), func(o backends.Outcome) bool { return !f.query.AsksFor(o) })
@@ -152,12 +152,12 @@ func (f *follower) newActs(ctx context.Context) (news []backends.Record, _ error
 	seen := map[uint64]bool{}
 	for _, act := range acts {
 		id := survey.ID(&act)
-		if !f.acts[id] && f.early[id] != act.Outcome {
+		if !f.seenAudit[id] && f.initial[id] != act.Outcome {
 			news = append(news, act)
 		}
 		seen[id] = true
 	}
-	f.acts = seen
+	f.seenAudit = seen
 
 	return news, nil
 }

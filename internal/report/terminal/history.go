@@ -72,7 +72,7 @@ type historyTable struct {
 func newHistoryTable(cfg *config.Config, p *Page) *historyTable {
 	t := &historyTable{timeLayout: time.RFC3339, page: p}
 	t.table = table{head: []string{"STARTED", leadHeading, "KEY", "OUTCOME", "EXIT", "TOOK", "WAITED", "ATTEMPT", "HOLDER", "TOKEN", "RUN ID", "REASON", "ABOUT"}}
-	t.shrink, t.least = t.columns("REASON", "RUN ID", "HOLDER", leadHeading, "KEY"), []int{14, 20, 10, 24, 16}
+	t.shrink, t.minWidths = t.columns("REASON", "RUN ID", "HOLDER", leadHeading, "KEY"), []int{14, 20, 10, 24, 16}
 	t.optional = t.columns("ABOUT", "WAITED", "ATTEMPT", "TOKEN", "RUN ID", "TOOK", "EXIT", "REASON", leadHeading)
 	t.colored = t.columns("OUTCOME")
 

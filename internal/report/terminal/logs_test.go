@@ -175,7 +175,7 @@ func (j loggedJob) check() string {
 	return out.String()
 }
 
-func TestCheckLeadsToTheOutputOfAnUnresolvedRun(t *testing.T) {
+func TestCheckSuggestsLogsForAnUnresolvedRun(t *testing.T) {
 	for name, test := range map[string]struct {
 		snapshot string
 		end      *backends.End // nil for a crash

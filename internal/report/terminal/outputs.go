@@ -14,10 +14,10 @@ import (
 
 // outputQuoter finds the stored output of the runs that check reports.
 type outputQuoter struct {
-	from   survey.Source
-	advise Adviser
-	room   bool  // quote several lines instead of one
-	err    error // the first error; it ends further reads, so that an outage costs one timeout instead of one per job
+	from      survey.Source
+	advise    Adviser
+	multiline bool  // quote several lines instead of one
+	err       error // the first error; it ends further reads, so that an outage costs one timeout instead of one per job
 }
 
 // quote returns the lines about the output of the run that makes a job unhealthy, or nil if that
@@ -38,7 +38,7 @@ func (q *outputQuoter) quote(ctx context.Context, e *backends.Entry, v health.Ve
 		token, output = v.Last.Token, withOutput(v.Last, e.Records).Output
 	}
 
-	lines := quoted(output, intro, cmp.Or(q.advise.Logs(e.Key, token), q.advise.Command("logs")), q.room)
+	lines := quoted(output, intro, cmp.Or(q.advise.Logs(e.Key, token), q.advise.Command("logs")), q.multiline)
 
 	// One line is not enough to decide what to do about an unresolved run.
 	if len(lines) == 1 && slices.ContainsFunc(unresolved.Of(e), func(r unresolved.Run) bool { return r.Token == token }) {

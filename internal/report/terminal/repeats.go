@@ -21,14 +21,14 @@ var tableOutcomes = slices.DeleteFunc(slices.Clone(config.AllOutcomes), func(o b
 func hidesDone(cfg *config.Config) bool { return len(cfg.Outcomes) == 0 && !cfg.JSON }
 
 // holderRun identifies one holder's runs of a key and run id.
-type doer struct{ key, runID, holder string }
+type holderRun struct{ key, runID, holder string }
 
-func doerOf(r *backends.Record) doer { return doer{r.Key, r.RunID, r.Holder} }
+func holderRunOf(r *backends.Record) holderRun { return holderRun{r.Key, r.RunID, r.Holder} }
 
 // isRepeat reports whether r is a done record whose holder completed the same run id in runs.
 func isRepeat(r *backends.Record, runs []backends.Record) bool {
 	return r.Outcome == backends.Done && slices.ContainsFunc(runs, func(run backends.Record) bool {
-		return run.Outcome == backends.Succeeded && doerOf(&run) == doerOf(r)
+		return run.Outcome == backends.Succeeded && holderRunOf(&run) == holderRunOf(r)
 	})
 }
 
@@ -62,13 +62,13 @@ func withRepeats(ctx context.Context, from survey.Source, q backends.Query) ([]b
 	}
 
 	var oldest time.Time
-	doers := map[doer]bool{}
+	completed := map[holderRun]bool{}
 	for i := range all {
 		if r := &all[i]; r.Outcome == backends.Succeeded && r.RunID != "" {
-			doers[doerOf(r)], oldest = true, r.EndedAt
+			completed[holderRunOf(r)], oldest = true, r.EndedAt
 		}
 	}
-	if len(doers) == 0 {
+	if len(completed) == 0 {
 		return all, nil
 	}
 
@@ -77,7 +77,7 @@ func withRepeats(ctx context.Context, from survey.Source, q backends.Query) ([]b
 		if err != nil {
 			return nil, err
 		}
-		if doers[doerOf(&r)] {
+		if completed[holderRunOf(&r)] {
 			all = append(all, r)
 		}
 	}

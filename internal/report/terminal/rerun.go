@@ -7,7 +7,7 @@ import (
 )
 
 // Rerun holds what an operator must know before rerunning an unsuccessful run.
-type Repeat struct {
+type Rerun struct {
 	Run *backends.Record
 
 	RunningOn     string // the holder that is rerunning Run now, if any
@@ -16,8 +16,8 @@ type Repeat struct {
 }
 
 // RerunOf examines what has happened to j since run.
-func RepeatOf(j Job, run *backends.Record) *Repeat {
-	r := &Repeat{Run: run}
+func RerunOf(j Job, run *backends.Record) *Rerun {
+	r := &Rerun{Run: run}
 
 	for _, s := range health.OwnRuns(&backends.Entry{States: j.States}) {
 		if s.Key == run.Key && s.RunID == run.RunID && s.Token > run.Token {
@@ -43,7 +43,7 @@ func RepeatOf(j Job, run *backends.Record) *Repeat {
 }
 
 // Attempts returns the value of --attempts that allows one more start, or 0 if none is known to be needed.
-func (r *Repeat) Attempts() int {
+func (r *Rerun) Attempts() int {
 	if !r.NoAttemptLeft {
 		return 0
 	}
@@ -51,7 +51,7 @@ func (r *Repeat) Attempts() int {
 }
 
 // Caution returns the warning to show before a rerun, or "" if none is needed.
-func (r *Repeat) Caution() string {
+func (r *Rerun) Caution() string {
 	switch {
 	case r.NoAttemptLeft:
 		return "the run has no attempt left and may be incomplete; check its work before you retry it"

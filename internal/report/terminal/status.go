@@ -18,7 +18,7 @@ import (
 
 // Status prints the state and health of the selected keys. It reports whether every key in cfg.Keys
 // has a state for which match returns true.
-func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, counts func(backends.State) bool) (bool, error) {
+func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, match func(backends.State) bool) (bool, error) {
 	t := statusTable()
 
 	allHeld := true
@@ -26,7 +26,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 		if err != nil {
 			return false, err
 		}
-		allHeld = allHeld && slices.ContainsFunc(e.States, counts)
+		allHeld = allHeld && slices.ContainsFunc(e.States, match)
 
 		lines := StatusLines(e.States, health.Judge(e))
 		if p.asJSON {
@@ -72,7 +72,7 @@ func statusTable() *table {
 		"LAST RUN", "AGO", "ON", "FAILED", "NEXT", "RUN ID", "REASON", "ABOUT"}}
 
 	t.shrink = t.columns("ABOUT", "REASON", "RUN ID", "ON", "HOLDER", leadHeading, "KEY")
-	t.least = []int{20, 20, 20, 8, 8, 24, 20}
+	t.minWidths = []int{20, 20, 20, 8, 8, 24, 20}
 	t.optional = t.columns("TOKEN", "RUN ID", "ATTEMPT", "LEFT", "ABOUT", "REASON", "WAITERS", "FAILED", "AGE", "ON", "NEXT", "HOLDER", "AGO", "LAST RUN", leadHeading)
 	t.colored = t.columns("STATE", "HEALTH", "LAST RUN")
 
@@ -137,7 +137,7 @@ func lastRunCells(r *backends.Record, now time.Time) []string {
 
 	when := r.EndedAt
 	if EndIsUnknown(r) {
-		when = schedule.Latest(r.StartedAt, LastSign(r))
+		when = schedule.Latest(r.StartedAt, LastHeartbeat(r))
 	}
 	if health.IsMark(r) {
 		how = "marked done"

@@ -12,13 +12,13 @@ import (
 
 // table is a human-readable listing. Scripts should use --json instead.
 type table struct {
-	head     []string
-	rows     []string // each row's cells joined by newlines, to save memory
-	shrink   []int    // columns to truncate on a narrow terminal, in this order
-	least    []int    // per shrink column, the width below which hiding is preferred; nil means 8
-	optional []int    // columns to hide, in this order, if truncating is not enough; also hidden if empty
-	colored  []int    // columns that show a state or an outcome
-	notes    []string // lines below the rows
+	head      []string
+	rows      []string // each row's cells joined by newlines, to save memory
+	shrink    []int    // columns to truncate on a narrow terminal, in this order
+	minWidths []int    // per shrink column, the width below which hiding is preferred; nil means 8
+	optional  []int    // columns to hide, in this order, if truncating is not enough; also hidden if empty
+	colored   []int    // columns that show a state or an outcome
+	notes     []string // lines below the rows
 }
 
 // leadHeading is the heading of the column for the lead cell of namesOf. The column is usually
@@ -78,11 +78,11 @@ func (t *table) note(text string) {
 // the table, because the cell would be truncated.
 func (t *table) reasonOf(r *backends.Record, p *Page) string {
 	if !p.terminal {
-		return joined(lastSign(r), Reason(r))
+		return joined(lastHeartbeat(r), Reason(r))
 	}
 
-	if sign := lastSign(r); sign != "" {
-		t.note(fmt.Sprintf("%s on %s: started at %s, %s", shownKey(r.Key), r.Holder, utc(r.StartedAt), sign))
+	if heartbeat := lastHeartbeat(r); heartbeat != "" {
+		t.note(fmt.Sprintf("%s on %s: started at %s, %s", shownKey(r.Key), r.Holder, utc(r.StartedAt), heartbeat))
 	}
 	if Reason(r) != r.Reason {
 		t.note("crashed: " + WhyCrashed)
@@ -165,12 +165,12 @@ func (t *table) layout(screen int) []int {
 	}
 	for _, i := range slices.Backward(t.optional) { // a narrow column may still fit where a wide one did not
 		shown[i] = widths[i]
-		if !t.fit(slices.Clone(shown), screen, t.least) {
+		if !t.fit(slices.Clone(shown), screen, t.minWidths) {
 			shown[i] = 0
 		}
 	}
 
-	if !t.fit(shown, screen, t.least) {
+	if !t.fit(shown, screen, t.minWidths) {
 		t.fit(shown, screen, nil)
 	}
 	return shown
@@ -178,7 +178,7 @@ func (t *table) layout(screen int) []int {
 
 // fit narrows the shrinkable columns in widths, but not below minWidths, and reports whether the
 // table then fits the screen.
-func (t *table) fit(widths []int, screen int, least []int) bool {
+func (t *table) fit(widths []int, screen int, minWidths []int) bool {
 	excess := -2 - screen
 	for _, w := range widths {
 		if w > 0 {
@@ -187,8 +187,8 @@ func (t *table) fit(widths []int, screen int, least []int) bool {
 	}
 	for n, i := range t.shrink {
 		keep := 8
-		if least != nil {
-			keep = least[n]
+		if minWidths != nil {
+			keep = minWidths[n]
 		}
 
 		cut := max(0, min(excess, widths[i]-keep))

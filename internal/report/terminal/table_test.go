@@ -66,7 +66,7 @@ func TestTableInColours(t *testing.T) {
 	}
 }
 
-func TestScreen(t *testing.T) {
+func TestNewPageDetectsWidthAndColor(t *testing.T) {
 	master, slave, err := pty.Open()
 	if err == nil {
 		err = pty.Setsize(master, &pty.Winsize{Rows: 24, Cols: 77})

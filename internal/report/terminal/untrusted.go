@@ -11,21 +11,21 @@ import (
 // p is a terminal. Each write must consist of whole lines.
 func (p *Page) Untrusted() io.Writer {
 	if p.terminal {
-		return defuser{to: p}
+		return sanitizer{to: p}
 	}
 	return p
 }
 
-type defuser struct{ to io.Writer }
+type sanitizer struct{ to io.Writer }
 
-func (d defuser) Write(lines []byte) (int, error) {
-	_, err := io.WriteString(d.to, defused(string(lines)))
+func (s sanitizer) Write(lines []byte) (int, error) {
+	_, err := io.WriteString(s.to, sanitize(string(lines)))
 	return len(lines), err
 }
 
 // sanitize escapes all control characters except newlines and tabs, so that a job's output cannot
 // control the terminal.
-func defused(text string) string {
+func sanitize(text string) string {
 	lines := strings.Split(strings.TrimSuffix(strings.ReplaceAll(text, "\r\n", "\n"), "\n"), "\n")
 	for i, line := range lines {
 		cells := strings.Split(line, "\t")

@@ -48,13 +48,13 @@ func Watch(ctx context.Context, from survey.Source, cfg *config.Config, p *Page,
 
 type watcher struct {
 	*Page
-	from    survey.Source
-	cfg     *config.Config
-	down    outage
-	signals chan os.Signal
-	status  string // the output of the last successful read
-	at      string // when status was read
-	gap     string // printed before the next table
+	from      survey.Source
+	cfg       *config.Config
+	down      outage
+	signals   chan os.Signal
+	status    string // the output of the last successful read
+	at        string // when status was read
+	separator string // printed before the next table
 }
 
 func (w *watcher) read(ctx context.Context) error {
@@ -80,8 +80,8 @@ func (w *watcher) drawBelow(err error) {
 	}
 
 	if !w.asJSON {
-		fmt.Fprintln(w, w.gap+w.at)
-		w.gap = "\n"
+		fmt.Fprintln(w, w.separator+w.at)
+		w.separator = "\n"
 	}
 	fmt.Fprint(w, w.status)
 }

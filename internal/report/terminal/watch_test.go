@@ -20,14 +20,14 @@ import (
 
 // flakyStore fails its second and third surveys, and calls end at the fifth. It also serves as the
 // Printer.
-type shaky struct {
+type flakyStore struct {
 	survey.Source
-	surveys int
-	end     func()
-	said    []string
+	surveys  int
+	end      func()
+	messages []string
 }
 
-func (s *shaky) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (s *flakyStore) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
 	s.surveys++
 	switch s.surveys {
 	case 2, 3:
@@ -39,39 +39,41 @@ func (s *shaky) Survey(ctx context.Context, sel backends.Selection, o core.Surve
 	return s.Source.Survey(ctx, sel, o)
 }
 
-func (s *shaky) Warn(format string, a ...any)   { s.said = append(s.said, fmt.Sprintf(format, a...)) }
-func (s *shaky) Notice(format string, a ...any) { s.Warn(format, a...) }
+func (s *flakyStore) Warn(format string, a ...any) {
+	s.messages = append(s.messages, fmt.Sprintf(format, a...))
+}
+func (s *flakyStore) Notice(format string, a ...any) { s.Warn(format, a...) }
 
 // watched runs Watch for five keys on a screen of the given height, and returns its output and its
 // messages.
-func watched(t *testing.T, height int) (printed, said string) {
+func watched(t *testing.T, height int) (printed, messages string) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 
 	var out strings.Builder
-	s := &shaky{Source: core.Of(lease.New(memory.New(nil), backends.Options{})), end: cancel}
+	s := &flakyStore{Source: core.Of(lease.New(memory.New(nil), backends.Options{})), end: cancel}
 	p := &Page{Writer: bufio.NewWriter(&out), fd: -1, height: height}
 
 	if err := Watch(ctx, s, &config.Config{Keys: strings.Fields("a b c d e"), Interval: time.Millisecond}, p, s); err != nil {
 		t.Fatal(err)
 	}
 
-	return out.String(), strings.Join(s.said, "; ")
+	return out.String(), strings.Join(s.messages, "; ")
 }
 
-func TestWatchOutlastsAnOutage(t *testing.T) {
-	out, said := watched(t, 0)
+func TestWatchSurvivesAnOutage(t *testing.T) {
+	out, messages := watched(t, 0)
 
-	if strings.Count(out, "KEY") != 2 || strings.Contains(out, "\x1b") || said != "trying again: no answer; the store is available again" {
-		t.Errorf("unexpected output %q or messages %q", out, said)
+	if strings.Count(out, "KEY") != 2 || strings.Contains(out, "\x1b") || messages != "trying again: no answer; the store is available again" {
+		t.Errorf("unexpected output %q or messages %q", out, messages)
 	}
 }
 
-func TestWatchFitsATerminalAndGivesItBack(t *testing.T) {
-	out, said := watched(t, 6)
+func TestWatchFitsAndRestoresTheTerminal(t *testing.T) {
+	out, messages := watched(t, 6)
 
-	if !strings.HasPrefix(out, enterScreen) || !strings.HasSuffix(out, leaveScreen) || said != "" ||
+	if !strings.HasPrefix(out, enterScreen) || !strings.HasSuffix(out, leaveScreen) || messages != "" ||
 		strings.Count(out, "... and 3 more") != 4 || strings.Count(out, "not up to date: no answer") != 2 {
-		t.Errorf("unexpected output %q or messages %q", out, said)
+		t.Errorf("unexpected output %q or messages %q", out, messages)
 	}
 }

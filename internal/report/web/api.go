@@ -81,7 +81,7 @@ func (v *View) history(key string, q backends.Query) (all []*backends.Record) {
 		}
 	}
 
-	for _, act := range v.acts {
+	for _, act := range v.audit {
 		if _, ofKeys := act.Scope.Prefix(); ofKeys && key != "" && act.Scope.Covers(key) {
 			act.Key = key
 		}
@@ -89,7 +89,7 @@ func (v *View) history(key string, q backends.Query) (all []*backends.Record) {
 			all = append(all, &act)
 		}
 	}
-	slices.SortStableFunc(all, newest)
+	slices.SortStableFunc(all, newestFirst)
 
 	if q.Limit > 0 {
 		return all[:min(q.Limit, len(all))]

@@ -24,7 +24,7 @@ type HostRow struct {
 
 // maxHostRows is the number of holders above which rows are combined. In Kubernetes, every run can
 // have a new holder name.
-const mostHosts = 30
+const maxHostRows = 30
 
 // holder is the activity of one holder name within a window.
 type holder struct {
@@ -37,16 +37,16 @@ type holder struct {
 
 // hostRows returns the rows of the overview by host. If there are many holders, the least active
 // ones share the last row unless showAll is set.
-func hostRows(v *View, w Window, each bool) (rows []HostRow) {
+func hostRows(v *View, w Window, showAll bool) (rows []HostRow) {
 	holders, runs := holdersIn(v, w)
 	w.Many = runs > 600
 
 	var folded []*holder
-	if len(holders) > mostHosts && !each {
+	if len(holders) > maxHostRows && !showAll {
 		slices.SortFunc(holders, mostActive)
 
 		n := 0
-		for n < len(holders) && (holders[n].rank() > 0 || n < mostHosts && !holders[n].passing()) {
+		for n < len(holders) && (holders[n].rank() > 0 || n < maxHostRows && !holders[n].isEphemeral()) {
 			n++
 		}
 		holders, folded = holders[:n], holders[n:]
@@ -108,7 +108,7 @@ func (h *holder) rank() int {
 }
 
 // isEphemeral reports whether h has only one run, which has finished, as is typical of a pod.
-func (h *holder) passing() bool { return len(h.runs) == 1 && h.running == nil }
+func (h *holder) isEphemeral() bool { return len(h.runs) == 1 && h.running == nil }
 
 func mostActive(a, b *holder) int {
 	return cmp.Or(b.rank()-a.rank(), len(b.running)-len(a.running), len(b.runs)-len(a.runs), strings.Compare(a.name, b.name))
@@ -122,7 +122,7 @@ func (h *holder) row(w Window) HostRow {
 	}
 
 	if h.running != nil {
-		row.Running = "Running " + some(h.running)
+		row.Running = "Running " + fewNames(h.running)
 	} else if row.Absence == "" {
 		row.Running = "Nothing running"
 	}
@@ -144,7 +144,7 @@ func foldedRow(holders []*holder, w Window) HostRow {
 }
 
 // fewNames joins names with commas, abbreviating a long list with "and N more".
-func some(names []string) string {
+func fewNames(names []string) string {
 	const most = 3
 
 	if len(names) > most+1 {

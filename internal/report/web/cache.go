@@ -26,7 +26,7 @@ type bucket struct {
 	refused bool
 }
 
-func newest(a, b *backends.Record) int { return b.EndedAt.Compare(a.EndedAt) }
+func newestFirst(a, b *backends.Record) int { return b.EndedAt.Compare(a.EndedAt) }
 
 // add appends records to a job's buckets, which remain unsorted until tidy is called.
 func (c cache) add(job string, records []backends.Record) {
@@ -66,7 +66,7 @@ func tidied(records []*backends.Record) (all []*backends.Record) {
 		}
 		seen[id] = true
 	}
-	slices.SortFunc(all, func(a, b *backends.Record) int { return cmp.Or(newest(a, b), cmp.Compare(b.Token, a.Token)) })
+	slices.SortFunc(all, func(a, b *backends.Record) int { return cmp.Or(newestFirst(a, b), cmp.Compare(b.Token, a.Token)) })
 
 	outputs := 0
 	for i, r := range all {

@@ -13,7 +13,7 @@ import (
 )
 
 // adviceText returns the text of all choices that the page offers for j.
-func offered(j *Job) (text string) {
+func adviceText(j *Job) (text string) {
 	for _, c := range choices(terminal.Adviser{}, j) {
 		text += strings.Join([]string{c.Caution, c.Title, c.Line}, "\n") + "\n"
 	}
@@ -40,18 +40,18 @@ func TestACrashHasNoDuration(t *testing.T) {
 	crash := scheduled(ago(backends.Crashed, 5*hour+14*time.Minute))
 	crash[0].LastSeen, crash[0].EndedAt = crash[0].StartedAt.Add(3*time.Minute), crash[0].StartedAt.Add(13*time.Minute)
 
-	pages := pagesOf(t, assessed(crash))
+	pages := pagesOf(t, jobWithRecords(crash))
 	wants(t, "the pages", pages, "Started at 03:00, and crashed", "last heartbeat at 03:03", "lockrun done k --run-id "+crash[0].RunID)
 	if strings.Contains(pages, "13 min") || strings.Contains(pages, "at 03:13") {
 		t.Errorf("the end of the lease is shown as that of the job:\n%s", pages)
 	}
 }
 
-func TestAMarkIsNoRun(t *testing.T) {
+func TestADoneMarkIsNotARun(t *testing.T) {
 	crash, mark := scheduled(ago(backends.Crashed, 5*hour+14*time.Minute)), scheduled(ago(backends.Succeeded, hour))
 	mark[0].Holder, mark[0].Reason, mark[0].EndedAt = "anna", reason.Marked("the bank has it"), mark[0].StartedAt
 
-	j := assessed(mark, crash)
+	j := jobWithRecords(mark, crash)
 	wants(t, "the pages", pagesOf(t, j), "Was marked as done 1 h ago", "At 07:14 by anna.", "the bank has it")
 	if left := (terminal.Adviser{}).ChoicesAfter(j.facts("k"), crash[0]); j.Usual != 0 || left != nil {
 		t.Errorf("got usual duration %v and choices %v for the crash, want neither", j.Usual, left)
@@ -61,26 +61,26 @@ func TestAMarkIsNoRun(t *testing.T) {
 func TestAHolderWithoutHeartbeatMayBeDead(t *testing.T) {
 	lease := backends.State{Holder: "app-3", Token: 7, Stoppable: true, Overdue: true, Queue: []backends.Queued{{Holder: "app-1"}},
 		RenewedAt: new(morning.Add(-44 * time.Minute)), ExpiresAt: new(morning.Add(time.Minute))}
-	j := holding(ago(backends.Succeeded, 3*hour), lease, 44*time.Minute)
+	j := jobWithLease(ago(backends.Succeeded, 3*hour), lease, 44*time.Minute)
 
 	wants(t, "the pages", pagesOf(t, j), "k needs attention", "May have died on app-3", "Its lease expires at 08:15",
 		"may start the job from the beginning", "lockrun unlock k --token 7")
-	if strings.Contains(offered(j), "lockrun stop") {
+	if strings.Contains(adviceText(j), "lockrun stop") {
 		t.Error("the page suggests lockrun stop for a holder that may be dead")
 	}
 }
 
-func TestAFunctionHasNoCrontab(t *testing.T) {
+func TestRetryIsNotSuggestedForAGoFunction(t *testing.T) {
 	failure := scheduled(ago(backends.Failed, 5*hour))
 	failure[0].Tries = 1
 
-	if got := offered(assessed(failure)); strings.Contains(got, "retry") || !strings.Contains(got, "Go program") {
+	if got := adviceText(jobWithRecords(failure)); strings.Contains(got, "retry") || !strings.Contains(got, "Go program") {
 		t.Errorf("want advice to use the Go program instead of lockrun retry, got: %s", got)
 	}
 }
 
 // A suggested command that omitted the store would act on the default local store instead.
-func TestTheLinesNameTheStore(t *testing.T) {
+func TestSuggestedCommandsNameTheStore(t *testing.T) {
 	store, o := newFlaky()
 	o.Advise = terminal.AdviserOf([]string{"redis://jobs:hunter2@leases.internal"})
 	wants(t, "the empty page", get(t, New(t.Context(), o), "/").Body.String(), "lockrun -b redis://jobs@leases.internal --key nightly")

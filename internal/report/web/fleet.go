@@ -22,10 +22,10 @@ func addHosts(f roster.Fleet, e *backends.Entry, hosts []roster.Host) {
 
 // describeAbsentHosts returns one sentence that lists the silent hosts and one that lists the
 // drained hosts, omitting an empty list.
-func absent(f roster.Fleet) (text string) {
+func describeAbsentHosts(f roster.Fleet) (text string) {
 	for _, state := range []roster.State{roster.Silent, roster.Drained} {
 		if holders := f.In(state); len(holders) > 0 {
-			text += fmt.Sprintf(" %s: %s.", upper(string(state)), some(holders))
+			text += fmt.Sprintf(" %s: %s.", upper(string(state)), fewNames(holders))
 		}
 	}
 	return text
@@ -39,7 +39,7 @@ func describeHost(m *roster.Member, now time.Time) (absence, detail string) {
 
 	switch m.State {
 	case roster.Silent:
-		absence = "No longer trying to run " + some(m.SilentIn)
+		absence = "No longer trying to run " + fewNames(m.SilentIn)
 	case roster.Drained:
 		absence = "Drained by " + m.Drain.By
 		if !m.Drain.Until.IsZero() {

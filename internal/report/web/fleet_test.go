@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestHostsThatAreGoneAreShown(t *testing.T) {
+func TestSilentAndDrainedHostsAreShown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, o := newFlaky()
 		h := New(t.Context(), o)
@@ -55,7 +55,7 @@ func TestHostsThatAreGoneAreShown(t *testing.T) {
 	})
 }
 
-func TestActsAreListedWhenAskedFor(t *testing.T) {
+func TestAuditEntriesAreListedOnRequest(t *testing.T) {
 	store, o := newFlaky()
 	run(t, store, "db-1", backends.Succeeded)
 	for _, act := range []backends.Record{

@@ -25,15 +25,15 @@ func plural(n int, noun string) string {
 func lastLines(s string) string { return strings.Join(terminal.Excerpt(s, 8), "\n") }
 
 // lastHeartbeat describes the last heartbeat of a run whose end is unknown, or returns "".
-func lastSign(r *backends.Record, now time.Time) string {
-	if at := terminal.LastSign(r); !at.IsZero() {
+func lastHeartbeat(r *backends.Record, now time.Time) string {
+	if at := terminal.LastHeartbeat(r); !at.IsZero() {
 		return "last heartbeat " + moment(at, now)
 	}
 	return ""
 }
 
 // describeOverdue describes a lease whose holder has missed a heartbeat.
-func silence(l *backends.State, now time.Time) string {
+func describeOverdue(l *backends.State, now time.Time) string {
 	return fmt.Sprintf("the run started %s and has sent no heartbeat for %s. Its lease expires %s",
 		moment(*l.AcquiredAt, now), span(now.Sub(*l.RenewedAt)), moment(*l.ExpiresAt, now))
 }
@@ -54,22 +54,22 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 	case terminal.HasDuration(r):
 		text += ", after " + span(took(r))
 	case terminal.EndIsUnknown(r):
-		text = strings.TrimSuffix("started "+text+", "+lastSign(r, now), ", ")
+		text = strings.TrimSuffix("started "+text+", "+lastHeartbeat(r, now), ", ")
 	}
 	return upper(text)
 }
 
 // runSummary returns the "Output or reason" cell of a run.
-func said(r *backends.Record) string {
+func runSummary(r *backends.Record) string {
 	text := cmp.Or(terminal.Summary(r.Output), terminal.Reason(r))
 	if text == "" && health.AskedToEnd(r) {
-		return upper(verb(r))
+		return upper(outcomePhrase(r))
 	}
 	return text
 }
 
 // outcomePhrase returns the outcome as a phrase that follows the job's name.
-func verb(r *backends.Record) string {
+func outcomePhrase(r *backends.Record) string {
 	switch {
 	case health.AskedToEnd(r):
 		return "was terminated by " + r.Signal
@@ -137,10 +137,10 @@ func (j *Job) Lapses(w Window) (all []string) {
 			ticks += gap.Ticks
 		}
 
-		when := moment(slices.MinFunc(gaps, newest).EndedAt, w.Now)
+		when := moment(slices.MinFunc(gaps, newestFirst).EndedAt, w.Now)
 		if ticks > 1 {
 			all = append(all, fmt.Sprintf("Missed %d ticks, the last %s", ticks, when))
-		} else if !j.overdue(gaps[0]) {
+		} else if !j.causesLateState(gaps[0]) {
 			all = append(all, "Missed a tick "+when)
 		}
 	}

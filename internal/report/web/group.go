@@ -15,8 +15,8 @@ type groups []string
 
 // jobOf returns the name of a key's job: the longest matching prefix followed by "*", or the key
 // itself if no prefix matches.
-func (all groups) jobOf(key string) (name string, grouped bool) {
-	for _, prefix := range all {
+func (g groups) jobOf(key string) (name string, grouped bool) {
+	for _, prefix := range g {
 		if strings.HasPrefix(key, prefix) && len(prefix) >= len(name) {
 			name = prefix + "*"
 		}
@@ -31,7 +31,7 @@ func (all groups) jobOf(key string) (name string, grouped bool) {
 // group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
 	keys, troubled int
-	worst          string // the key whose verdict represents the group
+	worstKey       string // the key whose verdict represents the group
 }
 
 // urgency orders health states from least to most urgent. Paused ranks below OK, so that a group
@@ -49,7 +49,7 @@ func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
 	worse := slices.Index(urgency, v.Health) - slices.Index(urgency, j.Health)
 	newer := v.Last != nil && (j.Last == nil || v.Last.EndedAt.After(j.Last.EndedAt))
 	if worse > 0 || worse == 0 && newer {
-		j.worst, j.Verdict, j.Pause = e.Key, v, health.PauseOf(e)
+		j.worstKey, j.Verdict, j.Pause = e.Key, v, health.PauseOf(e)
 		j.Every, j.Schedule, j.About, j.Bad = 0, "", "", 0 // these describe one key, not the group
 	}
 
@@ -71,7 +71,7 @@ func (j *Job) describeGroup() {
 	switch {
 	case j.Trouble():
 		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
-		j.Detail = j.worst + " is " + j.State.String()
+		j.Detail = j.worstKey + " is " + j.State.String()
 	case j.Pause != nil:
 		j.Summary += ", all paused"
 	}

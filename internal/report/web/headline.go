@@ -82,7 +82,7 @@ func (p *Page) headline() {
 			p.Mood = moodLate
 		}
 	}
-	p.Sub = strings.TrimSpace(p.Sub + absent(p.fleet))
+	p.Sub = strings.TrimSpace(p.Sub + describeAbsentHosts(p.fleet))
 }
 
 // Clauses splits the headline at its commas, which are the preferred line breaks.
@@ -156,6 +156,6 @@ func (p *Page) lastTrouble() string {
 		return ""
 	}
 
-	last := slices.MinFunc(trouble, newest)
-	return fmt.Sprintf("Most recent problem: %s %s %s.", nameOf(last), verb(last), moment(last.StartedAt, p.At))
+	last := slices.MinFunc(trouble, newestFirst)
+	return fmt.Sprintf("Most recent problem: %s %s %s.", nameOf(last), outcomePhrase(last), moment(last.StartedAt, p.At))
 }

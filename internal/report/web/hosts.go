@@ -17,13 +17,13 @@ import (
 // read from a local port. Such a request has the website's name and this server's port in its Host
 // header. A reverse proxy is unaffected, because it sends either its own port or this server's
 // address.
-type Hosts struct {
+type AllowedHosts struct {
 	Port  int      // the listening port if the server is bound to loopback; otherwise 0
 	Names []string // allowed in addition to localhost and IP addresses
 }
 
 // admits reports whether a request with this Host header is allowed.
-func (h Hosts) admits(header string) bool {
+func (h AllowedHosts) admits(header string) bool {
 	authority := url.URL{Host: header}
 	port, err := strconv.Atoi(authority.Port())
 	if err != nil {
@@ -33,8 +33,8 @@ func (h Hosts) admits(header string) bool {
 		return true
 	}
 
-	name := plainName(authority.Hostname())
-	return isLocal(name) || slices.ContainsFunc(h.Names, func(admitted string) bool { return plainName(admitted) == name })
+	name := normalizeHost(authority.Hostname())
+	return isLocal(name) || slices.ContainsFunc(h.Names, func(admitted string) bool { return normalizeHost(admitted) == name })
 }
 
 // isLocal reports whether name is independent of DNS, and therefore cannot be rebound. An empty
@@ -45,7 +45,7 @@ func isLocal(name string) bool {
 }
 
 // normalizeHost returns host in lower case, without a port or a trailing dot.
-func plainName(host string) string {
+func normalizeHost(host string) string {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-func TestHostsThatAreAdmitted(t *testing.T) {
-	hosts := Hosts{Port: 9170, Names: []string{"Jobs.Example", "other.example.:9170"}}
+func TestAllowedHosts(t *testing.T) {
+	hosts := AllowedHosts{Port: 9170, Names: []string{"Jobs.Example", "other.example.:9170"}}
 	for header, want := range map[string]bool{
 		"127.0.0.1:9170": true, "[::1]:9170": true, "192.0.2.1:9170": true, "": true,
 		"localhost:9170": true, "LOCALHOST.:9170": true, "jobs.localhost:9170": true,
@@ -23,17 +23,17 @@ func TestHostsThatAreAdmitted(t *testing.T) {
 		}
 	}
 
-	if (Hosts{Port: 80}).admits("rebind.example") {
+	if (AllowedHosts{Port: 80}).admits("rebind.example") {
 		t.Error("a name without a port is admitted on port 80")
 	}
-	if !(Hosts{}).admits("any.example:9170") {
+	if !(AllowedHosts{}).admits("any.example:9170") {
 		t.Error("the zero value rejects a host name")
 	}
 }
 
-func TestOnlyProbesTakeAForeignHost(t *testing.T) {
+func TestOnlyMetricsAndHealthzAcceptAnyHost(t *testing.T) {
 	o := optionsFor(newShop(morning))
-	o.Hosts = Hosts{Port: 9170}
+	o.Hosts = AllowedHosts{Port: 9170}
 	h := New(t.Context(), o)
 
 	for path, want := range map[string]int{

@@ -16,7 +16,7 @@ func rebooted() []*backends.Record {
 }
 
 // jobWithLease returns a job with the given runs, and a lease that was acquired age ago.
-func holding(runs []*backends.Record, lease backends.State, age time.Duration) *Job {
+func jobWithLease(runs []*backends.Record, lease backends.State, age time.Duration) *Job {
 	lease.Key, lease.State, lease.Slot, lease.AcquiredAt = "k", backends.Held, new(0), new(morning.Add(-age))
 
 	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{lease}}
@@ -31,41 +31,41 @@ func holding(runs []*backends.Record, lease backends.State, age time.Duration) *
 }
 
 func TestAnInterruptedTickIsRed(t *testing.T) {
-	j := assessed(rebooted())
+	j := jobWithRecords(rebooted())
 
 	wants(t, "the lane", string(jobLane(newWindow("24h", morning), j)), `<rect class="cut"`)
-	wants(t, "the advice", offered(j), "may be incomplete; check its work before running it again")
+	wants(t, "the advice", adviceText(j), "may be incomplete; check its work before running it again")
 }
 
 func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
 	run, refusal := rebooted(), scheduled(ago(backends.Skipped, 5*hour))
 	refusal[0].Reason = `run "` + run[0].RunID + `" has no attempt left (1 of 1 used)`
 
-	j := assessed(run)
+	j := jobWithRecords(run)
 	j.addRecords(refusal)
 
-	wants(t, "the advice", offered(j), "check its work before you retry it", "--attempts 2")
+	wants(t, "the advice", adviceText(j), "check its work before you retry it", "--attempts 2")
 }
 
 func TestNoAdviceWhileATickRunsAgain(t *testing.T) {
 	crash := scheduled(ago(backends.Crashed, 5*hour+13*time.Minute))
-	j := holding(crash, backends.State{Holder: "web-3", RunID: crash[0].RunID, Token: 2}, time.Minute)
+	j := jobWithLease(crash, backends.State{Holder: "web-3", RunID: crash[0].RunID, Token: 2}, time.Minute)
 
 	wants(t, "the detail", j.Detail, "died, or could not reach the store", "Running again on web-3")
-	if offered(j) != "" {
-		t.Errorf("want no advice, got %s", offered(j))
+	if adviceText(j) != "" {
+		t.Errorf("want no advice, got %s", adviceText(j))
 	}
 }
 
-func TestStandbysAreNoBacklog(t *testing.T) {
+func TestStandbysAreCountedSeparately(t *testing.T) {
 	queue := []backends.Queued{{RunID: "monday"}, {RunID: "monday"}, {RunID: "tuesday"}}
-	j := holding(nil, backends.State{Holder: "h", RunID: "monday", Queue: queue}, time.Second)
+	j := jobWithLease(nil, backends.State{Holder: "h", RunID: "monday", Queue: queue}, time.Second)
 
 	wants(t, "the summary", j.Summary, ", 2 standing by, 1 run waiting")
 }
 
 func TestAHungJobShowsOnItsHost(t *testing.T) {
-	j := holding(ago(backends.Succeeded, 3*hour, 4*hour, 5*hour, 6*hour, 7*hour), backends.State{Holder: "h"}, 2*hour)
+	j := jobWithLease(ago(backends.Succeeded, 3*hour, 4*hour, 5*hour, 6*hour, 7*hour), backends.State{Holder: "h"}, 2*hour)
 	row := hostRows(&View{At: morning, Jobs: []*Job{j}}, newWindow("24h", morning), true)[0]
 
 	wants(t, "the row", row.Running+string(row.Lane), "Running k (slow)", `<rect class="run slow"`)

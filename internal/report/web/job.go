@@ -19,9 +19,9 @@ import (
 const running backends.Outcome = "running"
 
 // overdueReason is the Reason of a run in progress whose holder has missed a heartbeat.
-const overdue = "may be dead"
+const overdueReason = "may be dead"
 
-func mayBeDead(r *backends.Record) bool { return r.Outcome == running && r.Reason == overdue }
+func mayBeDead(r *backends.Record) bool { return r.Outcome == running && r.Reason == overdueReason }
 
 // Job is the history and current state of a key, or of a group of keys.
 type Job struct {
@@ -55,7 +55,7 @@ func (j *Job) Trouble() bool { return j.State <= stateSlow }
 
 // worstFirst orders jobs by state, then by how recently they became unhealthy, then by their number
 // of unresolved runs, and finally by name.
-func worst(a, b *Job) int {
+func worstFirst(a, b *Job) int {
 	since := 0
 	if a.Trouble() {
 		since = b.Since.Compare(a.Since)
@@ -75,7 +75,7 @@ func (j *Job) addRecords(records []*backends.Record) {
 			j.Slots = max(j.Slots, *r.Slot+1)
 		}
 	}
-	slices.SortStableFunc(j.Runs, newest)
+	slices.SortStableFunc(j.Runs, newestFirst)
 }
 
 func newJob(e *backends.Entry, v health.Verdict) *Job {
@@ -98,7 +98,7 @@ func (j *Job) addMissed(e *backends.Entry) {
 }
 
 // causesLateState reports whether gap is the reason why the job is currently late.
-func (j *Job) overdue(gap *backends.Record) bool {
+func (j *Job) causesLateState(gap *backends.Record) bool {
 	return j.State == stateLate && !j.NeverFinishes() && j.keys == 0 && !gap.StartedAt.Before(j.Since)
 }
 
@@ -118,7 +118,7 @@ func (j *Job) addRunning(e *backends.Entry) {
 			held.Reason = reason.For(s.Job)
 		}
 		if s.Overdue && s.Job == "" {
-			held.Reason = overdue
+			held.Reason = overdueReason
 		}
 
 		if j.Health == health.Slow && s.Job == "" && (s.Overdue || health.TooLong(e, held.StartedAt)) {
@@ -163,7 +163,7 @@ func (j *Job) describe(now time.Time) {
 	case j.State == statePaused:
 		j.paused(now)
 	case j.State == stateSlow && j.Overdue != nil:
-		j.Summary, j.Detail = "May have died on "+j.Overdue.Holder, upper(silence(j.Overdue, now))
+		j.Summary, j.Detail = "May have died on "+j.Overdue.Holder, upper(describeOverdue(j.Overdue, now))
 	case len(j.Held) > 0:
 		j.running(now)
 	case j.Last == nil && len(j.states) > 0 && j.states[0].Token > 0: // held before, but not by its own job
@@ -171,7 +171,7 @@ func (j *Job) describe(now time.Time) {
 	case j.Last == nil:
 		j.Summary = "Has not run yet"
 	default:
-		j.Summary = upper(verb(j.Last)) + " " + span(now.Sub(j.Last.EndedAt)) + " ago"
+		j.Summary = upper(outcomePhrase(j.Last)) + " " + span(now.Sub(j.Last.EndedAt)) + " ago"
 	}
 
 	if j.keys == 0 && j.State == stateRunning && j.Pause != nil {
@@ -180,16 +180,16 @@ func (j *Job) describe(now time.Time) {
 }
 
 // inferredGap is a period in which an unscheduled job was expected to run but did not.
-type hole struct{ from, to time.Time }
+type inferredGap struct{ from, to time.Time }
 
 // inferGaps infers the gaps of an unscheduled job from its usual interval. It ignores up to two
 // consecutive missed runs, because a daily job may skip weekends.
-func (j *Job) holes() (all []hole) {
+func (j *Job) inferGaps() (all []inferredGap) {
 	for i := 1; i < len(j.Runs) && j.Every > 0 && j.Schedule == ""; i++ {
-		h := hole{j.Runs[i].StartedAt.Add(j.Every), j.Runs[i-1].StartedAt}
-		paused := slices.ContainsFunc(j.Pauses, func(p backends.PastPause) bool { return p.From.Before(h.to) && p.To.After(h.from) })
-		if h.to.Sub(h.from) > 2*j.Every+j.Every/4 && !paused {
-			all = append(all, h)
+		g := inferredGap{j.Runs[i].StartedAt.Add(j.Every), j.Runs[i-1].StartedAt}
+		paused := slices.ContainsFunc(j.Pauses, func(p backends.PastPause) bool { return p.From.Before(g.to) && p.To.After(g.from) })
+		if g.to.Sub(g.from) > 2*j.Every+j.Every/4 && !paused {
+			all = append(all, g)
 		}
 	}
 	return all
@@ -221,9 +221,9 @@ func (j *Job) failing(now time.Time) {
 	case !last.Outcome.Started():
 		j.Summary = fmt.Sprintf("Unable to start since %s, %d times in a row", clock(first.StartedAt, now), n)
 	case n == 1 && terminal.EndIsUnknown(last):
-		j.Summary = "Started " + moment(last.StartedAt, now) + ", and " + verb(last)
+		j.Summary = "Started " + moment(last.StartedAt, now) + ", and " + outcomePhrase(last)
 	case n == 1:
-		j.Summary = upper(verb(last)) + " " + moment(last.EndedAt, now)
+		j.Summary = upper(outcomePhrase(last)) + " " + moment(last.EndedAt, now)
 	default:
 		j.Summary = fmt.Sprintf("Failing since %s, %d times in a row", clock(first.StartedAt, now), n)
 	}
@@ -234,8 +234,8 @@ func (j *Job) failing(now time.Time) {
 		j.Detail = fmt.Sprintf("Exit code %d on %s", *last.ExitCode, last.Holder)
 	}
 
-	if sign := lastSign(last, now); sign != "" {
-		j.Detail += ", " + sign
+	if heartbeat := lastHeartbeat(last, now); heartbeat != "" {
+		j.Detail += ", " + heartbeat
 	}
 
 	why, log, _ := reason.CutNoOutput(terminal.Reason(last))
@@ -246,9 +246,9 @@ func (j *Job) failing(now time.Time) {
 		j.Detail += ": " + why
 	}
 
-	switch holder := terminal.RepeatOf(j.facts(last.Key), last).RunningOn; {
+	switch holder := terminal.RerunOf(j.facts(last.Key), last).RunningOn; {
 	case j.Overdue != nil:
-		j.Detail += ". Its next run, on " + j.Overdue.Holder + ", may be dead: " + silence(j.Overdue, now)
+		j.Detail += ". Its next run, on " + j.Overdue.Holder + ", may be dead: " + describeOverdue(j.Overdue, now)
 	case holder != "":
 		j.Detail += ". Running again on " + holder
 	}

@@ -62,14 +62,14 @@ func TestJobStates(t *testing.T) {
 		{ago(backends.NotStarted, 9*day), "failing", "Could not start on 8 Dec at 08:14"},
 		{ago(backends.Crashed, hour), "failing", "Started at 07:14, and crashed"},
 	} {
-		if j := assessed(c.runs); j.State.String() != c.state || j.Summary != c.says {
+		if j := jobWithRecords(c.runs); j.State.String() != c.state || j.Summary != c.says {
 			t.Errorf("%s: %q, want %s: %q", j.State, j.Summary, c.state, c.says)
 		}
 	}
 }
 
 // jobWithRecords returns a job with the given records, evaluated at the time morning.
-func assessed(records ...[]*backends.Record) *Job {
+func jobWithRecords(records ...[]*backends.Record) *Job {
 	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}}}
 	for _, r := range slices.Concat(records...) {
 		e.Recent = append(e.Recent, *r)
@@ -84,7 +84,7 @@ func assessed(records ...[]*backends.Record) *Job {
 func TestHeadlines(t *testing.T) {
 	ok, failed := ago(backends.Succeeded, hour), ago(backends.Failed, 2*hour)
 	paused := func(age time.Duration) *Job {
-		j := assessed(ok)
+		j := jobWithRecords(ok)
 		j.Pause = &backends.State{Holder: "maria", Reason: "repairs", AcquiredAt: new(morning.Add(-age))}
 		return j
 	}
@@ -92,28 +92,28 @@ func TestHeadlines(t *testing.T) {
 	for want, v := range map[string]*View{
 		"No runs yet": {At: morning},
 		"Reading the store / The initial load can take a moment": {},
-		"k is healthy / Most recent problem: k failed at 06:14.": {At: morning, Jobs: []*Job{assessed(ok, failed)}},
-		"k needs attention / The other job is healthy.":          {At: morning, Jobs: []*Job{assessed(failed), assessed(ok)}},
-		"No runs yet / ": {At: morning, Jobs: []*Job{assessed()}},
+		"k is healthy / Most recent problem: k failed at 06:14.": {At: morning, Jobs: []*Job{jobWithRecords(ok, failed)}},
+		"k needs attention / The other job is healthy.":          {At: morning, Jobs: []*Job{jobWithRecords(failed), jobWithRecords(ok)}},
+		"No runs yet / ": {At: morning, Jobs: []*Job{jobWithRecords()}},
 		"All 2 jobs are paused / The oldest pause was set 20 days ago by maria: repairs.": {At: morning, Jobs: []*Job{paused(day), paused(20 * day)}},
-		"1 job is healthy, 1 job is paused / The pause was set 1 day ago":                 {At: morning, Jobs: []*Job{paused(day), assessed(ok), assessed()}},
+		"1 job is healthy, 1 job is paused / The pause was set 1 day ago":                 {At: morning, Jobs: []*Job{paused(day), jobWithRecords(ok), jobWithRecords()}},
 	} {
 		p := newPage(v, "", nil)
 		wants(t, "the headline", p.Head+" / "+p.Sub, want)
 	}
-	v := &View{At: morning, Jobs: []*Job{assessed(ago(backends.Done, 0))}}
+	v := &View{At: morning, Jobs: []*Job{jobWithRecords(ago(backends.Done, 0))}}
 	wants(t, "the title", newPage(v, "run", url.Values{"key": {"k"}, "at": {"2026-12-17T08:14:00Z"}}).Title, "k was already done")
 }
 
 func TestALateJobNamesThePauseThatCausedIt(t *testing.T) {
-	j := assessed(scheduled(ago(backends.Succeeded, day)))
+	j := jobWithRecords(scheduled(ago(backends.Succeeded, day)))
 	j.Pauses = []backends.PastPause{{By: "maria", Reason: "new API", From: morning.Add(-6 * hour), To: morning}}
 	j.describe(morning)
 	wants(t, "the detail", j.Detail, "At that time the job was paused by maria: new API")
 }
 
 // A job that did not run all night is healthy again by morning, so the timeline must show the gap.
-func TestHolesAreShown(t *testing.T) {
+func TestInferredGapsAreShown(t *testing.T) {
 	const ok = backends.Succeeded
 	runs := func(ages ...int) (all []*backends.Record) {
 		for _, age := range ages {
@@ -133,12 +133,12 @@ func TestHolesAreShown(t *testing.T) {
 		{"irregular", runs(1, 6, 7, 20, 28, 29, 50), 0, 0},
 		{"daily, but not at the weekend", runs(24, 96, 120, 144), 0, 0},
 	} {
-		j := assessed(c.runs)
+		j := jobWithRecords(c.runs)
 		if c.pause > 0 {
 			j.Pauses = []backends.PastPause{{From: morning.Add(-c.pause), To: morning.Add(-hour)}}
 		}
 		if strings.Count(string(jobLane(newWindow("7d", morning), j)), "Did not run\nusually ") != c.holes {
-			t.Errorf("%s: wrong number of gaps drawn; inferred %v from the interval %v", c.what, j.holes(), j.Every)
+			t.Errorf("%s: wrong number of gaps drawn; inferred %v from the interval %v", c.what, j.inferGaps(), j.Every)
 		}
 	}
 }

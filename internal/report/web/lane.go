@@ -39,8 +39,8 @@ func blockOf(r *backends.Record, w Window) block {
 	if b.class == "none" { // never started, so use a fixed width
 		b.to = b.from.Add(5 * w.pixel())
 	}
-	if sign := terminal.LastSign(r); !sign.IsZero() { // do not draw the rest of the lease as running time
-		b.to = sign
+	if heartbeat := terminal.LastHeartbeat(r); !heartbeat.IsZero() { // do not draw the rest of the lease as running time
+		b.to = heartbeat
 	}
 	return b
 }
@@ -50,7 +50,7 @@ func (b *block) link(w Window) (begin, end string) {
 	when := clock(b.StartedAt, w.Now)
 	switch {
 	case mayBeDead(b.Record):
-		when += " on " + b.Holder + ", which " + overdue
+		when += " on " + b.Holder + ", which " + overdueReason
 	case terminal.HasDuration(b.Record):
 		when += fmt.Sprintf(" to %s, %s on %s", b.EndedAt.In(w.Now.Location()).Format("15:04"), span(took(b.Record)), b.Holder)
 	case b.Outcome.Started():
@@ -58,7 +58,7 @@ func (b *block) link(w Window) (begin, end string) {
 	}
 
 	return `<a href="` + html.EscapeString(runURL(b.Record)) + `" tabindex="-1">`,
-		"<title>" + html.EscapeString(nameOf(b.Record)+"\n"+upper(verb(b.Record))+"\n"+when) + "</title></a>"
+		"<title>" + html.EscapeString(nameOf(b.Record)+"\n"+upper(outcomePhrase(b.Record))+"\n"+when) + "</title></a>"
 }
 
 // lane draws runs on a timeline, as SVG.
@@ -103,7 +103,7 @@ func (l *lane) gap(r *backends.Record) {
 
 	fmt.Fprintf(l, `<a href="%s" tabindex="-1">`, html.EscapeString(runURL(r)))
 	l.rect("late missed", r.StartedAt, r.EndedAt.Add(4*l.w.pixel()), "")
-	l.WriteString("<title>" + html.EscapeString(nameOf(r)+"\n"+upper(verb(r))+"\n"+when) + "</title></a>")
+	l.WriteString("<title>" + html.EscapeString(nameOf(r)+"\n"+upper(outcomePhrase(r))+"\n"+when) + "</title></a>")
 }
 
 // jobLane draws the timeline of a job, with a block for each run on a thin track line.
@@ -120,13 +120,13 @@ func jobLane(w Window, j *Job) template.HTML {
 		l.rect("late", j.Since, w.Now, j.Name()+"\nHas not started\nexpected "+moment(j.Since, w.Now))
 	}
 	for _, gap := range j.missed(w.From) {
-		if !j.overdue(gap) {
+		if !j.causesLateState(gap) {
 			l.gap(gap)
 		}
 	}
-	for _, h := range j.holes() {
-		if h.to.After(w.From) {
-			l.rect("late", h.from, h.to, j.Name()+"\nDid not run\nusually "+frequency(j.Every))
+	for _, g := range j.inferGaps() {
+		if g.to.After(w.From) {
+			l.rect("late", g.from, g.to, j.Name()+"\nDid not run\nusually "+frequency(j.Every))
 		}
 	}
 	for _, p := range j.Pauses {

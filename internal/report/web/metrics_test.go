@@ -22,44 +22,44 @@ func TestEveryOutcomeIsExplained(t *testing.T) {
 }
 
 // metricsReader is a reader of a memory store whose clock the test controls.
-type counter struct {
+type metricsReader struct {
 	*reader
 	t   *testing.T
 	b   backends.Backend
 	now time.Time
 }
 
-func newCounter(t *testing.T, keep int) *counter {
-	c := &counter{t: t, now: morning}
-	c.b = lease.New(memory.New(func() time.Time { return c.now }), backends.Options{Keep: backends.Keep{Runs: keep}})
-	c.reader = newReader(optionsFor(core.Of(c.b)))
-	return c
+func newMetricsReader(t *testing.T, keep int) *metricsReader {
+	m := &metricsReader{t: t, now: morning}
+	m.b = lease.New(memory.New(func() time.Time { return m.now }), backends.Options{Keep: backends.Keep{Runs: keep}})
+	m.reader = newReader(optionsFor(core.Of(m.b)))
+	return m
 }
 
 // wants polls the store and checks that the metrics contain lines. It first advances the clock by
 // two minutes, so that the poll also rereads refusals.
-func (c *counter) wants(lines ...string) {
-	c.t.Helper()
-	c.now = c.now.Add(2 * time.Minute)
-	if _, err := c.poll(c.t.Context()); err != nil {
-		c.t.Fatal(err)
+func (m *metricsReader) wants(lines ...string) {
+	m.t.Helper()
+	m.now = m.now.Add(2 * time.Minute)
+	if _, err := m.poll(m.t.Context()); err != nil {
+		m.t.Fatal(err)
 	}
 	var b strings.Builder
-	c.metrics.Print(&b)
+	m.metrics.Print(&b)
 	for _, want := range lines {
-		wants(c.t, "/metrics", b.String(), want+"\n")
+		wants(m.t, "/metrics", b.String(), want+"\n")
 	}
 }
 
-func (c *counter) acquire(last bool) backends.Lease {
-	c.now = c.now.Add(time.Millisecond)
-	l, _ := c.b.Acquire(c.t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: time.Hour, Slots: 1, Last: last, Waited: 2 * time.Second})
+func (m *metricsReader) acquire(last bool) backends.Lease {
+	m.now = m.now.Add(time.Millisecond)
+	l, _ := m.b.Acquire(m.t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "h", TTL: time.Hour, Slots: 1, Last: last, Waited: 2 * time.Second})
 	return l
 }
 
 // A counter must not decrease when the store deletes old records, and must not count a run twice.
 func TestCountersOutliveTheHistory(t *testing.T) {
-	c, total := newCounter(t, 5), 0
+	c, total := newMetricsReader(t, 5), 0
 	for _, n := range []int{3, 0, 1, 5, 2, 0} {
 		for range n {
 			run(t, c.b, "k", backends.Succeeded)
@@ -73,7 +73,7 @@ func TestCountersOutliveTheHistory(t *testing.T) {
 // is counted too.
 func TestMetricsFollowACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := newCounter(t, 1000)
+		c := newMetricsReader(t, 1000)
 		l := c.acquire(false)
 		for range 3 {
 			c.acquire(true) // refused
@@ -94,8 +94,8 @@ func TestMetricsFollowACrash(t *testing.T) {
 }
 
 // Skips by hosts that start the same crontab entry simultaneously are not contention.
-func TestOnlyALaterRunIsBlocked(t *testing.T) {
-	c := newCounter(t, 1000)
+func TestSimultaneousSkipsDoNotCountAsBlocked(t *testing.T) {
+	c := newMetricsReader(t, 1000)
 	for range 3 {
 		c.acquire(true)
 	}

@@ -19,7 +19,7 @@ func name(key, about string) string {
 		return key
 	}
 
-	what, _ := cutFolder(about)
+	what, _ := cutDirectory(about)
 	return what
 }
 
@@ -33,13 +33,13 @@ func aside(key, about string) string {
 		return about
 	}
 
-	_, where := cutFolder(about)
+	_, where := cutDirectory(about)
 	return key + where
 }
 
 // cutDirectory splits the " in /DIRECTORY" suffix off the description of a job converted from a
 // crontab. With the suffix, every name would take two lines.
-func cutFolder(about string) (what, where string) {
+func cutDirectory(about string) (what, where string) {
 	if i := strings.LastIndex(about, " in /"); i > 0 {
 		return about[:i], about[i:]
 	}

@@ -47,7 +47,7 @@ func newConvertedShop(now time.Time) *shop {
 	return s
 }
 
-func TestConvertedJobsCanBeRead(t *testing.T) {
+func TestConvertedJobsHaveReadableNamesAndSchedules(t *testing.T) {
 	denver, err := time.LoadLocation("America/Denver")
 	if err != nil {
 		t.Fatal(err)

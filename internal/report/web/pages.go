@@ -53,11 +53,11 @@ type Count struct {
 // functions returns the template functions.
 func functions(advise terminal.Adviser) template.FuncMap {
 	return template.FuncMap{
-		"span": span, "frequency": frequency, "outcomePhrase": verb, "upper": upper, "runURL": runURL, "took": took,
+		"span": span, "frequency": frequency, "outcomePhrase": outcomePhrase, "upper": upper, "runURL": runURL, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
-		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": said, "lastLines": lastLines,
+		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": runSummary, "lastLines": lastLines,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
-		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastSign, "whenAndWhere": whenAndWhere,
+		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastHeartbeat, "whenAndWhere": whenAndWhere,
 		"mayBeDead":    mayBeDead,
 		"doctor":       advise.Doctor,
 		"choices":      func(j *Job) []terminal.Choice { return choices(advise, j) },
@@ -183,7 +183,7 @@ func (p *Page) run() {
 		return
 	}
 	r := all[i]
-	p.Name, p.Title, p.Run = "run", nameOf(r)+" "+verb(r), r
+	p.Name, p.Title, p.Run = "run", nameOf(r)+" "+outcomePhrase(r), r
 	p.Others = []*Output{p.outputOf(r)}
 	if n := slices.IndexFunc(all[i+1:], func(r *backends.Record) bool { return r.Outcome.Started() }); n >= 0 {
 		p.Before = all[i+1+n]

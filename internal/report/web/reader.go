@@ -31,7 +31,7 @@ type View struct {
 	Jobs  []*Job    // worst first
 
 	fleet   roster.Fleet
-	acts    []backends.Record // operator actions, newest first
+	audit   []backends.Record // operator actions, newest first
 	groups  groups
 	metrics *metrics.Set
 }
@@ -87,15 +87,15 @@ func (r *reader) run(ctx context.Context) {
 		began := time.Now()
 		v, err := r.poll(ctx)
 		took := time.Since(began)
-		pause := max(pollInterval-took, 4*took)
+		delay := max(pollInterval-took, 4*took)
 		if err != nil { // keep showing the last successful view
 			r.close()
-			v, pause = r.latest.Load().View, pollInterval-took
+			v, delay = r.latest.Load().View, pollInterval-took
 			v.Err = err
 		}
-		old := r.latest.Swap(&result{v, time.Now().Add(pause + pollInterval), make(chan struct{})})
+		old := r.latest.Swap(&result{v, time.Now().Add(delay + pollInterval), make(chan struct{})})
 		close(old.replaced)
-		backends.Sleep(ctx, pause)
+		backends.Sleep(ctx, delay)
 	}
 }
 
@@ -145,7 +145,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
-	acts, err := r.acts(ctx)
+	audit, err := r.readAudit(ctx)
 	if err != nil {
 		return View{}, err
 	}
@@ -160,7 +160,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
-	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), fleet: hosts, acts: acts, groups: r.o.Groups, metrics: r.metrics.End()}
+	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), fleet: hosts, audit: audit, groups: r.o.Groups, metrics: r.metrics.End()}
 	r.snapshots.reset(r.source)
 	r.cache.tidy(r.feed.Gone)
 	for name, j := range jobs {
@@ -168,13 +168,13 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		j.addRecords(r.cache[bucket{job: name, refused: true}])
 		j.describe(v.At)
 	}
-	v.Jobs = slices.SortedFunc(maps.Values(jobs), worst)
+	v.Jobs = slices.SortedFunc(maps.Values(jobs), worstFirst)
 
 	return v, nil
 }
 
 // readAudit reads the audit log of operator actions, which takes one request.
-func (r *reader) acts(ctx context.Context) ([]backends.Record, error) {
+func (r *reader) readAudit(ctx context.Context) ([]backends.Record, error) {
 	if r.o.MetricsOnly {
 		return nil, nil
 	}
@@ -182,7 +182,7 @@ func (r *reader) acts(ctx context.Context) ([]backends.Record, error) {
 }
 
 // add adds one polled key to the metrics, the cache, jobs and fleet.
-func (r *reader) add(jobs map[string]*Job, all roster.Fleet, e *backends.Entry, news []survey.News) {
+func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *backends.Entry, news []survey.News) {
 	name, grouped := groups(r.o.Groups).jobOf(e.Key)
 	verdict, hosts := health.Judge(e), roster.Hosts(e)
 
@@ -192,7 +192,7 @@ func (r *reader) add(jobs map[string]*Job, all roster.Fleet, e *backends.Entry, 
 	}
 
 	r.cache.add(name, e.Records)
-	addHosts(all, e, hosts)
+	addHosts(fleet, e, hosts)
 	if !grouped {
 		jobs[name] = newJob(e, verdict)
 		jobs[name].Hosts = hosts

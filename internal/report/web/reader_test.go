@@ -26,22 +26,22 @@ type flaky struct {
 	dead  atomic.Bool
 }
 
-func (m *flaky) Now(ctx context.Context) (time.Time, error) {
-	m.polls.Add(1)
-	if m.dead.Load() {
+func (f *flaky) Now(ctx context.Context) (time.Time, error) {
+	f.polls.Add(1)
+	if f.dead.Load() {
 		<-ctx.Done()
 		return time.Time{}, errors.New("no answer")
 	}
-	return m.Backend.Now(ctx)
+	return f.Backend.Now(ctx)
 }
 
 func newFlaky() (*flaky, Options) {
-	m := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
-	m.Surveyor = core.Of(m.Backend)
-	m.Reader = m.Backend.(snapshot.Reader)
-	o := optionsFor(m)
+	f := &flaky{Backend: lease.New(memory.New(nil), backends.Options{})}
+	f.Surveyor = core.Of(f.Backend)
+	f.Reader = f.Backend.(snapshot.Reader)
+	o := optionsFor(f)
 	o.Timeout = 5 * time.Second
-	return m, o
+	return f, o
 }
 
 func run(t *testing.T, b backends.Backend, key string, o backends.Outcome) {
@@ -70,7 +70,7 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		m, o := newFlaky()
+		store, o := newFlaky()
 		h := New(t.Context(), o) // outlives the viewers
 		all := make([]*viewer, 100)
 		for i := range all {
@@ -78,10 +78,10 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 			go h.ServeHTTP(all[i], httptest.NewRequest("GET", "/events", nil).WithContext(ctx))
 		}
 		time.Sleep(time.Minute)
-		if n := m.polls.Load(); n < 10 || n > 13 {
+		if n := store.polls.Load(); n < 10 || n > 13 {
 			t.Errorf("100 viewers caused %d polls in a minute, want 10 to 13", n)
 		}
-		run(t, m.Backend, "news", backends.Failed)
+		run(t, store.Backend, "news", backends.Failed)
 		time.Sleep(10 * time.Second)
 		for _, v := range all {
 			if v.updates.Load() < 10 {
@@ -91,9 +91,9 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 		wants(t, "the page", text(get(t, h, "/").Body.String()), "news needs attention")
 		cancel()
 		synctest.Wait()
-		m.polls.Store(0)
+		store.polls.Store(0)
 		time.Sleep(time.Hour)
-		if n := m.polls.Load(); n > 1 {
+		if n := store.polls.Load(); n > 1 {
 			t.Errorf("got %d polls without viewers, want at most 1", n)
 		}
 	})
@@ -101,12 +101,12 @@ func TestUpdatesReachEveryViewer(t *testing.T) {
 
 func TestAMinimumHoldIsNotARunningJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, o := newFlaky()
+		store, o := newFlaky()
 		r := newReader(o)
-		l, _ := m.Acquire(t.Context(), backends.Request{Key: "k", Owner: "o", TTL: time.Minute, HoldAtLeast: time.Hour, Slots: 1})
+		l, _ := store.Acquire(t.Context(), backends.Request{Key: "k", Owner: "o", TTL: time.Minute, HoldAtLeast: time.Hour, Slots: 1})
 		for _, want := range []state{stateRunning, stateFine, statePaused} {
-			if _ = m.Resume(t.Context(), "k"); want != stateFine {
-				_ = m.Pause(t.Context(), "k", backends.Pause{Reason: backends.MinimumHold})
+			if _ = store.Resume(t.Context(), "k"); want != stateFine {
+				_ = store.Pause(t.Context(), "k", backends.Pause{Reason: backends.MinimumHold})
 			}
 			if v, err := r.poll(t.Context()); err != nil || v.Jobs[0].State != want {
 				t.Errorf("%+v, %v; want %s", v.Jobs[0], err, want)
@@ -119,14 +119,14 @@ func TestAMinimumHoldIsNotARunningJob(t *testing.T) {
 func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		m, o := newFlaky()
-		run(t, m.Backend, "k", backends.Succeeded)
+		store, o := newFlaky()
+		run(t, store.Backend, "k", backends.Succeeded)
 		h := New(ctx, o)
 		v := &viewer{ResponseRecorder: httptest.NewRecorder()}
 		go h.ServeHTTP(v, httptest.NewRequest("GET", "/events", nil).WithContext(ctx))
 		time.Sleep(time.Minute + time.Second)
 		for range 3 {
-			m.dead.Store(true)
+			store.dead.Store(true)
 			before := v.updates.Load()
 			time.Sleep(10 * time.Second)
 			if v.updates.Load() == before {
@@ -138,7 +138,7 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 					t.Errorf("%s: got %d %s, want 503 with the store's error", path, w.Code, w.Body)
 				}
 			}
-			m.dead.Store(false)
+			store.dead.Store(false)
 			time.Sleep(10 * time.Second)
 			wants(t, "the page after recovery", text(get(t, h, "/").Body.String()), "k is healthy")
 		}
@@ -146,11 +146,11 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 }
 
 // A store that has been unreachable from the start must not appear empty.
-func TestAStoreThatNeverAnswered(t *testing.T) {
+func TestAStoreThatWasNeverReachable(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx := t.Context()
-		m, o := newFlaky()
-		m.dead.Store(true)
+		store, o := newFlaky()
+		store.dead.Store(true)
 		page := text(get(t, New(ctx, o), "/").Body.String())
 		wants(t, "the page", page, "The store is unavailable Every attempt to read the store has failed")
 		if strings.Contains(page, "No runs") {
@@ -167,19 +167,19 @@ func TestTheAPIFailsUntilTheFirstPollEnds(t *testing.T) {
 }
 
 // The cache is bounded, but keeps some records of every key.
-func TestOldRecordsAreForgotten(t *testing.T) {
-	p := cache{}
+func TestCacheEvictsOldRecords(t *testing.T) {
+	c := cache{}
 	for i := range 50 {
 		var some []backends.Record
 		for n := range 1000 {
 			some = append(some, backends.Record{Key: string(rune('a' + i)), Token: int64(n + 1), EndedAt: morning.Add(time.Duration(n-1000*i) * time.Second)})
 		}
-		p.add(some[0].Key, some)
+		c.add(some[0].Key, some)
 	}
-	p.tidy(func(*backends.Record) bool { return false })
+	c.tidy(func(*backends.Record) bool { return false })
 
 	sum := 0
-	for at, records := range p {
+	for at, records := range c {
 		if sum += len(records); len(records) < minPerKey || records[0].Token != 1000 {
 			t.Errorf("%q has %d records, the newest is %d", at.job, len(records), records[0].Token)
 		}
@@ -189,7 +189,7 @@ func TestOldRecordsAreForgotten(t *testing.T) {
 	}
 }
 
-func TestAKeyThatIsGoneLeavesThePage(t *testing.T) {
+func TestADeletedKeyLeavesThePage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		b := lease.New(s, backends.Options{})

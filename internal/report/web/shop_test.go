@@ -73,8 +73,8 @@ var hosts = []string{"web-1", "web-2", "worker-1", "worker-2", "jobs-7d9f4-x2klp
 // newShop returns a shop in which three jobs need attention at the time now.
 func newShop(now time.Time) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: now}
-	s.quiet()
-	s.trouble()
+	s.addHealthyJobs()
+	s.addProblemJobs()
 	s.schedule()
 	s.ticks = map[string][]backends.Stretch{"cart-cleanup": {
 		{Fate: backends.TickMissed, Schedule: "20 * * * *", Zone: "UTC", First: s.at(0, 2, 20), Last: s.at(0, 5, 20), Ticks: 4}}}
@@ -166,7 +166,7 @@ func (s *shop) every(key string, step, offset, took time.Duration, skips float64
 	}
 }
 
-func (s *shop) quiet() {
+func (s *shop) addHealthyJobs() {
 	const day = 24 * time.Hour
 	s.every("daily-report", day, 5*time.Hour+30*time.Minute, 18*time.Minute, .9)
 	s.every("cart-cleanup", time.Hour, 20*time.Minute, 8*time.Second, .4, s.at(0, 2, 20), s.at(0, 3, 20), s.at(0, 4, 20), s.at(0, 5, 20))
@@ -185,7 +185,7 @@ func (s *shop) quiet() {
 	}
 }
 
-func (s *shop) trouble() {
+func (s *shop) addProblemJobs() {
 	const day = 24 * time.Hour
 	s.every("supplier-invoices", day, 6*time.Hour, 34*time.Minute, .9, s.at(0, 6, 0))
 	for i, m := range []int{0, 45} {

@@ -142,7 +142,7 @@ func TestOnlyTheNewestUnresolvedRunsShowOutput(t *testing.T) {
 	})
 }
 
-func TestPageDoesNotDenyOutputThatItsCacheDropped(t *testing.T) {
+func TestPageSuggestsLogsForEvictedOutput(t *testing.T) {
 	withPayments(t, func(p payments) {
 		p.end(p.start(""), time.Second, backends.End{Outcome: backends.TimedOut, Output: "card 3"})
 		for range maxOutputs {

@@ -36,7 +36,7 @@ type Options struct {
 	Zone    *time.Location                // the time zone for displayed times
 	Prefix  string                        // show only keys with this prefix
 	Groups  []string                      // key prefixes, each shown as one job
-	Hosts   Hosts                         // the accepted Host headers
+	Hosts   AllowedHosts                  // the accepted Host headers
 	Advise  terminal.Adviser              // builds the suggested commands
 
 	// MetricsOnly serves only /metrics and /healthz, because the page and the records can reveal

@@ -26,14 +26,14 @@ var morning = time.Date(2026, 12, 17, 8, 14, 0, 0, time.UTC)
 
 // unclosableSource ignores Close, so that a test can keep using the store after the page has closed
 // it.
-type source struct{ survey.Source }
+type unclosableSource struct{ survey.Source }
 
-func (source) Close() error { return nil }
+func (unclosableSource) Close() error { return nil }
 
 const nightly = "CRON_TZ=UTC 0 3 * * *"
 
 func optionsFor(store survey.Source) Options {
-	open := func() (survey.Source, error) { return source{store}, nil }
+	open := func() (survey.Source, error) { return unclosableSource{store}, nil }
 	return Options{Open: open, Timeout: time.Minute, Zone: time.UTC}
 }
 
@@ -68,7 +68,7 @@ func newestRun(t *testing.T, page string) string {
 	return html.UnescapeString(link[1])
 }
 
-func TestPagesSayWhatIsWrong(t *testing.T) {
+func TestPagesDescribeProblems(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
 	wants(t, "the overview", text(get(t, h, "/").Body.String()), "3 jobs need attention, 1 job is paused The other 10 jobs are healthy, 2 running.",
 		"supplier-invoices Fetches and books the invoices of all suppliers Failing since 06:00, 2 times in a row Exit code 2 on web-1 supplier-invoices: gave up, nothing was booked",
@@ -136,7 +136,7 @@ func TestAMonthIsShown(t *testing.T) {
 }
 
 func TestPodsShareARow(t *testing.T) {
-	s := crowd(3, 1000)
+	s := newLargeShop(3, 1000)
 	for i := range s.all[:2900] {
 		s.all[i].Holder, s.all[i].Outcome = fmt.Sprint("pod-", i), []backends.Outcome{backends.Succeeded, backends.Failed}[i%2]
 	}
@@ -172,7 +172,7 @@ func TestPastPausesAreDrawn(t *testing.T) {
 }
 
 // Markup and control characters in keys and reasons must be shown, not interpreted.
-func TestTextStaysText(t *testing.T) {
+func TestUntrustedTextIsEscaped(t *testing.T) {
 	const evil = "<img src=x onerror=alert(1)>\"'&amp;\x1b[31m\u202e\u009b"
 	b := lease.New(memory.New(nil), backends.Options{})
 	for _, key := range []string{evil, evil + "2"} {
@@ -231,8 +231,8 @@ func TestAnyPrefixWorks(t *testing.T) {
 	}
 }
 
-func TestNothingCanBeChanged(t *testing.T) {
-	h := New(t.Context(), optionsFor(crowd(1, 1)))
+func TestThePageIsReadOnly(t *testing.T) {
+	h := New(t.Context(), optionsFor(newLargeShop(1, 1)))
 	for _, method := range []string{"POST", "PUT", "DELETE", "PATCH", "OPTIONS"} {
 		for _, path := range []string{"/", "/job?key=backup", "/api/status", "/metrics", "/style.css"} {
 			w := httptest.NewRecorder()
@@ -245,7 +245,7 @@ func TestNothingCanBeChanged(t *testing.T) {
 
 // testscripts/scripts/serve.txtar checks that the API's JSON lines match the output of --json.
 func TestTheAPISelectsRecords(t *testing.T) {
-	h := New(t.Context(), optionsFor(crowd(2, 3)))
+	h := New(t.Context(), optionsFor(newLargeShop(2, 3)))
 	all := get(t, h, "/api/history?key=job-001").Body.String()
 	two := get(t, h, "/api/history?key=job-001&n=2").Body.String()
 	if strings.Count(all, "job-001") != 3 || strings.Contains(all, "job-000") || strings.Count(two, "\n") != 2 || !strings.HasPrefix(all, two) {
@@ -259,7 +259,7 @@ func TestTheAPISelectsRecords(t *testing.T) {
 }
 
 // newLargeShop returns a store with the given number of jobs, and of successful runs per job.
-func crowd(jobs, runs int) *shop {
+func newLargeShop(jobs, runs int) *shop {
 	s := &shop{r: rand.New(rand.NewSource(7)), now: morning}
 	for i := range jobs {
 		for n := range runs {
@@ -272,7 +272,7 @@ func crowd(jobs, runs int) *shop {
 }
 
 func TestManyJobsFitIntoASmallPage(t *testing.T) {
-	h := New(t.Context(), optionsFor(crowd(600, 16)))
+	h := New(t.Context(), optionsFor(newLargeShop(600, 16)))
 	r, w := httptest.NewRequest("GET", "/", nil), httptest.NewRecorder()
 	r.Header.Set("Accept-Encoding", "gzip")
 	h.ServeHTTP(w, r)

@@ -67,7 +67,7 @@ func (w Window) step() time.Duration {
 }
 
 // gridTimes returns the round wall-clock times within the window, at which grid lines are drawn.
-func (w Window) ticks() (all []time.Time) {
+func (w Window) gridTimes() (all []time.Time) {
 	step := w.step()
 	_, seconds := w.From.In(w.Now.Location()).Zone()
 	zone := time.Duration(seconds) * time.Second
@@ -90,7 +90,7 @@ func (w Window) Grid() template.HTML {
 	line := func(class string, t time.Time) {
 		fmt.Fprintf(&b, `<line class="%s" x1="%s" x2="%s" y2="100%%"/>`, class, percent(w.at(t)), percent(w.at(t)))
 	}
-	for _, t := range w.ticks() {
+	for _, t := range w.gridTimes() {
 		if midnight(t) {
 			line("day", t)
 		} else {
@@ -108,7 +108,7 @@ func (w Window) Axis() template.HTML {
 		fmt.Fprintf(&b, `<text class="%s" x="%s" y="12">%s</text>`, class, percent(w.at(t)), s)
 	}
 	b.WriteString(`<svg class="axis" aria-hidden="true">`)
-	for i, t := range w.ticks() {
+	for i, t := range w.gridTimes() {
 		class, s := "", t.Format("15:04")
 		if w.step() >= week {
 			s = t.Format("2 Jan")

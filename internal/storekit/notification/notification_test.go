@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestOnlyAReaderOfTheLastVersionOpensANotice(t *testing.T) {
+func TestOpenRequiresThePreviousVersion(t *testing.T) {
 	written := backends.Item{Name: "k/a", Version: "second", Data: []byte("secret\nlines")}
 	sealed := Seal(Awaited(t.Context()), "first", written)
 
@@ -33,7 +33,7 @@ func TestOnlyAReaderOfTheLastVersionOpensANotice(t *testing.T) {
 	}
 }
 
-func TestWritesWithoutANotice(t *testing.T) {
+func TestWritesWithoutANotification(t *testing.T) {
 	written := backends.Item{Name: "k/a", Version: "second"}
 
 	if sealed := Seal(t.Context(), "first", written); sealed != "" {

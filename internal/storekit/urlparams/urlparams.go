@@ -55,7 +55,7 @@ type Table struct {
 func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 	ours := *u
 	ours.Query = map[string][]string{}
-	said := []TLS{scheme}
+	settings := []TLS{scheme}
 
 	for _, name := range slices.Sorted(maps.Keys(u.Query)) {
 		for _, value := range u.Query[name] {
@@ -67,7 +67,7 @@ func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 					return nil, u.Wrong(fmt.Sprintf("%s cannot be %.40q", name, value), "one of "+choices)
 				}
 
-				said = append(said, meaning)
+				settings = append(settings, meaning)
 				if slices.Contains(strings.Fields(t.Kept), name) {
 					ours.Query[name] = u.Query[name]
 				}
@@ -83,7 +83,7 @@ func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 		return nil, err
 	}
 
-	setMode(&ours, strongest(said))
+	setMode(&ours, strongest(settings))
 	return &ours, nil
 }
 
@@ -96,15 +96,15 @@ func (t Table) checkNames(u *backends.URL) error {
 }
 
 // strongest returns the most secure mode that the settings request.
-func strongest(said []TLS) TLS {
-	mode := slices.Max(said)
+func strongest(settings []TLS) TLS {
+	mode := slices.Max(settings)
 
 	switch {
-	case mode >= SkipVerify, !slices.Contains(said, On):
+	case mode >= SkipVerify, !slices.Contains(settings, On):
 		return mode
-	case slices.Contains(said, NoChecks):
+	case slices.Contains(settings, NoChecks):
 		return SkipVerify
-	case slices.Contains(said, NoName):
+	case slices.Contains(settings, NoName):
 		return VerifyCA
 	}
 

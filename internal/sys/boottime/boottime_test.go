@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestNowKeepsPace(t *testing.T) {
+func TestNowAdvancesWithRealTime(t *testing.T) {
 	outer, began := time.Now(), Now()
 	time.Sleep(30 * time.Millisecond)
 	if d, most := Now()-began, time.Since(outer); d < 30*time.Millisecond || d > 2*most {
@@ -34,7 +34,7 @@ func TestNowIsTheHostsUptime(t *testing.T) {
 	}
 }
 
-func TestBootIDStays(t *testing.T) {
+func TestBootIDIsStable(t *testing.T) {
 	if runtime.GOOS == "linux" && BootID() == "" {
 		t.Error("no boot id on Linux")
 	}

@@ -134,7 +134,7 @@ func TestAProgramOfTheOldestRelease(t *testing.T) {
 	old.exits(0, "init")
 	prints("ran", source(t, oldest), "1")
 
-	today.exits(69, "migrate -b "+server.URLFor("jobs", "secret")).says("CREATE, ALTER and DROP")
+	today.exits(69, "migrate -b "+server.URLFor("jobs", "secret")).contains("CREATE, ALTER and DROP")
 	today.exits(0, "migrate")
 	prints("done\nran", "../../..", "1", "2")
 }

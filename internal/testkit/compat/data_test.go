@@ -13,7 +13,7 @@ import (
 const oddKey = "a/b:{ü} 100%'.\n"
 
 // seedData stores one example of each kind of state that later runs depend on.
-func (h host) leaveData() {
+func (h host) seedData() {
 	h.t.Helper()
 	h.exits(0, "--run-id done/1 -k", oddKey, "--", "true")
 	h.exits(76, "--run-id done/1 -k", oddKey, "--", "true")
@@ -26,11 +26,11 @@ func (h host) leaveData() {
 }
 
 // checkData checks that the host honours the state that seedData stored.
-func (h host) obeysData() {
+func (h host) checkData() {
 	h.t.Helper()
 	h.exits(76, "--run-id done/1 -k", oddKey, "--", "true")
-	h.exits(75, "-v -k resting -- true").says("minimum hold")
-	h.exits(75, "-v -k paused -- true").says("paused by ops").says("Umzüge")
+	h.exits(75, "-v -k resting -- true").contains("minimum hold")
+	h.exits(75, "-v -k paused -- true").contains("paused by ops").contains("Umzüge")
 
 	last := h.exits(0, "history --json failing").objects()[0]["token"].(float64)
 	if shown := h.exits(1, "status --json failing").objects()[0]["token"]; shown != last {
@@ -52,7 +52,7 @@ func (h host) history() []object {
 
 // checkHistory checks that the history consists of exactly the records in want. The records may
 // have additional fields, and the values of the fields in except may differ.
-func (h host) readsWhole(want []object, except ...string) {
+func (h host) checkHistory(want []object, except ...string) {
 	h.t.Helper()
 	got := h.history()
 	if len(want) == 0 {
@@ -96,7 +96,7 @@ func TestLongHistories(t *testing.T) {
 		}
 
 		runAll(old, 0, 0, 40)
-		today.readsWhole(old.history())
+		today.checkHistory(old.history())
 		runAll(today, 0, 40, 80)
 		runAll(today, 76, 0, 40)
 

@@ -6,7 +6,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-func TestEarlierReleasesObeyAnOperatorsMark(t *testing.T) {
+func TestEarlierReleasesHonourAManualDoneMark(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases.Sharing() {
 		old, today := hosts(t, r, sqliteURL(t))
@@ -20,7 +20,7 @@ func TestEarlierReleasesObeyAnOperatorsMark(t *testing.T) {
 		today.exits(0, "done k --run-id pay --holder anna --reason paid")
 		old.exits(76, "-k k --run-id pay -- true")
 		old.exits(0, "check k --succeeded-within 1h")
-		old.exits(0, "history k").says("anna").says("marked as done: paid")
+		old.exits(0, "history k").contains("anna").contains("marked as done: paid")
 
 		// The done-mark survives the old host's writes, and either host can remove it.
 		old.exits(0, "-k k --run-id other -- true")

@@ -12,29 +12,29 @@ import (
 // lease, and crontab --to.
 
 // seedInterruptedRun stores a run whose lockrun received SIGTERM, as it would at a shutdown.
-func (h host) leaveInterruptedRun() {
+func (h host) seedInterruptedRun() {
 	h.t.Helper()
 	h.exits(143, "-k payment --run-id 7 --holder web-1 -- sh -c", "kill $PPID; exec sleep 60")
 }
 
 // checkInterruptedRun checks that the host honours the state that seedInterruptedRun stored.
-func (h host) obeysInterruptedRun() {
+func (h host) checkInterruptedRun() {
 	h.t.Helper()
-	h.exits(75, "-k payment --run-id 7 --attempts 1 -- true").says("not started again").says("half done")
-	h.exits(0, "-k payment --run-id 7 --standby 1m -- true").says("web-1")
+	h.exits(75, "-k payment --run-id 7 --attempts 1 -- true").contains("not started again").contains("half done")
+	h.exits(0, "-k payment --run-id 7 --standby 1m -- true").contains("web-1")
 }
 
 func TestAnInterruptedRunInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
-		first.leaveInterruptedRun()
-		second.obeysInterruptedRun()
+		first.seedInterruptedRun()
+		second.checkInterruptedRun()
 		first.exits(76, "-k payment --run-id 7 -- true")
 	})
 }
 
 // The job ends before its first heartbeat, so lockrun detects the lost lease only when releasing
 // it.
-func TestAnUnlockedFurtherKeyInAMixedFleet(t *testing.T) {
+func TestAnUnlockedAdditionalKeyInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
 		deploy := first.start("-k deploy --with db --ttl 1h").running()
 		second.exits(0, "unlock db --force")

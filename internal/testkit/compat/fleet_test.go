@@ -75,7 +75,7 @@ func TestStopAndReplaceInAMixedFleet(t *testing.T) {
 		if old.name == "today" {
 			old, today = second, first
 		}
-		today.readsWhole(old.history()) // the current build's records have more fields
+		today.checkHistory(old.history()) // the current build's records have more fields
 	})
 }
 
@@ -86,7 +86,7 @@ func TestAStandbyInAMixedFleet(t *testing.T) {
 		first.await(`"waiters":1`, "status --json k")
 
 		dying.kill()
-		standby.end().wants(0).says("started")
+		standby.end().wants(0).contains("started")
 		first.exits(76, "-k k --run-id 1 --standby 2m -- true")
 	})
 }
@@ -121,13 +121,13 @@ func TestRangesOfTicks(t *testing.T) {
 
 		// Confirm that the ticks were stored as ranges: a release that cannot read ranges runs them
 		// again.
-		unaware, _ := hosts(t, blind, "", first.env...)
+		unaware, _ := hosts(t, firstOfLayout1, "", first.env...)
 		unaware.exits(0, "-k k "+tick(0)+" -- true")
 		unaware.exits(0, "-k k "+tick(ticks+1)+" -- true")
 	})
 }
 
-func TestEarlierReleasesObeyAFurtherKey(t *testing.T) {
+func TestEarlierReleasesHonourAnAdditionalKey(t *testing.T) {
 	t.Parallel()
 
 	for _, r := range releases.Sharing() {
@@ -151,7 +151,7 @@ func TestEarlierReleasesObeyAFurtherKey(t *testing.T) {
 	}
 }
 
-func TestReleasesObeyALockDelay(t *testing.T) {
+func TestEarlierReleasesHonourALockDelay(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases.Sharing() {
 		old, today := hosts(t, r, sqliteURL(t))

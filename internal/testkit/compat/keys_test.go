@@ -13,26 +13,26 @@ import (
 
 // seedDelayAndStreak stores a lock delay on a job's own key and on an additional key, and the first
 // of the two failures that pause another job.
-func (h host) leaveDelayAndStreak() {
+func (h host) seedDelayAndStreak() {
 	h.t.Helper()
 	h.exits(137, "-k delayed --with further --lock-delay 1h -c", "kill -9 $$")
 	h.exits(1, "-k streak --pause-after 2 -- false")
 }
 
 // checkDelayAndStreak checks that the host honours the state that seedDelayAndStreak stored.
-func (h host) obeysDelayAndStreak() {
+func (h host) checkDelayAndStreak() {
 	h.t.Helper()
-	h.exits(75, "-v -k delayed -- true").says("lock delay")
-	h.exits(75, "-v -k further -- true").says("lock delay")
+	h.exits(75, "-v -k delayed -- true").contains("lock delay")
+	h.exits(75, "-v -k further -- true").contains("lock delay")
 
 	h.exits(1, "-k streak --pause-after 2 -- false")
-	h.exits(75, "-v -k streak -- true").says("paused")
+	h.exits(75, "-v -k streak -- true").contains("paused")
 }
 
 func TestDelaysAndStreaksInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.WithKeys(), func(t *testing.T, first, second host) {
-		first.leaveDelayAndStreak()
-		second.obeysDelayAndStreak()
+		first.seedDelayAndStreak()
+		second.checkDelayAndStreak()
 
 		first.exits(75, "-k streak -- true")
 		first.exits(0, "resume streak")
@@ -43,7 +43,7 @@ func TestDelaysAndStreaksInAMixedFleet(t *testing.T) {
 func TestSeveralKeysInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.WithKeys(), func(t *testing.T, first, second host) {
 		deploy := first.start("-k deploy --with db --with-slot heavy=2").running()
-		second.exits(75, "-v -k backup --with db -- true").says("deploy")
+		second.exits(75, "-v -k backup --with db -- true").contains("deploy")
 
 		encode := second.start("-k encode --with-slot heavy=2").running()
 		first.exits(75, "-k third --with-slot heavy=2 -- true")

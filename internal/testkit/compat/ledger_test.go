@@ -64,14 +64,14 @@ func TestTheLedgerInAMixedFleet(t *testing.T) {
 		job := newDaily()
 		first.ranDaysAgo(job, 5)
 		first.exits(0, "-k k", job.args()...).prints(job.id(0))
-		second.exits(0, "history --json --outcome missed k").says(`"ticks":4`)
+		second.exits(0, "history --json --outcome missed k").contains(`"ticks":4`)
 
 		second.exits(0, "-k k --run-id "+job.id(3), job.args()...)
 		for _, h := range []host{first, second} {
-			h.exits(0, "history --json --outcome missed k").says(`"ticks":1`).says(`"ticks":2`)
+			h.exits(0, "history --json --outcome missed k").contains(`"ticks":1`).contains(`"ticks":2`)
 		}
 
-		first.exits(0, "-k k --catch-up 9d", job.args()...).says(job.id(4) + "\n" + job.id(2) + "\n" + job.id(1))
+		first.exits(0, "-k k --catch-up 9d", job.args()...).contains(job.id(4) + "\n" + job.id(2) + "\n" + job.id(1))
 		second.exits(76, "-k k --catch-up 9d", job.args()...)
 		second.exits(0, "history --json --outcome missed k").prints("")
 	})
@@ -90,29 +90,29 @@ func TestSharedPausesInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
 		first.exits(0, "pause --prefix team/ --reason Umzüge")
 		second.exits(0, "pause --host web-1 --reason kernel")
-		second.exits(75, "-v -k team/new -- true").says("Umzüge")
-		first.exits(75, "-v -k other --holder web-1 -- true").says("kernel")
+		second.exits(75, "-v -k team/new -- true").contains("Umzüge")
+		first.exits(75, "-v -k other --holder web-1 -- true").contains("kernel")
 
 		second.exits(0, "resume --prefix team/")
 		first.exits(0, "-k team/new --holder web-2 -- true")
 		first.exits(0, "resume --host web-1")
 		second.exits(0, "-k other --holder web-1 -- true")
 
-		second.exits(0, "history --json --outcome paused").says("Umzüge").says("kernel")
+		second.exits(0, "history --json --outcome paused").contains("Umzüge").contains("kernel")
 	})
 }
 
 func TestHostsInAMixedFleet(t *testing.T) {
 	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
 		job := newDaily()
-		ask := func(h host, holder string, daysAgo int) {
+		runAs := func(h host, holder string, daysAgo int) {
 			h.exits(0, fmt.Sprintf("-k k --holder %s --run-id %s --exit-code done=0", holder, job.id(daysAgo)), job.args()...)
 		}
 
 		for daysAgo := 5; daysAgo >= 0; daysAgo-- {
-			ask(first, "web-1", daysAgo)
+			runAs(first, "web-1", daysAgo)
 			if daysAgo > 2 {
-				ask(second, "web-2", daysAgo)
+				runAs(second, "web-2", daysAgo)
 			}
 		}
 

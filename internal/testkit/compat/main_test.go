@@ -151,7 +151,7 @@ func (r result) wants(codes ...int) result {
 	return r
 }
 
-func (r result) says(text string) result {
+func (r result) contains(text string) result {
 	r.t.Helper()
 	if !strings.Contains(r.stdout+r.stderr, text) {
 		r.t.Errorf("want %q from %v", text, r)

@@ -14,7 +14,7 @@ import (
 
 // oldest is 0.1.0, which uses layout 0. firstOfLayout1 is 0.2.0, which does not detect data in
 // layout 0.
-var oldest, blind = releases.All[0], releases.All[1]
+var oldest, firstOfLayout1 = releases.All[0], releases.All[1]
 
 // varying returns the history fields that the oldest release did not report consistently for this
 // store.
@@ -45,8 +45,8 @@ func testMigration(t *testing.T, s store) {
 	old, today := hosts(t, oldest, url, s.env...)
 	old = old.with("LOCKRUN_BACKEND=" + s.oldURL(url))
 	old.exits(0, "init")
-	old.leaveData()
-	old.leaveAccidents()
+	old.seedData()
+	old.seedLostLeases()
 	for i := range 10 { // more run ids than one Kafka record holds
 		old.exits(0, fmt.Sprintf("-k many --run-id %d -- true", i))
 	}
@@ -57,22 +57,22 @@ func testMigration(t *testing.T, s store) {
 		want = append(want, object{"key": oddKey, "outcome": "succeeded"}, object{"key": oddKey, "outcome": "done"})
 	}
 
-	today.exits(0, "migrate --print").says("would lock out").says("keys: 7, records: 19")
+	today.exits(0, "migrate --print").contains("would lock out").contains("keys: 7, records: 19")
 	job := old.start("-k busy --run-id last --heartbeat 200ms --ttl 20s").running()
 	if !s.is("sqlite") {
 		today.refusesUnmigrated()
 	}
 
-	today.exits(75, "migrate --exit-code skipped=0").says(`"busy" is held`)
+	today.exits(75, "migrate --exit-code skipped=0").contains(`"busy" is held`)
 	refused := today.try("-k busy --on-unavailable run -- echo started").wants(69, 75)
 	job.end().wants(0).prints("")
 
-	today.exits(0, "migrate").says("migrated")
+	today.exits(0, "migrate").contains("migrated")
 	if refused.code == 75 {
 		want = append(want, object{"key": "busy", "outcome": "skipped"})
 	}
-	today.readsWhole(want, s.varying()...)
-	today.obeysData()
+	today.checkHistory(want, s.varying()...)
+	today.checkData()
 	today.exits(76, "-k busy --run-id last -- true")
 	today.exits(76, "-k many --run-id 0 -- true")
 	today.exits(0, "-k fresh -- true").prints("")
@@ -83,22 +83,22 @@ func testMigration(t *testing.T, s store) {
 	today.exits(0, "resume paused")
 	today.exits(0, "unlock --force resting")
 	want = today.history()
-	today.exits(0, "migrate").says("all keys are migrated")
-	today.readsWhole(want)
+	today.exits(0, "migrate").contains("all keys are migrated")
+	today.checkHistory(want)
 	today.exits(0, "-k paused -- true").prints("")
 	today.exits(0, "-k resting -- true").prints("")
 
 	// On Firestore, the migration cannot fence a key that has never been used.
 	if s.is("firestore") {
 		old.exits(0, "-k late --run-id 1 -- true")
-		today.exits(69, "-k late --run-id 1 -- true").says("lockrun migrate")
+		today.exits(69, "-k late --run-id 1 -- true").contains("lockrun migrate")
 		today.exits(0, "migrate")
 		today.exits(76, "-k late --run-id 1 -- true")
 	}
 }
 
 // seedLostLeases stores one lease that was forcibly unlocked and one whose holder crashed.
-func (h host) leaveAccidents() {
+func (h host) seedLostLeases() {
 	broken := h.start("-k broken").running()
 	h.exits(0, "unlock --force broken")
 	broken.kill()
@@ -116,9 +116,9 @@ func (h host) refusesUnmigrated() {
 		"-k busy --on-unavailable fallback --fallback " + sqliteURL(h.t) + " -- true",
 		"acquire -k busy", "pause busy", "status busy", "history",
 	} {
-		h.exits(69, line).says("run lockrun migrate")
+		h.exits(69, line).contains("run lockrun migrate")
 	}
-	h.try("doctor").wants(1, 69).says("run lockrun migrate")
+	h.try("doctor").wants(1, 69).contains("run lockrun migrate")
 }
 
 // testBothLayouts migrates layout 0 into a store to which 0.2.0 has already written layout 1. On
@@ -129,7 +129,7 @@ func testBothLayouts(t *testing.T, s store) {
 	if s.is("sqlite") || s.is("mysql") {
 		url, migrate = s.url("moved"), "migrate --from "+url
 	}
-	next, today := hosts(t, blind, url, s.env...)
+	next, today := hosts(t, firstOfLayout1, url, s.env...)
 
 	old.exits(0, "init")
 	next.exits(0, "init")
@@ -141,13 +141,13 @@ func testBothLayouts(t *testing.T, s store) {
 	next.exits(0, "pause resumed")
 	next.exits(0, "resume resumed")
 	if migrate == "migrate" {
-		today.exits(0, "-k both -- true").says("warning").says("run lockrun migrate")
+		today.exits(0, "-k both -- true").contains("warning").contains("run lockrun migrate")
 	}
 	want := slices.Concat(old.history(), next.history())
 
 	job := next.start("-k both --heartbeat 100ms").running()
 	today.exits(0, migrate)
-	today.readsWhole(want, append(s.varying(), "backend")...)
+	today.checkHistory(want, append(s.varying(), "backend")...)
 	job.end().wants(0).prints("")
 
 	for _, h := range []host{today, next} {
@@ -169,23 +169,23 @@ func testBatches(t *testing.T, s store) {
 	want := old.history()
 
 	if !s.is("sqlite") {
-		today.exits(69, "-k job-0 -- true").says("run lockrun migrate")
+		today.exits(69, "-k job-0 -- true").contains("run lockrun migrate")
 	}
-	today.exits(0, "migrate -v").says("0 of 1 keys").says(fmt.Sprintf("records: %d, run ids: %d", 2*runs, runs))
-	today.readsWhole(want, s.varying()...)
+	today.exits(0, "migrate -v").contains("0 of 1 keys").contains(fmt.Sprintf("records: %d, run ids: %d", 2*runs, runs))
+	today.checkHistory(want, s.varying()...)
 	today.exits(76, "-k job-0 --run-id 99 -- true")
 }
 
 func TestSQLiteMigratesItself(t *testing.T) {
 	t.Parallel()
 	old, today := hosts(t, oldest, sqliteURL(t))
-	old.leaveData()
+	old.seedData()
 
-	today.readsWhole(old.history())
+	today.checkHistory(old.history())
 	today.exits(0, "doctor")
 	// Read-only commands have not locked out the oldest release.
 	holder := old.start("-k busy --run-id last --holder veteran").running()
-	today.exits(0, "status busy").says("veteran")
+	today.exits(0, "status busy").contains("veteran")
 	oldWaiter := old.start("-k busy --wait 2m --backend-timeout 2s")
 	old.await(`"waiters":1`, "status --json busy")
 
@@ -196,9 +196,9 @@ func TestSQLiteMigratesItself(t *testing.T) {
 	for _, j := range crowd {
 		j.end().wants(0).prints("started")
 	}
-	today.obeysData()
-	today.exits(75, "-v -k busy -- true").says("veteran")
-	old.exits(69, "-k idle --backend-timeout 2s -- true").says("upgrade lockrun")
+	today.checkData()
+	today.exits(75, "-v -k busy -- true").contains("veteran")
+	old.exits(69, "-k idle --backend-timeout 2s -- true").contains("upgrade lockrun")
 
 	waiter := today.start("-k busy --run-id last --wait 2m")
 	today.await(`"waiters":1`, "status --json busy")
@@ -217,7 +217,7 @@ func TestSQLiteNoticesADeadOldHolder(t *testing.T) {
 	old.await("crashed", "history --json")
 
 	today.exits(0, "-k k -- printenv LOCKRUN_ATTEMPT").prints("2")
-	today.exits(0, "history --json").says("crashed")
+	today.exits(0, "history --json").contains("crashed")
 }
 
 func TestSQLiteUnlocksAnOldJob(t *testing.T) {
@@ -230,23 +230,23 @@ func TestSQLiteUnlocksAnOldJob(t *testing.T) {
 	today.exits(0, "unlock --force k")
 	job.stopped().wants(79)
 
-	today.readsWhole([]object{{"token": token, "outcome": "unlocked"}})
+	today.checkHistory([]object{{"token": token, "outcome": "unlocked"}})
 	today.exits(0, "-k k -- printenv LOCKRUN_ATTEMPT").prints("2")
 }
 
-func TestSQLiteIsUpgradedUnderAScript(t *testing.T) {
+func TestSQLiteIsUpgradedWhileAScriptHoldsALease(t *testing.T) {
 	t.Parallel()
 	for _, options := range []string{"", "--while-pid " + samples["while-pid"]} {
 		old, today := hosts(t, oldest, sqliteURL(t))
 		lease := " -k k --token " + old.exits(0, "acquire -k k --run-id 1 --ttl 1h "+options).stdout
 
-		today.exits(0, "renew -v"+lease).says("for 1h")
+		today.exits(0, "renew -v"+lease).contains("for 1h")
 		today.exits(75, "-k k -- true")
 		today.exits(0, "release"+lease)
 
 		today.exits(76, "-k k --run-id 1 -- true")
 		today.exits(0, "-k k -- true").prints("")
-		today.exits(0, "history --json --outcome succeeded").says(`"run_id":"1"`)
+		today.exits(0, "history --json --outcome succeeded").contains(`"run_id":"1"`)
 		today.exits(0, "history --json --outcome crashed,lost").prints("")
 	}
 }
@@ -272,14 +272,14 @@ func TestSQLiteKeepsAnOldScriptsRenewal(t *testing.T) {
 }
 
 // The oldest release assigned a run to the nearest tick, which here is two hours in the future.
-func TestATickThatWasNamedDifferently(t *testing.T) {
+func TestMigratingARunAssignedToAFutureTick(t *testing.T) {
 	t.Parallel()
 	next := time.Now().UTC().Add(2 * time.Hour).Truncate(time.Minute)
 	schedule := fmt.Sprintf("LOCKRUN_SCHEDULE=CRON_TZ=UTC %d %d * * *", next.Minute(), next.Hour())
 	old, today := hosts(t, oldest, sqliteURL(t), schedule)
 	old.exits(0, "-k daily -- printenv LOCKRUN_RUN_ID").prints(next.Format(time.RFC3339))
 
-	today.exits(0, "migrate").says("the future tick " + next.Format(time.RFC3339))
+	today.exits(0, "migrate").contains("the future tick " + next.Format(time.RFC3339))
 	today.exits(76, "-k daily -- true")
 	today.exits(0, "-k daily --rerun -- true")
 }
@@ -298,24 +298,24 @@ func TestAnUnmigratedRecordStore(t *testing.T) {
 	t.Parallel()
 	record := "LOCKRUN_RECORD=" + testserver.StartRedis(t, testserver.RedisConfig{}).URL()
 	old, _ := hosts(t, oldest, sqliteURL(t), record)
-	next, today := hosts(t, blind, sqliteURL(t), record)
+	next, today := hosts(t, firstOfLayout1, sqliteURL(t), record)
 	old.exits(0, "-k old --run-id 1 -- true")
 	next.exits(0, "-k next --run-id 1 -- true")
 
-	today.exits(69, "-k old --run-id 1 -- true").says("run lockrun migrate")
+	today.exits(69, "-k old --run-id 1 -- true").contains("run lockrun migrate")
 	today.exits(0, "-k next --run-id 2 -- true")
 }
 
-func TestAWrongSource(t *testing.T) {
+func TestMigratingFromAWrongSource(t *testing.T) {
 	t.Parallel()
 	_, today := hosts(t, oldest, sqliteURL(t))
 
-	today.exits(0, "migrate").says("nothing to migrate")
-	today.exits(1, "migrate --from "+sqliteURL(t)).says("check --from")
+	today.exits(0, "migrate").contains("nothing to migrate")
+	today.exits(1, "migrate --from "+sqliteURL(t)).contains("check --from")
 	today.exits(64, "migrate --from nosuch://store")
 }
 
-func TestRedisRights(t *testing.T) {
+func TestMigrationNeedsRedisPermissions(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	allow := func(rules string) { server.Must(strings.Fields("ACL SETUSER jobs " + rules)...) }
@@ -324,28 +324,28 @@ func TestRedisRights(t *testing.T) {
 	_, today := hosts(t, oldest, "redis://jobs:secret@"+server.Addr())
 
 	today.exits(0, "-k first -- true").prints("")
-	old.leaveData()
-	today.exits(69, "-k second -- true").says("run lockrun migrate")
-	today.exits(69, "migrate").says("+smembers")
+	old.seedData()
+	today.exits(69, "-k second -- true").contains("run lockrun migrate")
+	today.exits(69, "migrate").contains("+smembers")
 	old.exits(0, "-k unfenced -- true")
 
 	allow("+smembers +sadd +hgetall +zrange +lrange")
 	today.exits(0, "migrate")
-	today.obeysData()
+	today.checkData()
 }
 
 // oldACL is the Redis ACL that the oldest release's manual specified for jobs.
-const oldRights = `on >secret ~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel
+const oldACL = `on >secret ~lockrun:* -@all +evalsha +eval +time +wait +blpop +del +exists +pexpire +hget +hgetall +hset +hdel
 	+sadd +smembers +lpush +lrange +lindex +ltrim +rpop +zadd +zrem +zcard +zscore +zrange +zrevrange +zrangebyscore
 	+zremrangebyrank +zremrangebyscore +select +client|setname +cluster|slots`
 
-func TestTheOldRightsOnRedis(t *testing.T) {
+func TestMigratingWithTheOldRedisACL(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartRedis(t, testserver.RedisConfig{})
 	allow := func(rules string) { server.Must(strings.Fields("ACL SETUSER jobs " + rules)...) }
 
 	for i, scheme := range []string{"redis", "redis+cluster"} {
-		allow(oldRights)
+		allow(oldACL)
 		prefix := fmt.Sprintf("?prefix=lockrun:%d:", i)
 		old, _ := hosts(t, oldest, "redis://jobs:secret@"+server.Addr()+prefix)
 		_, today := hosts(t, oldest, scheme+"://jobs:secret@"+server.Addr()+prefix)
@@ -353,24 +353,24 @@ func TestTheOldRightsOnRedis(t *testing.T) {
 
 		_, missing, _ := strings.Cut(today.exits(69, "migrate").stderr, "ACL SETUSER jobs ")
 		allow(strings.ReplaceAll(missing, "'", ""))
-		today.exits(0, "migrate").says("keys: 1")
+		today.exits(0, "migrate").contains("keys: 1")
 		today.exits(76, "-k k --run-id 1 -- true")
 	}
 }
 
 // oldACL does not let the current build read anything. That error must not count as an outage,
 // because a job of the oldest release may hold the key.
-func TestTheOldRightsAreNoOutage(t *testing.T) {
+func TestTheOldRedisACLIsNotAnOutage(t *testing.T) {
 	t.Parallel()
 	q := testserver.StartQuorum(t, 3, testserver.RedisConfig{})
 	for _, server := range q.Servers {
-		server.Must(strings.Fields("ACL SETUSER jobs " + oldRights)...)
+		server.Must(strings.Fields("ACL SETUSER jobs " + oldACL)...)
 	}
 
 	for _, url := range []string{q.URL(), q.Servers[0].URL()} {
 		old, today := hosts(t, oldest, strings.Replace(url, "://", "://jobs:secret@", 1))
 		old.exits(0, "-k k -- true")
-		today.exits(69, "-k k --on-unavailable run -- true").says("+get").says("lockrun migrate")
+		today.exits(69, "-k k --on-unavailable run -- true").contains("+get").contains("lockrun migrate")
 	}
 }
 
@@ -381,5 +381,5 @@ func TestRunIDsOfTheRecordStore(t *testing.T) {
 	old.exits(1, "-k k --run-id 1 -- false")
 	old.exits(0, "-k k --run-id 2 -- true")
 
-	today.readsWhole(old.history(), "backend", "started_at", "ended_at", "duration_s")
+	today.checkHistory(old.history(), "backend", "started_at", "ended_at", "duration_s")
 }

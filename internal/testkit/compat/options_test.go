@@ -20,8 +20,8 @@ import (
 // help. The tests check that the current build still accepts them.
 
 var (
-	verbList   = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
-	optionLine = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
+	subcommandList = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
+	optionLine     = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
 
 	// Since 1.1.0, the help of a subcommand that accepts the options of run lists only their names.
 	// The list's heading was reworded in 1.4.0.
@@ -30,8 +30,8 @@ var (
 
 type option struct{ short, name, argument string }
 
-func (h host) options(verb string) (all []option) {
-	help := h.exits(0, "help "+verb).stdout + "\n"
+func (h host) options(subcommand string) (all []option) {
+	help := h.exits(0, "help "+subcommand).stdout + "\n"
 	for _, m := range optionLine.FindAllStringSubmatch(optionsOfARun.ReplaceAllString(help, ""), -1) {
 		all = append(all, option{short: m[1], name: m[2], argument: m[3]})
 	}
@@ -93,15 +93,15 @@ func (o option) values() []string {
 
 // trial tests options on the current build and on every release. Each has its own stores.
 type trial struct {
-	today host
-	olds  []host // oldest first
-	taken string // the address of a test web server, so lockrun cannot listen on it
+	today    host
+	olds     []host // oldest first
+	usedAddr string // the address of a test web server, so lockrun cannot listen on it
 }
 
 func newTrial(t *testing.T, env ...string) trial {
 	web := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	t.Cleanup(web.Close)
-	tr := trial{taken: web.Listener.Addr().String()}
+	tr := trial{usedAddr: web.Listener.Addr().String()}
 
 	_, tr.today = hosts(t, releases.Latest(), sqliteURL(t), "LOCKRUN_FALLBACK="+sqliteURL(t))
 	tr.today = tr.today.with(env...)
@@ -123,12 +123,12 @@ func (h host) write(name, text string) {
 }
 
 // invocation is a command line, with an optional environment variable and configuration file.
-type use struct{ line, variable, file string }
+type invocation struct{ line, variable, file string }
 
 // rejects reports whether lockrun rejects u with a usage or configuration error. Stdout is
 // /dev/full, so that --watch and --follow exit.
-func (tr trial) rejects(h host, u use) (bool, result) {
-	fill := strings.NewReplacer("TAKEN", tr.taken, "DIR", h.dir).Replace
+func (tr trial) rejects(h host, u invocation) (bool, result) {
+	fill := strings.NewReplacer("TAKEN", tr.usedAddr, "DIR", h.dir).Replace
 	if u.file != "" {
 		h.write("trial.toml", fill(u.file))
 		h = h.with("LOCKRUN_CONFIG=trial.toml")
@@ -150,13 +150,13 @@ func (tr trial) rejects(h host, u use) (bool, result) {
 }
 
 // works reports whether the current build accepts u and does not crash.
-func (tr trial) works(u use) (bool, result) {
+func (tr trial) works(u invocation) (bool, result) {
 	rejected, r := tr.rejects(tr.today, u)
 	return !rejected && r.code >= 0 && r.code != 70, r
 }
 
 // newestAccepting returns the newest release that accepts u.
-func (tr trial) taker(u use) (name string, found bool) {
+func (tr trial) newestAccepting(u invocation) (name string, found bool) {
 	for _, old := range slices.Backward(tr.olds) {
 		if rejected, _ := tr.rejects(old, u); !rejected {
 			return old.name, true
@@ -167,18 +167,18 @@ func (tr trial) taker(u use) (name string, found bool) {
 
 // stillWorks checks that the current build accepts u if any release did. It runs the releases only
 // if u fails in the current build, which saves thousands of process starts.
-func (tr trial) stillWorks(u use) {
+func (tr trial) stillWorks(u invocation) {
 	works, r := tr.works(u)
 	if works {
 		return
 	}
 
-	if name, found := tr.taker(u); found {
+	if name, found := tr.newestAccepting(u); found {
 		r.t.Errorf("%s accepted %.200q, but %v", name, u, r)
 	}
 }
 
-func (tr trial) mustWork(u use) {
+func (tr trial) mustWork(u invocation) {
 	if works, r := tr.works(u); !works {
 		r.t.Errorf("%.200q must be accepted, but %v", u, r)
 	}
@@ -186,7 +186,7 @@ func (tr trial) mustWork(u use) {
 
 // isRead checks that u's environment variable is not ignored: if one of olds rejects its value, the
 // current build must reject it too or mention the variable on stderr.
-func (tr trial) isRead(u use, olds []host) {
+func (tr trial) isRead(u invocation, olds []host) {
 	name, _, _ := strings.Cut(u.variable, "=")
 	rejected, r := tr.rejects(tr.today, u)
 	if rejected || strings.Contains(r.stderr, name) {
@@ -200,12 +200,12 @@ func (tr trial) isRead(u use, olds []host) {
 	}
 }
 
-func commandLine(verb string, o option, flag string) string {
-	words := []string{verb, flag, companions[o.name], companions[verb+" "+o.name]}
-	if verb == "unlock" && o.name != "token" && o.name != "force" {
+func commandLine(subcommand string, o option, flag string) string {
+	words := []string{subcommand, flag, companions[o.name], companions[subcommand+" "+o.name]}
+	if subcommand == "unlock" && o.name != "token" && o.name != "force" {
 		words = append(words, "--force")
 	}
-	for _, part := range required[verb] {
+	for _, part := range required[subcommand] {
 		if !strings.HasPrefix(part, "--"+o.name+" ") && !slices.Contains(replaces[o.name], part) {
 			words = append(words, part)
 		}
@@ -213,15 +213,15 @@ func commandLine(verb string, o option, flag string) string {
 	return strings.Join(words, " ")
 }
 
-func (tr trial) flags(verb string, o option) {
+func (tr trial) flags(subcommand string, o option) {
 	for _, value := range o.values() {
 		if o.argument == "" {
 			value = ""
 		}
 
-		tr.mustWork(use{line: commandLine(verb, o, "--"+o.name+" "+value)})
+		tr.mustWork(invocation{line: commandLine(subcommand, o, "--"+o.name+" "+value)})
 		if o.short != "" {
-			tr.mustWork(use{line: commandLine(verb, o, o.short+" "+value)})
+			tr.mustWork(invocation{line: commandLine(subcommand, o, o.short+" "+value)})
 		}
 	}
 }
@@ -231,22 +231,22 @@ func (o option) variable() string { return "LOCKRUN_" + strings.ToUpper(o.key())
 
 // settings tests the option as an environment variable and in a configuration file. Not every
 // option is allowed there, so only the forms that a release accepted must work.
-func (tr trial) settings(verb string, o option) {
-	line, value := commandLine(verb, o, ""), o.values()[0]
-	if verb == "serve" { // without --listen, serve would run forever on its default address
-		line = commandLine(verb, option{}, "")
+func (tr trial) settings(subcommand string, o option) {
+	line, value := commandLine(subcommand, o, ""), o.values()[0]
+	if subcommand == "serve" { // without --listen, serve would run forever on its default address
+		line = commandLine(subcommand, option{}, "")
 	}
-	tr.stillWorks(use{line: line, variable: o.variable() + "=" + value})
+	tr.stillWorks(invocation{line: line, variable: o.variable() + "=" + value})
 
 	for _, literal := range []string{value, strconv.Quote(value), fmt.Sprintf("[%q]", value)} {
-		tr.stillWorks(use{line: line, file: o.key() + " = " + literal})
-		tr.stillWorks(use{line: line, file: "[jobs.k]\n" + o.key() + " = " + literal})
+		tr.stillWorks(invocation{line: line, file: o.key() + " = " + literal})
+		tr.stillWorks(invocation{line: line, file: "[jobs.k]\n" + o.key() + " = " + literal})
 	}
 }
 
 // listing is an option in the help of a subcommand.
 type listing struct {
-	verb string
+	subcommand string
 	option
 }
 
@@ -254,12 +254,12 @@ type listing struct {
 func (tr trial) listings() (all []listing, by map[listing][]host) {
 	by = map[listing][]host{}
 	for _, old := range tr.olds {
-		verbs := verbList.FindStringSubmatch(old.exits(0, "completion fish").stdout)[1]
+		subcommands := subcommandList.FindStringSubmatch(old.exits(0, "completion fish").stdout)[1]
 
 		names := map[string]bool{}
-		for verb := range strings.FieldsSeq(verbs) {
-			for _, o := range old.options(verb) {
-				l := listing{verb, o}
+		for subcommand := range strings.FieldsSeq(subcommands) {
+			for _, o := range old.options(subcommand) {
+				l := listing{subcommand, o}
 				if by[l] == nil {
 					all = append(all, l)
 				}
@@ -282,10 +282,10 @@ func TestOptions(t *testing.T) {
 
 	seen := map[option]bool{}
 	for _, l := range listings {
-		tr.flags(l.verb, l.option)
-		tr.isRead(use{line: commandLine(l.verb, l.option, ""), variable: l.variable() + "=\x01"}, by[l])
+		tr.flags(l.subcommand, l.option)
+		tr.isRead(invocation{line: commandLine(l.subcommand, l.option, ""), variable: l.variable() + "=\x01"}, by[l])
 		if !seen[l.option] {
-			tr.settings(l.verb, l.option)
+			tr.settings(l.subcommand, l.option)
 		}
 		seen[l.option] = true
 	}
@@ -293,16 +293,16 @@ func TestOptions(t *testing.T) {
 	for _, name := range []string{"history-keep", "history-days", "done-days"} { // settings that have no flag
 		o := option{name: name, argument: "N"}
 		tr.settings("run", o)
-		tr.isRead(use{line: "-k k -- true", variable: o.variable() + "=\x01"}, tr.olds)
+		tr.isRead(invocation{line: "-k k -- true", variable: o.variable() + "=\x01"}, tr.olds)
 	}
 }
 
 // The help does not list these forms, but at least one release accepted each. After an option, the
 // name of a subcommand is a job's command, which the tests' PATH does not contain.
-func TestOtherSpellings(t *testing.T) {
+func TestFormsThatTheHelpDoesNotList(t *testing.T) {
 	t.Parallel()
 	const run = "-k k -- true"
-	uses := []use{
+	uses := []invocation{
 		{line: "-version"}, {line: "--version"}, {line: "help man"}, {line: "-key=k -ttl=1d12h --wait forever true"},
 		{line: "-k k --heartbeat 5ms -- true"}, {line: "-k k --ttl auto -- true"}, {line: "acquire -k auto --ttl auto"},
 		{line: "-k k check"}, {line: "-k k logs"}, {line: "-k k serve"}, {line: "-k k migrate"},
@@ -320,10 +320,10 @@ func TestOtherSpellings(t *testing.T) {
 	tryOnAllReleases(t, uses)
 }
 
-func tryOnAllReleases(t *testing.T, uses []use) {
-	tr := newTrial(t, cloudLogins...)
+func tryOnAllReleases(t *testing.T, uses []invocation) {
+	tr := newTrial(t, cloudCredentials...)
 	for _, u := range uses {
-		if _, found := tr.taker(u); !found {
+		if _, found := tr.newestAccepting(u); !found {
 			t.Errorf("%.200q is a bad sample: no release accepts it", u)
 		}
 		tr.mustWork(u)

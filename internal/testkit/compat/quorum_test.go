@@ -22,7 +22,7 @@ func TestAQuorumWhoseServersDisagree(t *testing.T) {
 	t.Parallel()
 
 	// Each fault affects a server that took part in the last run.
-	for name, accident := range map[string]func(s *testserver.Redis, hash string){
+	for name, fault := range map[string]func(s *testserver.Redis, hash string){
 		"none": func(*testserver.Redis, string) {},
 		"a late grant was released": func(s *testserver.Redis, hash string) {
 			s.Must("HINCRBY", hash, "token", "5000")
@@ -38,11 +38,11 @@ func TestAQuorumWhoseServersDisagree(t *testing.T) {
 			want := old.with("LOCKRUN_BACKEND=" + withoutServer(q.URL(), 2)).history()
 
 			hash := q.Servers[0].Must("KEYS", "*:lease:failing").([]any)[0]
-			accident(q.Servers[0], fmt.Sprint(hash))
+			fault(q.Servers[0], fmt.Sprint(hash))
 
-			today.exits(0, "migrate").says("records: 3")
-			today.readsWhole(want, store{pattern: q.URL()}.varying()...)
-			today.exits(1, "status --json failing").says(fmt.Sprintf(`"token":%.0f`, want[0]["token"]))
+			today.exits(0, "migrate").contains("records: 3")
+			today.checkHistory(want, store{pattern: q.URL()}.varying()...)
+			today.exits(1, "status --json failing").contains(fmt.Sprintf(`"token":%.0f`, want[0]["token"]))
 			today.exits(0, "-k failing -- printenv LOCKRUN_ATTEMPT").prints("4")
 		})
 	}

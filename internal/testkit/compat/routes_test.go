@@ -19,9 +19,9 @@ var routes = map[string]*regexp.Regexp{
 }
 
 // listen starts a command that serves until the test ends, and returns its root URL.
-func (h host) listen(verb string) string {
+func (h host) listen(subcommand string) string {
 	h.t.Helper()
-	cmd := h.command(verb + " -v --listen 127.0.0.1:0")
+	cmd := h.command(subcommand + " -v --listen 127.0.0.1:0")
 	cmd.Stderr = nil
 	stderr, err := cmd.StderrPipe()
 	check(h.t, err)
@@ -32,32 +32,32 @@ func (h host) listen(verb string) string {
 	line, _ := bufio.NewReader(stderr).ReadString('\n')
 	root := regexp.MustCompile(`http://[\d.:]+/`).FindString(line)
 	if root == "" {
-		h.t.Fatalf("%s: lockrun %s printed %q, want its URL", h.name, verb, line)
+		h.t.Fatalf("%s: lockrun %s printed %q, want its URL", h.name, subcommand, line)
 	}
 	return root
 }
 
 func get(t *testing.T, url string) (status int, kind, body string) {
 	t.Helper()
-	answer, err := http.Get(url)
+	resp, err := http.Get(url)
 	check(t, err)
-	defer answer.Body.Close()
+	defer resp.Body.Close()
 
-	text, err := io.ReadAll(answer.Body)
+	text, err := io.ReadAll(resp.Body)
 	check(t, err)
-	kind, _, _ = strings.Cut(answer.Header.Get("Content-Type"), ";")
-	return answer.StatusCode, kind, string(text)
+	kind, _, _ = strings.Cut(resp.Header.Get("Content-Type"), ";")
+	return resp.StatusCode, kind, string(text)
 }
 
 func TestRoutes(t *testing.T) {
 	t.Parallel()
 	for i, r := range releases.All {
-		verb, paths := "serve", routes
+		subcommand, paths := "serve", routes
 		if r == oldest {
-			verb, paths = "metrics", map[string]*regexp.Regexp{"metrics": seriesNames}
+			subcommand, paths = "metrics", map[string]*regexp.Regexp{"metrics": seriesNames}
 		}
 		tr := newTrial(t)
-		old, today := tr.olds[i].listen(verb), tr.today.listen(verb)
+		old, today := tr.olds[i].listen(subcommand), tr.today.listen(subcommand)
 
 		for path, names := range paths {
 			wantStatus, wantKind, want := get(t, old+path)

@@ -17,8 +17,8 @@ func TestLiveOutputInAMixedFleet(t *testing.T) {
 			today.exits(0, "-k k --live-output -- echo private")
 			old.exits(0, "-k k -- true")
 			old.exits(0, "status")
-			today.readsWhole(old.history())
-			today.exits(0, "logs k").says("private")
+			today.checkHistory(old.history())
+			today.exits(0, "logs k").contains("private")
 
 			if r.Fleet { // the release has forget, which leaves the snapshot behind
 				old.exits(0, "forget k")

@@ -72,14 +72,14 @@ var stores = []struct {
 }
 
 // cloudCredentials are fake credentials that stop the clients from searching for real ones.
-var cloudLogins = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_REGION=us-east-1",
+var cloudCredentials = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_REGION=us-east-1",
 	"AWS_EC2_METADATA_DISABLED=true", "AZURE_STORAGE_KEY=" + testserver.AzureKey}
 
 func cloud(url string) func(t *testing.T) store {
 	return func(t *testing.T) store {
 		scheme, _, _ := strings.Cut(url, ":")
 		addr := testserver.StartCloud(t, scheme).Addr()
-		return store{pattern: strings.Replace(url, "ADDR", addr, 1), env: append([]string{"GCE_METADATA_HOST=" + addr}, cloudLogins...)}
+		return store{pattern: strings.Replace(url, "ADDR", addr, 1), env: append([]string{"GCE_METADATA_HOST=" + addr}, cloudCredentials...)}
 	}
 }
 
@@ -113,24 +113,24 @@ func TestStores(t *testing.T) {
 func testSharing(t *testing.T, s store, r releases.Release) {
 	old, today := hosts(t, r, s.url(spaceOf(r)), s.env...)
 	old.exits(0, "init")
-	old.leaveData()
+	old.seedData()
 	old.exits(3, "-k noisy --keep-output 1KB -- sh -c", "echo last words; exit 3")
 
-	today.readsWhole(old.history())
-	today.exits(0, "logs noisy").says("last words")
-	today.obeysData()
+	today.checkHistory(old.history())
+	today.exits(0, "logs noisy").contains("last words")
+	today.checkData()
 
 	if r.Ledger {
 		old.exits(0, "pause --host drained --reason kernel")
-		today.exits(75, "-v -k unknown --holder drained -- true").says("kernel")
+		today.exits(75, "-v -k unknown --holder drained -- true").contains("kernel")
 	}
 	if r.Keys {
-		old.leaveDelayAndStreak()
-		today.obeysDelayAndStreak()
+		old.seedDelayAndStreak()
+		today.checkDelayAndStreak()
 	}
 	if r.Ends {
-		old.leaveInterruptedRun()
-		today.obeysInterruptedRun()
+		old.seedInterruptedRun()
+		today.checkInterruptedRun()
 	}
 
 	// Every release in between uses the servers in the same way as one of these two. fleet_test.go
@@ -160,5 +160,5 @@ func testSideBySide(r releases.Release, old, today host) {
 
 	today.exits(0, "pause shared")
 	old.exits(75, "-k shared -- true")
-	today.readsWhole(old.history())
+	today.checkHistory(old.history())
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-func TestUnresolvedRunsBesideEarlierReleases(t *testing.T) {
+func TestUnresolvedRunsInAMixedFleet(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases.Sharing() {
 		t.Run(r.Commit, func(t *testing.T) {
@@ -19,7 +19,7 @@ func TestUnresolvedRunsBesideEarlierReleases(t *testing.T) {
 				if !r.Fleet { // release 0.2.0 drops the list
 					n = 0
 				}
-				today.exits(0, "metrics").says(fmt.Sprintf("lockrun_unresolved_runs{key=\"k\"} %d\n", n))
+				today.exits(0, "metrics").contains(fmt.Sprintf("lockrun_unresolved_runs{key=\"k\"} %d\n", n))
 			}
 
 			// Only the old host records how these attempts end.

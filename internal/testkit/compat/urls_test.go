@@ -97,9 +97,9 @@ func TestURLs(t *testing.T) {
 
 	files := strings.NewReplacer("SECRET", secret, "NATS", nats, "CRT", certs.File, "KEY", certs.KeyFile,
 		"CERTS", "server_name=store&ca="+certs.File+"&cert="+certs.File+"&key="+certs.KeyFile)
-	var uses []use
+	var uses []invocation
 	for _, url := range urls {
-		uses = append(uses, use{line: "init --print -b " + files.Replace(url)})
+		uses = append(uses, invocation{line: "init --print -b " + files.Replace(url)})
 	}
 	tryOnAllReleases(t, uses)
 }

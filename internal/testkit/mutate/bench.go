@@ -12,7 +12,7 @@ import (
 // workspace is a temporary directory with the mutated sources, the test binaries, and two files
 // that control the mutants. Environment variables would not work, because the guard and the test
 // scripts start lockrun with their own environment.
-type bench struct {
+type workspace struct {
 	dir     string
 	overlay string // file for go build -overlay
 	chosen  string // file with the number of the active mutant, or 0 for none
@@ -20,7 +20,7 @@ type bench struct {
 	// have changed its execution.
 	reached string
 
-	enclosure []string // command that wraps each test; nil unless isolate was called
+	isolation []string // command that wraps each test; nil unless isolate was called
 
 	binaries map[string]string // by package directory
 	suites   map[suite][]*test
@@ -62,13 +62,13 @@ func mutantIs(n int) bool {
 func mutantForce(n int, to, is bool) bool { return is != (is != to && mutantIs(n)) }
 `
 
-func newBench() (*bench, error) {
+func newWorkspace() (*workspace, error) {
 	dir, err := os.MkdirTemp("", "mutate")
 	if err != nil {
 		return nil, err
 	}
 
-	return &bench{
+	return &workspace{
 		dir:      dir,
 		overlay:  filepath.Join(dir, "overlay.json"),
 		chosen:   filepath.Join(dir, "chosen"),
@@ -80,23 +80,23 @@ func newBench() (*bench, error) {
 
 // isolate makes each test run in its own PID namespace, because a mutated guard may mistake any
 // process for part of its job, and kill it.
-func (b *bench) enclose() error {
-	b.enclosure = []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "setsid"}
+func (w *workspace) isolate() error {
+	w.isolation = []string{"unshare", "--pid", "--fork", "--kill-child", "--mount-proc", "setsid"}
 
-	if _, err := output(b.enclosure[0], append(b.enclosure[1:], "true")...); err != nil {
+	if _, err := output(w.isolation[0], append(w.isolation[1:], "true")...); err != nil {
 		return fmt.Errorf("cannot create a PID namespace (%w), which is required because a mutated guard may kill any process; run as root, or select other areas", err)
 	}
 	return nil
 }
 
 // choose activates a mutant in all processes that start from now on. The number 0 selects none.
-func (b *bench) choose(number int) error {
-	return os.WriteFile(b.chosen, []byte(strconv.Itoa(number)), 0o600)
+func (w *workspace) choose(number int) error {
+	return os.WriteFile(w.chosen, []byte(strconv.Itoa(number)), 0o600)
 }
 
 // writeOverlay writes the mutated sources and the overlay file that refers to them. It returns the
 // mutants by area name.
-func (b *bench) writeOverlay(areas []area) (map[string][]mutant, error) {
+func (w *workspace) writeOverlay(areas []area) (map[string][]mutant, error) {
 	var r rewriter
 	mutants, sources := map[string][]mutant{}, map[string]string{}
 
@@ -118,19 +118,19 @@ func (b *bench) writeOverlay(areas []area) (map[string][]mutant, error) {
 				return nil, err
 			}
 			sources[path] = mutated
-			sources[filepath.Join(filepath.Dir(path), "mutant_switches.go")] = fmt.Sprintf(switches, pkg, b.chosen, b.reached)
+			sources[filepath.Join(filepath.Dir(path), "mutant_switches.go")] = fmt.Sprintf(switches, pkg, w.chosen, w.reached)
 		}
 		mutants[a.name] = r.mutants[first:]
 	}
 
 	replace := map[string]string{}
 	for path, source := range sources {
-		replace[path] = filepath.Join(b.dir, strings.ReplaceAll(path, "/", "-"))
+		replace[path] = filepath.Join(w.dir, strings.ReplaceAll(path, "/", "-"))
 		if err := os.WriteFile(replace[path], []byte(source), 0o600); err != nil {
 			return nil, err
 		}
 	}
 
 	text, _ := json.Marshal(map[string]any{"Replace": replace}) // marshalling strings cannot fail
-	return mutants, os.WriteFile(b.overlay, text, 0o600)
+	return mutants, os.WriteFile(w.overlay, text, 0o600)
 }

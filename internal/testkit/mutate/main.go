@@ -46,25 +46,25 @@ func run(names []string) error {
 		return err
 	}
 
-	b, err := newBench()
+	w, err := newWorkspace()
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(b.dir)
+	defer os.RemoveAll(w.dir)
 
 	if slices.ContainsFunc(chosen, func(a area) bool { return a.name == guardArea }) {
-		if err := b.enclose(); err != nil {
+		if err := w.isolate(); err != nil {
 			return err
 		}
 	}
 
-	mutants, err := b.writeOverlay(chosen)
+	mutants, err := w.writeOverlay(chosen)
 	if err != nil {
 		return err
 	}
 
 	for _, a := range chosen {
-		tests, err := b.testsOf(a)
+		tests, err := w.testsOf(a)
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func run(names []string) error {
 		log.Printf("%s: trying %d of %d mutants with %d tests", a.name, len(tried), len(mutants[a.name]), len(tests))
 
 		for _, m := range tried {
-			if err := b.choose(m.number); err != nil {
+			if err := w.choose(m.number); err != nil {
 				return err
 			}
 			fmt.Printf("%s\t%s\t%s\n", m.place, m.name, try(m, tests))
@@ -113,7 +113,7 @@ func selection() (func(mutant) bool, error) {
 // starts with tests that are fast or have killed other mutants in the same function.
 func try(m mutant, tests []*test) string {
 	function, _, _ := strings.Cut(m.name, ":")
-	rank := func(t *test) time.Duration { return t.cost / time.Duration(1+4*t.kills[function]) }
+	rank := func(t *test) time.Duration { return t.cpuTime / time.Duration(1+4*t.kills[function]) }
 	slices.SortFunc(tests, func(a, b *test) int { return cmp.Compare(rank(a), rank(b)) })
 
 	var spent time.Duration
@@ -121,13 +121,13 @@ func try(m mutant, tests []*test) string {
 	for _, t := range tests {
 		switch {
 		case !t.reaches[m.number]:
-		case spent+t.cost > *budget:
+		case spent+t.cpuTime > *budget:
 			left++
 		case t.fails():
 			t.kills[function]++
 			return "killed by " + t.name
 		default:
-			spent += t.cost
+			spent += t.cpuTime
 			ran++
 		}
 	}

@@ -23,7 +23,7 @@ func TestTheSeedChoosesTheSample(t *testing.T) {
 
 // A renamed script would be silently skipped, and the mutants that it kills would appear to
 // survive.
-func TestAreasNameWhatIsThere(t *testing.T) {
+func TestAreasReferToExistingFiles(t *testing.T) {
 	t.Chdir("../../..")
 
 	for _, a := range areas {

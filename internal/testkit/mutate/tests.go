@@ -15,47 +15,47 @@ import (
 type test struct {
 	name         string
 	command      []string
-	enclosure    []string // see workspace.isolation
+	isolation    []string // see workspace.isolation
 	dir, overlay string
 
-	cost    time.Duration  // measured without a mutant
-	took    time.Duration  // measured without a mutant
-	reaches map[int]bool   // numbers of the mutants that would change the test's execution
-	kills   map[string]int // number of mutants killed, by function name
+	cpuTime  time.Duration  // measured without a mutant
+	wallTime time.Duration  // measured without a mutant
+	reaches  map[int]bool   // numbers of the mutants that would change the test's execution
+	kills    map[string]int // number of mutants killed, by function name
 }
 
 // testsOf returns the tests of an area. A suite that several areas share is compiled and measured
 // only once.
-func (b *bench) testsOf(a area) (all []*test, err error) {
+func (w *workspace) testsOf(a area) (all []*test, err error) {
 	for _, s := range a.suites {
-		if b.suites[s] == nil {
-			b.suites[s], err = b.prepare(s)
+		if w.suites[s] == nil {
+			w.suites[s], err = w.prepare(s)
 		}
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, b.suites[s]...)
+		all = append(all, w.suites[s]...)
 	}
 	return all, nil
 }
 
 // prepare compiles and measures the tests of a suite.
-func (b *bench) prepare(s suite) (tests []*test, err error) {
+func (w *workspace) prepare(s suite) (tests []*test, err error) {
 	dirs, err := output("go", "list", "-f", "{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}", s.pkg)
 	if err != nil {
 		return nil, err
 	}
 
 	for _, dir := range dirs {
-		runs, err := b.runsOf(dir, s.flags)
+		runs, err := w.runsOf(dir, s.flags)
 		if err != nil {
 			return nil, err
 		}
 
 		for _, t := range runs {
-			t.enclosure, t.dir, t.overlay = b.enclosure, dir, b.overlay
+			t.isolation, t.dir, t.overlay = w.isolation, dir, w.overlay
 			t.reaches, t.kills = map[int]bool{}, map[string]int{}
-			if err := b.measure(t); err != nil {
+			if err := w.measure(t); err != nil {
 				return nil, err
 			}
 		}
@@ -66,21 +66,21 @@ func (b *bench) prepare(s suite) (tests []*test, err error) {
 
 // runsOf compiles the test binary of the package in dir. It returns a single invocation with flags,
 // or one invocation per test function if flags is empty.
-func (b *bench) runsOf(dir, flags string) (runs []*test, _ error) {
-	program := b.binaries[dir]
+func (w *workspace) runsOf(dir, flags string) (runs []*test, _ error) {
+	program := w.binaries[dir]
 	if program == "" {
-		program = filepath.Join(b.dir, fmt.Sprint(len(b.binaries), ".test"))
-		if _, err := output("go", "test", "-c", "-vet=off", "-overlay", b.overlay, "-o", program, dir); err != nil {
+		program = filepath.Join(w.dir, fmt.Sprint(len(w.binaries), ".test"))
+		if _, err := output("go", "test", "-c", "-vet=off", "-overlay", w.overlay, "-o", program, dir); err != nil {
 			return nil, err
 		}
-		b.binaries[dir] = program
+		w.binaries[dir] = program
 	}
 
 	if flags != "" {
 		return []*test{{name: flags, command: append([]string{program}, strings.Fields(flags)...)}}, nil
 	}
 
-	if err := b.choose(0); err != nil {
+	if err := w.choose(0); err != nil {
 		return nil, err
 	}
 	names, err := output(program, "-test.list", "^Test")
@@ -100,11 +100,11 @@ func output(name string, args ...string) ([]string, error) {
 }
 
 // measure runs t without a mutant, and records its duration and the mutants that it reaches.
-func (b *bench) measure(t *test) error {
-	if err := b.choose(0); err != nil {
+func (w *workspace) measure(t *test) error {
+	if err := w.choose(0); err != nil {
 		return err
 	}
-	if err := os.WriteFile(b.reached, nil, 0o600); err != nil {
+	if err := os.WriteFile(w.reached, nil, 0o600); err != nil {
 		return err
 	}
 
@@ -112,9 +112,9 @@ func (b *bench) measure(t *test) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%s fails without a mutant: %w\n%s", t.name, err, out)
 	}
-	t.cost, t.took = cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), time.Since(began)
+	t.cpuTime, t.wallTime = cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime(), time.Since(began)
 
-	numbers, err := os.ReadFile(b.reached)
+	numbers, err := os.ReadFile(w.reached)
 	for number := range slices.Chunk(numbers, 2) {
 		t.reaches[int(binary.BigEndian.Uint16(number))] = true
 	}
@@ -123,16 +123,16 @@ func (b *bench) measure(t *test) error {
 
 // fails reports whether the test fails with the active mutant.
 func (t *test) fails() bool {
-	return t.limitedTo(3*t.cost, 20*time.Second+5*t.took).Run() != nil
+	return t.limitedTo(3*t.cpuTime, 20*time.Second+5*t.wallTime).Run() != nil
 }
 
 // limitedTo returns the test's command with two time limits. cpuTime stops infinite loops. wallTime
 // should be much longer, so that a busy machine does not make a mutant appear to be killed.
-func (t *test) limitedTo(processor, clock time.Duration) *exec.Cmd {
+func (t *test) limitedTo(cpuTime, wallTime time.Duration) *exec.Cmd {
 	// Do not exec the test, because the shell must reap orphans.
-	limited := fmt.Sprintf(`ulimit -t %d; "$@"; exit $?`, processor/time.Second+1)
-	argv := slices.Concat(t.enclosure, []string{"sh", "-c", limited, "sh"}, t.command,
-		[]string{"-test.failfast", "-test.timeout", clock.String()})
+	limited := fmt.Sprintf(`ulimit -t %d; "$@"; exit $?`, cpuTime/time.Second+1)
+	argv := slices.Concat(t.isolation, []string{"sh", "-c", limited, "sh"}, t.command,
+		[]string{"-test.failfast", "-test.timeout", wallTime.String()})
 
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = t.dir

@@ -138,14 +138,14 @@ func get(path string) string {
 	check(err)
 	request.Header.Set("Authorization", "Bearer admin")
 
-	answer, err := apiClient.Do(request)
+	response, err := apiClient.Do(request)
 	if err != nil {
 		return ""
 	}
-	defer answer.Body.Close()
+	defer response.Body.Close()
 
-	body, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode != http.StatusOK {
+	body, err := io.ReadAll(response.Body)
+	if err != nil || response.StatusCode != http.StatusOK {
 		return ""
 	}
 	return string(body)

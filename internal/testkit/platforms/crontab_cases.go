@@ -48,12 +48,12 @@ func (h *host) firstTick(key string) (tick string) {
 
 // wantRetryLikeCron reruns a tick of the observe job with lockrun retry, and checks that the job
 // records the same as under cron. callerEnv holds variable assignments for the retry command.
-func (h *host) wantRetryLikeCron(caller, key string) {
+func (h *host) wantRetryLikeCron(callerEnv, key string) {
 	tick := h.firstTick(key)
 	seen := "/tmp/seen/" + key + "@" + tick
 
 	h.sh("mv " + seen + " /tmp/by-cron").must()
-	h.sh(caller + " lockrun retry -b prod " + key + " --rerun --run-id " + tick).must()
+	h.sh(callerEnv + " lockrun retry -b prod " + key + " --rerun --run-id " + tick).must()
 	h.sh("diff /tmp/by-cron " + seen).must()
 }
 

@@ -69,7 +69,7 @@ func storeIsAway(f *fleet) {
 func storeIsFull(f *fleet) {
 	f.server.refuseWrites()
 	time.Sleep(outageTime)
-	f.server.takeWrites()
+	f.server.acceptWrites()
 }
 
 func storeComesAndGoes(f *fleet) {
@@ -101,7 +101,7 @@ func eventCases() (cases []testCase) {
 				name := eventCaseName(e, when, store)
 				cases = append(cases, testCase{name, func(t *trial) {
 					results.Store(name, "FAILED")
-					results.Store(name, meet(t, e, when, store))
+					results.Store(name, runEvent(t, e, when, store))
 				}})
 			}
 		}
@@ -136,7 +136,7 @@ func eventTable() string {
 
 // runEvent subjects a new fleet to e, checks the outcome of its jobs, and returns the case's cell
 // for eventTable.
-func meet(t *trial, e event, when moment, store eventStore) string {
+func runEvent(t *trial, e event, when moment, store eventStore) string {
 	f := startFleet(t, store.start(t))
 
 	work := &work{tick: f.tick}

@@ -71,7 +71,7 @@ func startCronHost(t *trial, name, store string) *host {
 func (f *fleet) applyRecipe() {
 	adopt := regexp.MustCompile(`lockrun crontab --adopt [^>\n]*`).FindString(read(repoDir + "/README.md"))
 
-	plain := fmt.Sprintf("%s /usr/local/bin/order-reconcile %s\n%[1]s /usr/local/bin/order-reconcile %[3]s\n", f.times(), report, payment)
+	plain := fmt.Sprintf("%s /usr/local/bin/order-reconcile %s\n%[1]s /usr/local/bin/order-reconcile %[3]s\n", f.schedule(), report, payment)
 	f.hosts[0].sh(fmt.Sprintf("printf %%s '%s' | %s >/root/jobs.cron", plain, adopt)).must()
 
 	source := read(f.hosts[0].file("/root/jobs.cron"))
@@ -94,10 +94,10 @@ func (f *fleet) runYesterdaysReport() {
 	}
 
 	yesterday := f.tick.AddDate(0, 0, -1).UTC().Format(time.RFC3339)
-	f.hosts[0].sh(fmt.Sprintf("lockrun -b prod --backend-timeout 1m --key %s --schedule '%s' --run-id %s -- true", key[1], f.times(), yesterday)).must()
+	f.hosts[0].sh(fmt.Sprintf("lockrun -b prod --backend-timeout 1m --key %s --schedule '%s' --run-id %s -- true", key[1], f.schedule(), yesterday)).must()
 }
 
-func (f *fleet) times() string { return f.tick.UTC().Format("4 15 * * *") }
+func (f *fleet) schedule() string { return f.tick.UTC().Format("4 15 * * *") }
 
 // liveFile returns the path in the sandbox of a file on a running host.
 func (h *host) liveFile(path string) string { return "/proc/" + h.pid + "/root" + path }
@@ -107,10 +107,10 @@ func (h *host) runsLockrun() bool { return h.sh("pgrep -x lockrun").code == 0 }
 // shutDown imitates init: it sends SIGTERM to all processes, and gives lockrun time to exit before
 // it powers the host off.
 func (h *host) shutDown() {
-	const initsPatience = 90 * time.Second
+	const stopTimeout = 90 * time.Second
 
 	h.sh("kill -s TERM -- -1")
-	for began := time.Now(); h.runsLockrun() && time.Since(began) < initsPatience; {
+	for began := time.Now(); h.runsLockrun() && time.Since(began) < stopTimeout; {
 		time.Sleep(time.Second)
 	}
 	h.crash()

@@ -31,15 +31,15 @@ type greeting struct {
 
 // Commands that the witness sends to a job. A number makes the job exit with that code.
 const (
-	orderAnswer = "answer"
-	orderHang   = "hang"    // stop notifying systemd's watchdog
-	orderLead   = "mainpid" // send MAINPID= to become the unit's main process, as HAProxy does
+	cmdPing    = "answer"
+	cmdHang    = "hang"    // stop notifying systemd's watchdog
+	cmdMainPID = "mainpid" // send MAINPID= to become the unit's main process, as HAProxy does
 )
 
 // Messages that a job sends after its greeting.
 const (
-	saidAlive    = "alive"
-	saidShutDown = "shut down" // the job received SIGTERM and finished its cleanup
+	msgAlive    = "alive"
+	msgShutDown = "shut down" // the job received SIGTERM and finished its cleanup
 )
 
 // cleanUpTime is how long a job runs after SIGTERM. It is long enough for the witness to detect a
@@ -59,10 +59,10 @@ func jobMain() int {
 		return 1
 	}
 
-	orders := make(chan string)
+	commands := make(chan string)
 	go func() {
 		for lines := bufio.NewScanner(conn); lines.Scan(); {
-			orders <- lines.Text()
+			commands <- lines.Text()
 		}
 	}()
 
@@ -77,18 +77,18 @@ func jobMain() int {
 		case <-terminated:
 			terminated, cleanedUp = nil, time.After(cleanUpTime)
 		case <-cleanedUp:
-			fmt.Fprintln(conn, saidShutDown)
+			fmt.Fprintln(conn, msgShutDown)
 			return 128 + int(syscall.SIGTERM)
-		case order := <-orders:
-			switch order {
-			case orderAnswer:
-				fmt.Fprintln(conn, saidAlive)
-			case orderHang:
+		case command := <-commands:
+			switch command {
+			case cmdPing:
+				fmt.Fprintln(conn, msgAlive)
+			case cmdHang:
 				feeding = nil
-			case orderLead:
+			case cmdMainPID:
 				notifySystemd(fmt.Sprint("MAINPID=", os.Getpid()))
 			default:
-				code, _ := strconv.Atoi(order) // all other commands are numbers
+				code, _ := strconv.Atoi(command) // all other commands are numbers
 				return code
 			}
 		}

@@ -83,7 +83,7 @@ func deletedServicePod(t *trial) {
 	n.kubectl("delete", "pod", "--wait=false", j.Host).must()
 	j.awaitShutdown()
 
-	n.awaitOnlyReady(t.nextJobWithin(quickly).Host)
+	n.awaitOnlyReady(t.nextJobWithin(handoverLimit).Host)
 }
 
 func killedServiceContainer(t *trial) {

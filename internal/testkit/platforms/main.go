@@ -75,7 +75,7 @@ func main() {
 	flag.StringVar(&o.inside, "inside", "", "internal: run this platform's cases inside the sandbox")
 	flag.Parse()
 
-	passed, err := o.carryOut()
+	passed, err := o.execute()
 	switch {
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "platforms:", err)
@@ -85,14 +85,14 @@ func main() {
 	}
 }
 
-func (o options) carryOut() (passed bool, err error) {
+func (o options) execute() (passed bool, err error) {
 	chosen, err := o.choose()
 	if err != nil {
 		return false, err
 	}
 
 	var ofStores string
-	if o.names(storesName) {
+	if o.selects(storesName) {
 		if ofStores, err = storeCases(o.run); err != nil {
 			return false, err
 		}
@@ -120,7 +120,7 @@ func (o options) named() []string {
 }
 
 // selects reports whether the flags select platform.
-func (o options) names(platform string) bool {
+func (o options) selects(platform string) bool {
 	return len(o.named()) == 0 || slices.Contains(o.named(), platform)
 }
 
@@ -139,7 +139,7 @@ func (o options) choose() (chosen []platform, err error) {
 
 	for _, p := range platforms {
 		p.cases = slices.DeleteFunc(slices.Clone(p.cases), func(c testCase) bool { return !wanted.MatchString(c.name) })
-		if o.names(p.name) && len(p.cases) > 0 {
+		if o.selects(p.name) && len(p.cases) > 0 {
 			chosen = append(chosen, p)
 		}
 	}

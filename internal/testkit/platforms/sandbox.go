@@ -59,7 +59,7 @@ func prepareSandbox(ctx context.Context, cache string, chosen []platform) (box s
 	}
 
 	for _, argv := range box.preparations(chosen) {
-		if err := visibly(ctx, argv...).Run(); err != nil {
+		if err := attachedCommand(ctx, argv...).Run(); err != nil {
 			return box, fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
 		}
 	}
@@ -86,7 +86,7 @@ func (s sandbox) preparations(chosen []platform) (commands [][]string) {
 }
 
 // attachedCommand returns a command that writes to this process's stdout and stderr.
-func visibly(ctx context.Context, argv ...string) *exec.Cmd {
+func attachedCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 
@@ -109,7 +109,7 @@ func (s sandbox) run(ctx context.Context, name, cases string) error {
 	}
 
 	const joinGroups = `for group in $CGROUPS; do echo 0 >"$group/cgroup.procs"; done; exec "$@"`
-	cmd := visibly(ctx, "sh", "-ec", joinGroups, "sh",
+	cmd := attachedCommand(ctx, "sh", "-ec", joinGroups, "sh",
 		"unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--kill-child",
 		"internal/testkit/platforms/enter", s.dir, s.cache, s.repo, programsDir+"/platforms", "-inside", name, "-run", cases)
 	cmd.Env = append(os.Environ(), "CGROUPS="+strings.Join(groups, " "))

@@ -17,11 +17,11 @@ type server struct {
 
 	argv    []string
 	dir     string
-	answers func() bool
+	isReady func() bool
 	process *exec.Cmd
 
-	refuseWrites, takeWrites func()
-	setPassword              func(password string) // also closes existing connections
+	refuseWrites, acceptWrites func()
+	setPassword                func(password string) // also closes existing connections
 }
 
 const firstPassword = "first"
@@ -46,7 +46,7 @@ func (s *server) start() {
 	s.process.Stdout, s.process.Stderr = log, log
 	check(s.process.Start())
 
-	await(s.url+" is ready", s.answers)
+	await(s.url+" is ready", s.isReady)
 }
 
 // stop sends SIGINT, because after SIGTERM PostgreSQL would wait for its clients to disconnect.
@@ -67,10 +67,10 @@ func startOwnRedis(t *trial) *server {
 	s.url = "redis://lockrun@127.0.0.1:" + port
 	s.argv = []string{"redis-server", "--bind", "127.0.0.1", "--port", port, "--dir", s.dir, "--save", "", "--appendonly", "yes",
 		"--maxmemory-policy", "noeviction", "--user", "lockrun", "on", ">" + firstPassword, "~*", "&*", "+@all"}
-	s.answers = func() bool { return admin("ping").output == "PONG\n" }
+	s.isReady = func() bool { return admin("ping").output == "PONG\n" }
 
 	s.refuseWrites = func() { admin("config", "set", "maxmemory", "1").must() }
-	s.takeWrites = func() { admin("config", "set", "maxmemory", "0").must() }
+	s.acceptWrites = func() { admin("config", "set", "maxmemory", "0").must() }
 	s.setPassword = func(password string) {
 		admin("acl", "setuser", "lockrun", "resetpass", ">"+password).must()
 		admin("client", "kill", "user", "lockrun").must()
@@ -115,10 +115,10 @@ func startOwnPostgres(t *trial) *server {
 	s.url = "postgres://lockrun@127.0.0.1:" + port + "/postgres?table=locks"
 	s.argv = asPostgres("postgres", "-D", s.dir, "-k", s.dir, "-h", "127.0.0.1", "-p", port,
 		"-c", "shared_buffers=16MB", "-c", "dynamic_shared_memory_type=mmap")
-	s.answers = func() bool { return admin("SELECT 1").code == 0 }
+	s.isReady = func() bool { return admin("SELECT 1").code == 0 }
 
 	s.refuseWrites = func() { admin(fullDisk).must() }
-	s.takeWrites = func() { admin("DROP FUNCTION full_disk CASCADE").must() }
+	s.acceptWrites = func() { admin("DROP FUNCTION full_disk CASCADE").must() }
 	s.setPassword = func(password string) {
 		admin("ALTER ROLE lockrun PASSWORD '" + password + "'").must()
 		admin("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'lockrun'").must()

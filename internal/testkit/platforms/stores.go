@@ -28,13 +28,13 @@ func storeCases(pattern string) (string, error) {
 
 // runStores runs the stores platform in private network and mount namespaces.
 func runStores(ctx context.Context, pattern string) error {
-	if err := visibly(ctx, "scripts/install-test-needs", storesName).Run(); err != nil {
+	if err := attachedCommand(ctx, "scripts/install-test-needs", storesName).Run(); err != nil {
 		return fmt.Errorf("cannot install the programs for %s: %w", storesName, err)
 	}
 
 	argv := append([]string{"unshare", "--mount", "scripts/loopback-only"}, storesCommand...)
 
-	if err := visibly(ctx, append(argv, "-run", pattern)...).Run(); err != nil {
+	if err := attachedCommand(ctx, append(argv, "-run", pattern)...).Run(); err != nil {
 		return fmt.Errorf("%s failed: %w", storesName, err)
 	}
 	return nil

@@ -25,7 +25,7 @@ const (
 	// handoverLimit is less than the minimum remaining time of the relay's lease, which is its TTL
 	// of 30 s minus one heartbeat. A handover within this limit cannot have waited for the lease to
 	// expire.
-	quickly = 19 * time.Second
+	handoverLimit = 19 * time.Second
 )
 
 func timerRunsOnce(t *trial) {
@@ -115,14 +115,14 @@ func stoppedService(t *trial, sendsMainPID bool) {
 
 	lockrun := active.show(relayUnit, "MainPID")
 	if sendsMainPID {
-		j.tell(orderLead)
+		j.send(cmdMainPID)
 		await("systemd has changed the unit's MainPID", func() bool { return active.show(relayUnit, "MainPID") != lockrun })
 	}
 
 	active.sh("systemctl stop " + relayUnit).must()
 	j.awaitShutdown()
 
-	t.wantTakeoverBy(standby, quickly)
+	t.wantTakeoverBy(standby, handoverLimit)
 	wantText(active.awaitEnd(relayUnit), "success")
 	wantText(t.history(j.Key, "failed"), `"exit_code":143`)
 }
@@ -131,22 +131,22 @@ func killedService(t *trial) {
 	active, _, standby := startRelays(t)
 
 	active.sh("kill -9 " + active.show(relayUnit, "MainPID")).must()
-	t.wantTakeoverBy(standby, quickly)
+	t.wantTakeoverBy(standby, handoverLimit)
 }
 
 func hangingService(t *trial) {
 	_, j, standby := startRelays(t)
 
-	j.tell(orderHang)
+	j.send(cmdHang)
 	j.awaitShutdown()
-	t.wantTakeoverBy(standby, quickly)
+	t.wantTakeoverBy(standby, handoverLimit)
 }
 
 func deadHost(t *trial) {
 	active, j, standby := startRelays(t)
 
 	active.crash()
-	t.wantTakeoverBy(standby, patience)
+	t.wantTakeoverBy(standby, waitLimit)
 	wantText(t.history(j.Key, "crashed"), active.name)
 }
 

@@ -14,7 +14,7 @@ import (
 
 // waitLimit is the default limit for every wait. The longest wait is for a timer that fires every
 // five minutes.
-const patience = 8 * time.Minute
+const waitLimit = 8 * time.Minute
 
 // failure is the panic value that aborts a case or the startup of a platform.
 type failure struct{ error }
@@ -28,7 +28,7 @@ func check(err error) {
 }
 
 // catchFailure calls f, and returns the error if f panics with a failure.
-func attempt(f func()) (err error) {
+func catchFailure(f func()) (err error) {
 	defer func() {
 		switch cause := recover().(type) {
 		case nil:
@@ -64,7 +64,7 @@ func runCases(p platform) (passed bool, err error) {
 		trials[id] = &trial{id: id, witness: newWitness()}
 	}
 
-	err = attempt(func() {
+	err = catchFailure(func() {
 		listenForJobs(trials)
 		startRedis()
 		p.start()
@@ -88,7 +88,7 @@ func runCases(p platform) (passed bool, err error) {
 
 func (t *trial) run(platform string, c testCase) error {
 	began := time.Now()
-	err := attempt(func() {
+	err := catchFailure(func() {
 		c.run(t)
 		check(t.overlap())
 	})
@@ -97,13 +97,13 @@ func (t *trial) run(platform string, c testCase) error {
 	if err != nil {
 		verdict, details = "FAIL", indented(err.Error())
 		for _, log := range t.logs {
-			_ = attempt(func() { details += indented(log()) }) // a dead host has no log
+			_ = catchFailure(func() { details += indented(log()) }) // a dead host has no log
 		}
 	}
 	fmt.Printf("%-4s %-12s %s (%s)\n%s", verdict, platform, c.name, time.Since(began).Round(time.Second), details)
 
 	for _, cleanup := range t.cleanups {
-		_ = attempt(cleanup) // cleanup only frees resources for the other cases
+		_ = catchFailure(cleanup) // cleanup only frees resources for the other cases
 	}
 	return err
 }
@@ -121,8 +121,8 @@ func startRedis() {
 func (t *trial) store() string { return "redis://" + nodeAddress + ":6379?prefix=" + t.id + ":" }
 
 // lockrun runs a subcommand on the trial's store.
-func (t *trial) lockrun(verb string, args ...string) result {
-	return try(append([]string{"lockrun", verb, "-b", t.store(), "--backend-timeout", "1m"}, args...)...)
+func (t *trial) lockrun(subcommand string, args ...string) result {
+	return try(append([]string{"lockrun", subcommand, "-b", t.store(), "--backend-timeout", "1m"}, args...)...)
 }
 
 func (t *trial) isFree(key string) bool { return t.lockrun("status", key).code == 1 }
@@ -134,7 +134,7 @@ func (t *trial) history(key, outcomes string) string {
 }
 
 // await polls until happened returns true, and fails the case after waitLimit.
-func await(what string, happened func() bool) { awaitWithin(patience, what, happened) }
+func await(what string, happened func() bool) { awaitWithin(waitLimit, what, happened) }
 
 func awaitWithin(limit time.Duration, what string, happened func() bool) {
 	deadline := time.Now().Add(limit)
@@ -160,7 +160,7 @@ type result struct {
 }
 
 func try(argv ...string) result {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
 	defer cancel()
 
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)

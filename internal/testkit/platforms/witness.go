@@ -25,7 +25,7 @@ type job struct {
 	greeting
 	conn net.Conn
 
-	answers  chan struct{}
+	replies  chan struct{}
 	ended    chan struct{}
 	shutDown bool // the job finished its cleanup; valid once ended is closed
 }
@@ -38,7 +38,7 @@ func listenForJobs(trials map[string]*trial) {
 	check(err)
 
 	greet := func(conn net.Conn) {
-		j := &job{conn: conn, answers: make(chan struct{}, 100), ended: make(chan struct{})}
+		j := &job{conn: conn, replies: make(chan struct{}, 100), ended: make(chan struct{})}
 		lines := bufio.NewScanner(conn)
 		if !lines.Scan() || json.Unmarshal(lines.Bytes(), &j.greeting) != nil {
 			return
@@ -66,7 +66,7 @@ func (w *witness) add(j *job) {
 	defer w.mu.Unlock()
 
 	for _, earlier := range w.jobs {
-		if earlier.Key == j.Key && earlier.lives() {
+		if earlier.Key == j.Key && earlier.isAlive() {
 			w.overlapped = fmt.Errorf("%q started on %s while it was still running on %s", j.Key, j.Host, earlier.Host)
 		}
 	}
@@ -82,7 +82,7 @@ func (w *witness) overlap() error {
 	return w.overlapped
 }
 
-func (w *witness) nextJob() *job { return w.nextJobWithin(patience) }
+func (w *witness) nextJob() *job { return w.nextJobWithin(waitLimit) }
 
 func (w *witness) nextJobWithin(limit time.Duration) *job {
 	select {
@@ -109,41 +109,41 @@ func (j *job) listen(lines *bufio.Scanner) {
 
 	for lines.Scan() {
 		switch lines.Text() {
-		case saidAlive:
-			j.answers <- struct{}{}
-		case saidShutDown:
+		case msgAlive:
+			j.replies <- struct{}{}
+		case msgShutDown:
 			j.shutDown = true
 		}
 	}
 }
 
 // send sends a command to the job. It ignores errors, because the job may have exited.
-func (j *job) tell(order string) { fmt.Fprintln(j.conn, order) }
+func (j *job) send(command string) { fmt.Fprintln(j.conn, command) }
 
 // isAlive pings the job, and reports whether it is still running. A reply also proves that the job
 // has executed all earlier commands. A job that does not reply within waitLimit counts as running.
-func (j *job) lives() bool {
-	j.tell(orderAnswer)
+func (j *job) isAlive() bool {
+	j.send(cmdPing)
 
 	select {
-	case <-j.answers:
+	case <-j.replies:
 		return true
 	case <-j.ended:
 		return false
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		return true
 	}
 }
 
 func (j *job) exit(code int) {
-	j.tell(fmt.Sprint(code))
+	j.send(fmt.Sprint(code))
 	j.awaitEnd()
 }
 
 func (j *job) awaitEnd() {
 	select {
 	case <-j.ended:
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		fail("the job on %s did not exit", j.Host)
 	}
 }

@@ -52,7 +52,7 @@ func (w *work) finish(s *start) {
 	defer w.mu.Unlock()
 
 	s.fate = fate
-	s.tell("0")
+	s.send("0")
 }
 
 // all returns the job starts so far, oldest first.

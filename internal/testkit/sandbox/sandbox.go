@@ -39,7 +39,7 @@ const programs = `
 	systemd-analyze systemd-notify`
 
 // pathDir contains symlinks to the approved programs.
-var folder string
+var pathDir string
 
 // settings matches the variables that would change what lockrun does, or where it writes.
 var settings = regexp.MustCompile(`^(LOCKRUN_|XDG_(CONFIG|STATE|DATA)_HOME$|OTEL_|TRACEPARENT$|PG[A-Z]+$|MYSQL_|SENDMAIL$|GOGC$)`)
@@ -54,7 +54,7 @@ func Run(tests func() int) (code int) {
 	}
 
 	err := linkPrograms()
-	defer os.RemoveAll(folder)
+	defer os.RemoveAll(pathDir)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "cannot create the tests' PATH directory:", err)
 		return 1
@@ -64,18 +64,18 @@ func Run(tests func() int) (code int) {
 }
 
 // Path returns the PATH for lockrun and its jobs. It is valid during [Run].
-func Path() string { return folder }
+func Path() string { return pathDir }
 
 func linkPrograms() (err error) {
-	folder, err = os.MkdirTemp("", "lockrun-path")
+	pathDir, err = os.MkdirTemp("", "lockrun-path")
 	if err != nil {
 		return err
 	}
 
-	failures := []error{os.Chmod(folder, 0o755)} // some tests run as other users
+	failures := []error{os.Chmod(pathDir, 0o755)} // some tests run as other users
 	for name := range strings.FieldsSeq(programs) {
 		if path, err := exec.LookPath(name); err == nil {
-			failures = append(failures, os.Symlink(path, filepath.Join(folder, name)))
+			failures = append(failures, os.Symlink(path, filepath.Join(pathDir, name)))
 		}
 	}
 	return errors.Join(failures...)

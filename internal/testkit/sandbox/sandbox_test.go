@@ -33,26 +33,26 @@ func TestJobsFindOnlyTheListedPrograms(t *testing.T) {
 }
 
 // Each command would be harmless even if the canary failed to isolate it.
-func TestTheCanaryNotices(t *testing.T) {
+func TestCanaryDetectsSandboxEscapes(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "bash", "unshare")
 	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
 		testserver.Missing(t, "the privilege to mount is missing")
 	}
 
-	for misdeed, want := range map[string]string{
+	for command, want := range map[string]string{
 		"true":                      "",
 		"logs now; true":            "a test has started logs now",
 		"mkdir ~/.kube":             "/.kube",
 		"rm ~/.config/lockrun/*":    "/.config/lockrun/config.toml",
 		"cat /etc/lockrun/*; false": "a test has read the config file of the host",
 	} {
-		canary := exec.Command("../../../scripts/canary", "sh", "-c", misdeed)
+		canary := exec.Command("../../../scripts/canary", "sh", "-c", command)
 		canary.Env = append(os.Environ(), "HOME="+t.TempDir(), "GOTOOLCHAIN=local")
 
-		said, err := canary.CombinedOutput()
-		if failed := err != nil; failed != (want != "") || !strings.Contains(string(said), want) {
-			t.Errorf("after %s, want %q, but got %v: %s", misdeed, want, err, said)
+		output, err := canary.CombinedOutput()
+		if failed := err != nil; failed != (want != "") || !strings.Contains(string(output), want) {
+			t.Errorf("after %s, want %q, but got %v: %s", command, want, err, output)
 		}
 	}
 }

@@ -22,17 +22,17 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 	isClear = !r.outage && !w.mayRerun(r) && len(w.plan.Stores) == 1 && w.plan.Keep == 0
 
 	for _, o := range rivals {
-		if !r.sameRun(o) || !o.bid || o.life.from > r.asking().to {
+		if !r.sameRun(o) || !o.sentAcquire || o.life.from > r.acquiring().to {
 			continue
 		}
 
 		// A lease that its host never used counts as an attempt, because other hosts cannot distinguish it from a crash. That
 		// also applies if the host later starts its job without the store (--on-unavailable).
-		startedLaterWithoutStore := o.outage && o.grantedAt > r.asking().to
-		unheardLease := o.troubled() && (!o.started() || startedLaterWithoutStore)
+		startedLaterWithoutStore := o.outage && o.grantedAt > r.acquiring().to
+		unheardLease := o.faulted() && (!o.started() || startedLaterWithoutStore)
 		isClear = isClear && !unheardLease && !o.Old && !o.Script && o.job.outcome != backends.Succeeded
 
-		if o.started() && o.grantedAt < r.asking().to && (last == nil || o.grantedAt > last.grantedAt) {
+		if o.started() && o.grantedAt < r.acquiring().to && (last == nil || o.grantedAt > last.grantedAt) {
 			last = o
 		}
 	}
@@ -43,49 +43,49 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 
 	newer := 0
 	for _, o := range rivals {
-		if o.bid && o.life.to > last.life.from && o.life.from < r.asking().to {
+		if o.sentAcquire && o.life.to > last.life.from && o.life.from < r.acquiring().to {
 			newer++
 		}
 	}
 
 	// According to the manual, the store remembers the hosts of only the latest runs.
 	const recalled = 4
-	limits := slices.Concat(w.markLimits(last, span{0, r.asking().to}), w.leaseLimits(last, r.asking().to), w.leaseLimits(r, r.asking().to))
-	return last, isClear && newer <= recalled && firstOf(limits) == "" && r.life.from-last.life.to < historyAge-day
+	exemptions := slices.Concat(w.markExemptions(last, span{0, r.acquiring().to}), w.leaseExemptions(last, r.acquiring().to), w.leaseExemptions(r, r.acquiring().to))
+	return last, isClear && newer <= recalled && firstOf(exemptions) == "" && r.life.from-last.life.to < historyAge-day
 }
 
 // checkSecondStart checks the warning of a run that repeats an interrupted attempt, and the message
 // of a run that has no attempt left.
-func (w *world) judgeSecondStart(r *run, rivals []*run) {
+func (w *world) checkSecondStart(r *run, rivals []*run) {
 	if r.RunID == "" {
 		return
 	}
 
 	last, isClear := w.lastAttemptBefore(r, rivals)
-	isClear = isClear && !r.Old && !(r.troubled() && r.bid)
+	isClear = isClear && !r.Old && !(r.faulted() && r.sentAcquire)
 	repeatsInterrupted := last != nil && last.job.interrupted()
 	reportedInTime := last != nil && last.releasedAt < r.earliestGrant() // a job counts as interrupted until its result is reported
 
 	switch {
 	case !isClear:
 	case r.granted() && repeatsInterrupted && r.warnedOf != last.name:
-		w.violate(SaysWhatHappened, "%s restarts %q after %s was interrupted, but its warning names %q", r.name, r.RunID, last.name, r.warnedOf)
+		w.violate(WarnsOfInterruption, "%s restarts %q after %s was interrupted, but its warning names %q", r.name, r.RunID, last.name, r.warnedOf)
 	case r.granted() && repeatsInterrupted:
 		w.reach("a second start is told")
 	case r.granted() && r.warnedOf != "" && (last == nil || reportedInTime):
-		w.violate(SaysWhatHappened, "%s warns about an attempt by %s, but no attempt was interrupted", r.name, r.warnedOf)
+		w.violate(WarnsOfInterruption, "%s warns about an attempt by %s, but no attempt was interrupted", r.name, r.warnedOf)
 
 	case r.outcome != backends.Skipped || !repeatsInterrupted || !strings.Contains(r.refusal.Error(), "no attempt left"):
 	case strings.Contains(r.refusal.Error(), "may be half done"):
 		w.reach("a half-done job is told")
 	default:
-		w.violate(SaysWhatHappened, "%s is refused after %s was interrupted, without a warning about half-done work: %v", r.name, last.name, r.refusal)
+		w.violate(WarnsOfInterruption, "%s is refused after %s was interrupted, without a warning about half-done work: %v", r.name, last.name, r.refusal)
 	}
 }
 
 // checkCrashes checks that each crash fired the problem hook exactly once. Call it only when every
 // key has had a run after the faults, because crashes are discovered by later runs.
-func (w *world) judgeCrashes() {
+func (w *world) checkCrashes() {
 	for _, r := range w.runs {
 		rivals := w.rivalsOf(r)
 
@@ -101,11 +101,11 @@ func (w *world) judgeCrashes() {
 		// A run that fails at the wrong moment may discover a crash without reporting it, or may
 		// discover the crash a second time.
 		unreliable := func(o *run) bool {
-			return o.life.to > r.life.from && o.whole == nil && (o.troubled() || o.Old || o.Script || o.outage)
+			return o.life.to > r.life.from && o.whole == nil && (o.faulted() || o.Old || o.Script || o.outage)
 		}
 		whole := span{r.life.from, never}
 		isClear := !slices.ContainsFunc(rivals, unreliable) && !w.disturbed(whole) && !w.commandedAny(Unlock, r, whole) &&
-			firstOf([]limit{w.forgot(r.Key, "", whole), w.pruned(whole), w.lostData(whole, never)}) == ""
+			firstOf([]exemption{w.forgot(r.Key, "", whole), w.pruned(whole), w.lostData(whole, never)}) == ""
 
 		switch crashed := r.started() && r.job.outcome == backends.Crashed && !r.outage; {
 		case !isClear:
@@ -113,7 +113,7 @@ func (w *world) judgeCrashes() {
 			w.violate(TrueEvents, "the crash of %s fires the problem event %d times", r.name, told)
 		case crashed:
 			w.reach("a crash is told")
-		case told > 0 && !r.troubled():
+		case told > 0 && !r.faulted():
 			w.violate(TrueEvents, "%s did not crash, but a problem event reports its crash", r.name)
 		}
 	}
@@ -121,7 +121,7 @@ func (w *world) judgeCrashes() {
 
 // checkPromptHooks checks that the hooks for a job's outcome did not wait for a delayed report to
 // the store.
-func (w *world) judgePromptHooks(r *run) {
+func (w *world) checkPromptHooks(r *run) {
 	const lastRequests = time.Minute // one request per store, plus the key's health check
 
 	i := slices.IndexFunc(r.events, func(f fired) bool { return string(f.event) == string(r.job.outcome) })

@@ -13,35 +13,35 @@ import (
 
 // checkAttempts compares r's attempt number and --attempts limit with the number of earlier starts
 // of its run id.
-func (w *world) judgeAttempts(r *run, rivals []*run) {
+func (w *world) checkAttempts(r *run, rivals []*run) {
 	if !r.started() || r.outage {
 		return
 	}
 
 	starts := 0
-	limits := []limit{w.goneBeforeStart(r)}
+	exemptions := []exemption{w.goneBeforeStart(r)}
 	for _, o := range rivals {
 		if r.sameRun(o) && o.started() && !o.outage && o.grantedAt < r.grantedAt {
 			starts++
-			limits = append(limits, w.markRemoved(o, r.grantedAt), w.miscounted(o, r, rivals))
+			exemptions = append(exemptions, w.markRemoved(o, r.grantedAt), w.miscounted(o, r, rivals))
 		}
 	}
 
 	switch {
 	case r.Attempts > 0 && starts >= r.Attempts && !w.mayRerun(r):
-		w.violateUnless(limits, FewAttempts, "%s is attempt %d of %q, but --attempts is %d", r.name, starts+1, r.RunID, r.Attempts)
+		w.violateUnless(exemptions, FewAttempts, "%s is attempt %d of %q, but --attempts is %d", r.name, starts+1, r.RunID, r.Attempts)
 	case r.grant.Attempt <= starts && !w.mayRerun(r):
-		w.violateUnless(limits, FewAttempts, "%s is attempt %d of %q, but its grant has attempt %d", r.name, starts+1, r.RunID, r.grant.Attempt)
+		w.violateUnless(exemptions, FewAttempts, "%s is attempt %d of %q, but its grant has attempt %d", r.name, starts+1, r.RunID, r.grant.Attempt)
 	}
 }
 
 // miscounted applies if the main store granted an attempt of the run id, no later than r's, after
 // losing its record of the earlier attempt. Two attempts then have the same number.
-func (w *world) miscounted(earlier, r *run, rivals []*run) limit {
-	return limitIf(slices.ContainsFunc(append(slices.Clone(rivals), r), func(o *run) bool {
+func (w *world) miscounted(earlier, r *run, rivals []*run) exemption {
+	return exemptIf(slices.ContainsFunc(append(slices.Clone(rivals), r), func(o *run) bool {
 		granting := o.granting(earlier)
-		if unheard := o.bid && o.troubled() && !o.granted(); unheard {
-			granting = o.asking()
+		if unheard := o.sentAcquire && o.faulted() && !o.granted(); unheard {
+			granting = o.acquiring()
 		}
 
 		between := o != earlier && r.sameRun(o) && granting.to <= r.grantedAt
@@ -56,14 +56,14 @@ func (w *world) mayBeSpent(r *run, rivals []*run) bool {
 	for _, o := range rivals {
 		switch {
 		case o.RunID != r.RunID || o.life.from > r.refusedAt:
-		case o.bid && (o.troubled() || w.lostData(o.life, r.refusedAt) != ""):
+		case o.sentAcquire && (o.faulted() || w.lostData(o.life, r.refusedAt) != ""):
 			starts += r.Attempts
 		case o.granted():
 			starts++
 		}
 	}
 
-	ownLost := r.bid && (r.troubled() || w.lostData(r.life, r.refusedAt) != "") && len(rivals) > 0
+	ownLost := r.sentAcquire && (r.faulted() || w.lostData(r.life, r.refusedAt) != "") && len(rivals) > 0
 	spent := r.Attempts > 0 && !w.reruns(r) && (starts >= r.Attempts || ownLost)
 	if held, ok := errors.AsType[*backends.HeldError](r.refusal); ok && spent && held.Attempts >= r.Attempts {
 		w.reach("a run has no attempt left")
@@ -73,7 +73,9 @@ func (w *world) mayBeSpent(r *run, rivals []*run) bool {
 }
 
 // awaitsStore reports whether r must wait for a store that is down.
-func (w *world) awaitsStore(r *run) bool { return (r.Wait > 0 || r.Standby > 0) && !w.mayGoOn(r) }
+func (w *world) awaitsStore(r *run) bool {
+	return (r.Wait > 0 || r.Standby > 0) && !w.mayRunWithoutStore(r)
+}
 
 // nextTick returns the time of the tick after r's own, or never if r has no schedule.
 func (r *run) nextTick() time.Duration {
@@ -98,18 +100,18 @@ func (w *world) outageWaitEnds(r *run) time.Duration {
 	switch {
 	case !w.awaitsStore(r):
 		return r.life.from
-	case r.waitingAt == never && (r.storeDownAt != never || r.answers == 0):
+	case r.waitingAt == never && (r.storeDownAt != never || r.responses == 0):
 		return w.storeWaitEnds(r)
 	}
 	return min(w.storeWaitEnds(r), r.life.from+r.Wait) // after a refusal, only --wait is certain to apply
 }
 
 // checkStoreWait checks how long r waited for its store.
-func (w *world) judgeStoreWait(r *run) {
+func (w *world) checkStoreWait(r *run) {
 	if r.storeDownAt != never && r.started() {
 		w.reach("a run outwaits an outage at its start")
 	}
-	if r.wrong.from < r.grantedAt && r.started() && !r.outage {
+	if r.errorPeriod.from < r.grantedAt && r.started() && !r.outage {
 		w.reach("a run outwaits a wrong answer")
 	}
 	if r.storeDownAt != never && !w.awaitsStore(r) && !w.awaitsError(r) {
@@ -124,7 +126,7 @@ func (w *world) judgeStoreWait(r *run) {
 	// If the last requests met both an outage and a permanent error, either deadline may have ended
 	// the run.
 	lastRequests := span{r.refusedAt - 2*faultLasts, r.refusedAt + 1}
-	metError := r.wrong.meets(lastRequests)
+	metError := r.errorPeriod.meets(lastRequests)
 	metOutage := !metError || slices.ContainsFunc(r.downAt, lastRequests.has) || slices.ContainsFunc(r.mishaps, lastRequests.meets)
 
 	earliest := never
@@ -140,7 +142,7 @@ func (w *world) judgeStoreWait(r *run) {
 	if r.series != nil {
 		lastTimeouts += requestTimeout // to read whether the tick has failed
 	}
-	tooLate := w.awaitsStore(r) && r.waitingAt == never && r.wrong.from == never && r.refusedAt > end+lastTimeouts
+	tooLate := w.awaitsStore(r) && r.waitingAt == never && r.errorPeriod.from == never && r.refusedAt > end+lastTimeouts
 
 	switch {
 	case r.refusedAt < earliest:
@@ -155,8 +157,8 @@ func (w *world) judgeStoreWait(r *run) {
 // writing to the store.
 func (w *world) deadWaitersGone(r *run) (at time.Duration) {
 	for _, o := range w.rivalsOf(r) {
-		diedInLine := o.waitingAt < r.refusedAt && o.troubled() && !o.started()
-		if r.RunID != "" && r.answers > 0 && diedInLine {
+		diedInLine := o.waitingAt < r.refusedAt && o.faulted() && !o.started()
+		if r.RunID != "" && r.responses > 0 && diedInLine {
 			at = max(at, min(o.life.to, r.refusedAt)+w.deadWaiter())
 		}
 	}
@@ -169,14 +171,14 @@ func (w *world) deadWaitersGone(r *run) (at time.Duration) {
 func (w *world) metPartialLease(r *run) bool {
 	partial := func(o *run) bool {
 		takesSeveral := len(o.keyNames()) > 1 || len(w.plan.Stores) > 1
-		return takesSeveral && o.bid && o.asking().meets(r.asking())
+		return takesSeveral && o.sentAcquire && o.acquiring().meets(r.acquiring())
 	}
-	return r.answers > 0 && slices.ContainsFunc(r.parts(), func(part *run) bool { return slices.ContainsFunc(w.rivalsOf(part), partial) })
+	return r.responses > 0 && slices.ContainsFunc(r.parts(), func(part *run) bool { return slices.ContainsFunc(w.rivalsOf(part), partial) })
 }
 
 // checkTickOfStart checks that a scheduled run belongs to the tick at which it started, even if it
 // then waited for the store.
-func (w *world) judgeTickOfStart(r *run) {
+func (w *world) checkTickOfStart(r *run) {
 	if !r.namedByClock || r.RunID == "" {
 		return
 	}
@@ -200,18 +202,18 @@ func (w *world) startTicks(r *run, start time.Duration) (all []span) {
 // that may continue without its main store reads the other stores' clocks.
 func (w *world) clocksAt(r *run, at time.Duration) (all []span) {
 	stores := w.plan.Stores[:1]
-	if r.troubled() && w.mayGoOn(r) {
+	if r.faulted() && w.mayRunWithoutStore(r) {
 		stores = w.plan.Stores
 	}
 
 	for _, s := range stores {
-		slack := s.Blur + w.reaction() + (r.asking().to-at)/500
-		if r.troubled() {
+		slack := s.Blur + w.reaction() + (r.acquiring().to-at)/500
+		if r.faulted() {
 			slack += requestTimeout + r.mishap.For // a response may have been slow
 		}
 
 		shown := s.shows(at)
-		all = append(all, span{shown - slack - w.setBack(), shown + slack + w.setForward(span{0, r.asking().to})})
+		all = append(all, span{shown - slack - w.setBack(), shown + slack + w.setForward(span{0, r.acquiring().to})})
 	}
 	return all
 }

@@ -51,7 +51,7 @@ func (w *world) mustLeave(r, failed *run, rivals []*run) bool {
 		return true
 	}
 
-	together := r.series != nil && r.Attempts == 0 && !r.first.troubled() && failed.job.ran.to > r.beganAt+w.reaction()
+	together := r.series != nil && r.Attempts == 0 && !r.first.faulted() && failed.job.ran.to > r.beganAt+w.reaction()
 	return together && !w.foundFailed(r, failed, rivals)
 }
 
@@ -66,7 +66,7 @@ func (w *world) foundFailed(r, next *run, rivals []*run) bool {
 
 // checkCatchUp checks the tick that a series chose for r. checkRepeat verifies that the tick had
 // not already finished.
-func (w *world) judgeCatchUp(r *run) {
+func (w *world) checkCatchUp(r *run) {
 	if r.series == nil || r.RunID == "" || (!r.started() && !r.declined()) {
 		return
 	}
@@ -78,18 +78,18 @@ func (w *world) judgeCatchUp(r *run) {
 		return other.wrongTick(r) == ""
 	}
 	if wrong := t.wrongTick(r); wrong != "" && !(r.outage && slices.ContainsFunc(w.plan.Stores[1:], rightBy)) {
-		w.violateUnless([]limit{t.lostData(tickOf(r.RunID))}, CatchesUp, "%s ends as %q with the tick %s, which %s", r.name, r.outcome, r.RunID, wrong)
+		w.violateUnless([]exemption{t.lostData(tickOf(r.RunID))}, CatchesUp, "%s ends as %q with the tick %s, which %s", r.name, r.outcome, r.RunID, wrong)
 	}
 
 	if r.started() {
-		t.judgeOrder(r)
+		t.checkOrder(r)
 	}
 }
 
 // wrongTick returns the reason why r should not have started or declined its tick, or "".
 func (t *timetable) wrongTick(r *run) string {
 	tick, current := tickOf(r.RunID), t.currentTicks(r)
-	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.bid && !t.w.owed(o) }) // the tick's regular run may have got a lease after the pause
+	ownStartHadLease := t.any(tick, func(o *run) bool { return o != r && o.sentAcquire && !t.w.owed(o) }) // the tick's regular run may have got a lease after the pause
 
 	switch {
 	case errors.Is(r.refusal, catchup.ErrTooOld):
@@ -129,9 +129,9 @@ func (t *timetable) currentTicks(r *run) span {
 // store's first record of the schedule. This never applies to the first run of a key.
 func (t *timetable) mayPredateSchedule(r *run, tick time.Duration) bool {
 	betweenTicks := r.beganAt+r.mishap.For > t.around(tick).from+cadenceOf(r.Schedule).every/2
-	ranBefore := slices.ContainsFunc(t.runs, func(o *run) bool { return o != r && o.bid && o.life.from < r.refusedAt })
+	ranBefore := slices.ContainsFunc(t.runs, func(o *run) bool { return o != r && o.sentAcquire && o.life.from < r.refusedAt })
 
-	known := t.every != 0 && t.begun < t.around(tick).from && firstOf(t.limits(tick)) == ""
+	known := t.every != 0 && t.begun < t.around(tick).from && firstOf(t.exemptions(tick)) == ""
 	return betweenTicks && ranBefore && !known
 }
 
@@ -140,13 +140,13 @@ func (t *timetable) mayPredateSchedule(r *run, tick time.Duration) bool {
 func (t *timetable) surelyInterrupted(tick time.Duration, r *run) bool {
 	mayHaveEnded := func(o *run) bool {
 		killed := o.started() && !o.outage && o.job.outcome == backends.Crashed && o.job.ran.to < r.grantedAt
-		return o.bid && !killed
+		return o.sentAcquire && !killed
 	}
 	return t.surelyStarted(tick) && !t.any(tick, mayHaveEnded) && !t.w.mayBeMarked(t.key, nameOf(tick), r.grantedAt)
 }
 
 // checkOrder checks that r did not skip an older tick that was still owed.
-func (t *timetable) judgeOrder(r *run) {
+func (t *timetable) checkOrder(r *run) {
 	if t.w.owed(r) {
 		t.w.reach("a tick is caught up")
 	}
@@ -156,8 +156,8 @@ func (t *timetable) judgeOrder(r *run) {
 
 	current := t.currentTicks(r)
 	tooLate := t.around(current.from).from < r.life.to-r.CatchUp // if so, only --rerun runs a tick
-	withoutMainStore := r.outage || (r.troubled() && t.w.mayGoOn(r))
-	repeatsCrashes := r.Attempts == 0 && r.Slots == 1 && !r.troubled() && len(t.w.plan.Stores) == 1 && !t.w.disturbed(r.life)
+	withoutMainStore := r.outage || (r.faulted() && t.w.mayRunWithoutStore(r))
+	repeatsCrashes := r.Attempts == 0 && r.Slots == 1 && !r.faulted() && len(t.w.plan.Stores) == 1 && !t.w.disturbed(r.life)
 
 	for _, tick := range t.lastTicks(r.beganAt) {
 		if tick < current.to-r.CatchUp || tick >= tickOf(r.RunID) || t.maybePaused(tick) || (tooLate && r.Rerun) {
@@ -165,8 +165,8 @@ func (t *timetable) judgeOrder(r *run) {
 		}
 
 		if !t.maybeStarted(tick, r.grantedAt) || (repeatsCrashes && t.surelyInterrupted(tick, r)) {
-			limits := append(t.limits(tick), limitIf(withoutMainStore, onUnavailable))
-			t.w.violateUnless(limits, CatchesUp, "%s runs %s, but skips the owed tick %s", r.name, r.RunID, nameOf(tick))
+			exemptions := append(t.exemptions(tick), exemptIf(withoutMainStore, onUnavailable))
+			t.w.violateUnless(exemptions, CatchesUp, "%s runs %s, but skips the owed tick %s", r.name, r.RunID, nameOf(tick))
 		}
 	}
 }

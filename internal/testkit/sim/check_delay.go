@@ -17,7 +17,7 @@ func (j *job) cutShort() bool {
 }
 
 // checkLockDelay checks that r did not start within the lock delay of another run's job.
-func (w *world) judgeLockDelay(r *run, rivals []*run) {
+func (w *world) checkLockDelay(r *run, rivals []*run) {
 	start := r.job.ran.from
 
 	for _, o := range rivals {
@@ -31,8 +31,8 @@ func (w *world) judgeLockDelay(r *run, rivals []*run) {
 			skipped := w.setForward(span{o.sinceOpened().from, start})
 			frozenAtEnd := o.mishap.Harm == FreezeHost && o.frozen.meets(span{o.job.ran.to - o.TTL, o.job.ran.to})
 
-			limits := []limit{apart(w.servers, r, o, start, w.leaseLimitIn), limitIf(start+skipped >= over, clockJump), limitIf(frozenAtEnd, frozenHost)}
-			w.violateUnless(limits, Delays, "%s starts only %v after the job of %s was terminated", r.name, start-o.job.ran.to, o.name)
+			exemptions := []exemption{apart(w.servers, r, o, start, w.leaseExemptionIn), exemptIf(start+skipped >= over, clockJump), exemptIf(frozenAtEnd, frozenHost)}
+			w.violateUnless(exemptions, Delays, "%s starts only %v after the job of %s was terminated", r.name, start-o.job.ran.to, o.name)
 		}
 	}
 }
@@ -46,9 +46,9 @@ func (w *world) delayBegins(r *run) time.Duration {
 	guardKnew := r.guard.endedBy(r) != never && w.oldWrote(r.Key, span{r.askedAt, r.guard.endedBy(r)}) == ""
 
 	switch {
-	case !r.troubled(), guardKnew:
+	case !r.faulted(), guardKnew:
 		return end
-	case r.troubledAt >= end: // the renewals were on time
+	case r.firstFaultAt >= end: // the renewals were on time
 		return end - r.heartbeat() - w.reaction()
 	}
 	return end - r.TTL
@@ -60,14 +60,14 @@ func (w *world) delayedUntil(r *run) time.Duration {
 	// A script's release reads the lock delay from the store. If an old host dropped that field,
 	// the delay set by the last renewal stays in force.
 	forgotten := r.Script && w.oldWrote(r.Key, r.life) != ""
-	unlocked := r.outcome == backends.Lost && w.broken(cmp.Or(r.whole, r), r.life.to) != "" // unlocking any of its keys counts
-	longest := r.Delay + r.Delay/500 + w.tolerance()                                        // clocks may differ by a thousandth, in either direction
+	unlocked := r.outcome == backends.Lost && w.maybeUnlocked(cmp.Or(r.whole, r), r.life.to) != "" // unlocking any of its keys counts
+	longest := r.Delay + r.Delay/500 + w.tolerance()                                               // clocks may differ by a thousandth, in either direction
 
 	switch {
-	case r.Delay == 0 || !r.bid:
+	case r.Delay == 0 || !r.sentAcquire:
 		return 0
-	case r.guard.heir != nil:
-		return r.guard.heir.life.to + longestDelay + longest
+	case r.guard.releaser != nil:
+		return r.guard.releaser.life.to + longestDelay + longest
 	case r.job.cutShort() || forgotten || unlocked:
 		return r.life.to + longest
 	}

@@ -12,26 +12,26 @@ import (
 
 // checkFinished checks that no job with r's run id had already exited 0, whether or not a store
 // recorded that success.
-func (w *world) judgeFinished(r *run, rivals []*run) {
+func (w *world) checkFinished(r *run, rivals []*run) {
 	for _, o := range rivals {
 		if !r.sameRun(o) || w.mayRerun(r) || o.job.outcome != backends.Succeeded || o.job.ran.to > r.grantedAt {
 			continue
 		}
 
 		granting := r.granting(o)
-		limits := slices.Concat(w.markLimits(o, granting), []limit{w.goneBeforeStart(r), limitIf(r.outage || o.outage, onUnavailable)})
+		exemptions := slices.Concat(w.markExemptions(o, granting), []exemption{w.goneBeforeStart(r), exemptIf(r.outage || o.outage, onUnavailable)})
 		if o.releasedAt >= granting.from { // the fate of the lease is irrelevant once the stores have the result
-			limits = slices.Concat(limits, w.leaseLimits(o, granting.from), w.leaseLimits(o, granting.to), []limit{w.silenced(o, r)})
+			exemptions = slices.Concat(exemptions, w.leaseExemptions(o, granting.from), w.leaseExemptions(o, granting.to), []exemption{w.reportPrevented(o, r)})
 		}
 
-		w.violateUnless(limits, StaysFinished, "%s restarts %q, although the job of %s exited 0", r.name, r.RunID, o.name)
+		w.violateUnless(exemptions, StaysFinished, "%s restarts %q, although the job of %s exited 0", r.name, r.RunID, o.name)
 	}
 }
 
 // reportPrevented applies if finished had no chance to report its success before next got the
 // lease. An outage does not count, because it also blocks next. The fault must be specific to
 // finished, and must last until the store has recovered.
-func (w *world) silenced(finished, next *run) limit {
+func (w *world) reportPrevented(finished, next *run) exemption {
 	granting := next.granting(finished)
 	lastChance := span{finished.job.ran.to, granting.to}
 	for _, o := range w.outages {
@@ -55,7 +55,7 @@ func (w *world) silenced(finished, next *run) limit {
 
 // checkLingering checks that lockrun does not outlive its job by more than the time allowed for
 // reporting the result.
-func (w *world) judgeLingering(r *run) {
+func (w *world) checkLingering(r *run) {
 	const lastRequests = time.Minute // requests to each store, and cleanup
 
 	reports := r.longestReport()
@@ -74,7 +74,7 @@ func (w *world) judgeLingering(r *run) {
 // checkPileUp checks which lockrun processes of earlier ticks remain at the end of a long outage. A
 // process may remain only if its tick's job had started, in which case it is that job's holder or a
 // standby.
-func (w *world) judgePileUp(o Outage) {
+func (w *world) checkPileUp(o Outage) {
 	end := o.At + o.For
 	if !w.plan.Strict || o.For < time.Hour {
 		return
@@ -97,7 +97,7 @@ func (w *world) judgePileUp(o Outage) {
 // checkEachTick checks that each tick of a recipe either ran or is explained by the history. With
 // --catch-up, each tick must run to completion. A recipe's first and last ticks have no faults, so
 // the store can account for every tick between them.
-func (t *timetable) judgeEachTick(history []backends.Record) {
+func (t *timetable) checkEachTick(history []backends.Record) {
 	started := slices.DeleteFunc(slices.Clone(t.runs), func(r *run) bool { return !r.started() || r.Schedule == "" })
 	if len(started) == 0 || t.every == 0 {
 		return
@@ -117,10 +117,10 @@ func (t *timetable) judgeEachTick(history []backends.Record) {
 
 		switch {
 		case last.CatchUp > 0 && !droppedByPause && !t.any(tick, finished):
-			t.w.violateUnless(t.limits(tick), EachTick, "the tick %s was not caught up", nameOf(tick))
+			t.w.violateUnless(t.exemptions(tick), EachTick, "the tick %s was not caught up", nameOf(tick))
 		case !t.surelyStarted(tick) && !slices.ContainsFunc(history, tells):
-			limits := append(t.limits(tick), limitIf(t.w.plan.Keep > 0, retention))
-			t.w.violateUnless(limits, EachTick, "the tick %s did not run, and the history does not report that", nameOf(tick))
+			exemptions := append(t.exemptions(tick), exemptIf(t.w.plan.Keep > 0, retention))
+			t.w.violateUnless(exemptions, EachTick, "the tick %s did not run, and the history does not report that", nameOf(tick))
 		}
 	}
 }

@@ -70,17 +70,17 @@ func (w *world) maybePaused(pause *command, key string) span {
 }
 
 // checkPauses checks that r did not get its lease during a pause.
-func (w *world) judgePauses(r *run) {
+func (w *world) checkPauses(r *run) {
 	granting := span{r.earliestGrant(), r.grantedAt}
 
 	for _, c := range w.commands {
 		if paused := w.surelyPaused(c, r.Key); paused.has(granting.from) && paused.has(granting.to) && !c.spares(r) {
-			limits := []limit{
+			exemptions := []exemption{
 				w.lostWrites(c.process, r.grantedAt),
 				w.missedPause(c, r),
-				limitIf(r.Old && !w.mustHaveListed(c, r.Key), oldHost),
+				exemptIf(r.Old && !w.mustHaveListed(c, r.Key), oldHost),
 			}
-			w.violateUnless(limits, PausesHold, "%s starts during the pause of %s", r.name, c.name)
+			w.violateUnless(exemptions, PausesHold, "%s starts during the pause of %s", r.name, c.name)
 		}
 	}
 }
@@ -90,15 +90,15 @@ func (w *world) judgePauses(r *run) {
 func (w *world) mustHaveListed(pause *command, key string) bool {
 	return slices.Contains(pause.keys, key) || slices.ContainsFunc(w.runs, func(r *run) bool {
 		since := span{r.life.from, pause.life.to}
-		removed := firstOf([]limit{w.forgot(key, "", since), w.pruned(since), w.lostData(since, since.to)})
+		removed := firstOf([]exemption{w.forgot(key, "", since), w.pruned(since), w.lostData(since, since.to)})
 
 		return r.Key == key && !r.outage && r.releasedAt < pause.life.from && removed == ""
 	})
 }
 
 // checkIdle checks that prune --idle removed all unused keys. A bulk pause does not count as a use.
-func (w *world) judgeIdle(prune *command) {
-	if prune.Verb != Prune || prune.For == 0 || !prune.succeeded() || prune.troubled() || w.disturbed(span{0, prune.life.to}) {
+func (w *world) checkIdle(prune *command) {
+	if prune.Verb != Prune || prune.For == 0 || !prune.succeeded() || prune.faulted() || w.disturbed(span{0, prune.life.to}) {
 		return
 	}
 
@@ -108,7 +108,7 @@ func (w *world) judgeIdle(prune *command) {
 		for _, r := range w.runs {
 			if r.Key == key && r.life.from < lately.to {
 				known = known || r.released()
-				used = used || r.RunID != "" || r.troubled() || r.life.longer(r.Hold+r.Delay).meets(lately)
+				used = used || r.RunID != "" || r.faulted() || r.life.longer(r.Hold+r.Delay).meets(lately)
 			}
 		}
 		for _, c := range w.commands {

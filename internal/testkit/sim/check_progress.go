@@ -24,7 +24,7 @@ func (w *world) holding(r *run) span {
 	switch ended := r.guard.endedBy(r); {
 	case ended != never:
 		s.to = max(ended+w.reaction(), r.grantedAt+r.Hold+w.tolerance())
-	case (r.troubled() && r.bid) || unreleased:
+	case (r.faulted() && r.sentAcquire) || unreleased:
 		s = span{r.life.from, r.life.to + longestDelay + max(r.TTL, r.Hold, r.Delay) + w.tolerance()}
 	case r.granted() && r.Hold > 0:
 		s.to = max(s.to, r.grantedAt+r.Hold+w.tolerance())
@@ -32,7 +32,7 @@ func (w *world) holding(r *run) span {
 
 	s.to = max(s.to, w.delayedUntil(r))
 
-	if r.bid && (w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "") { // its lease may have been restored, or a waiter may remember it
+	if r.sentAcquire && (w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "") { // its lease may have been restored, or a waiter may remember it
 		s = span{r.life.from, max(s.to, w.lastRestart(r.life.to)+w.deadWaiter()+max(r.TTL, r.Hold, r.Delay)+w.tolerance())}
 	}
 	return s
@@ -52,15 +52,15 @@ func (r *run) mayWait() bool { return r.Wait > 0 || r.Standby > 0 || r.Replace }
 
 // staleEntry returns the period in which r's queue entry may have blocked other runs although r was
 // no longer acting on it.
-func (w *world) haunting(r *run) span {
-	if !r.mayWait() || (!r.troubled() && w.lostData(r.life, never) == "") {
+func (w *world) staleEntry(r *run) span {
+	if !r.mayWait() || (!r.faulted() && w.lostData(r.life, never) == "") {
 		return span{never, never}
 	}
 	return r.life.longer(longestDelay + w.deadWaiter() + w.setBack())
 }
 
 // checkRefusal checks that r was refused for a valid reason.
-func (w *world) judgeRefusal(r *run, rivals []*run) {
+func (w *world) checkRefusal(r *run, rivals []*run) {
 	switch r.outcome {
 	case backends.Done:
 		succeeded := func(o *run) bool {
@@ -83,30 +83,30 @@ func (w *world) judgeRefusal(r *run, rivals []*run) {
 		if !slices.ContainsFunc(r.parts(), w.inTheWay) {
 			w.violate(TrueRefusals, "%s is skipped, but nothing blocks it: %v", r.name, r.refusal)
 		}
-		w.judgeDroppedRun(r)
+		w.checkDroppedRun(r)
 	}
 }
 
 // mayBeStoppedEarly reports whether an operator or a run with --replace may have sent a stop
 // request for a lease whose grant r never received.
 func (w *world) mayBeStoppedEarly(r *run, rivals []*run) bool {
-	if !r.bid || !r.troubled() {
+	if !r.sentAcquire || !r.faulted() {
 		return false
 	}
 
-	hadLease := span{r.bids[0], r.refusedAt}
-	replaces := func(o *run) bool { return o.Replace && o.asking().meets(hadLease) }
+	hadLease := span{r.acquireTimes[0], r.refusedAt}
+	replaces := func(o *run) bool { return o.Replace && o.acquiring().meets(hadLease) }
 	return w.commandedAny(Stop, r, hadLease) || slices.ContainsFunc(rivals, replaces)
 }
 
 // inTheWay reports whether anything may have blocked the last lease request of the skipped run r.
 func (w *world) inTheWay(r *run) bool {
 	age := time.Second + w.reaction() // of the response that made r give up
-	if r.troubled() {
+	if r.faulted() {
 		age += longestDelay + faultLasts + r.mishap.For
 	}
 
-	last := r.asking()
+	last := r.acquiring()
 	last.from = max(last.from, last.to-age)
 
 	count, slots := 0, r.Slots
@@ -117,12 +117,12 @@ func (w *world) inTheWay(r *run) bool {
 			return true
 		}
 
-		waits := o.mayWait() && o.asking().longer(w.reaction()).meets(last)
-		glimpsed := r.Old && o.bid && o.asking().longer(w.reaction()).meets(last) // 0.2.0 does not wait for a provisional lease to end
-		if waits || glimpsed || w.holding(o).meets(last) || w.haunting(o).meets(last) {
+		waits := o.mayWait() && o.acquiring().longer(w.reaction()).meets(last)
+		glimpsed := r.Old && o.sentAcquire && o.acquiring().longer(w.reaction()).meets(last) // 0.2.0 does not wait for a provisional lease to end
+		if waits || glimpsed || w.holding(o).meets(last) || w.staleEntry(o).meets(last) {
 			count++
 			slots = min(slots, o.Slots)
-			remembered := o.bid && w.lostData(r.asking(), last.to) != "" // a lease that r remembers after data loss blocks all slots
+			remembered := o.sentAcquire && w.lostData(r.acquiring(), last.to) != "" // a lease that r remembers after data loss blocks all slots
 			if sameRun || remembered || count >= slots {
 				return true
 			}
@@ -140,8 +140,8 @@ func (r *run) mayLeave(o *run, at time.Duration) bool {
 }
 
 // checkWait checks that a run without faults did not keep waiting while all its keys were free.
-func (w *world) judgeWait(r *run) {
-	if r.troubled() {
+func (w *world) checkWait(r *run) {
+	if r.faulted() {
 		return
 	}
 
@@ -149,7 +149,7 @@ func (w *world) judgeWait(r *run) {
 	for _, part := range r.parts() {
 		busy = append(busy, w.maybeSelfPaused(part.Key)...)
 		for _, o := range w.rivalsOf(part) {
-			busy = append(busy, w.holding(o), w.haunting(o))
+			busy = append(busy, w.holding(o), w.staleEntry(o))
 		}
 		for _, c := range w.commands {
 			busy = append(busy, w.maybePausedOn(r.host, c, part.Key))
@@ -172,7 +172,7 @@ func (w *world) judgeWait(r *run) {
 		patience += timeToReport
 	}
 
-	for _, idle := range gaps(r.asking(), busy) {
+	for _, idle := range gaps(r.acquiring(), busy) {
 		if idle.length() > patience {
 			w.violate(Progress, "%s waits from %v to %v for a key that is free", r.name, idle.from, idle.to)
 		}

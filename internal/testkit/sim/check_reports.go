@@ -60,7 +60,7 @@ func (w *world) dueAt(r *run) time.Duration {
 
 // reportedAt returns when the stores received r's result or must have received it, or never.
 func (w *world) reportedAt(r *run) time.Duration {
-	if r.released() || firstOf(w.leaseLimits(r, r.life.to)) != "" {
+	if r.released() || firstOf(w.leaseExemptions(r, r.life.to)) != "" {
 		return r.releasedAt
 	}
 	return w.dueAt(r)
@@ -68,40 +68,40 @@ func (w *world) reportedAt(r *run) time.Duration {
 
 // checkReport checks that r did not needlessly give up on reporting its result, or on copying the
 // result to the record store.
-func (w *world) judgeReport(r *run) {
+func (w *world) checkReport(r *run) {
 	if due := w.dueAt(r); due != never && !r.released() {
 		w.violate(Reports, "%s did not report its job's result, although the store could have accepted it by %v", r.name, due)
 	}
 
 	endedByItself := r.job.outcome == backends.Succeeded || r.job.outcome == backends.Failed
 	if endedByItself && r.outcome == backends.Lost && !r.Script {
-		w.violateUnless([]limit{w.broken(r, r.life.to)}, Reports, "%s ends as lost, although its job exited on its own", r.name)
+		w.violateUnless([]exemption{w.maybeUnlocked(r, r.life.to)}, Reports, "%s ends as lost, although its job exited on its own", r.name)
 	}
 
 	record := slices.IndexFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Record })
-	if record >= 0 && r.released() && r.copiedAt == never && !r.troubledDuring(span{r.job.ran.to, r.life.to}) {
+	if record >= 0 && r.released() && r.copiedAt == never && !r.faultedDuring(span{r.job.ran.to, r.life.to}) {
 		looksOld := w.plan.Stores[record].Offset > historyAge
 		hasSuccessor := slices.ContainsFunc(w.runs, func(o *run) bool { return o.Key == r.Key && o.grant.Token > r.grant.Token })
 
-		w.violateUnless([]limit{limitIf(looksOld && hasSuccessor, retention)}, Reports, "%s did not copy its record to the record store", r.name)
+		w.violateUnless([]exemption{exemptIf(looksOld && hasSuccessor, retention)}, Reports, "%s did not copy its record to the record store", r.name)
 	}
 }
 
 // checkOutage checks that r treated a store as down only after a real fault.
-func (w *world) judgeOutage(r *run) {
+func (w *world) checkOutage(r *run) {
 	switch {
-	case r.outage && !w.mayGoOn(r):
+	case r.outage && !w.mayRunWithoutStore(r):
 		w.violate(TrueOutages, "%s continues without a store, but has no --on-unavailable", r.name)
-	case r.outage && !r.troubledDuring(r.asking()):
+	case r.outage && !r.faultedDuring(r.acquiring()):
 		w.violate(TrueOutages, "%s continues without a store, although there was no fault", r.name)
-	case r.outcome == backends.Unavailable && !r.troubledDuring(span{r.refusedAt - 2*faultLasts, r.refusedAt}):
+	case r.outcome == backends.Unavailable && !r.faultedDuring(span{r.refusedAt - 2*faultLasts, r.refusedAt}):
 		w.violate(TrueOutages, "%s gives up without a fault: %v", r.name, r.refusal)
 	}
 }
 
 // mayRunWithoutStore reports whether r has --on-unavailable run or fallback. A script has no
 // fallback.
-func (w *world) mayGoOn(r *run) bool { return r.Anyway || (w.hasFallback() && !r.Script) }
+func (w *world) mayRunWithoutStore(r *run) bool { return r.Anyway || (w.hasFallback() && !r.Script) }
 
 func (w *world) hasFallback() bool {
 	return slices.ContainsFunc(w.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
@@ -109,21 +109,21 @@ func (w *world) hasFallback() bool {
 
 // checkCommands checks that an operator's command fails only after a fault. This check is needed
 // because no guarantee applies to a failed pause.
-func (w *world) judgeCommands() {
+func (w *world) checkCommands() {
 	for _, c := range w.commands {
 		mayRefuse := c.Verb != Pause && c.refused()
 		mayStopHalfWay := (c.Verb == Forget || c.Verb == Done) && len(w.plan.Stores) > 1 // a run may acquire the key in the meantime
-		if !c.troubled() && !c.succeeded() && !mayRefuse && !mayStopHalfWay {
+		if !c.faulted() && !c.succeeded() && !mayRefuse && !mayStopHalfWay {
 			w.violate(TrueOutages, "%s fails without a fault: %v", c.name, c.err)
 		}
 
-		w.judgeStop(c)
-		w.judgeIdle(c)
-		w.judgeMark(c)
+		w.checkStop(c)
+		w.checkIdle(c)
+		w.checkMark(c)
 	}
 
 	for _, d := range w.drains {
-		if !d.troubled() && !d.Resume && d.doneAt == never {
+		if !d.faulted() && !d.Resume && d.doneAt == never {
 			w.violate(TrueOutages, "%s fails without a fault", d.name)
 		}
 	}

@@ -22,12 +22,12 @@ func (w *world) mayBeInReserve(r *run) bool {
 	}
 
 	// A run may lose its queue position through a fault, or by moving to another store's queue.
-	keepsPlace := !r.troubled() && !w.disturbed(r.asking()) && len(w.plan.Stores) == 1
+	keepsPlace := !r.faulted() && !w.disturbed(r.acquiring()) && len(w.plan.Stores) == 1
 
 	ahead := 0
 	for _, o := range w.rivalsOf(r) {
 		standsBy := r.sameRun(o) && (o.Standby > 0 || o.series != nil)
-		hasPlace := o.asking().longer(w.reaction()).meets(r.asking()) || w.haunting(o).meets(r.asking())
+		hasPlace := o.acquiring().longer(w.reaction()).meets(r.acquiring()) || w.staleEntry(o).meets(r.acquiring())
 		cameLater := keepsPlace && o.life.from > r.waitingAt+w.reaction()+w.tolerance()
 
 		if standsBy && hasPlace && !cameLater {
@@ -39,25 +39,25 @@ func (w *world) mayBeInReserve(r *run) bool {
 
 // checkReserve checks that a reserve standby without faults exits soon after its tick or run id has
 // succeeded.
-func (w *world) judgeReserve(r *run, rivals []*run) {
+func (w *world) checkReserve(r *run, rivals []*run) {
 	if !w.mayBeInReserve(r) {
 		return
 	}
 	if r.started() && r.grant.Attempt > 1 {
 		w.reach("a standby in reserve takes over")
 	}
-	if r.troubled() || w.disturbed(r.life) || r.series != nil {
+	if r.faulted() || w.disturbed(r.life) || r.series != nil {
 		return
 	}
 
 	for _, o := range rivals {
-		if !r.sameRun(o) || !o.released() || o.outage || !r.asking().has(o.releasedAt) || o.outcome != backends.Succeeded {
+		if !r.sameRun(o) || !o.released() || o.outage || !r.acquiring().has(o.releasedAt) || o.outcome != backends.Succeeded {
 			continue
 		}
 
 		w.reach("a standby in reserve sees a success")
-		if late := r.asking().to - o.releasedAt; late > reserveDelay+w.tolerance() {
-			w.violateUnless(w.markLimits(o, span{o.releasedAt, r.life.to}), Progress, "the standby %s still waits %v after the success of %s", r.name, late, o.name)
+		if late := r.acquiring().to - o.releasedAt; late > reserveDelay+w.tolerance() {
+			w.violateUnless(w.markExemptions(o, span{o.releasedAt, r.life.to}), Progress, "the standby %s still waits %v after the success of %s", r.name, late, o.name)
 		}
 	}
 }

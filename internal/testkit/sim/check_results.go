@@ -22,17 +22,17 @@ var problemsOfTheManual = []backends.Outcome{"failed", "lost", "unavailable", "n
 
 // checkResult checks the outcome, exit code and events of a run that lived long enough to report an
 // outcome.
-func (w *world) judgeAnswer(r *run, rivals []*run) {
+func (w *world) checkResult(r *run, rivals []*run) {
 	if r.outcome == "" {
 		return
 	}
 
-	w.judgeOutcome(r)
-	w.judgeExit(r)
+	w.checkOutcome(r)
+	w.checkExit(r)
 
 	if !r.Script && !r.killed() {
-		w.judgeProblem(r)
-		w.judgeRecovery(r, rivals)
+		w.checkProblem(r)
+		w.checkRecovery(r, rivals)
 	}
 }
 
@@ -42,16 +42,16 @@ func (r *run) killed() bool {
 
 // checkOutcome compares r's outcome with that of its job. checkEnd and checkReport decide when the
 // outcome may be "lost" instead.
-func (w *world) judgeOutcome(r *run) {
+func (w *world) checkOutcome(r *run) {
 	if r.started() && r.outcome != r.job.outcome && r.outcome != backends.Lost {
-		w.violate(TrueAnswers, "%s ends as %s, but its job as %s", r.name, r.outcome, r.job.outcome)
+		w.violate(TrueResults, "%s ends as %s, but its job as %s", r.name, r.outcome, r.job.outcome)
 	}
 	if !r.started() && (r.outcome == backends.Succeeded || r.outcome == backends.Failed) {
-		w.violate(TrueAnswers, "%s ends as %s without a job", r.name, r.outcome)
+		w.violate(TrueResults, "%s ends as %s without a job", r.name, r.outcome)
 	}
 }
 
-func (w *world) judgeExit(r *run) {
+func (w *world) checkExit(r *run) {
 	want, got := exitsOfTheManual[r.outcome], string(r.exit)
 
 	switch {
@@ -69,7 +69,7 @@ func (w *world) judgeExit(r *run) {
 	}
 
 	if got != want {
-		w.violate(TrueAnswers, "%s ends as %s, and exits with %q instead of %q", r.name, r.outcome, got, want)
+		w.violate(TrueResults, "%s ends as %s, and exits with %q instead of %q", r.name, r.outcome, got, want)
 	}
 }
 
@@ -83,7 +83,7 @@ func (r *run) count(event string) (n int) {
 	return n
 }
 
-func (w *world) judgeProblem(r *run) {
+func (w *world) checkProblem(r *run) {
 	want := 0
 	if slices.Contains(problemsOfTheManual, r.outcome) {
 		want = 1
@@ -96,7 +96,7 @@ func (w *world) judgeProblem(r *run) {
 
 // checkRecovery checks that the recovered event fires only after a problem, and that the first
 // success after a failure fires it.
-func (w *world) judgeRecovery(r *run, rivals []*run) {
+func (w *world) checkRecovery(r *run, rivals []*run) {
 	fired := r.count("recovered")
 	if fired > 0 {
 		w.reach("a job recovers")
@@ -106,7 +106,7 @@ func (w *world) judgeRecovery(r *run, rivals []*run) {
 	// problem although no run reported one.
 	mayBeHarmed := func(o *run) bool {
 		forgotten := w.lostData(o.life, r.life.to) != "" // a run whose release was lost looks like a crash
-		return o.troubled() || w.disturbed(o.life) || forgotten || (o.bid && w.commandedAny(Unlock, o, o.life))
+		return o.faulted() || w.disturbed(o.life) || forgotten || (o.sentAcquire && w.commandedAny(Unlock, o, o.life))
 	}
 	mayHaveGoneWrong := func(o *run) bool {
 		return o.life.from < r.life.to && (mayBeHarmed(o) || (o.granted() && o.outcome != backends.Succeeded))
@@ -126,9 +126,9 @@ func (w *world) judgeRecovery(r *run, rivals []*run) {
 func (w *world) followsFailure(r *run, rivals []*run) bool {
 	all := span{0, r.life.to}
 	plain := func(o *run) bool {
-		return o.Slots == 1 && o.Schedule == "" && !o.troubled() && !o.Old && o.whole == nil
+		return o.Slots == 1 && o.Schedule == "" && !o.faulted() && !o.Old && o.whole == nil
 	}
-	if !plain(r) || w.disturbed(all) || firstOf([]limit{w.forgot(r.Key, "", all), w.pruned(all), w.broken(r, r.life.to)}) != "" {
+	if !plain(r) || w.disturbed(all) || firstOf([]exemption{w.forgot(r.Key, "", all), w.pruned(all), w.maybeUnlocked(r, r.life.to)}) != "" {
 		return false
 	}
 

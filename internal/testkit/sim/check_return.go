@@ -23,20 +23,20 @@ func (w *world) outageAtStart(r *run) (_ Outage, found bool) {
 }
 
 // checkOrderAfterOutage checks that runs that waited through an outage start in order of arrival.
-func (w *world) judgeReturn(r *run, rivals []*run) {
+func (w *world) checkOrderAfterOutage(r *run, rivals []*run) {
 	outage, found := w.outageAtStart(r)
 	if !found || r.Slots > 1 || r.Replace {
 		return
 	}
 
 	for _, o := range rivals {
-		w.judgeOrderAfter(outage, r, o)
+		w.checkOvertaking(outage, r, o)
 	}
 }
 
 // checkOvertaking checks that r did not overtake o, if o had waited longer for the store.
-func (w *world) judgeOrderAfter(outage Outage, r, o *run) {
-	alsoWaited := len(o.mishaps) == 0 && o.Wait > o.asking().length() && outage.At < o.life.from && w.awaitsStore(o)
+func (w *world) checkOvertaking(outage Outage, r, o *run) {
+	alsoWaited := len(o.mishaps) == 0 && o.Wait > o.acquiring().length() && outage.At < o.life.from && w.awaitsStore(o)
 	cameFirst := o.life.from+w.tolerance() < r.life.from
 	calm := len(w.outages) == 1 && len(w.clockSteps) == 0 && o.series == nil && o.whole == nil
 

@@ -12,112 +12,112 @@ import (
 // This file checks safety properties.
 
 // checkRuns checks each run against the other runs, the commands and the faults.
-func (w *world) judgeRuns() {
+func (w *world) checkRuns() {
 	for _, r := range w.runs {
 		rivals := w.rivalsOf(r)
 
 		if r.started() {
-			w.judgeOverlap(r, rivals)
-			w.judgeNotice(r)
-			w.judgeLockDelay(r, rivals)
-			w.judgeRepeat(r, rivals)
-			w.judgeOldTick(r, rivals)
-			w.judgeToken(r, rivals)
-			w.judgePauses(r)
-			w.judgePauseAfter(r, rivals)
-			w.judgeOrder(r, rivals)
-			w.judgeEnd(r)
-			w.judgeMemory(r, rivals)
-			w.judgeFurtherKeys(r)
-			w.judgeUsedAttempts(r, rivals)
-			w.judgeReport(r)
-			w.judgeFinished(r, rivals)
-			w.judgeLingering(r)
-			w.judgePromptHooks(r)
-			w.judgeReturn(r, rivals)
+			w.checkOverlap(r, rivals)
+			w.checkLostLease(r)
+			w.checkLockDelay(r, rivals)
+			w.checkRepeat(r, rivals)
+			w.checkOldTick(r, rivals)
+			w.checkToken(r, rivals)
+			w.checkPauses(r)
+			w.checkPauseAfter(r, rivals)
+			w.checkOrder(r, rivals)
+			w.checkEnd(r)
+			w.checkSeenLease(r, rivals)
+			w.checkAdditionalKeys(r)
+			w.checkUsedAttempts(r, rivals)
+			w.checkReport(r)
+			w.checkFinished(r, rivals)
+			w.checkLingering(r)
+			w.checkPromptHooks(r)
+			w.checkOrderAfterOutage(r, rivals)
 		}
 
-		w.judgeAnswer(r, rivals)
-		w.judgeSecondStart(r, rivals)
-		w.judgeAttempts(r, rivals)
-		w.judgeStoreWait(r)
-		w.judgeLastingError(r)
-		w.judgeTickOfStart(r)
-		w.judgeDrains(r)
-		w.judgeOutage(r)
-		w.judgeRefusal(r, rivals)
-		w.judgeWait(r)
-		w.judgeReserve(r, rivals)
-		w.judgeCatchUp(r)
+		w.checkResult(r, rivals)
+		w.checkSecondStart(r, rivals)
+		w.checkAttempts(r, rivals)
+		w.checkStoreWait(r)
+		w.checkLastingError(r)
+		w.checkTickOfStart(r)
+		w.checkDrains(r)
+		w.checkOutage(r)
+		w.checkRefusal(r, rivals)
+		w.checkWait(r)
+		w.checkReserve(r, rivals)
+		w.checkCatchUp(r)
 		w.observeRun(r)
 	}
 
 	for _, o := range w.outages {
-		w.judgePileUp(o)
+		w.checkPileUp(o)
 	}
-	w.judgeCommands()
+	w.checkCommands()
 }
 
 // checkOverlap checks that r's job was allowed to run concurrently with the jobs that were running
 // when it started.
-func (w *world) judgeOverlap(r *run, rivals []*run) {
+func (w *world) checkOverlap(r *run, rivals []*run) {
 	if r.grant.Slot >= r.Slots {
 		w.violate(NoOverlap, "%s has slot %d of %d", r.name, r.grant.Slot, r.Slots)
 	}
 
 	start := r.job.ran.from
 	running := slices.DeleteFunc(slices.Clone(rivals), func(o *run) bool { return !o.job.ran.has(start) })
-	if r.fitsBeside(running) {
+	if r.fitsWith(running) {
 		return
 	}
 
-	var limits []limit
-	var unexcused []*run
+	var exemptions []exemption
+	var unexempted []*run
 	for _, o := range running {
-		excuse := w.overlapLimit(r, o)
-		if limits = append(limits, excuse); excuse == "" {
-			unexcused = append(unexcused, o)
+		applied := w.overlapExemption(r, o)
+		if exemptions = append(exemptions, applied); applied == "" {
+			unexempted = append(unexempted, o)
 		}
 	}
 
-	if !r.fitsBeside(unexcused) {
-		limits = []limit{w.tooFewKnown(r, unexcused)}
+	if !r.fitsWith(unexempted) {
+		exemptions = []exemption{w.tooFewKnown(r, unexempted)}
 	}
-	if !slices.ContainsFunc(unexcused, r.clashes) && len(unexcused) < r.Slots {
+	if !slices.ContainsFunc(unexempted, r.clashes) && len(unexempted) < r.Slots {
 		// Only another run's smaller --slots forbids this start, and 0.2.0 drops that field.
-		for _, o := range unexcused {
-			limits = append(limits, w.oldWrote(r.Key, span{o.askedAt, start}))
+		for _, o := range unexempted {
+			exemptions = append(exemptions, w.oldWrote(r.Key, span{o.askedAt, start}))
 		}
 	}
 
 	// 0.2.0 does not store its own slot limit either. Runs with a larger limit can therefore acquire the other slots
 	// between r's grant and the start of r's job. 0.2.0 does see a run that was granted earlier.
-	forbids := func(o *run) bool { return r.clashes(o) || len(unexcused) >= o.Slots || o.grantedAt < r.askedAt }
-	limits = append(limits, limitIf(r.Old && !slices.ContainsFunc(unexcused, forbids), oldHost))
+	forbids := func(o *run) bool { return r.clashes(o) || len(unexempted) >= o.Slots || o.grantedAt < r.askedAt }
+	exemptions = append(exemptions, exemptIf(r.Old && !slices.ContainsFunc(unexempted, forbids), oldHost))
 
-	w.violateUnless(limits, NoOverlap, "%s runs concurrently with %s", r.name, append(unexcused, running...)[0].name)
+	w.violateUnless(exemptions, NoOverlap, "%s runs concurrently with %s", r.name, append(unexempted, running...)[0].name)
 }
 
 // overlapExemption applies if no store could have prevented the overlap of two jobs, both when the
 // second job started and when the overlap ended.
-func (w *world) overlapLimit(second, first *run) limit {
-	return w.overlapLimitIn(w.servers, second, first)
+func (w *world) overlapExemption(second, first *run) exemption {
+	return w.overlapExemptionIn(w.servers, second, first)
 }
 
-func (w *world) overlapLimitIn(servers []*server, second, first *run) limit {
+func (w *world) overlapExemptionIn(servers []*server, second, first *run) exemption {
 	lastMoment := max(min(second.job.ran.to, first.job.ran.to)-1, second.job.ran.from)
-	if apart(servers, second, first, lastMoment, w.overrunLimitIn) == "" {
+	if apart(servers, second, first, lastMoment, w.overrunExemptionIn) == "" {
 		return ""
 	}
-	return apart(servers, second, first, second.job.ran.from, w.overrunLimitIn)
+	return apart(servers, second, first, second.job.ran.from, w.overrunExemptionIn)
 }
 
 // tooFewKnown applies if each store, taken alone, knows of so few of the running jobs' leases that
 // it has a slot for r.
-func (w *world) tooFewKnown(r *run, running []*run) limit {
+func (w *world) tooFewKnown(r *run, running []*run) exemption {
 	for _, s := range w.servers {
-		unknown := func(o *run) bool { return w.overlapLimitIn([]*server{s}, r, o) != "" }
-		if !r.fitsBeside(slices.DeleteFunc(slices.Clone(running), unknown)) {
+		unknown := func(o *run) bool { return w.overlapExemptionIn([]*server{s}, r, o) != "" }
+		if !r.fitsWith(slices.DeleteFunc(slices.Clone(running), unknown)) {
 			return ""
 		}
 	}
@@ -125,7 +125,7 @@ func (w *world) tooFewKnown(r *run, running []*run) limit {
 }
 
 // fitsWith reports whether r may start while the given jobs are running.
-func (r *run) fitsBeside(running []*run) bool {
+func (r *run) fitsWith(running []*run) bool {
 	slots := r.Slots
 	for _, o := range running {
 		slots = min(slots, o.Slots)
@@ -136,7 +136,7 @@ func (r *run) fitsBeside(running []*run) bool {
 func (r *run) clashes(o *run) bool { return o.grant.Slot == r.grant.Slot || r.sameRun(o) }
 
 // checkLostLease checks that r's job was stopped in time if its lease had certainly ended.
-func (w *world) judgeNotice(r *run) {
+func (w *world) checkLostLease(r *run) {
 	ended := w.surelyEnded(r)
 	if ended == never || !r.job.ran.has(ended) {
 		return
@@ -144,7 +144,7 @@ func (w *world) judgeNotice(r *run) {
 
 	w.reach("a job runs when its lease is gone")
 	if due := w.stopsBy(r, ended); r.job.ran.has(due) {
-		w.violateUnless([]limit{r.outlives(due)}, Notices, "the job of %s still runs at %v, but its lease was gone at %v", r.name, due, ended)
+		w.violateUnless([]exemption{r.outlives(due)}, Notices, "the job of %s still runs at %v, but its lease was gone at %v", r.name, due, ended)
 	}
 }
 
@@ -156,7 +156,7 @@ func (w *world) surelyEnded(r *run) time.Duration {
 	}
 
 	for _, c := range w.commands {
-		stands := !c.troubled() && w.lostWrites(c.process, never) == ""
+		stands := !c.faulted() && w.lostWrites(c.process, never) == ""
 		if stands && slices.Contains(c.broken, r.name) && r.grantedAt < c.life.from {
 			ended = min(ended, c.life.to)
 		}
@@ -173,25 +173,25 @@ func (w *world) surelyEnded(r *run) time.Duration {
 }
 
 // checkRepeat checks that r does not repeat a run id whose earlier outcome forbids that.
-func (w *world) judgeRepeat(r *run, rivals []*run) {
+func (w *world) checkRepeat(r *run, rivals []*run) {
 	for _, o := range rivals {
 		if !r.sameRun(o) || w.mayRerun(r) || o.grantedAt > r.grantedAt {
 			continue
 		}
 
-		told := w.toldOf(o, r)
+		told := w.informedStores(o, r)
 		remembers := func(s *server) bool { return w.lostMarkIn(s, o, r.granting(o)) == "" }
-		limits := []limit{w.markRemoved(o, r.grantedAt), limitIf(!slices.ContainsFunc(told, remembers), dataLoss), w.goneBeforeStart(r)}
+		exemptions := []exemption{w.markRemoved(o, r.grantedAt), exemptIf(!slices.ContainsFunc(told, remembers), dataLoss), w.goneBeforeStart(r)}
 
 		switch {
 		case len(told) == 0:
 		case o.outcome == backends.Succeeded:
-			w.violateUnless(limits, DoneOnce, "%s repeats %q, which %s completed", r.name, r.RunID, o.name)
+			w.violateUnless(exemptions, DoneOnce, "%s repeats %q, which %s completed", r.name, r.RunID, o.name)
 		case w.mustLeave(r, o, rivals) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
 			if w.plan.Keep > 0 { // once the record is deleted, only a field of the run id's state shows the failure
-				limits = append(limits, w.oldWrote(r.Key, span{o.job.ran.to, r.grantedAt}))
+				exemptions = append(exemptions, w.oldWrote(r.Key, span{o.job.ran.to, r.grantedAt}))
 			}
-			w.violateUnless(limits, DoneOnce, "%s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
+			w.violateUnless(exemptions, DoneOnce, "%s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
 		}
 	}
 }
@@ -201,38 +201,38 @@ func (r *run) sameRun(o *run) bool { return r.RunID != "" && o.RunID == r.RunID 
 // triedSince reports whether a third run may have attempted the same run id between first and r.
 func (r *run) triedSince(first *run, rivals []*run) bool {
 	return slices.ContainsFunc(rivals, func(o *run) bool {
-		return o != first && o.RunID == first.RunID && (o.granted() || o.troubled()) &&
+		return o != first && o.RunID == first.RunID && (o.granted() || o.faulted()) &&
 			o.life.longer(longestDelay).meets(span{first.job.ran.to, r.grantedAt})
 	})
 }
 
 // checkToken checks that r's token is higher than every token that was certainly granted earlier.
-func (w *world) judgeToken(r *run, rivals []*run) {
+func (w *world) checkToken(r *run, rivals []*run) {
 	earliest := r.earliestGrant()
 
 	for _, o := range rivals {
 		excludes := r.Slots == 1 && !(r.Old && o.Slots > 1) // 0.2.0 checks only its own slot
-		alone := excludes && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseLimits(r, r.job.ran.from)) == ""
+		alone := excludes && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseExemptions(r, r.job.ran.from)) == ""
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
-			w.violateUnless([]limit{w.lostToken(o)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
+			w.violateUnless([]exemption{w.lostToken(o)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
 	}
 }
 
 // checkOrder checks that r did not overtake a waiter. It considers only waiters whose jobs started
 // after r's grant, which shows that they were able to run.
-func (w *world) judgeOrder(r *run, rivals []*run) {
+func (w *world) checkOrder(r *run, rivals []*run) {
 	for _, o := range rivals {
 		lead := w.reaction()
 		// Allow for clock error, because only the store's clock orders the tickets of different
 		// queues, and dates the ticket of a run that waited for the store.
-		if o.With != "" || o.whole != nil || r.troubled() {
+		if o.With != "" || o.whole != nil || r.faulted() {
 			lead += 2 * w.blur()
 		}
 
 		cameFirst := w.queuedAt(o)+lead < r.life.from
 		passed := o.started() && o.askedAt > r.grantedAt+w.reaction() && r.Slots == 1 && o.needsNoMoreThan(r)
-		if !cameFirst || !passed || o.troubled() || r.Replace || r.outage || w.queuedElsewhere(o) || w.disturbed(span{o.life.from, r.grantedAt}) {
+		if !cameFirst || !passed || o.faulted() || r.Replace || r.outage || w.queuedElsewhere(o) || w.disturbed(span{o.life.from, r.grantedAt}) {
 			continue
 		}
 		if w.mayBeInReserve(o) { // a reserve standby has no queue entry
@@ -242,7 +242,7 @@ func (w *world) judgeOrder(r *run, rivals []*run) {
 			continue
 		}
 
-		w.violateUnless([]limit{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s overtakes the waiter %s", r.name, o.name)
+		w.violateUnless([]exemption{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s overtakes the waiter %s", r.name, o.name)
 	}
 }
 
@@ -258,18 +258,18 @@ func (w *world) keptSharedKey(r, waiter *run) bool {
 			shared++
 		}
 	}
-	if shared < 2 || len(r.bids) == 0 {
+	if shared < 2 || len(r.acquireTimes) == 0 {
 		return false
 	}
 
-	provisional := span{max(r.bids[0], r.askedAt-faultLasts-longestDelay-w.tolerance()), r.grantedAt}
+	provisional := span{max(r.acquireTimes[0], r.askedAt-faultLasts-longestDelay-w.tolerance()), r.grantedAt}
 	return slices.ContainsFunc(r.mishaps, provisional.meets)
 }
 
 // queuedAt returns the time by which r must have joined the queue, assuming that r had no fault and
 // had to wait.
 func (w *world) queuedAt(r *run) time.Duration {
-	if r.Wait > r.asking().length() && len(w.plan.Stores) == 1 && r.series == nil {
+	if r.Wait > r.acquiring().length() && len(w.plan.Stores) == 1 && r.series == nil {
 		return min(r.waitingAt, r.life.from+w.reaction())
 	}
 	return r.waitingAt
@@ -283,15 +283,15 @@ func (w *world) disturbed(during span) bool {
 }
 
 // checkEnd checks that r lost its lease or was stopped only for a valid reason.
-func (w *world) judgeEnd(r *run) {
+func (w *world) checkEnd(r *run) {
 	lastLease := span{r.job.ran.to - r.TTL - longestDelay, r.life.to}
 	if r.job.outcome == backends.Lost { // one successful renewal would have saved the job, so the last must have failed
-		lastTry := r.job.ran.to - r.grace() - requestTimeout - renewalPause - w.reaction()
+		lastTry := r.job.ran.to - r.grace() - requestTimeout - renewalRetryDelay - w.reaction()
 		lastLease.from = max(lastLease.from, lastTry)
 	}
 
-	if r.outcome == backends.Lost && !r.troubledDuring(lastLease) {
-		w.violateUnless(w.leaseLimits(r, r.life.to), UndisturbedRun, "%s loses its lease without a fault", r.name)
+	if r.outcome == backends.Lost && !r.faultedDuring(lastLease) {
+		w.violateUnless(w.leaseExemptions(r, r.life.to), UndisturbedRun, "%s loses its lease without a fault", r.name)
 	}
 	if r.stoppedAt == never {
 		return
@@ -300,14 +300,14 @@ func (w *world) judgeEnd(r *run) {
 	i := slices.IndexFunc(w.runs, func(o *run) bool { return r.stopReason == "replaced by "+o.name })
 	switch {
 	case i >= 0:
-		w.judgeReplacement(r, w.runs[i])
+		w.checkReplacement(r, w.runs[i])
 	case !w.commandedAny(Stop, r, span{r.life.from, r.stoppedAt}):
 		w.violate(UndisturbedRun, "%s is stopped (%s) without a stop request", r.name, r.stopReason)
 	}
 }
 
 // checkStop checks what lockrun stop reported, and how soon the affected runs noticed the request.
-func (w *world) judgeStop(c *command) {
+func (w *world) checkStop(c *command) {
 	if c.Verb != Stop {
 		return
 	}
@@ -318,16 +318,16 @@ func (w *world) judgeStop(c *command) {
 			// A run that never received its grant, and continued without that store, cannot see the
 			// stop request.
 			fellBack := c.stopped[i].Fate == storeset.Crashed && r.outage && r.job.ran.from > c.life.from
-			limits := append(w.overrunLimits(r, c.life.to), limitIf(fellBack, onUnavailable))
-			w.violateUnless(limits, StopsWork, "%s reports that the job of %s has ended, but the job runs until %v", c.name, r.name, r.job.ran.to)
+			exemptions := append(w.overrunExemptions(r, c.life.to), exemptIf(fellBack, onUnavailable))
+			w.violateUnless(exemptions, StopsWork, "%s reports that the job of %s has ended, but the job runs until %v", c.name, r.name, r.job.ran.to)
 		}
 
 		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from)
 		listens := !r.Script && !r.Old
 		notice := max(c.life.from, r.job.ran.from) + w.billed(5*time.Second, 30*time.Second) + w.reaction()
-		if meant && listens && !r.troubled() && !c.troubled() && r.stoppedAt > notice && r.job.ran.has(notice) {
-			limits := append(w.overrunLimits(r, notice), w.lostWrites(c.process, notice))
-			w.violateUnless(limits, StopsWork, "%s does not notice the stop request of %s in time", r.name, c.name)
+		if meant && listens && !r.faulted() && !c.faulted() && r.stoppedAt > notice && r.job.ran.has(notice) {
+			exemptions := append(w.overrunExemptions(r, notice), w.lostWrites(c.process, notice))
+			w.violateUnless(exemptions, StopsWork, "%s does not notice the stop request of %s in time", r.name, c.name)
 		}
 	}
 }

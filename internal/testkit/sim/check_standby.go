@@ -12,7 +12,7 @@ func (r *run) newerThan(o *run) bool {
 }
 
 // checkOldTick checks that no newer tick's job had started when the standby r requested its lease.
-func (w *world) judgeOldTick(r *run, rivals []*run) {
+func (w *world) checkOldTick(r *run, rivals []*run) {
 	if !r.wantsLatestTick() || r.outage {
 		return
 	}
@@ -22,9 +22,9 @@ func (w *world) judgeOldTick(r *run, rivals []*run) {
 	for _, o := range rivals {
 		onTime := o.namedByClock || o.series != nil // a backfill may run before its tick
 		if onTime && o.newerThan(r) && !o.outage && o.job.ran.from < asked {
-			limits := w.markLimits(o, r.granting(o))
-			limits = append(limits, limitIf(w.setBack() > 0, clockSetBack)) // the newer tick may be in the future again
-			w.violateUnless(limits, NoOldTick, "%s starts %s after %s has started %s", r.name, r.RunID, o.name, o.RunID)
+			exemptions := w.markExemptions(o, r.granting(o))
+			exemptions = append(exemptions, exemptIf(w.setBack() > 0, clockSetBack)) // the newer tick may be in the future again
+			w.violateUnless(exemptions, NoOldTick, "%s starts %s after %s has started %s", r.name, r.RunID, o.name, o.RunID)
 		}
 	}
 }
@@ -32,7 +32,7 @@ func (w *world) judgeOldTick(r *run, rivals []*run) {
 // mayBeOutdated reports whether a standby may have been refused because of a newer tick.
 func (w *world) mayBeOutdated(r *run, rivals []*run) bool {
 	outdated := r.wantsLatestTick() && slices.ContainsFunc(rivals, func(o *run) bool {
-		return o.newerThan(r) && (o.granted() || o.bid) && o.life.from < r.refusedAt
+		return o.newerThan(r) && (o.granted() || o.sentAcquire) && o.life.from < r.refusedAt
 	})
 
 	if outdated {

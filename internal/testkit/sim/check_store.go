@@ -18,17 +18,17 @@ const largestDocument = 16 << 10
 
 // checkStores waits for all leases and queue entries to expire, then checks each key's history and
 // that the key can still be acquired.
-func (w *world) examine() {
+func (w *world) checkStores() {
 	quiet := now()
 	for _, r := range w.runs {
-		quiet = max(quiet, w.holding(r).to, min(w.haunting(r).to, now()+time.Hour))
+		quiet = max(quiet, w.holding(r).to, min(w.staleEntry(r).to, now()+time.Hour))
 	}
 	w.pass(min(quiet-now(), 24*time.Hour) + time.Second)
 
 	for _, key := range w.keys() {
-		w.judgeHistory(key, w.carryOut(Command{Verb: History, Key: key}).records)
-		w.judgeFates(key)
-		w.judgeUnresolved(key)
+		w.checkHistory(key, w.carryOut(Command{Verb: History, Key: key}).records)
+		w.checkFates(key)
+		w.checkUnresolved(key)
 		w.tryDoneRuns(key)
 		w.liftSelfPause(key)
 
@@ -37,8 +37,8 @@ func (w *world) examine() {
 		}
 	}
 
-	w.judgeCrashes()
-	w.judgeSize()
+	w.checkCrashes()
+	w.checkSize()
 }
 
 func (w *world) carryOut(spec Command) *command {
@@ -69,14 +69,14 @@ func (w *world) tryDoneRuns(key string) {
 		tried[done.RunID] = true
 
 		if !w.isDone(done) {
-			w.violateUnless(w.markLimits(done, span{now(), now()}), DoneOnce, "%q is no longer done, although %s completed it", done.RunID, done.name)
+			w.violateUnless(w.markExemptions(done, span{now(), now()}), DoneOnce, "%q is no longer done, although %s completed it", done.RunID, done.name)
 		}
 	}
 }
 
 // checkHistory compares a key's history with its runs. It matches them by holder name, which is
 // unique among the runs of a key.
-func (w *world) judgeHistory(key string, records []backends.Record) {
+func (w *world) checkHistory(key string, records []backends.Record) {
 	byHolder := map[string][]backends.Record{}
 	for _, rec := range records {
 		byHolder[rec.Holder] = append(byHolder[rec.Holder], rec)
@@ -84,10 +84,10 @@ func (w *world) judgeHistory(key string, records []backends.Record) {
 
 	for _, r := range w.runs {
 		if r.Key == key && !r.outage {
-			w.judgeRecords(r, byHolder[r.name])
+			w.checkRecords(r, byHolder[r.name])
 		}
 		if slices.Contains(r.keyNames()[1:], key) {
-			w.judgeOnlyHeld(key, r, byHolder[r.name])
+			w.checkOnlyHeld(key, r, byHolder[r.name])
 		}
 	}
 	for _, r := range w.runs {
@@ -95,7 +95,7 @@ func (w *world) judgeHistory(key string, records []backends.Record) {
 	}
 	for _, c := range w.commands {
 		if c.Verb == Done && c.Key == key {
-			w.judgeMarkRecords(c, byHolder[c.name])
+			w.checkMarkRecords(c, byHolder[c.name])
 			delete(byHolder, c.name)
 		}
 	}
@@ -105,7 +105,7 @@ func (w *world) judgeHistory(key string, records []backends.Record) {
 	}
 }
 
-func (w *world) judgeRecords(r *run, records []backends.Record) {
+func (w *world) checkRecords(r *run, records []backends.Record) {
 	own := 0
 	for _, rec := range records {
 		switch {
@@ -116,19 +116,19 @@ func (w *world) judgeRecords(r *run, records []backends.Record) {
 		}
 	}
 
-	limits := []limit{
+	exemptions := []exemption{
 		w.forgot(r.Key, "", span{r.life.from - w.tolerance(), never}),
 		w.pruned(span{r.life.from - w.tolerance(), never}),
 		w.lostRecord(r),
-		limitIf(slices.ContainsFunc(w.runs, func(o *run) bool { return w.lostToken(o) != "" }), dataLoss), // records are identified by token
-		limitIf(w.crowdedOut(r) || now()-r.life.from > historyAge-time.Hour, retention),
+		exemptIf(slices.ContainsFunc(w.runs, func(o *run) bool { return w.lostToken(o) != "" }), dataLoss), // records are identified by token
+		exemptIf(w.crowdedOut(r) || now()-r.life.from > historyAge-time.Hour, retention),
 	}
 
 	switch {
-	case own > 1 && (r.granted() || !r.troubled()):
+	case own > 1 && (r.granted() || !r.faulted()):
 		w.violate(TrueHistory, "%s has %d records", r.name, own)
-	case own == 0 && r.outcome != drained && (r.started() || !r.troubled()):
-		w.violateUnless(limits, TrueHistory, "%s ended as %q, but has no record of that", r.name, r.outcome)
+	case own == 0 && r.outcome != drained && (r.started() || !r.faulted()):
+		w.violateUnless(exemptions, TrueHistory, "%s ended as %q, but has no record of that", r.name, r.outcome)
 	}
 }
 
@@ -138,7 +138,7 @@ func (w *world) crowdedOut(r *run) bool {
 	newer := 0
 	for _, o := range w.rivalsOf(r) {
 		switch {
-		case o.troubled() || w.disturbed(o.life): // o may have left several records, at any later time
+		case o.faulted() || w.disturbed(o.life): // o may have left several records, at any later time
 			newer += w.plan.Keep
 		case o.life.to+w.tolerance() > r.life.from:
 			newer++
@@ -151,7 +151,7 @@ func (w *world) crowdedOut(r *run) bool {
 		}
 	}
 
-	return w.plan.Keep > 0 && (newer >= w.plan.Keep || r.troubled())
+	return w.plan.Keep > 0 && (newer >= w.plan.Keep || r.faulted())
 }
 
 // isRecord reports whether rec correctly describes r's outcome. If r did not release its lease, the
@@ -177,12 +177,12 @@ func (r *run) isRecord(rec backends.Record) bool {
 // isTrace reports whether rec may be the side effect of a request whose response r never received,
 // or did not live to act on.
 func (w *world) isTrace(r *run, rec backends.Record) bool {
-	unsure := r.troubled() || w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "" || w.commanded(Unlock, r.Key, r.life)
+	unsure := r.faulted() || w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "" || w.commanded(Unlock, r.Key, r.life)
 	return unsure && (rec.Outcome.Refusal() || rec.Outcome == backends.Crashed || rec.Outcome == backends.Unlocked)
 }
 
 // checkSize checks that forgetting all keys leaves at most one small document per key.
-func (w *world) judgeSize() {
+func (w *world) checkSize() {
 	w.pass(2*time.Minute + w.setBack())
 
 	for _, host := range w.hosts() {
@@ -205,7 +205,7 @@ func (w *world) judgeSize() {
 		}
 
 		if keys := len(w.keys()); documents > keys || size > 400*keys {
-			w.violateUnless([]limit{w.strandedIn(s)}, Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
+			w.violateUnless([]exemption{w.strandedIn(s)}, Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
 		}
 	}
 }

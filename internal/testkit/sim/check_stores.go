@@ -14,7 +14,7 @@ import (
 
 // reached reports whether p uses s, and no fault kept p from reaching it.
 func (p *process) reached(s *server) bool {
-	harmed := p.troubled() && p.mishap.Harm != "" && p.mishap.Harm != Cut
+	harmed := p.faulted() && p.mishap.Harm != "" && p.mishap.Harm != Cut
 	return !p.missed[s] && !harmed && slices.Contains(p.w.serversOf(p.host), s)
 }
 
@@ -28,28 +28,28 @@ func (r *run) consulted(s *server) bool {
 
 // apart applies if none of servers could have kept the jobs of a and b apart at time at. One server
 // with both leases intact is enough to keep them apart.
-func apart(servers []*server, a, b *run, at time.Duration, applies limitIn) limit {
-	excuse := onUnavailable
+func apart(servers []*server, a, b *run, at time.Duration, applies exemptionFunc) exemption {
+	applied := onUnavailable
 	for _, s := range servers {
 		if s.Role == storeset.Record || !a.consulted(s) || !b.consulted(s) {
 			continue
 		}
 
-		excuse = cmp.Or(applies(s.index, a, at), applies(s.index, b, at))
-		if excuse == "" {
+		applied = cmp.Or(applies(s.index, a, at), applies(s.index, b, at))
+		if applied == "" {
 			break
 		}
 	}
-	return excuse
+	return applied
 }
 
 // informedStores returns the stores that r consulted and that must have received the result of
 // earlier.
-func (w *world) toldOf(earlier, r *run) []*server {
+func (w *world) informedStores(earlier, r *run) []*server {
 	wasTold := func(s *server) bool {
 		if s.Role == storeset.Record {
 			looked := r.askedAt - w.reaction()
-			if r.troubled() && r.grant.Token != 0 { // r may have retried its lease request
+			if r.faulted() && r.grant.Token != 0 { // r may have retried its lease request
 				looked -= requestTimeout
 			}
 			looked = max(looked, r.life.from)
@@ -59,7 +59,7 @@ func (w *world) toldOf(earlier, r *run) []*server {
 
 		// A report made under the lease precedes the next grant. Any other report may have arrived
 		// too late.
-		underLease := earlier.released() && !earlier.troubled() && firstOf(w.leaseLimits(earlier, earlier.releasedAt)) == ""
+		underLease := earlier.released() && !earlier.faulted() && firstOf(w.leaseExemptions(earlier, earlier.releasedAt)) == ""
 		inTime := underLease || w.reportedAt(earlier) < r.askedAt
 		return inTime && earlier.consulted(s) && r.consulted(s)
 	}
@@ -69,8 +69,8 @@ func (w *world) toldOf(earlier, r *run) []*server {
 
 // missedPause applies if r could consult none of the stores that the pause command reached. A
 // fallback store receives a bulk pause only for keys that already existed.
-func (w *world) missedPause(pause *command, r *run) limit {
-	return limitIf(!slices.ContainsFunc(w.servers, func(s *server) bool {
+func (w *world) missedPause(pause *command, r *run) exemption {
+	return exemptIf(!slices.ContainsFunc(w.servers, func(s *server) bool {
 		unknown := s.Role == storeset.Fallback && pause.All &&
 			(!w.mustHaveListed(pause, r.Key) || w.forgot(r.Key, "", span{pause.life.from, r.grantedAt}) != "")
 		return r.consulted(s) && (s.index == 0 || pause.reached(s)) && !unknown
@@ -86,8 +86,8 @@ func (w *world) resumedFor(host string, pause, resume *command) bool {
 
 // checkSeenLease checks that a waiter does not start while a lease that it has seen may still be
 // valid, whatever happened to the store.
-func (w *world) judgeMemory(r *run, rivals []*run) {
-	fault := r.troubledAt
+func (w *world) checkSeenLease(r *run, rivals []*run) {
+	fault := r.firstFaultAt
 	for _, o := range w.outages {
 		if o.At+o.For >= r.life.from {
 			fault = min(fault, o.At)
@@ -101,9 +101,9 @@ func (w *world) judgeMemory(r *run, rivals []*run) {
 	for _, o := range rivals {
 		seen := o.grantedAt < r.life.from && !o.outage && w.lostData(o.life, r.waitingAt) == ""
 		if seen && o.job.ran.has(start) && start < fault+o.TTL/2 {
-			limits := []limit{o.outlives(start), w.broken(o, start), limitIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
-			limits = append(limits, limitIf(w.mayChangeQueue(r, o), dataLoss))
-			w.violateUnless(limits, Remembers, "%s starts while %s is running, despite having seen that lease", r.name, o.name)
+			exemptions := []exemption{o.outlives(start), w.maybeUnlocked(o, start), exemptIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
+			exemptions = append(exemptions, exemptIf(w.mayChangeQueue(r, o), dataLoss))
+			w.violateUnless(exemptions, Remembers, "%s starts while %s is running, despite having seen that lease", r.name, o.name)
 		}
 	}
 }
@@ -121,25 +121,25 @@ func (w *world) mayChangeQueue(r, holder *run) bool {
 }
 
 // checkReplacement checks that by, which stopped r, has --replace and is the newer of the two runs.
-func (w *world) judgeReplacement(r, by *run) {
-	limits := []limit{w.lostData(by.life, r.stoppedAt), w.oldWrote(r.Key, span{by.life.from, r.stoppedAt})}
+func (w *world) checkReplacement(r, by *run) {
+	exemptions := []exemption{w.lostData(by.life, r.stoppedAt), w.oldWrote(r.Key, span{by.life.from, r.stoppedAt})}
 
 	switch {
 	case !by.Replace:
 		w.violate(UndisturbedRun, "%s is stopped by %s, which has no --replace", r.name, by.name)
 	case r.outage || by.outage || w.disturbed(span{by.life.from, r.grantedAt}): // they may have met in different stores
 	case r.Replace && r.Key == by.Key && by.waitingAt+w.tolerance() < r.life.from:
-		w.violateUnless(limits, NewestWins, "%s stops %s, which is newer", by.name, r.name)
+		w.violateUnless(exemptions, NewestWins, "%s stops %s, which is newer", by.name, r.name)
 	case by.With != "": // while by waited for an additional key, others could take its own key
-	case !by.troubled() && !r.troubled() && by.waitingAt+w.reaction() < r.askedAt && len(w.plan.Stores) == 1 && !r.Replace:
-		w.violateUnless(limits, NewestWins, "%s is started only to be stopped by %s", r.name, by.name)
+	case !by.faulted() && !r.faulted() && by.waitingAt+w.reaction() < r.askedAt && len(w.plan.Stores) == 1 && !r.Replace:
+		w.violateUnless(exemptions, NewestWins, "%s is started only to be stopped by %s", r.name, by.name)
 	}
 }
 
 // checkDroppedRun checks that a run with a run id is not skipped because of a temporary blocker
 // that will not do the run's work.
-func (w *world) judgeDroppedRun(r *run) {
-	if r.RunID == "" || r.troubled() || r.Replace || w.mayBePausedFor(r, r.life) {
+func (w *world) checkDroppedRun(r *run) {
+	if r.RunID == "" || r.faulted() || r.Replace || w.mayBePausedFor(r, r.life) {
 		return
 	}
 
@@ -166,7 +166,7 @@ func (w *world) judgeDroppedRun(r *run) {
 // queuedElsewhere reports whether r may have waited in the queue of a store other than the main
 // store. Each store has its own queue.
 func (w *world) queuedElsewhere(r *run) bool {
-	mayHoldOneStore := func(o *run) bool { return o.troubled() || o.Slots > 1 || o.Hold+o.Delay > 0 }
+	mayHoldOneStore := func(o *run) bool { return o.faulted() || o.Slots > 1 || o.Hold+o.Delay > 0 }
 	forKey := func(part *run) bool { return slices.ContainsFunc(w.rivalsOf(part), mayHoldOneStore) }
 
 	return len(w.plan.Stores) > 1 && (w.mayBePausedFor(r, r.life) || slices.ContainsFunc(cmp.Or(r.whole, r).parts(), forKey))
@@ -204,11 +204,11 @@ func (w *world) mayBePausedFor(r *run, during span) bool {
 
 // strandedIn applies if a bulk pause may have mistaken an old host's key in the fallback store for
 // the key of a local job.
-func (w *world) strandedIn(s *server) limit {
+func (w *world) strandedIn(s *server) exemption {
 	strands := func(c *command) bool {
-		unrecorded := func(r *run) bool { return r.Old && (r.troubled() || r.life.meets(c.life)) }
+		unrecorded := func(r *run) bool { return r.Old && (r.faulted() || r.life.meets(c.life)) }
 		return c.Verb == Pause && c.All && slices.ContainsFunc(w.runs, unrecorded)
 	}
 
-	return limitIf(s.Role == storeset.Fallback && slices.ContainsFunc(w.commands, strands), oldHost)
+	return exemptIf(s.Role == storeset.Fallback && slices.ContainsFunc(w.commands, strands), oldHost)
 }

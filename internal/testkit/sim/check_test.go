@@ -7,14 +7,14 @@ import (
 
 // wipeStore is a step that empties the main store without the checker's knowledge, so no exemption
 // applies to the resulting violations.
-type amnesia struct{ At time.Duration }
+type wipeStore struct{ At time.Duration }
 
-func (a amnesia) start() time.Duration { return a.At }
-func (amnesia) play(w *world)          { clear(w.serversAt(0)[0].items) }
+func (a wipeStore) start() time.Duration { return a.At }
+func (wipeStore) play(w *world)          { clear(w.serversAt(0)[0].items) }
 
 // This is a quick test that the checker can report violations at all. make sim-mutants tests every
 // rule.
-func TestTheJudgeReportsViolations(t *testing.T) {
+func TestCheckerReportsViolations(t *testing.T) {
 	for rule, steps := range map[Rule][2]Step{
 		NoOverlap:   {Run{TTL: 60 * s, Job: 5 * s}, Run{At: 2 * s}},
 		DoneOnce:    {Run{RunID: "r"}, Run{At: 2 * s, RunID: "r"}},
@@ -26,13 +26,13 @@ func TestTheJudgeReportsViolations(t *testing.T) {
 		if result := Play(t, Plan{Steps: steps[:]}); len(result.Violations) > 0 {
 			t.Errorf("violations without data loss:\n%s", result.Trace)
 		}
-		if result := Play(t, Plan{Steps: append(steps[:], amnesia{At: s})}); !result.Breaks(rule) {
+		if result := Play(t, Plan{Steps: append(steps[:], wipeStore{At: s})}); !result.Breaks(rule) {
 			t.Errorf("the checker missed a violation of this rule: %s\n%s", rule, result.Trace)
 		}
 	}
 }
 
-func TestTheJudgeExcusesTheOverlapOfAFrozenHost(t *testing.T) {
+func TestCheckerExemptsTheOverlapOfAFrozenHost(t *testing.T) {
 	result := Play(t, Plan{Steps: []Step{
 		Run{Job: 20 * s, Mishap: Mishap{Harm: FreezeHost, After: 1 * s, For: 10 * s}},
 		Run{At: 8 * s},
@@ -45,7 +45,7 @@ func TestTheJudgeExcusesTheOverlapOfAFrozenHost(t *testing.T) {
 
 // The store confirms the archived copies of the done-marks and then loses them, so prune removes
 // the originals.
-func TestTheJudgeExcusesMarksThatAreLostWhileTheyMove(t *testing.T) {
+func TestCheckerExemptsDoneMarksLostDuringArchiving(t *testing.T) {
 	var steps []Step
 	for i := range 20 {
 		steps = append(steps, Run{At: time.Duration(i) * s, RunID: tick(i)})

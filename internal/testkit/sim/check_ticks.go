@@ -85,7 +85,7 @@ func (t *timetable) lastTicks(until time.Duration) (ticks []time.Duration) {
 // affects reports whether tick may be affected if the store forgot the key at forgotAt. The effect
 // lasts until the next scheduled run records the schedule again, plus one interval because a run
 // may belong to the tick just after its start.
-func (t *timetable) reaches(forgotAt, tick time.Duration) bool {
+func (t *timetable) affects(forgotAt, tick time.Duration) bool {
 	return !slices.ContainsFunc(t.runs, func(r *run) bool {
 		tells := r.Schedule != "" && r.granted() && !r.outage && r.earliestGrant() > forgotAt
 		return tells && r.grantedAt+t.every < t.around(tick).from
@@ -93,27 +93,27 @@ func (t *timetable) reaches(forgotAt, tick time.Duration) bool {
 }
 
 // lostData applies if the main store may have lost a pause, or its information about tick.
-func (t *timetable) lostData(tick time.Duration) limit {
-	return limitIf(slices.ContainsFunc(t.w.undone, func(u undone) bool {
+func (t *timetable) lostData(tick time.Duration) exemption {
+	return exemptIf(slices.ContainsFunc(t.w.undone, func(u undone) bool {
 		pauses := slices.ContainsFunc(t.w.commands, func(c *command) bool { return c.process == u.by && c.Verb == Pause })
-		return u.in.index == 0 && (pauses || t.reaches(u.lostAt, tick))
+		return u.in.index == 0 && (pauses || t.affects(u.lostAt, tick))
 	}), dataLoss)
 }
 
 // exemptions returns the reasons why the main store may not know what happened to the key at tick.
-func (t *timetable) limits(tick time.Duration) []limit {
+func (t *timetable) exemptions(tick time.Duration) []exemption {
 	forgets := func(c *command) bool {
 		named := c.Key == t.key && (c.RunID == "" || c.RunID == nameOf(tick))
-		return c.Verb == Forget && named && t.reaches(c.effect().to, tick) && c.effect().from != never
+		return c.Verb == Forget && named && t.affects(c.effect().to, tick) && c.effect().from != never
 	}
-	prunes := func(c *command) bool { return c.Verb == Prune && c.For > 0 && t.reaches(c.effect().to, tick) }
+	prunes := func(c *command) bool { return c.Verb == Prune && c.For > 0 && t.affects(c.effect().to, tick) }
 
-	return []limit{
+	return []exemption{
 		t.lostData(tick),
-		limitIf(slices.ContainsFunc(t.w.commands, forgets), forgotten),
-		limitIf(slices.ContainsFunc(t.w.commands, prunes), idleKey),
+		exemptIf(slices.ContainsFunc(t.w.commands, forgets), forgotten),
+		exemptIf(slices.ContainsFunc(t.w.commands, prunes), idleKey),
 		t.w.oldWrote(t.key, span{0, never}),
-		limitIf(now()-t.begins > doneAge-day, retention),
+		exemptIf(now()-t.begins > doneAge-day, retention),
 	}
 }
 
@@ -129,7 +129,7 @@ func (t *timetable) surelyStarted(tick time.Duration) bool {
 // maybeStarted reports whether a run of tick may have had a lease, or an operator may have marked
 // tick as done, before the given time.
 func (t *timetable) maybeStarted(tick, before time.Duration) bool {
-	mayHaveRun := func(r *run) bool { return r.life.from < before && (r.granted() || r.bid) }
+	mayHaveRun := func(r *run) bool { return r.life.from < before && (r.granted() || r.sentAcquire) }
 	return t.any(tick, mayHaveRun) || t.w.mayBeMarked(t.key, nameOf(tick), before)
 }
 
@@ -145,7 +145,7 @@ func (t *timetable) surelyPaused(tick time.Duration) bool {
 // which case the pause did not find the key.
 func (t *timetable) metFirstRun(pause *command) bool {
 	knownBefore := func(r *run) bool { return !r.outage && r.grantedAt < pause.life.from }
-	wasAsking := func(r *run) bool { return r.bid && r.asking().meets(pause.life) }
+	wasAsking := func(r *run) bool { return r.sentAcquire && r.acquiring().meets(pause.life) }
 
 	return pause.All && !slices.ContainsFunc(t.runs, knownBefore) && slices.ContainsFunc(t.runs, wasAsking)
 }
@@ -158,11 +158,11 @@ func (t *timetable) maybePaused(tick time.Duration) bool {
 func (t *timetable) surelySkipped(tick time.Duration) bool {
 	at := t.around(tick)
 	return slices.ContainsFunc(t.runs, func(r *run) bool {
-		undisturbed := !r.outage && firstOf(t.w.leaseLimits(r, at.to)) == ""
+		undisturbed := !r.outage && firstOf(t.w.leaseExemptions(r, at.to)) == ""
 
 		// If a run did not release its lease, the store knows of the run only up to its last
 		// renewal.
-		storeKnew := r.released() || !r.troubledDuring(span{at.from - r.TTL, at.to})
+		storeKnew := r.released() || !r.faultedDuring(span{at.from - r.TTL, at.to})
 
 		return r.Slots == 1 && r.job.ran.has(at.from) && r.job.ran.has(at.to) && undisturbed && storeKnew
 	})
@@ -170,9 +170,9 @@ func (t *timetable) surelySkipped(tick time.Duration) bool {
 
 func (t *timetable) maybeSkipped(tick time.Duration) bool {
 	at := t.around(tick)
-	held := func(r *run) bool { return t.w.holding(r).meets(at) || (r.bid && r.life.meets(at)) }
+	held := func(r *run) bool { return t.w.holding(r).meets(at) || (r.sentAcquire && r.life.meets(at)) }
 	refused := func(r *run) bool {
-		return !r.granted() && !r.declined() && (r.outcome == backends.Skipped || r.troubled())
+		return !r.granted() && !r.declined() && (r.outcome == backends.Skipped || r.faulted())
 	}
 
 	return slices.ContainsFunc(t.runs, held) || t.any(tick, refused)
@@ -180,7 +180,7 @@ func (t *timetable) maybeSkipped(tick time.Duration) bool {
 
 // checkFates checks that the history's gaps contain exactly the ticks that have no other fate.
 // checkHistory covers the records of runs.
-func (w *world) judgeFates(key string) {
+func (w *world) checkFates(key string) {
 	t := w.timetableOf(key)
 	if t.begins == never {
 		return
@@ -190,15 +190,15 @@ func (w *world) judgeFates(key string) {
 	w.histories[key] = w.carryOut(Command{Verb: Table, Key: key}).records
 
 	if w.plan.Strict {
-		t.judgeEachTick(w.histories[key])
+		t.checkEachTick(w.histories[key])
 	}
 
 	missed := backends.Query{Outcomes: []backends.Outcome{backends.Missed}}.Select(slices.Clone(w.histories[key]))
 	for i, gap := range missed {
-		t.judgeGap(gap)
+		t.checkGap(gap)
 
 		if i > 0 && gap.Schedule == missed[i-1].Schedule && missed[i-1].StartedAt.Sub(gap.EndedAt) <= cadenceOf(gap.Schedule).every {
-			w.violateUnless(t.limits(gap.EndedAt.Sub(epoch)), OneFate, "the gaps of %q from %s and %s are adjacent, but were not merged", key, gap.RunID, missed[i-1].RunID)
+			w.violateUnless(t.exemptions(gap.EndedAt.Sub(epoch)), OneFate, "the gaps of %q from %s and %s are adjacent, but were not merged", key, gap.RunID, missed[i-1].RunID)
 		}
 	}
 
@@ -207,13 +207,13 @@ func (w *world) judgeFates(key string) {
 			return !epoch.Add(tick).Before(gap.StartedAt) && !epoch.Add(tick).After(gap.EndedAt)
 		}
 		if !slices.ContainsFunc(missed, has) && !t.maybeStarted(tick, never) && !t.maybePaused(tick) && !t.maybeSkipped(tick) {
-			w.violateUnless(t.limits(tick), OneFate, "the tick %s of %q did not run, was not paused or skipped, and is not reported as missed", nameOf(tick), key)
+			w.violateUnless(t.exemptions(tick), OneFate, "the tick %s of %q did not run, was not paused or skipped, and is not reported as missed", nameOf(tick), key)
 		}
 	}
 }
 
 // checkGap checks that no tick in gap has another fate.
-func (t *timetable) judgeGap(gap backends.Record) {
+func (t *timetable) checkGap(gap backends.Record) {
 	every, first, last := cadenceOf(gap.Schedule).every, gap.StartedAt.Sub(epoch), gap.EndedAt.Sub(epoch)
 	if gap.RunID != nameOf(first) || gap.Ticks != int((last-first)/every)+1 {
 		t.w.violate(OneFate, "the gap from %v to %v has the run id %s and %d ticks", gap.StartedAt, gap.EndedAt, gap.RunID, gap.Ticks)
@@ -223,7 +223,7 @@ func (t *timetable) judgeGap(gap backends.Record) {
 	}
 
 	for tick := last; tick >= first && last-tick < 1000*every; tick -= every {
-		t.judgeMarkedTick(tick)
+		t.checkMarkedTick(tick)
 
 		var fate string
 		switch {
@@ -240,6 +240,6 @@ func (t *timetable) judgeGap(gap backends.Record) {
 		}
 
 		// forget, prune and old hosts may lose gaps, but must not invent any.
-		t.w.violateUnless([]limit{t.lostData(tick)}, OneFate, "the tick %s of %q is reported as missed, but %s", nameOf(tick), t.key, fate)
+		t.w.violateUnless([]exemption{t.lostData(tick)}, OneFate, "the tick %s of %q is reported as missed, but %s", nameOf(tick), t.key, fate)
 	}
 }

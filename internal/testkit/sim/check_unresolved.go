@@ -19,12 +19,12 @@ const (
 
 // checkUnresolved compares the unresolved runs that lockrun check would list with what happened to
 // the key's jobs.
-func (w *world) judgeUnresolved(key string) {
+func (w *world) checkUnresolved(key string) {
 	listed := w.unresolvedIDs(key)
 
 	for _, id := range listed {
 		w.reach("a run is unresolved")
-		w.judgeListedAsUnresolved(key, id)
+		w.checkListedAsUnresolved(key, id)
 	}
 
 	for _, r := range w.runs {
@@ -33,9 +33,9 @@ func (w *world) judgeUnresolved(key string) {
 		}
 
 		always := span{0, never} // an earlier loss resets the count of attempts
-		limits := []limit{w.forgot(key, r.RunID, always), w.lostData(always, never), w.oldWrote(key, span{r.life.from, never}),
-			limitIf(len(listed) == unresolvedPerKey || now()-r.life.from+w.setForward(always) > unresolvedAge-time.Hour, retention)}
-		w.violateUnless(limits, ListsUnresolved, "%s was interrupted in the last attempt of %q, which is not listed", r.name, r.RunID)
+		exemptions := []exemption{w.forgot(key, r.RunID, always), w.lostData(always, never), w.oldWrote(key, span{r.life.from, never}),
+			exemptIf(len(listed) == unresolvedPerKey || now()-r.life.from+w.setForward(always) > unresolvedAge-time.Hour, retention)}
+		w.violateUnless(exemptions, ListsUnresolved, "%s was interrupted in the last attempt of %q, which is not listed", r.name, r.RunID)
 	}
 }
 
@@ -60,28 +60,28 @@ func (w *world) leavesUnresolved(r *run) bool {
 
 // checkListedAsUnresolved checks that a listed run id had an attempt without a normal end, and was
 // not resolved.
-func (w *world) judgeListedAsUnresolved(key, id string) {
+func (w *world) checkListedAsUnresolved(key, id string) {
 	lost := w.lostData(span{0, never}, never)
 
 	mayLookInterrupted := func(r *run) bool {
-		mayHaveID := r.RunID == id || (r.Schedule != "" && r.troubled()) // it may have held a tick that it never reported
+		mayHaveID := r.RunID == id || (r.Schedule != "" && r.faulted()) // it may have held a tick that it never reported
 		endedNormally := r.job.outcome == backends.Succeeded || (r.job.outcome == backends.Failed && r.job.signal == "")
-		reported := !r.troubled() && (!r.granted() || (endedNormally && r.released()))
+		reported := !r.faulted() && (!r.granted() || (endedNormally && r.released()))
 
-		return r.Key == key && mayHaveID && r.Attempts > 0 && r.bid && (!reported || w.commanded(Unlock, key, r.life))
+		return r.Key == key && mayHaveID && r.Attempts > 0 && r.sentAcquire && (!reported || w.commanded(Unlock, key, r.life))
 	}
 	if !slices.ContainsFunc(w.runs, mayLookInterrupted) {
-		w.violateUnless([]limit{lost}, ListsUnresolved, "%q is listed, but no limited attempt of it was interrupted", id)
+		w.violateUnless([]exemption{lost}, ListsUnresolved, "%q is listed, but no limited attempt of it was interrupted", id)
 	}
 
 	for _, r := range w.runsOfID(key, id) {
 		if r.outcome == backends.Succeeded && r.released() && !r.outage {
-			w.violateUnless([]limit{w.markRemoved(r, now()), lost}, ListsUnresolved, "%q is listed, although %s succeeded", id, r.name)
+			w.violateUnless([]exemption{w.markRemoved(r, now()), lost}, ListsUnresolved, "%q is listed, although %s succeeded", id, r.name)
 		}
 	}
 	for _, c := range w.commands {
 		if c.Verb == Done && c.Key == key && c.RunID == id && c.succeeded() {
-			w.violateUnless(w.markedLimits(c, now()), ListsUnresolved, "%q is listed, although %s marked it as done", id, c.name)
+			w.violateUnless(w.manualMarkExemptions(c, now()), ListsUnresolved, "%q is listed, although %s marked it as done", id, c.name)
 		}
 	}
 }

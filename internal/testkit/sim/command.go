@@ -115,7 +115,7 @@ func (c *command) refused() bool {
 // effect returns the period in which the command may have changed a store.
 func (c *command) effect() span {
 	switch {
-	case c.troubled():
+	case c.faulted():
 		return c.life.longer(longestDelay)
 	case c.refused():
 		return span{never, never}

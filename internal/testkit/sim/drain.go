@@ -57,7 +57,7 @@ func (d *drain) main(set *storeset.Set) {
 
 // effect returns the period in which the command may have changed a store.
 func (d *drain) effect() span {
-	if d.troubled() {
+	if d.faulted() {
 		return d.life.longer(longestDelay)
 	}
 	return span{d.life.from, min(d.doneAt, d.life.to)}
@@ -104,25 +104,25 @@ func (d *drain) maybe(host string) span {
 }
 
 // exemptions returns the reasons why r may not have seen the drain by the given time.
-func (d *drain) limits(r *run, until time.Duration) []limit {
+func (d *drain) exemptions(r *run, until time.Duration) []exemption {
 	shared := func(s *server) bool { return r.consulted(s) && (s.index == 0 || d.reached(s)) }
 
-	return []limit{
+	return []exemption{
 		d.w.lostWrites(d.process, until),
 		d.w.oldWrote(r.Key, span{d.life.from, until}),
-		limitIf(!slices.ContainsFunc(d.w.servers, shared), onUnavailable),
+		exemptIf(!slices.ContainsFunc(d.w.servers, shared), onUnavailable),
 	}
 }
 
 // checkDrains checks that a drained host starts no job, and that no other host is refused as
 // drained.
-func (w *world) judgeDrains(r *run) {
+func (w *world) checkDrains(r *run) {
 	explained := false
 
 	for _, d := range w.drains {
 		if d.Holder == r.Holder && r.outer == nil { // a nested run shares the holder of its enclosing job
-			explained = explained || d.maybe(r.host).meets(r.asking())
-			d.judge(r)
+			explained = explained || d.maybe(r.host).meets(r.acquiring())
+			d.check(r)
 		}
 	}
 
@@ -134,47 +134,47 @@ func (w *world) judgeDrains(r *run) {
 	}
 }
 
-func (d *drain) judge(r *run) {
+func (d *drain) check(r *run) {
 	w, sure := d.w, d.surely()
 
 	asked := r.earliestGrant()
 	if r.started() && sure.has(asked) && sure.has(r.grantedAt) {
-		w.violateUnless(d.limits(r, r.grantedAt), DrainsHold, "%s starts during the drain of %s", r.name, d.name)
+		w.violateUnless(d.exemptions(r, r.grantedAt), DrainsHold, "%s starts during the drain of %s", r.name, d.name)
 	}
 
-	if r.troubled() || w.disturbed(r.life) {
+	if r.faulted() || w.disturbed(r.life) {
 		return
 	}
 
 	idle := span{d.idleAt, sure.to}
 	if r.started() && sure.has(d.idleAt) && r.job.ran.meets(idle) && sure.has(max(r.grantedAt, d.idleAt)) {
-		limits := slices.Concat(d.limits(r, r.life.to), w.overrunLimits(r, max(d.idleAt, r.job.ran.from)))
-		w.violateUnless(limits, DrainsHold, "%s reports that the host is idle, but the job of %s is running", d.name, r.name)
+		exemptions := slices.Concat(d.exemptions(r, r.life.to), w.overrunExemptions(r, max(d.idleAt, r.job.ran.from)))
+		w.violateUnless(exemptions, DrainsHold, "%s reports that the host is idle, but the job of %s is running", d.name, r.name)
 	}
 
 	gone := max(sure.from, r.life.from) + w.deadWaiter() + w.tolerance()
-	if sure.has(gone) && r.asking().has(gone) {
-		w.violateUnless(d.limits(r, gone), DrainsHold, "%s keeps waiting during the drain of %s", r.name, d.name)
+	if sure.has(gone) && r.acquiring().has(gone) {
+		w.violateUnless(d.exemptions(r, gone), DrainsHold, "%s keeps waiting during the drain of %s", r.name, d.name)
 	}
 }
 
 // drain gives r a holder name, and drains that holder before r starts, while r waits, or while its
 // job runs.
-func (d *drawing) drain(r *Run) {
-	r.Holder = fmt.Sprint("web", len(d.plan.Steps))
+func (g *generator) drain(r *Run) {
+	r.Holder = fmt.Sprint("web", len(g.plan.Steps))
 	r.CatchUp = 0 // the checker identifies runs by holder, which a series would share
 
-	first := Drain{At: max(0, r.At-500*time.Millisecond+d.upTo(pick(d.Rand, 600*time.Millisecond, 5*time.Second))),
-		Host: pick(d.Rand, r.Host, ""), Holder: r.Holder, Mishap: d.mishap()}
-	if d.either() {
-		first.Wait = d.upTo(10 * time.Second)
+	first := Drain{At: max(0, r.At-500*time.Millisecond+g.upTo(pick(g.Rand, 600*time.Millisecond, 5*time.Second))),
+		Host: pick(g.Rand, r.Host, ""), Holder: r.Holder, Mishap: g.mishap()}
+	if g.either() {
+		first.Wait = g.upTo(10 * time.Second)
 	}
-	if d.IntN(4) == 0 {
-		first.For = d.upTo(5 * time.Second)
+	if g.IntN(4) == 0 {
+		first.For = g.upTo(5 * time.Second)
 	}
-	d.add(first)
+	g.add(first)
 
-	if d.IntN(4) == 0 {
-		d.add(Drain{At: first.At + d.upTo(time.Second), Host: first.Host, Holder: r.Holder, Resume: true})
+	if g.IntN(4) == 0 {
+		g.add(Drain{At: first.At + g.upTo(time.Second), Host: first.Host, Holder: r.Holder, Resume: true})
 	}
 }

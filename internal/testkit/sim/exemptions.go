@@ -12,30 +12,30 @@ import (
 
 // exemption is a documented limitation that permits a violation. A function that returns an
 // exemption is said to "apply" if the result is not empty.
-type limit string
+type exemption string
 
 // Most exemptions are listed under Limits in docs/design.md.
 const (
-	frozenHost       limit = "a frozen host"
-	clockJump        limit = "the store's clock jumps forward"
-	clockSetBack     limit = "the store's clock is set back"
-	dataLoss         limit = "data loss"
-	unlocked         limit = "lockrun unlock"
-	onLost           limit = "--on-lost continue"
-	onUnavailable    limit = "--on-unavailable"
-	forgotten        limit = "lockrun forget"
-	idleKey          limit = "lockrun prune --idle"
-	retention        limit = "the retention is over"
-	cutOff           limit = "a host dies or is cut off alone before its report"
-	reportEnded      limit = "the time for a report is over"
-	rejectedPassword limit = "a password is rejected until the lease expires"
-	oldHost          limit = "a host of 0.2.0" // see CHANGELOG.md
+	frozenHost       exemption = "a frozen host"
+	clockJump        exemption = "the store's clock jumps forward"
+	clockSetBack     exemption = "the store's clock is set back"
+	dataLoss         exemption = "data loss"
+	unlocked         exemption = "lockrun unlock"
+	onLost           exemption = "--on-lost continue"
+	onUnavailable    exemption = "--on-unavailable"
+	forgotten        exemption = "lockrun forget"
+	idleKey          exemption = "lockrun prune --idle"
+	retention        exemption = "the retention is over"
+	cutOff           exemption = "a host dies or is cut off alone before its report"
+	reportEnded      exemption = "the time for a report is over"
+	rejectedPassword exemption = "a password is rejected until the lease expires"
+	oldHost          exemption = "a host of 0.2.0" // see CHANGELOG.md
 )
 
 // violateUnless reports a violation unless one of exemptions applies.
-func (w *world) violateUnless(limits []limit, rule Rule, format string, args ...any) {
-	if excuse := firstOf(limits); excuse != "" {
-		w.reach("excused: " + string(excuse))
+func (w *world) violateUnless(exemptions []exemption, rule Rule, format string, args ...any) {
+	if applied := firstOf(exemptions); applied != "" {
+		w.reach("excused: " + string(applied))
 		return
 	}
 
@@ -43,25 +43,25 @@ func (w *world) violateUnless(limits []limit, rule Rule, format string, args ...
 }
 
 // firstOf returns the first exemption that applies, or "".
-func firstOf(limits []limit) limit {
-	for _, l := range limits {
-		if l != "" {
-			return l
+func firstOf(exemptions []exemption) exemption {
+	for _, e := range exemptions {
+		if e != "" {
+			return e
 		}
 	}
 	return ""
 }
 
-func limitIf(applies bool, l limit) limit {
+func exemptIf(applies bool, e exemption) exemption {
 	if applies {
-		return l
+		return e
 	}
 	return ""
 }
 
 // jumped applies if any store's clock was set forward during the period.
-func (w *world) jumped(during span) limit {
-	return limitIf(w.setForward(during) > 0, clockJump)
+func (w *world) jumped(during span) exemption {
+	return exemptIf(w.setForward(during) > 0, clockJump)
 }
 
 // setForward returns the sum of all forward clock steps during the period. Anything may expire that
@@ -85,14 +85,14 @@ func (w *world) setBack() (sum time.Duration) {
 
 // markExemptions returns the reasons why the stores may not know r's outcome at some time during
 // the period.
-func (w *world) markLimits(r *run, during span) []limit {
-	return []limit{w.markRemoved(r, during.to), w.lostMark(r, during)}
+func (w *world) markExemptions(r *run, during span) []exemption {
+	return []exemption{w.markRemoved(r, during.to), w.lostMark(r, during)}
 }
 
 // markRemoved applies if forget or the retention limit may have removed the state of r's run id by
 // time at.
-func (w *world) markRemoved(r *run, at time.Duration) limit {
-	return cmp.Or(w.forgot(r.Key, r.RunID, span{r.askedAt, at}), limitIf(at-r.life.from > doneAge-day, retention))
+func (w *world) markRemoved(r *run, at time.Duration) exemption {
+	return cmp.Or(w.forgot(r.Key, r.RunID, span{r.askedAt, at}), exemptIf(at-r.life.from > doneAge-day, retention))
 }
 
 // commanded reports whether a command with verb and key may have taken effect during the period.
@@ -108,23 +108,23 @@ func (w *world) commandedAny(verb Verb, r *run, during span) bool {
 }
 
 // forgot applies if lockrun forget may have removed key, or just runID, during the period.
-func (w *world) forgot(key, runID string, during span) limit {
-	return limitIf(slices.ContainsFunc(w.commands, func(c *command) bool {
+func (w *world) forgot(key, runID string, during span) exemption {
+	return exemptIf(slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Forget && c.Key == key && (c.RunID == "" || c.RunID == runID) && c.effect().meets(during)
 	}), forgotten)
 }
 
 // pruned applies if prune --idle may have removed a key without a done-mark during the period.
-func (w *world) pruned(during span) limit {
-	return limitIf(slices.ContainsFunc(w.commands, func(c *command) bool {
+func (w *world) pruned(during span) exemption {
+	return exemptIf(slices.ContainsFunc(w.commands, func(c *command) bool {
 		return c.Verb == Prune && c.For > 0 && c.effect().meets(during)
 	}), idleKey)
 }
 
 // oldWrote applies if an old host may have rewritten key's document during the period, which drops
 // newer fields such as the queue's state.
-func (w *world) oldWrote(key string, during span) limit {
-	return limitIf(slices.ContainsFunc(w.runs, func(r *run) bool {
+func (w *world) oldWrote(key string, during span) exemption {
+	return exemptIf(slices.ContainsFunc(w.runs, func(r *run) bool {
 		return r.Old && r.Key == key && r.life.longer(longestDelay).meets(during)
 	}), oldHost)
 }

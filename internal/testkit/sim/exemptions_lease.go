@@ -14,8 +14,8 @@ import (
 
 // earlyEnd is a fault or a command that may have ended a lease.
 type earlyEnd struct {
-	limit limit
-	by    time.Duration // the latest time at which the lease ended
+	exemption exemption
+	by        time.Duration // the latest time at which the lease ended
 }
 
 // earlyEnds returns the events up to until that may have ended r's lease in the given store.
@@ -34,7 +34,7 @@ func (w *world) earlyEnds(store int, r *run, until time.Duration) []earlyEnd {
 func (w *world) unlocks(r *run, until time.Duration) (ends []earlyEnd) {
 	for _, c := range w.commands {
 		aimed := c.Verb == Unlock && slices.Contains(r.keyNames(), c.Key) && c.effect().meets(span{r.askedAt, until})
-		if aimed && (c.troubled() || slices.Contains(c.broken, r.name)) {
+		if aimed && (c.faulted() || slices.Contains(c.broken, r.name)) {
 			ends = append(ends, earlyEnd{unlocked, c.effect().to})
 		}
 	}
@@ -42,8 +42,8 @@ func (w *world) unlocks(r *run, until time.Duration) (ends []earlyEnd) {
 }
 
 // maybeUnlocked applies if an operator may have unlocked r's lease by the given time.
-func (w *world) broken(r *run, until time.Duration) limit {
-	return limitIf(len(w.unlocks(r, until)) > 0, unlocked)
+func (w *world) maybeUnlocked(r *run, until time.Duration) exemption {
+	return exemptIf(len(w.unlocks(r, until)) > 0, unlocked)
 }
 
 // jumpsPast returns the forward steps of a store's clock, up to until, that may have ended r's
@@ -69,8 +69,8 @@ func (w *world) jumpsPast(store int, r *run, until time.Duration) (ends []earlyE
 
 		seen := max(c.At, r.grantedAt) + r.heartbeat() + w.reaction()
 		skipsHeartbeat := skipped > 0 && skipped >= r.TTL-r.heartbeat()-w.tolerance()
-		hindered := r.troubledDuring(span{c.At - longestDelay, seen})
-		tooSmallToSee := c.By <= w.tolerance()+100*time.Millisecond && r.troubled()
+		hindered := r.faultedDuring(span{c.At - longestDelay, seen})
+		tooSmallToSee := c.By <= w.tolerance()+100*time.Millisecond && r.faulted()
 
 		switch {
 		case hindered || tooSmallToSee: // the next renewal may still be based on the old time
@@ -84,55 +84,55 @@ func (w *world) jumpsPast(store int, r *run, until time.Duration) (ends []earlyE
 
 // outlives applies if nothing could have stopped r's job by time at, although its lease may have
 // ended.
-func (r *run) outlives(at time.Duration) limit {
+func (r *run) outlives(at time.Duration) exemption {
 	frozen := r.mishap.Harm == FreezeHost && r.frozen.longer(time.Millisecond).has(at) // the guard kills the job when the host resumes
-	continues := r.Continues && r.troubledAt+r.TTL/2 < at && r.job.ran.has(at)
+	continues := r.Continues && r.firstFaultAt+r.TTL/2 < at && r.job.ran.has(at)
 
-	return cmp.Or(limitIf(frozen, frozenHost), limitIf(continues, onLost))
+	return cmp.Or(exemptIf(frozen, frozenHost), exemptIf(continues, onLost))
 }
 
 // leaseExemptionIn applies if r may have been without its lease in the given store at or before
 // time at.
-func (w *world) leaseLimitIn(store int, r *run, at time.Duration) limit {
+func (w *world) leaseExemptionIn(store int, r *run, at time.Duration) exemption {
 	if ends := w.earlyEnds(store, r, at); len(ends) > 0 {
-		return cmp.Or(r.outlives(at), ends[0].limit)
+		return cmp.Or(r.outlives(at), ends[0].exemption)
 	}
 	return r.outlives(at)
 }
 
 // overrunExemptionIn applies if r's job may still be running at time at without its lease in the
 // given store.
-func (w *world) overrunLimitIn(store int, r *run, at time.Duration) limit {
+func (w *world) overrunExemptionIn(store int, r *run, at time.Duration) exemption {
 	onlyAdvises := w.plan.Stores[store].Role == storeset.Fallback && !r.outage // losing this lease does not stop the job
 
 	for _, end := range w.earlyEnds(store, r, at) {
 		if onlyAdvises || at <= w.stopsBy(r, end.by) {
-			return cmp.Or(r.outlives(at), end.limit)
+			return cmp.Or(r.outlives(at), end.exemption)
 		}
 	}
 	return r.outlives(at)
 }
 
 // leaseExemptions returns leaseExemptionIn for each store that grants leases.
-func (w *world) leaseLimits(r *run, at time.Duration) []limit {
-	return w.inEachStore(w.leaseLimitIn, r, at)
+func (w *world) leaseExemptions(r *run, at time.Duration) []exemption {
+	return w.inEachStore(w.leaseExemptionIn, r, at)
 }
 
 // overrunExemptions returns overrunExemptionIn for each store that grants leases.
-func (w *world) overrunLimits(r *run, at time.Duration) []limit {
-	return w.inEachStore(w.overrunLimitIn, r, at)
+func (w *world) overrunExemptions(r *run, at time.Duration) []exemption {
+	return w.inEachStore(w.overrunExemptionIn, r, at)
 }
 
 // exemptionFunc returns the exemption that applies to r in the given store at time at.
-type limitIn func(store int, r *run, at time.Duration) limit
+type exemptionFunc func(store int, r *run, at time.Duration) exemption
 
-func (w *world) inEachStore(applies limitIn, r *run, at time.Duration) (limits []limit) {
+func (w *world) inEachStore(applies exemptionFunc, r *run, at time.Duration) (exemptions []exemption) {
 	for i, s := range w.plan.Stores {
 		if s.Role != storeset.Record {
-			limits = append(limits, applies(i, r, at))
+			exemptions = append(exemptions, applies(i, r, at))
 		}
 	}
-	return limits
+	return exemptions
 }
 
 // stopsBy returns the time by which r's job must be dead if its lease ended at ended: the next
@@ -146,7 +146,7 @@ func (w *world) stopsBy(r *run, ended time.Duration) time.Duration {
 
 	noticed := ended + r.heartbeat() + w.reaction()
 	for _, fault := range r.faults {
-		if lasts := fault.longer(requestTimeout + renewalPause); lasts.meets(span{ended, noticed}) {
+		if lasts := fault.longer(requestTimeout + renewalRetryDelay); lasts.meets(span{ended, noticed}) {
 			noticed = max(noticed, lasts.to+w.reaction())
 		}
 	}
@@ -156,9 +156,9 @@ func (w *world) stopsBy(r *run, ended time.Duration) time.Duration {
 
 // goneBeforeStart applies if r's lease may have been unlocked or lost between the grant and the
 // start of the job, which lets another run do the same work first.
-func (w *world) goneBeforeStart(r *run) limit {
+func (w *world) goneBeforeStart(r *run) exemption {
 	start := r.job.ran.from
 	lost := func(u undone) bool { return r.askedAt <= u.lostAt && u.lostAt <= start }
 
-	return cmp.Or(w.broken(r, start), limitIf(slices.ContainsFunc(w.lostOf(r, ofKeys), lost), dataLoss))
+	return cmp.Or(w.maybeUnlocked(r, start), exemptIf(slices.ContainsFunc(w.lostOf(r, ofKeys), lost), dataLoss))
 }

@@ -17,9 +17,9 @@ type undone struct {
 }
 
 // isIn reports whether the write was to a document in one of dirs.
-func (u undone) isIn(folders ...string) bool {
-	folder, _, _ := strings.Cut(u.before.Name, "/")
-	return slices.Contains(folders, folder)
+func (u undone) isIn(dirs ...string) bool {
+	dir, _, _ := strings.Cut(u.before.Name, "/")
+	return slices.Contains(dirs, dir)
 }
 
 // The document directories that the checker distinguishes.
@@ -34,21 +34,21 @@ const (
 
 // lostData applies if a store may have lost, by time until, writes from the period made. It is for
 // checks that do not depend on which writes were lost.
-func (w *world) lostData(made span, until time.Duration) limit {
-	return limitIf(slices.ContainsFunc(w.outages, func(o Outage) bool {
+func (w *world) lostData(made span, until time.Duration) exemption {
+	return exemptIf(slices.ContainsFunc(w.outages, func(o Outage) bool {
 		return o.Loses > 0 && o.At <= until && made.meets(span{o.At - o.Loses, o.At})
 	}), dataLoss)
 }
 
 // lostWrites applies if a store lost one of p's writes by the given time.
-func (w *world) lostWrites(p *process, until time.Duration) limit {
-	return limitIf(slices.ContainsFunc(w.undone, func(u undone) bool { return u.by == p && u.lostAt <= until }), dataLoss)
+func (w *world) lostWrites(p *process, until time.Duration) exemption {
+	return exemptIf(slices.ContainsFunc(w.undone, func(u undone) bool { return u.by == p && u.lostAt <= until }), dataLoss)
 }
 
 // lostOf returns the lost writes of r and its guard to documents in dirs.
-func (w *world) lostOf(r *run, folders ...string) []undone {
+func (w *world) lostOf(r *run, dirs ...string) []undone {
 	return slices.DeleteFunc(slices.Clone(w.undone), func(u undone) bool {
-		return (u.by != r.process && u.by != r.guard.heir) || !u.isIn(folders...)
+		return (u.by != r.process && u.by != r.guard.releaser) || !u.isIn(dirs...)
 	})
 }
 
@@ -63,7 +63,7 @@ func (u undone) unknown(r *run) span {
 
 // lostMarkIn applies if, during the period, s may not have known that r had started or how it had
 // ended.
-func (w *world) lostMarkIn(s *server, r *run, during span) limit {
+func (w *world) lostMarkIn(s *server, r *run, during span) exemption {
 	hides := func(u undone) bool { return u.in == s && u.unknown(r).meets(during) }
 	if slices.ContainsFunc(w.lostOf(r, ofKeys), hides) {
 		return dataLoss
@@ -72,12 +72,12 @@ func (w *world) lostMarkIn(s *server, r *run, during span) limit {
 }
 
 // lostMark is lostMarkIn for any server.
-func (w *world) lostMark(r *run, during span) limit {
-	return limitIf(slices.ContainsFunc(w.servers, func(s *server) bool { return w.lostMarkIn(s, r, during) != "" }), dataLoss)
+func (w *world) lostMark(r *run, during span) exemption {
+	return exemptIf(slices.ContainsFunc(w.servers, func(s *server) bool { return w.lostMarkIn(s, r, during) != "" }), dataLoss)
 }
 
 // lostRecord applies if the main store permanently lost r's record.
-func (w *world) lostRecord(r *run) limit {
+func (w *world) lostRecord(r *run) exemption {
 	hides := func(u undone) bool { return u.in.index == 0 && u.unknown(r).has(now()) }
 	if slices.ContainsFunc(w.lostOf(r, ofKeys, ofRefusals), hides) {
 		return dataLoss
@@ -87,15 +87,15 @@ func (w *world) lostRecord(r *run) limit {
 
 // lostCopies applies if a store lost a write to dirs during the period, while the writer was still
 // active. The writer may have copied data before the loss, and deleted the original after it.
-func (w *world) lostCopies(during span, folders ...string) limit {
-	return limitIf(slices.ContainsFunc(w.undone, func(u undone) bool {
-		return u.isIn(folders...) && during.has(u.lostAt) && u.by.life.longer(longestDelay).has(u.lostAt)
+func (w *world) lostCopies(during span, dirs ...string) exemption {
+	return exemptIf(slices.ContainsFunc(w.undone, func(u undone) bool {
+		return u.isIn(dirs...) && during.has(u.lostAt) && u.by.life.longer(longestDelay).has(u.lostAt)
 	}), dataLoss)
 }
 
 // lostToken applies if r's token may have been issued again, which requires both data loss and a
 // backward clock step.
-func (w *world) lostToken(r *run) limit {
+func (w *world) lostToken(r *run) exemption {
 	lost := len(w.lostOf(r, ofKeys)) > 0 || w.lostCopies(span{r.life.from, never}, ofPauses) != ""
-	return limitIf(lost && w.setBack() > 0, dataLoss)
+	return exemptIf(lost && w.setBack() > 0, dataLoss)
 }

@@ -21,7 +21,7 @@ const (
 // If every run could have every option and fault, most runs would fail early in the same few ways.
 // The generator therefore uses swarm testing: each seed first chooses a probability for each
 // feature. Most features are off, and a few are frequent enough to interact.
-type drawing struct {
+type generator struct {
 	*rand.Rand
 	odds map[string]int // by feature, in percent
 
@@ -33,8 +33,8 @@ type drawing struct {
 }
 
 // Generate returns the plan for a seed.
-func Draw(seed uint64) Plan {
-	d := &drawing{Rand: rand.New(rand.NewPCG(seed, 1)), odds: map[string]int{}, plan: Plan{Seed: seed}}
+func Generate(seed uint64) Plan {
+	d := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), odds: map[string]int{}, plan: Plan{Seed: seed}}
 	d.ticks = d.IntN(2) == 0
 	d.busy = pick(d.Rand, 20*time.Millisecond, 500*time.Millisecond, 5*time.Second, 20*time.Second)
 
@@ -61,7 +61,7 @@ func Draw(seed uint64) Plan {
 		}
 	}
 
-	d.marks()
+	d.doneMarks()
 	d.liveOutput()
 
 	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
@@ -69,78 +69,78 @@ func Draw(seed uint64) Plan {
 }
 
 // crowd adds a random mix of runs and commands.
-func (d *drawing) crowd() {
-	if d.IntN(3) == 0 {
-		d.past()
+func (g *generator) crowd() {
+	if g.IntN(3) == 0 {
+		g.past()
 	}
 
-	for range 3 + d.IntN(10) {
-		r := d.run()
-		if d.uses("drains") && d.either() {
-			d.drain(&r)
+	for range 3 + g.IntN(10) {
+		r := g.run()
+		if g.uses("drains") && g.either() {
+			g.drain(&r)
 		}
-		if d.uses("nested") && d.either() {
-			d.nest(&r)
+		if g.uses("nested") && g.either() {
+			g.nest(&r)
 		}
-		d.add(r)
-		if d.uses("program") {
-			d.add(Program{At: max(0, r.At-d.upTo(time.Second)), Host: r.Host})
+		g.add(r)
+		if g.uses("program") {
+			g.add(Program{At: max(0, r.At-g.upTo(time.Second)), Host: r.Host})
 		}
 	}
-	for range pick(d.Rand, 0, 1, 2, 5) {
-		d.add(d.command())
+	for range pick(g.Rand, 0, 1, 2, 5) {
+		g.add(g.command())
 	}
-	if d.IntN(6) == 0 {
-		d.failures()
-	} else if d.IntN(20) == 0 {
-		d.failuresInTurn()
+	if g.IntN(6) == 0 {
+		g.failures()
+	} else if g.IntN(20) == 0 {
+		g.failuresInTurn()
 	}
 }
 
-func (d *drawing) add(step Step) { d.plan.Steps = append(d.plan.Steps, step) }
+func (g *generator) add(step Step) { g.plan.Steps = append(g.plan.Steps, step) }
 
 // uses randomly decides whether a step has feature.
-func (d *drawing) uses(feature string) bool {
-	if _, drawn := d.odds[feature]; !drawn {
-		d.odds[feature] = pick(d.Rand, 0, 0, 0, 0, 15, 40, 90)
+func (g *generator) uses(feature string) bool {
+	if _, drawn := g.odds[feature]; !drawn {
+		g.odds[feature] = pick(g.Rand, 0, 0, 0, 0, 15, 40, 90)
 	}
-	return d.IntN(100) < d.odds[feature]
+	return g.IntN(100) < g.odds[feature]
 }
 
-func (d *drawing) either() bool { return d.IntN(2) == 0 }
+func (g *generator) either() bool { return g.IntN(2) == 0 }
 
 // upTo returns a random duration no longer than most, in whole milliseconds to keep plans readable.
-func (d *drawing) upTo(most time.Duration) time.Duration {
-	return between(d.Rand, time.Millisecond, most).Truncate(time.Millisecond)
+func (g *generator) upTo(most time.Duration) time.Duration {
+	return between(g.Rand, time.Millisecond, most).Truncate(time.Millisecond)
 }
 
-func (d *drawing) moment() time.Duration { return d.from + d.upTo(d.busy) }
+func (g *generator) moment() time.Duration { return g.from + g.upTo(g.busy) }
 
-func (d *drawing) stores() {
-	d.plan.Stores = []Store{d.store()}
+func (g *generator) stores() {
+	g.plan.Stores = []Store{g.store()}
 
-	for _, further := range []Store{{}, {Local: true}, {Role: storeset.Record}, {Role: storeset.Fallback, Local: true}} {
-		if d.IntN(8) == 0 {
-			s := d.store()
-			s.Role, s.Local = further.Role, further.Local
-			d.plan.Stores = append(d.plan.Stores, s)
+	for _, additional := range []Store{{}, {Local: true}, {Role: storeset.Record}, {Role: storeset.Fallback, Local: true}} {
+		if g.IntN(8) == 0 {
+			s := g.store()
+			s.Role, s.Local = additional.Role, additional.Local
+			g.plan.Stores = append(g.plan.Stores, s)
 		}
 	}
 
-	if d.IntN(8) == 0 {
-		d.plan.Keep = pick(d.Rand, 1, 4, 12)
+	if g.IntN(8) == 0 {
+		g.plan.Keep = pick(g.Rand, 1, 4, 12)
 	}
 }
 
-func (d *drawing) store() Store {
-	s := Store{Pages: d.either(), Removes: d.either(), Piecemeal: d.IntN(3) == 0}
+func (g *generator) store() Store {
+	s := Store{Pages: g.either(), Removes: g.either(), Piecemeal: g.IntN(3) == 0}
 	s.Creates = !s.Piecemeal
-	s.Latency = pick(d.Rand, 0, 0, 5*time.Millisecond, 30*time.Millisecond)
-	s.Blur = pick(d.Rand, 0, 0, 0, 250*time.Millisecond, time.Second)
-	s.Offset = pick(d.Rand, 0, 0, -time.Hour, 3*time.Second, 500*day)
-	s.Drift = pick(d.Rand, 0, 0, -900, 900)
+	s.Latency = pick(g.Rand, 0, 0, 5*time.Millisecond, 30*time.Millisecond)
+	s.Blur = pick(g.Rand, 0, 0, 0, 250*time.Millisecond, time.Second)
+	s.Offset = pick(g.Rand, 0, 0, -time.Hour, 3*time.Second, 500*day)
+	s.Drift = pick(g.Rand, 0, 0, -900, 900)
 
-	switch d.IntN(8) {
+	switch g.IntN(8) {
 	case 0:
 		return Store{Witnesses: true, Removes: true}
 	case 1:
@@ -155,113 +155,113 @@ func (d *drawing) store() Store {
 }
 
 // past adds so many earlier runs that later runs have to read or write the key's archives.
-func (d *drawing) past() {
-	d.ids = pick(d.Rand, 13, 15, 21, 22, 23, 24, 30)
-	scheduled := d.either()
+func (g *generator) past() {
+	g.ids = pick(g.Rand, 13, 15, 21, 22, 23, 24, 30)
+	scheduled := g.either()
 
-	for n := range d.ids {
-		r := Run{At: time.Duration(n) * time.Second, RunID: d.runID(n), Fails: d.uses("past failures")}
-		if scheduled && d.ticks {
+	for n := range g.ids {
+		r := Run{At: time.Duration(n) * time.Second, RunID: g.runID(n), Fails: g.uses("past failures")}
+		if scheduled && g.ticks {
 			r.Schedule = everyMinute
 		}
-		d.add(r)
+		g.add(r)
 	}
 
-	if d.IntN(8) == 0 {
+	if g.IntN(8) == 0 {
 		for n := range 34 {
-			d.add(Run{At: time.Duration(d.ids)*time.Second + time.Duration(n)*time.Millisecond, RunID: d.runID(0)})
+			g.add(Run{At: time.Duration(g.ids)*time.Second + time.Duration(n)*time.Millisecond, RunID: g.runID(0)})
 		}
 	}
 
-	d.from = time.Minute + pick(d.Rand, 0, 0, 2*time.Minute, 12*day, 100*day, doneAge+2*day)
+	g.from = time.Minute + pick(g.Rand, 0, 0, 2*time.Minute, 12*day, 100*day, doneAge+2*day)
 }
 
-func (d *drawing) runID(n int) string {
-	if d.ticks {
+func (g *generator) runID(n int) string {
+	if g.ticks {
 		return epoch.Add(time.Duration(n-100) * time.Minute).Format(time.RFC3339)
 	}
 	return fmt.Sprint("id", n)
 }
 
 // someRunID returns either a used run id, or a new run id that other runs may also get.
-func (d *drawing) someRunID() string {
-	if d.ids > 0 && d.IntN(3) == 0 {
-		return d.runID(d.IntN(d.ids))
+func (g *generator) someRunID() string {
+	if g.ids > 0 && g.IntN(3) == 0 {
+		return g.runID(g.IntN(g.ids))
 	}
-	return d.runID(d.ids + d.IntN(pick(d.Rand, 1, 2, 8)))
+	return g.runID(g.ids + g.IntN(pick(g.Rand, 1, 2, 8)))
 }
 
-func (d *drawing) key() string {
-	if d.uses("other key") {
+func (g *generator) key() string {
+	if g.uses("other key") {
 		return "web"
 	}
 	return ""
 }
 
-func (d *drawing) host() string { return pick(d.Rand, "", "b", "c") }
+func (g *generator) host() string { return pick(g.Rand, "", "b", "c") }
 
-func (d *drawing) run() Run {
-	r := Run{At: d.moment(), Host: d.host(), Key: d.key(), Mishap: d.mishap()}
-	r.TTL = pick(d.Rand, 0, 0, 5*time.Second, 12*time.Second)
-	r.Job = pick(d.Rand, 0, d.upTo(200*time.Millisecond), d.upTo(3*time.Second), d.upTo(9*time.Second))
-	r.Fails = d.uses("fails")
-	r.Stubborn = d.uses("stubborn")
-	r.Script = d.uses("script")
-	r.Anyway = !r.Script && d.uses("anyway")
+func (g *generator) run() Run {
+	r := Run{At: g.moment(), Host: g.host(), Key: g.key(), Mishap: g.mishap()}
+	r.TTL = pick(g.Rand, 0, 0, 5*time.Second, 12*time.Second)
+	r.Job = pick(g.Rand, 0, g.upTo(200*time.Millisecond), g.upTo(3*time.Second), g.upTo(9*time.Second))
+	r.Fails = g.uses("fails")
+	r.Stubborn = g.uses("stubborn")
+	r.Script = g.uses("script")
+	r.Anyway = !r.Script && g.uses("anyway")
 	r.Hooks = r.At%(2*time.Millisecond) == 0 // an arbitrary half of the runs
 
-	if d.ids > 0 || !d.uses("no run id") {
-		d.name(&r)
+	if g.ids > 0 || !g.uses("no run id") {
+		g.name(&r)
 	}
-	fallsBack := slices.ContainsFunc(d.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
-	if r.RunID+r.Schedule != "" && !r.Anyway && !fallsBack && d.uses("attempts") {
-		r.Attempts = pick(d.Rand, 1, 1, 2)
+	fallsBack := slices.ContainsFunc(g.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
+	if r.RunID+r.Schedule != "" && !r.Anyway && !fallsBack && g.uses("attempts") {
+		r.Attempts = pick(g.Rand, 1, 1, 2)
 	}
-	if d.uses("slots") {
-		r.Slots = 2 + d.IntN(2)
+	if g.uses("slots") {
+		r.Slots = 2 + g.IntN(2)
 	}
-	if d.uses("hold") {
-		r.Hold = d.upTo(10 * time.Second)
+	if g.uses("hold") {
+		r.Hold = g.upTo(10 * time.Second)
 	}
-	if d.uses("lock delay") {
-		r.Delay = pick(d.Rand, d.upTo(5*time.Second), d.upTo(30*time.Second))
+	if g.uses("lock delay") {
+		r.Delay = pick(g.Rand, g.upTo(5*time.Second), g.upTo(30*time.Second))
 	}
-	if d.uses("wait") || d.uses("queue") {
-		r.Wait = pick(d.Rand, d.upTo(5*time.Second), time.Minute, time.Hour)
+	if g.uses("wait") || g.uses("queue") {
+		r.Wait = pick(g.Rand, g.upTo(5*time.Second), time.Minute, time.Hour)
 	}
 
 	switch {
-	case r.RunID+r.Schedule != "" && d.uses("standby"):
-		r.Standby = pick(d.Rand, d.upTo(10*time.Second), time.Hour)
-	case d.uses("replace"):
+	case r.RunID+r.Schedule != "" && g.uses("standby"):
+		r.Standby = pick(g.Rand, g.upTo(10*time.Second), time.Hour)
+	case g.uses("replace"):
 		r.Replace = true
-	case r.RunID == "" && r.Schedule != "" && !r.Script && r.Hold+r.Delay == 0 && d.uses("catch-up"):
-		r.CatchUp = pick(d.Rand, 4*time.Second, 30*time.Second)
+	case r.RunID == "" && r.Schedule != "" && !r.Script && r.Hold+r.Delay == 0 && g.uses("catch-up"):
+		r.CatchUp = pick(g.Rand, 4*time.Second, 30*time.Second)
 	}
 	return r
 }
 
 // name gives r a run id or a schedule.
-func (d *drawing) name(r *Run) {
-	r.Rerun = d.uses("rerun")
+func (g *generator) name(r *Run) {
+	r.Rerun = g.uses("rerun")
 
 	switch {
-	case d.uses("tick"):
+	case g.uses("tick"):
 		r.Schedule = everyTenSeconds
-	case d.ticks && !d.uses("ticks without a schedule"):
-		r.RunID, r.Schedule = d.someRunID(), everyMinute
+	case g.ticks && !g.uses("ticks without a schedule"):
+		r.RunID, r.Schedule = g.someRunID(), everyMinute
 	default:
-		r.RunID = d.someRunID()
+		r.RunID = g.someRunID()
 	}
 }
 
-func (d *drawing) mishap() (m Mishap) {
-	if d.uses("flaky") {
-		m.Flaky = pick(d.Rand, 5, 20, 40)
+func (g *generator) mishap() (m Mishap) {
+	if g.uses("flaky") {
+		m.Flaky = pick(g.Rand, 5, 20, 40)
 	}
 
-	for _, harm := range []Harm{Kill, KillLockrun, Term, Freeze, FreezeHost, Cut} {
-		if d.uses(string(harm)) && d.IntN(3) == 0 {
+	for _, harm := range []FaultKind{Kill, KillLockrun, Term, Freeze, FreezeHost, Cut} {
+		if g.uses(string(harm)) && g.IntN(3) == 0 {
 			m.Harm = harm
 		}
 	}
@@ -269,78 +269,78 @@ func (d *drawing) mishap() (m Mishap) {
 		return m
 	}
 
-	if d.either() {
-		m.Request = 1 + d.IntN(10)
+	if g.either() {
+		m.Request = 1 + g.IntN(10)
 	} else {
-		m.After = d.upTo(4 * time.Second)
+		m.After = g.upTo(4 * time.Second)
 	}
 	if m.Harm != Kill && m.Harm != KillLockrun && m.Harm != Term {
-		m.For = d.upTo(pick(d.Rand, 3*time.Second, 20*time.Second))
+		m.For = g.upTo(pick(g.Rand, 3*time.Second, 20*time.Second))
 	}
 	return m
 }
 
-func (d *drawing) command() Command {
-	c := Command{At: d.moment(), Host: d.host(), Key: d.key(), Mishap: d.mishap()}
-	c.Verb = pick(d.Rand, Pause, Pause, Resume, Stop, Unlock, Forget, Forget, Prune, Prune)
-	if d.uses("pauses") {
-		c.Verb = pick(d.Rand, Pause, Pause, Resume)
+func (g *generator) command() Command {
+	c := Command{At: g.moment(), Host: g.host(), Key: g.key(), Mishap: g.mishap()}
+	c.Verb = pick(g.Rand, Pause, Pause, Resume, Stop, Unlock, Forget, Forget, Prune, Prune)
+	if g.uses("pauses") {
+		c.Verb = pick(g.Rand, Pause, Pause, Resume)
 	}
 
 	if c.Verb == Pause || c.Verb == Resume {
-		if c.All = d.either(); c.All {
-			c.Key, c.Prefix = "", pick(d.Rand, "", "d")
+		if c.All = g.either(); c.All {
+			c.Key, c.Prefix = "", pick(g.Rand, "", "d")
 		}
 	}
 
 	switch {
-	case c.Verb == Pause && d.either():
-		c.For = d.upTo(10 * time.Second)
-	case c.Verb == Prune && d.either():
+	case c.Verb == Pause && g.either():
+		c.For = g.upTo(10 * time.Second)
+	case c.Verb == Prune && g.either():
 		c.For = time.Millisecond
-	case c.Verb == Forget && d.either():
-		c.RunID = d.someRunID()
+	case c.Verb == Forget && g.either():
+		c.RunID = g.someRunID()
 	}
 	return c
 }
 
-func (d *drawing) storeFault() {
-	store := d.IntN(len(d.plan.Stores))
-	o := Outage{At: d.moment(), Store: store, For: d.upTo(pick(d.Rand, time.Second, 12*time.Second))}
+func (g *generator) storeFault() {
+	store := g.IntN(len(g.plan.Stores))
+	o := Outage{At: g.moment(), Store: store, For: g.upTo(pick(g.Rand, time.Second, 12*time.Second))}
 
-	switch d.IntN(8) {
+	switch g.IntN(8) {
 	case 0, 1:
-		d.add(ClockStep{At: o.At, Store: store, By: pick[time.Duration](d.Rand, -1, -1, 1) * d.upTo(15*time.Second)})
+		g.add(ClockStep{At: o.At, Store: store, By: pick[time.Duration](g.Rand, -1, -1, 1) * g.upTo(15*time.Second)})
 		return
 	case 2:
-		d.comingAndGoing(o.At, store, 3*o.For)
+		g.flapping(o.At, store, 3*o.For)
 		return
 	case 3:
-		o.ReadOnly, o.For = true, pick(d.Rand, o.For, 90*time.Second)
+		o.ReadOnly, o.For = true, pick(g.Rand, o.For, 90*time.Second)
 	case 4:
-		o.For = pick(d.Rand, o.For, o.For, 3*time.Minute)
-		o = d.complaining(o)
+		o.For = pick(g.Rand, o.For, o.For, 3*time.Minute)
+		o = g.withStoreError(o)
 	case 5:
-		o.Silent = d.either()
-		d.restart(o)
+		o.Silent = g.either()
+		g.restart(o)
 		return
 	default:
-		o.Silent = d.either()
-		if d.IntN(4) > 0 {
-			o.Loses = pick(d.Rand, d.upTo(2*time.Second), o.At)
+		o.Silent = g.either()
+		if g.IntN(4) > 0 {
+			o.Loses = pick(g.Rand, g.upTo(2*time.Second), o.At)
 		}
 	}
-	d.add(o)
+	g.add(o)
 }
 
 // flapping adds outages that together span length, with a brief recovery after each.
-func (d *drawing) comingAndGoing(from time.Duration, store int, length time.Duration) {
-	silent := d.either()
+func (g *generator) flapping(from time.Duration, store int, length time.Duration) {
+	silent := g.either()
 
 	for at := from; at < from+length; {
-		down := min(d.upTo(pick(d.Rand, 3*time.Second, 20*time.Second, 75*time.Second)), from+length-at)
-		d.add(Outage{At: at, Store: store, For: down, Silent: silent})
+		down := min(g.upTo(pick(g.Rand, 3*time.Second, 20*time.Second, 75*time.Second)), from+length-at)
+		g.add(Outage{At: at, Store: store, For: down, Silent: silent})
 
-		at += down + d.upTo(pick(d.Rand, 2*time.Second, 6*time.Second))
+		at += down + g.upTo(pick(g.Rand, 2*time.Second, 6*time.Second))
 	}
 }

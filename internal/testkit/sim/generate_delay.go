@@ -4,20 +4,20 @@ import "time"
 
 // crowdOrLockDelay spends a quarter of its seeds on a lock delay race that crowd generates too
 // rarely.
-func (d *drawing) crowdOrLockDelay() {
-	if d.plan.Seed/kindsOfPlans%4 == 0 {
-		d.waiterAtALockDelay()
+func (g *generator) crowdOrLockDelay() {
+	if g.plan.Seed/kindsOfPlans%4 == 0 {
+		g.waiterAtALockDelay()
 	} else {
-		d.crowd()
+		g.crowd()
 	}
 }
 
 // waiterAtALockDelay interrupts a job with a lock delay a few renewals after its start, while a
 // waiter is ready to take the key as early as possible.
-func (d *drawing) waiterAtALockDelay() {
-	mishap := Mishap{Harm: pick(d.Rand, Kill, KillLockrun, KillLockrun, Term, Cut), After: d.upTo(20 * time.Second), For: time.Minute}
-	delay := pick(d.Rand, d.upTo(5*time.Second), 10*time.Second+d.upTo(20*time.Second))
+func (g *generator) waiterAtALockDelay() {
+	mishap := Mishap{Harm: pick(g.Rand, Kill, KillLockrun, KillLockrun, Term, Cut), After: g.upTo(20 * time.Second), For: time.Minute}
+	delay := pick(g.Rand, g.upTo(5*time.Second), 10*time.Second+g.upTo(20*time.Second))
 
-	d.add(Run{Job: 30 * time.Second, Delay: delay, Mishap: mishap})
-	d.add(Run{At: time.Second, Host: d.host(), Wait: time.Hour})
+	g.add(Run{Job: 30 * time.Second, Delay: delay, Mishap: mishap})
+	g.add(Run{At: time.Second, Host: g.host(), Wait: time.Hour})
 }

@@ -13,9 +13,9 @@ import (
 // recipe is a documented command line. TestRecipesAreAsWritten compares each recipe with its
 // source.
 type recipe struct {
-	source string   // a path in the repository
-	marks  []string // the start of each line in source that has the command's options
-	line   Run
+	source       string   // a path in the repository
+	linePrefixes []string // the start of each line in source that has the command's options
+	line         Run
 
 	converts  bool          // lockrun crontab writes the command line, for any schedule
 	secondary time.Duration // the start delay of all hosts but the first
@@ -24,28 +24,28 @@ type recipe struct {
 }
 
 var recipes = []recipe{
-	{source: "docs/cron.md", marks: []string{"lockrun -b prod --key nightly"}, sturdy: true,
+	{source: "docs/cron.md", linePrefixes: []string{"lockrun -b prod --key nightly"}, sturdy: true,
 		line: Run{Schedule: nightlyAtTwo, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
-	{source: "README.md", marks: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
+	{source: "README.md", linePrefixes: []string{"lockrun crontab --adopt"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
-	{source: "README.md", marks: []string{"lockrun -b prod --key order-reconcile"},
+	{source: "README.md", linePrefixes: []string{"lockrun -b prod --key order-reconcile"},
 		line: Run{Schedule: nightlyAtTwo, TTL: 45 * time.Minute}},
 	{converts: true, // without any option
 		line: Run{Wait: 30 * time.Second, Standby: 30 * time.Second}},
-	{source: "examples/ansible/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true, sturdy: true,
+	{source: "examples/ansible/jobs.cron", linePrefixes: []string{"lockrun: defaults", "lockrun: --key invoices"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour, Attempts: 1}},
 
-	{source: "examples/jobs.cron", marks: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true, sturdy: true,
+	{source: "examples/jobs.cron", linePrefixes: []string{"lockrun: defaults", "lockrun: --key order-reconcile"}, converts: true, sturdy: true,
 		line: Run{TTL: 10 * time.Minute, Wait: 30 * time.Second, Standby: 2 * time.Hour}},
-	{source: "examples/primary/secondary.cron", marks: []string{"lockrun -b prod"}, secondary: 20 * time.Second,
+	{source: "examples/primary/secondary.cron", linePrefixes: []string{"lockrun -b prod"}, secondary: 20 * time.Second,
 		line: Run{Schedule: nightlyAtOne, TTL: 10 * time.Minute, Standby: 2 * time.Hour}},
-	{source: "examples/catch-up/crontab", marks: []string{"lockrun -b prod"}, atBoot: true,
+	{source: "examples/catch-up/crontab", linePrefixes: []string{"lockrun -b prod"}, atBoot: true,
 		line: Run{Schedule: nightlyAtOne, CatchUp: 7 * day, TTL: 10 * time.Minute, Wait: 15 * time.Minute}},
-	{source: "examples/systemd/order-reconcile.service", marks: []string{"lockrun -b prod"},
+	{source: "examples/systemd/order-reconcile.service", linePrefixes: []string{"lockrun -b prod"},
 		line: Run{Schedule: everyFiveMinutes, TTL: 3 * time.Minute, Grace: 20 * time.Second}},
-	{source: "examples/kubernetes/cronjob.yaml", marks: []string{"args: ["},
+	{source: "examples/kubernetes/cronjob.yaml", linePrefixes: []string{"args: ["},
 		line: Run{Schedule: nightlyAtHalfPastTwo, TTL: 10 * time.Minute, Wait: 15 * time.Minute, Grace: 30 * time.Second}},
-	{source: "examples/chain.sh", marks: []string{"lockrun --key"},
+	{source: "examples/chain.sh", linePrefixes: []string{"lockrun --key"},
 		line: Run{RunID: "day", TTL: 10 * time.Minute, Wait: 6 * time.Hour, Attempts: 3}},
 }
 
@@ -54,20 +54,20 @@ var outagesAtTheEnd = []time.Duration{10 * time.Second, 70 * time.Second, 300 * 
 
 // recipe adds three hosts that run one recipe, and an outage around the end of the second job.
 // Successive seeds cycle through all combinations of recipe and outage length.
-func (d *drawing) recipe() {
-	turn := int(d.plan.Seed / kindsOfPlans / 2)
+func (g *generator) recipe() {
+	turn := int(g.plan.Seed / kindsOfPlans / 2)
 	r, down := recipes[turn%len(recipes)], outagesAtTheEnd[turn/len(recipes)%len(outagesAtTheEnd)]
 
-	d.plan.Strict = true
-	d.keepStoresOfARecipe()
+	g.plan.Strict = true
+	g.keepStoresOfARecipe()
 
 	line := r.line
-	line.Job = pick(d.Rand, 2*time.Second, 25*time.Second, 45*time.Second, 100*time.Second)
+	line.Job = pick(g.Rand, 2*time.Second, 25*time.Second, 45*time.Second, 100*time.Second)
 	if line.TTL == 0 {
 		line.TTL = manualTTL
 	}
 	if r.converts {
-		line.Schedule = pick(d.Rand, everyMinute, everyFiveMinutes, nightlyAtTwo)
+		line.Schedule = pick(g.Rand, everyMinute, everyFiveMinutes, nightlyAtTwo)
 	}
 
 	c := cadence{every: day} // a recipe without a schedule uses the date as its run id
@@ -76,78 +76,78 @@ func (d *drawing) recipe() {
 	}
 
 	second := c.first + 2*c.every
-	outage := d.outageAround(second+line.Job, down)
-	switch kind := d.IntN(4); {
-	case down == 300*time.Second && line.Standby >= time.Hour && d.either(): // standbys must give up on a persistent error
-		d.add(Outage{At: outage.At, For: down, Says: Certificate})
+	outage := g.outageAround(second+line.Job, down)
+	switch kind := g.IntN(4); {
+	case down == 300*time.Second && line.Standby >= time.Hour && g.either(): // standbys must give up on a persistent error
+		g.add(Outage{At: outage.At, For: down, Says: Certificate})
 	case kind == 0:
-		d.restart(outage)
+		g.restart(outage)
 	case kind == 1:
 		down = min(down, 5*time.Minute) // clients retry every second, which is slow to simulate
 		outage.For = down
-		d.add(d.complaining(outage))
+		g.add(g.withStoreError(outage))
 	default:
-		d.add(outage)
+		g.add(outage)
 	}
-	d.from, d.busy = second, line.Job+down
+	g.from, g.busy = second, line.Job+down
 
 	for tick := second - c.every; tick < outage.At+down+2*c.every; tick += c.every {
-		d.startHosts(r, line, tick, tick == second)
+		g.startHosts(r, line, tick, tick == second)
 	}
-	for range pick(d.Rand, 0, 0, 1, 3) {
-		d.add(d.command())
+	for range pick(g.Rand, 0, 0, 1, 3) {
+		g.add(g.command())
 	}
 	if r.atBoot {
-		line.At, line.Host = pick(d.Rand, d.moment(), outage.At+down+d.upTo(3*time.Second)), d.host()
-		d.add(line)
+		line.At, line.Host = pick(g.Rand, g.moment(), outage.At+down+g.upTo(3*time.Second)), g.host()
+		g.add(line)
 	}
 }
 
 // keepStoresOfARecipe removes the fallback store, which no recipe uses, and synchronizes the
 // stores' clocks as NTP would.
-func (d *drawing) keepStoresOfARecipe() {
-	d.plan.Stores = slices.DeleteFunc(d.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
-	for i := range d.plan.Stores {
-		d.plan.Stores[i].Offset, d.plan.Stores[i].Drift = 0, 0
+func (g *generator) keepStoresOfARecipe() {
+	g.plan.Stores = slices.DeleteFunc(g.plan.Stores, func(s Store) bool { return s.Role == storeset.Fallback })
+	for i := range g.plan.Stores {
+		g.plan.Stores[i].Offset, g.plan.Stores[i].Drift = 0, 0
 	}
 }
 
 // outageAround returns an outage that begins shortly before end, so that a job that ends at that
 // time usually still has its lease.
-func (d *drawing) outageAround(end, length time.Duration) Outage {
-	o := Outage{At: end - d.upTo(pick(d.Rand, time.Second, 20*time.Second, 20*time.Second, time.Minute)), For: length}
-	o.Store = pick(d.Rand, 0, 0, d.IntN(len(d.plan.Stores)))
+func (g *generator) outageAround(end, length time.Duration) Outage {
+	o := Outage{At: end - g.upTo(pick(g.Rand, time.Second, 20*time.Second, 20*time.Second, time.Minute)), For: length}
+	o.Store = pick(g.Rand, 0, 0, g.IntN(len(g.plan.Stores)))
 
 	// Clients retry far more often if a store refuses connections immediately, and each hour of
 	// such an outage takes a second to simulate.
-	o.Silent = d.either() || (length >= time.Hour && d.IntN(4) > 0)
+	o.Silent = g.either() || (length >= time.Hour && g.IntN(4) > 0)
 	return o
 }
 
 // startHosts starts line on each host. Jobs fail and hosts have their own faults only if unlucky is
 // set.
-func (d *drawing) startHosts(r recipe, line Run, tick time.Duration, unlucky bool) {
+func (g *generator) startHosts(r recipe, line Run, tick time.Duration, unlucky bool) {
 	if line.RunID != "" {
 		line.RunID = nameOf(tick)[:len(time.DateOnly)]
 	}
 
 	for _, host := range []string{"", "b", "c"} {
 		start := line
-		start.At, start.Host = tick+d.upTo(pick(d.Rand, 20*time.Millisecond, time.Second)), host
+		start.At, start.Host = tick+g.upTo(pick(g.Rand, 20*time.Millisecond, time.Second)), host
 		if host != "" {
 			start.At += r.secondary
 		}
 
-		if unlucky && d.IntN(6) == 0 {
-			start.Fails = d.either()
-			start.Mishap = Mishap{Harm: pick(d.Rand, "", Kill, KillLockrun, Term), After: d.upTo(2 * line.Job)}
+		if unlucky && g.IntN(6) == 0 {
+			start.Fails = g.either()
+			start.Mishap = Mishap{Harm: pick(g.Rand, "", Kill, KillLockrun, Term), After: g.upTo(2 * line.Job)}
 			if start.Mishap.Harm == "" {
-				start.Mishap.Harm, start.Mishap.For = Cut, d.upTo(3*time.Minute)
+				start.Mishap.Harm, start.Mishap.For = Cut, g.upTo(3*time.Minute)
 			}
 		}
-		if unlucky && d.uses("flaky") {
-			start.Mishap.Flaky = pick(d.Rand, 5, 20, 40)
+		if unlucky && g.uses("flaky") {
+			start.Mishap.Flaky = pick(g.Rand, 5, 20, 40)
 		}
-		d.add(start)
+		g.add(start)
 	}
 }

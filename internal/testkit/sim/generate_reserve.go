@@ -7,55 +7,55 @@ import "time"
 
 // standbys adds n standbys that run line, almost simultaneously or one after another. ofFirst
 // supplies the faults of the first two.
-func (d *drawing) standbys(line Run, n int, ofFirst func(arrival time.Duration) Mishap) {
-	apart := pick(d.Rand, time.Millisecond, time.Second)
+func (g *generator) standbys(line Run, n int, ofFirst func(arrival time.Duration) Mishap) {
+	apart := pick(g.Rand, time.Millisecond, time.Second)
 
 	line.At = time.Second
 	for i := range n {
-		line.At += d.upTo(apart)
-		line.Host, line.Mishap = d.host(), Mishap{}
+		line.At += g.upTo(apart)
+		line.Host, line.Mishap = g.host(), Mishap{}
 		if i < 2 {
 			line.Mishap = ofFirst(line.At)
 		}
-		d.add(line)
+		g.add(line)
 	}
 }
 
 // reservesAtAnEnd lets a job exit or be killed while reserve standbys wait. The two queued standbys
 // may also die, before the job or together with it.
-func (d *drawing) reservesAtAnEnd() {
-	end := 10*time.Second + d.upTo(time.Minute)
-	line := Run{RunID: d.runID(0), TTL: 12 * time.Second, Wait: pick(d.Rand, 0, 30*time.Second), Standby: time.Hour,
-		Job: d.upTo(20 * time.Second), Fails: d.uses("fails")}
+func (g *generator) reservesAtAnEnd() {
+	end := 10*time.Second + g.upTo(time.Minute)
+	line := Run{RunID: g.runID(0), TTL: 12 * time.Second, Wait: pick(g.Rand, 0, 30*time.Second), Standby: time.Hour,
+		Job: g.upTo(20 * time.Second), Fails: g.uses("fails")}
 
 	first := line
 	first.Job = end
-	if harm := pick(d.Rand, "", Kill, KillLockrun, Term); harm != "" {
+	if harm := pick(g.Rand, "", Kill, KillLockrun, Term); harm != "" {
 		first.Job, first.Mishap = 2*end, Mishap{Harm: harm, After: end}
 	}
-	if d.IntN(4) == 0 { // all standbys wait for the job of an earlier tick
-		first.RunID, line.Wait = d.runID(1), time.Hour
+	if g.IntN(4) == 0 { // all standbys wait for the job of an earlier tick
+		first.RunID, line.Wait = g.runID(1), time.Hour
 	}
-	d.add(first)
+	g.add(first)
 
-	harm := pick(d.Rand, "", Kill, Kill, Term)
-	d.standbys(line, 3+d.IntN(4), func(arrival time.Duration) Mishap {
+	harm := pick(g.Rand, "", Kill, Kill, Term)
+	g.standbys(line, 3+g.IntN(4), func(arrival time.Duration) Mishap {
 		if harm == "" {
 			return Mishap{}
 		}
-		return Mishap{Harm: harm, After: end - arrival - d.upTo(pick(d.Rand, 20*time.Millisecond, 5*time.Second))}
+		return Mishap{Harm: harm, After: end - arrival - g.upTo(pick(g.Rand, 20*time.Millisecond, 5*time.Second))}
 	})
 }
 
 // reservesInAnOutage ends a job during an outage that is longer than its lease but shorter than a
 // reserve standby's polling interval. The two queued standbys are dead, so the first reserve
 // standby to poll after the outage could start immediately.
-func (d *drawing) reservesInAnOutage() {
+func (g *generator) reservesInAnOutage() {
 	const begins = time.Minute
 
-	line := Run{RunID: d.runID(0), TTL: 12 * time.Second, Standby: time.Hour, Job: begins + time.Second}
-	d.add(line)
-	d.add(Outage{At: begins, For: 13*time.Second + d.upTo(3*time.Second), Silent: d.IntN(4) > 0})
+	line := Run{RunID: g.runID(0), TTL: 12 * time.Second, Standby: time.Hour, Job: begins + time.Second}
+	g.add(line)
+	g.add(Outage{At: begins, For: 13*time.Second + g.upTo(3*time.Second), Silent: g.IntN(4) > 0})
 
-	d.standbys(line, 12, func(arrival time.Duration) Mishap { return Mishap{Harm: Kill, After: begins - arrival} })
+	g.standbys(line, 12, func(arrival time.Duration) Mishap { return Mishap{Harm: Kill, After: begins - arrival} })
 }

@@ -14,7 +14,7 @@ import (
 // minimum hold or record.
 
 // additionalKeys parses r.With.
-func (r Run) further() (keys []holder.Key) {
+func (r Run) additionalKeys() (keys []holder.Key) {
 	for word := range strings.FieldsSeq(r.With) {
 		name, count, _ := strings.Cut(word, "=")
 		slots, _ := strconv.Atoi(count) // a missing count means one slot
@@ -25,20 +25,20 @@ func (r Run) further() (keys []holder.Key) {
 
 // parts returns r followed by one run for each additional key. r must have ended.
 func (r *run) parts() []*run {
-	if r.furtherParts != nil || r.With == "" {
-		return append([]*run{r}, r.furtherParts...)
+	if r.additionalParts != nil || r.With == "" {
+		return append([]*run{r}, r.additionalParts...)
 	}
 
-	for i, key := range r.further() {
-		part := &run{process: r.process, whole: r, job: r.job, guard: guard{heir: r.guard.heir}, outage: r.outage,
+	for i, key := range r.additionalKeys() {
+		part := &run{process: r.process, whole: r, job: r.job, guard: guard{releaser: r.guard.releaser}, outage: r.outage,
 			waitingAt: r.waitingAt, refusedAt: r.refusedAt, askedAt: r.askedAt, grantedAt: r.grantedAt,
 			outcome: r.outcome, releasedAt: r.releasedAt}
 		part.Run = Run{Key: key.Name, Slots: key.Slots, TTL: r.TTL, Delay: r.Delay, Wait: max(r.Wait, r.Standby), Script: r.Script}
 
-		if i < len(r.furtherGrants) {
-			part.grant = r.furtherGrants[i]
+		if i < len(r.additionalGrants) {
+			part.grant = r.additionalGrants[i]
 		}
-		r.furtherParts = append(r.furtherParts, part)
+		r.additionalParts = append(r.additionalParts, part)
 	}
 	return r.parts()
 }
@@ -48,7 +48,7 @@ func (r *run) keyNames() []string {
 	if r.whole != nil {
 		return r.whole.keyNames()
 	}
-	return append([]string{r.Key}, holder.Names(r.further())...)
+	return append([]string{r.Key}, holder.Names(r.additionalKeys())...)
 }
 
 // needsNoMoreThan reports whether r could have started whenever o could.
@@ -72,29 +72,29 @@ func (w *world) rivalsOf(r *run) (rivals []*run) {
 
 // checkAdditionalKeys checks that r got all its additional keys, and applies the general lease
 // rules to each.
-func (w *world) judgeFurtherKeys(r *run) {
-	if r.grant.Token != 0 && len(r.furtherGrants) != len(r.further()) {
-		w.violate(AllOrNone, "%s starts with %d of its %d additional keys", r.name, len(r.furtherGrants), len(r.further()))
+func (w *world) checkAdditionalKeys(r *run) {
+	if r.grant.Token != 0 && len(r.additionalGrants) != len(r.additionalKeys()) {
+		w.violate(AllOrNone, "%s starts with %d of its %d additional keys", r.name, len(r.additionalGrants), len(r.additionalKeys()))
 	}
 
 	for _, part := range r.parts()[1:] {
 		rivals := w.rivalsOf(part)
 
-		w.judgeOverlap(part, rivals)
-		w.judgeToken(part, rivals)
-		w.judgePauses(part)
-		w.judgeLockDelay(part, rivals)
+		w.checkOverlap(part, rivals)
+		w.checkToken(part, rivals)
+		w.checkPauses(part)
+		w.checkLockDelay(part, rivals)
 	}
 }
 
 // checkUsedAttempts checks that refusals did not use up attempts. It skips run ids with faults,
 // because a run may have been granted leases without receiving the response.
-func (w *world) judgeUsedAttempts(r *run, rivals []*run) {
+func (w *world) checkUsedAttempts(r *run, rivals []*run) {
 	most := 1
 	for _, o := range append(rivals, r) {
 		switch {
 		case !r.sameRun(o) || o.life.from > r.grantedAt:
-		case o.troubled() || w.disturbed(o.life) || w.commanded(Unlock, o.Key, o.life):
+		case o.faulted() || w.disturbed(o.life) || w.commanded(Unlock, o.Key, o.life):
 			return
 		case o != r && o.granted():
 			most++
@@ -102,16 +102,16 @@ func (w *world) judgeUsedAttempts(r *run, rivals []*run) {
 	}
 
 	if r.RunID != "" && r.grant.Attempt > most {
-		limits := []limit{w.oldWrote(r.Key, span{0, r.grantedAt}), w.lostData(span{0, r.grantedAt}, r.grantedAt)}
-		w.violateUnless(limits, AllOrNone, "%s has attempt %d of %q, but there were at most %d starts", r.name, r.grant.Attempt, r.RunID, most)
+		exemptions := []exemption{w.oldWrote(r.Key, span{0, r.grantedAt}), w.lostData(span{0, r.grantedAt}, r.grantedAt)}
+		w.violateUnless(exemptions, AllOrNone, "%s has attempt %d of %q, but there were at most %d starts", r.name, r.grant.Attempt, r.RunID, most)
 	}
 }
 
 // checkOnlyHeld checks that an additional key has no record of r's job, which would affect that
 // key's health. Old hosts are exempt, because they record a crash for any expired lease.
-func (w *world) judgeOnlyHeld(key string, r *run, records []backends.Record) {
+func (w *world) checkOnlyHeld(key string, r *run, records []backends.Record) {
 	for _, rec := range records {
-		limits := []limit{w.oldWrote(key, r.life.longer(never))}
-		w.violateUnless(limits, AllOrNone, "%q has a record %q of %s, whose own key is %q", key, rec.Outcome, r.name, r.Key)
+		exemptions := []exemption{w.oldWrote(key, r.life.longer(never))}
+		w.violateUnless(exemptions, AllOrNone, "%q has a record %q of %s, whose own key is %q", key, rec.Outcome, r.name, r.Key)
 	}
 }

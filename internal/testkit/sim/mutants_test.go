@@ -20,8 +20,8 @@ const (
 // If you edit code that a mutant quotes, update the mutant and run:
 //
 //	make sim-mutants MISTAKE='part of its name'
-var mistakes = []mistake{
-	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(l.Expires)`, `at.Now.Before(l.Expires)`},
+var mutants = []mutant{
+	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(s.Expires)`, `at.Now.Before(s.Expires)`},
 	{"a clock step is not detected", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},
 	{"provisional leases are not confirmed", UndisturbedRun, inHolder, `concurrently(«provisional»,`, `0`},
 	{"a holder keeps running after its lease is lost", NoOverlap, inLease, `return «d.Renew(l.slot.Owner, l.slot.Token, ttl, at)»`, `nil`},
@@ -40,7 +40,7 @@ var mistakes = []mistake{
 	{"a later attempt clears the done-mark", DoneOnce, inState, "«runState.Done.IsZero()» {\n\t\trunState.Done = done", `true`},
 	{"lockrun done sets no done-mark", DoneOnce, inState, `d.countAttempts(id, 0, «at.Now», at)`, `time.Time{}`},
 	{"the archive is not read after a write conflict", DoneOnce, inStorage, `conflict && «runID == ""»`, `true`},
-	{"a run without a lock does not check the other stores", DoneOnce, inStoreset, `holder.Veto(ctx, c.others(ctx), c.Request, c.Options)`, `nil`},
+	{"a run without a lock does not check the other stores", DoneOnce, inStoreset, `holder.Veto(ctx, a.others(ctx), a.Request, a.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},
 	{"a result report is not retried after its first timeout", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
 	{"a standby does not wait for a late report", StaysFinished, inWaiting, `«answeredFor < reportTime» {`, `false`},
@@ -52,7 +52,7 @@ var mistakes = []mistake{
 	{"a report after data loss does not restore the attempt", FewAttempts, inState, `«forgotten > 0» {`, `false`},
 	{"one attempt too many", FewAttempts, inState, `n < r.Attempts`, `n <= r.Attempts`},
 
-	{"the settling period ends in a skip", TrueRefusals, inWaiting, `case «refusal.Of(held).Kind == refusal.Doubt»:`, `refusal.Of(held).Kind == refusal.Doubt && false`},
+	{"the settling period ends in a skip", TrueRefusals, inWaiting, `case «refusal.Of(held).Kind == refusal.Settling»:`, `refusal.Of(held).Kind == refusal.Settling && false`},
 	{"a rejected password is retried for only ten seconds", LosesNoRun, inWaiting, `errorSince+«errorTime»`, `10 * time.Second`},
 	{"a standby does not retry a rejected password", AwaitsStore, inWaiting, `max(m.outageDeadline(), «m.NextTick»)`, `noWait`},
 	{"a waiting run gives up at the first permanent error", AwaitsStore, inWaiting, `case «waitsAlready»:`, `false`},
@@ -70,7 +70,7 @@ var mistakes = []mistake{
 	{"an outage lets a waiter ignore the lease that it saw", Remembers, inStoreset, `errors.Is(err, waiting.ErrLastSeen)`, `false`},
 	{"a waiter forgets a lease that the store has lost", Remembers, inLease, `l.LostIn(d, m.born)`, `false`},
 
-	{"an additional key is not locked", NoOverlap, inHolder, `Key: «f.key.Name», Slots`, `f.key.Name + r.Owner`},
+	{"an additional key is not locked", NoOverlap, inHolder, `Key: «k.key.Name», Slots`, `k.key.Name + r.Owner`},
 	{"an additional key gets the job's records", AllOrNone, inHolder, `Job: «r.Key»,`, `""`},
 	{"a waiter moves to the back of each queue", InOrder, inHolder, `case «!r.Last»:`, `false`},
 	{"a waiter loses its ticket between keys", Progress, inHolder, `k.ticket.Store(ticket)`, ``},
@@ -90,12 +90,12 @@ var mistakes = []mistake{
 	{"a --replace run does not yield to a newer one", NewestWins, inState, `p.Ticket < d.Queue.Replacer`, `false`},
 	{"a holder does not watch for stop requests", StopsWork, inHolder, `l.listener.Stop == nil`, `true`},
 
-	{"a stopped job exits with its own code", TrueAnswers, inRun, `backends.Stopped, «Stopped»,`, `JobsOwn`},
+	{"a stopped job exits with its own code", TrueResults, inRun, `backends.Stopped, «Stopped»,`, `JobsOwn`},
 	{"only a failed job fires the problem hook", TrueEvents, inRun, `if «e.Outcome.Bad()» {`, `e.Outcome == backends.Failed`},
 	{"only a granted run reports a crash", TrueEvents, inLease, `backends.Positive(err) && «len(a.crashes) > 0» {`, `false`},
 	{"hooks wait for a late report", TrueEvents, inRun, "func() {\n\t\t«r.emitOutcome(e)»", ``},
-	{"a repeated start prints no warning", SaysWhatHappened, inLease, `interrupted: «d.InterruptedBefore(l, r, at)»`, `nil`},
-	{"a refusal omits that the job is half done", SaysWhatHappened, inState, `; «!failedByItself» {`, `failedByItself`},
+	{"a repeated start prints no warning", WarnsOfInterruption, inLease, `interrupted: «d.InterruptedBefore(l, r, at)»`, `nil`},
+	{"a refusal omits that the job is half done", WarnsOfInterruption, inState, `; «!failedByItself» {`, `failedByItself`},
 	{"a job that exits without its lease counts as lost", Reports, inRun, `case «job.Cause == LeaseLost»:`, `job.Cause == LeaseLost || leaseLost`},
 	{"the recovered hook never fires", TrueEvents, inRun, `if «r.recovered(e)» {`, `false`},
 
@@ -105,7 +105,7 @@ var mistakes = []mistake{
 	{"ticks without a run are not recorded", OneFate, inState, `cron, «past.entryAt(to)», from+1`, `absent`},
 	{"the oldest owed tick is skipped", CatchesUp, inCatchup, `!s.Last.After(after)`, `true`},
 	{"the catch-up window is measured from the run's start", CatchesUp, inCatchup, `windowStart(«s.current.At», s.window)`, `s.current.Started`},
-	{"a tick is chosen only before the wait", CatchesUp, inCatchup, `«!s.passesOwedTick(ctx, c)» {`, `true`},
+	{"a tick is chosen only before the wait", CatchesUp, inCatchup, `«!s.passesOwedTick(ctx, acq)» {`, `true`},
 	{"a standby starts an old tick", NoOldTick, inStoreset, `LatestTick = «true»`, `false`},
 	{"forget does not remove a key's directories", Bounded, inCleanup, `«kind.Dir(key)» })`, `kind.Dir("other")`},
 	{"a standby in reserve polls too rarely", Progress, inLease, `Sleep(ctx, «o.longest»)`, `4 * o.longest`},

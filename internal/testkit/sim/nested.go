@@ -39,10 +39,10 @@ func (enclosure) Blocks(context.Context, core.Backend, holder.Key) bool { return
 func (c *command) spares(r *run) bool { return r.outer != nil && c.covers(r.outer.Key) }
 
 // nest gives r's job a nested run, and adds a bulk pause while the job runs.
-func (d *drawing) nest(r *Run) {
+func (g *generator) nest(r *Run) {
 	r.Step, r.Job = stepKey, max(r.Job, 2*time.Second)
 
 	if r.Holder == "" { // otherwise r is already drained
-		d.add(Command{At: r.At + d.upTo(r.Job/2), Verb: Pause, All: true, Prefix: pick(d.Rand, "", "d"), For: d.upTo(10 * time.Second)})
+		g.add(Command{At: r.At + g.upTo(r.Job/2), Verb: Pause, All: true, Prefix: pick(g.Rand, "", "d"), For: g.upTo(10 * time.Second)})
 	}
 }

@@ -28,16 +28,16 @@ var (
 type fate string
 
 const (
-	delivered     fate = ""
-	requestLost   fate = "the request is lost"
-	requestFails  fate = "the request fails"
-	requestIsLate fate = "the request is late"
-	answerLost    fate = "the answer is lost"
-	answerFails   fate = "the answer fails"
-	answerIsLate  fate = "the answer is late"
+	delivered      fate = ""
+	requestLost    fate = "the request is lost"
+	requestFails   fate = "the request fails"
+	requestIsLate  fate = "the request is late"
+	responseLost   fate = "the answer is lost"
+	responseFails  fate = "the answer fails"
+	responseIsLate fate = "the answer is late"
 )
 
-var badFates = []fate{requestLost, requestFails, requestIsLate, requestIsLate, answerLost, answerFails, answerFails, answerIsLate}
+var badFates = []fate{requestLost, requestFails, requestIsLate, requestIsLate, responseLost, responseFails, responseFails, responseIsLate}
 
 // exchange is a request and its response.
 type exchange[T any] struct {
@@ -87,7 +87,7 @@ func (x *exchange[T]) send() {
 	x.fate = p.nextFate(x.server)
 	p.w.log(p.name, "%s: %s", x.server.name, x.what)
 	if x.fate != delivered {
-		x.trouble(string(x.fate))
+		x.recordFault(string(x.fate))
 		x.nthMishap = len(p.mishaps)
 		p.mishaps = append(p.mishaps, span{now(), never})
 	}
@@ -95,7 +95,7 @@ func (x *exchange[T]) send() {
 		p.w.reach("a release is repeated on a new connection")
 	}
 	if strings.HasSuffix(x.what, "(acquired by "+p.name+")") {
-		p.bid, p.bids = true, append(p.bids, now())
+		p.sentAcquire, p.acquireTimes = true, append(p.acquireTimes, now())
 	}
 
 	switch x.fate {
@@ -121,9 +121,9 @@ func (x *exchange[T]) watchContext() {
 	x.unwatch = context.AfterFunc(x.ctx, func() { p.post(label, x.giveUp) })
 }
 
-func (x *exchange[T]) trouble(what string) {
+func (x *exchange[T]) recordFault(what string) {
 	x.p.missed[x.server] = true
-	x.p.trouble("%s: %s", x.server.name, what)
+	x.p.recordFault("%s: %s", x.server.name, what)
 }
 
 func (x *exchange[T]) travel(late bool, arrive func()) {
@@ -150,7 +150,7 @@ func (x *exchange[T]) arrive() {
 		}
 		x.serve(x.reply)
 	case outage.Says != "":
-		err := outage.Says.answer(x.p.random)
+		err := outage.Says.err(x.p.random)
 		if err == errLogin {
 			x.rejectPassword()
 		}
@@ -158,7 +158,7 @@ func (x *exchange[T]) arrive() {
 	case outage.ReadOnly:
 		x.reply(none, errFull)
 	case outage.Silent:
-		x.trouble("it is silent")
+		x.recordFault("it is silent")
 		x.p.downAt = append(x.p.downAt, now())
 		x.hang()
 	default:
@@ -177,21 +177,21 @@ func (x *exchange[T]) reply(value T, err error) {
 	}
 
 	switch {
-	case slices.Contains(wrongAnswers, err):
-		x.trouble(err.Error())
-		x.p.noteWrongAnswer()
+	case slices.Contains(permanentErrors, err):
+		x.recordFault(err.Error())
+		x.p.recordPermanentError()
 	case slices.Contains([]error{errRefused, errReset, errFull, errQuota}, err):
-		x.trouble(err.Error())
+		x.recordFault(err.Error())
 		x.p.downAt = append(x.p.downAt, now())
 	}
 
 	switch x.fate {
-	case answerLost:
+	case responseLost:
 		x.hang()
-	case answerFails:
+	case responseFails:
 		x.travel(false, func() { x.fail(errReset) })
 	default:
-		x.travel(x.fate == answerIsLate, func() { x.finish(value, err) })
+		x.travel(x.fate == responseIsLate, func() { x.finish(value, err) })
 	}
 }
 
@@ -215,7 +215,7 @@ func (x *exchange[T]) finish(value T, err error) {
 		}
 
 		if err == nil {
-			x.p.answers++
+			x.p.responses++
 		}
 		if x.fate != delivered {
 			x.p.mishaps[x.nthMishap].to = now()

@@ -14,62 +14,62 @@ import (
 
 // recipeOrOrdinaryEvent gives half of its seeds to recipe, and the rest to a single event that must
 // not lose a run.
-func (d *drawing) recipeOrOrdinaryEvent() {
-	switch d.plan.Seed / kindsOfPlans % 6 {
+func (g *generator) recipeOrOrdinaryEvent() {
+	switch g.plan.Seed / kindsOfPlans % 6 {
 	case 0, 2, 4:
-		d.recipe()
+		g.recipe()
 	case 3:
-		d.outageUntilDeadline()
+		g.outageUntilDeadline()
 	default:
-		d.ordinaryEvent()
+		g.ordinaryEvent()
 	}
 }
 
 // ordinaryEvent adds three hosts that run a sturdy recipe, and one event at the second tick or
 // during that tick's job.
-func (d *drawing) ordinaryEvent() {
+func (g *generator) ordinaryEvent() {
 	const long = 5 * time.Minute
-	job := pick(d.Rand, 2*time.Minute, 15*time.Minute) // the longer job needs renewals after the event
+	job := pick(g.Rand, 2*time.Minute, 15*time.Minute) // the longer job needs renewals after the event
 
-	d.plan.Strict, d.plan.Sturdy = true, true
-	d.keepStoresOfARecipe()
+	g.plan.Strict, g.plan.Sturdy = true, true
+	g.keepStoresOfARecipe()
 
-	line := pick(d.Rand, slices.DeleteFunc(slices.Clone(recipes), func(r recipe) bool { return !r.sturdy })...).line
+	line := pick(g.Rand, slices.DeleteFunc(slices.Clone(recipes), func(r recipe) bool { return !r.sturdy })...).line
 	line.Schedule, line.Job, line.Hooks = nightlyAtTwo, job, true
 
 	c := cadenceOf(line.Schedule)
 	tick := c.first + c.every
-	at := pick(d.Rand, tick-d.upTo(3*time.Second), tick+d.upTo(time.Second), tick+d.upTo(job), tick+job-d.upTo(2*time.Second))
+	at := pick(g.Rand, tick-g.upTo(3*time.Second), tick+g.upTo(time.Second), tick+g.upTo(job), tick+job-g.upTo(2*time.Second))
 
-	var harm Harm
-	switch store := d.IntN(len(d.plan.Stores)); d.IntN(7) {
+	var harm FaultKind
+	switch store := g.IntN(len(g.plan.Stores)); g.IntN(7) {
 	case 0:
-		d.add(Outage{At: at, Store: store, For: long, Silent: d.either()})
+		g.add(Outage{At: at, Store: store, For: long, Silent: g.either()})
 	case 1:
-		d.add(Outage{At: at, Store: store, For: long, ReadOnly: true})
+		g.add(Outage{At: at, Store: store, For: long, ReadOnly: true})
 	case 2:
-		d.comingAndGoing(at, store, long)
+		g.flapping(at, store, long)
 	case 3, 4:
-		o := d.complaining(Outage{At: at, Store: store, For: pick(d.Rand, time.Minute, 110*time.Second)})
+		o := g.withStoreError(Outage{At: at, Store: store, For: pick(g.Rand, time.Minute, 110*time.Second)})
 		if o.Says == Quota {
 			o.For = long
 		}
-		d.add(o)
+		g.add(o)
 	case 5:
-		d.restart(Outage{At: at, Store: store, For: d.upTo(pick(d.Rand, 3*time.Second, long)), Silent: d.either()})
+		g.restart(Outage{At: at, Store: store, For: g.upTo(pick(g.Rand, 3*time.Second, long)), Silent: g.either()})
 	default:
-		harm = pick(d.Rand, Kill, Term)
+		harm = pick(g.Rand, Kill, Term)
 	}
 
-	for day := pick(d.Rand, 0, 1); day < 3; day++ { // the key may not exist yet when the event occurs
+	for day := pick(g.Rand, 0, 1); day < 3; day++ { // the key may not exist yet when the event occurs
 		for i, host := range []string{"", "b", "c"} {
 			start := line
-			start.At, start.Host = c.first+time.Duration(day)*c.every+time.Duration(i)*d.upTo(500*time.Millisecond), host
+			start.At, start.Host = c.first+time.Duration(day)*c.every+time.Duration(i)*g.upTo(500*time.Millisecond), host
 
 			if day == 1 && i == 0 && harm != "" {
 				start.Mishap = Mishap{Harm: harm, After: max(at-tick, time.Millisecond)}
 			}
-			d.add(start)
+			g.add(start)
 		}
 	}
 }
@@ -77,7 +77,7 @@ func (d *drawing) ordinaryEvent() {
 // checkOrdinaryEvent checks that each tick's job completed exactly once. Only the failure of its
 // own host may interrupt a job, and another host must then restart the job unless the recipe allows
 // only one attempt.
-func (w *world) judgeOrdinaryEvent() {
+func (w *world) checkOrdinaryEvent() {
 	if !w.plan.Sturdy {
 		return
 	}
@@ -95,7 +95,7 @@ func (w *world) judgeOrdinaryEvent() {
 			t.finished++
 		case r.started() && !harmed:
 			w.violate(LosesNoRun, "the job of %s ends as %s, although its host had no fault", r.name, r.job.outcome)
-		case harmed && r.bid && r.Attempts == 1:
+		case harmed && r.sentAcquire && r.Attempts == 1:
 			t.lostAttempt++
 		}
 

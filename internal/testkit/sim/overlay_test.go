@@ -20,21 +20,21 @@ const (
 )
 
 var (
-	tryMistakes = flag.Bool("mistakes", false, "run the fixed seeds against each mutant")
+	testMutants = flag.Bool("mistakes", false, "run the fixed seeds against each mutant")
 	until       = flag.String("until", "", "run the fixed seeds until one violates this rule, and print the violation")
 )
 
 // mutant replaces one expression or removes one statement. It is applied with a build overlay, so
 // the product's source contains no mutation code.
-type mistake struct {
+type mutant struct {
 	name string
 	rule Rule   // the rule that the mutant violates
 	dir  string // the directory of the package to modify
 
 	// original must occur exactly once in the package. To mutate only a part of that text, enclose
 	// the part in « and ».
-	right string
-	wrong string // an expression; "" removes the statement
+	original    string
+	replacement string // an expression; "" removes the statement
 }
 
 // switches is the source of a file that is added to each mutated package. All mutants are compiled
@@ -59,9 +59,9 @@ type sources map[string]string
 
 // mutatedSources applies all mutants. It fails the test for each mutant whose original text does
 // not occur exactly once.
-func sourcesWithMistakes(t *testing.T) sources {
+func mutatedSources(t *testing.T) sources {
 	all := sources{}
-	for _, m := range mistakes {
+	for _, m := range mutants {
 		dir, err := filepath.Abs(filepath.Join(repository, m.dir))
 		if err != nil {
 			t.Fatal(err)
@@ -69,7 +69,7 @@ func sourcesWithMistakes(t *testing.T) sources {
 
 		all.load(t, dir)
 		if n := all.apply(m, dir); n != 1 {
-			t.Errorf("the mutant %q is out of date: %s contains its text %d times, want once: %s", m.name, m.dir, n, m.right)
+			t.Errorf("the mutant %q is out of date: %s contains its text %d times, want once: %s", m.name, m.dir, n, m.original)
 		}
 	}
 	return all
@@ -96,15 +96,15 @@ func (all sources) load(t *testing.T, dir string) {
 }
 
 // apply inserts m behind its run-time switch, and returns how often m's original text occurs.
-func (all sources) apply(m mistake, dir string) (found int) {
-	before, code, after := "", m.right, ""
-	if left, rest, marked := strings.Cut(m.right, "«"); marked {
+func (all sources) apply(m mutant, dir string) (found int) {
+	before, code, after := "", m.original, ""
+	if left, rest, marked := strings.Cut(m.original, "«"); marked {
 		before = left
 		code, after, _ = strings.Cut(rest, "»")
 	}
 
-	switched := fmt.Sprintf("mutantOr(%q, %s, %s)", m.name, code, m.wrong)
-	if m.wrong == "" {
+	switched := fmt.Sprintf("mutantOr(%q, %s, %s)", m.name, code, m.replacement)
+	if m.replacement == "" {
 		switched = fmt.Sprintf("if activeMutant != %q { %s }", m.name, code)
 	}
 
@@ -142,11 +142,11 @@ func (all sources) build(t *testing.T) string {
 	return program
 }
 
-func TestEachMistakeStillApplies(t *testing.T) { sourcesWithMistakes(t) }
+func TestEachMutantStillApplies(t *testing.T) { mutatedSources(t) }
 
-func TestEachRuleHasAMistake(t *testing.T) {
+func TestEachRuleHasAMutant(t *testing.T) {
 	broken := map[Rule]bool{}
-	for _, m := range mistakes {
+	for _, m := range mutants {
 		broken[m.rule] = true
 	}
 
@@ -162,18 +162,18 @@ func TestEachRuleHasAMistake(t *testing.T) {
 }
 
 // TestSeedsDetectMutants implements make sim-mutants.
-func TestSeedsFindMistakes(t *testing.T) {
-	if !*tryMistakes {
+func TestSeedsDetectMutants(t *testing.T) {
+	if !*testMutants {
 		t.Skip("requires -mistakes")
 	}
 
-	all := sourcesWithMistakes(t)
+	all := mutatedSources(t)
 	if t.Failed() {
 		return
 	}
 	program, chosen := all.build(t), regexp.MustCompile(os.Getenv("MISTAKE"))
 
-	for _, m := range mistakes {
+	for _, m := range mutants {
 		if !chosen.MatchString(m.name) {
 			continue
 		}
@@ -200,7 +200,7 @@ func TestUntilBroken(t *testing.T) {
 
 	others := map[Rule]int{}
 	for seed := range uint64(fixedSeeds) {
-		for _, v := range Play(t, Draw(seed)).Violations {
+		for _, v := range Play(t, Generate(seed)).Violations {
 			if v.Rule == Rule(*until) {
 				fmt.Printf("seed %d: %v\n", seed, v)
 				return

@@ -37,15 +37,15 @@ func (c *connection) rejectPassword() {
 // passwordHeldBack applies if the throttle may have kept r from reporting its result before another
 // run got the lease. The server must have rejected the attempt that r makes just before a deadline,
 // or a later attempt.
-func (r *run) passwordHeldBack(granting span) limit {
+func (r *run) passwordHeldBack(granting span) exemption {
 	const leadTime = 3 * time.Second
 
 	// This is the earliest time at which the job can be stopped, because the last renewal was at
 	// most one heartbeat before the first fault.
-	firstDeadline := r.troubledAt - r.heartbeat() + r.TTL - r.grace() - 2*time.Second
+	firstDeadline := r.firstFaultAt - r.heartbeat() + r.TTL - r.grace() - 2*time.Second
 	late := span{max(firstDeadline-leadTime, granting.from-passwordWindow), granting.to}
 
-	return limitIf(slices.ContainsFunc(r.rejectedAt, late.has), rejectedPassword)
+	return exemptIf(slices.ContainsFunc(r.rejectedAt, late.has), rejectedPassword)
 }
 
 // cutLockoutShort reports whether r was locked out too, and overran its wait limit to get the lease

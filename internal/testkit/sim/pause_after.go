@@ -15,35 +15,35 @@ const failingKey = "failing"
 
 // failures adds runs that often fail or are killed. They arrive either together or one after
 // another.
-func (d *drawing) failures() {
-	limit, at := pick(d.Rand, 1, 2, 2, 3), d.moment()
-	apart := pick(d.Rand, time.Millisecond, 2*time.Second, 8*time.Second)
+func (g *generator) failures() {
+	limit, at := pick(g.Rand, 1, 2, 2, 3), g.moment()
+	apart := pick(g.Rand, time.Millisecond, 2*time.Second, 8*time.Second)
 
-	for range 4 + d.IntN(4) {
-		r := Run{At: at, Host: d.host(), Key: failingKey, PauseAfter: limit, Job: d.upTo(time.Second), Fails: d.either()}
-		r.Wait, r.Mishap = pick(d.Rand, 0, 20*time.Second), d.mishap()
-		if d.IntN(4) == 0 {
-			r.Job, r.Mishap = 3*time.Second, Mishap{Harm: pick(d.Rand, Kill, Kill, KillLockrun), After: d.upTo(2 * time.Second)}
+	for range 4 + g.IntN(4) {
+		r := Run{At: at, Host: g.host(), Key: failingKey, PauseAfter: limit, Job: g.upTo(time.Second), Fails: g.either()}
+		r.Wait, r.Mishap = pick(g.Rand, 0, 20*time.Second), g.mishap()
+		if g.IntN(4) == 0 {
+			r.Job, r.Mishap = 3*time.Second, Mishap{Harm: pick(g.Rand, Kill, Kill, KillLockrun), After: g.upTo(2 * time.Second)}
 		}
 
-		d.add(r)
+		g.add(r)
 		at += apart
 	}
 
-	for range pick(d.Rand, 0, 0, 1, 2) {
-		d.add(Command{At: d.moment() + d.upTo(5*apart), Key: failingKey, Verb: pick(d.Rand, Resume, Resume, Stop)})
+	for range pick(g.Rand, 0, 0, 1, 2) {
+		g.add(Command{At: g.moment() + g.upTo(5*apart), Key: failingKey, Verb: pick(g.Rand, Resume, Resume, Stop)})
 	}
 }
 
 // failuresInTurn adds a job that fails on every other run, and must therefore never pause itself.
-func (d *drawing) failuresInTurn() {
+func (g *generator) failuresInTurn() {
 	for n := range 4 {
-		d.add(Run{At: d.from + time.Duration(n)*3*time.Second, Key: failingKey, PauseAfter: 2, Fails: n%2 == 0, Hooks: true})
+		g.add(Run{At: g.from + time.Duration(n)*3*time.Second, Key: failingKey, PauseAfter: 2, Fails: n%2 == 0, Hooks: true})
 	}
 }
 
 // checkPauseAfter checks that r did not start after enough consecutive failures to pause its key.
-func (w *world) judgePauseAfter(r *run, rivals []*run) {
+func (w *world) checkPauseAfter(r *run, rivals []*run) {
 	if r.PauseAfter == 0 || r.outage {
 		return
 	}
@@ -67,8 +67,8 @@ func (w *world) judgePauseAfter(r *run, rivals []*run) {
 
 		since := span{o.life.from, r.grantedAt}
 		if !w.commanded(Resume, r.Key, since) {
-			limits := []limit{w.lostData(since, r.grantedAt), w.jumped(span{0, r.grantedAt}), w.pruned(since)}
-			w.violateUnless(limits, PausesItself, "%s starts after %d runs without success, the first of them %s", r.name, failures, o.name)
+			exemptions := []exemption{w.lostData(since, r.grantedAt), w.jumped(span{0, r.grantedAt}), w.pruned(since)}
+			w.violateUnless(exemptions, PausesItself, "%s starts after %d runs without success, the first of them %s", r.name, failures, o.name)
 		}
 		return
 	}
@@ -77,14 +77,14 @@ func (w *world) judgePauseAfter(r *run, rivals []*run) {
 // mayCount reports whether the store may have counted r as a failure.
 func (w *world) mayCount(r *run) bool {
 	harmless := r.outcome == backends.Succeeded || r.outcome == backends.Stopped
-	undisturbed := !r.troubled() && !w.disturbed(span{0, never})
-	return r.bid && !(undisturbed && (harmless || !r.granted()))
+	undisturbed := !r.faulted() && !w.disturbed(span{0, never})
+	return r.sentAcquire && !(undisturbed && (harmless || !r.granted()))
 }
 
 // mayFindCrash reports whether an earlier lease of r's key may have ended without a record. r's
 // --pause-after limit applies to such a crash.
 func (w *world) mayFindCrash(r *run) bool {
-	return slices.ContainsFunc(w.rivalsOf(r), func(o *run) bool { return o.bid && o.troubled() && !o.released() && o.life.from < r.life.to })
+	return slices.ContainsFunc(w.rivalsOf(r), func(o *run) bool { return o.sentAcquire && o.faulted() && !o.released() && o.life.from < r.life.to })
 }
 
 // maybeSelfPaused returns the periods in which --pause-after may have paused key.
@@ -96,7 +96,7 @@ func (w *world) maybeSelfPaused(key string) (all []span) {
 
 		count := 0
 		for _, o := range w.runs {
-			after := o.askedAt > last.life.to && o.granted() && !o.troubled()
+			after := o.askedAt > last.life.to && o.granted() && !o.faulted()
 			if o.Key == key && w.mayCount(o) && !after && !w.countRestarts(o, last) {
 				count++
 			}
@@ -121,12 +121,12 @@ func (w *world) maybeSelfPaused(key string) (all []span) {
 // first and last.
 func (w *world) countRestarts(first, last *run) bool {
 	between := span{first.releasedAt, last.askedAt}
-	if !first.released() || !last.granted() || last.troubled() || w.disturbed(span{0, never}) {
+	if !first.released() || !last.granted() || last.faulted() || w.disturbed(span{0, never}) {
 		return false
 	}
 
 	succeeds := func(o *run) bool {
-		return o.Key == last.Key && o.outcome == backends.Succeeded && !o.troubled() && between.has(o.job.ran.from)
+		return o.Key == last.Key && o.outcome == backends.Succeeded && !o.faulted() && between.has(o.job.ran.from)
 	}
 	resumes := func(c *command) bool {
 		return w.surelyResumes(c, last.Key) && between.has(c.life.from) && between.has(c.life.to) && c.resumed

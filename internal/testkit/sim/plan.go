@@ -127,23 +127,23 @@ type Drain struct {
 }
 
 // FaultKind is a fault that affects a whole process.
-type Harm string
+type FaultKind string
 
 // Freeze, FreezeHost and Cut last for Mishap.For.
 const (
-	Kill        Harm = "kill"         // kills lockrun and its guard
-	KillLockrun Harm = "kill-lockrun" // the guard survives and ends the lease
-	Term        Harm = "term"
-	Freeze      Harm = "freeze"      // freezes lockrun, but not its guard or job
-	FreezeHost  Harm = "freeze-host" // freezes lockrun, its guard and its job
-	Cut         Harm = "cut"         // drops all requests to the main store
+	Kill        FaultKind = "kill"         // kills lockrun and its guard
+	KillLockrun FaultKind = "kill-lockrun" // the guard survives and ends the lease
+	Term        FaultKind = "term"
+	Freeze      FaultKind = "freeze"      // freezes lockrun, but not its guard or job
+	FreezeHost  FaultKind = "freeze-host" // freezes lockrun, its guard and its job
+	Cut         FaultKind = "cut"         // drops all requests to the main store
 )
 
 // Mishap describes the faults to inject into one process.
 type Mishap struct {
 	Flaky int // the percentage of requests or responses that are lost, delayed or fail
 
-	Harm    Harm
+	Harm    FaultKind
 	After   time.Duration // when Harm occurs, relative to the start of the process
 	Request int           // if not 0, Harm instead occurs after this many requests
 	For     time.Duration
@@ -163,7 +163,7 @@ type Outage struct {
 	For      time.Duration
 	Silent   bool          // requests get no response instead of an error
 	ReadOnly bool          // reads still work, as if the disk were full
-	Says     Complaint     // the store is up, but returns this error
+	Says     StoreError    // the store is up, but returns this error
 	Loses    time.Duration // writes from this long before the outage are rolled back
 }
 

@@ -33,25 +33,25 @@ type process struct {
 	onTerm    func()
 	onDeath   func()
 
-	life       span
-	dead       bool
-	gone       atomic.Bool // a copy of dead for use outside events
-	calls      int         // calls to a store
-	requests   int         // calls that were sent
-	answers    int         // successful responses
-	frozen     span
-	cutTill    time.Duration
-	troubledAt time.Duration
-	faults     []span          // each failed or delayed request, and the process's Harm
-	mishaps    []span          // faults not caused by an outage; a request's span lasts until it ends
-	wrong      span            // the latest series of permanent errors
-	downAt     []time.Duration // when requests met an outage
-	rejectedAt []time.Duration // when a server rejected the password
-	harmedAt   time.Duration
-	copiedAt   time.Duration    // when the record store received the run's record
-	missed     map[*server]bool // the servers with which a request had a fault
-	bid        bool             // the process has sent a write that would grant it a lease
-	bids       []time.Duration  // the times of those writes
+	life         span
+	dead         bool
+	gone         atomic.Bool // a copy of dead for use outside events
+	calls        int         // calls to a store
+	requests     int         // calls that were sent
+	responses    int         // successful responses
+	frozen       span
+	cutTill      time.Duration
+	firstFaultAt time.Duration
+	faults       []span          // each failed or delayed request, and the process's Harm
+	mishaps      []span          // faults not caused by an outage; a request's span lasts until it ends
+	errorPeriod  span            // the latest series of permanent errors
+	downAt       []time.Duration // when requests met an outage
+	rejectedAt   []time.Duration // when a server rejected the password
+	harmedAt     time.Duration
+	copiedAt     time.Duration    // when the record store received the run's record
+	missed       map[*server]bool // the servers with which a request had a fault
+	sentAcquire  bool             // the process has sent a write that would grant it a lease
+	acquireTimes []time.Duration  // the times of those writes
 }
 
 // newProcess gives each process its own random source, so that its delays and faults stay the same
@@ -65,20 +65,20 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 	}
 
 	p := &process{
-		w:          w,
-		name:       fmt.Sprintf("%s%d", kind, len(w.processes)+1),
-		host:       cmp.Or(host, "a"),
-		mishap:     mishap,
-		random:     rand.New(rand.NewPCG(w.plan.Seed, uint64(now())+stream)),
-		onTerm:     func() {},
-		onDeath:    func() {},
-		life:       span{now(), never},
-		frozen:     span{never, never},
-		troubledAt: never,
-		wrong:      span{never, never},
-		harmedAt:   never,
-		copiedAt:   never,
-		missed:     map[*server]bool{},
+		w:            w,
+		name:         fmt.Sprintf("%s%d", kind, len(w.processes)+1),
+		host:         cmp.Or(host, "a"),
+		mishap:       mishap,
+		random:       rand.New(rand.NewPCG(w.plan.Seed, uint64(now())+stream)),
+		onTerm:       func() {},
+		onDeath:      func() {},
+		life:         span{now(), never},
+		frozen:       span{never, never},
+		firstFaultAt: never,
+		errorPeriod:  span{never, never},
+		harmedAt:     never,
+		copiedAt:     never,
+		missed:       map[*server]bool{},
 	}
 	p.ctx, p.interrupt = context.WithCancel(context.Background())
 
@@ -133,15 +133,15 @@ func (p *process) whenAwake(do func()) {
 }
 
 // recordFault records and logs a fault that affected p.
-func (p *process) trouble(format string, args ...any) {
-	p.troubledAt = min(p.troubledAt, now())
+func (p *process) recordFault(format string, args ...any) {
+	p.firstFaultAt = min(p.firstFaultAt, now())
 	p.faults = append(p.faults, span{now(), now()})
 	p.w.log(p.name, "! "+format, args...)
 }
 
-func (p *process) troubled() bool { return p.troubledAt != never }
+func (p *process) faulted() bool { return p.firstFaultAt != never }
 
-func (p *process) troubledDuring(s span) bool { return slices.ContainsFunc(p.faults, s.meets) }
+func (p *process) faultedDuring(s span) bool { return slices.ContainsFunc(p.faults, s.meets) }
 
 func (p *process) nextFate(to *server) fate {
 	switch {
@@ -165,7 +165,7 @@ func (p *process) harm() {
 		return
 	}
 	p.harmedAt = now()
-	p.trouble("%s %v", p.mishap.Harm, p.mishap.For)
+	p.recordFault("%s %v", p.mishap.Harm, p.mishap.For)
 
 	harm := span{now(), now() + cmp.Or(p.mishap.For, never)}
 	p.faults, p.mishaps = append(p.faults, harm), append(p.mishaps, harm)

@@ -20,8 +20,8 @@ func (w *world) observeWrite(_ *server, it backends.Item) {
 		return // ignore the checker's own cleanup
 	}
 
-	folder, _, _ := strings.Cut(it.Name, "/")
-	kind := kinds[folder]
+	dir, _, _ := strings.Cut(it.Name, "/")
+	kind := kinds[dir]
 	if strings.HasSuffix(it.Name, "-pack") {
 		kind = "a pack of refusals"
 	}

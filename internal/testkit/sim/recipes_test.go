@@ -24,8 +24,8 @@ var option = regexp.MustCompile(`--([a-z][a-z-]*)(?: +("[^"]*"|'[^']*'|[^-\s]\S*
 func TestRecipesAreAsWritten(t *testing.T) {
 	for _, r := range recipes {
 		var command string
-		for _, mark := range r.marks {
-			command += commandIn(t, r.source, mark) + " "
+		for _, prefix := range r.linePrefixes {
+			command += commandIn(t, r.source, prefix) + " "
 		}
 		if r.converts {
 			command = convert(t, command)
@@ -43,18 +43,18 @@ func TestRecipesAreAsWritten(t *testing.T) {
 
 // commandIn returns the first command line in the file source that begins with prefix, without the
 // job's command.
-func commandIn(t *testing.T, source, mark string) string {
+func commandIn(t *testing.T, source, prefix string) string {
 	data, err := os.ReadFile(filepath.Join(repository, source))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	_, text, found := strings.Cut(string(data), mark)
+	_, text, found := strings.Cut(string(data), prefix)
 	if !found {
-		t.Fatalf("%s no longer has %q; correct generate_recipes.go", source, mark)
+		t.Fatalf("%s no longer has %q; correct generate_recipes.go", source, prefix)
 	}
 
-	text = regexp.MustCompile(`"(--[a-z-]*)",\s+`).ReplaceAllString(mark+text, "$1 ") // a YAML list
+	text = regexp.MustCompile(`"(--[a-z-]*)",\s+`).ReplaceAllString(prefix+text, "$1 ") // a YAML list
 	text = regexp.MustCompile(`",\s+`).ReplaceAllString(text, `" `)
 
 	command, _, _ := strings.Cut(text, "\n")

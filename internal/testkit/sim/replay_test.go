@@ -11,11 +11,11 @@ import (
 // identicalRequests is a process whose goroutines send the same request with the same deadline, and
 // then a different request each. This happens with the keys of one run, and with the two retry
 // loops of a late report.
-type twins struct{}
+type identicalRequests struct{}
 
-func (twins) start() time.Duration { return 0 }
+func (identicalRequests) start() time.Duration { return 0 }
 
-func (twins) play(w *world) {
+func (identicalRequests) play(w *world) {
 	p := newProcess(w, "twins", "", Mishap{})
 
 	p.launch(func(*storeset.Set) {
@@ -34,8 +34,8 @@ func (twins) play(w *world) {
 	})
 }
 
-func TestEqualRequestsTimeOutInTheOrderOfTheirSending(t *testing.T) {
-	plan := Plan{Steps: []Step{Outage{For: 500 * ms, Silent: true}, twins{}}}
+func TestIdenticalRequestsTimeOutDeterministically(t *testing.T) {
+	plan := Plan{Steps: []Step{Outage{For: 500 * ms, Silent: true}, identicalRequests{}}}
 
 	first := Play(t, plan).Trace
 	for range 20 {

@@ -20,41 +20,41 @@ type Rule string
 // The rules that the checker enforces. For each rule, mutants_test.go has a mutant that violates
 // it.
 const (
-	NoOverlap        Rule = "jobs do not overlap"
-	Notices          Rule = "a job whose lease is gone is stopped at the next heartbeat"
-	Delays           Rule = "a key stays held for the lock delay"
-	DoneOnce         Rule = "a done run is not repeated"
-	Reports          Rule = "a job's result is reported if the store is available"
-	StaysFinished    Rule = "a job that exited 0 is not started again"
-	NoPileUp         Rule = "lockrun processes do not pile up during an outage"
-	NoLockout        Rule = "a rejected password is sent at most three times in two minutes"
-	EachTick         Rule = "each tick of a recipe runs or is reported"
-	LosesNoRun       Rule = "a recipe loses no run to one ordinary event"
-	FewAttempts      Rule = "the starts of a run id are counted, and limited by --attempts"
-	AwaitsStore      Rule = "a run that may wait also waits for the store"
-	TrueTick         Rule = "a run belongs to the tick at which it started"
-	NoOldTick        Rule = "a standby starts no tick once a newer one has started"
-	AllOrNone        Rule = "additional keys are acquired all or none, and get no records"
-	TokensRise       Rule = "fencing tokens increase"
-	InOrder          Rule = "waiters keep their order"
-	PausesHold       Rule = "a paused key starts nothing"
-	PausesItself     Rule = "no run starts once the --pause-after limit is reached"
-	DrainsHold       Rule = "a drained host starts nothing"
-	TrueRefusals     Rule = "a refusal has a reason"
-	TrueOutages      Rule = "a store counts as down only after a fault"
-	UndisturbedRun   Rule = "a job is stopped only for a reason"
-	Remembers        Rule = "a waiter remembers the lease that it saw"
-	NewestWins       Rule = "the newest run with --replace runs last"
-	StopsWork        Rule = "a stop request ends the job"
-	TrueAnswers      Rule = "the outcome and exit code are accurate"
-	TrueEvents       Rule = "hooks fire for each problem and each recovery"
-	SaysWhatHappened Rule = "a repeated start and a half-done job cause a warning"
-	ListsUnresolved  Rule = "an interrupted last attempt is listed until it is resolved"
-	TrueHistory      Rule = "the history is accurate"
-	OneFate          Rule = "the history accounts for every tick exactly once"
-	CatchesUp        Rule = "--catch-up runs the owed ticks in order"
-	Bounded          Rule = "stores stay small"
-	Progress         Rule = "a run that is not blocked makes progress"
+	NoOverlap           Rule = "jobs do not overlap"
+	Notices             Rule = "a job whose lease is gone is stopped at the next heartbeat"
+	Delays              Rule = "a key stays held for the lock delay"
+	DoneOnce            Rule = "a done run is not repeated"
+	Reports             Rule = "a job's result is reported if the store is available"
+	StaysFinished       Rule = "a job that exited 0 is not started again"
+	NoPileUp            Rule = "lockrun processes do not pile up during an outage"
+	NoLockout           Rule = "a rejected password is sent at most three times in two minutes"
+	EachTick            Rule = "each tick of a recipe runs or is reported"
+	LosesNoRun          Rule = "a recipe loses no run to one ordinary event"
+	FewAttempts         Rule = "the starts of a run id are counted, and limited by --attempts"
+	AwaitsStore         Rule = "a run that may wait also waits for the store"
+	TrueTick            Rule = "a run belongs to the tick at which it started"
+	NoOldTick           Rule = "a standby starts no tick once a newer one has started"
+	AllOrNone           Rule = "additional keys are acquired all or none, and get no records"
+	TokensRise          Rule = "fencing tokens increase"
+	InOrder             Rule = "waiters keep their order"
+	PausesHold          Rule = "a paused key starts nothing"
+	PausesItself        Rule = "no run starts once the --pause-after limit is reached"
+	DrainsHold          Rule = "a drained host starts nothing"
+	TrueRefusals        Rule = "a refusal has a reason"
+	TrueOutages         Rule = "a store counts as down only after a fault"
+	UndisturbedRun      Rule = "a job is stopped only for a reason"
+	Remembers           Rule = "a waiter remembers the lease that it saw"
+	NewestWins          Rule = "the newest run with --replace runs last"
+	StopsWork           Rule = "a stop request ends the job"
+	TrueResults         Rule = "the outcome and exit code are accurate"
+	TrueEvents          Rule = "hooks fire for each problem and each recovery"
+	WarnsOfInterruption Rule = "a repeated start and a half-done job cause a warning"
+	ListsUnresolved     Rule = "an interrupted last attempt is listed until it is resolved"
+	TrueHistory         Rule = "the history is accurate"
+	OneFate             Rule = "the history accounts for every tick exactly once"
+	CatchesUp           Rule = "--catch-up runs the owed ticks in order"
+	Bounded             Rule = "stores stay small"
+	Progress            Rule = "a run that is not blocked makes progress"
 
 	HarmlessSnapshots Rule = "output snapshots are opt-in, sequential, and never delay a renewal"
 )
@@ -65,12 +65,12 @@ func (w *world) violate(rule Rule, format string, args ...any) {
 
 // These values are from the manual.
 const (
-	requestTimeout = 5 * time.Second // --backend-timeout
-	renewalPause   = 5 * time.Second // the maximum delay after a failed renewal
-	manualTTL      = time.Minute     // --ttl
-	timeToReport   = 5 * time.Second // how long a retry may wait for the previous attempt's report
-	historyAge     = 90 * day        // history_days
-	doneAge        = 400 * day       // done_days
+	requestTimeout    = 5 * time.Second // --backend-timeout
+	renewalRetryDelay = 5 * time.Second // the maximum delay after a failed renewal
+	manualTTL         = time.Minute     // --ttl
+	timeToReport      = 5 * time.Second // how long a retry may wait for the previous attempt's report
+	historyAge        = 90 * day        // history_days
+	doneAge           = 400 * day       // done_days
 )
 
 // tolerance returns how much later than its nominal time something may expire in the stores.

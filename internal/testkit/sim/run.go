@@ -39,9 +39,9 @@ type run struct {
 	askedAt   time.Duration // when it sent the request that was granted
 	grantedAt time.Duration
 
-	furtherGrants []backends.Grant // as in LOCKRUN_HELD
-	furtherParts  []*run           // see parts
-	whole         *run             // the run that this is a part of, or nil
+	additionalGrants []backends.Grant // as in LOCKRUN_HELD
+	additionalParts  []*run           // see parts
+	whole            *run             // the run that this is a part of, or nil
 
 	stopReason string
 	stoppedAt  time.Duration
@@ -94,7 +94,7 @@ func (w *world) startTurn(spec Run, t turn) *run {
 // spec returns the options that the command line would produce.
 func (r *run) spec() product.Spec {
 	s := product.Spec{
-		Key: r.Key, With: r.further(), Slots: r.Slots,
+		Key: r.Key, With: r.additionalKeys(), Slots: r.Slots,
 		Owner: fmt.Sprintf("%016x%016x", uint64(now()), r.random.Uint64()), Holder: r.name, Host: r.host, PID: len(r.w.processes),
 		TTL: r.TTL, Grace: r.Grace, HoldAtLeast: r.Hold, LockDelay: r.Delay,
 		RunID: r.RunID, Schedule: r.Schedule, Attempts: r.Attempts, PauseAfter: r.PauseAfter, Rerun: r.Rerun, Replace: r.Replace,
@@ -153,7 +153,7 @@ func (r *run) released() bool { return r.releasedAt != never }
 // earliestGrant returns the earliest time at which a store can have granted r's lease. After a
 // fault, an earlier request may have succeeded without a response.
 func (r *run) earliestGrant() time.Duration {
-	if r.troubled() {
+	if r.faulted() {
 		return r.life.from
 	}
 	return r.askedAt
@@ -163,14 +163,14 @@ func (r *run) earliestGrant() time.Duration {
 // followed the lease of after.
 func (r *run) granting(after *run) span {
 	s := span{r.askedAt, r.grantedAt}
-	if i := slices.IndexFunc(r.bids, func(at time.Duration) bool { return at >= after.askedAt }); i >= 0 && r.troubled() {
-		s.from = min(s.from, r.bids[i])
+	if i := slices.IndexFunc(r.acquireTimes, func(at time.Duration) bool { return at >= after.askedAt }); i >= 0 && r.faulted() {
+		s.from = min(s.from, r.acquireTimes[i])
 	}
 	return s
 }
 
 // acquiring returns the period from r's start until its grant, refusal or death.
-func (r *run) asking() span { return span{r.life.from, min(r.grantedAt, r.refusedAt, r.life.to)} }
+func (r *run) acquiring() span { return span{r.life.from, min(r.grantedAt, r.refusedAt, r.life.to)} }
 
 // isDone probes whether r's run id is done, which is much cheaper than simulating another run.
 func (w *world) isDone(r *run) (done bool) {

@@ -2,12 +2,12 @@ package sim
 
 import "testing"
 
-func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
+func TestOutageAtStartScenarios(t *testing.T) {
 	scheduled := func(host string) Run {
 		return Run{At: 60 * s, Host: host, Schedule: everyMinute, Standby: 3600 * s, Job: 1 * s}
 	}
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"an unacknowledged grant reuses the attempt number of a start that the store lost", "lost unavailable succeeded",
 			Plan{Seed: 10201946, Stores: []Store{{}}, Steps: []Step{
 				Run{At: 1 * ms, Schedule: "*/10 * * * * *", TTL: 12 * s, Job: 6628 * ms},
@@ -74,8 +74,8 @@ func TestStoriesOfAnOutageAtTheStart(t *testing.T) {
 	})
 }
 
-func TestStoriesOfAttempts(t *testing.T) {
-	tell(t, []story{
+func TestAttemptScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a standby does not rerun a crashed last attempt", "killed skipped succeeded",
 			Plan{Steps: []Step{
 				Run{RunID: "r", Attempts: 1, Job: 5 * s, Mishap: killed},

@@ -6,8 +6,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-func TestStoriesOfDeadlines(t *testing.T) {
-	tell(t, []story{
+func TestDeadlineScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a job survives a password that is rejected for 15 seconds", "succeeded",
 			Plan{Steps: []Step{
 				Run{TTL: 60 * s, Job: 90 * s},
@@ -95,7 +95,7 @@ func TestStoriesOfDeadlines(t *testing.T) {
 // before that run's timeout.
 func TestASlowMainStoreLeavesTheFallbackItsOwnTime(t *testing.T) {
 	for back := 4 * s; back < 5*s; back += 100 * ms {
-		tell(t, []story{{back.String(), "succeeded skipped",
+		runScenarios(t, []scenario{{back.String(), "succeeded skipped",
 			Plan{Stores: []Store{{}, {Role: storeset.Fallback, Piecemeal: true, Latency: 90 * ms}}, Steps: []Step{
 				Outage{For: 10*s + back},
 				Run{At: 1 * s, TTL: 60 * s, Job: 30 * s},
@@ -108,7 +108,7 @@ func TestASlowMainStoreLeavesTheFallbackItsOwnTime(t *testing.T) {
 func TestASlowFallbackDoesNotCostTheMainLease(t *testing.T) {
 	for _, with := range []string{"", "web"} {
 		for back := 4 * s; back < 4500*ms; back += 100 * ms {
-			tell(t, []story{{with + back.String(), "succeeded skipped",
+			runScenarios(t, []scenario{{with + back.String(), "succeeded skipped",
 				Plan{Stores: []Store{{}, {Role: storeset.Fallback, Local: true, Piecemeal: true, Latency: 150 * ms}}, Steps: []Step{
 					Outage{For: s + back},
 					Run{At: 1 * s, With: with, TTL: 60 * s, Job: 60 * s},

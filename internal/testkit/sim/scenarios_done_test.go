@@ -6,12 +6,12 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-func TestStoriesOfMarks(t *testing.T) {
+func TestDoneMarkScenarios(t *testing.T) {
 	payment := Run{RunID: "pay", Attempts: 1, Job: 20 * s, Mishap: Mishap{Harm: Kill, After: s}}
 	again := Run{At: 30 * s, RunID: "pay", Attempts: 1}
 	mark := Command{At: 10 * s, Verb: Done, RunID: "pay"}
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"done is refused while a catch-up briefly holds the tick", "succeeded",
 			Plan{Seed: 10200099, Stores: []Store{{Watches: true, Piecemeal: true, Latency: 30 * ms}, {Piecemeal: true, Offset: 43200000 * s}}, Steps: []Step{
 				Run{At: 110865 * ms, Schedule: "*/10 * * * * *", Job: 30 * s, Mishap: Mishap{Harm: "kill-lockrun", After: 10804 * ms}},
@@ -46,8 +46,8 @@ func TestStoriesOfMarks(t *testing.T) {
 	})
 }
 
-func TestTheJudgeMissesNoLostMark(t *testing.T) {
-	result := Play(t, Plan{Steps: []Step{Command{Verb: Done, RunID: "r"}, amnesia{At: s}, Run{At: 2 * s, RunID: "r"}}})
+func TestCheckerDetectsALostDoneMark(t *testing.T) {
+	result := Play(t, Plan{Steps: []Step{Command{Verb: Done, RunID: "r"}, wipeStore{At: s}, Run{At: 2 * s, RunID: "r"}}})
 	if !result.Breaks(DoneOnce) {
 		t.Error(result.Trace)
 	}

@@ -6,8 +6,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-func TestStoriesOfDrains(t *testing.T) {
-	tell(t, []story{
+func TestDrainScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"the lease skips a drained waiter and goes to the next", "succeeded drained succeeded",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Job: 1800 * ms},

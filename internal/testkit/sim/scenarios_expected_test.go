@@ -6,10 +6,10 @@ import (
 )
 
 // These scenarios resemble a lost run and a false warning, but are correct behaviour that the checker must accept.
-func TestStoriesThatResembleViolations(t *testing.T) {
+func TestScenariosThatResembleViolations(t *testing.T) {
 	catchUp := func(at time.Duration) Run { return Run{At: at, Schedule: everyMinute, CatchUp: time.Hour} }
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"a tick that was due during a pause is not caught up", "succeeded skipped succeeded",
 			Plan{Strict: true, Steps: []Step{
 				catchUp(60 * s),

@@ -6,7 +6,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-func TestStoriesOfGuards(t *testing.T) {
+func TestGuardScenarios(t *testing.T) {
 	killed := Run{TTL: 2700 * s, Job: 100 * s, Mishap: Mishap{Harm: KillLockrun, After: 3 * s}}
 	waiter := Run{At: 1 * s, Wait: 3 * s}
 
@@ -16,7 +16,7 @@ func TestStoriesOfGuards(t *testing.T) {
 	early.Mishap = Mishap{Harm: KillLockrun, Request: 2}
 	named.RunID = "1"
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"a waiter starts immediately, even with a clock of one-second precision", "succeeded",
 			Plan{Stores: []Store{{Notifies: true, Blur: 1 * s}}, Steps: []Step{killed, waiter}}},
 

@@ -7,7 +7,7 @@ type underSudo struct{ Run }
 
 func (u underSudo) play(w *world) { w.startRun(u.Run).job.outOfReach = true }
 
-func TestStoriesOfALeaseThatComesTooLate(t *testing.T) {
+func TestLateGrantScenarios(t *testing.T) {
 	payment := Run{RunID: "1", Attempts: 1, TTL: 4 * s, Grace: 2500 * ms}
 
 	late, retry := payment, payment
@@ -17,7 +17,7 @@ func TestStoriesOfALeaseThatComesTooLate(t *testing.T) {
 	held := late
 	held.Hold, held.Delay = 60*s, 60*s
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"the run uses no attempt", "not-started succeeded", Plan{Steps: []Step{late, retry}}},
 		{"the history is accurate even if the run is killed just after its release", "succeeded killed",
 			Plan{Seed: 10108360, Steps: []Step{
@@ -28,12 +28,12 @@ func TestStoriesOfALeaseThatComesTooLate(t *testing.T) {
 	})
 }
 
-func TestStoriesOfAJobThatCannotBeStopped(t *testing.T) {
+func TestUnstoppableJobScenarios(t *testing.T) {
 	job := Run{RunID: "1", Job: 20 * s, Mishap: Mishap{Harm: Cut, After: 1 * s, For: 15 * s}}
 	failing := job
 	failing.Fails = true
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"the job's success counts, although the lease was lost", "succeeded done",
 			Plan{Steps: []Step{underSudo{job}, Run{At: 30 * s, RunID: "1"}}}},
 

@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-func TestStoriesOfSeveralKeys(t *testing.T) {
+func TestAdditionalKeyScenarios(t *testing.T) {
 	var everyOrder []Step
 	for _, keys := range []string{"a b c", "a c b", "b a c", "b c a", "c a b", "c b a"} {
 		everyOrder = append(everyOrder, Run{Key: keys[:1], With: keys[2:], Wait: 60 * s, Job: 1 * s})
 	}
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"a waiter that moves to another key forgets the lease that the store has lost", "lost succeeded succeeded",
 			Plan{Seed: 10307198, Stores: []Store{{Blur: 250 * ms}}, Steps: []Step{
 				Run{At: 37 * ms, Key: "cdn", With: "web", Job: 3066 * ms},
@@ -59,8 +59,8 @@ func TestStoriesOfSeveralKeys(t *testing.T) {
 	})
 }
 
-func TestStoriesOfFurtherKeysAfterAFault(t *testing.T) {
-	tell(t, []story{
+func TestAdditionalKeyFaultScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a script releases an additional key in the second store, although it was unlocked in the first", "lost succeeded",
 			Plan{Stores: withLocal, Steps: []Step{
 				Run{Host: "c", Key: "job", With: "cdn", TTL: 60 * s, Script: true, Job: 3 * s},
@@ -78,8 +78,8 @@ func TestStoriesOfFurtherKeysAfterAFault(t *testing.T) {
 	})
 }
 
-func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
-	tell(t, []story{
+func TestAdditionalKeyReplaceScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a run that is stopped before its job starts leaves no record under an additional key", "skipped unavailable",
 			Plan{Seed: 9306214, Steps: []Step{
 				Run{At: 1092 * ms, Key: "job", With: "cdn web db", Wait: 60 * s, Replace: true, Mishap: Mishap{Harm: Freeze, Request: 8, For: 18 * s}},
@@ -106,9 +106,9 @@ func TestStoriesOfReplacersWithSeveralKeys(t *testing.T) {
 
 // An additional key stores no record of a release, so nothing corrects a waiter that wrongly
 // concludes that the store lost a renewal. The seed determines the clock's errors.
-func TestAWaiterTakesNoRenewalForLostBecauseTheClockIsUnsure(t *testing.T) {
+func TestAnImpreciseClockIsNotMistakenForALostRenewal(t *testing.T) {
 	for seed := range uint64(10) {
-		tell(t, []story{{fmt.Sprint("seed ", seed), "succeeded succeeded",
+		runScenarios(t, []scenario{{fmt.Sprint("seed ", seed), "succeeded succeeded",
 			Plan{Seed: seed, Stores: []Store{{Notifies: true, Latency: 5 * ms, Blur: 1 * s}}, Steps: []Step{
 				Run{Key: "job", With: "cdn", Job: 1 * s},
 				Run{At: 500 * ms, Key: "cdn", Wait: 3 * s},
@@ -116,8 +116,8 @@ func TestAWaiterTakesNoRenewalForLostBecauseTheClockIsUnsure(t *testing.T) {
 	}
 }
 
-func TestStoriesOfFurtherKeysAndClocks(t *testing.T) {
-	tell(t, []story{
+func TestAdditionalKeyClockScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a waiter does not mistake a clock that was set back for a lost renewal", "succeeded succeeded",
 			Plan{Stores: []Store{{Notifies: true}}, Steps: []Step{
 				Run{Key: "job", With: "cdn", Job: 1500 * ms},
@@ -127,8 +127,8 @@ func TestStoriesOfFurtherKeysAndClocks(t *testing.T) {
 	})
 }
 
-func TestStoriesOfWhatSeveralKeysCannotPromise(t *testing.T) {
-	tell(t, []story{
+func TestAdditionalKeyLimitationScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a 0.2.0 host skips because of a provisional lease", "skipped skipped",
 			Plan{Seed: 14702, Steps: []Step{
 				Run{At: 11 * ms, Key: "web"},

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-func TestStoriesOfLateReports(t *testing.T) {
-	tell(t, []story{
+func TestLateReportScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a run whose grant response was lost skips a tick that a late report has since marked as done", "succeeded done killed",
 			Plan{Seed: 10201675, Stores: []Store{{}}, Steps: []Step{
 				Command{At: 36711 * ms, Verb: "pause"},
@@ -47,9 +47,9 @@ func TestStoriesOfLateReports(t *testing.T) {
 
 // The disk is full when the job ends. Once space is available, the result report races with the
 // waiter, so the test tries outages of several lengths.
-func TestTheEmbeddedStoreTakesNoHostForDeadThatStillReports(t *testing.T) {
+func TestTheEmbeddedStoreTreatsAReportingHolderAsAlive(t *testing.T) {
 	for full := 10 * s; full < 14*s; full += 370 * ms {
-		tell(t, []story{{fmt.Sprint(full), "succeeded done",
+		runScenarios(t, []scenario{{fmt.Sprint(full), "succeeded done",
 			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{
 				Run{RunID: "x", Job: 2 * s},
 				Outage{At: 1 * s, For: full, ReadOnly: true},

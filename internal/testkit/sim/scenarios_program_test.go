@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-func TestStoriesOfAProgramThatWritesFirst(t *testing.T) {
+func TestWriteWithoutReadScenarios(t *testing.T) {
 	store := []Store{{Creates: true, Removes: true}}
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"pause --all covers a key that has never been used", "skipped",
 			Plan{Stores: store, Steps: []Step{
 				Program{},

@@ -29,7 +29,7 @@ func TestAStandbyTakesOverBeforeALateReport(t *testing.T) {
 
 // The requests of the report's two retry loops (short and normal timeout) coincide every 15
 // seconds.
-func TestALateReportReplays(t *testing.T) {
+func TestALateReportIsDeterministic(t *testing.T) {
 	plan := Plan{Steps: []Step{
 		Run{RunID: "x", Job: 3552 * ms},
 		Outage{At: 3 * s, For: 100 * s},

@@ -2,8 +2,8 @@ package sim
 
 import "testing"
 
-func TestStoriesOfStops(t *testing.T) {
-	tell(t, []story{
+func TestStopScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"stop ignores a run that holds only one of its keys", "succeeded succeeded",
 			Plan{Seed: 7108366, Stores: []Store{{Latency: 5 * ms}}, Steps: []Step{
 				Run{At: 93 * ms, With: "cdn", Job: 125 * ms},

@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-func TestStoriesOfWrongAnswers(t *testing.T) {
-	tell(t, []story{
+func TestStoreErrorScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a permanent error during an outage does not extend the wait", "unavailable",
 			Plan{Seed: 10307077, Stores: []Store{{}, {Role: storeset.Record}}, Strict: true, Steps: []Step{
 				Outage{At: 92290 * ms, Store: 1, For: 300 * s},
@@ -73,9 +73,9 @@ func TestStoriesOfWrongAnswers(t *testing.T) {
 
 // The key is held when the waiters start, but the store rejects writes, so they get no queue
 // entries. They must not race when the store recovers.
-func TestRunsThatGotNoPlaceKeepTheirOrder(t *testing.T) {
+func TestRunsWithoutQueueEntriesKeepTheirOrder(t *testing.T) {
 	for _, length := range []time.Duration{8200 * ms, 8500 * ms, 8800 * ms, 30 * s, 30300 * ms, 30600 * ms} {
-		tell(t, []story{{fmt.Sprint(length), "lost succeeded succeeded",
+		runScenarios(t, []scenario{{fmt.Sprint(length), "lost succeeded succeeded",
 			Plan{Steps: []Step{
 				Run{Job: 5 * s},
 				Outage{At: 20 * ms, For: length, ReadOnly: true},
@@ -87,7 +87,7 @@ func TestRunsThatGotNoPlaceKeepTheirOrder(t *testing.T) {
 
 func TestRunsThatWereThrottledKeepTheirOrder(t *testing.T) {
 	for length := 60 * s; length < 62*s; length += 300 * ms {
-		tell(t, []story{{fmt.Sprint(length), "succeeded succeeded",
+		runScenarios(t, []scenario{{fmt.Sprint(length), "succeeded succeeded",
 			Plan{Steps: []Step{
 				Outage{For: length, ReadOnly: true, Says: Quota},
 				Run{At: 1 * s, Wait: 3600 * s},

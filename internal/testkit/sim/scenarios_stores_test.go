@@ -16,8 +16,8 @@ var (
 	killed = Mishap{Harm: Kill, After: 1 * s}
 )
 
-func TestStoriesOfSeveralStores(t *testing.T) {
-	tell(t, []story{
+func TestMultipleStoreScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"after data loss, no store has the leases of all jobs that use the slots", "lost succeeded succeeded",
 			Plan{Seed: 10303468, Stores: []Store{{Piecemeal: true}, {Local: true, Piecemeal: true}}, Steps: []Step{
 				Run{At: 180002 * ms},
@@ -152,7 +152,7 @@ func TestATickIsMissedWhileTheSecondStoreIsDown(t *testing.T) {
 	}
 }
 
-func TestStoriesOfWaiters(t *testing.T) {
+func TestWaiterScenarios(t *testing.T) {
 	// The third run's wait time ends while it is behind a dead waiter, whose queue entry was
 	// renewed more recently than the third run's.
 	overdue := func(standby time.Duration) Plan {
@@ -164,7 +164,7 @@ func TestStoriesOfWaiters(t *testing.T) {
 		}}
 	}
 
-	tell(t, []story{
+	runScenarios(t, []scenario{
 		{"a standby that meets a waiter in an outage does not wait past its next tick", "unavailable unavailable unavailable",
 			Plan{Seed: 9505781, Stores: []Store{{}, {}}, Strict: true, Steps: []Step{
 				Outage{At: 644858 * ms, Store: 1, For: 3600 * s},
@@ -226,8 +226,8 @@ func TestStoriesOfWaiters(t *testing.T) {
 	})
 }
 
-func TestStoriesOfReplacers(t *testing.T) {
-	tell(t, []story{
+func TestReplaceScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a replacer that was frozen does not stop a newer replacer", "stopped skipped succeeded",
 			Plan{Steps: []Step{
 				Run{Job: 100 * s},

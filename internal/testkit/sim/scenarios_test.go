@@ -16,20 +16,20 @@ const (
 
 // scenario is a regression test. The checker must find no violation in plan, and the runs'
 // space-separated outcomes must end with the string outcomes.
-type story struct {
-	name string
-	ends string
-	plan Plan
+type scenario struct {
+	name     string
+	outcomes string
+	plan     Plan
 }
 
-func tell(t *testing.T, stories []story) {
-	for _, story := range stories {
-		t.Run(story.name, func(t *testing.T) {
-			result := Play(t, story.plan)
+func runScenarios(t *testing.T, scenarios []scenario) {
+	for _, sc := range scenarios {
+		t.Run(sc.name, func(t *testing.T) {
+			result := Play(t, sc.plan)
 
-			ends := strings.Join(result.Outcomes, " ")
-			if len(result.Violations) > 0 || !strings.HasSuffix(ends, story.ends) {
-				t.Errorf("%sgot outcomes: %s\nwant: %s", result.Trace, ends, story.ends)
+			got := strings.Join(result.Outcomes, " ")
+			if len(result.Violations) > 0 || !strings.HasSuffix(got, sc.outcomes) {
+				t.Errorf("%sgot outcomes: %s\nwant: %s", result.Trace, got, sc.outcomes)
 			}
 		})
 	}
@@ -47,8 +47,8 @@ func tick(minute int) string {
 	return epoch.Add(time.Duration(minute-100) * time.Minute).Format(time.RFC3339)
 }
 
-func TestStoriesOfClocks(t *testing.T) {
-	tell(t, []story{
+func TestClockScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a standby skips an old tick although an imprecise clock dates the newer tick early", "succeeded skipped",
 			Plan{Seed: 10208075, Stores: []Store{{Piecemeal: true, Blur: 1 * s, Offset: 43200000 * s}}, Steps: []Step{
 				Run{At: 26074 * ms, Schedule: "*/10 * * * * *"},
@@ -113,8 +113,8 @@ func TestStoriesOfClocks(t *testing.T) {
 	})
 }
 
-func TestStoriesOfArchives(t *testing.T) {
-	tell(t, []story{
+func TestArchiveScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a standby does not rerun a failed tick that has been archived", "skipped",
 			Plan{Steps: append(ticks(30), Run{At: 60 * s, RunID: tick(0), Schedule: everyMinute, Standby: 60 * s})}},
 
@@ -122,7 +122,7 @@ func TestStoriesOfArchives(t *testing.T) {
 	})
 }
 
-func TestAPlanIsWrittenAsGo(t *testing.T) {
+func TestAPlanPrintsAsGoCode(t *testing.T) {
 	plan := Plan{Seed: 7, Stores: []Store{{Blur: s}}, Steps: []Step{Run{At: 5 * ms, Mishap: Mishap{Harm: Kill}}}}
 
 	want := "Plan{Seed: 7, Stores: []Store{{Blur: 1 * s}}, Steps: []Step{\n\tRun{At: 5 * ms, Mishap: Mishap{Harm: \"kill\"}},\n}}"
@@ -141,7 +141,7 @@ func overtakenRun() Plan {
 	return Plan{Steps: steps}
 }
 
-func TestShrinkingLeavesARunItsOwnKey(t *testing.T) {
+func TestShrinkingCreatesNoDuplicateKey(t *testing.T) {
 	for _, plan := range simplifications(Plan{Steps: []Step{Run{Key: "job", With: defaultKey}}}) {
 		for _, step := range plan.Steps {
 			if r := step.(Run); r.Key == "" && r.With != "" {

@@ -12,7 +12,7 @@ import (
 )
 
 // In these scenarios, a job is due every ten seconds. Each tick is written as its time in seconds.
-func TestStoriesOfCatchingUp(t *testing.T) {
+func TestCatchUpScenarios(t *testing.T) {
 	first := Run{Schedule: everyTenSeconds}
 	line := func(at time.Duration, change func(*Run)) Run {
 		r := Run{At: at, Schedule: everyTenSeconds, CatchUp: time.Hour}
@@ -26,7 +26,7 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 		return c
 	}
 
-	for _, story := range []struct {
+	for _, sc := range []struct {
 		name, ticks string
 		stores      []Store
 		steps       []Step
@@ -106,16 +106,16 @@ func TestStoriesOfCatchingUp(t *testing.T) {
 		{"an outage does not start a tick that is too old", "0", []Store{{}}, []Step{first,
 			line(15*s, func(r *Run) { r.CatchUp, r.Anyway, r.Mishap = s, true, Mishap{Harm: Cut, Request: 1, For: 20 * s} })}},
 	} {
-		t.Run(story.name, func(t *testing.T) {
-			steps := append(story.steps, Command{At: time.Minute, Verb: History}) // gives the catch-up time to finish
-			result := Play(t, Plan{Stores: story.stores, Steps: steps})
+		t.Run(sc.name, func(t *testing.T) {
+			steps := append(sc.steps, Command{At: time.Minute, Verb: History}) // gives the catch-up time to finish
+			result := Play(t, Plan{Stores: sc.stores, Steps: steps})
 
 			var ticks []string
 			for _, id := range result.Ticks[defaultKey] {
 				ticks = append(ticks, fmt.Sprint(tickOf(id).Seconds()))
 			}
-			if got := strings.Join(ticks, " "); got != story.ticks || len(result.Violations) > 0 {
-				t.Errorf("%sgot ticks: %s\nwant: %s", result.Trace, got, story.ticks)
+			if got := strings.Join(ticks, " "); got != sc.ticks || len(result.Violations) > 0 {
+				t.Errorf("%sgot ticks: %s\nwant: %s", result.Trace, got, sc.ticks)
 			}
 		})
 	}
@@ -184,7 +184,7 @@ func fatesIn(history []backends.Record, tick time.Time) (fates []string) {
 	return fates
 }
 
-func TestTheFatesOfAMonthAddUp(t *testing.T) {
+func TestEveryTickOfAMonthIsAccountedFor(t *testing.T) {
 	if testing.Short() {
 		t.Skip("skipped with -short: the scenarios are enough for a quick check")
 	}
@@ -210,8 +210,8 @@ func TestTheFatesOfAMonthAddUp(t *testing.T) {
 	}
 }
 
-func TestStoriesOfWhatTheJudgeMayNotAsk(t *testing.T) {
-	tell(t, []story{
+func TestScenariosThatTheCheckerMustAccept(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"a tick is missed if its pause was forgotten with the key", "succeeded",
 			Plan{Seed: 48344, Stores: withRecord, Steps: []Step{
 				Command{At: 187131 * ms, Verb: Pause},

@@ -40,7 +40,7 @@ func simplifications(plan Plan) (all []Plan) {
 		p.Steps, p.Stores = slices.Clone(p.Steps), slices.Clone(p.Stores)
 		change(&p)
 
-		if !slices.ContainsFunc(p.Steps, isRefusedAtOnce) {
+		if !slices.ContainsFunc(p.Steps, hasDuplicateKey) {
 			all = append(all, p)
 		}
 	}
@@ -71,9 +71,9 @@ func simplifications(plan Plan) (all []Plan) {
 
 // hasDuplicateKey reports whether step is a run that repeats its own key as an additional key,
 // which lockrun rejects.
-func isRefusedAtOnce(step Step) bool {
+func hasDuplicateKey(step Step) bool {
 	r, isRun := step.(Run)
-	return isRun && holder.CheckKeys(cmp.Or(r.Key, defaultKey), r.further()) != nil
+	return isRun && holder.CheckKeys(cmp.Or(r.Key, defaultKey), r.additionalKeys()) != nil
 }
 
 // withOneZero returns copies of the struct v, each with one more field set to zero. It never zeroes

@@ -106,7 +106,7 @@ func TestSimulate(t *testing.T) {
 }
 
 func showSeed(t *testing.T, seed uint64) {
-	plan := Draw(seed)
+	plan := Generate(seed)
 	result := Play(t, plan)
 
 	if *shrink && len(result.Violations) > 0 {
@@ -128,17 +128,17 @@ func playSeeds(t *testing.T, first, count uint64, twice func(seed uint64) bool) 
 	reached := map[string]int{}
 
 	for seed := first; seed < first+count; seed++ {
-		result := Play(t, Draw(seed))
+		result := Play(t, Generate(seed))
 		if *digests {
 			fmt.Printf("seed %d: %08x\n", seed, crc32.ChecksumIEEE([]byte(result.Trace)))
 		}
 
-		told := map[Rule]bool{}
+		reported := map[Rule]bool{}
 		for _, v := range result.Violations {
-			if !told[v.Rule] {
+			if !reported[v.Rule] {
 				t.Errorf("seed %d: %v", seed, v)
 			}
-			told[v.Rule] = true
+			reported[v.Rule] = true
 		}
 		if twice(seed) {
 			checkReplay(t, seed, result.Trace)
@@ -153,7 +153,7 @@ func playSeeds(t *testing.T, first, count uint64, twice func(seed uint64) bool) 
 }
 
 func checkReplay(t *testing.T, seed uint64, trace string) {
-	again := Play(t, Draw(seed)).Trace
+	again := Play(t, Generate(seed)).Trace
 	if again == trace {
 		return
 	}

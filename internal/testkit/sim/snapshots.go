@@ -27,18 +27,18 @@ const (
 const hookTimeout = 10 * time.Second // --hook-timeout
 
 // liveOutput gives --live-output to the runs of some plans, and adds jobs that last long enough for periodic snapshots.
-func (d *drawing) liveOutput() {
-	if d.plan.Seed%kindsOfPlans != 4 || d.plan.Seed/kindsOfPlans%3 != 0 {
+func (g *generator) liveOutput() {
+	if g.plan.Seed%kindsOfPlans != 4 || g.plan.Seed/kindsOfPlans%3 != 0 {
 		return
 	}
 
 	for range 2 {
-		d.add(Run{At: d.from + d.upTo(d.busy), Host: d.host(), Wait: time.Minute, Job: 10*time.Second + d.upTo(25*time.Second)})
+		g.add(Run{At: g.from + g.upTo(g.busy), Host: g.host(), Wait: time.Minute, Job: 10*time.Second + g.upTo(25*time.Second)})
 	}
-	for i, step := range d.plan.Steps {
+	for i, step := range g.plan.Steps {
 		if r, ok := step.(Run); ok && !r.Old && !r.Script {
-			r.Snapshots = pick(d.Rand, SnapshotsWork, SnapshotsHang, SnapshotsFail, SnapshotsLate)
-			d.plan.Steps[i] = r
+			r.Snapshots = pick(g.Rand, SnapshotsWork, SnapshotsHang, SnapshotsFail, SnapshotsLate)
+			g.plan.Steps[i] = r
 		}
 	}
 }

@@ -14,38 +14,38 @@ import (
 // clear.
 
 // StoreError is the kind of error that a store returns during an [Outage].
-type Complaint string
+type StoreError string
 
 // All errors but Quota look permanent to the client.
 const (
-	Login       Complaint = "login"       // the password has changed
-	Rights      Complaint = "rights"      // permission denied; with ReadOnly, only for writes
-	Certificate Complaint = "certificate" // the certificate has expired
-	Starting    Complaint = "starting"    // users, roles and tables are not loaded yet
-	Quota       Complaint = "quota"       // the store is throttling requests
+	Login       StoreError = "login"       // the password has changed
+	Rights      StoreError = "rights"      // permission denied; with ReadOnly, only for writes
+	Certificate StoreError = "certificate" // the certificate has expired
+	Starting    StoreError = "starting"    // users, roles and tables are not loaded yet
+	Quota       StoreError = "quota"       // the store is throttling requests
 )
 
 var (
 	errLogin       = error(&backends.Error{Err: backends.ErrLogin, Permanent: true})
-	errRights      = backends.Permanent("permission denied", "")
+	errPermission  = backends.Permanent("permission denied", "")
 	errCertificate = backends.Permanent("the certificate has expired", "")
 	errMissing     = backends.Permanent("the table does not exist", "")
 	errQuota       = error(&backends.Error{Err: backends.InWords("the quota is used up", backends.ErrThrottled)})
 
-	wrongAnswers = []error{errLogin, errRights, errCertificate, errMissing}
+	permanentErrors = []error{errLogin, errPermission, errCertificate, errMissing}
 )
 
 // err returns the error for one request.
-func (c Complaint) answer(random *rand.Rand) error {
-	switch c {
+func (e StoreError) err(random *rand.Rand) error {
+	switch e {
 	case Login:
 		return errLogin
 	case Rights:
-		return errRights
+		return errPermission
 	case Certificate:
 		return errCertificate
 	case Starting:
-		return pick(random, errLogin, errRights, errMissing)
+		return pick(random, errLogin, errPermission, errMissing)
 	case Quota:
 		return errQuota
 	}
@@ -56,16 +56,16 @@ func (c Complaint) answer(random *rand.Rand) error {
 func (o Outage) soundsPermanent() bool { return o.Says != "" && o.Says != Quota }
 
 // withStoreError returns o with a random StoreError.
-func (d *drawing) complaining(o Outage) Outage {
-	o.Says, o.Silent = pick(d.Rand, Login, Rights, Rights, Certificate, Quota), false
-	o.ReadOnly = (o.Says == Rights || o.Says == Quota) && d.either()
+func (g *generator) withStoreError(o Outage) Outage {
+	o.Says, o.Silent = pick(g.Rand, Login, Rights, Rights, Certificate, Quota), false
+	o.ReadOnly = (o.Says == Rights || o.Says == Quota) && g.either()
 	return o
 }
 
 // restart adds the outage o, followed by a short period of Starting errors.
-func (d *drawing) restart(o Outage) {
-	d.add(o)
-	d.add(Outage{At: o.At + o.For, Store: o.Store, For: d.upTo(pick(d.Rand, time.Second, 15*time.Second)), Says: Starting})
+func (g *generator) restart(o Outage) {
+	g.add(o)
+	g.add(Outage{At: o.At + o.For, Store: o.Store, For: g.upTo(pick(g.Rand, time.Second, 15*time.Second)), Says: Starting})
 }
 
 // errorTime is how long the manual lets a run wait for a permanent error to clear.
@@ -73,22 +73,24 @@ const errorTime = 2 * time.Minute
 
 // recordPermanentError extends p.errorPeriod, or starts a new period. A run may treat errors as one
 // if they are closer together than a reserve standby's polling interval.
-func (p *process) noteWrongAnswer() {
-	if p.wrong.from == never || now() > p.wrong.to+reserveDelay {
-		p.wrong.from = now()
+func (p *process) recordPermanentError() {
+	if p.errorPeriod.from == never || now() > p.errorPeriod.to+reserveDelay {
+		p.errorPeriod.from = now()
 	}
-	p.wrong.to = now()
+	p.errorPeriod.to = now()
 }
 
 // awaitsError reports whether r must wait for a permanent error to clear, even if its first request
 // gets the error.
-func (w *world) awaitsError(r *run) bool { return (r.Standby > 0 || r.CatchUp > 0) && !w.mayGoOn(r) }
+func (w *world) awaitsError(r *run) bool {
+	return (r.Standby > 0 || r.CatchUp > 0) && !w.mayRunWithoutStore(r)
+}
 
 // errorWaitEnds returns the earliest time at which r may give up after a permanent error.
 // outageEnds is the corresponding time for a store that is down.
 func (w *world) errorWaitEnds(r *run, outageEnds time.Duration) time.Duration {
-	sameTry := len(r.keyNames()) > 1 && r.wrong.from-r.troubledAt < w.reaction() // the requests for all keys are sent concurrently
-	wasDown := len(w.plan.Stores) == 1 && len(r.mishaps) == 0 && r.troubledAt < r.wrong.from && !sameTry
+	sameTry := len(r.keyNames()) > 1 && r.errorPeriod.from-r.firstFaultAt < w.reaction() // the requests for all keys are sent concurrently
+	wasDown := len(w.plan.Stores) == 1 && len(r.mishaps) == 0 && r.firstFaultAt < r.errorPeriod.from && !sameTry
 	waitsAlready := wasDown || r.waitingAt != never || r.storeDownAt != never
 
 	end := r.life.from
@@ -98,13 +100,13 @@ func (w *world) errorWaitEnds(r *run, outageEnds time.Duration) time.Duration {
 	case waitsAlready:
 		end = outageEnds
 	}
-	return min(end, r.wrong.from+errorTime)
+	return min(end, r.errorPeriod.from+errorTime)
 }
 
 // checkLastingError checks that r gives up if its main store keeps returning a permanent error,
 // because the cause may be a misconfiguration that someone must be alerted to.
-func (w *world) judgeLastingError(r *run) {
-	if w.mayGoOn(r) || len(r.mishaps) > 0 {
+func (w *world) checkLastingError(r *run) {
+	if w.mayRunWithoutStore(r) || len(r.mishaps) > 0 {
 		return
 	}
 
@@ -118,10 +120,10 @@ func (w *world) judgeLastingError(r *run) {
 			continue
 		}
 
-		if r.asking().has(met + errorTime/2) {
+		if r.acquiring().has(met + errorTime/2) {
 			w.reach("a run waits through a lasting error")
 		}
-		if r.asking().has(due) {
+		if r.acquiring().has(due) {
 			w.violate(AwaitsStore, "%s still waits at %v, although its store has returned a %q error since %v", r.name, due, o.Says, met)
 		}
 	}

@@ -28,7 +28,7 @@ type fired struct {
 
 func (u *user) Check() error { return nil }
 func (u *user) Expect()      {}
-func (u *user) Prepare()     { u.r.guard.willed.Store(true) }
+func (u *user) Prepare()     { u.r.guard.armed.Store(true) }
 
 func (u *user) Deadlines(d holder.Deadlines) {
 	u.r.post("deadlines", func() { u.r.job.setDeadlines(d) })
@@ -41,11 +41,11 @@ func (u *user) Stop(cause product.Cause, why error) {
 	case cause == product.LeaseLost:
 		r.post("lost", func() { r.job.stop(backends.Lost) })
 	case cause == product.StopAsked:
-		r.post("stop", func() { r.obey(why.Error()) })
+		r.post("stop", func() { r.handleStop(why.Error()) })
 	}
 }
 
-func (r *run) obey(reason string) {
+func (r *run) handleStop(reason string) {
 	if r.job.running() {
 		r.stopReason, r.stoppedAt = reason, now()
 		r.w.log(r.name, "is asked to stop: %s", reason)
@@ -137,7 +137,7 @@ func (u *user) Granted() {
 		}
 
 		r.grant, r.askedAt, r.grantedAt = lease.Grant, lease.AskedAt, now()
-		r.furtherGrants = lease.Additional()
+		r.additionalGrants = lease.Additional()
 		if earlier := lease.Interrupted(); earlier != nil {
 			r.warnedOf = earlier.Holder
 		}

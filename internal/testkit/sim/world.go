@@ -111,9 +111,9 @@ func (w *world) play() {
 
 	w.log("judge", "the faults are over")
 	if w.recovers() {
-		w.judgeRuns()
-		w.judgeOrdinaryEvent()
-		w.examine()
+		w.checkRuns()
+		w.checkOrdinaryEvent()
+		w.checkStores()
 	}
 
 	for _, p := range w.processes {

@@ -10,13 +10,13 @@ import (
 
 // waitTimeout limits every wait for a server. It is long enough that a busy machine does not reach
 // it unless the server is broken.
-const patience = 3 * time.Minute
+const waitTimeout = 3 * time.Minute
 
 // await calls check until it returns nil. After waitTimeout, it fails the test with the last error.
 func await(t TB, what string, check func() error) {
 	t.Helper()
 	if err := poll(check); err != nil {
-		t.Fatalf("waited %v for %s: %v", patience, what, err)
+		t.Fatalf("waited %v for %s: %v", waitTimeout, what, err)
 	}
 }
 
@@ -24,7 +24,7 @@ func await(t TB, what string, check func() error) {
 // CPU time from a server that is starting.
 func poll(check func() error) error {
 	for began := time.Now(); ; time.Sleep(min(5*time.Millisecond+time.Since(began)/20, 100*time.Millisecond)) {
-		if err := check(); err == nil || time.Since(began) > patience {
+		if err := check(); err == nil || time.Since(began) > waitTimeout {
 			return err
 		}
 	}
@@ -37,7 +37,7 @@ func call(method, addr, path, body string) ([]byte, error) {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer owner") // the Firestore emulator's admin; other servers ignore it
-	r, err := (&http.Client{Timeout: patience / 4}).Do(req)
+	r, err := (&http.Client{Timeout: waitTimeout / 4}).Do(req)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ func Browser(t TB, script string, args ...string) {
 	Need(t, "chromium", "node", "npm")
 	dir := fetched(t, "browser")
 	node := exec.Command("node", append([]string{script, find("chromium")}, args...)...)
-	node.Env = append(withHome(newFolder(t)), "NODE_PATH="+filepath.Join(dir, "node_modules"))
+	node.Env = append(withHome(newDir(t)), "NODE_PATH="+filepath.Join(dir, "node_modules"))
 	if out, err := node.CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", script, err, out)
 	}

@@ -26,7 +26,7 @@ type Certs struct{ File, KeyFile string }
 // NewCerts generates a certificate. Each certificate is its own CA, so no two trust each other.
 func NewCerts(t TB) *Certs {
 	t.Helper()
-	dir := newFolder(t)
+	dir := newDir(t)
 	c := &Certs{filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}
 	if err := c.make(); err != nil {
 		t.Fatalf("making a certificate: %v", err)
@@ -59,7 +59,7 @@ func writePEM(file, kind string, der []byte) error {
 }
 
 // bundle writes the key and the certificate to one file, as Java expects, and returns its path.
-func (c *Certs) both() string {
+func (c *Certs) bundle() string {
 	key, _ := os.ReadFile(c.KeyFile)
 	cert, _ := os.ReadFile(c.File)
 	file := c.KeyFile + "+cert"
@@ -86,5 +86,5 @@ func (c *Certs) ReplaceWith(t TB, other *Certs) {
 		}
 	}
 
-	c.both() // update the file that Java servers read
+	c.bundle() // update the file that Java servers read
 }

@@ -17,7 +17,7 @@ import (
 type Cloud struct{ *Process }
 
 // emulatorCommands maps URL schemes to command lines. $DIR, $DATA, $ADDR and $PORT are expanded.
-var standIns = map[string]string{
+var emulatorCommands = map[string]string{
 	"s3": "$DIR/gofakes3 -backend mem -host $ADDR -quiet",
 	"gs": "$DIR/fake-gcs-server -backend memory -scheme http -host 127.0.0.1 -port $PORT -public-host $ADDR -log-level error",
 	"azblob": "node $DIR/node_modules/azurite/dist/src/blob/main.js --blobHost 127.0.0.1 --blobPort $PORT " +
@@ -33,7 +33,7 @@ func StartCloud(t TB, scheme string) *Cloud {
 	dir := fetched(t, scheme)
 	c := &Cloud{prepare(t, scheme)}
 	values := strings.NewReplacer("$DIR", dir, "$DATA", c.data(), "$ADDR", c.Addr(), "$PORT", fmt.Sprint(c.port))
-	c.argv = strings.Fields(values.Replace(standIns[scheme]))
+	c.argv = strings.Fields(values.Replace(emulatorCommands[scheme]))
 	run(c.Process)
 	return c
 }

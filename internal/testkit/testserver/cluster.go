@@ -76,11 +76,11 @@ func (c *Cluster) NewMasterOf(key string, old *Redis) (master *Redis) {
 	await(c.t, "a master for "+key, func() error {
 		master = nil
 		for _, r := range c.running() {
-			says := c.masterBy(r, key)
-			if says == nil || says == old || !says.Running() || master != nil && says != master {
+			reported := c.masterBy(r, key)
+			if reported == nil || reported == old || !reported.Running() || master != nil && reported != master {
 				return errors.New("the nodes do not agree on a new master")
 			}
-			master = says
+			master = reported
 		}
 		return nil
 	})
@@ -102,15 +102,15 @@ func (c *Cluster) masterBy(r *Redis, key string) *Redis {
 func (c *Cluster) Failover(key string) *Redis {
 	c.t.Helper()
 	old := c.MasterOf(key)
-	var asked time.Time
+	var requested time.Time
 	await(c.t, "CLUSTER FAILOVER", func() error {
 		for _, r := range c.running() {
 			if r != old && c.masterBy(r, key) == r {
 				return nil
 			}
-			if info, _ := r.Info("replication"); info["master_port"] == fmt.Sprint(old.port) && time.Since(asked) > failoverAgain {
+			if info, _ := r.Info("replication"); info["master_port"] == fmt.Sprint(old.port) && time.Since(requested) > failoverRetryDelay {
 				_, _ = r.Do("CLUSTER", "FAILOVER") // Redis silently abandons it after 5 s
-				asked = time.Now()
+				requested = time.Now()
 			}
 		}
 		return errors.New("no replica has taken over")

@@ -10,7 +10,7 @@ import (
 
 // download describes how to install a program that Debian does not package.
 type download struct {
-	folder  string // subdirectory of the cache; includes the version
+	subdir  string // subdirectory of the cache; includes the version
 	install func(dir string) error
 }
 
@@ -51,8 +51,8 @@ func downloadOne(name string) error {
 		return errors.New("downloads.go does not list it")
 	}
 
-	_, err := cached(d.folder, func(dir string) error {
-		fmt.Printf("installing for the tests: %s, into %s\n", d.folder, filepath.Dir(dir))
+	_, err := cached(d.subdir, func(dir string) error {
+		fmt.Printf("installing for the tests: %s, into %s\n", d.subdir, filepath.Dir(dir))
 		return d.install(dir)
 	})
 	return err
@@ -63,7 +63,7 @@ func fetched(t TB, name string) string {
 	t.Helper()
 	notShort(t, name)
 
-	dir, err := cached(downloads[name].folder, func(string) error { return errors.New("run make ci-needs") })
+	dir, err := cached(downloads[name].subdir, func(string) error { return errors.New("run make ci-needs") })
 	if err != nil {
 		Missing(t, name+" is missing here: "+err.Error())
 	}

@@ -43,14 +43,14 @@ func FreePort(t TB) int { return freePort(t) }
 
 func addr(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-const folderPrefix = "lockrun-server-"
+const dirPrefix = "lockrun-server-"
 
 // newDir creates a directory that is removed when the test ends. t.TempDir is unsuitable, because
 // other users cannot enter it and its path is too long for a Unix socket.
-func newFolder(t TB) string {
+func newDir(t TB) string {
 	t.Helper()
 	sweep()
-	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", folderPrefix, os.Getpid()))
+	dir, err := os.MkdirTemp("", fmt.Sprintf("%s%d-", dirPrefix, os.Getpid()))
 	if err == nil {
 		err = os.Chmod(dir, 0o755)
 	}
@@ -71,10 +71,10 @@ func withHome(dir string) []string {
 // sweep removes the directories left by killed test processes, since each can hold tens of
 // megabytes.
 var sweep = sync.OnceFunc(func() {
-	all, _ := filepath.Glob(filepath.Join(os.TempDir(), folderPrefix+"*"))
+	all, _ := filepath.Glob(filepath.Join(os.TempDir(), dirPrefix+"*"))
 	for _, dir := range all {
 		var pid int
-		_, err := fmt.Sscanf(filepath.Base(dir), folderPrefix+"%d-", &pid)
+		_, err := fmt.Sscanf(filepath.Base(dir), dirPrefix+"%d-", &pid)
 		if err == nil && errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) {
 			_ = os.RemoveAll(dir)
 		}
@@ -125,7 +125,7 @@ func template(name, user string, fill func(dir string) error) (string, error) {
 			return err
 		}
 		defer os.RemoveAll(tmp)
-		if err := errors.Join(own(tmp, user), fill(tmp)); err != nil {
+		if err := errors.Join(chownAll(tmp, user), fill(tmp)); err != nil {
 			return err
 		}
 		return os.CopyFS(next, os.DirFS(tmp))

@@ -51,12 +51,12 @@ func (f *Firestore) Clear() {
 // warmUp sends each kind of request once. Java loads classes on first use, which can outlast a client's timeout on a busy machine.
 func (f *Firestore) warmUp() error {
 	const database = "projects/warm-up/databases/(default)/documents"
-	for _, ask := range [][2]string{
+	for _, request := range [][2]string{
 		{"commit", `{"writes":[{"update":{"name":"` + database + `/a/b","fields":{"c":{"integerValue":"1"}}}}]}`},
 		{"batchGet", `{"documents":["` + database + `/a/b"]}`},
 		{"runQuery", `{"structuredQuery":{"from":[{"collectionId":"a"}],"orderBy":[{"field":{"fieldPath":"c"}}]}}`},
 	} {
-		if _, err := call(http.MethodPost, f.Addr(), "/v1/"+database+":"+ask[0], ask[1]); err != nil {
+		if _, err := call(http.MethodPost, f.Addr(), "/v1/"+database+":"+request[0], request[1]); err != nil {
 			return err
 		}
 	}

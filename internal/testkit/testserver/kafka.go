@@ -101,12 +101,12 @@ func newKafkaCluster(t TB, n int, config KafkaConfig, java []string) *KafkaClust
 				os.WriteFile(filepath.Join(b.data(), "meta.properties"), []byte(meta), 0o644),
 				os.WriteFile(filepath.Join(b.data(), bootstrapFile), bootstrap, 0o644))
 		}
-		b.ready = func() error { return b.sees(1) }
+		b.ready = func() error { return b.checkBrokers(1) }
 		c.Nodes, processes = append(c.Nodes, b), append(processes, b.Process)
 	}
 	run(processes...)
 	for _, b := range c.Nodes {
-		await(t, "the Kafka brokers to join the cluster", func() error { return b.sees(n) })
+		await(t, "the Kafka brokers to join the cluster", func() error { return b.checkBrokers(n) })
 	}
 	return c
 }
@@ -176,14 +176,14 @@ replica.lag.time.max.ms=2000
 replica.fetch.backoff.ms=100
 initial.broker.registration.timeout.ms=%d
 `, b.id, strings.Join(voters, ","), b.Process.Addr(), b.inner, b.control, b.Addr(), b.inner, protocol, b.data(), b.config.AutoCreate,
-		n, n/2+1, session, patience.Milliseconds())
+		n, n/2+1, session, waitTimeout.Milliseconds())
 	return text + b.config.secure()
 }
 
 // secure returns the properties for authentication, TLS and ACLs.
 func (c *KafkaConfig) secure() (text string) {
 	if c.TLS != nil {
-		text += "listener.name.client.ssl.keystore.type=PEM\nlistener.name.client.ssl.keystore.location=" + c.TLS.both() + "\n"
+		text += "listener.name.client.ssl.keystore.type=PEM\nlistener.name.client.ssl.keystore.location=" + c.TLS.bundle() + "\n"
 	}
 	if c.Users != nil {
 		text += "sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512\n" +

@@ -17,7 +17,7 @@ import (
 )
 
 // withConn calls f with a new connection to the broker's internal listener.
-func (b *Kafka) ask(f func(c *kafka.Conn) error) error {
+func (b *Kafka) withConn(f func(c *kafka.Conn) error) error {
 	c, err := kafka.DialContext(context.Background(), "tcp", b.inner)
 	if err != nil {
 		return err
@@ -28,8 +28,8 @@ func (b *Kafka) ask(f func(c *kafka.Conn) error) error {
 }
 
 // checkBrokers returns nil if the broker lists at least n brokers, including itself.
-func (b *Kafka) sees(n int) error {
-	return b.ask(func(c *kafka.Conn) error {
+func (b *Kafka) checkBrokers(n int) error {
+	return b.withConn(func(c *kafka.Conn) error {
 		all, err := c.Brokers()
 		if err == nil && (len(all) < n || !slices.ContainsFunc(all, func(o kafka.Broker) bool { return o.ID == b.id })) {
 			err = fmt.Errorf("the broker lists only %v", all)
@@ -41,7 +41,7 @@ func (b *Kafka) sees(n int) error {
 // partitions returns a topic's partitions, if any. It requests the metadata of all topics, because
 // a request for one topic could create that topic.
 func (b *Kafka) partitions(topic string) (all []kafka.Partition, err error) {
-	err = b.ask(func(c *kafka.Conn) error {
+	err = b.withConn(func(c *kafka.Conn) error {
 		all, err = c.ReadPartitions()
 		return err
 	})
@@ -68,16 +68,16 @@ func (b *Kafka) send(key, version int16, codeAt int, fields ...any) error {
 		return err
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(waitTimeout))
 	request := encode(append([]any{key, version, int32(1), "testserver"}, fields...)...)
 	if _, err := c.Write(append(encode(int32(len(request))), request...)); err != nil {
 		return err
 	}
-	answer := make([]byte, 4+4+codeAt+2) // the length and the correlation id come first
-	if _, err := io.ReadFull(c, answer); err != nil {
+	response := make([]byte, 4+4+codeAt+2) // the length and the correlation id come first
+	if _, err := io.ReadFull(c, response); err != nil {
 		return err
 	}
-	if code := int16(binary.BigEndian.Uint16(answer[4+4+codeAt:])); code != 0 {
+	if code := int16(binary.BigEndian.Uint16(response[4+4+codeAt:])); code != 0 {
 		return kafka.Error(code)
 	}
 	return nil
@@ -103,7 +103,7 @@ func (c *KafkaCluster) change(what string, key, version int16, codeAt int, field
 	}
 }
 
-const kafkaPatience = int32(60_000)
+const kafkaTimeoutMillis = int32(60_000)
 
 // CreateTopic creates a topic, even one that lockrun would reject, and waits until it has a leader.
 func (c *KafkaCluster) CreateTopic(topic string, config map[string]string) {
@@ -112,7 +112,7 @@ func (c *KafkaCluster) CreateTopic(topic string, config map[string]string) {
 	for name, value := range config {
 		fields = append(fields, name, value)
 	}
-	c.change("creating the topic "+topic, 19, 4, 8+2+len(topic), append(fields, kafkaPatience, int8(0))...)
+	c.change("creating the topic "+topic, 19, 4, 8+2+len(topic), append(fields, kafkaTimeoutMillis, int8(0))...)
 	c.Leader(topic)
 }
 
@@ -186,7 +186,7 @@ func (c *KafkaCluster) InSync(topic string, n int) {
 // Cut removes all records of a topic, as retention would.
 func (c *KafkaCluster) Cut(topic string) {
 	c.t.Helper()
-	err := c.Leader(topic).send(21, 0, 8+2+len(topic)+4+4+8, int32(1), topic, int32(1), int32(0), int64(-1), kafkaPatience)
+	err := c.Leader(topic).send(21, 0, 8+2+len(topic)+4+4+8, int32(1), topic, int32(1), int32(0), int64(-1), kafkaTimeoutMillis)
 	if err != nil {
 		c.t.Fatalf("deleting the records of the topic %s: %v", topic, err)
 	}

@@ -21,12 +21,12 @@ func (b *Kafka) SetPassword(user, password string) {
 
 	transport := &kafka.Transport{}
 	defer transport.CloseIdleConnections()
-	client := &kafka.Client{Addr: kafka.TCP(b.inner), Transport: transport, Timeout: patience}
+	client := &kafka.Client{Addr: kafka.TCP(b.inner), Transport: transport, Timeout: waitTimeout}
 
-	answer, err := client.AlterUserScramCredentials(context.Background(),
+	response, err := client.AlterUserScramCredentials(context.Background(),
 		&kafka.AlterUserScramCredentialsRequest{Upsertions: []kafka.UserScramCredentialsUpsertion{change}})
 	if err == nil {
-		for _, result := range answer.Results {
+		for _, result := range response.Results {
 			err = errors.Join(err, result.Error)
 		}
 	}

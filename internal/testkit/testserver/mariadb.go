@@ -50,7 +50,7 @@ func newMariaDB(t TB, config MariaDBConfig) *MariaDB {
 	t.Helper()
 	Need(t, "mariadbd", "mariadb-install-db")
 	version, _ := exec.Command(find("mariadbd"), "--no-defaults", "--version").Output()
-	data, err := template("mariadb-"+words(string(version)), "mysql", func(dir string) error {
+	data, err := template("mariadb-"+versionName(string(version)), "mysql", func(dir string) error {
 		script := filepath.Join(dir, "lockrun.sql")
 		if err := os.WriteFile(script, []byte("CREATE DATABASE "+Database+";\n"), 0o644); err != nil {
 			return err
@@ -84,7 +84,7 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 	m.argv = append(m.argv, config.Args...)
 	m.fill = func() error { return os.CopyFS(m.data(), os.DirFS(data)) }
 	c := mysql.NewConfig()
-	c.User, c.Net, c.Addr, c.DBName, c.Timeout, c.ReadTimeout = "root", "unix", m.Socket(), Database, 5*time.Second, patience
+	c.User, c.Net, c.Addr, c.DBName, c.Timeout, c.ReadTimeout = "root", "unix", m.Socket(), Database, 5*time.Second, waitTimeout
 	c.Logger = &mysql.NopLogger{} // do not log connection errors after a server is killed
 	connector, err := mysql.NewConnector(c)
 	if err != nil {
@@ -97,7 +97,7 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 }
 
 // versionName turns the output of --version into a file name.
-func words(version string) string {
+func versionName(version string) string {
 	return strings.Join(strings.FieldsFunc(version, func(r rune) bool { return r < '0' || r > 'z' }), "-")
 }
 

@@ -54,7 +54,7 @@ func StartNATSLeaf(t TB, domain string) (hub, leaf *NATS) {
 	t.Helper()
 
 	port := addr(freePort(t))
-	hub = StartNATS(t, "jetstream: { store_dir: "+newFolder(t)+", domain: "+domain+" }", "leafnodes { listen: "+port+" }")
+	hub = StartNATS(t, "jetstream: { store_dir: "+newDir(t)+", domain: "+domain+" }", "leafnodes { listen: "+port+" }")
 	leaf = StartNATS(t, "jetstream: disabled", `leafnodes { remotes: [{url: "nats://`+port+`"}] }`)
 
 	return hub, leaf

@@ -9,7 +9,7 @@ import (
 )
 
 // extraDirs are searched after PATH, for daemons, libraries and jars.
-var folders = []string{"/usr/sbin", "/usr/local/sbin", "/usr/local/bin",
+var extraDirs = []string{"/usr/sbin", "/usr/local/sbin", "/usr/local/bin",
 	"/usr/lib/galera", "/usr/lib64/galera-4", "/usr/lib/x86_64-linux-gnu/faketime", "/usr/lib/aarch64-linux-gnu/faketime", "/usr/lib/faketime", "/usr/share/java",
 	"/usr/lib/google-cloud-sdk/platform/cloud-firestore-emulator"}
 
@@ -53,7 +53,7 @@ func find(name string) string {
 		return p
 	}
 	versions, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
-	for _, dir := range append(versions, folders...) {
+	for _, dir := range append(versions, extraDirs...) {
 		p := filepath.Join(dir, name)
 		if info, err := os.Stat(p); err == nil && !info.IsDir() {
 			return p

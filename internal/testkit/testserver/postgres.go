@@ -37,9 +37,9 @@ func StartPostgres(t TB, config PostgresConfig) *Postgres {
 		p.argv = append(p.argv, "-c", "ssl=on", "-c", "ssl_cert_file="+c.File, "-c", "ssl_key_file="+p.CopyKey(c))
 	}
 	p.fill = func() error { return p.copy(config) }
-	p.ready = func() error { _, err := p.ask("postgres", "SELECT 1"); return err }
+	p.ready = func() error { _, err := p.query("postgres", "SELECT 1"); return err }
 	run(p.Process)
-	t.Cleanup(func() { p.each(syscall.SIGCONT) }) // frozen children would not notice the server's exit
+	t.Cleanup(func() { p.signalChildren(syscall.SIGCONT) }) // frozen children would not notice the server's exit
 	if config.Of == nil {
 		p.create()
 	}
@@ -62,12 +62,12 @@ func (p *Postgres) CopyKey(c *Certs) string {
 // copy fills the data directory from an empty template, or from the primary.
 func (p *Postgres) copy(config PostgresConfig) error {
 	if config.Of != nil {
-		err := errors.Join(own(p.dir, "postgres"), os.Chmod(p.data(), 0o700))
+		err := errors.Join(chownAll(p.dir, "postgres"), os.Chmod(p.data(), 0o700))
 		return errors.Join(err, runAs("postgres", find("pg_basebackup"), "-h", "127.0.0.1", "-p", fmt.Sprint(config.Of.port), "-U", "postgres", "-D", p.data(),
 			"-R", "-X", "stream", "--checkpoint=fast", "--no-sync"))
 	}
 	version, _ := exec.Command(find("postgres"), "--version").Output()
-	empty, err := template(words(string(version)), "postgres", func(dir string) error {
+	empty, err := template(versionName(string(version)), "postgres", func(dir string) error {
 		return runAs("postgres", find("initdb"), "-D", dir, "-U", "postgres", "--auth=trust", "--encoding=UTF8", "--locale=C.UTF-8", "--no-sync")
 	})
 	if err != nil {
@@ -78,7 +78,7 @@ func (p *Postgres) copy(config PostgresConfig) error {
 }
 
 func (p *Postgres) create() {
-	if _, err := p.ask("postgres", "CREATE DATABASE "+Database); err != nil {
+	if _, err := p.query("postgres", "CREATE DATABASE "+Database); err != nil {
 		p.t.Fatalf("%s: %v", p.name, err)
 	}
 }
@@ -97,7 +97,7 @@ func (p *Postgres) URLFor(user, password string) string {
 // Exec runs statements as postgres. It fails the test on an error.
 func (p *Postgres) Exec(statements string) {
 	p.t.Helper()
-	if _, err := p.ask(Database, statements); err != nil {
+	if _, err := p.query(Database, statements); err != nil {
 		p.t.Fatalf("%s: %s: %v", p.name, statements, err)
 	}
 }
@@ -106,7 +106,7 @@ func (p *Postgres) Exec(statements string) {
 func (p *Postgres) Value(query string) string {
 	p.t.Helper()
 
-	results, err := p.ask(Database, query)
+	results, err := p.query(Database, query)
 	if err != nil || len(results[0].Rows) != 1 {
 		p.t.Fatalf("%s: %s does not return one row: %v", p.name, query, err)
 	}
@@ -128,7 +128,7 @@ func (p *Postgres) Promote() { p.Exec("SELECT pg_promote(true, 60)") }
 func (p *Postgres) Freeze() {
 	p.t.Helper()
 	p.Process.Freeze()
-	p.each(syscall.SIGSTOP)
+	p.signalChildren(syscall.SIGSTOP)
 	for _, pid := range p.children() {
 		await(p.t, p.name+" to freeze", func() error { return stopped(pid) })
 	}
@@ -137,19 +137,19 @@ func (p *Postgres) Freeze() {
 // Thaw resumes the processes that Freeze suspended.
 func (p *Postgres) Thaw() {
 	p.t.Helper()
-	p.each(syscall.SIGCONT)
+	p.signalChildren(syscall.SIGCONT)
 	p.Process.Thaw()
 }
 
-func (p *Postgres) each(s syscall.Signal) {
+func (p *Postgres) signalChildren(s syscall.Signal) {
 	for _, pid := range p.children() {
 		_ = syscall.Kill(pid, s)
 	}
 }
 
 // query executes SQL over the Unix socket, which bypasses any Proxy.
-func (p *Postgres) ask(database, text string) ([]*pgconn.Result, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (p *Postgres) query(database, text string) ([]*pgconn.Result, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	c, err := pgconn.Connect(ctx, fmt.Sprintf("host=%s port=%d user=postgres dbname=%s sslmode=disable", p.dir, p.port, database))
 	if err != nil {

@@ -40,7 +40,7 @@ type program struct {
 // prepare reserves a port and a directory. The caller then fills in the program.
 func prepare(t TB, name string) *Process {
 	t.Helper()
-	p := &Process{t: t, port: freePort(t), dir: newFolder(t)}
+	p := &Process{t: t, port: freePort(t), dir: newDir(t)}
 	p.name = fmt.Sprintf("%s on port %d", name, p.port)
 	t.Cleanup(p.cleanup)
 	return p
@@ -63,7 +63,7 @@ func (p *Process) begin(fresh bool) {
 	p.t.Helper()
 	var err error
 	if fresh {
-		err = p.renew()
+		err = p.resetData()
 	}
 	if err == nil {
 		err = p.start()
@@ -86,12 +86,12 @@ func (p *Process) write(name, text string) string {
 }
 
 // resetData recreates the data directory with its initial contents.
-func (p *Process) renew() error {
+func (p *Process) resetData() error {
 	err := errors.Join(os.RemoveAll(p.data()), os.Mkdir(p.data(), 0o755))
 	if err == nil && p.fill != nil {
 		err = p.fill()
 	}
-	return errors.Join(err, own(p.dir, p.user))
+	return errors.Join(err, chownAll(p.dir, p.user))
 }
 
 func (p *Process) start() error {

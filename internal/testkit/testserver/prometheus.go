@@ -56,10 +56,10 @@ type Sample struct {
 
 // Query evaluates a PromQL expression at the current time.
 func (p *Prometheus) Query(expr string) ([]Sample, error) {
-	var answer struct{ Data struct{ Result []Sample } }
+	var response struct{ Data struct{ Result []Sample } }
 	body, err := get(p.Addr(), "/api/v1/query?query="+url.QueryEscape(expr))
 	if err == nil {
-		err = json.Unmarshal(body, &answer)
+		err = json.Unmarshal(body, &response)
 	}
-	return answer.Data.Result, err
+	return response.Data.Result, err
 }

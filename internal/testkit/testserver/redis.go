@@ -112,7 +112,7 @@ func (r *Redis) Info(section string) (map[string]string, error) {
 }
 
 // awaitReplicas waits until n replicas of a master are in sync.
-func online(master *Redis, n int) {
+func awaitReplicas(master *Redis, n int) {
 	await(master.t, "replication", func() error {
 		info, err := master.Info("replication")
 		for i := range n {

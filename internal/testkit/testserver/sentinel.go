@@ -41,7 +41,7 @@ func StartSentinels(t TB, config SentinelConfig) *Sentinels {
 		}
 		s.Servers = append(s.Servers, StartRedis(t, config.Redis))
 	}
-	online(s.Servers[0], replicas)
+	awaitReplicas(s.Servers[0], replicas)
 	for range 3 {
 		r := &Redis{prepare(t, "redis-sentinel"), config.Password}
 		file := filepath.Join(r.data(), "s.conf")
@@ -81,15 +81,15 @@ func (s *Sentinels) conf(r *Redis, config SentinelConfig) string {
 func (s *Sentinels) Settled() (master *Redis) {
 	s.t.Helper()
 	await(s.t, "the sentinels to discover all servers", func() (err error) {
-		if master, err = s.named(nil); err != nil {
+		if master, err = s.agreedMaster(nil); err != nil {
 			return err
 		}
-		return s.follow(master)
+		return s.checkReplication(master)
 	})
 	return master
 }
 
-func (s *Sentinels) follow(master *Redis) error {
+func (s *Sentinels) checkReplication(master *Redis) error {
 	if reply, err := master.Do("INFO", "replication"); strings.Count(fmt.Sprint(reply), "state=online") != replicas {
 		return fmt.Errorf("%w: %v", err, reply)
 	}
@@ -112,10 +112,10 @@ func (s *Sentinels) URL() string {
 // timeout, which can happen on a busy machine because the sentinels do not retry a failed failover
 // immediately.
 func (s *Sentinels) Replaced(old *Redis) bool {
-	return poll(func() error { _, err := s.named(old); return err }) == nil
+	return poll(func() error { _, err := s.agreedMaster(old); return err }) == nil
 }
 
-func (s *Sentinels) named(old *Redis) (master *Redis, err error) {
+func (s *Sentinels) agreedMaster(old *Redis) (master *Redis, err error) {
 	for _, r := range s.Sentinels {
 		if !r.Running() {
 			continue
@@ -144,22 +144,22 @@ func (s *Sentinels) named(old *Redis) (master *Redis, err error) {
 // failoverRetryDelay is how long to wait before requesting a failover again. On a busy machine, a
 // replica can miss failover-timeout, and the failover is then aborted without notifying the client.
 // The sentinels reject another attempt for twice failover-timeout.
-const failoverAgain = 10 * time.Second
+const failoverRetryDelay = 10 * time.Second
 
 // Failover makes the sentinels promote a replica, and returns the new master. The old master
 // becomes a replica, which closes its client connections.
 func (s *Sentinels) Failover() (master *Redis) {
 	s.t.Helper()
 	old := s.Settled()
-	var asked time.Time
+	var requested time.Time
 	await(s.t, "SENTINEL FAILOVER", func() (err error) {
-		if time.Since(asked) > failoverAgain {
+		if time.Since(requested) > failoverRetryDelay {
 			if _, err := s.Sentinels[0].Do("SENTINEL", "FAILOVER", masterName); err != nil {
 				return err
 			}
-			asked = time.Now()
+			requested = time.Now()
 		}
-		master, err = s.named(old)
+		master, err = s.agreedMaster(old)
 		return err
 	})
 	return master

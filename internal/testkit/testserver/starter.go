@@ -72,7 +72,7 @@ func credential(name string) (*syscall.Credential, error) {
 }
 
 // chownAll changes the owner of dir recursively. It does nothing unless this process is root.
-func own(dir, name string) error {
+func chownAll(dir, name string) error {
 	who, err := credential(name)
 	if err != nil || who == nil {
 		return err

@@ -18,11 +18,11 @@ type Pair struct {
 func StartRedisPair(t TB) Pair {
 	primary := StartRedis(t, RedisConfig{})
 	replica := StartRedis(t, RedisConfig{Args: []string{"--replicaof", "127.0.0.1", fmt.Sprint(primary.port)}})
-	online(primary, 1)
+	awaitReplicas(primary, 1)
 
 	return Pair{primary.URL(), primary.Addr(), replica.Addr(), func() {
 		primary.Must("FAILOVER")
-		online(replica, 1)
+		awaitReplicas(replica, 1)
 	}}
 }
 
@@ -38,7 +38,7 @@ func StartPostgresPair(t TB) Pair {
 		<-primary.ended
 		replica.Promote()
 
-		if err := own(primary.write("data/standby.signal", ""), primary.user); err != nil {
+		if err := chownAll(primary.write("data/standby.signal", ""), primary.user); err != nil {
 			t.Fatalf("%v", err)
 		}
 		primary.Restart()

@@ -65,13 +65,13 @@ func ending(f func(TB)) string {
 
 func TestRunCleansUpInReverseOrder(t *testing.T) {
 	order := ""
-	said := ending(func(t TB) {
+	got := ending(func(t TB) {
 		t.Cleanup(func() { order += "b" })
 		t.Cleanup(func() { order += "a" })
 		t.Fatalf("no server")
 	})
-	if said != "failed: no server" || order != "ab" {
-		t.Errorf("got %q and the cleanup order %q, want a failure and ab", said, order)
+	if got != "failed: no server" || order != "ab" {
+		t.Errorf("got %q and the cleanup order %q, want a failure and ab", got, order)
 	}
 }
 
@@ -80,21 +80,21 @@ func TestNeed(t *testing.T) {
 		{"true", "sh", ""}, {"", "nosuch", "skipped: nosuch is missing"}, {"true", "nosuch", "failed: nosuch is missing"},
 	} {
 		t.Setenv("CI", c.ci)
-		said := ending(func(tb TB) { Need(tb, c.program) })
+		got := ending(func(tb TB) { Need(tb, c.program) })
 		if testing.Short() {
 			c.want = "skipped: needs " + c.program
 		}
-		if !strings.HasPrefix(said, c.want) || c.want == "" && said != "" {
-			t.Errorf("%s: %q, want %q", c.program, said, c.want)
+		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: %q, want %q", c.program, got, c.want)
 		}
 	}
 }
 
 func TestServerThatCannotStartShowsItsLog(t *testing.T) {
 	Need(t, "redis-server")
-	said := ending(func(tb TB) { StartRedis(tb, RedisConfig{Args: []string{"--no-such-option", "1"}}) })
-	if !strings.HasPrefix(said, "failed") || !strings.Contains(said, "no-such-option") {
-		t.Error(said)
+	got := ending(func(tb TB) { StartRedis(tb, RedisConfig{Args: []string{"--no-such-option", "1"}}) })
+	if !strings.HasPrefix(got, "failed") || !strings.Contains(got, "no-such-option") {
+		t.Error(got)
 	}
 }
 
@@ -128,9 +128,9 @@ func (c *client) loses(command string, lost func() bool) {
 	})
 }
 
-func (c *client) says(want string) {
+func (c *client) expect(want string) {
 	c.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(waitTimeout))
 	if line, err := c.r.ReadString('\n'); strings.TrimSpace(line) != want {
 		c.Errorf("got %q, %v, want %q", line, err, want)
 	}
@@ -143,18 +143,18 @@ func TestProxy(t *testing.T) {
 		"loses a reply": func(c *client) {
 			lost := p.LoseReply("INCR", KeepOpen)
 			c.send("GET n")
-			c.says("$-1")
+			c.expect("$-1")
 			c.loses("INCR n", lost)
 			c.send("INCR n")
-			c.says(":2")
+			c.expect(":2")
 		},
 		"loses a request": func(c *client) {
 			lost := p.LoseRequest("", KeepOpen)
 			c.loses("INCR n", lost)
 			c.send("INCR n")
-			c.says(":1")
+			c.expect(":1")
 		},
-		"closes after a loss": func(c *client) { p.LoseReply("", CloseIt); c.send("INCR n"); c.says("") },
+		"closes after a loss": func(c *client) { p.LoseReply("", CloseIt); c.send("INCR n"); c.expect("") },
 		"resets": func(c *client) {
 			p.Reset()
 			if _, err := c.r.ReadByte(); !errors.Is(err, syscall.ECONNRESET) {
@@ -165,7 +165,7 @@ func TestProxy(t *testing.T) {
 			p.Delay(30 * time.Millisecond)
 			began := time.Now()
 			c.send("PING")
-			if c.says("+PONG"); time.Since(began) < 60*time.Millisecond {
+			if c.expect("+PONG"); time.Since(began) < 60*time.Millisecond {
 				c.Error("the proxy did not delay the reply")
 			}
 		},
@@ -175,7 +175,7 @@ func TestProxy(t *testing.T) {
 			r.Must("DEL", "n")
 			c := connect(t, p.Addr())
 			c.send("PING")
-			c.says("+PONG")
+			c.expect("+PONG")
 			f(c)
 		})
 	}

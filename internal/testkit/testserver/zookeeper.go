@@ -92,7 +92,7 @@ func (z *ZooKeeper) configuration() string {
 		"maxSessionTimeout=600000\nforceSync=no\nsyncLimit=20\ninitLimit=100\n", z.data(), z.plain)
 	if c := z.config.TLS; c != nil {
 		text += fmt.Sprintf("secureClientPort=%d\nsecureClientPortAddress=127.0.0.1\nserverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n"+
-			"ssl.clientAuth=need\nssl.keyStore.location=%s\nssl.keyStore.type=PEM\nssl.trustStore.location=%s\nssl.trustStore.type=PEM\n", z.port, c.both(), c.File)
+			"ssl.clientAuth=need\nssl.keyStore.location=%s\nssl.keyStore.type=PEM\nssl.trustStore.location=%s\nssl.trustStore.type=PEM\n", z.port, c.bundle(), c.File)
 	}
 	if z.config.RequireSASL {
 		text += "sessionRequireClientSASLAuth=true\nauthProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n"

@@ -29,11 +29,11 @@ func (b *builder) buildJob() (string, error) {
 
 // release is an earlier version of lockrun. The zero value means the current build.
 type release struct {
-	program string
-	commit  string
-	basic   bool // lacks the features of releases.Release.Fleet
-	hasty   bool // may repeat a run id without waiting for a late result report
-	wary    bool // may skip a job with an unused key after an outage
+	program            string
+	commit             string
+	lacksFleet         bool // lacks the features of releases.Release.Fleet
+	ignoresLateReports bool // may repeat a run id without waiting for a late result report
+	skipsAfterOutage   bool // may skip a job with an unused key after an outage
 }
 
 // earlierReleases returns the releases that can share a store with the current build.
@@ -43,7 +43,7 @@ func earlierReleases() (all []release, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, release{program: built.Program, commit: r.Commit, basic: !r.Fleet, hasty: !r.Keys, wary: !r.Ends})
+		all = append(all, release{program: built.Program, commit: r.Commit, lacksFleet: !r.Fleet, ignoresLateReports: !r.Keys, skipsAfterOutage: !r.Ends})
 	}
 	return all, nil
 }

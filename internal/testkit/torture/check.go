@@ -36,56 +36,56 @@ const killBound = time.Second
 type checker struct {
 	runs    []run
 	windows []window
-	late    []delay
+	stalls  []stall
 	slack   time.Duration
 	now     time.Duration
 
-	history      []shown
+	history      []historyRecord
 	wholeHistory bool
 
-	spoiled map[int]bool // numbers of the runs involved in an overlap
-	excused map[string]int
-	found   []violation
+	overlapped map[int]bool // numbers of the runs involved in an overlap
+	exempted   map[string]int
+	found      []violation
 }
 
 // check runs the checker on a copy of everything that the trial has recorded so far.
-func (g *game) judge() *checker {
-	g.mu.Lock()
-	k := &checker{windows: slices.Clone(g.windows), late: slices.Clone(g.late), slack: g.slack, now: boottime.Now()}
-	k.history = slices.Clone(g.history)
-	k.wholeHistory = g.wholeHistory
-	for _, r := range g.runs {
+func (tr *trial) check() *checker {
+	tr.mu.Lock()
+	k := &checker{windows: slices.Clone(tr.windows), stalls: slices.Clone(tr.stalls), slack: tr.slack, now: boottime.Now()}
+	k.history = slices.Clone(tr.history)
+	k.wholeHistory = tr.wholeHistory
+	for _, r := range tr.runs {
 		c := *r
 		if r.job != nil {
 			j := *r.job
-			j.met = slices.Clone(j.met)
+			j.overlaps = slices.Clone(j.overlaps)
 			c.job = &j
 		}
 		k.runs = append(k.runs, c)
 	}
-	g.mu.Unlock()
+	tr.mu.Unlock()
 	k.check()
 	return k
 }
 
-func (k *checker) wrong(rule, what string, rs ...*run) {
+func (k *checker) violated(rule, what string, rs ...*run) {
 	for _, r := range rs {
 		what += fmt.Sprintf("; run %d of %s on %s with a TTL of %v", r.n, cmp.Or(r.older.commit, "the current build"), r.key, r.ttl)
 		if r.job != nil {
 			what += fmt.Sprintf(", token %d, slot %s, from %v to %v", r.job.token, r.job.slot, r.job.start, r.job.seen)
 		}
-		what += fmt.Sprintf(", exit code %d, fault %q, stderr %q", r.code, r.act.kind, r.stderr)
+		what += fmt.Sprintf(", exit code %d, fault %q, stderr %q", r.code, r.applied.kind, r.stderr)
 	}
 	k.found = append(k.found, violation{rule, what})
 }
 
 // check applies all rules.
 func (k *checker) check() {
-	k.spoiled, k.excused = map[int]bool{}, map[string]int{}
+	k.overlapped, k.exempted = map[int]bool{}, map[string]int{}
 	places, ids := map[string][]*run{}, map[string][]*run{}
 	for i := range k.runs {
 		r := &k.runs[i]
-		k.alone(r)
+		k.checkRun(r)
 		if r.job != nil {
 			at := r.key + "." + r.job.slot
 			places[at] = append(places[at], r)
@@ -98,62 +98,62 @@ func (k *checker) check() {
 	for _, rs := range places {
 		// Skip the keys whose tokens can come from different stores.
 		if key := rs[0].key; key != severalStores && key != withFallback && !strings.HasPrefix(key, failover) {
-			k.tokens(rs)
+			k.checkTokens(rs)
 		}
-		k.updates(rs)
+		k.checkUpdates(rs)
 	}
 	for rs := range maps.Values(ids) {
-		k.repeats(rs)
+		k.checkRepeats(rs)
 	}
 	k.compareHistory()
 }
 
 // checkRun checks the overlaps that r's job reported, and the rules that apply to a single run.
-func (k *checker) alone(r *run) {
+func (k *checker) checkRun(r *run) {
 	if r.job != nil {
-		for _, m := range r.job.met {
+		for _, m := range r.job.overlaps {
 			if m.other == 0 { // the other job had locked the claim file, but had not yet written its run number
-				k.wrong(ruleOverlap, "with an unidentified run that had just started", r)
+				k.violated(ruleOverlap, "with an unidentified run that had just started", r)
 				continue
 			}
-			k.meet(&k.runs[m.other-1], r, cmp.Or(m.until, r.job.seen))
+			k.checkOverlap(&k.runs[m.other-1], r, cmp.Or(m.until, r.job.seen))
 		}
 	}
 	if r.code == 64 || r.code == 70 || r.code == 99 { // usage error, internal error, job's error
-		k.wrong(ruleWorks, "", r)
+		k.violated(ruleWorks, "", r)
 	}
-	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !r.older.wary {
-		k.wrong(ruleSkip, "no other run requested this key", r)
+	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !r.older.skipsAfterOutage {
+		k.violated(ruleSkip, "no other run requested this key", r)
 	}
 	if r.follows != 0 {
-		k.succession(r)
+		k.checkFailover(r)
 	}
-	if r.act.kind == outageAtRelease && r.ended > 0 && r.confirmed() != backends.Succeeded {
-		k.wrong(ruleRelease, "", r)
+	if r.applied.kind == outageAtRelease && r.ended > 0 && r.confirmed() != backends.Succeeded {
+		k.violated(ruleRelease, "", r)
 	}
 	if r.stopped > 0 && r.job.seen > r.stopped && !k.lostSince(r, false) {
-		k.wrong(ruleStop, fmt.Sprint("the job kept running for ", r.job.seen-r.stopped), r)
+		k.violated(ruleStop, fmt.Sprint("the job kept running for ", r.job.seen-r.stopped), r)
 	}
 	if gone := cmp.Or(r.gone, k.now); r.ended > 0 && gone > r.ended+killBound+k.slack {
-		k.wrong(ruleGone, fmt.Sprintf("a process was alive for %v after lockrun exited", gone-r.ended), r)
+		k.violated(ruleGone, fmt.Sprintf("a process was alive for %v after lockrun exited", gone-r.ended), r)
 	}
 }
 
 // checkOverlap reports an overlap that lasted until the given time, unless it is exempt.
-func (k *checker) meet(older, newer *run, until time.Duration) {
-	k.spoiled[older.n], k.spoiled[newer.n] = true, true
-	if why := k.excuse(older, newer, until); why != "" {
-		k.excused[why]++
+func (k *checker) checkOverlap(older, newer *run, until time.Duration) {
+	k.overlapped[older.n], k.overlapped[newer.n] = true, true
+	if why := k.exemption(older, newer, until); why != "" {
+		k.exempted[why]++
 		return
 	}
 
-	what := fmt.Sprintf("for %v; the machine stalled for %v", until-newer.job.start, k.lateAround(newer.job.start))
+	what := fmt.Sprintf("for %v; the machine stalled for %v", until-newer.job.start, k.longestStallAround(newer.job.start))
 	for _, w := range k.windows {
 		if older.isHitBy(w) && w.from <= until && older.began <= cmp.Or(w.to, k.now) {
 			what += fmt.Sprintf("; %s from %v to %v", w.fault, w.from, w.to)
 		}
 	}
-	k.wrong(ruleOverlap, what, older, newer)
+	k.violated(ruleOverlap, what, older, newer)
 }
 
 // exemption returns the reason why lockrun's guarantees allow an overlap, or "" if they do not. An
@@ -166,12 +166,12 @@ func (k *checker) meet(older, newer *run, until time.Duration) {
 //     the guard kills the job only when the lease would have expired.
 //   - The machine stalled for longer than the margin between SIGKILL and the lease's expiry, which
 //     has the same effect as freezing the guard.
-func (k *checker) excuse(older, newer *run, until time.Duration) string {
+func (k *checker) exemption(older, newer *run, until time.Duration) string {
 	// The newer job may have been frozen itself, and so have been late to notice the older job's
 	// exit.
 	until = min(until, cmp.Or(older.gone, until))
 	for _, r := range []*run{older, newer} {
-		if r.act.kind == freezeTree && r.act.from <= newer.job.start && until <= cmp.Or(r.act.to, k.now)+killBound+k.slack {
+		if r.applied.kind == freezeTree && r.applied.from <= newer.job.start && until <= cmp.Or(r.applied.to, k.now)+killBound+k.slack {
 			return freezeTree
 		}
 		if strings.Contains(r.stderr, ", so a run that falls back ") {
@@ -179,35 +179,35 @@ func (k *checker) excuse(older, newer *run, until time.Duration) string {
 		}
 	}
 
-	told := older.ttl / 2
-	if older.act.kind == stopRun {
-		told = older.ttl
+	noticeDelay := older.ttl / 2
+	if older.applied.kind == freezeRun {
+		noticeDelay = older.ttl
 	}
 
 	// During a split brain, both runs can finish without an error. If only one key's entry was
 	// deleted (w.key is set), at least one run must notice that it lost its lease.
-	neitherTold := older.confirmed() != "" && !older.warnedOfLoss() && newer.confirmed() != ""
-	unnoticed := neitherTold && newer.job.start < until && k.spoiled[newer.n]
+	neitherNotified := older.confirmed() != "" && !older.warnedOfLoss() && newer.confirmed() != ""
+	unnoticed := neitherNotified && newer.job.start < until && k.overlapped[newer.n]
 	for _, w := range k.windows {
 		if w.key != "" && unnoticed {
 			continue
 		}
 
 		to := cmp.Or(w.to, k.now)
-		if w.forgets && older.isHitBy(w) && older.began <= to && w.from <= newer.job.start && until <= to+told+killBound+k.slack {
+		if w.losesData && older.isHitBy(w) && older.began <= to && w.from <= newer.job.start && until <= to+noticeDelay+killBound+k.slack {
 			return w.fault
 		}
 	}
 	margin := min(max(older.ttl/20, 20*time.Millisecond), time.Second) // as in holder.Timing
-	if late := k.lateAround(newer.job.start); late > margin && until-newer.job.start <= 2*late {
+	if late := k.longestStallAround(newer.job.start); late > margin && until-newer.job.start <= 2*late {
 		return "the machine stalled"
 	}
 	return ""
 }
 
 // longestStallAround returns the machine's longest stall within one second of at.
-func (k *checker) lateAround(at time.Duration) (most time.Duration) {
-	for _, d := range k.late {
+func (k *checker) longestStallAround(at time.Duration) (most time.Duration) {
+	for _, d := range k.stalls {
 		if d.at >= at-time.Second && d.at-d.by <= at+time.Second {
 			most = max(most, d.by)
 		}
@@ -218,42 +218,42 @@ func (k *checker) lateAround(at time.Duration) (most time.Duration) {
 // checkTokens checks that tokens increase in the order in which the jobs started, which is normally
 // the order of the grants. The exemptions for overlaps apply here too, because a run whose lease
 // the store has lost can start its job after the job of a later grant.
-func (k *checker) tokens(rs []*run) {
+func (k *checker) checkTokens(rs []*run) {
 	slices.SortFunc(rs, func(a, b *run) int { return cmp.Compare(a.job.start, b.job.start) })
 	most := rs[0]
 	for _, r := range rs[1:] {
 		if r.job.token > most.job.token {
 			most = r
-		} else if k.excuse(most, r, r.job.start) == "" && k.excuse(r, most, r.job.seen) == "" {
-			k.wrong(ruleToken, "a token did not increase", most, r)
+		} else if k.exemption(most, r, r.job.start) == "" && k.exemption(r, most, r.job.seen) == "" {
+			k.violated(ruleToken, "a token did not increase", most, r)
 		}
 	}
 }
 
 // checkUpdates checks for lost updates. Each job increments a shared counter, so the written values
 // must increase unless two jobs overlapped.
-func (k *checker) updates(rs []*run) {
+func (k *checker) checkUpdates(rs []*run) {
 	rs = slices.DeleteFunc(slices.Clone(rs), func(r *run) bool { return r.job.wrote == 0 })
 	slices.SortFunc(rs, func(a, b *run) int { return cmp.Compare(a.job.wroteAt, b.job.wroteAt) })
 	for i := 1; i < len(rs); i++ {
-		if last, r := rs[i-1], rs[i]; r.job.wrote <= last.job.wrote && !k.spoiled[r.n] && !k.spoiled[last.n] {
-			k.wrong(ruleUpdate, fmt.Sprintf("%d was written after %d", r.job.wrote, last.job.wrote), last, r)
+		if last, r := rs[i-1], rs[i]; r.job.wrote <= last.job.wrote && !k.overlapped[r.n] && !k.overlapped[last.n] {
+			k.violated(ruleUpdate, fmt.Sprintf("%d was written after %d", r.job.wrote, last.job.wrote), last, r)
 		}
 	}
 }
 
 // checkRepeats checks the runs of one run id: no job may start after a success, and no standby may
 // start after a failure.
-func (k *checker) repeats(rs []*run) {
+func (k *checker) checkRepeats(rs []*run) {
 	for _, first := range rs {
 		for _, r := range rs {
 			switch outcome := first.confirmed(); {
 			case outcome == "" || r.job == nil || r.job.start <= first.job.start || k.forgotten(first, r):
-			case r.older.hasty && strings.Contains(first.stderr, "has run twice"): // first's result was reported late
+			case r.older.ignoresLateReports && strings.Contains(first.stderr, "has run twice"): // first's result was reported late
 			case outcome == backends.Succeeded:
-				k.wrong(ruleOnce, "the job ran again", first, r)
-			case r.key == "standby" && first.act.kind != storm && !k.lostSince(first, true):
-				k.wrong(ruleStandby, fmt.Sprint("the job ran again after the outcome ", outcome), first, r)
+				k.violated(ruleOnce, "the job ran again", first, r)
+			case r.key == "standby" && first.applied.kind != storm && !k.lostSince(first, true):
+				k.violated(ruleStandby, fmt.Sprint("the job ran again after the outcome ", outcome), first, r)
 			}
 		}
 	}
@@ -263,6 +263,6 @@ func (k *checker) repeats(rs []*run) {
 func (k *checker) forgotten(first, second *run) bool {
 	return slices.ContainsFunc(k.windows, func(w window) bool {
 		between := min(first.began, second.began) <= cmp.Or(w.to, k.now) && w.from <= second.job.start
-		return (w.forgets || w.dropsMarks) && w.hits(first.key) && between
+		return (w.losesData || w.dropsMarks) && w.hits(first.key) && between
 	})
 }

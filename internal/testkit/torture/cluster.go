@@ -10,8 +10,8 @@ import (
 )
 
 // cluster is the store under test, with the faults that can be injected into it.
-type arena struct {
-	g      *game
+type cluster struct {
+	trial  *trial
 	url    string // the backend URL that lockrun uses
 	faults []fault
 	heals  []func()               // each ends any fault in progress
@@ -20,14 +20,14 @@ type arena struct {
 
 // fault is one kind of store failure. do injects the fault and then ends it.
 type fault struct {
-	name    string
-	forgets bool // the store may lose acknowledged writes
-	oneKey  bool // affects only injection.key
-	do      func(b *blow)
+	name      string
+	losesData bool // the store may lose acknowledged writes
+	oneKey    bool // affects only injection.key
+	do        func(b *injection)
 }
 
 // injection holds the parameters of one occurrence of a fault.
-type blow struct {
+type injection struct {
 	*rand.Rand
 	length time.Duration // duration of a temporary fault
 	key    string        // one of the contended keys
@@ -46,51 +46,51 @@ type server interface {
 
 // addProxies puts a proxy in front of each server, and adds the faults of each server and its
 // proxy. losesData indicates that killing a server can lose acknowledged writes.
-func behind[S server](a *arena, t testserver.TB, forgets bool, servers ...S) *arena {
+func addProxies[S server](cl *cluster, t testserver.TB, losesData bool, servers ...S) *cluster {
 	t.Helper()
 	for _, s := range servers {
 		p := testserver.StartProxy(t, s.Addr())
-		a.url = strings.Replace(a.url, s.Addr(), p.Addr(), 1)
-		a.attack(p, s, forgets, len(servers))
+		cl.url = strings.Replace(cl.url, s.Addr(), p.Addr(), 1)
+		cl.addFaults(p, s, losesData, len(servers))
 	}
-	return a
+	return cl
 }
 
 // addFaults adds the faults of s, which is one of n servers, and of its proxy p.
-func (a *arena) attack(p *testserver.Proxy, s server, forgets bool, n int) {
-	a.heals = append(a.heals, func() { p.Heal(); revive(s) })
-	a.cuts = append(a.cuts, func() func() {
+func (cl *cluster) addFaults(p *testserver.Proxy, s server, losesData bool, n int) {
+	cl.heals = append(cl.heals, func() { p.Heal(); revive(s) })
+	cl.cuts = append(cl.cuts, func() func() {
 		p.Refuse()
 		p.Reset()
 		return p.Heal
 	})
 
 	for _, f := range []fault{
-		{name: "connections reset", do: func(b *blow) { p.Reset(); b.wait(); p.Reset() }},
-		{name: "connections refused", do: func(b *blow) { p.Refuse(); b.wait() }},
-		{name: "black hole", do: func(b *blow) { p.BlackHole(); b.wait(); p.Heal(); p.Reset() }},
-		{name: "latency", do: func(b *blow) { p.Delay(between(b.Rand, time.Millisecond, 150*time.Millisecond)); b.wait() }},
-		{name: "replies lost", do: func(b *blow) { lose(b, p.LoseReply) }},
-		{name: "requests lost", do: func(b *blow) { lose(b, p.LoseRequest) }},
-		{name: "server frozen", do: func(b *blow) { s.Freeze(); b.wait(); s.Thaw() }},
-		{name: "server killed", forgets: forgets, do: func(b *blow) {
+		{name: "connections reset", do: func(inj *injection) { p.Reset(); inj.wait(); p.Reset() }},
+		{name: "connections refused", do: func(inj *injection) { p.Refuse(); inj.wait() }},
+		{name: "black hole", do: func(inj *injection) { p.BlackHole(); inj.wait(); p.Heal(); p.Reset() }},
+		{name: "latency", do: func(inj *injection) { p.Delay(between(inj.Rand, time.Millisecond, 150*time.Millisecond)); inj.wait() }},
+		{name: "replies lost", do: func(inj *injection) { lose(inj, p.LoseReply) }},
+		{name: "requests lost", do: func(inj *injection) { lose(inj, p.LoseRequest) }},
+		{name: "server frozen", do: func(inj *injection) { s.Freeze(); inj.wait(); s.Thaw() }},
+		{name: "server killed", losesData: losesData, do: func(inj *injection) {
 			s.Kill()
-			b.wait()
-			if s.Restart(); forgets {
-				a.g.init(a.url)
+			inj.wait()
+			if s.Restart(); losesData {
+				cl.trial.init(cl.url)
 			}
 		}},
 	} {
 		if n > 1 {
 			f.name = fmt.Sprintf("one of %d: %s", n, f.name)
 		}
-		a.faults = append(a.faults, fault{name: f.name, forgets: f.forgets, do: func(b *blow) { defer p.Heal(); f.do(b) }})
+		cl.faults = append(cl.faults, fault{name: f.name, losesData: f.losesData, do: func(inj *injection) { defer p.Heal(); f.do(inj) }})
 	}
 }
 
 // outage makes the store unavailable to all clients for the given time.
-func (a *arena) outage(length time.Duration) {
-	for _, cut := range a.cuts {
+func (cl *cluster) outage(length time.Duration) {
+	for _, cut := range cl.cuts {
 		mend := cut()
 		defer mend()
 	}
@@ -100,11 +100,11 @@ func (a *arena) outage(length time.Duration) {
 
 // lose drops the next 1 to 10 requests or replies by calling drop. Each loss also closes the
 // connection with a probability of one half.
-func lose(b *blow, how func(string, testserver.After) func() bool) {
-	for range 1 + b.IntN(10) {
-		how("", testserver.After(b.IntN(2)))
+func lose(inj *injection, drop func(string, testserver.After) func() bool) {
+	for range 1 + inj.IntN(10) {
+		drop("", testserver.After(inj.IntN(2)))
 	}
-	b.wait()
+	inj.wait()
 }
 
 // revive restarts s if it was killed, and otherwise thaws it.

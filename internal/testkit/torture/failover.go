@@ -28,39 +28,39 @@ const (
 	asFallback     = "the store is the fallback"
 	silentFallback = "a store is down"
 	changedConfig  = "the config has changed"
-	besideStray    = "a stray process survives" // the job kills lockrun; the guard must wait for an escaped process
+	withStray      = "a stray process survives" // the job kills lockrun; the guard must wait for an escaped process
 )
 
 // newFailover returns the plan of the run that is killed.
 func newFailover(worker, n int, r *rand.Rand) plan {
-	settings := []string{oneStore, ownStoreFirst, asFallback, silentFallback, changedConfig, besideStray}
+	settings := []string{oneStore, ownStoreFirst, asFallback, silentFallback, changedConfig, withStray}
 
 	return plan{
 		key: fmt.Sprintf("%s-%d-%d", failover, worker, n), host: worker, setting: settings[r.IntN(len(settings))],
 		slots: 1, ttl: failoverTTL, work: 20 * time.Second, mode: "script",
-		harm: harm{kind: failover, after: between(r, 0, 300*time.Millisecond)},
+		fault: runFault{kind: failover, after: between(r, 0, 300*time.Millisecond)},
 	}
 }
 
 // prepareFailover sets the options, and creates the files, that p.setting requires.
-func (g *game) prepareFailover(p *plan) {
-	switch own := "sqlite://" + filepath.Join(g.dir, p.key+".db"); p.setting {
+func (tr *trial) prepareFailover(p *plan) {
+	switch own := "sqlite://" + filepath.Join(tr.dir, p.key+".db"); p.setting {
 	case ownStoreFirst:
-		p.options = []string{"-b", own, "-b", g.arena.url}
+		p.options = []string{"-b", own, "-b", tr.cluster.url}
 	case asFallback:
-		p.options = []string{"-b", own, "--on-unavailable", "fallback", "--fallback", g.arena.url}
+		p.options = []string{"-b", own, "--on-unavailable", "fallback", "--fallback", tr.cluster.url}
 	case silentFallback:
-		p.options = []string{"--on-unavailable", "fallback", "--fallback", "redis://" + g.silent.Addr().String()}
+		p.options = []string{"--on-unavailable", "fallback", "--fallback", "redis://" + tr.silent.Addr().String()}
 	case changedConfig:
-		p.options = []string{"--config", g.configure(p.key, g.arena.url), "-b", "prod"}
-	case besideStray:
+		p.options = []string{"--config", tr.configure(p.key, tr.cluster.url), "-b", "prod"}
+	case withStray:
 		p.mode = "stray"
 	}
 }
 
 // configure writes the config file of a key, and returns its path.
-func (g *game) configure(key, url string) string {
-	path := filepath.Join(g.dir, key+".toml")
+func (tr *trial) configure(key, url string) string {
+	path := filepath.Join(tr.dir, key+".toml")
 	if err := os.WriteFile(path, fmt.Appendf(nil, "[backends.prod]\nurl = %q\n", url), 0o600); err != nil {
 		panic(err)
 	}
@@ -69,37 +69,37 @@ func (g *game) configure(key, url string) string {
 
 // listenSilently returns a listener that simulates an unresponsive store: connections succeed, but
 // get no response.
-func (g *game) listenSilently() net.Listener {
+func (tr *trial) listenSilently() net.Listener {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		g.t.Fatalf("%v", err)
+		tr.t.Fatalf("%v", err)
 	}
 
-	g.t.Cleanup(func() { _ = l.Close() })
+	tr.t.Cleanup(func() { _ = l.Close() })
 	return l
 }
 
 // failOver kills r's lockrun while a successor waits for the key, and returns when the successor
 // has exited.
-func (g *game) failOver(r *run, lockrun *os.Process) {
+func (tr *trial) failOver(r *run, lockrun *os.Process) {
 	next := plan{key: r.key, host: r.host, options: r.options, follows: r.n,
 		slots: 1, ttl: failoverTTL, wait: failoverWait, mode: "plain", work: 20 * time.Millisecond}
 
 	if r.setting == changedConfig {
 		next.options = nil
-		g.configure(r.key, "sqlite://"+filepath.Join(g.dir, "wrong.db"))
+		tr.configure(r.key, "sqlite://"+filepath.Join(tr.dir, "wrong.db"))
 	}
 	if r.mode != "stray" {
-		time.AfterFunc(r.harm.after, func() { _ = lockrun.Kill() })
+		time.AfterFunc(r.fault.after, func() { _ = lockrun.Kill() })
 	}
 
-	g.contend(next)
+	tr.contend(next)
 }
 
 // checkFailover reports a successor that was skipped after its predecessor was killed. A concurrent
 // store fault or another run's stray process excuses the skip, because either can prevent the guard
 // from releasing the lease.
-func (k *checker) succession(next *run) {
+func (k *checker) checkFailover(next *run) {
 	killed := &k.runs[next.follows-1]
 	if next.code != 75 || killed.code != 137 {
 		return
@@ -114,6 +114,6 @@ func (k *checker) succession(next *run) {
 	}
 
 	if !slices.ContainsFunc(k.windows, fault) && !slices.ContainsFunc(k.runs, otherStray) {
-		k.wrong(ruleFailover, killed.setting, killed, next)
+		k.violated(ruleFailover, killed.setting, killed, next)
 	}
 }

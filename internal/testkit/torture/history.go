@@ -12,9 +12,9 @@ import (
 
 // historyRecord is a record that lockrun history printed, with the time at which that command was
 // started.
-type shown struct {
+type historyRecord struct {
 	backends.Record
-	askedAt time.Duration
+	requestedAt time.Duration
 }
 
 // holder returns the --holder name that identifies r in the history.
@@ -51,7 +51,7 @@ func (r *run) reportedLate() bool {
 
 // compareHistory compares the output of lockrun history with what the jobs actually did.
 func (k *checker) compareHistory() {
-	records := map[string][]shown{}
+	records := map[string][]historyRecord{}
 	for _, record := range k.history {
 		records[record.Holder] = append(records[record.Holder], record)
 	}
@@ -63,24 +63,24 @@ func (k *checker) compareHistory() {
 	}
 }
 
-func (k *checker) compareRecords(r *run, records []shown) {
+func (k *checker) compareRecords(r *run, records []historyRecord) {
 	outcome, recorded := r.confirmed(), false
 
 	for _, record := range records {
 		recorded = recorded || record.Outcome == outcome
-		awaitsReport := record.Outcome == backends.Crashed && r.reportedLate() && record.askedAt < r.ended
+		awaitsReport := record.Outcome == backends.Crashed && r.reportedLate() && record.requestedAt < r.ended
 
 		switch {
 		case record.Outcome == backends.Succeeded && (r.job == nil || r.job.wrote == 0 || r.mode == "failing"):
-			k.wrong(ruleHistory, "the run is recorded as a success, but the job did not succeed", r)
+			k.violated(ruleHistory, "the run is recorded as a success, but the job did not succeed", r)
 		case awaitsReport:
 		case outcome != "" && record.Token == r.job.token && record.Outcome != outcome && !k.lostSince(r, false):
-			k.wrong(ruleHistory, fmt.Sprintf("%s was shown as %s at %v, and lockrun exited at %v", outcome, record.Outcome, record.askedAt, r.ended), r)
+			k.violated(ruleHistory, fmt.Sprintf("%s was shown as %s at %v, and lockrun exited at %v", outcome, record.Outcome, record.requestedAt, r.ended), r)
 		}
 	}
 
 	if k.wholeHistory && outcome != "" && !recorded && !k.lostSince(r, true) {
-		k.wrong(ruleHistory, fmt.Sprintf("%s is not recorded", outcome), r)
+		k.violated(ruleHistory, fmt.Sprintf("%s is not recorded", outcome), r)
 	}
 }
 
@@ -88,7 +88,7 @@ func (k *checker) compareRecords(r *run, records []shown) {
 // forget and prune count as such faults.
 func (k *checker) lostSince(r *run, cleaning bool) bool {
 	return slices.ContainsFunc(k.windows, func(w window) bool {
-		return (w.forgets || cleaning && w.dropsHistory) && w.hits(r.key) && r.began <= cmp.Or(w.to, k.now)+k.slack
+		return (w.losesData || cleaning && w.dropsHistory) && w.hits(r.key) && r.began <= cmp.Or(w.to, k.now)+k.slack
 	})
 }
 

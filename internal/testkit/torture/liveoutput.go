@@ -18,9 +18,9 @@ func bypassCapture(cmd *exec.Cmd, reports *os.File) {
 
 // contendWithLongJobs runs jobs that last long enough for a periodic snapshot. They have their own key, because they would
 // starve the short jobs.
-func (g *game) contendWithLongJobs(r *rand.Rand) {
-	for g.rest(100 * time.Millisecond) {
-		g.contend(plan{
+func (tr *trial) contendWithLongJobs(r *rand.Rand) {
+	for tr.sleep(100 * time.Millisecond) {
+		tr.contend(plan{
 			key: "live-output", slots: 1, mode: "plain", liveOutput: true,
 			ttl: 6 * time.Second, wait: 3 * time.Second, work: between(r, 10*time.Second, 13*time.Second),
 		})

@@ -41,7 +41,7 @@ type options struct {
 }
 
 func main() {
-	o := &options{config: config{harmed: 20, longJobs: 2, failovers: 2, timeout: 2 * time.Second, slack: 2 * time.Second, leisure: time.Second,
+	o := &options{config: config{faultPercent: 20, longJobs: 2, failovers: 2, timeout: 2 * time.Second, slack: 2 * time.Second, operatorDelay: time.Second,
 		ttls: []time.Duration{300 * time.Millisecond, 500 * time.Millisecond, time.Second, 2 * time.Second}}}
 	flag.StringVar(&o.on, "on", "", "comma-separated stores to test (default all)")
 	flag.Uint64Var(&o.seed, "seed", rand.Uint64N(1_000_000)+1, "random seed for the runs and faults")
@@ -49,7 +49,7 @@ func main() {
 	flag.IntVar(&o.grants, "grants", 5000, "number of jobs to start on each store")
 	flag.DurationVar(&o.atMost, "for", time.Hour, "time limit for each store")
 	flag.IntVar(&o.workers, "workers", 8, "number of concurrent runs")
-	flag.StringVar(&o.only, "fault", "", "inject only the store faults whose name contains this text; \"none\" disables them")
+	flag.StringVar(&o.faultFilter, "fault", "", "inject only the store faults whose name contains this text; \"none\" disables them")
 	flag.StringVar(&o.source, "source", ".", "directory of lockrun's source code")
 	flag.BoolVar(&o.mixed, "mixed", false, "run earlier releases on a third of the hosts")
 	flag.BoolVar(&o.mutants, "mutants", false, "build lockrun with deliberate bugs, and check that each is detected")
@@ -73,7 +73,7 @@ func (o *options) run() (code int, err error) {
 	}
 	fmt.Printf("seed %d\n", o.seed)
 	if o.mutants {
-		return o.findMutants()
+		return o.testMutants()
 	}
 	if o.lockrun, err = o.buildLockrun(sandbox.WrongClock); err != nil {
 		return 2, err
@@ -88,7 +88,7 @@ func (o *options) run() (code int, err error) {
 		if o.on != "" && !slices.Contains(strings.Split(o.on, ","), s.name) {
 			continue
 		}
-		r, err := perform(func(t testserver.TB) *report { return play(t, o.config, s) })
+		r, err := runStandalone(func(t testserver.TB) *report { return runTrial(t, o.config, s) })
 		if err != nil {
 			fmt.Printf("\n%s: the harness itself FAILED: %v\n", s.name, err)
 			code = 2
@@ -103,7 +103,7 @@ func (o *options) run() (code int, err error) {
 }
 
 // runStandalone runs one trial outside of go test.
-func perform(game func(testserver.TB) *report) (r *report, err error) {
-	err = testserver.Run(func(t testserver.TB) { r = game(t) })
+func runStandalone(f func(testserver.TB) *report) (r *report, err error) {
+	err = testserver.Run(func(t testserver.TB) { r = f(t) })
 	return r, err
 }

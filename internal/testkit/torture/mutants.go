@@ -25,30 +25,30 @@ type mutant struct {
 	edits []edit
 	rules []string // the mutant is detected if any of these is violated
 
-	leisure time.Duration // overrides config.operatorDelay if nonzero
+	operatorDelay time.Duration // overrides config.operatorDelay if nonzero
 }
 
 type edit struct{ file, from, to string }
 
 // testMutants builds and tests each selected mutant. code is 1 if any of them goes undetected.
-func (o *options) findMutants() (code int, err error) {
+func (o *options) testMutants() (code int, err error) {
 	for _, m := range mutants {
 		if !strings.Contains(m.name, o.mutant) || o.on != "" && !strings.Contains(o.on, m.store) {
 			continue
 		}
-		r, err := perform(func(t testserver.TB) *report { return m.play(t, o.config, o.builder) })
-		if err = errors.Join(err, m.found(r)); err != nil {
+		r, err := runStandalone(func(t testserver.TB) *report { return m.runTrial(t, o.config, o.builder) })
+		if err = errors.Join(err, m.checkDetected(r)); err != nil {
 			code = 1
 		}
-		fmt.Printf("%s, on %s: %v\n", m.name, m.store, cmp.Or(err, errFound))
+		fmt.Printf("%s, on %s: %v\n", m.name, m.store, cmp.Or(err, errDetected))
 	}
 	return code, nil
 }
 
-var errFound = errors.New("detected")
+var errDetected = errors.New("detected")
 
 // runTrial builds the mutant, and tests it until it is detected or the trial reaches a limit.
-func (m *mutant) play(t testserver.TB, c config, b builder) *report {
+func (m *mutant) runTrial(t testserver.TB, c config, b builder) *report {
 	dir, err := os.MkdirTemp(b.dir, "mutant-")
 	if err != nil {
 		t.Fatalf("%v", err)
@@ -61,16 +61,16 @@ func (m *mutant) play(t testserver.TB, c config, b builder) *report {
 	if err != nil {
 		t.Fatalf("%v", err)
 	}
-	c.only, c.harmed, c.rules, c.crowded, c.atMost = m.fault, 50, m.rules, m.rules[0] == ruleOverlap, 4*time.Minute
+	c.faultFilter, c.faultPercent, c.rules, c.crowded, c.atMost = m.fault, 50, m.rules, m.rules[0] == ruleOverlap, 4*time.Minute
 	c.timeout = 700 * time.Millisecond // short, so that brief faults cause errors
 	c.key, c.failovers = m.key, 0
-	c.leisure = cmp.Or(m.leisure, c.leisure)
+	c.operatorDelay = cmp.Or(m.operatorDelay, c.operatorDelay)
 	i := slices.IndexFunc(stores, func(s store) bool { return s.name == m.store })
-	return play(t, c, stores[i])
+	return runTrial(t, c, stores[i])
 }
 
 // checkDetected returns nil if r contains a violation of one of the mutant's rules.
-func (m *mutant) found(r *report) error {
+func (m *mutant) checkDetected(r *report) error {
 	if r == nil || !slices.ContainsFunc(r.violations, func(v violation) bool { return slices.Contains(m.rules, v.rule) }) {
 		return fmt.Errorf("NOT DETECTED: %v", r)
 	}

@@ -48,10 +48,10 @@ var mutants = []mutant{
 		{"internal/client/holder/stores.go", `i > 0 && slot != r.FirstSlot`, `false`},
 	}},
 	{name: "additional keys are not shared between jobs", store: "redis", fault: "none", key: overlappingSets, rules: []string{ruleOverlap}, edits: []edit{
-		{"internal/client/holder/additional.go", `Key: f.key.Name, Slots: f.key.Slots,`, `Key: f.key.Name + r.Key, Slots: f.key.Slots,`},
+		{"internal/client/holder/additional.go", `Key: k.key.Name, Slots: k.key.Slots,`, `Key: k.key.Name + r.Key, Slots: k.key.Slots,`},
 	}},
 	{name: "the fallback is not held too", store: "sqlite", fault: "none", key: withFallback, rules: []string{ruleOverlap}, edits: []edit{
-		{"internal/client/storeset/acquisition.go", `stores = append(stores, holder.Advisory(store, BesideNote+c.Set.Name(), c.fallbackDown))`, ``},
+		{"internal/client/storeset/acquisition.go", `stores = append(stores, holder.Advisory(store, BesideNote+a.Set.Name(), a.fallbackDown))`, ``},
 	}},
 	{name: "a release gives up early", store: "redis", fault: "outage", rules: []string{ruleRelease}, edits: []edit{
 		{"internal/client/holder/report.go", `r.mayBeLate() && !shutDown`, `shutDown`},
@@ -65,7 +65,7 @@ var mutants = []mutant{
 	{name: "a failure is recorded as a success", store: "sqlite", fault: "none", rules: []string{ruleHistory}, edits: []edit{
 		{"command.go", `Failed: t.Code != 0,`, `Failed: t.Code < 0,`},
 	}},
-	{name: "a holder that has left looks crashed", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleHistory}, edits: []edit{
+	{name: "a holder that has left looks crashed", store: "sqlite", fault: "none", key: "hot-a", operatorDelay: 50 * time.Millisecond, rules: []string{ruleHistory}, edits: []edit{
 		{"lease/internal/history/reporter.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; backends.Sleep(ctx, 1e8)`},
 		{"lease/internal/history/reporter.go", `if len(dead) > 0 {`, `if false {`},
 	}},
@@ -79,10 +79,10 @@ var mutants = []mutant{
 				return err
 			})`},
 	}},
-	{name: "a standby repeats a failure", store: "sqlite", fault: "none", key: "standby", leisure: time.Hour, rules: []string{ruleStandby}, edits: []edit{
+	{name: "a standby repeats a failure", store: "sqlite", fault: "none", key: "standby", operatorDelay: time.Hour, rules: []string{ruleStandby}, edits: []edit{
 		{"lease/internal/state/run_state.go", `if r.Standby && !r.Rerun {`, `if false {`},
 	}},
-	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", leisure: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
+	{name: "forget removes a lease", store: "sqlite", fault: "none", key: "hot-a", operatorDelay: 50 * time.Millisecond, rules: []string{ruleOverlap}, edits: []edit{
 		{"lease/internal/cleanup/forget.go", `d.IgnorePauses()`, `d.Slots, d.Queue = nil, state.QueueNote{}`},
 	}},
 	{name: "prune removes what is in use", store: "sqlite", fault: "none", key: "tick", rules: []string{ruleOnce, ruleOverlap}, edits: []edit{

@@ -24,7 +24,7 @@ type plan struct {
 	work    time.Duration
 	clock   time.Duration // offset of the host's clock
 	mode    string        // the job's MODE argument; see job/main.go
-	harm    harm
+	fault   runFault
 	setting string // the configuration of a failover run
 	follows int    // in a failover's successor, the number of the killed run
 
@@ -32,7 +32,7 @@ type plan struct {
 }
 
 // runFault is a fault to inject into one run.
-type harm struct {
+type runFault struct {
 	kind   string        // "" for none
 	after  time.Duration // delay after the job starts
 	length time.Duration // duration of a temporary fault
@@ -40,17 +40,17 @@ type harm struct {
 
 // runFaultWeights gives each kind's percentage of the runs that get a fault. The weights must add
 // up to 100.
-var harms = map[string]int{
-	killRun: 14, stopRun: 18, killJob: 10, stopJob: 6, killBoth: 10, stopBoth: 10, freezeTree: 8, storm: 10, killGuard: 6, askToStop: 8,
+var runFaultWeights = map[string]int{
+	killRun: 14, freezeRun: 18, killJob: 10, freezeJob: 6, killBoth: 10, freezeBoth: 10, freezeTree: 8, storm: 10, killGuard: 6, askToStop: 8,
 }
 
 const (
 	killRun    = "kill -9 lockrun"
-	stopRun    = "send SIGSTOP to lockrun"
+	freezeRun  = "send SIGSTOP to lockrun"
 	killJob    = "kill -9 job"
-	stopJob    = "send SIGSTOP to job"
+	freezeJob  = "send SIGSTOP to job"
 	killBoth   = "kill -9 both"
-	stopBoth   = "send SIGSTOP to both"
+	freezeBoth = "send SIGSTOP to both"
 	freezeTree = "freeze whole tree"
 	storm      = "signal storm"
 	killGuard  = "kill -9 guard"
@@ -148,10 +148,10 @@ func (c *config) newPlan(worker, n int) plan {
 	case 2, 3, 4:
 		p.mode = "failing"
 	}
-	if r.IntN(100) < c.harmed {
-		p.beHarmed(r)
+	if r.IntN(100) < c.faultPercent {
+		p.pickFault(r)
 	}
-	if p.harm.kind == killJob && !p.older.basic {
+	if p.fault.kind == killJob && !p.older.lacksFleet {
 		p.mode = "script"
 	}
 	p.liveOutput = p.older.program == "" && r.IntN(4) == 0
@@ -179,7 +179,7 @@ func (c *config) pickKey(r *rand.Rand) (sharedKey, bool) {
 func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 	p.key = s.key
 	p.slots = s.slots
-	if s.fleet && p.older.basic {
+	if s.fleet && p.older.lacksFleet {
 		p.older = release{}
 	}
 	if s.runIDs {
@@ -193,7 +193,7 @@ func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 		p.pickSet(r)
 	case s.key == "standby":
 		p.options = []string{"--standby", "3s"}
-	case s.key == "replaced" && !p.older.basic:
+	case s.key == "replaced" && !p.older.lacksFleet:
 		p.options = []string{"--replace"}
 	case s.key == "alone-or-not" && r.IntN(2) == 0:
 		p.slots = 1
@@ -201,13 +201,13 @@ func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 }
 
 func (p *plan) pickSet(r *rand.Rand) {
-	order, further := r.Perm(len(keysOfSets)), r.IntN(3)
+	order, additional := r.Perm(len(keysOfSets)), r.IntN(3)
 	if p.older.program != "" {
-		further = 0
+		additional = 0
 	}
 
 	p.key = keysOfSets[order[0]]
-	for _, i := range order[1 : 1+further] {
+	for _, i := range order[1 : 1+additional] {
 		p.with = append(p.with, keysOfSets[i])
 		p.options = append(p.options, "--with", keysOfSets[i])
 	}
@@ -216,25 +216,25 @@ func (p *plan) pickSet(r *rand.Rand) {
 // isHitBy reports whether w affects any of the run's keys.
 func (p *plan) isHitBy(w window) bool { return w.hits(p.key) || slices.ContainsFunc(p.with, w.hits) }
 
-func (p *plan) beHarmed(r *rand.Rand) {
+func (p *plan) pickFault(r *rand.Rand) {
 	// A freeze lasts between 0.1 and 2.5 TTLs, so some leases survive it and others expire.
 	at := r.IntN(100)
-	for _, kind := range sorted(harms) {
-		if at -= harms[kind]; at < 0 {
-			p.harm = harm{kind, between(r, 0, 20*time.Millisecond), between(r, p.ttl/10, p.ttl*5/2)}
+	for _, kind := range sorted(runFaultWeights) {
+		if at -= runFaultWeights[kind]; at < 0 {
+			p.fault = runFault{kind, between(r, 0, 20*time.Millisecond), between(r, p.ttl/10, p.ttl*5/2)}
 			break
 		}
 	}
 	// Half of the faults occur within 20 ms of the job's start, and the rest within one TTL.
 	if r.IntN(2) == 0 {
-		p.harm.after = between(r, 0, p.ttl)
+		p.fault.after = between(r, 0, p.ttl)
 	}
-	p.work = max(p.work, p.harm.after+p.ttl/4) // the job must outlast the injection
-	if kind := p.harm.kind; kind == stopRun || kind == stopBoth || kind == freezeTree {
-		p.work = max(p.work, p.harm.after+p.harm.length)
+	p.work = max(p.work, p.fault.after+p.ttl/4) // the job must outlast the injection
+	if kind := p.fault.kind; kind == freezeRun || kind == freezeBoth || kind == freezeTree {
+		p.work = max(p.work, p.fault.after+p.fault.length)
 	}
-	if p.harm.kind == askToStop || p.key == "replaced" {
-		p.work = max(p.work, p.harm.after+6*time.Second) // long enough to notice the request
+	if p.fault.kind == askToStop || p.key == "replaced" {
+		p.work = max(p.work, p.fault.after+6*time.Second) // long enough to notice the request
 	}
 }
 

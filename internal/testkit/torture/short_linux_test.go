@@ -39,13 +39,13 @@ func TestTorture(t *testing.T) {
 		t.Fatal(err)
 	}
 	// With a shorter TTL, two jobs would overlap if a busy machine scheduled a guard 30 ms late.
-	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, harmed: 25,
-		older: older, ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, leisure: time.Second}
+	c := config{lockrun: program, job: job, seed: 1, grants: 150, atMost: 12 * time.Second, workers: 4, faultPercent: 25,
+		older: older, ttls: []time.Duration{time.Second, 2 * time.Second}, timeout: 2 * time.Second, slack: 5 * time.Second, operatorDelay: time.Second}
 
 	for _, s := range stores[:2] {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
-			r := play(t, c, s)
+			r := runTrial(t, c, s)
 			if t.Log(r); len(r.violations) > 0 || r.granted == 0 {
 				t.Fail()
 			}
@@ -56,7 +56,7 @@ func TestTorture(t *testing.T) {
 		c := c
 		c.older = nil
 		c.grants, c.workers, c.slack = 10_000, 6, time.Second
-		if err := mutants[0].found(mutants[0].play(t, c, b)); err != nil {
+		if err := mutants[0].checkDetected(mutants[0].runTrial(t, c, b)); err != nil {
 			t.Error(err)
 		}
 	})

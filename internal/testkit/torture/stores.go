@@ -27,60 +27,60 @@ import (
 type store struct {
 	name  string
 	open  backends.OpenFunc
-	build func(t testserver.TB, g *game) *arena
+	build func(t testserver.TB, tr *trial) *cluster
 }
 
 // stores lists the stores that can be tested. Each build function starts the servers, or skips the
 // trial if they are not installed.
 var stores = []store{
-	{"sqlite", sqlite.Open, sqliteArena},
-	{"redis", redis.Open, func(t testserver.TB, g *game) *arena {
+	{"sqlite", sqlite.Open, sqliteCluster},
+	{"redis", redis.Open, func(t testserver.TB, tr *trial) *cluster {
 		r := testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
-		return behind(&arena{url: r.URL()}, t, false, r)
+		return addProxies(&cluster{url: r.URL()}, t, false, r)
 	}},
-	{"redis-quorum", quorum.Of(redis.Open), func(t testserver.TB, g *game) *arena {
+	{"redis-quorum", quorum.Of(redis.Open), func(t testserver.TB, tr *trial) *cluster {
 		q := testserver.StartQuorum(t, 3, testserver.RedisConfig{Persist: true})
-		return behind(&arena{url: q.URL()}, t, false, q.Servers...)
+		return addProxies(&cluster{url: q.URL()}, t, false, q.Servers...)
 	}},
-	{"redis-sentinel", redis.Open, sentinelArena},
-	{"redis-cluster", redis.Open, clusterArena},
-	{"mariadb", sqldb.Open, func(t testserver.TB, g *game) *arena {
+	{"redis-sentinel", redis.Open, sentinelCluster},
+	{"redis-cluster", redis.Open, redisCluster},
+	{"mariadb", sqldb.Open, func(t testserver.TB, tr *trial) *cluster {
 		m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
-		return behind(&arena{url: m.URL()}, t, false, m)
+		return addProxies(&cluster{url: m.URL()}, t, false, m)
 	}},
-	{"postgres", sqldb.Open, func(t testserver.TB, g *game) *arena {
+	{"postgres", sqldb.Open, func(t testserver.TB, tr *trial) *cluster {
 		p := testserver.StartPostgres(t, testserver.PostgresConfig{})
-		return behind(&arena{url: p.URL()}, t, false, p)
+		return addProxies(&cluster{url: p.URL()}, t, false, p)
 	}},
-	{"kafka", kafka.Open, kafkaArena},
-	{"zookeeper", zookeeper.Open, func(t testserver.TB, g *game) *arena {
+	{"kafka", kafka.Open, kafkaCluster},
+	{"zookeeper", zookeeper.Open, func(t testserver.TB, tr *trial) *cluster {
 		e := testserver.StartEnsemble(t, voters, testserver.ZooKeeperConfig{})
 		// A server that crashes while it follows a new leader can lose committed writes
 		// (ZOOKEEPER-4646).
-		a := behind(&arena{url: e.URL("/torture")}, t, true, e.Servers...)
-		a.faults = append(a.faults, fault{name: "one node deleted", forgets: true, oneKey: true, do: func(b *blow) {
-			_ = e.Servers[0].DeleteAll("/torture/k/" + b.key) // fails if the key is written concurrently
+		cl := addProxies(&cluster{url: e.URL("/torture")}, t, true, e.Servers...)
+		cl.faults = append(cl.faults, fault{name: "one node deleted", losesData: true, oneKey: true, do: func(inj *injection) {
+			_ = e.Servers[0].DeleteAll("/torture/k/" + inj.key) // fails if the key is written concurrently
 		}})
-		return a
+		return cl
 	}},
-	{"etcd", etcd.Open, func(t testserver.TB, g *game) *arena {
-		g.wholeSeconds()
+	{"etcd", etcd.Open, func(t testserver.TB, tr *trial) *cluster {
+		tr.wholeSeconds()
 		servers := testserver.StartEtcds(t, voters, nil)
-		return behind(&arena{url: "etcd://" + addrs(servers) + "/torture"}, t, false, servers...)
+		return addProxies(&cluster{url: "etcd://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
-	{"firestore", firestore.Open, func(t testserver.TB, g *game) *arena {
+	{"firestore", firestore.Open, func(t testserver.TB, tr *trial) *cluster {
 		f := testserver.StartFirestore(t)
-		return behind(&arena{url: f.URL("torture")}, t, true, f)
+		return addProxies(&cluster{url: f.URL("torture")}, t, true, f)
 	}},
-	{"s3", objects.Open, cloudArena("s3://torture?endpoint=http://$ADDR")},
-	{"gs", objects.Open, cloudArena("gs://torture?endpoint=http://$ADDR")},
-	{"azblob", objects.Open, cloudArena("azblob://devstoreaccount1/torture?endpoint=http://$ADDR/devstoreaccount1")},
-	{"dynamodb", dynamo.Open, cloudArena("dynamodb://torture?endpoint=http://$ADDR")},
-	{"kubernetes", kubernetes.Open, kubernetesArena},
-	{"nats", nats.Open, func(t testserver.TB, g *game) *arena {
-		g.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // an election takes up to 9 s
+	{"s3", objects.Open, cloudEmulator("s3://torture?endpoint=http://$ADDR")},
+	{"gs", objects.Open, cloudEmulator("gs://torture?endpoint=http://$ADDR")},
+	{"azblob", objects.Open, cloudEmulator("azblob://devstoreaccount1/torture?endpoint=http://$ADDR/devstoreaccount1")},
+	{"dynamodb", dynamo.Open, cloudEmulator("dynamodb://torture?endpoint=http://$ADDR")},
+	{"kubernetes", kubernetes.Open, kubernetesCluster},
+	{"nats", nats.Open, func(t testserver.TB, tr *trial) *cluster {
+		tr.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // an election takes up to 9 s
 		servers := testserver.StartNATSCluster(t, voters)
-		return behind(&arena{url: "nats://" + addrs(servers) + "/torture"}, t, false, servers...)
+		return addProxies(&cluster{url: "nats://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
 }
 
@@ -88,7 +88,7 @@ var stores = []store{
 const voters = 3
 
 // wholeSeconds selects longer TTLs, for a store whose clock has a resolution of one second.
-func (g *game) wholeSeconds() { g.ttls = []time.Duration{5 * time.Second, 8 * time.Second} }
+func (tr *trial) wholeSeconds() { tr.ttls = []time.Duration{5 * time.Second, 8 * time.Second} }
 
 func addrs[S server](servers []S) string {
 	var all []string
@@ -99,86 +99,86 @@ func addrs[S server](servers []S) string {
 }
 
 // cloudEmulator returns a build function that starts the emulator for url's scheme.
-func cloudArena(url string) func(t testserver.TB, g *game) *arena {
-	return func(t testserver.TB, g *game) *arena {
-		g.wholeSeconds()
+func cloudEmulator(url string) func(t testserver.TB, tr *trial) *cluster {
+	return func(t testserver.TB, tr *trial) *cluster {
+		tr.wholeSeconds()
 		os.Setenv("AWS_ACCESS_KEY_ID", "id")
 		os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
 		os.Setenv("AZURE_STORAGE_KEY", testserver.AzureKey)
 		scheme, _, _ := strings.Cut(url, ":")
 		s := testserver.StartCloud(t, scheme)
-		return behind(&arena{url: strings.Replace(url, "$ADDR", s.Addr(), 1)}, t, true, s)
+		return addProxies(&cluster{url: strings.Replace(url, "$ADDR", s.Addr(), 1)}, t, true, s)
 	}
 }
 
-func kafkaArena(t testserver.TB, g *game) *arena {
+func kafkaCluster(t testserver.TB, tr *trial) *cluster {
 	// Clients connect to the addresses that the brokers advertise, so the brokers must advertise
 	// their proxies.
 	c := testserver.StartKafkaCluster(t, voters, testserver.KafkaConfig{Proxied: true})
-	a := &arena{url: c.URL("torture")}
+	cl := &cluster{url: c.URL("torture")}
 	for _, b := range c.Nodes {
-		a.attack(b.Proxy, b, false, len(c.Nodes))
+		cl.addFaults(b.Proxy, b, false, len(c.Nodes))
 	}
-	return a
+	return cl
 }
 
-func kubernetesArena(t testserver.TB, g *game) *arena {
-	g.wholeSeconds()
+func kubernetesCluster(t testserver.TB, tr *trial) *cluster {
+	tr.wholeSeconds()
 	k := testserver.StartKubernetes(t)
 	p := testserver.StartProxy(t, k.Addr())
 	os.Setenv("KUBERNETES_SERVICE_HOST", "")
 	os.Setenv("KUBECONFIG", k.Config("https://"+p.Addr(), testserver.AdminUser))
-	a := &arena{url: "kubernetes://default"}
-	a.attack(p, k, false, 1)
-	return a
+	cl := &cluster{url: "kubernetes://default"}
+	cl.addFaults(p, k, false, 1)
+	return cl
 }
 
 // masterFaults returns the faults of replicated Redis. A failover loses the writes that the master
 // has acknowledged but not yet replicated.
-func masters(master func(key string) *testserver.Redis, failover func(key string), replaced func(key string, old *testserver.Redis)) []fault {
+func masterFaults(master func(key string) *testserver.Redis, failover func(key string), replaced func(key string, old *testserver.Redis)) []fault {
 	return []fault{
-		{name: "failover", forgets: true, do: func(b *blow) { failover(b.key) }},
-		{name: "master killed", forgets: true, do: func(b *blow) {
-			old := master(b.key)
+		{name: "failover", losesData: true, do: func(inj *injection) { failover(inj.key) }},
+		{name: "master killed", losesData: true, do: func(inj *injection) {
+			old := master(inj.key)
 			old.Kill()
-			replaced(b.key, old)
+			replaced(inj.key, old)
 			old.Restart()
 		}},
-		{name: "master frozen briefly", do: func(b *blow) {
-			m := master(b.key)
+		{name: "master frozen briefly", do: func(inj *injection) {
+			m := master(inj.key)
 			m.Freeze()
-			time.Sleep(b.length / 10)
+			time.Sleep(inj.length / 10)
 			m.Thaw()
 		}},
 	}
 }
 
-func sentinelArena(t testserver.TB, g *game) *arena {
+func sentinelCluster(t testserver.TB, tr *trial) *cluster {
 	s := testserver.StartSentinels(t, testserver.SentinelConfig{Redis: testserver.RedisConfig{Persist: true}})
-	return &arena{url: s.URL(), heals: []func(){func() { s.Settled() }}, faults: masters(func(string) *testserver.Redis { return s.Settled() },
+	return &cluster{url: s.URL(), heals: []func(){func() { s.Settled() }}, faults: masterFaults(func(string) *testserver.Redis { return s.Settled() },
 		func(string) { s.Settled(); s.Failover() }, func(_ string, old *testserver.Redis) { s.Replaced(old) })}
 }
 
-func clusterArena(t testserver.TB, g *game) *arena {
+func redisCluster(t testserver.TB, tr *trial) *cluster {
 	c := testserver.StartCluster(t, testserver.RedisConfig{Persist: true})
-	return &arena{url: c.URL(), heals: []func(){c.AwaitGood}, faults: masters(c.MasterOf,
+	return &cluster{url: c.URL(), heals: []func(){c.AwaitGood}, faults: masterFaults(c.MasterOf,
 		func(key string) { c.Failover(key) }, func(key string, old *testserver.Redis) { c.NewMasterOf(key, old) })}
 }
 
-func sqliteArena(t testserver.TB, g *game) *arena {
-	g.skew = 0 // all users of a SQLite file share one clock
-	db := filepath.Join(g.dir, "lockrun.db")
+func sqliteCluster(t testserver.TB, tr *trial) *cluster {
+	tr.skew = 0 // all users of a SQLite file share one clock
+	db := filepath.Join(tr.dir, "lockrun.db")
 	lock := func() func() { return lockStore(db) }
 
-	return &arena{url: "sqlite://" + db, cuts: []func() func(){lock}, faults: []fault{
-		{name: "store files deleted", forgets: true, do: func(*blow) {
+	return &cluster{url: "sqlite://" + db, cuts: []func() func(){lock}, faults: []fault{
+		{name: "store files deleted", losesData: true, do: func(*injection) {
 			for _, suffix := range []string{"", "-wal", "-shm"} {
 				_ = os.Remove(db + suffix)
 			}
 		}},
-		{name: "store locked by another process", do: func(b *blow) {
+		{name: "store locked by another process", do: func(inj *injection) {
 			defer lock()()
-			b.wait()
+			inj.wait()
 		}},
 	}}
 }

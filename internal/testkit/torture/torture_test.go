@@ -21,39 +21,39 @@ func TestChecker(t *testing.T) {
 		want    []string
 	}{
 		"sequential runs":                       {change: func(a, b *run) {}},
-		"overlap":                               {change: meet, want: []string{ruleOverlap}},
-		"overlap with an unknown run":           {change: func(a, b *run) { b.hear("O ") }, want: []string{ruleOverlap}},
-		"overlap, process tree frozen":          {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 20 * ms, 220 * ms} }},
-		"overlap, process tree frozen too late": {change: func(a, b *run) { meet(a, b); a.act = act{freezeTree, 210 * ms, 220 * ms} }, want: []string{ruleOverlap}},
-		"overlap, only lockrun frozen":          {change: func(a, b *run) { meet(a, b); a.act = act{stopRun, 20 * ms, 220 * ms} }, want: []string{ruleOverlap}},
-		"overlap, data lost":                    {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
-		"overlap, store frozen":                 {change: meet, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: false}, want: []string{ruleOverlap}},
-		"overlap, long machine stall":           {change: meet, late: 60 * ms},
-		"overlap, short machine stall":          {change: meet, late: 11 * ms, want: []string{ruleOverlap}},
+		"overlap":                               {change: overlapBriefly, want: []string{ruleOverlap}},
+		"overlap with an unknown run":           {change: func(a, b *run) { b.parseLine("O ") }, want: []string{ruleOverlap}},
+		"overlap, process tree frozen":          {change: func(a, b *run) { overlapBriefly(a, b); a.applied = appliedFault{freezeTree, 20 * ms, 220 * ms} }},
+		"overlap, process tree frozen too late": {change: func(a, b *run) { overlapBriefly(a, b); a.applied = appliedFault{freezeTree, 210 * ms, 220 * ms} }, want: []string{ruleOverlap}},
+		"overlap, only lockrun frozen":          {change: func(a, b *run) { overlapBriefly(a, b); a.applied = appliedFault{freezeRun, 20 * ms, 220 * ms} }, want: []string{ruleOverlap}},
+		"overlap, data lost":                    {change: overlapBriefly, window: window{fault: "x", from: 150 * ms, to: 160 * ms, losesData: true}},
+		"overlap, store frozen":                 {change: overlapBriefly, window: window{fault: "x", from: 150 * ms, to: 160 * ms, losesData: false}, want: []string{ruleOverlap}},
+		"overlap, long machine stall":           {change: overlapBriefly, late: 60 * ms},
+		"overlap, short machine stall":          {change: overlapBriefly, late: 11 * ms, want: []string{ruleOverlap}},
 		"duplicate token":                       {change: func(a, b *run) { b.job.token = a.job.token }, want: []string{ruleToken}},
 		"token decreases across slots":          {change: func(a, b *run) { b.job.token, b.job.slot = 1, "1" }},
-		"token decreases, data lost":            {change: func(a, b *run) { b.job.token = 1 }, window: window{fault: "x", from: 150 * ms, to: 160 * ms, forgets: true}},
+		"token decreases, data lost":            {change: func(a, b *run) { b.job.token = 1 }, window: window{fault: "x", from: 150 * ms, to: 160 * ms, losesData: true}},
 		"an update is lost":                     {change: func(a, b *run) { b.job.wrote = 1 }, want: []string{ruleUpdate}},
 		"a run id succeeds twice":               {change: func(a, b *run) { a.runID, b.runID = "id", "id" }, want: []string{ruleOnce}},
 		"a run id succeeds once":                {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
 		"a skip":                                {change: func(a, b *run) { b.code, b.job = 75, nil }},
 		"a skip without a holder":               {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
-		"a skip by an old release":              {change: func(a, b *run) { b.code, b.job, b.key, b.older.wary = 75, nil, "lonely-1-1", true }},
+		"a skip by an old release":              {change: func(a, b *run) { b.code, b.job, b.key, b.older.skipsAfterOutage = 75, nil, "lonely-1-1", true }},
 		"a job outlives lockrun":                {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
 		"missing failover":                      {change: stranded, window: window{key: "l"}, want: []string{ruleFailover}},
 		"no failover in an outage":              {change: stranded, window: window{fault: "x", from: 50 * ms, to: 160 * ms}},
 
-		"overlap, another key lost":              {change: meet, window: window{to: 160 * ms, forgets: true, key: "l"}, want: []string{ruleOverlap}},
-		"long overlap, data lost":                {change: linger(act{}), window: window{fault: "x", to: 160 * ms, forgets: true}, want: []string{ruleOverlap}},
-		"long overlap, data lost, frozen":        {change: linger(act{stopRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, forgets: true}},
-		"entry lost, no warning":                 {change: meet, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}, want: []string{ruleOverlap}},
-		"entry lost, warning at exit":            {change: meetAndWarn, window: window{fault: "x", to: 160 * ms, forgets: true, key: "k"}},
-		"warning at exit, nothing lost":          {change: meetAndWarn, want: []string{ruleOverlap}},
-		"overlap after forget":                   {change: meet, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
+		"overlap, another key lost":              {change: overlapBriefly, window: window{to: 160 * ms, losesData: true, key: "l"}, want: []string{ruleOverlap}},
+		"long overlap, data lost":                {change: overlapLong(appliedFault{}), window: window{fault: "x", to: 160 * ms, losesData: true}, want: []string{ruleOverlap}},
+		"long overlap, data lost, frozen":        {change: overlapLong(appliedFault{freezeRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, losesData: true}},
+		"entry lost, no warning":                 {change: overlapBriefly, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}, want: []string{ruleOverlap}},
+		"entry lost, warning at exit":            {change: overlapAndWarn, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}},
+		"warning at exit, nothing lost":          {change: overlapAndWarn, want: []string{ruleOverlap}},
+		"overlap after forget":                   {change: overlapBriefly, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
 		"repeat after forget":                    {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
 		"repeat after prune":                     {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
 		"repeat before a late report":            {change: reportedLate(release{}), want: []string{ruleOnce}},
-		"repeat before a late report, pre-1.1.0": {change: reportedLate(release{hasty: true})},
+		"repeat before a late report, pre-1.1.0": {change: reportedLate(release{ignoresLateReports: true})},
 		"stop returns early":                     {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
 		"an accurate history":                    {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
 		"a run is missing":                       {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
@@ -61,15 +61,15 @@ func TestChecker(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := run{n: 1, plan: plan{key: "k", ttl: time.Second}, began: 5 * ms, ended: 100 * ms, gone: 100 * ms,
-				job: &life{token: 5, slot: "0", start: 10 * ms, seen: 90 * ms, wrote: 1, wroteAt: 90 * ms}}
+				job: &jobReport{token: 5, slot: "0", start: 10 * ms, seen: 90 * ms, wrote: 1, wroteAt: 90 * ms}}
 			b := run{n: 2, plan: plan{key: "k", ttl: time.Second}, began: 195 * ms, ended: 300 * ms, gone: 300 * ms,
-				job: &life{token: 6, slot: "0", start: 200 * ms, seen: 290 * ms, wrote: 2, wroteAt: 290 * ms}}
+				job: &jobReport{token: 6, slot: "0", start: 200 * ms, seen: 290 * ms, wrote: 2, wroteAt: 290 * ms}}
 			c.change(&a, &b)
-			k := &checker{runs: []run{a, b}, windows: []window{c.window}, late: []delay{{210 * ms, c.late}}, now: time.Minute}
+			k := &checker{runs: []run{a, b}, windows: []window{c.window}, stalls: []stall{{210 * ms, c.late}}, now: time.Minute}
 			for i, outcome := range c.history {
 				k.wholeHistory = true
 				record := backends.Record{Holder: k.runs[i].holder(), Token: k.runs[i].job.token, Outcome: outcome}
-				k.history = append(k.history, shown{record, k.now})
+				k.history = append(k.history, historyRecord{record, k.now})
 			}
 
 			k.check()
@@ -90,23 +90,23 @@ func sameID(a, b *run) { a.runID, b.runID = "id", "id" }
 
 // overlapLong makes the runs a and b overlap for longer than a heartbeat interval, but less than
 // a's TTL.
-func linger(harm act) func(a, b *run) {
+func overlapLong(harm appliedFault) func(a, b *run) {
 	return func(a, b *run) {
-		a.ttl, a.act, a.ended, a.gone = 8*time.Second, harm, 7*time.Second, 7*time.Second
-		b.job.met = []meeting{{1, 7 * time.Second}}
+		a.ttl, a.applied, a.ended, a.gone = 8*time.Second, harm, 7*time.Second, 7*time.Second
+		b.job.overlaps = []overlap{{1, 7 * time.Second}}
 	}
 }
 
 // overlapBriefly keeps run a alive for 30 ms after b's job has started.
-func meet(a, b *run) {
+func overlapBriefly(a, b *run) {
 	a.ended, a.gone = 230*ms, 230*ms
-	b.job.met = []meeting{{1, 230 * ms}}
+	b.job.overlaps = []overlap{{1, 230 * ms}}
 }
 
 // overlapAndWarn is like overlapBriefly, but run a ends before its next heartbeat, so it detects
 // the lost lease only when releasing it, and prints a warning.
-func meetAndWarn(a, b *run) {
-	meet(a, b)
+func overlapAndWarn(a, b *run) {
+	overlapBriefly(a, b)
 	a.stderr = "the command has succeeded, but its lease was gone by then"
 }
 
@@ -120,26 +120,26 @@ func reportedLate(by release) func(a, b *run) {
 }
 
 func TestACrashMayBeShownOnlyUntilTheLateReport(t *testing.T) {
-	r := run{n: 1, ended: 100 * ms, job: &life{token: 5, wrote: 1}, stderr: "its lease was gone by then"}
+	r := run{n: 1, ended: 100 * ms, job: &jobReport{token: 5, wrote: 1}, stderr: "its lease was gone by then"}
 	crash := backends.Record{Token: 5, Outcome: backends.Crashed}
 
-	for askedAt, want := range map[time.Duration]int{50 * ms: 0, 150 * ms: 1} {
+	for requestedAt, want := range map[time.Duration]int{50 * ms: 0, 150 * ms: 1} {
 		k := &checker{}
-		k.compareRecords(&r, []shown{{crash, askedAt}})
+		k.compareRecords(&r, []historyRecord{{crash, requestedAt}})
 
 		if len(k.found) != want {
-			t.Errorf("history read at %v: wrong violations: %v", askedAt, k.found)
+			t.Errorf("history read at %v: wrong violations: %v", requestedAt, k.found)
 		}
 	}
 }
 
-func TestASlowReleaseMayShowACrashThoughItSaysNothing(t *testing.T) {
-	crash := shown{backends.Record{Token: 5, Outcome: backends.Crashed}, 50 * ms}
+func TestASlowReleaseMayShowACrashWithoutAWarning(t *testing.T) {
+	crash := historyRecord{backends.Record{Token: 5, Outcome: backends.Crashed}, 50 * ms}
 
 	for ended, want := range map[time.Duration]int{900 * ms: 0, 100 * ms: 1} {
-		r := run{plan: plan{ttl: time.Second}, n: 1, ended: ended, job: &life{token: 5, wrote: 1, seen: 10 * ms}}
+		r := run{plan: plan{ttl: time.Second}, n: 1, ended: ended, job: &jobReport{token: 5, wrote: 1, seen: 10 * ms}}
 		k := &checker{}
-		k.compareRecords(&r, []shown{crash})
+		k.compareRecords(&r, []historyRecord{crash})
 
 		if len(k.found) != want {
 			t.Errorf("run ended at %v: wrong violations: %v", ended, k.found)
@@ -147,16 +147,16 @@ func TestASlowReleaseMayShowACrashThoughItSaysNothing(t *testing.T) {
 	}
 }
 
-func TestEachReleaseGetsTheKeysThatItKnows(t *testing.T) {
-	c := config{seed: 1, ttls: []time.Duration{time.Second}, older: []release{{program: "basic", basic: true}, {program: "fleet"}}}
-	asked := map[[2]string]bool{}
+func TestEachReleaseGetsOnlyTheKeysThatItSupports(t *testing.T) {
+	c := config{seed: 1, ttls: []time.Duration{time.Second}, older: []release{{program: "basic", lacksFleet: true}, {program: "fleet"}}}
+	used := map[[2]string]bool{}
 	for n := range 1000 {
 		p := c.newPlan(1, n)
-		asked[[2]string{p.older.program, p.key}] = true
+		used[[2]string{p.older.program, p.key}] = true
 	}
 
 	for _, s := range shared {
-		basic, fleet := asked[[2]string{"basic", s.key}], asked[[2]string{"fleet", s.key}]
+		basic, fleet := used[[2]string{"basic", s.key}], used[[2]string{"fleet", s.key}]
 		if basic == s.fleet || !fleet {
 			t.Errorf("key %s: used by the basic release: %v, by the fleet release: %v", s.key, basic, fleet)
 		}

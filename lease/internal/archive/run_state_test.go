@@ -13,7 +13,7 @@ import (
 
 // A host that was frozen may archive a stale run state long after another host has archived the run
 // id's success.
-func TestTheNewerMarkStaysInWhicheverOrderTheyAreWritten(t *testing.T) {
+func TestNewerRunStateWinsInEitherWriteOrder(t *testing.T) {
 	open := state.RunState{Rev: 3, Attempts: 1, At: Clock(0).Now}
 	done := state.RunState{Rev: 9, Attempts: 2, At: Clock(time.Minute).Now, Done: Clock(time.Minute).Now}
 

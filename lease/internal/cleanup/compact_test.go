@@ -17,14 +17,14 @@ import (
 
 // After many runs, most records and run states are archived. Lookups must use the store's clock,
 // even if that clock is in a different archive period than the host's.
-func TestNothingIsForgottenByArchiving(t *testing.T) {
+func TestArchivingLosesNoRecordsOrDoneMarks(t *testing.T) {
 	for off, runs := range map[time.Duration]int{0: 200, storage.Period: 40, -3 * storage.Period: 40} {
 		s := memory.New(func() time.Time { return time.Now().Add(off) })
 		for i := range runs {
 			Ran(t, host(s), Request(fmt.Sprint(i)), Success)
 		}
 		for i := range runs {
-			if _, err := host(s).Acquire(t.Context(), Request(fmt.Sprint(i))); Said(err) != "done" {
+			if _, err := host(s).Acquire(t.Context(), Request(fmt.Sprint(i))); DescribeError(err) != "done" {
 				t.Errorf("with a clock that is %v off, run %d may run again: %v", off, i, err)
 			}
 		}

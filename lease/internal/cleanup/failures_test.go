@@ -23,7 +23,7 @@ func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
 	scheduled := keyWith(archived+`,"runs":{"other":{"rev":1,"at":"2026-01-01T00:00:00Z","schedule":"* * * * *","zone":"UTC"}}`, 1)
 
 	for _, marks := range [][2]state.RunState{{done, failed}, {failed, done}} {
-		s := newWatched(t, scheduled, markAt(-storage.Period, r.RunID, marks[0]), markAt(0, r.RunID, marks[1]))
+		s := newSpyStore(t, scheduled, runStateAt(-storage.Period, r.RunID, marks[0]), runStateAt(0, r.RunID, marks[1]))
 		for _, left := range []int{1, 0} {
 			Pruned(t, host(s), backends.PruneOptions{})
 			wantDone(t, host(s), r)
@@ -34,9 +34,9 @@ func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
 	}
 }
 
-func TestAStepThatFailsIsTakenAgain(t *testing.T) {
+func TestFailedSweepStepDoesNotAdvanceCursor(t *testing.T) {
 	for _, request := range []string{"list r/", "load r/"} {
-		s := newWatched(t, keyWith(overdue+`,"cursor":"0"`, 1), markAt(-1000*Day, "a", state.RunState{}))
+		s := newSpyStore(t, keyWith(overdue+`,"cursor":"0"`, 1), runStateAt(-1000*Day, "a", state.RunState{}))
 		s.fail(request, errDown)
 		cleanAsARun(t, s)
 
@@ -50,7 +50,7 @@ func TestAStepThatFailsIsTakenAgain(t *testing.T) {
 // key's archives.
 func TestAnInterruptedPruneLeavesAMinimalDocument(t *testing.T) {
 	for _, members := range []string{archived, `"log":{"next":1}`} {
-		s := newWatched(t, keyWith(members, 0))
+		s := newSpyStore(t, keyWith(members, 0))
 		s.fail("list s/", errDown)
 
 		_, err := host(s).Prune(t.Context(), backends.PruneOptions{Idle: time.Hour})
@@ -61,7 +61,7 @@ func TestAnInterruptedPruneLeavesAMinimalDocument(t *testing.T) {
 }
 
 func TestAnIdleKeyThatCouldNotBeRemovedKeepsItsPages(t *testing.T) {
-	s := newWatched(t, keyWith(`"log":{"next":1}`, 0), map[string]string{storage.PageName("k", 0): recordAt(-Day)})
+	s := newSpyStore(t, keyWith(`"log":{"next":1}`, 0), map[string]string{storage.PageName("k", 0): recordAt(-Day)})
 	s.fail("swap k/", backends.ErrConflict)
 
 	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
@@ -71,7 +71,7 @@ func TestAnIdleKeyThatCouldNotBeRemovedKeepsItsPages(t *testing.T) {
 
 func TestAKeyWhoseQueueCannotBeReadIsNotIdle(t *testing.T) {
 	for _, members := range []string{inOrder, archived} {
-		s := newWatched(t, keyWith(members, 0))
+		s := newSpyStore(t, keyWith(members, 0))
 		c := cleaner(s, func(context.Context, *state.Document, state.Moment) error { return errDown })
 
 		if sum, err := c.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour}); !errors.Is(err, errDown) || sum.Idle > 0 {
@@ -80,10 +80,10 @@ func TestAKeyWhoseQueueCannotBeReadIsNotIdle(t *testing.T) {
 	}
 }
 
-func TestAFailureAmongRefusalsIsReported(t *testing.T) {
+func TestRefusalStorageErrorsAreReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(Clock(0).Now))
-		s := newWatched(t, keyWith(inOrder, 1), refusalsFrom(-999*Day, 1), packAt(-Day, recordAt(-1000*Day)))
+		s := newSpyStore(t, keyWith(inOrder, 1), refusalsFrom(-999*Day, 1), packAt(-Day, recordAt(-1000*Day)))
 
 		failEach(t, contents(t, s), func(b Backend) error {
 			_, err := b.Prune(t.Context(), backends.PruneOptions{})
@@ -101,9 +101,9 @@ func TestAFailureAmongRefusalsIsReported(t *testing.T) {
 	})
 }
 
-func TestRefusalsThatAnotherHostDeletesAreLeftToIt(t *testing.T) {
+func TestPruneSkipsConcurrentlyDeletedRefusals(t *testing.T) {
 	for name, refusals := range map[string]map[string]string{"a pack": packAt(-Day), "single refusals": refusalsFrom(-Day, 32)} {
-		s := newWatched(t, keyWith(inOrder, 1), refusals)
+		s := newSpyStore(t, keyWith(inOrder, 1), refusals)
 		first := slices.Min(Listed(t, s.Store, "s/"))
 		s.before = func(request string) error {
 			if request == "load "+first {
@@ -118,7 +118,7 @@ func TestRefusalsThatAnotherHostDeletesAreLeftToIt(t *testing.T) {
 	}
 }
 
-func TestTheLastStepOfForget(t *testing.T) {
+func TestForgetLeavesMinimalDocumentIfItCannotDelete(t *testing.T) {
 	recent := keyWith(fmt.Sprintf(`"token":%d`, Clock(0).Now.UnixMicro()), 1)
 	for name, c := range map[string]struct {
 		wrap     func(backends.Store) backends.Store
@@ -131,7 +131,7 @@ func TestTheLastStepOfForget(t *testing.T) {
 		"an interruption":                      {wrap: Full, patience: time.Second / 2, want: context.DeadlineExceeded},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newWatched(t, recent)
+			s := newSpyStore(t, recent)
 			s.fail("remove", errors.ErrUnsupported)
 			ctx, cancel := context.WithTimeout(t.Context(), c.patience)
 			defer cancel()
@@ -154,8 +154,8 @@ func TestForgetRunWhileTheKeyChanges(t *testing.T) {
 		"forget": {change: func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) }, want: backends.ErrNotHeld, did: "forgotten"},
 	} {
 		now := Clock(0).Now
-		s := newWatched(t, keyWith(archived, 1), markAt(0, "a", state.RunState{Rev: 1, At: now, Done: now}))
-		slow := meanwhile(t, s, "swap", storage.Keys, func() { c.change(t, host(Basic(s))) })
+		s := newSpyStore(t, keyWith(archived, 1), runStateAt(0, "a", state.RunState{Rev: 1, At: now, Done: now}))
+		slow := beforeFirst(t, s, "swap", storage.Keys, func() { c.change(t, host(Basic(s))) })
 
 		err := host(slow).ForgetRun(t.Context(), "k", "a")
 		if did := document(t, s).Did; !errors.Is(err, c.want) || did != c.did || isDone(t, host(s), Request("a")) {

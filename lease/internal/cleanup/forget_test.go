@@ -34,10 +34,10 @@ func TestAForgottenKeyWithATokenFromTheFutureStays(t *testing.T) {
 	})
 }
 
-func TestAKeyThatIsForgottenDuringACleanupStaysSo(t *testing.T) {
+func TestCleanupDoesNotRecreateForgottenKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
-		slow := meanwhile(t, s, "swap", storage.Pages, func() { Must(t, host(s).Forget(t.Context(), "k", nil)) })
+		slow := beforeFirst(t, s, "swap", storage.Pages, func() { Must(t, host(s).Forget(t.Context(), "k", nil)) })
 		for range untilCompaction {
 			Ran(t, host(slow), Request(""), Success)
 		}
@@ -48,7 +48,7 @@ func TestAKeyThatIsForgottenDuringACleanupStaysSo(t *testing.T) {
 	})
 }
 
-func TestTokensRiseAfterARemovalAlthoughTheClockIsSetBack(t *testing.T) {
+func TestTokensIncreaseAfterKeyRemovalAndClockRollback(t *testing.T) {
 	for name, remove := range map[string]func(*testing.T, Backend){
 		"forget": func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) },
 		"prune":  func(t *testing.T, b Backend) { Pruned(t, b, backends.PruneOptions{Idle: time.Second}) },

@@ -19,7 +19,7 @@ import (
 
 // spyStore is a store whose clock is fixed at Clock(0). It logs requests as "OPERATION NAME", and
 // its List method returns names in reverse order.
-type watched struct {
+type spyStore struct {
 	*memory.Store
 	before func(request string) error // optional hook that can fail a request
 
@@ -27,8 +27,8 @@ type watched struct {
 	requests []string
 }
 
-func newWatched(t *testing.T, documents ...map[string]string) *watched {
-	s := &watched{Store: memory.New(func() time.Time { return Clock(0).Now })}
+func newSpyStore(t *testing.T, documents ...map[string]string) *spyStore {
+	s := &spyStore{Store: memory.New(func() time.Time { return Clock(0).Now })}
 	for _, some := range documents {
 		for name, text := range some {
 			put(t, s.Store, name, text)
@@ -37,16 +37,16 @@ func newWatched(t *testing.T, documents ...map[string]string) *watched {
 	return s
 }
 
-func (s *watched) arrive(verb string, names ...string) error {
+func (s *spyStore) arrive(op string, names ...string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	for _, name := range names {
-		s.requests = append(s.requests, verb+" "+name)
+		s.requests = append(s.requests, op+" "+name)
 		if s.before == nil {
 			continue
 		}
-		if err := s.before(verb + " " + name); err != nil {
+		if err := s.before(op + " " + name); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (s *watched) arrive(verb string, names ...string) error {
 }
 
 // fail makes every request that begins with prefix return err.
-func (s *watched) fail(prefix string, err error) {
+func (s *spyStore) fail(prefix string, err error) {
 	s.before = func(request string) error {
 		if strings.HasPrefix(request, prefix) {
 			return err
@@ -63,18 +63,18 @@ func (s *watched) fail(prefix string, err error) {
 	}
 }
 
-func (s *watched) count(prefix string) int {
+func (s *spyStore) count(prefix string) int {
 	return len(slices.DeleteFunc(slices.Clone(s.requests), func(request string) bool { return !strings.HasPrefix(request, prefix) }))
 }
 
-func (s *watched) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+func (s *spyStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	if err := s.arrive("load", names...); err != nil {
 		return nil, time.Time{}, err
 	}
 	return s.Store.Load(ctx, names...)
 }
 
-func (s *watched) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+func (s *spyStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	if err := s.arrive("swap", name); err != nil {
 		return backends.Item{}, time.Time{}, err
 	}
@@ -82,7 +82,7 @@ func (s *watched) Swap(ctx context.Context, name, version string, data []byte) (
 }
 
 // List returns the names even with an error, like a store that fails on the last page of a listing.
-func (s *watched) List(ctx context.Context, prefix string) ([]string, error) {
+func (s *spyStore) List(ctx context.Context, prefix string) ([]string, error) {
 	names, err := s.Store.List(ctx, prefix)
 	if err != nil {
 		return nil, err
@@ -93,14 +93,14 @@ func (s *watched) List(ctx context.Context, prefix string) ([]string, error) {
 	return names, s.arrive("list", prefix)
 }
 
-func (s *watched) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+func (s *spyStore) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	if err := s.arrive("list", prefix); err != nil {
 		return nil, err
 	}
 	return s.Store.ListFrom(ctx, prefix, after, limit)
 }
 
-func (s *watched) Remove(ctx context.Context, name, version string) error {
+func (s *spyStore) Remove(ctx context.Context, name, version string) error {
 	if err := s.arrive("remove", name); err != nil {
 		return err
 	}
@@ -144,12 +144,12 @@ func packAt(since time.Duration, older ...string) map[string]string {
 }
 
 // runStateAt returns the document of a run state that was archived at Clock(since).
-func markAt(since time.Duration, id string, mark state.RunState) map[string]string {
+func runStateAt(since time.Duration, id string, mark state.RunState) map[string]string {
 	at := Clock(since).Now
 	return map[string]string{storage.RunStateNames("k", id, at, at)[0]: string(state.Marshal(mark))}
 }
 
-func document(t *testing.T, s *watched) *state.Document {
+func document(t *testing.T, s *spyStore) *state.Document {
 	t.Helper()
 	d, err := state.Decode("k", []byte(Stored(t, s.Store, storage.KeyName("k"))))
 	Must(t, err)
@@ -161,15 +161,15 @@ func cleaner(s backends.Store, inUse cleanup.InUse) *cleanup.Cleaner {
 }
 
 // cleanAsARun performs the cleanup that follows a release.
-func cleanAsARun(t *testing.T, s *watched) {
+func cleanAsARun(t *testing.T, s *spyStore) {
 	cleaner(s, nil).AfterRecord(t.Context(), document(t, s), Clock(0))
 }
 
 type parts = []map[string]string
 
-func TestWhatARunAsksOfTheStore(t *testing.T) {
+func TestRequestsOfCleanupAfterRun(t *testing.T) {
 	now := Clock(0).Now
-	youngMark := markAt(0, "a", state.RunState{Rev: 1, At: now})
+	youngMark := runStateAt(0, "a", state.RunState{Rev: 1, At: now})
 	youngTicks := map[string]string{storage.TicksName("k", now): fmt.Sprintf("2026-01-01 1 %d 86400 B\n", now.Unix())}
 
 	for name, c := range map[string]struct {
@@ -196,7 +196,7 @@ func TestWhatARunAsksOfTheStore(t *testing.T) {
 			documents: parts{keyWith(overdue, 1), refusalsFrom(-1000*Day, 40), packAt(-999 * Day)}, requests: map[string]int{"load s/": 33},
 		},
 	} {
-		s := newWatched(t, c.documents...)
+		s := newSpyStore(t, c.documents...)
 		cleanAsARun(t, s)
 
 		for prefix, want := range c.requests {
@@ -207,11 +207,11 @@ func TestWhatARunAsksOfTheStore(t *testing.T) {
 	}
 }
 
-func TestWhatARunLeaves(t *testing.T) {
+func TestDocumentsLeftByCleanupAfterRun(t *testing.T) {
 	oldPage := map[string]string{storage.PageName("k", 100): recordAt(-1000 * Day)}
 	paged := keyWith(overdue+`,"log":{"first":100,"next":101}`, 1)
-	tick := markAt(0, "2026-01-01T00:00:00Z", state.RunState{Rev: 2, At: Clock(0).Now, Schedule: "@daily"})
-	oldMark := markAt(0, "a", state.RunState{Rev: 1, At: Clock(0).Now})
+	tick := runStateAt(0, "2026-01-01T00:00:00Z", state.RunState{Rev: 2, At: Clock(0).Now, Schedule: "@daily"})
+	oldMark := runStateAt(0, "a", state.RunState{Rev: 1, At: Clock(0).Now})
 
 	for name, c := range map[string]struct {
 		documents parts
@@ -230,7 +230,7 @@ func TestWhatARunLeaves(t *testing.T) {
 			documents: parts{keyWith(overdue+`,"forgot":{"rev":1},"done_age":`+fmt.Sprint(int64(2*storage.Period)), 1), oldMark}, directory: "r/",
 		},
 	} {
-		s := newWatched(t, c.documents...)
+		s := newSpyStore(t, c.documents...)
 		if c.fails != "" {
 			s.fail(c.fails, errDown)
 		}
@@ -242,8 +242,8 @@ func TestWhatARunLeaves(t *testing.T) {
 	}
 }
 
-func TestASweepWithoutAPageCountsNone(t *testing.T) {
-	s := newWatched(t, keyWith(overdue, 1))
+func TestSweepWithoutFullPageDoesNotAdvancePageNumber(t *testing.T) {
+	s := newSpyStore(t, keyWith(overdue, 1))
 	cleanAsARun(t, s)
 	if d := document(t, s); d.Log.Next != 0 || d.Swept == 1 {
 		t.Errorf("the next page is %d, and the last sweep was at %d", d.Log.Next, d.Swept)
@@ -260,7 +260,7 @@ func TestWhatPruneCounts(t *testing.T) {
 		documents parts
 		want      backends.Pruned
 	}{
-		"an expired run state":            {documents: parts{keyWith(archived, 1), markAt(0, "a", state.RunState{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
+		"an expired run state":            {documents: parts{keyWith(archived, 1), runStateAt(0, "a", state.RunState{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"a part of a pack":                {documents: parts{keyWith(inOrder, 1), packAt(-Day, recordAt(-1000*Day))}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"the output of the last record":   {documents: parts{withOutput}, want: backends.Pruned{Keys: 1, Documents: 1}},
 		"the refusals of a missing key":   {documents: parts{refusalsFrom(-time.Hour, 2)}, want: backends.Pruned{Documents: 2}},
@@ -268,7 +268,7 @@ func TestWhatPruneCounts(t *testing.T) {
 		"all that belongs to an idle key": {documents: parts{keyWith(inOrder, 0), {storage.StopName("k", 2): "stop"}}, want: backends.Pruned{Keys: 1, Idle: 1, Documents: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := prunedAsPlanned(t, newWatched(t, c.documents...), backends.PruneOptions{Idle: 2000 * Day}); got != c.want {
+			if got := prunedAsPlanned(t, newSpyStore(t, c.documents...), backends.PruneOptions{Idle: 2000 * Day}); got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})
@@ -276,7 +276,7 @@ func TestWhatPruneCounts(t *testing.T) {
 }
 
 func TestPruneListsTheKeysOnceIfNoneIsForgotten(t *testing.T) {
-	s := newWatched(t, keyWith(inOrder, 1))
+	s := newSpyStore(t, keyWith(inOrder, 1))
 	Pruned(t, host(s), backends.PruneOptions{})
 	if s.count("list k/") != 1 {
 		t.Errorf("got requests %q, want one listing of the keys", s.requests)
@@ -284,10 +284,10 @@ func TestPruneListsTheKeysOnceIfNoneIsForgotten(t *testing.T) {
 }
 
 // Revision 0 simulates runs that all read the key before the first refusal created its document.
-func TestFewRefusalsCleanUpAndNoneOfANewKey(t *testing.T) {
+func TestRefusalsTriggerCleanupRarelyAndNeverForNewKey(t *testing.T) {
 	const n = 400 // one refusal in 32 triggers cleanup
 	for rev, most := range map[int64]int{0: 0, 2: n / 4} {
-		s := newWatched(t, keyWith(inOrder, 1))
+		s := newSpyStore(t, keyWith(inOrder, 1))
 		c, d := cleaner(s, nil), &state.Document{Key: "k", Rev: rev}
 		for range n {
 			Must(t, c.RecordRefusal(t.Context(), d, "a", backends.Record{Key: "k", EndedAt: Clock(0).Now}))

@@ -83,13 +83,13 @@ func failEach(t *testing.T, documents map[string]string, clean func(Backend) err
 	}
 }
 
-func TestACleanupThatFailsSaysSoAndLosesNothing(t *testing.T) {
+func TestFailedCleanupReturnsErrorAndLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// Set up a key with ticks to fold into ranges, run states to archive, a history page to
 		// write, refusals to pack, and a dead waiter.
 		time.Sleep(time.Until(Clock(0).Now))
 		s := memory.New(nil)
-		filledByAnOlderRelease(t, s, 2)
+		fillAsOlderVersion(t, s, 2)
 		runs := []backends.Request{tickRequest(Clock(-time.Minute).Now), tickRequest(Clock(-2 * time.Minute).Now)}
 
 		client := storage.New(s, backends.Options{})

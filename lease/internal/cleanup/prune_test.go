@@ -122,14 +122,14 @@ func TestADoneMarkOrACountOfAttemptsKeepsAnIdleKey(t *testing.T) {
 	}
 }
 
-func TestPruneLeavesAloneWhatIsNotItsOwn(t *testing.T) {
+func TestPruneIgnoresForeignDocuments(t *testing.T) {
 	foreign := map[string]string{"k/other": "text", "h/other/0": "text", "h/a.b/0": "text", "h/k/": "folder"}
 	s := copyOf(t, foreign)
 
-	told := false
-	sum := Pruned(t, host(s), backends.PruneOptions{Progress: func(backends.Pruned) { told = true }})
-	if sum != (backends.Pruned{Skipped: 1}) || !told || !maps.Equal(contents(t, s), foreign) {
-		t.Errorf("%+v, progress: %v, remaining documents: %v", sum, told, contents(t, s))
+	reported := false
+	sum := Pruned(t, host(s), backends.PruneOptions{Progress: func(backends.Pruned) { reported = true }})
+	if sum != (backends.Pruned{Skipped: 1}) || !reported || !maps.Equal(contents(t, s), foreign) {
+		t.Errorf("%+v, progress: %v, remaining documents: %v", sum, reported, contents(t, s))
 	}
 
 	for _, err := range []error{host(s).Forget(t.Context(), "", nil), host(s).ForgetRun(t.Context(), "", "a")} {
@@ -139,7 +139,7 @@ func TestPruneLeavesAloneWhatIsNotItsOwn(t *testing.T) {
 	}
 }
 
-func TestPruneGoesByTheSettingsOfEachKey(t *testing.T) {
+func TestPruneUsesPerKeyRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		for range 36 {
@@ -193,7 +193,7 @@ func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
 	})
 }
 
-func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
+func TestRunsCleanArchivedRunStatesIncrementally(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"token":1,"moved":true}`)
@@ -218,10 +218,10 @@ func TestRunsWorkThroughManyRunIDsInSteps(t *testing.T) {
 	})
 }
 
-func TestTicksKeepTheirDocumentsIfTheRangesCannotTakeThem(t *testing.T) {
+func TestTicksKeepTheirDocumentsIfRangesAreUnwritable(t *testing.T) {
 	now := Clock(0).Now
 	s := Basic(memory.New(func() time.Time { return now }))
-	filledByAnOlderRelease(t, s, 2)
+	fillAsOlderVersion(t, s, 2)
 	put(t, s, storage.TicksName("k", now.Add(-time.Minute)), "")
 	Ran(t, host(s), tickRequest(now), Success)
 
@@ -257,7 +257,7 @@ func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
 	})
 }
 
-func TestASuccessThatAnOlderReleaseCopiedKeepsAnIdleKey(t *testing.T) {
+func TestSuccessCopiedByOlderVersionKeepsIdleKey(t *testing.T) {
 	s := memory.New(func() time.Time { return Clock(Day).Now })
 	rec := state.EncodeRecord(backends.Record{Key: "k", Token: 1, RunID: "a", Backend: "other", Outcome: backends.Succeeded, EndedAt: Clock(0).Now})
 	put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"log":{"good":`+rec+"}}\n"+rec)
@@ -267,7 +267,7 @@ func TestASuccessThatAnOlderReleaseCopiedKeepsAnIdleKey(t *testing.T) {
 	}
 }
 
-func TestPruneFinishesAPackAndSparesWhatCameLate(t *testing.T) {
+func TestPruneDeletesPackedRefusalsAndKeepsLateOnes(t *testing.T) {
 	s := memory.New(nil)
 	put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1}`)
 
@@ -290,7 +290,7 @@ func TestPruneFinishesAPackAndSparesWhatCameLate(t *testing.T) {
 	})
 }
 
-func TestARunNotesWhenItHasSweptEverything(t *testing.T) {
+func TestRunRecordsTimeOfFullSweep(t *testing.T) {
 	now := Clock(0).Now
 	s := memory.New(func() time.Time { return now })
 	for _, c := range []struct {

@@ -63,7 +63,7 @@ func (s intercepted) Swap(ctx context.Context, name, version string, data []byte
 
 // beforeFirst wraps s to call f before the first request of the given type and document kind. The
 // test fails if there is no such request.
-func meanwhile(t *testing.T, s backends.Store, request string, kind storage.Kind, f func()) backends.Store {
+func beforeFirst(t *testing.T, s backends.Store, request string, kind storage.Kind, f func()) backends.Store {
 	var happened atomic.Bool
 	t.Cleanup(func() {
 		if !happened.Load() {
@@ -104,7 +104,7 @@ func wantDone(t *testing.T, b Backend, r backends.Request) {
 	}
 }
 
-func TestMarksStayInTheDocumentWhileArchivingFails(t *testing.T) {
+func TestDoneMarksStayInDocumentWhileArchivingFails(t *testing.T) {
 	// The store accepts writes of the key's document and history pages, but not of archived run
 	// states.
 	s := memory.New(nil)
@@ -132,7 +132,7 @@ func TestASuccessDuringArchivingIsNotDropped(t *testing.T) {
 
 		// Later ticks push the failed tick's run state out of the key's document. While that state
 		// is being archived, another host retries the tick and succeeds.
-		slow := meanwhile(t, s, "swap", storage.Ticks, func() { Ran(t, host(s), tick, Success) })
+		slow := beforeFirst(t, s, "swap", storage.Ticks, func() { Ran(t, host(s), tick, Success) })
 		runTicks(t, host(slow), 1, untilCompaction)
 
 		wantDone(t, host(s), tick)
@@ -158,7 +158,7 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 		// A late host requests the first tick. After the host has read the tick ranges, but before
 		// it reads the tick's own document, a prune moves the tick from that document into the
 		// ranges.
-		late := meanwhile(t, s, "load", storage.RunStates, func() {
+		late := beforeFirst(t, s, "load", storage.RunStates, func() {
 			Pruned(t, host(s), backends.PruneOptions{})
 			if len(Listed(t, s, storage.Ticks.Dir("k"))) == 0 {
 				t.Error("the tick was not folded")
@@ -245,7 +245,7 @@ func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 	})
 }
 
-func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
+func TestLeftoverTombstoneIsDeletedAfterItsPeriod(t *testing.T) {
 	now := Clock(0).Now
 	s := Basic(memory.New(func() time.Time { return now }))
 	name := storage.RunStateNames("k", "0", now, now)[0]
@@ -270,7 +270,7 @@ func TestATombstoneThatWasLeftGoesAfterItsPeriod(t *testing.T) {
 	}
 }
 
-func TestAMarkThatIsArchivedAnewDuringItsRemovalStays(t *testing.T) {
+func TestDoneMarkArchivedAgainDuringForgetIsKept(t *testing.T) {
 	now := Clock(0).Now
 	s := Basic(memory.New(func() time.Time { return now }))
 	runAll := func() {
@@ -286,7 +286,7 @@ func TestAMarkThatIsArchivedAnewDuringItsRemovalStays(t *testing.T) {
 	first := storage.RunStateNames("k", "0", now, now)[0]
 	Must(t, s.Delete(t.Context(), slices.DeleteFunc(Listed(t, s, "r/"), func(name string) bool { return name == first })...))
 
-	Must(t, host(meanwhile(t, s, "swap", storage.RunStates, runAll)).Forget(t.Context(), "k", nil))
+	Must(t, host(beforeFirst(t, s, "swap", storage.RunStates, runAll)).Forget(t.Context(), "k", nil))
 	wantDone(t, host(s), Request("0"))
 }
 
@@ -297,7 +297,7 @@ func TestARunThatBeginsDuringAPruneKeepsItsKey(t *testing.T) {
 	now = now.Add(Day)
 
 	var l backends.Lease
-	slow := meanwhile(t, s, "swap", storage.Keys, func() { l = Acquired(t, host(s), Request("")) })
+	slow := beforeFirst(t, s, "swap", storage.Keys, func() { l = Acquired(t, host(s), Request("")) })
 	if sum := Pruned(t, host(slow), backends.PruneOptions{Idle: time.Hour}); sum.Idle != 0 {
 		t.Errorf("got %+v, want no idle key", sum)
 	}

@@ -60,7 +60,7 @@ func TestTheLastSuccessOutlivesItsOutput(t *testing.T) {
 }
 
 // An older version cannot read tick ranges, and drops the schedule from every run state.
-func TestOlderHostsStillFindWhatTheyMayAskFor(t *testing.T) {
+func TestRunStatesNeededByOlderVersionsAreNotFolded(t *testing.T) {
 	now := Clock(30 * time.Minute).Now
 	s := memory.New(func() time.Time { return now })
 	b := host(s)
@@ -106,30 +106,30 @@ func TestOlderHostsStillFindWhatTheyMayAskFor(t *testing.T) {
 
 // blurredStore is a store whose servers disagree about the time. The test treats the earliest
 // possible time as the true one.
-type unsure struct {
+type blurredStore struct {
 	backends.Store
 	blur *time.Duration
 }
 
-func (s unsure) Blur() time.Duration { return *s.blur }
+func (s blurredStore) Blur() time.Duration { return *s.blur }
 
-func TestAnUnsureClockEndsNoPauseAndDeletesNothing(t *testing.T) {
+func TestUncertainClockEndsNoPauseAndDeletesNothing(t *testing.T) {
 	var blur time.Duration
-	b := host(unsure{Store: memory.New(func() time.Time { return time.Now().Add(blur) }), blur: &blur})
+	b := host(blurredStore{Store: memory.New(func() time.Time { return time.Now().Add(blur) }), blur: &blur})
 	for i := range 40 {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
 	Must(t, b.Pause(t.Context(), "k", backends.Pause{For: time.Hour}))
 
 	blur = 1000 * Day
-	if _, err := b.Acquire(t.Context(), Request("")); !strings.HasPrefix(Said(err), "paused") {
+	if _, err := b.Acquire(t.Context(), Request("")); !strings.HasPrefix(DescribeError(err), "paused") {
 		t.Fatalf("the paused key: %v", err)
 	}
 
 	Must(t, b.Resume(t.Context(), "k"))
 	Ran(t, b, Request(""), Success)
 	for _, id := range []string{"0", "39"} {
-		if _, err := b.Acquire(t.Context(), Request(id)); Said(err) != "done" {
+		if _, err := b.Acquire(t.Context(), Request(id)); DescribeError(err) != "done" {
 			t.Errorf("run %s: %v", id, err)
 		}
 	}

@@ -31,7 +31,7 @@ func TestWhichIdleKeysPruneRemoves(t *testing.T) {
 		"a key that a rule pauses":          {rules: rulesWith(`"rules":[{"scope":"all"}]`), left: 1},
 		"a key whose token cannot be saved": {fails: true, left: 1},
 	} {
-		s := newWatched(t, keyWith(inOrder, 0), c.rules)
+		s := newSpyStore(t, keyWith(inOrder, 0), c.rules)
 		if c.fails {
 			s.fail("swap "+storage.PauseRulesName, errDown)
 		}
@@ -45,7 +45,7 @@ func TestWhichIdleKeysPruneRemoves(t *testing.T) {
 
 func TestForgettingAPausedKeyKeepsTheRulesAndTheHighestToken(t *testing.T) {
 	for token, want := range map[int64]int64{4: 5, 6: 6} {
-		s := newWatched(t, keyWith(fmt.Sprintf(`"token":%d,"pause":{}`, token), 0), rulesWith(`"token":5,"rules":[{"scope":"all"}]`))
+		s := newSpyStore(t, keyWith(fmt.Sprintf(`"token":%d,"pause":{}`, token), 0), rulesWith(`"token":5,"rules":[{"scope":"all"}]`))
 		Must(t, host(s).Forget(t.Context(), "k", nil))
 
 		rules, err := state.DecodePauseRules([]byte(Stored(t, s, storage.PauseRulesName)))
@@ -55,24 +55,24 @@ func TestForgettingAPausedKeyKeepsTheRulesAndTheHighestToken(t *testing.T) {
 	}
 }
 
-func TestARefusalMakesItsKeyKnown(t *testing.T) {
+func TestRefusalCreatesMissingKeyDocument(t *testing.T) {
 	rec := backends.Record{Key: "k", Outcome: backends.Skipped, EndedAt: Clock(0).Now}
 	stale := &state.Document{Key: "k"}
 
-	s := newWatched(t)
+	s := newSpyStore(t)
 	client := storage.New(s, backends.Options{Keep: backends.Keep{Age: 1000 * Day}})
 	Must(t, cleanup.New(client, nil, nil, nil).RecordRefusal(t.Context(), stale, "a", rec))
 	if d := document(t, s); d.Did != "refused" || d.Age != 1000*Day {
 		t.Errorf("the new key's document is %+v", d)
 	}
 
-	s = newWatched(t, keyWith(inOrder, 0))
+	s = newSpyStore(t, keyWith(inOrder, 0))
 	Must(t, cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec))
 	if s.count("swap k/") > 0 || s.count("swap s/") != 1 {
 		t.Errorf("for a key that was created concurrently, got requests %q", s.requests)
 	}
 
-	s = newWatched(t)
+	s = newSpyStore(t)
 	s.fail("swap k/", errDown)
 	if err := cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec); !errors.Is(err, errDown) {
 		t.Errorf("a key that cannot be written: %v", err)

@@ -23,10 +23,10 @@ func tickRequest(tick time.Time) backends.Request {
 }
 
 func isDone(t *testing.T, b Backend, r backends.Request) bool {
-	return strings.HasPrefix(Said(b.Probe(t.Context(), r)), "done")
+	return strings.HasPrefix(DescribeError(b.Probe(t.Context(), r)), "done")
 }
 
-func TestAScheduledJobDoesNotGrow(t *testing.T) {
+func TestStorageOfScheduledJobIsBounded(t *testing.T) {
 	now := Clock(0).Now
 	s := memory.New(func() time.Time { return now })
 	b := lease.New(s, backends.Options{Keep: backends.Keep{Runs: 100}}).(Backend)
@@ -83,7 +83,7 @@ func TestAScheduledJobDoesNotGrow(t *testing.T) {
 
 // fillAsOlderVersion writes a separate document for each tick and each refusal of the n minutes
 // before Clock(0), as an older version would.
-func filledByAnOlderRelease(t *testing.T, s backends.Store, n int) {
+func fillAsOlderVersion(t *testing.T, s backends.Store, n int) {
 	put := func(name, text string) {
 		_, _, err := s.Swap(t.Context(), name, "", []byte(text))
 		Must(t, err)
@@ -100,13 +100,13 @@ func filledByAnOlderRelease(t *testing.T, s backends.Store, n int) {
 	}
 }
 
-func TestAStoreOfAnOlderReleaseShrinks(t *testing.T) {
+func TestStoreWrittenByOlderVersionIsCompacted(t *testing.T) {
 	const n = 200
 	for by, runs := range map[string]int{"runs": 70, "prune": 1} {
 		now := Clock(0).Now
 		s := memory.New(func() time.Time { return now })
 		b := host(s)
-		filledByAnOlderRelease(t, s, n)
+		fillAsOlderVersion(t, s, n)
 
 		for range runs {
 			Ran(t, b, tickRequest(now), Success)

@@ -52,33 +52,33 @@ func (r *reporter) newCursor(s *snapshot, q backends.Query, from source) *cursor
 }
 
 // offer adds the records that match the query to c.ready.
-func (t *cursor) offer(records ...backends.Record) {
+func (c *cursor) offer(records ...backends.Record) {
 	for _, rec := range records {
-		if t.query.Matches(rec) {
-			rec.Backend = cmp.Or(rec.Backend, t.store)
-			t.ready = append(t.ready, rec)
+		if c.query.Matches(rec) {
+			rec.Backend = cmp.Or(rec.Backend, c.store)
+			c.ready = append(c.ready, rec)
 		}
 	}
 
-	slices.SortStableFunc(t.ready, backends.NewestFirst)
-	t.skipTo(t.until)
+	slices.SortStableFunc(c.ready, backends.NewestFirst)
+	c.skipTo(c.until)
 }
 
 // skipTo discards the records that ended later than the given time. A zero time discards nothing.
-func (t *cursor) skipTo(until time.Time) {
-	t.until = until
-	for !until.IsZero() && len(t.ready) > 0 && t.ready[0].EndedAt.After(until) {
-		t.pop()
+func (c *cursor) skipTo(until time.Time) {
+	c.until = until
+	for !until.IsZero() && len(c.ready) > 0 && c.ready[0].EndedAt.After(until) {
+		c.pop()
 	}
 }
 
 // retained filters out the records that exceed the retention limits on age and count. For each record that it keeps, it
 // decrements c.left, the number of records still allowed.
-func (t *cursor) retained(records []backends.Record) (kept []backends.Record) {
+func (c *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	for _, rec := range records {
-		if t.left > 0 && !rec.EndedAt.Before(t.oldest) {
+		if c.left > 0 && !rec.EndedAt.Before(c.oldest) {
 			kept = append(kept, rec)
-			t.left--
+			c.left--
 		}
 	}
 
@@ -87,29 +87,29 @@ func (t *cursor) retained(records []backends.Record) (kept []backends.Record) {
 
 // unread returns an upper bound on the times of the records not yet loaded. ok is false if nothing more needs to be
 // loaded.
-func (t *cursor) unread() (at time.Time, ok bool) {
-	at, ok = t.source.newest()
-	return at, ok && t.left > 0 && !at.Before(t.oldest)
+func (c *cursor) unread() (at time.Time, ok bool) {
+	at, ok = c.source.newest()
+	return at, ok && c.left > 0 && !at.Before(c.oldest)
 }
 
 // blocked reports whether more documents must be loaded before the next record can be determined.
-func (t *cursor) blocked() bool {
-	at, ok := t.unread()
-	return ok && (len(t.ready) == 0 || at.After(t.ready[0].EndedAt))
+func (c *cursor) blocked() bool {
+	at, ok := c.unread()
+	return ok && (len(c.ready) == 0 || at.After(c.ready[0].EndedAt))
 }
 
 // next returns the end time of the cursor's next record, or an upper bound on that time if more documents must be
 // loaded first. ok is false if no records remain.
-func (t *cursor) next() (at time.Time, ok bool) {
-	if t.blocked() || len(t.ready) == 0 {
-		return t.unread()
+func (c *cursor) next() (at time.Time, ok bool) {
+	if c.blocked() || len(c.ready) == 0 {
+		return c.unread()
 	}
-	return t.ready[0].EndedAt, true
+	return c.ready[0].EndedAt, true
 }
 
-func (t *cursor) pop() backends.Record {
-	rec := t.ready[0]
-	t.ready = t.ready[1:]
+func (c *cursor) pop() backends.Record {
+	rec := c.ready[0]
+	c.ready = c.ready[1:]
 
 	return rec
 }

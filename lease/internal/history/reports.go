@@ -25,49 +25,49 @@ func New(store *storage.Client, gate *legacy.Gate) *Reports {
 }
 
 // begin starts a report. timeout limits each request; if it is 0, only the caller's deadline applies.
-func (h *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
-	return &reporter{Selection: s, Reports: h, reader: h.store.Reader(keyBatchSize, timeout)}
+func (rs *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
+	return &reporter{Selection: s, Reports: rs, reader: rs.store.Reader(keyBatchSize, timeout)}
 }
 
 // Status implements backends.Backend.Status.
-func (h *Reports) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
-	r := h.begin(backends.Selection{Keys: keys, Queues: true}, 0)
+func (rs *Reports) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
+	r := rs.begin(backends.Selection{Keys: keys, Queues: true}, 0)
 	err = r.survey(ctx, func(e *backends.Entry) error {
 		all = append(all, e.States...)
 		return nil
 	})
 
-	return all, h.store.Explain("read the status", err)
+	return all, rs.store.Explain("read the status", err)
 }
 
 // Query implements backends.Backend.History.
-func (h *Reports) Query(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
-	r := h.begin(backends.Selection{Outputs: true}, 0)
+func (rs *Reports) Query(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
+	r := rs.begin(backends.Selection{Outputs: true}, 0)
 	err = r.historyWithAuditLog(ctx, q, func(rec backends.Record) error {
 		all = append(all, rec)
 		return nil
 	})
 
-	return all, h.store.Explain("read the history", err)
+	return all, rs.store.Explain("read the history", err)
 }
 
 // Survey implements core.Surveyor.
-func (h *Reports) Survey(ctx context.Context, s backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (rs *Reports) Survey(ctx context.Context, s backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
 	return sequence(func(emit func(*backends.Entry) error) error {
-		r := h.begin(s, h.store.Timeouts.Request)
+		r := rs.begin(s, rs.store.Timeouts.Request)
 		r.withUnresolved = o.Unresolved
 		if o.Polling {
-			r.copies = &h.polled
+			r.copies = &rs.polled
 		}
-		return h.store.Explain("read the status", r.survey(ctx, emit))
+		return rs.store.Explain("read the status", r.survey(ctx, emit))
 	})
 }
 
 // Records implements core.Surveyor.
-func (h *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
+func (rs *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
 	return sequence(func(emit func(backends.Record) error) error {
-		r := h.begin(s, h.store.Timeouts.Request)
-		return h.store.Explain("read the history", r.historyWithAuditLog(ctx, q, emit))
+		r := rs.begin(s, rs.store.Timeouts.Request)
+		return rs.store.Explain("read the history", r.historyWithAuditLog(ctx, q, emit))
 	})
 }
 

@@ -47,8 +47,8 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 // CurrentRoster returns a key's roster (its summary of runs per host) updated with the latest records, or nil if the
 // key has no roster. Expired records are counted too, because this is the last chance to do so before cleanup deletes
 // them.
-func (h *Reports) CurrentRoster(ctx context.Context, key string) (current *backends.Roster, err error) {
-	r := h.begin(backends.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
+func (rs *Reports) CurrentRoster(ctx context.Context, key string) (current *backends.Roster, err error) {
+	r := rs.begin(backends.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
 	r.expiredToo = true
 
 	err = r.survey(ctx, func(e *backends.Entry) error {

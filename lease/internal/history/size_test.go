@@ -55,7 +55,7 @@ func (m *readMeter) ListFrom(ctx context.Context, prefix, after string, limit in
 
 // contested runs a job once, and has the given number of other requests refused while it runs. It
 // returns the expected records, formatted by summarise.
-func contested(t *testing.T, s backends.Store, key string, refused int) (sketches []string) {
+func contested(t *testing.T, s backends.Store, key string, refused int) (summaries []string) {
 	b, r := host(s), Request("")
 	r.Key, r.Last, r.Loose = key, true, true
 	l := Acquired(t, b, r)
@@ -63,7 +63,7 @@ func contested(t *testing.T, s backends.Store, key string, refused int) (sketche
 	for range refused {
 		time.Sleep(time.Second)
 		r.Owner = backends.NewOwner()
-		sketches = append(sketches, sketch(backends.Record{Key: key, Outcome: backends.Skipped, EndedAt: time.Now()}))
+		summaries = append(summaries, summarise(backends.Record{Key: key, Outcome: backends.Skipped, EndedAt: time.Now()}))
 		_, _ = b.Acquire(t.Context(), r)
 	}
 
@@ -74,10 +74,10 @@ func contested(t *testing.T, s backends.Store, key string, refused int) (sketche
 	var ended time.Time
 	Must(t, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded, At: &ended}))
 
-	return append(sketches, sketch(backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: ended}))
+	return append(summaries, summarise(backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: ended}))
 }
 
-func sketch(r backends.Record) string {
+func summarise(r backends.Record) string {
 	return fmt.Sprintln(r.Key, r.Outcome, r.EndedAt.UnixMicro())
 }
 
@@ -150,7 +150,7 @@ func TestManyKeysAreReadInBatchesWithATimeoutEach(t *testing.T) {
 
 // Records from keys' documents, history pages and refusal packs are merged by time. The test covers
 // few and many keys, on stores with and without paged listings.
-func TestHistoryIsWhatHappened(t *testing.T) {
+func TestHistoryMergesRecordsInTimeOrder(t *testing.T) {
 	t.Parallel()
 
 	for _, keys := range []int{3, 2 * history.KeyBatchSize} {
@@ -173,8 +173,8 @@ func TestHistoryIsWhatHappened(t *testing.T) {
 					}
 
 					for i, r := range WantHistory(t, host(store), q, len(want)) {
-						if sketch(r) != want[i] {
-							t.Fatalf("%T, %+v: record %d is %s, want %s", store, q, i, sketch(r), want[i])
+						if summarise(r) != want[i] {
+							t.Fatalf("%T, %+v: record %d is %s, want %s", store, q, i, summarise(r), want[i])
 						}
 					}
 				}
@@ -184,7 +184,7 @@ func TestHistoryIsWhatHappened(t *testing.T) {
 }
 
 // If more than MaxOpen keys run every day, the merge must close and reopen cursors between days.
-func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
+func TestHistoryWithMoreKeysThanOpenCursors(t *testing.T) {
 	t.Parallel()
 
 	synctest.Test(t, func(t *testing.T) {
@@ -199,7 +199,7 @@ func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
 		records := WantHistory(t, host(s), backends.Query{}, days*keys)
 		distinct := map[string]bool{}
 		for _, r := range records {
-			distinct[sketch(r)] = true
+			distinct[summarise(r)] = true
 		}
 
 		if len(distinct) != len(records) || !slices.IsSortedFunc(records, backends.NewestFirst) {
@@ -209,7 +209,7 @@ func TestHistoryOfMoreKeysThanStayOpen(t *testing.T) {
 }
 
 // Another host may pack the refusals after a query has listed them but before it loads them.
-func TestRefusalsThatArePackedDuringAReportAppearOnce(t *testing.T) {
+func TestRefusalsPackedDuringQueryAppearOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &interrupted{Store: memory.New(nil)}
 		contested(t, s.Store, "k", 5)

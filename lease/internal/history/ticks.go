@@ -35,8 +35,8 @@ func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error
 }
 
 // EndedTicks implements core.TickKeeper.EndedTicks.
-func (h *Reports) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
-	r := h.begin(backends.Selection{Keys: []string{key}}, h.store.Timeouts.Request)
+func (rs *Reports) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
+	r := rs.begin(backends.Selection{Keys: []string{key}}, rs.store.Timeouts.Request)
 
 	snapshots, err := r.documents(ctx, r.Keys)
 	if err != nil {

@@ -43,7 +43,7 @@ func (s *interrupted) Ended(proof string) bool { return !s.alive[proof] }
 
 func (s *interrupted) Leave(owner string) { delete(s.alive, owner) }
 
-func TestAReleaseDuringAReportIsNoCrash(t *testing.T) {
+func TestReleaseDuringQueryIsNotReportedAsCrash(t *testing.T) {
 	s := &interrupted{Store: memory.New(nil), alive: map[string]bool{}}
 	b := host(s)
 	crashes := backends.Query{Outcomes: []backends.Outcome{backends.Crashed}}
@@ -89,7 +89,7 @@ func TestListingsSkipANewerFormat(t *testing.T) {
 	}
 }
 
-func TestTheLastSuccessCountsHoweverOld(t *testing.T) {
+func TestLastSuccessIsListedRegardlessOfAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := host(memory.New(nil))
 		Ran(t, b, Request(""), Success)

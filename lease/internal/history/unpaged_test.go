@@ -43,7 +43,7 @@ func (s unpaged) List(ctx context.Context, prefix string) ([]string, error) {
 	return names, err
 }
 
-func TestALongListingLastsWhileTheStoreAnswers(t *testing.T) {
+func TestLongListingTimesOutOnlyIfStoreHangs(t *testing.T) {
 	commands := map[string]func(context.Context, Backend) error{
 		"status": func(ctx context.Context, b Backend) error {
 			_, err := survey.Collect(b.Survey(ctx, backends.Selection{}))

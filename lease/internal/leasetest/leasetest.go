@@ -53,7 +53,7 @@ func Ran(t *testing.T, b backends.Backend, r backends.Request, end backends.End)
 }
 
 // DescribeError summarises err in a few words, for comparison in tests.
-func Said(err error) string {
+func DescribeError(err error) string {
 	var held *backends.HeldError
 	var done *backends.DoneError
 	switch {

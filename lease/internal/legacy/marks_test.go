@@ -10,7 +10,7 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-func TestSuccessesThatAnOlderReleaseCopiedAreDone(t *testing.T) {
+func TestSuccessesCopiedByOlderVersionAreDone(t *testing.T) {
 	s := memory.New(nil)
 	b := host(s)
 	for i := range 30 {
@@ -22,7 +22,7 @@ func TestSuccessesThatAnOlderReleaseCopiedAreDone(t *testing.T) {
 	}
 
 	for id, want := range map[string]string{"0": "done", "29": "done", "30": ""} {
-		if err := b.Probe(t.Context(), Request(id)); Said(err) != want {
+		if err := b.Probe(t.Context(), Request(id)); DescribeError(err) != want {
 			t.Errorf("run %s: %v", id, err)
 		}
 	}

@@ -23,11 +23,11 @@ type oldData struct {
 	key     layout0.Key
 	records []layout0.Record
 	marks   []layout0.Mark
-	looks   atomic.Int32
+	checks  atomic.Int32
 }
 
 func (o *oldData) Found(context.Context) (bool, error) {
-	o.looks.Add(1)
+	o.checks.Add(1)
 	return o.key.Name != "", nil
 }
 
@@ -203,7 +203,7 @@ func TestMigrationIsInterruptedAtEachWrite(t *testing.T) {
 	}
 }
 
-func TestMigrationIsOvertakenAtEachWrite(t *testing.T) {
+func TestMigrationWithConcurrentWriterAtEachWrite(t *testing.T) {
 	t.Parallel()
 	rivals := map[string]func(t *testing.T, s twoLayouts) (runs int){
 		"a run":          func(t *testing.T, s twoLayouts) int { return runMany(t, s.backend(), "rival", 1) },
@@ -258,13 +258,13 @@ func TestMigrationPacksTheTicksOfABusySchedule(t *testing.T) {
 	}
 }
 
-func TestOnlyAKeysFirstRunLooksForOldData(t *testing.T) {
+func TestOnlyFirstRunOfKeyChecksForOldData(t *testing.T) {
 	s := twoLayouts{Store: memory.New(nil), old: &oldData{}}
 	for _, name := range []string{"a", "b", "c"} {
 		runMany(t, s.backend(), name, 1)
 	}
 
-	if n := s.old.looks.Load(); n != 1 {
+	if n := s.old.checks.Load(); n != 1 {
 		t.Errorf("three runs checked for old data %d times, want 1", n)
 	}
 }

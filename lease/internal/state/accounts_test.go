@@ -14,7 +14,7 @@ import (
 
 // A host that cannot interpret one of the ledger's schedules cannot resume tracking its own
 // schedule, so each of its runs would warn about the same tick.
-func TestAHostThatCannotReadTheLedgerWarnsOfNoTick(t *testing.T) {
+func TestUnreadableLedgerSuppressesTickWarning(t *testing.T) {
 	for zone, uncounted := range map[string]time.Time{"UTC": clock(2 * hour).Now, "Mars/Olympus": {}} {
 		d := blank()
 		d.Ledger.Calendars = []Calendar{
@@ -44,7 +44,7 @@ func TestAStaleCopyOfAPauseHidesNoMissedTick(t *testing.T) {
 
 // After losing its data, the store counts the second attempt as the first, so only that attempt's
 // record shows that the job has run twice.
-func TestASecondRunIsNoticedAfterTheStoreHasLostItsData(t *testing.T) {
+func TestRepeatedRunIsDetectedAfterDataLoss(t *testing.T) {
 	first := take(t, blank(), request("tonight"), clock(0))
 
 	d := blank()
@@ -55,14 +55,14 @@ func TestASecondRunIsNoticedAfterTheStoreHasLostItsData(t *testing.T) {
 	want(t, "after the same run id", d.RepeatedAfter(first), true)
 }
 
-func TestARefusalNamesTheJobThatHasAFurtherKey(t *testing.T) {
-	d, further := blank(), request("")
-	further.Job = "backup"
-	take(t, d, further, clock(0))
+func TestRefusalNamesJobHoldingAdditionalKey(t *testing.T) {
+	d, additional := blank(), request("")
+	additional.Job = "backup"
+	take(t, d, additional, clock(0))
 
 	_, err := d.Acquire(request(""), backends.DefaultKeep, clock(time.Second))
-	if said := heldError(t, err).Error(); !strings.Contains(said, `for the job "backup"`) {
-		t.Errorf("the refusal is: %s", said)
+	if message := heldError(t, err).Error(); !strings.Contains(message, `for the job "backup"`) {
+		t.Errorf("the refusal is: %s", message)
 	}
 }
 

@@ -84,9 +84,9 @@ func (d *Document) countInSlot(slot, n int) int {
 //
 // Second, s was granted to the run that is now sending request r. That run cannot have received the grant, or it would
 // not still be requesting a lease. This case is checked only if r limits the number of attempts.
-func (l *Slot) unused(r backends.Request, at Moment) bool {
-	grantLost := r.Attempts > 0 && l.Owner == r.Owner
-	return !l.Released && !l.Live(at) && (l.Provisional || grantLost)
+func (s *Slot) unused(r backends.Request, at Moment) bool {
+	grantLost := r.Attempts > 0 && s.Owner == r.Owner
+	return !s.Released && !s.Live(at) && (s.Provisional || grantLost)
 }
 
 // findUnused returns a lease for r.RunID that expired before its command could start, or nil.
@@ -113,32 +113,32 @@ func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.Held
 	}
 
 	runState := d.Runs[r.RunID]
-	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: n, Since: runState.At, Until: runState.At}
-	no.Reason = reason.OutOfAttempts(r.RunID, n, r.Attempts)
+	held := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: n, Since: runState.At, Until: runState.At}
+	held.Reason = reason.OutOfAttempts(r.RunID, n, r.Attempts)
 
 	last := d.startedAttempt(r, n, at)
 	if last == nil {
-		return no
+		return held
 	}
 
-	no.Holder, no.Host, no.PID, no.Token = last.Holder, last.Host, last.PID, last.Token
+	held.Holder, held.Host, held.PID, held.Token = last.Holder, last.Host, last.PID, last.Token
 	if failedByItself := last.Outcome == backends.Failed && conclusive(*last); !failedByItself {
-		return halfDone(no, last)
+		return halfDone(held, last)
 	}
 
-	no.Reason += fmt.Sprintf("; the last ended on %s: %s", last.Holder, last.Outcome)
-	return no
+	held.Reason += fmt.Sprintf("; the last ended on %s: %s", last.Holder, last.Outcome)
+	return held
 }
 
 // halfDone extends the refusal with a warning that the last attempt was interrupted, so its work may be incomplete.
-func halfDone(no *backends.HeldError, last *backends.Record) *backends.HeldError {
+func halfDone(held *backends.HeldError, last *backends.Record) *backends.HeldError {
 	how := string(last.Outcome)
 	if last.Outcome == backends.Failed {
 		how = "by " + last.Signal
 	}
 
-	no.Reason += "; " + reason.HalfDone(last.Holder, how)
-	return refusal.With(no, refusal.Cause{Kind: refusal.HalfDone})
+	held.Reason += "; " + reason.HalfDone(last.Holder, how)
+	return refusal.With(held, refusal.Cause{Kind: refusal.HalfDone})
 }
 
 // InterruptedBefore checks whether the attempt before the new lease l was interrupted, for example by a host crash. If

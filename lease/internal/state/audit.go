@@ -26,19 +26,19 @@ type AuditEntry struct {
 }
 
 // ParseAuditLog parses the stored audit log, skipping lines that are not valid records.
-func ParseAuditLog(data []byte) (j AuditLog) {
+func ParseAuditLog(data []byte) (entries AuditLog) {
 	for text := range strings.SplitSeq(string(data), "\n") {
 		if r := ParseRecord(text); r.Outcome != "" {
-			j = append(j, AuditEntry{Record: r, text: text})
+			entries = append(entries, AuditEntry{Record: r, text: text})
 		}
 	}
-	return j
+	return entries
 }
 
 // Encode serialises the audit log. The result is never empty, because an empty document marks a pending deletion.
-func (j AuditLog) Encode() (text []byte) {
-	for _, l := range j {
-		text = append(append(text, l.text...), '\n')
+func (l AuditLog) Encode() (text []byte) {
+	for _, e := range l {
+		text = append(append(text, e.text...), '\n')
 	}
 	if text == nil {
 		return []byte("\n")
@@ -48,19 +48,19 @@ func (j AuditLog) Encode() (text []byte) {
 
 // Add appends r unless the log already contains it. If r records that "lockrun forget" deleted a key and its history,
 // Add also removes that key's earlier entries from the log.
-func (j AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
-	if r.Owner != "" && slices.ContainsFunc(j, func(l AuditEntry) bool { return l.Owner == r.Owner && l.Key == r.Key }) {
-		return j
+func (l AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
+	if r.Owner != "" && slices.ContainsFunc(l, func(e AuditEntry) bool { return e.Owner == r.Owner && e.Key == r.Key }) {
+		return l
 	}
 
-	j = slices.DeleteFunc(j, func(l AuditEntry) bool { return Expired(l.Record, k, at) || (RemovesKey(r) && l.Key == r.Key) })
+	l = slices.DeleteFunc(l, func(e AuditEntry) bool { return Expired(e.Record, k, at) || (RemovesKey(r) && e.Key == r.Key) })
 	r = Dated(r, at)
-	j = append(j, AuditEntry{Record: r, text: EncodeRecord(r)})
+	l = append(l, AuditEntry{Record: r, text: EncodeRecord(r)})
 
-	for len(j) > 1 && j.size() > maxAuditLogSize {
-		j = j.withoutOne()
+	for len(l) > 1 && l.size() > maxAuditLogSize {
+		l = l.withoutOne()
 	}
-	return j
+	return l
 }
 
 // RemovesKey reports whether r records that an operator forgot a whole key rather than a single run id.
@@ -68,9 +68,9 @@ func RemovesKey(r backends.Record) bool {
 	return r.Outcome == backends.Forgotten && r.Key != "" && r.RunID == ""
 }
 
-func (j AuditLog) size() (n int) {
-	for _, l := range j {
-		n += len(l.text) + 1
+func (l AuditLog) size() (n int) {
+	for _, e := range l {
+		n += len(e.text) + 1
 	}
 	return n
 }
@@ -78,20 +78,20 @@ func (j AuditLog) size() (n int) {
 // withoutOne evicts one entry from the log. It groups the entries by key or pause scope, with all key removals in a
 // single group, and drops the oldest entry of the largest group. A script that pauses a key at every deployment, or
 // forgets a thousand keys, therefore cannot evict all other entries.
-func (j AuditLog) withoutOne() AuditLog {
-	subject := func(l AuditEntry) [2]string {
-		if RemovesKey(l.Record) {
+func (l AuditLog) withoutOne() AuditLog {
+	subject := func(e AuditEntry) [2]string {
+		if RemovesKey(e.Record) {
 			return [2]string{}
 		}
-		return [2]string{l.Key, string(l.Scope)}
+		return [2]string{e.Key, string(e.Scope)}
 	}
 
 	counts := map[[2]string]int{}
-	for _, l := range j {
-		counts[subject(l)]++
+	for _, e := range l {
+		counts[subject(e)]++
 	}
 
-	first := slices.MaxFunc(j, func(a, b AuditEntry) int { return cmp.Compare(counts[subject(a)], counts[subject(b)]) })
-	i := slices.IndexFunc(j, func(l AuditEntry) bool { return subject(l) == subject(first) })
-	return slices.Delete(j, i, i+1)
+	first := slices.MaxFunc(l, func(a, b AuditEntry) int { return cmp.Compare(counts[subject(a)], counts[subject(b)]) })
+	i := slices.IndexFunc(l, func(e AuditEntry) bool { return subject(e) == subject(first) })
+	return slices.Delete(l, i, i+1)
 }

@@ -37,11 +37,11 @@ func (d *Document) unreportedRefusal(r backends.Request, at Moment) error {
 		Since: last.StartedAt, Reason: reason.Unreported, SameRun: true}, at)
 }
 
-func (d *Document) settlingRefusal(no backends.HeldError, at Moment) error {
-	no.Key, no.Transient = d.Key, true
-	no.Left, no.Until = time.Second, at.Now.Add(time.Second)
+func (d *Document) settlingRefusal(held backends.HeldError, at Moment) error {
+	held.Key, held.Transient = d.Key, true
+	held.Left, held.Until = time.Second, at.Now.Add(time.Second)
 
-	return refusal.With(&no, refusal.Cause{Kind: refusal.Doubt})
+	return refusal.With(&held, refusal.Cause{Kind: refusal.Settling})
 }
 
 // UnreportedAttempt returns the last attempt of r.RunID if that attempt's lease expired without a reported result, and

@@ -28,16 +28,16 @@ func release(t *testing.T, d *Document, l *Slot, o backends.Outcome, at Moment) 
 
 func heldError(t *testing.T, err error) *backends.HeldError {
 	t.Helper()
-	no, ok := errors.AsType[*backends.HeldError](err)
+	held, ok := errors.AsType[*backends.HeldError](err)
 	if !ok {
 		t.Fatalf("got %v, want a HeldError", err)
 	}
-	return no
+	return held
 }
 
 func tickAt(since time.Duration) string { return clock(since).Now.Format(time.RFC3339) }
 
-func TestOnlyTheRightTokenReachesALease(t *testing.T) {
+func TestLeaseOperationsRequireMatchingToken(t *testing.T) {
 	d, r, at := blank(), request(""), clock(0)
 	r.Loose = true
 	token := take(t, d, r, at).Token
@@ -71,7 +71,7 @@ func TestAScriptCannotShortenALeaseBelowItsHeartbeat(t *testing.T) {
 	}
 }
 
-func TestTheDocumentSaysWhatHappenedLast(t *testing.T) {
+func TestDocumentRecordsLastAction(t *testing.T) {
 	d, at := blank(), clock(0)
 	l := take(t, d, request(""), at)
 	want(t, "did", d.Did, "acquired by host")
@@ -145,7 +145,7 @@ func TestACopiedRecord(t *testing.T) {
 	want(t, "holder from the page", add(backends.Record{Token: 1, Outcome: backends.Lost}, paged).Holder, "paged")
 }
 
-func TestTheLogKeepsCount(t *testing.T) {
+func TestLogPageAndRetentionBookkeeping(t *testing.T) {
 	g := Log{Next: 3, Recent: []string{"{}", "{}"}, Traces: []string{"{}"}}
 	want(t, "first page if the document has enough", g.FirstNeeded(2), 3)
 
@@ -230,7 +230,7 @@ func TestAHeldOrPausedKeyIsRefused(t *testing.T) {
 	want(t, "past pauses of a held key", len(d.States(at)[0].Pauses), 1)
 }
 
-func TestAProvisionalLeaseMakesNobodyGiveUp(t *testing.T) {
+func TestRefusalByProvisionalLeaseIsTransient(t *testing.T) {
 	d, r, at := blank(), request("a"), clock(0)
 	r.Provisional = time.Second
 	l := take(t, d, r, at)
@@ -245,7 +245,7 @@ func TestAProvisionalLeaseMakesNobodyGiveUp(t *testing.T) {
 	want(t, "transient after a renewal", heldError(t, d.refusal(request("b"), at)).Transient, false)
 }
 
-func TestADocumentIsBornOnce(t *testing.T) {
+func TestCreationTimeIsSetOnce(t *testing.T) {
 	d := blank()
 	d.Encode(clock(0))
 	d.Encode(clock(time.Hour))

@@ -14,8 +14,8 @@ import (
 
 // crashed reports whether the holder of lease s is presumed to have crashed: the job may have started, and the lease
 // ended without being released. It returns false if request r comes from that holder, which is evidently still alive.
-func (l *Slot) crashed(r backends.Request, at Moment) bool {
-	return !l.Released && !l.Live(at) && !l.unused(r, at) && l.Owner != r.Owner
+func (s *Slot) crashed(r backends.Request, at Moment) bool {
+	return !s.Released && !s.Live(at) && !s.unused(r, at) && s.Owner != r.Owner
 }
 
 // UnreceivedToken finds a lease that expired unused because the response that granted it never reached the run

@@ -31,7 +31,7 @@ func FuzzDocument(f *testing.F) {
 
 // Anyone with write access to the store can write out-of-range numbers. Decode must reject them, so
 // that they cannot cause a huge loop or a crash.
-func TestNonsenseIsRefused(t *testing.T) {
+func TestDecodeRejectsOutOfRangeNumbers(t *testing.T) {
 	for _, field := range []string{
 		`"log":{"next":1000000000000}`, `"log":{"first":-1000000000000}`, `"log":{"first":2,"next":1}`, `"log":{"keep":-5}`,
 		`"token":-1`, `"token":9007199254740992`, `"token":9223372036854775807`,

@@ -87,10 +87,10 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 
 // undoManualSuccess undoes the success record that "lockrun done" wrote for the run id, in l.Recent, l.Pinned and
 // l.LastSuccess. It returns false if the run id's last success was a real run, or is no longer in l.Recent.
-func (g *Log) undoManualSuccess(id string) bool {
+func (l *Log) undoManualSuccess(id string) bool {
 	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 
-	records := slices.Concat(g.Records(), g.PinnedOnly())
+	records := slices.Concat(l.Records(), l.PinnedOnly())
 	i := slices.IndexFunc(records, isSuccess)
 	if i < 0 || !health.IsMark(&records[i]) || health.IsUndoneMark(&records[i]) {
 		return false
@@ -100,14 +100,14 @@ func (g *Log) undoManualSuccess(id string) bool {
 	isCopy := func(line string) bool { return sameRecord(ParseRecord(line), success) }
 
 	success.Reason = reason.Undone(success.Reason)
-	recent := slices.IndexFunc(g.Recent, isCopy)
+	recent := slices.IndexFunc(l.Recent, isCopy)
 	if recent >= 0 {
-		g.Recent[recent] = rewrite(g.Recent[recent], success)
+		l.Recent[recent] = rewrite(l.Recent[recent], success)
 	}
-	g.Pinned = slices.DeleteFunc(g.Pinned, isCopy)
+	l.Pinned = slices.DeleteFunc(l.Pinned, isCopy)
 
-	if g.LastSuccess != nil && g.LastSuccess.Owner == success.Owner {
-		g.LastSuccess = g.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
+	if l.LastSuccess != nil && l.LastSuccess.Owner == success.Owner {
+		l.LastSuccess = l.Newest(func(r backends.Record) bool { return r.Outcome == backends.Succeeded && !health.IsUndoneMark(&r) })
 	}
 	return recent >= 0
 }

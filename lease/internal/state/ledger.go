@@ -53,47 +53,47 @@ const (
 )
 
 // current returns the part of the ledger that covers the key's current schedule, or nil.
-func (g *Ledger) current() *Calendar {
-	if n := len(g.Calendars); n > 0 && !g.Calendars[n-1].Over {
-		return &g.Calendars[n-1]
+func (l *Ledger) current() *Calendar {
+	if n := len(l.Calendars); n > 0 && !l.Calendars[n-1].Over {
+		return &l.Calendars[n-1]
 	}
 	return nil
 }
 
 // readable reports whether this host can parse every schedule and time zone in the ledger.
-func (g *Ledger) readable() bool {
-	return !slices.ContainsFunc(g.Calendars, func(c Calendar) bool { return c.cron() == nil })
+func (l *Ledger) readable() bool {
+	return !slices.ContainsFunc(l.Calendars, func(c Calendar) bool { return c.cron() == nil })
 }
 
 // find returns the calendar for the given schedule, even if it is inactive. It returns nil if there is none.
-func (g *Ledger) find(expr, zone string) *Calendar {
-	if i := slices.IndexFunc(g.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
-		return &g.Calendars[i]
+func (l *Ledger) find(expr, zone string) *Calendar {
+	if i := slices.IndexFunc(l.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
+		return &l.Calendars[i]
 	}
 	return nil
 }
 
 // begin makes expr the active schedule, and tracks its ticks that are later than the Unix time `after`. No other
 // schedule may be active.
-func (g *Ledger) begin(expr, zone string, after int64) *Calendar {
+func (l *Ledger) begin(expr, zone string, after int64) *Calendar {
 	c := Calendar{Schedule: expr, Zone: zone, Since: after}
-	if i := slices.IndexFunc(g.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
-		c = g.Calendars[i]
-		g.Calendars = slices.Delete(g.Calendars, i, i+1)
+	if i := slices.IndexFunc(l.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
+		c = l.Calendars[i]
+		l.Calendars = slices.Delete(l.Calendars, i, i+1)
 	}
 
 	c.Over, c.Until = false, max(c.Until, after)
-	g.Calendars = append(g.Calendars, c)
+	l.Calendars = append(l.Calendars, c)
 
-	return g.current()
+	return l.current()
 }
 
 // trim drops ranges of ticks that ended before the given Unix time, and enforces the ledger's size limits.
-func (g *Ledger) trim(before int64) {
+func (l *Ledger) trim(before int64) {
 	kept := map[entry]int{}
 
-	for i := len(g.Calendars) - 1; i >= 0; i-- {
-		c := &g.Calendars[i]
+	for i := len(l.Calendars) - 1; i >= 0; i-- {
+		c := &l.Calendars[i]
 		for j, s := range slices.Backward(c.Open) {
 			kept[s.entry]++
 
@@ -115,19 +115,19 @@ func (g *Ledger) trim(before int64) {
 	// A calendar is spare if the key no longer uses its schedule and c.Open is empty. Keep it until it expires, because
 	// the schedule may be used again. If there are too many calendars, evict the spare ones first.
 	spare := func(c Calendar) bool { return c.Over && len(c.Open) == 0 }
-	g.Calendars = slices.DeleteFunc(g.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
+	l.Calendars = slices.DeleteFunc(l.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
 
-	for len(g.Calendars) > maxCalendars {
-		i := max(0, slices.IndexFunc(g.Calendars, spare))
-		g.Calendars = slices.Delete(g.Calendars, i, i+1)
+	for len(l.Calendars) > maxCalendars {
+		i := max(0, slices.IndexFunc(l.Calendars, spare))
+		l.Calendars = slices.Delete(l.Calendars, i, i+1)
 	}
 }
 
-func (g *Ledger) visit(tree object, f visitor) {
-	f(reflect.TypeFor[Ledger](), &g.unknown, tree)
+func (l *Ledger) visit(tree object, f visitor) {
+	f(reflect.TypeFor[Ledger](), &l.unknown, tree)
 
-	for i := range g.Calendars {
-		f(reflect.TypeFor[Calendar](), &g.Calendars[i].unknown, element(tree, "schedules", i))
+	for i := range l.Calendars {
+		f(reflect.TypeFor[Calendar](), &l.Calendars[i].unknown, element(tree, "schedules", i))
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestALineLosesOnlyNullFields(t *testing.T) {
+func TestEncodeRecordOmitsOnlyNullFields(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	pieces := []string{`,`, `"`, `\`, `}`, `:null`, `":null,`, `,"zone":null`}
 	text := func() (s string) {

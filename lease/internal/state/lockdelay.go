@@ -16,27 +16,27 @@ import (
 
 // startLockDelay extends s.Hold so that the key stays blocked for s.LockDelay (--lock-delay), minus `ago`, the part of
 // the delay that has already elapsed. A provisional lease needs no delay, because its job has not started.
-func (l *Slot) startLockDelay(ago time.Duration, at Moment) {
-	if l.LockDelay <= 0 || l.Provisional {
+func (s *Slot) startLockDelay(ago time.Duration, at Moment) {
+	if s.LockDelay <= 0 || s.Provisional {
 		return
 	}
 
 	// Add a margin for clock error and drift, so that no host considers the delay to be over too early.
-	margin := at.Now.Sub(at.Early) + Drift(l.LockDelay)
-	l.Hold = schedule.Latest(l.Hold, at.Late.Add(l.LockDelay+margin-ago))
+	margin := at.Now.Sub(at.Early) + Drift(s.LockDelay)
+	s.Hold = schedule.Latest(s.Hold, at.Late.Add(s.LockDelay+margin-ago))
 }
 
 // settleLockDelay starts the lock delay, which keeps the slot occupied after a job is killed or crashes. If the job
 // exited on its own, it cancels the delay instead. `ago` is the time since the job ended.
-func (l *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
+func (s *Slot) settleLockDelay(end backends.End, ago time.Duration, at Moment) {
 	switch {
-	case l.LockDelay <= 0:
+	case s.LockDelay <= 0:
 	case !endedByItself(end):
-		l.startLockDelay(ago, at)
-	case l.HoldAtLeast > 0:
-		l.Hold, l.LockDelay = l.At.Add(l.HoldAtLeast), 0
+		s.startLockDelay(ago, at)
+	case s.HoldAtLeast > 0:
+		s.Hold, s.LockDelay = s.At.Add(s.HoldAtLeast), 0
 	default:
-		l.Hold, l.LockDelay = time.Time{}, 0
+		s.Hold, s.LockDelay = time.Time{}, 0
 	}
 }
 
@@ -63,8 +63,8 @@ func endedByItself(end backends.End) bool {
 }
 
 // holdReason returns the reason why the slot is still occupied after its lease has ended.
-func (l *Slot) holdReason() string {
-	if l.LockDelay > 0 && l.Hold.After(l.At.Add(l.HoldAtLeast)) {
+func (s *Slot) holdReason() string {
+	if s.LockDelay > 0 && s.Hold.After(s.At.Add(s.HoldAtLeast)) {
 		return backends.LockDelay
 	}
 	return backends.MinimumHold
@@ -81,7 +81,7 @@ func (d *Document) lockDelayRefusal(id string, at Moment) error {
 		return nil
 	}
 
-	no := l.heldError(d.Key, l.holdReason(), l.Hold, at)
-	no.SameRun = true
-	return no
+	held := l.heldError(d.Key, l.holdReason(), l.Hold, at)
+	held.SameRun = true
+	return held
 }

@@ -51,42 +51,42 @@ const (
 )
 
 // add appends r, or merges it into an existing record with the same token, and then drops expired records.
-func (g *Log) add(r backends.Record, k backends.Keep, at Moment) {
-	i := g.indexOf(r.Token)
+func (l *Log) add(r backends.Record, k backends.Keep, at Moment) {
+	i := l.indexOf(r.Token)
 	corrects := i >= 0
 	if corrects {
-		r = backends.Complete(ParseRecord(g.Recent[i]), r)
-		g.Recent[i] = rewrite(g.Recent[i], r)
+		r = backends.Complete(ParseRecord(l.Recent[i]), r)
+		l.Recent[i] = rewrite(l.Recent[i], r)
 	} else {
-		r = g.Counted(r)
-		i = len(g.Recent)
-		g.Recent = append(g.Recent, EncodeRecord(r))
+		r = l.Counted(r)
+		i = len(l.Recent)
+		l.Recent = append(l.Recent, EncodeRecord(r))
 	}
 	if r.Outcome == backends.Succeeded {
-		g.LastSuccess = &r
-		g.LastSuccessLine = storedRecord{RawMessage: []byte(g.Recent[i]), parsed: g.LastSuccess}
+		l.LastSuccess = &r
+		l.LastSuccessLine = storedRecord{RawMessage: []byte(l.Recent[i]), parsed: l.LastSuccess}
 	}
 
-	g.added = append(g.added, addedRecord{Record: r, corrects: corrects})
-	g.pin(r)
-	g.Runs = k.Runs
-	g.expire(k, at)
-	g.Traces = nil
+	l.added = append(l.added, addedRecord{Record: r, corrects: corrects})
+	l.pin(r)
+	l.Runs = k.Runs
+	l.expire(k, at)
+	l.Traces = nil
 }
 
 // Counted returns r with Failures set to the number of consecutive failures. A record copied from another store keeps
 // its existing count.
-func (g *Log) Counted(r backends.Record) backends.Record {
+func (l *Log) Counted(r backends.Record) backends.Record {
 	if r.Failures == 0 && r.Outcome != backends.Succeeded && !r.Outcome.Note() {
-		r.Failures = g.Failures() + 1
+		r.Failures = l.Failures() + 1
 	}
 	return r
 }
 
 // Failures returns the number of consecutive unsuccessful runs. Normally the latest record has this number in its
 // Failures field. Older versions of lockrun do not set the field, so their records are counted one by one.
-func (g *Log) Failures() (n int) {
-	for _, line := range slices.Backward(g.Recent) {
+func (l *Log) Failures() (n int) {
+	for _, line := range slices.Backward(l.Recent) {
 		switch r := ParseRecord(line); {
 		case r.Outcome == backends.Succeeded, r.Failures > 0:
 			return n + r.Failures
@@ -99,8 +99,8 @@ func (g *Log) Failures() (n int) {
 
 // about returns the most recent job description in the log. It searches backwards because manual runs often have no
 // description.
-func (g *Log) about() string {
-	for _, line := range slices.Backward(g.Recent) {
+func (l *Log) about() string {
+	for _, line := range slices.Backward(l.Recent) {
 		if strings.Contains(line, `"about":"`) {
 			return ParseRecord(line).About
 		}
@@ -110,10 +110,10 @@ func (g *Log) about() string {
 
 // expire drops records that exceed the retention limits. The newest record is always kept, so that a job that failed
 // and never ran again does not appear healthy.
-func (g *Log) expire(k backends.Keep, at Moment) {
-	for len(g.Recent) > 1 && (len(g.Recent) > k.Runs || Expired(ParseRecord(g.Recent[0]), k, at)) {
-		g.Traces = append(g.Traces, EncodeRecord(trace(ParseRecord(g.Recent[0]))))
-		g.Recent = g.Recent[1:]
+func (l *Log) expire(k backends.Keep, at Moment) {
+	for len(l.Recent) > 1 && (len(l.Recent) > k.Runs || Expired(ParseRecord(l.Recent[0]), k, at)) {
+		l.Traces = append(l.Traces, EncodeRecord(trace(ParseRecord(l.Recent[0]))))
+		l.Recent = l.Recent[1:]
 	}
 }
 
@@ -124,9 +124,9 @@ func trace(r backends.Record) backends.Record {
 }
 
 // Newest returns the last record in the document that matches, or nil.
-func (g *Log) Newest(match func(backends.Record) bool) *backends.Record {
-	for _, l := range slices.Backward(g.Recent) {
-		if r := ParseRecord(l); match(r) {
+func (l *Log) Newest(match func(backends.Record) bool) *backends.Record {
+	for _, line := range slices.Backward(l.Recent) {
+		if r := ParseRecord(line); match(r) {
 			return &r
 		}
 	}
@@ -134,14 +134,14 @@ func (g *Log) Newest(match func(backends.Record) bool) *backends.Record {
 }
 
 // Records returns the records in the key's document, most recently written first. The last success is always included.
-func (g *Log) Records() (all []backends.Record) {
-	for _, line := range slices.Backward(g.Recent) {
+func (l *Log) Records() (all []backends.Record) {
+	for _, line := range slices.Backward(l.Recent) {
 		all = append(all, ParseRecord(line))
 	}
 
 	succeeded := func(r backends.Record) bool { return r.Outcome == backends.Succeeded }
-	if g.LastSuccess != nil && !slices.ContainsFunc(all, succeeded) {
-		all = append(all, *g.LastSuccess)
+	if l.LastSuccess != nil && !slices.ContainsFunc(all, succeeded) {
+		all = append(all, *l.LastSuccess)
 	}
 	return all
 }
@@ -150,11 +150,11 @@ func (g *Log) Records() (all []backends.Record) {
 //
 // The record fixes the time of the crash. Without a record, reports use the current time until the lease expires, so
 // the crash would look like the key's latest result even after later runs had finished.
-func (g *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
+func (l *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
-		if l := &slots[i]; !l.Recorded && !l.Released && !l.Provisional && l.Died(at) {
-			l.Recorded = true
-			g.add(l.CrashRecord(key, at), k, at)
+		if slot := &slots[i]; !slot.Recorded && !slot.Released && !slot.Provisional && slot.Died(at) {
+			slot.Recorded = true
+			l.add(slot.CrashRecord(key, at), k, at)
 		}
 	}
 }
@@ -165,12 +165,12 @@ func Expired(r backends.Record, k backends.Keep, at Moment) bool {
 }
 
 // indexOf returns the index in Recent of the record with this token, or -1. Token 0 means "no token" and never matches.
-func (g *Log) indexOf(token int64) int {
+func (l *Log) indexOf(token int64) int {
 	if token == 0 {
 		return -1
 	}
 
-	return slices.IndexFunc(g.Recent, func(line string) bool {
+	return slices.IndexFunc(l.Recent, func(line string) bool {
 		var record struct {
 			Token int64 `json:"token"`
 		}
@@ -180,9 +180,9 @@ func (g *Log) indexOf(token int64) int {
 }
 
 // Find returns the record in l.Recent that has the given fencing token, or nil.
-func (g *Log) Find(token int64) *backends.Record {
-	if i := g.indexOf(token); i >= 0 {
-		r := ParseRecord(g.Recent[i])
+func (l *Log) Find(token int64) *backends.Record {
+	if i := l.indexOf(token); i >= 0 {
+		r := ParseRecord(l.Recent[i])
 		return &r
 	}
 	return nil
@@ -193,9 +193,9 @@ func (g *Log) Find(token int64) *backends.Record {
 //
 // Older versions of lockrun recorded some successes without marking the run id as done. Such records can only be on the
 // pages before l.Unmarked, so a search for them can skip the rest.
-func (g *Log) NoteUnmarked() {
-	if g.Unmarked == nil {
-		g.Unmarked = new(g.Next + (len(g.Recent)+PageSize-1)/PageSize)
+func (l *Log) NoteUnmarked() {
+	if l.Unmarked == nil {
+		l.Unmarked = new(l.Next + (len(l.Recent)+PageSize-1)/PageSize)
 	}
 }
 
@@ -211,29 +211,29 @@ func Dated(r backends.Record, at Moment) backends.Record {
 }
 
 // FullPage returns the contents of the next history page, or nil if there are too few records to fill it.
-func (g *Log) FullPage() []byte {
-	if len(g.Recent) < PageSize+MinRecent {
+func (l *Log) FullPage() []byte {
+	if len(l.Recent) < PageSize+MinRecent {
 		return nil
 	}
-	return []byte(strings.Join(g.Recent[:PageSize], "\n"))
+	return []byte(strings.Join(l.Recent[:PageSize], "\n"))
 }
 
 // DropPaged removes records from l.Recent once they have been archived in history page n, whose stored content is page.
 // A record stays unless the page has an identical copy, because another host may have archived an outdated version.
-func (g *Log) DropPaged(n int, page []byte) {
-	if n != g.Next {
+func (l *Log) DropPaged(n int, page []byte) {
+	if n != l.Next {
 		return // another process has already handled this page
 	}
 
 	have := strings.Split(string(page), "\n")
-	g.Recent = slices.DeleteFunc(g.Recent, func(l string) bool { return slices.Contains(have, l) })
-	g.Next++
+	l.Recent = slices.DeleteFunc(l.Recent, func(line string) bool { return slices.Contains(have, line) })
+	l.Next++
 }
 
 // FirstNeeded returns the number of the oldest page needed to retain the newest n records.
-func (g *Log) FirstNeeded(n int) int {
-	if len(g.Recent) >= n {
-		return g.Next
+func (l *Log) FirstNeeded(n int) int {
+	if len(l.Recent) >= n {
+		return l.Next
 	}
-	return max(g.First, g.Next-1-(n-1)/PageSize)
+	return max(l.First, l.Next-1-(n-1)/PageSize)
 }

@@ -16,36 +16,36 @@ import (
 
 // pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records that health checks
 // need, in case newer records push them out of l.Recent.
-func (g *Log) pin(r backends.Record) {
-	if len(g.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) {
+func (l *Log) pin(r backends.Record) {
+	if len(l.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) {
 		return
 	}
 
 	var runs []backends.Record
-	for _, line := range slices.Backward(g.Recent) {
+	for _, line := range slices.Backward(l.Recent) {
 		runs = append(runs, ParseRecord(line))
 	}
-	runs = append(runs, g.PinnedOnly()...)
+	runs = append(runs, l.PinnedOnly()...)
 	runs = slices.DeleteFunc(runs, func(r backends.Record) bool { return health.IsUndoneMark(&r) })
 	slices.SortStableFunc(runs, backends.NewestFirst)
 
-	g.Pinned = nil
+	l.Pinned = nil
 	for _, needed := range health.Decisive(runs) {
 		line := EncodeRecord(needed)
 		// l.Pinned preserves records that may drop out of l.Recent. The new record r cannot drop out before the next
 		// call, so it does not need to be pinned yet.
-		if !sameRecord(needed, r) && !slices.Contains(g.Pinned, line) {
-			g.Pinned = append(g.Pinned, line)
+		if !sameRecord(needed, r) && !slices.Contains(l.Pinned, line) {
+			l.Pinned = append(l.Pinned, line)
 		}
 	}
 }
 
 // PinnedOnly returns the records that are in l.Pinned but no longer in l.Recent. Health checks still need them.
-func (g *Log) PinnedOnly() (all []backends.Record) {
-	for _, line := range g.Pinned {
+func (l *Log) PinnedOnly() (all []backends.Record) {
+	for _, line := range l.Pinned {
 		r := ParseRecord(line)
 		identifiable := r.Token != 0 || health.IsMark(&r)
-		if identifiable && g.Newest(func(recent backends.Record) bool { return sameRecord(recent, r) }) == nil {
+		if identifiable && l.Newest(func(recent backends.Record) bool { return sameRecord(recent, r) }) == nil {
 			all = append(all, r)
 		}
 	}

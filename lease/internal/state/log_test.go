@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestFailuresAreCountedBeyondWhatIsKept(t *testing.T) {
+func TestFailureCountOutlivesRetainedRecords(t *testing.T) {
 	now := time.Now()
 	at := Moment{Now: now, Early: now, Late: now}
 	earlier := EncodeRecord(backends.Record{Outcome: backends.Failed, EndedAt: now}) // from a version without failure counts
@@ -30,7 +30,7 @@ func TestFailuresAreCountedBeyondWhatIsKept(t *testing.T) {
 	}
 }
 
-func TestADeathIsOlderThanLaterRunsInOtherSlots(t *testing.T) {
+func TestCrashIsRecordedBeforeLaterRunsInOtherSlots(t *testing.T) {
 	for _, startsBefore := range []bool{true, false} {
 		d, _ := Decode("k", nil)
 		start := func(slot int, at Moment) Slot {

@@ -28,22 +28,22 @@ func (p Pause) isDrain() bool {
 
 // endDrains ends the drain (pause of a host) identified by scope, and any drains that have expired. It moves them from
 // pr.Rules to pr.Undrained, the list of past drains.
-func (s *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
+func (pr *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
 	var left []Pause
-	for _, p := range s.Rules {
+	for _, p := range pr.Rules {
 		switch {
 		case !p.isDrain(), p.lasts(at) && p.Scope != scope:
 			left = append(left, p)
 		case p.lasts(at):
-			s.Undrained = append(s.Undrained, endedDrain{Scope: p.Scope, At: p.At, Until: at.Now})
+			pr.Undrained = append(pr.Undrained, endedDrain{Scope: p.Scope, At: p.At, Until: at.Now})
 		default:
-			s.Undrained = append(s.Undrained, endedDrain{Scope: p.Scope, At: p.At, Until: p.Until})
+			pr.Undrained = append(pr.Undrained, endedDrain{Scope: p.Scope, At: p.At, Until: p.Until})
 		}
 	}
-	s.Rules = left
+	pr.Rules = left
 
-	s.Undrained = slices.DeleteFunc(s.Undrained, func(d endedDrain) bool { return at.Now.Sub(d.Until) > undrainedAge })
-	s.Undrained = s.Undrained[max(0, len(s.Undrained)-maxUndrained):]
+	pr.Undrained = slices.DeleteFunc(pr.Undrained, func(d endedDrain) bool { return at.Now.Sub(d.Until) > undrainedAge })
+	pr.Undrained = pr.Undrained[max(0, len(pr.Undrained)-maxUndrained):]
 }
 
 type endedDrain struct {
@@ -54,11 +54,11 @@ type endedDrain struct {
 
 // Drains returns the pauses that apply to hosts rather than keys: first those that ended recently, then the current
 // ones.
-func (s *PauseRules) Drains() (all []backends.PauseRule) {
-	for _, d := range s.Undrained {
+func (pr *PauseRules) Drains() (all []backends.PauseRule) {
+	for _, d := range pr.Undrained {
 		all = append(all, backends.PauseRule{Scope: d.Scope, Since: d.At, Until: d.Until})
 	}
-	for _, p := range s.Rules {
+	for _, p := range pr.Rules {
 		if p.isDrain() {
 			all = append(all, p.asRule())
 		}
@@ -68,7 +68,7 @@ func (s *PauseRules) Drains() (all []backends.PauseRule) {
 
 // drainRefusal returns an error if an operator has drained the requesting host (taken it out of service). The error
 // makes the run give up rather than wait, because other hosts are expected to do the work.
-func (s *PauseRules) drainRefusal(r backends.Request, at Moment) error {
+func (pr *PauseRules) drainRefusal(r backends.Request, at Moment) error {
 	for outer := r.Enclosing; outer != nil; outer = outer.Next {
 		if outer.Holder == r.Holder {
 			// r was started from inside a job that is already running on this host. Allow it, because draining a host
@@ -78,22 +78,22 @@ func (s *PauseRules) drainRefusal(r backends.Request, at Moment) error {
 	}
 
 	scope := backends.HostScope(r.Holder).Under(r.Main)
-	i := slices.IndexFunc(s.Rules, func(p Pause) bool { return p.Scope == scope && p.lasts(at) })
+	i := slices.IndexFunc(pr.Rules, func(p Pause) bool { return p.Scope == scope && p.lasts(at) })
 	if i < 0 {
 		return nil
 	}
 
-	p := s.Rules[i]
-	no := &backends.HeldError{Key: r.Key, Holder: p.By, Since: p.At, Until: p.Until, Paused: true, Drained: true, Final: true}
+	p := pr.Rules[i]
+	held := &backends.HeldError{Key: r.Key, Holder: p.By, Since: p.At, Until: p.Until, Paused: true, Drained: true, Final: true}
 
 	until := "resumed"
 	if !p.Until.IsZero() {
-		until, no.Left = p.Until.UTC().Format(time.RFC3339), max(0, p.Until.Sub(at.Now))
+		until, held.Left = p.Until.UTC().Format(time.RFC3339), max(0, p.Until.Sub(at.Now))
 	}
 
-	no.Reason = fmt.Sprintf("host %q is drained: paused by %s until %s", r.Holder, p.By, until)
+	held.Reason = fmt.Sprintf("host %q is drained: paused by %s until %s", r.Holder, p.By, until)
 	if p.Reason != "" {
-		no.Reason += " (" + p.Reason + ")"
+		held.Reason += " (" + p.Reason + ")"
 	}
-	return no
+	return held
 }

@@ -56,38 +56,38 @@ func DecodePauseRules(data []byte) (PauseRules, error) {
 }
 
 // Set pauses the keys or the host that scope selects, replacing any existing pause with the same scope.
-func (s *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment) {
-	s.retire(scope, at)
+func (pr *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment) {
+	pr.retire(scope, at)
 
 	rule := newPause(p, at)
-	rule.Scope, rule.At, rule.Bulk = scope, s.Changed, false
-	s.Rules = append(s.Rules, rule)
-	s.Did = "paused by " + p.By
+	rule.Scope, rule.At, rule.Bulk = scope, pr.Changed, false
+	pr.Rules = append(pr.Rules, rule)
+	pr.Did = "paused by " + p.By
 }
 
 // End ends the pause that was set with the given scope (all keys, a key prefix or a host). It returns
 // backends.ErrNotHeld if no such pause is active.
-func (s *PauseRules) End(scope backends.PauseScope, at Moment) error {
-	if !slices.ContainsFunc(s.Rules, func(p Pause) bool { return p.Scope == scope && p.mayLast(at) }) {
+func (pr *PauseRules) End(scope backends.PauseScope, at Moment) error {
+	if !slices.ContainsFunc(pr.Rules, func(p Pause) bool { return p.Scope == scope && p.mayLast(at) }) {
 		return backends.ErrNotHeld
 	}
 
-	s.retire(scope, at)
-	s.Did = "resumed"
+	pr.retire(scope, at)
+	pr.Did = "resumed"
 	return nil
 }
 
 // retire ends the pause with the given scope, along with any pauses that have expired. It also advances pr.Changed, the
 // time of the last modification.
-func (s *PauseRules) retire(scope backends.PauseScope, at Moment) {
-	s.Changed = schedule.Latest(at.Now, s.Changed.Add(time.Microsecond))
-	s.endDrains(scope, at)
-	s.Rules, s.Ended = endPauses(s.Rules, s.Ended, func(p Pause) bool { return p.Scope == scope }, at)
+func (pr *PauseRules) retire(scope backends.PauseScope, at Moment) {
+	pr.Changed = schedule.Latest(at.Now, pr.Changed.Add(time.Microsecond))
+	pr.endDrains(scope, at)
+	pr.Rules, pr.Ended = endPauses(pr.Rules, pr.Ended, func(p Pause) bool { return p.Scope == scope }, at)
 }
 
 // InForce returns the store-wide pauses that are active at the given time.
-func (s *PauseRules) InForce(at Moment) (all []backends.PauseRule) {
-	for _, p := range s.Rules {
+func (pr *PauseRules) InForce(at Moment) (all []backends.PauseRule) {
+	for _, p := range pr.Rules {
 		if p.lasts(at) {
 			all = append(all, p.asRule())
 		}
@@ -99,13 +99,13 @@ func (p Pause) asRule() backends.PauseRule {
 	return backends.PauseRule{Scope: p.Scope, By: p.By, Reason: p.Reason, Since: p.At, Until: p.Until}
 }
 
-func (s *PauseRules) visit(tree object, f visitor) {
-	f(reflect.TypeFor[PauseRules](), &s.unknown, tree)
+func (pr *PauseRules) visit(tree object, f visitor) {
+	f(reflect.TypeFor[PauseRules](), &pr.unknown, tree)
 
-	for i := range s.Rules {
-		f(reflect.TypeFor[Pause](), &s.Rules[i].unknown, element(tree, "rules", i))
+	for i := range pr.Rules {
+		f(reflect.TypeFor[Pause](), &pr.Rules[i].unknown, element(tree, "rules", i))
 	}
-	for i := range s.Ended {
-		f(reflect.TypeFor[Pause](), &s.Ended[i].unknown, element(tree, "ended", i))
+	for i := range pr.Ended {
+		f(reflect.TypeFor[Pause](), &pr.Ended[i].unknown, element(tree, "ended", i))
 	}
 }

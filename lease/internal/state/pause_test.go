@@ -28,11 +28,11 @@ func inBulk(by string, lasts time.Duration, scope backends.PauseScope) pauseStep
 	}
 }
 
-func ruled(by string, lasts time.Duration, scope backends.PauseScope) pauseStep {
+func setRule(by string, lasts time.Duration, scope backends.PauseScope) pauseStep {
 	return func(d *Document, at Moment) { d.Rules.Set(scope, backends.Pause{By: by, For: lasts}, at) }
 }
 
-func unruled(scope backends.PauseScope) pauseStep {
+func endRule(scope backends.PauseScope) pauseStep {
 	return func(d *Document, at Moment) { _ = d.Rules.End(scope, at) }
 }
 
@@ -46,7 +46,7 @@ func resumedIn(scope backends.PauseScope) pauseStep {
 	return func(d *Document, at Moment) { d.ResumeScope(scope, at) }
 }
 
-func atOnce(steps ...pauseStep) pauseStep {
+func together(steps ...pauseStep) pauseStep {
 	return func(d *Document, at Moment) {
 		for _, step := range steps {
 			step(d, at)
@@ -98,10 +98,10 @@ func pausedBy(p *Pause) string {
 	return p.By
 }
 
-func TestWhichPauseCounts(t *testing.T) {
+func TestPausePrecedence(t *testing.T) {
 	type steps = []pauseStep
 	const hour = time.Hour
-	ann, rule, bulk := named("ann", 0), ruled("rule", 0, everyKey), inBulk("bulk", 0, everyKey)
+	ann, rule, bulk := named("ann", 0), setRule("rule", 0, everyKey), inBulk("bulk", 0, everyKey)
 
 	for name, c := range map[string]struct {
 		steps   steps
@@ -114,8 +114,8 @@ func TestWhichPauseCounts(t *testing.T) {
 		"resumed":                         {steps: steps{ann, resumed}, past: "ann"},
 		"expired":                         {steps: steps{named("ann", time.Second), resumedBulk}, past: "ann"},
 		"expired, and still stored":       {steps: steps{named("ann", time.Second), aMinutePasses}, old: "ann", own: 1, past: "ann"},
-		"a copy lifted immediately":       {steps: steps{atOnce(rule, copiedRules, oldResumed)}, past: "rule"},
-		"recent history stays":            {steps: steps{ann, atOnce(resumed, expired)}, past: "ann"},
+		"a copy lifted immediately":       {steps: steps{together(rule, copiedRules, oldResumed)}, past: "rule"},
+		"recent history stays":            {steps: steps{ann, together(resumed, expired)}, past: "ann"},
 		"a pause by name wins a tie":      {steps: steps{bulk, ann}, by: "ann", old: "ann", own: 2},
 		"the longer one, set first":       {steps: steps{inBulk("bulk", 2*hour, ""), named("ann", hour)}, by: "bulk", old: "bulk", own: 2},
 		"the longer one, set last":        {steps: steps{named("ann", hour), inBulk("bulk", hour, "")}, by: "bulk", old: "bulk", own: 2},
@@ -130,22 +130,22 @@ func TestWhichPauseCounts(t *testing.T) {
 		"scopes have their own ends":      {steps: steps{bulk, inBulk("k", 0, thisKey), resumedIn(thisKey)}, by: "bulk", old: "bulk", own: 1, past: "k"},
 		"an older resume ends all":        {steps: steps{ann, bulk, oldResumed}, past: "ann"},
 		"a rule":                          {steps: steps{rule}, by: "rule"},
-		"a rule for other keys":           {steps: steps{ruled("rule", 0, otherKeys), copiedRules}},
-		"an expired rule":                 {steps: steps{ruled("rule", time.Second, everyKey), copiedRules}, past: "rule"},
+		"a rule for other keys":           {steps: steps{setRule("rule", 0, otherKeys), copiedRules}},
+		"an expired rule":                 {steps: steps{setRule("rule", time.Second, everyKey), copiedRules}, past: "rule"},
 		"a copied rule":                   {steps: steps{rule, copiedRules}, by: "rule", old: "rule"},
-		"a copy that is shorter":          {steps: steps{ann, ruled("rule", hour, everyKey), copiedRules}, by: "ann", old: "ann", own: 1},
+		"a copy that is shorter":          {steps: steps{ann, setRule("rule", hour, everyKey), copiedRules}, by: "ann", old: "ann", own: 1},
 		"a copy that is longer":           {steps: steps{named("ann", hour), rule, copiedRules}, by: "rule", old: "rule", own: 1},
-		"a copy whose rule has ended":     {steps: steps{rule, copiedRules, unruled(everyKey)}, old: "rule", past: "rule"},
+		"a copy whose rule has ended":     {steps: steps{rule, copiedRules, endRule(everyKey)}, old: "rule", past: "rule"},
 		"a copy whose rule was lost":      {steps: steps{rule, copiedRules, rulesLost}, by: "rule", old: "rule"},
-		"an orphaned copy, expired":       {steps: steps{ruled("rule", 90*time.Second, everyKey), copiedRules, rulesLost, copiedRules}},
+		"an orphaned copy, expired":       {steps: steps{setRule("rule", 90*time.Second, everyKey), copiedRules, rulesLost, copiedRules}},
 		"an orphaned copy, resumed":       {steps: steps{rule, copiedRules, rulesLost, resumedIn(everyKey)}},
-		"rules have their own ends":       {steps: steps{rule, ruled("k", 0, thisKey), unruled(thisKey)}, by: "rule", past: "k"},
-		"a new rule for the same scope":   {steps: steps{rule, ruled("next", hour, everyKey)}, by: "next", past: "rule"},
+		"rules have their own ends":       {steps: steps{rule, setRule("k", 0, thisKey), endRule(thisKey)}, by: "rule", past: "k"},
+		"a new rule for the same scope":   {steps: steps{rule, setRule("next", hour, everyKey)}, by: "next", past: "rule"},
 		"a lifted copy":                   {steps: steps{rule, copiedRules, oldResumed}, past: "rule"},
-		"a lifted copy of two rules":      {steps: steps{rule, ruled("k", hour, thisKey), copiedRules, oldResumed}, past: "rule"},
+		"a lifted copy of two rules":      {steps: steps{rule, setRule("k", hour, thisKey), copiedRules, oldResumed}, past: "rule"},
 		"a lifted copy never expires":     {steps: steps{rule, copiedRules, oldResumed, expired}, past: "rule"},
 		"a pause after a lifted copy":     {steps: steps{rule, copiedRules, oldResumed, named("ann", hour)}, by: "ann", old: "ann", own: 1, past: "rule"},
-		"a rule after a lifted copy":      {steps: steps{rule, copiedRules, oldResumed, ruled("k", 0, thisKey)}, by: "k", past: "rule"},
+		"a rule after a lifted copy":      {steps: steps{rule, copiedRules, oldResumed, setRule("k", 0, thisKey)}, by: "k", past: "rule"},
 		"a replaced copy":                 {steps: steps{rule, copiedRules, oldPaused}, by: "rule", old: "old", own: 1, past: "rule"},
 		"a replaced copy, later":          {steps: steps{rule, copiedRules, oldPaused, oldResumed}, by: "rule", past: "rule old"},
 		"a resume lifts no rule":          {steps: steps{rule, ann, resumed}, by: "rule", old: "rule", past: "ann"},
@@ -154,7 +154,7 @@ func TestWhichPauseCounts(t *testing.T) {
 		"adopted":                         {steps: steps{adopted("first", 0)}, by: "first", old: "first", own: 1},
 		"not adopted after a pause":       {steps: steps{ann, adopted("first", -hour)}, by: "ann", old: "ann", own: 1},
 		"not adopted after a resume":      {steps: steps{ann, resumed, adopted("first", 0)}, past: "ann"},
-		"the past is in order of ending":  {steps: steps{rule, ann, unruled(everyKey), resumed}, past: "rule ann"},
+		"the past is in order of ending":  {steps: steps{rule, ann, endRule(everyKey), resumed}, past: "rule ann"},
 	} {
 		d, at := afterSteps(c.steps...)
 		want(t, name, pausedBy(d.pause(at)), c.by)
@@ -171,8 +171,8 @@ func TestWhichPauseCounts(t *testing.T) {
 	}
 }
 
-func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
-	rule := ruled("rule", 0, everyKey)
+func TestResumeReportsWhetherItEndedAPause(t *testing.T) {
+	rule := setRule("rule", 0, everyKey)
 	for name, c := range map[string]struct {
 		steps []pauseStep
 		ended [3]bool // results of Resume, ResumeBulk and ResumeScope
@@ -182,9 +182,9 @@ func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
 		"expired":                   {steps: []pauseStep{named("ann", time.Second), aMinutePasses}},
 		"in the scope":              {steps: []pauseStep{inBulk("bulk", 0, everyKey)}, ended: [3]bool{false, true, true}},
 		"by an older version":       {steps: []pauseStep{inBulk("bulk", 0, "")}, ended: [3]bool{true, true, true}},
-		"the copy of an ended rule": {steps: []pauseStep{rule, copiedRules, unruled(everyKey)}, ended: [3]bool{false, false, true}},
-		"the copy of another rule":  {steps: []pauseStep{ruled("k", 0, thisKey), copiedRules}},
-		"an expired copy":           {steps: []pauseStep{ruled("rule", 90*time.Second, everyKey), copiedRules, aMinutePasses}},
+		"the copy of an ended rule": {steps: []pauseStep{rule, copiedRules, endRule(everyKey)}, ended: [3]bool{false, false, true}},
+		"the copy of another rule":  {steps: []pauseStep{setRule("k", 0, thisKey), copiedRules}},
+		"an expired copy":           {steps: []pauseStep{setRule("rule", 90*time.Second, everyKey), copiedRules, aMinutePasses}},
 	} {
 		first, at := afterSteps(c.steps...)
 		second, _ := afterSteps(c.steps...)
@@ -195,7 +195,7 @@ func TestAResumeSaysWhetherItHasEndedAPause(t *testing.T) {
 
 // With an uncertain clock, a pause can appear expired in one clock reading and still be in force in
 // a later reading.
-func TestAResumeEndsAPauseThatAnotherReadingWouldObey(t *testing.T) {
+func TestResumeEndsPauseForEveryClockReading(t *testing.T) {
 	reading := func(now time.Duration) Moment {
 		return Moment{Early: clock(now - time.Second).Now, Now: clock(now).Now, Late: clock(now + time.Second).Now}
 	}
@@ -213,20 +213,20 @@ func TestAResumeEndsAPauseThatAnotherReadingWouldObey(t *testing.T) {
 	want(t, "rules in force", len(rules.InForce(slow)), 0)
 }
 
-func TestWhatAPausedRunIsTold(t *testing.T) {
+func TestPauseRefusal(t *testing.T) {
 	for lasts, left := range map[time.Duration]time.Duration{0: 0, time.Hour: 59 * time.Minute} {
 		d, at := afterSteps(inBulk("bulk", lasts, everyKey), aMinutePasses)
-		no := d.PauseRefusal(backends.Request{}, at)
-		want(t, "since", no.Since, clock(0).Now)
-		want(t, "left", no.Left, left)
+		held := d.PauseRefusal(backends.Request{}, at)
+		want(t, "since", held.Since, clock(0).Now)
+		want(t, "left", held.Left, left)
 		want(t, "state", d.States(at)[0].State, backends.Paused)
 		want(t, "state of another key", blank().States(at)[0].State, backends.Free)
 	}
 }
 
-func TestWhatAnEarlierReleaseFindsInAPause(t *testing.T) {
+func TestPauseFieldsSeenByOlderVersion(t *testing.T) {
 	for bulk, first := range map[bool]pauseStep{true: aMinutePasses, false: named("ann", time.Hour)} {
-		d, _ := afterSteps(first, ruled("rule", 0, everyKey), copiedRules)
+		d, _ := afterSteps(first, setRule("rule", 0, everyKey), copiedRules)
 		want(t, "resume --all ends the pause", d.Pause.Bulk, bulk)
 		want(t, "scope", d.Pause.Scope, "")
 	}
@@ -239,28 +239,28 @@ func TestWhatAnEarlierReleaseFindsInAPause(t *testing.T) {
 }
 
 func TestWhenTheRulesAreReadAgain(t *testing.T) {
-	rule := ruled("rule", 0, everyKey)
+	rule := setRule("rule", 0, everyKey)
 	for name, c := range map[string]struct {
 		steps []pauseStep
 		again bool
 	}{
 		"no rule":                      {steps: []pauseStep{named("ann", 0)}},
 		"a rule may have ended":        {steps: []pauseStep{rule}, again: true},
-		"the key has seen newer rules": {steps: []pauseStep{rule, unruled(everyKey), copiedRules, rulesLost}, again: true},
+		"the key has seen newer rules": {steps: []pauseStep{rule, endRule(everyKey), copiedRules, rulesLost}, again: true},
 	} {
 		d, at := afterSteps(c.steps...)
 		want(t, name, d.NeedsCurrentRules(at), c.again)
 	}
 }
 
-func TestTheDocumentsSayWhatHappenedToPauses(t *testing.T) {
+func TestDocumentRecordsLastPauseAction(t *testing.T) {
 	for did, step := range map[string]pauseStep{"paused by ann": named("ann", 0), "resumed": resumed, "the pauses of many keys changed": copiedRules} {
 		d, _ := afterSteps(step)
 		want(t, "did", d.Did, did)
 	}
 }
 
-func TestOnlyAPauseByNameIsAUse(t *testing.T) {
+func TestOnlyPauseByNameCountsAsUse(t *testing.T) {
 	written := func(d *Document, at Moment) { d.Encode(at) }
 	for name, c := range map[string]struct {
 		steps []pauseStep
@@ -270,14 +270,14 @@ func TestOnlyAPauseByNameIsAUse(t *testing.T) {
 		"a bulk resume":           {steps: []pauseStep{written, resumedIn(everyKey), written}},
 		"a bulk pause":            {steps: []pauseStep{written, inBulk("bulk", time.Hour, everyKey)}},
 		"a pause that ends early": {steps: []pauseStep{named("ann", time.Hour), copiedRules, resumed}, used: 2 * time.Minute},
-		"a lifted copy":           {steps: []pauseStep{written, named("ann", time.Hour), ruled("rule", 0, everyKey), copiedRules, oldResumed}},
+		"a lifted copy":           {steps: []pauseStep{written, named("ann", time.Hour), setRule("rule", 0, everyKey), copiedRules, oldResumed}},
 	} {
 		d, _ := afterSteps(c.steps...)
 		want(t, name, d.LastUse().UTC(), clock(c.used).Now)
 	}
 }
 
-func TestTheRulesOfAStore(t *testing.T) {
+func TestPauseRulesSetAndEnd(t *testing.T) {
 	var s PauseRules
 	s.Set(everyKey, backends.Pause{By: "ann", For: time.Minute}, clock(0))
 	s.Set(thisKey, backends.Pause{By: "bob"}, clock(0))
@@ -292,7 +292,7 @@ func TestTheRulesOfAStore(t *testing.T) {
 	want(t, "did", s.Did, "resumed")
 }
 
-func TestWhichRulesCanBeRead(t *testing.T) {
+func TestDecodePauseRules(t *testing.T) {
 	for text, refusal := range map[string]error{
 		``:                        nil,
 		`{"lockrun":1}`:           nil,

@@ -82,8 +82,8 @@ func ParseQueueEntries(items []backends.Item) (all []QueueEntry) {
 }
 
 // Number returns the numeric part of the entry's ticket.
-func (p *QueueEntry) Number() int64 {
-	number, _ := splitTicket(p.Ticket)
+func (e *QueueEntry) Number() int64 {
+	number, _ := splitTicket(e.Ticket)
 	return number
 }
 
@@ -91,7 +91,7 @@ func (p *QueueEntry) Number() int64 {
 func HasSeveralKeys(r backends.Request) bool { return r.With != "" || r.Job != "" }
 
 // Live reports whether the queue entry has not yet expired.
-func (p *QueueEntry) Live(now time.Time) bool { return now.Before(p.Until) }
+func (e *QueueEntry) Live(now time.Time) bool { return now.Before(e.Until) }
 
 // Abandoned returns the names of the queue entries that expired at least a minute ago.
 func Abandoned(entries []QueueEntry, now time.Time) (names []string) {
@@ -178,11 +178,11 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 //   - The request has a run id. The waiter may be dead, so giving up could leave the work undone. Retries continue
 //     until the waiter starts or its queue entry expires.
 //   - The waiter needs several keys, and will leave this queue if it has to wait for another of them.
-func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
-	no := &backends.HeldError{Key: r.Key, Holder: p.Holder, Host: p.Host, PID: p.PID, Since: p.Since, Until: p.Until,
-		Left: max(0, p.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || p.SeveralKeys}
+func (e *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
+	held := &backends.HeldError{Key: r.Key, Holder: e.Holder, Host: e.Host, PID: e.PID, Since: e.Since, Until: e.Until,
+		Left: max(0, e.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || e.SeveralKeys}
 
-	return refusal.With(no, refusal.Cause{Kind: refusal.Waiter})
+	return refusal.With(held, refusal.Cause{Kind: refusal.Waiter})
 }
 
 // RefusalInQueue returns an error if r cannot be granted now, either because of the key's state or because a run with
@@ -191,19 +191,19 @@ func (p *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldErro
 func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment) error {
 	err := d.refusal(r, at)
 
-	var no *backends.HeldError
+	var held *backends.HeldError
 	switch {
 	case IsFinal(err):
 	case own != nil && d.overtaken(own):
-		no = &backends.HeldError{Key: d.Key, Since: at.Now, Until: at.Now, Reason: backends.Replaced, Final: true}
+		held = &backends.HeldError{Key: d.Key, Since: at.Now, Until: at.Now, Reason: backends.Replaced, Final: true}
 	case err == nil:
-		no = d.replacerAhead(r, at)
+		held = d.replacerAhead(r, at)
 	case r.Replace:
-		no = d.unstoppable(r, at)
+		held = d.unstoppable(r, at)
 	}
 
-	if no != nil {
-		return no
+	if held != nil {
+		return held
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestWhatAReplacerIsTold(t *testing.T) {
+func TestRefusalOfReplacer(t *testing.T) {
 	for _, c := range []struct {
 		id, schedule              string
 		replace, rerun, stoppable bool
@@ -29,8 +29,8 @@ func TestWhatAReplacerIsTold(t *testing.T) {
 		take(t, d, request("a"), clock(0)).Stoppable = c.stoppable
 		r.Schedule, r.Replace, r.Rerun = c.schedule, c.replace, c.rerun
 
-		no := heldError(t, d.RefusalInQueue(r, nil, clock(0)))
-		want(t, fmt.Sprintf("%+v", c), [2]bool{no.Final, no.Unstoppable}, [2]bool{c.final, c.unstoppable})
+		held := heldError(t, d.RefusalInQueue(r, nil, clock(0)))
+		want(t, fmt.Sprintf("%+v", c), [2]bool{held.Final, held.Unstoppable}, [2]bool{c.final, c.unstoppable})
 		want(t, fmt.Sprintf("%+v: stops nobody", c), len(d.ToReplace(r, clock(0))) == 0, c.final)
 	}
 }
@@ -52,7 +52,7 @@ func TestAReplacerStopsItsOwnRunOrTheOldest(t *testing.T) {
 	}
 }
 
-func TestPlacesOfAnyRelease(t *testing.T) {
+func TestQueueEntriesOfOlderVersions(t *testing.T) {
 	at := clock(0)
 	old := fmt.Sprintf("%016d-owner", at.Now.UnixMicro())
 	places := ParseQueueEntries([]backends.Item{{Name: "w/k/gone"}, {Name: "w/k/" + old, Version: "1", Data: []byte(tickAt(time.Minute))}})
@@ -63,7 +63,7 @@ func TestPlacesOfAnyRelease(t *testing.T) {
 	want(t, "a ticket of the same instant is higher", blank().NextTicket("a", old, at) > old, true)
 }
 
-func TestWhoCountsAsAhead(t *testing.T) {
+func TestWhichWaitersBlockARequest(t *testing.T) {
 	at := clock(0)
 	place := func(ticket, id string, slots int) QueueEntry {
 		return QueueEntry{Ticket: ticket, RunID: id, Slots: slots, Holder: "ann", Until: clock(time.Minute).Now}

@@ -39,7 +39,7 @@ func TestARecordInTheDocumentIsNewerThanItsPage(t *testing.T) {
 	want(t, "output", d.Log.Find(1).Output, "newer")
 }
 
-func TestWhichRecordOfAnOlderReleaseStopsAStandby(t *testing.T) {
+func TestWhichRecordOfOlderVersionStopsStandby(t *testing.T) {
 	for name, c := range map[string]struct {
 		outcome backends.Outcome
 		code    *int
@@ -106,13 +106,13 @@ func TestRangesHaveNoNeedlessLines(t *testing.T) {
 	want(t, "a line that was cut off", parseDay("1 1 60").newest, RunState{})
 }
 
-func TestAnUnknownFieldElsewhereLeavesATickFoldable(t *testing.T) {
+func TestUnknownDocumentFieldDoesNotPreventFolding(t *testing.T) {
 	d, err := Decode("k", []byte(`{"lockrun":1,"key":"k","new":1,"runs":{"`+tickAt(0)+`":{"schedule":"@daily"}}}`))
 	must(t, err)
 	want(t, "foldable", d.Schedules().Foldable(tickAt(0), d.Runs[tickAt(0)], clock(time.Hour)), true)
 }
 
-func TestWhatCannotBeEncodedIsNeverStoredAsNothing(t *testing.T) {
+func TestMarshalPanicsOnUnencodableValue(t *testing.T) {
 	defer func() { want(t, "a panic", recover() != nil, true) }()
 	Marshal(make(chan int))
 }

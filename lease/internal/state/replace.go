@@ -110,15 +110,15 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	rest.Slots = slices.DeleteFunc(slices.Clone(d.Slots), func(l Slot) bool { return !l.Live(at) })
 
 	for len(rest.Slots) > 0 {
-		no, isHeld := errors.AsType[*backends.HeldError](rest.refusal(r, at))
-		if !isHeld || no.Final {
+		held, isHeld := errors.AsType[*backends.HeldError](rest.refusal(r, at))
+		if !isHeld || held.Final {
 			break
 		}
 
 		next := slices.MinFunc(rest.Slots, func(a, b Slot) int {
 			return cmp.Or(cmp.Compare(d.stopSupportOf(&a), d.stopSupportOf(&b)), cmp.Compare(a.Token, b.Token))
 		})
-		if no.SameRun {
+		if held.SameRun {
 			next = *rest.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID })
 		}
 
@@ -141,7 +141,7 @@ func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldErro
 		return nil
 	}
 
-	no := refusal.With(l.heldError(d.Key, "", l.Expires, at), refusal.Cause{Kind: refusal.Job})
-	no.Unstoppable, no.MayObey = true, d.stopSupportOf(&l) == mayStop
-	return no
+	held := refusal.With(l.heldError(d.Key, "", l.Expires, at), refusal.Cause{Kind: refusal.Job})
+	held.Unstoppable, held.MayObey = true, d.stopSupportOf(&l) == mayStop
+	return held
 }

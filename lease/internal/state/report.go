@@ -92,8 +92,8 @@ func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, output
 
 // completed returns rec merged with `known`, an earlier record of the same run, if that record has been archived. It
 // returns rec unchanged if `known` is nil, or if it is still in l.Recent, where Log.add does the merge.
-func (g *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
-	if known != nil && g.indexOf(rec.Token) < 0 {
+func (l *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
+	if known != nil && l.indexOf(rec.Token) < 0 {
 		return backends.Complete(*known, rec)
 	}
 	return rec
@@ -139,11 +139,11 @@ func (d *Document) RepeatedAfter(l *Slot) bool {
 
 // addLate is like add, for a result that was reported late. It leaves l.LastSuccess unchanged if that success is more
 // recent than r.
-func (g *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
-	lastSuccess, line := g.LastSuccess, g.LastSuccessLine
+func (l *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
+	lastSuccess, line := l.LastSuccess, l.LastSuccessLine
 
-	g.add(r, k, at)
+	l.add(r, k, at)
 	if lastSuccess != nil && lastSuccess.EndedAt.After(r.EndedAt) {
-		g.LastSuccess, g.LastSuccessLine = lastSuccess, line
+		l.LastSuccess, l.LastSuccessLine = lastSuccess, line
 	}
 }

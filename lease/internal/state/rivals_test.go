@@ -48,7 +48,7 @@ func TestWhatOccupiesASlot(t *testing.T) {
 	want(t, "a request without slots for a free key", blank().refusal(backends.Request{}, clock(0)), nil)
 }
 
-func TestAFullKeyTellsOfAllItsHolders(t *testing.T) {
+func TestRefusalOfFullKeyReflectsAllHolders(t *testing.T) {
 	other, held := live(Slot{}), Slot{RunID: "a", Released: true, Hold: clock(time.Hour).Now}
 	for name, c := range map[string]struct {
 		slots              []Slot
@@ -59,8 +59,8 @@ func TestAFullKeyTellsOfAllItsHolders(t *testing.T) {
 		"the hold of the same run":     {slots: []Slot{held, other}, sameRun: true},
 		"an expired provisional lease": {slots: []Slot{other, {RunID: "a", Provisional: true}}},
 	} {
-		no := heldError(t, withSlots(c.slots...).refusal(request("a"), clock(0)))
-		want(t, name, [2]bool{no.Transient, no.SameRun}, [2]bool{c.transient, c.sameRun})
+		refused := heldError(t, withSlots(c.slots...).refusal(request("a"), clock(0)))
+		want(t, name, [2]bool{refused.Transient, refused.SameRun}, [2]bool{c.transient, c.sameRun})
 	}
 }
 
@@ -116,9 +116,9 @@ func TestAReplacerIsRankedByItsStart(t *testing.T) {
 	want(t, "a replacer that has waited elsewhere", d.ReplacerTicket(r, at), Ticket(clock(0).Now.UnixMicro(), r.Owner))
 }
 
-func TestWhomAReplacerAsksToStop(t *testing.T) {
+func TestWhichHoldersAReplacerStops(t *testing.T) {
 	rev := clock(0).Now
-	willing, deaf := live(Slot{Terms: Terms{Limit: 2, Stoppable: true}}), live(Slot{Terms: Terms{Limit: 2}})
+	stoppable, unstoppable := live(Slot{Terms: Terms{Limit: 2, Stoppable: true}}), live(Slot{Terms: Terms{Limit: 2}})
 	for name, c := range map[string]struct {
 		slots   []Slot
 		limit   int
@@ -126,10 +126,10 @@ func TestWhomAReplacerAsksToStop(t *testing.T) {
 		tokens  string
 		refusal string
 	}{
-		"nobody if a slot is free":               {slots: []Slot{willing}, limit: 2, tokens: "[]"},
-		"nobody on a paused key":                 {slots: []Slot{willing}, limit: 1, paused: true, tokens: "[]"},
-		"a stoppable holder before an older one": {slots: []Slot{deaf, willing}, limit: 2, tokens: "[2]"},
-		"all holders, for an exclusive lease":    {slots: []Slot{deaf, willing}, limit: 1, tokens: "[2 1]", refusal: "ignores"},
+		"nobody if a slot is free":               {slots: []Slot{stoppable}, limit: 2, tokens: "[]"},
+		"nobody on a paused key":                 {slots: []Slot{stoppable}, limit: 1, paused: true, tokens: "[]"},
+		"a stoppable holder before an older one": {slots: []Slot{unstoppable, stoppable}, limit: 2, tokens: "[2]"},
+		"all holders, for an exclusive lease":    {slots: []Slot{unstoppable, stoppable}, limit: 1, tokens: "[2 1]", refusal: "ignores"},
 		"a holder whose terms were dropped":      {slots: []Slot{live(Slot{})}, limit: 1, tokens: "[1]", refusal: "may obey"},
 		"a holder that wrote no terms":           {slots: []Slot{live(Slot{Renewed: rev})}, limit: 1, tokens: "[1]", refusal: "ignores"},
 		"a detached lease":                       {slots: []Slot{live(Slot{Attachable: true})}, limit: 1, tokens: "[1]", refusal: "ignores"},
@@ -146,13 +146,13 @@ func TestWhomAReplacerAsksToStop(t *testing.T) {
 		}
 		want(t, name, fmt.Sprint(tokens), c.tokens)
 
-		no := d.unstoppable(r, clock(0))
-		want(t, name, no != nil && no.Unstoppable, c.refusal != "")
-		want(t, name, no != nil && no.MayObey, c.refusal == "may obey")
+		held := d.unstoppable(r, clock(0))
+		want(t, name, held != nil && held.Unstoppable, c.refusal != "")
+		want(t, name, held != nil && held.MayObey, c.refusal == "may obey")
 	}
 }
 
-func TestWhatShowsThatAStoreHasLostALease(t *testing.T) {
+func TestDetectionOfLeaseLostByStore(t *testing.T) {
 	const born = 7
 	before, then, later := clock(0).Now, clock(time.Minute).Now, clock(time.Hour).Now
 	l := Slot{Token: 5, Renewed: then, Expires: then}
@@ -180,8 +180,8 @@ func TestWhatShowsThatAStoreHasLostALease(t *testing.T) {
 func TestARefusalByARememberedLease(t *testing.T) {
 	for ids, same := range map[[2]string]bool{{"a", "a"}: true, {"a", "b"}: false, {"", ""}: false} {
 		l := live(Slot{RunID: ids[0], For: time.Second})
-		no := l.RememberedError(request(ids[1]), time.Minute, clock(0))
-		want(t, fmt.Sprint(ids), no.SameRun, same)
-		want(t, "left", no.Left, time.Minute)
+		held := l.RememberedError(request(ids[1]), time.Minute, clock(0))
+		want(t, fmt.Sprint(ids), held.SameRun, same)
+		want(t, "left", held.Left, time.Minute)
 	}
 }

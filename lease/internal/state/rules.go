@@ -157,15 +157,15 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 // fullError returns the error that refuses r because the key already has its maximum number of holders. The parameter
 // first is the slot that will become free soonest.
 func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
-	no := refusal.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
+	held := refusal.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
 
 	for _, l := range d.Slots {
 		if l.occupied(at) {
-			no.Transient = no.Transient || l.Provisional
-			no.SameRun = no.SameRun || (r.RunID != "" && l.RunID == r.RunID)
+			held.Transient = held.Transient || l.Provisional
+			held.SameRun = held.SameRun || (r.RunID != "" && l.RunID == r.RunID)
 		}
 	}
-	return no
+	return held
 }
 
 // occupancy returns the number of occupied slots, the concurrency limit, and the slot that will become free first.
@@ -330,9 +330,9 @@ func (d *Document) ExpireLease(owner string, k backends.Keep, at Moment) bool {
 
 // IsFinal reports whether err is a refusal that waiting cannot resolve.
 func IsFinal(err error) bool {
-	no, isHeld := errors.AsType[*backends.HeldError](err)
+	held, isHeld := errors.AsType[*backends.HeldError](err)
 	_, isDone := errors.AsType[*backends.DoneError](err)
-	return isDone || (isHeld && no.Final)
+	return isDone || (isHeld && held.Final)
 }
 
 // AddRecord adds r to the key's history without releasing a lease. If the same run already has an archived record, the

@@ -49,7 +49,7 @@ func TestRevFollowsTheClock(t *testing.T) {
 	}
 }
 
-func TestBlurredClock(t *testing.T) {
+func TestClockUncertaintyDelaysExpiry(t *testing.T) {
 	d, _ := Decode("k", nil)
 	at := func(since time.Duration) Moment {
 		m := clock(since)
@@ -69,7 +69,7 @@ func TestBlurredClock(t *testing.T) {
 	}
 }
 
-func TestADeadHolderKeepsNobodyWaiting(t *testing.T) {
+func TestDeadHolderIsTakenOverImmediately(t *testing.T) {
 	d, _ := Decode("k", nil)
 	take(t, d, request(""), clock(0)).Proof = "its process"
 	at := clock(time.Second)

@@ -33,11 +33,11 @@ type RunState struct {
 	unknown unknown
 }
 
-func (m RunState) isDeclared() bool { return !m.Done.IsZero() && m.Declared.Equal(m.Done) }
+func (r RunState) isDeclared() bool { return !r.Done.IsZero() && r.Declared.Equal(r.Done) }
 
 // Started reports whether the run id has been attempted or marked as done. If so, r is worth keeping, because a later
 // run with the same id may have to be refused.
-func (m RunState) Started() bool { return m.Attempts > 0 || !m.Done.IsZero() }
+func (r RunState) Started() bool { return r.Attempts > 0 || !r.Done.IsZero() }
 
 // RunRefusal returns an error if the state of r.RunID prevents granting a lease, regardless of free slots.
 func (d *Document) RunRefusal(r backends.Request, at Moment) error {
@@ -52,16 +52,16 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 
 	spent := d.attemptsRefusal(r, at)
 	if l := d.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID && l.Live(at) }); l != nil {
-		no := l.heldError(d.Key, backends.SameRun, l.Expires, at)
-		no.SameRun = true
+		held := l.heldError(d.Key, backends.SameRun, l.Expires, at)
+		held.SameRun = true
 
 		// Another run holds a lease for the same run id. --replace normally stops that run, but gives up in two cases:
 		//
 		//   - The job is scheduled. All hosts request the same tick, so they would keep stopping each other.
 		//   - The run id has no attempts left, so the replacement could not start.
 		mustNotReplace := r.Schedule != "" || spent != nil
-		no.Final = r.Replace && mustNotReplace && !r.Rerun && !l.Provisional
-		return no
+		held.Final = r.Replace && mustNotReplace && !r.Rerun && !l.Provisional
+		return held
 	}
 
 	// No attempts are left. Just after a store outage, return a temporary refusal instead of the final one, because the
@@ -88,19 +88,19 @@ func (d *Document) standbyRefusal(id string) error {
 	}
 
 	last := d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && r.Outcome != backends.NotStarted })
-	no := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: runState.Attempts, Since: runState.At, Until: runState.At}
+	held := &backends.HeldError{Key: d.Key, Final: true, SameRun: true, Attempts: runState.Attempts, Since: runState.At, Until: runState.At}
 	lastHasRecord := last != nil && last.Attempt == runState.Attempts && !d.running(id)
 
 	switch {
 	case lastHasRecord && conclusive(*last) && (markedFailed || !mayBeShutdown(*last)):
-		no.Holder, no.Host, no.PID, no.Token = last.Holder, last.Host, last.PID, last.Token
-		no.Reason = fmt.Sprintf("run %q has already ended on %s: %s", id, last.Holder, last.Outcome)
+		held.Holder, held.Host, held.PID, held.Token = last.Holder, last.Host, last.PID, last.Token
+		held.Reason = fmt.Sprintf("run %q has already ended on %s: %s", id, last.Holder, last.Outcome)
 	case markedFailed:
-		no.Reason = fmt.Sprintf("run %q has already ended without success", id)
+		held.Reason = fmt.Sprintf("run %q has already ended without success", id)
 	default:
 		return nil
 	}
-	return no
+	return held
 }
 
 // newerTickRefusal refuses a request with LatestTick set if a later tick of the same schedule has started. Otherwise a
@@ -131,13 +131,13 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 			continue
 		}
 
-		no := &backends.HeldError{Key: d.Key, Final: true, Since: runState.At, Until: runState.At,
+		held := &backends.HeldError{Key: d.Key, Final: true, Since: runState.At, Until: runState.At,
 			Reason: fmt.Sprintf("tick %s is left undone, because the newer tick %s has started", r.RunID, id)}
 
 		if last := d.interruptedAttempt(r, d.attemptsOf(r, at), at); last != nil {
-			return cmp.Or[error](d.unreportedRefusal(r, at), halfDone(no, last))
+			return cmp.Or[error](d.unreportedRefusal(r, at), halfDone(held, last))
 		}
-		return no
+		return held
 	}
 
 	return nil

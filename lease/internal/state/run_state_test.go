@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-func TestAStandbyGoesByTheLastAttemptOfItsOwnRun(t *testing.T) {
+func TestStandbyUsesLastAttemptOfItsRunID(t *testing.T) {
 	d, at := blank(), clock(0)
 	release(t, d, take(t, d, request("a"), at), backends.Failed, at)
 	release(t, d, take(t, d, request("b"), at), backends.Succeeded, at)
@@ -23,7 +23,7 @@ func TestAStandbyGoesByTheLastAttemptOfItsOwnRun(t *testing.T) {
 	want(t, "a crash is conclusive", conclusive(backends.Record{Outcome: backends.Crashed}), false)
 }
 
-func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
+func TestLastZoneIsFoundInSlotRecordOrRunState(t *testing.T) {
 	d, r, at := blank(), request("a"), clock(0)
 	r.Schedule, r.Zone = "@daily", "Asia/Tokyo"
 	l := take(t, d, r, at)
@@ -58,7 +58,7 @@ func TestTheLastZoneIsFoundWhereverItIsLeft(t *testing.T) {
 	want(t, "schedules", len(d.Schedules()), 0)
 }
 
-func TestWhichMarksStayInTheDocument(t *testing.T) {
+func TestWhichRunStatesStayInDocument(t *testing.T) {
 	d := blank()
 	take(t, d, request("running"), clock(0))
 	add := func(id, schedule string) {
@@ -81,7 +81,7 @@ func TestWhichMarksStayInTheDocument(t *testing.T) {
 	want(t, "pauses that are left", len(d.Pauses), 0)
 }
 
-func TestADoneMarkBeatsANewerOne(t *testing.T) {
+func TestDoneMarkWinsOverNewerRunState(t *testing.T) {
 	done, newer, newest := RunState{Rev: 1, Done: clock(0).Now}, RunState{Rev: 2}, RunState{Rev: 3}
 	for _, c := range [][2]RunState{{done, newer}, {newest, newer}, {{}, {}}} {
 		for _, order := range [][2]RunState{c, {c[1], c[0]}} {
@@ -94,7 +94,7 @@ func TestADoneMarkBeatsANewerOne(t *testing.T) {
 	}
 }
 
-func TestWhatMayGoIntoRanges(t *testing.T) {
+func TestWhichTicksAreFoldable(t *testing.T) {
 	d := blank()
 	d.SetRunState("a", RunState{Schedule: "@hourly", Zone: "UTC"})
 	d.SetRunState("b", RunState{Schedule: "30 12 * * *", Zone: "UTC"})
@@ -111,7 +111,7 @@ func TestWhatMayGoIntoRanges(t *testing.T) {
 	}
 }
 
-func TestRangesTakeNothingBackUnlessAsked(t *testing.T) {
+func TestRangesKeepTicksUntilForgottenOrErased(t *testing.T) {
 	lines, first, second := ParseTicks([]byte("\n")), clock(0).Now, clock(time.Hour).Now
 	want(t, "days in a blank line", len(lines), 0)
 	found := func(tick time.Time) bool { _, ok := lines.RunState(tick); return ok }
@@ -135,7 +135,7 @@ func TestRangesTakeNothingBackUnlessAsked(t *testing.T) {
 	}
 }
 
-func TestRangesRememberTheAttemptThatFailedForGood(t *testing.T) {
+func TestRangesKeepNumberOfFailedAttempt(t *testing.T) {
 	lines, tick := TickLines{}, clock(0).Now
 	lines.Add(tick, RunState{Rev: 1, At: tick, Attempts: 3, Failed: 2}, Forgetting{})
 

@@ -7,11 +7,11 @@ import "time"
 
 // overdue reports whether the holder of a live lease has missed a heartbeat. Leases that a script renews manually are
 // never overdue.
-func (l *Slot) overdue(at Moment) bool {
-	hasHeartbeat := !l.Provisional && (!l.Attachable || l.AutoRenewed)
-	transitTime := min(l.For/20, time.Second)
+func (s *Slot) overdue(at Moment) bool {
+	hasHeartbeat := !s.Provisional && (!s.Attachable || s.AutoRenewed)
+	transitTime := min(s.For/20, time.Second)
 
-	return hasHeartbeat && l.Live(at) && at.Early.Sub(l.Renewed) > l.For/2+transitTime
+	return hasHeartbeat && s.Live(at) && at.Early.Sub(s.Renewed) > s.For/2+transitTime
 }
 
 // SilenceOf returns the time since the lease with this token was last renewed if its holder has missed a heartbeat, and

@@ -80,100 +80,100 @@ func termsOf(r backends.Request) Terms {
 }
 
 // begin starts or restarts the lease's TTL with the settings of r.
-func (l *Slot) begin(r backends.Request, at Moment) {
-	l.TTL, l.For, l.Provisional = r.TTL, r.TTL, r.Provisional > 0
-	if l.Provisional {
-		l.For = min(r.TTL, r.Provisional)
+func (s *Slot) begin(r backends.Request, at Moment) {
+	s.TTL, s.For, s.Provisional = r.TTL, r.TTL, r.Provisional > 0
+	if s.Provisional {
+		s.For = min(r.TTL, r.Provisional)
 	}
 
-	l.Renewed, l.Expires = at.Now, at.Late.Add(l.For)
-	l.Terms = termsOf(r)
-	l.startLockDelay(0, at)
+	s.Renewed, s.Expires = at.Now, at.Late.Add(s.For)
+	s.Terms = termsOf(r)
+	s.startLockDelay(0, at)
 }
 
 // Live reports whether the lease is still valid: it has not been released or expired, and its holder is not known to be
 // dead.
-func (l *Slot) Live(at Moment) bool {
-	return !l.Released && at.Early.Before(l.Expires) && !l.Died(at)
+func (s *Slot) Live(at Moment) bool {
+	return !s.Released && at.Early.Before(s.Expires) && !s.Died(at)
 }
 
 // Died reports whether the store has detected that the process holding the lease has exited. Only stores that implement
 // backends.Witness can detect this.
-func (l *Slot) Died(at Moment) bool { return l.Proof != "" && at.Died != nil && at.Died(l.Proof) }
+func (s *Slot) Died(at Moment) bool { return s.Proof != "" && at.Died != nil && at.Died(s.Proof) }
 
 // occupied reports whether the slot is unavailable to other runs. Even after the lease ends, --hold-at-least or
 // --lock-delay can keep the slot occupied until s.Hold. That does not apply to a provisional lease, whose job never
 // started.
-func (l *Slot) occupied(at Moment) bool {
-	onHold := !l.Provisional && at.Now.Before(l.Hold)
-	return l.Live(at) || onHold
+func (s *Slot) occupied(at Moment) bool {
+	onHold := !s.Provisional && at.Now.Before(s.Hold)
+	return s.Live(at) || onHold
 }
 
 // until returns the time at which the slot becomes free, assuming that its lease is not renewed.
-func (l *Slot) until(at Moment) time.Time {
-	if l.Live(at) && l.Expires.After(l.Hold) {
-		return l.Expires
+func (s *Slot) until(at Moment) time.Time {
+	if s.Live(at) && s.Expires.After(s.Hold) {
+		return s.Expires
 	}
-	return l.Hold
+	return s.Hold
 }
 
 // left returns the time from now to `until`. If `until` is s.Expires, the result is capped at the requested TTL,
 // because s.Expires includes a margin for clock error.
-func (l *Slot) left(until time.Time, at Moment) time.Duration {
-	if until.Equal(l.Expires) {
-		return min(until.Sub(at.Now), l.For)
+func (s *Slot) left(until time.Time, at Moment) time.Duration {
+	if until.Equal(s.Expires) {
+		return min(until.Sub(at.Now), s.For)
 	}
 	return until.Sub(at.Now)
 }
 
 // reason explains why the slot is occupied if its lease has already ended, or if another job locked the key with
 // --with. Otherwise it returns "".
-func (l *Slot) reason(at Moment) string {
+func (s *Slot) reason(at Moment) string {
 	var parts []string
-	if !l.Live(at) {
-		parts = append(parts, l.holdReason())
+	if !s.Live(at) {
+		parts = append(parts, s.holdReason())
 	}
-	if l.Job != "" {
-		parts = append(parts, reason.For(l.Job))
+	if s.Job != "" {
+		parts = append(parts, reason.For(s.Job))
 	}
 	return strings.Join(parts, ", ")
 }
 
 // cause returns why the slot is occupied, in machine-readable form.
-func (l *Slot) cause(at Moment) refusal.Cause {
-	c := refusal.Cause{For: l.Job}
+func (s *Slot) cause(at Moment) refusal.Cause {
+	c := refusal.Cause{For: s.Job}
 	switch {
-	case l.Live(at):
+	case s.Live(at):
 		c.Kind = refusal.Job
-	case l.holdReason() == backends.MinimumHold:
+	case s.holdReason() == backends.MinimumHold:
 		c.Kind = refusal.MinimumHold
 	}
 	return c
 }
 
 // Grant returns the lease details that are passed to the holder.
-func (l *Slot) Grant() backends.Grant {
-	return backends.Grant{Token: l.Token, Slot: l.N, Attempt: l.Attempt, AcquiredAt: l.At, TTL: l.TTL, Drift: Drift(l.TTL), Takeover: l.Takeover}
+func (s *Slot) Grant() backends.Grant {
+	return backends.Grant{Token: s.Token, Slot: s.N, Attempt: s.Attempt, AcquiredAt: s.At, TTL: s.TTL, Drift: Drift(s.TTL), Takeover: s.Takeover}
 }
 
-func (l *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
-	held := &backends.HeldError{Key: key, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Since: l.At, Until: until,
-		Left: l.left(until, at), Reason: reason, Transient: l.Provisional}
-	refusal.SetLockDelay(held, l.LockDelay)
+func (s *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
+	held := &backends.HeldError{Key: key, Holder: s.Holder, Host: s.Host, PID: s.PID, Token: s.Token, Since: s.At, Until: until,
+		Left: s.left(until, at), Reason: reason, Transient: s.Provisional}
+	refusal.SetLockDelay(held, s.LockDelay)
 	return held
 }
 
 // Record returns a run record with the fields that are known when the run starts.
-func (l Slot) Record(key string) backends.Record {
-	return backends.Record{Key: key, RunID: l.RunID, Schedule: l.Schedule, Attempt: l.Attempt, Holder: l.Holder, Host: l.Host, PID: l.PID,
-		Token: l.Token, Slot: &l.N, StartedAt: l.At, Waited: l.Waited, Zone: l.Zone, Owner: l.runOwner(),
-		About: l.About, TraceID: l.TraceID}
+func (s Slot) Record(key string) backends.Record {
+	return backends.Record{Key: key, RunID: s.RunID, Schedule: s.Schedule, Attempt: s.Attempt, Holder: s.Holder, Host: s.Host, PID: s.PID,
+		Token: s.Token, Slot: &s.N, StartedAt: s.At, Waited: s.Waited, Zone: s.Zone, Owner: s.runOwner(),
+		About: s.About, TraceID: s.TraceID}
 }
 
 // endRecord builds the history record for a run that ended with the result end. If the run has output, endRecord calls
 // outputName to get the name under which the output is saved.
-func (l *Slot) endRecord(key string, end backends.End, ended time.Time, outputName func(backends.Record) string) backends.Record {
-	rec := l.Record(key)
+func (s *Slot) endRecord(key string, end backends.End, ended time.Time, outputName func(backends.Record) string) backends.Record {
+	rec := s.Record(key)
 	rec.Outcome, rec.Reason, rec.ExitCode, rec.Signal = end.Outcome, end.Reason, end.ExitCode, end.Signal
 	rec.Tries, rec.Duration, rec.EndedAt = end.Tries, &end.Duration, ended
 
@@ -188,19 +188,19 @@ const OldOwner = "layout0-"
 
 // runOwner returns the owner ID that identifies the run across stores, or "" for a lease from version 0.1.0, which has
 // no such ID.
-func (l Slot) runOwner() string {
-	if strings.HasPrefix(l.Owner, OldOwner) {
+func (s Slot) runOwner() string {
+	if strings.HasPrefix(s.Owner, OldOwner) {
 		return ""
 	}
-	return l.Owner
+	return s.Owner
 }
 
 // CrashRecord returns the record of a lease that ended without being released. The exact time of the crash is unknown,
 // so EndedAt is the lease's expiry or the current time, whichever is earlier.
-func (l *Slot) CrashRecord(key string, at Moment) backends.Record {
-	rec := l.Record(key)
-	rec.Outcome, rec.EndedAt, rec.LastSeen = backends.Crashed, l.Expires, l.Renewed
-	if at.Now.Before(l.Expires) {
+func (s *Slot) CrashRecord(key string, at Moment) backends.Record {
+	rec := s.Record(key)
+	rec.Outcome, rec.EndedAt, rec.LastSeen = backends.Crashed, s.Expires, s.Renewed
+	if at.Now.Before(s.Expires) {
 		rec.EndedAt = at.Now
 	}
 	return rec

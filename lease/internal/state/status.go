@@ -35,21 +35,21 @@ func (d *Document) idleState(at Moment) backends.State {
 	return s
 }
 
-func (l Slot) state(d *Document, at Moment) backends.State {
-	until := l.until(at)
-	in := l.left(until, at)
-	s := backends.State{Key: d.Key, State: backends.Held, Holder: l.Holder, Host: l.Host, PID: l.PID, Token: l.Token, Slot: &l.N,
-		RunID: l.RunID, Attempt: l.Attempt, AcquiredAt: &l.At, RenewedAt: &l.Renewed, ExpiresAt: &until, ExpiresIn: &in,
-		Schedule: l.Schedule, Zone: l.Zone, Stoppable: l.Stoppable, Owner: l.runOwner(), About: cmp.Or(l.About, d.Log.about())}
-	s.Ended, s.Reason, s.Job = !l.Live(at), l.reason(at), l.Job
-	s.Overdue = l.overdue(at)
-	refusal.SetLockDelay(&s, l.LockDelay)
-	if l.With != "" {
-		s.With = strings.Split(l.With, "\n")
+func (s Slot) state(d *Document, at Moment) backends.State {
+	until := s.until(at)
+	in := s.left(until, at)
+	status := backends.State{Key: d.Key, State: backends.Held, Holder: s.Holder, Host: s.Host, PID: s.PID, Token: s.Token, Slot: &s.N,
+		RunID: s.RunID, Attempt: s.Attempt, AcquiredAt: &s.At, RenewedAt: &s.Renewed, ExpiresAt: &until, ExpiresIn: &in,
+		Schedule: s.Schedule, Zone: s.Zone, Stoppable: s.Stoppable, Owner: s.runOwner(), About: cmp.Or(s.About, d.Log.about())}
+	status.Ended, status.Reason, status.Job = !s.Live(at), s.reason(at), s.Job
+	status.Overdue = s.overdue(at)
+	refusal.SetLockDelay(&status, s.LockDelay)
+	if s.With != "" {
+		status.With = strings.Split(s.With, "\n")
 	}
 	if paused := d.PauseRefusal(backends.Request{}, at); paused != nil {
-		s.AlsoPaused(paused)
-		s.Pause = new(d.idleState(at))
+		status.AlsoPaused(paused)
+		status.Pause = new(d.idleState(at))
 	}
-	return s
+	return status
 }

@@ -63,8 +63,8 @@ func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 }
 
 // discount excludes the record with this token from the failure count. It is used for leases that never started a job.
-func (g *Log) discount(token int64) {
-	g.added = slices.DeleteFunc(g.added, func(a addedRecord) bool { return a.Token == token })
+func (l *Log) discount(token int64) {
+	l.added = slices.DeleteFunc(l.added, func(a addedRecord) bool { return a.Token == token })
 }
 
 // countStreak updates the count of consecutive failures from the newly added records, and pauses the key if the count
@@ -112,11 +112,11 @@ func (d *Document) failuresInARow() int {
 	return d.Streak.Count
 }
 
-func (g *Log) lastSuccessToken() int64 {
-	if g.LastSuccess == nil {
+func (l *Log) lastSuccessToken() int64 {
+	if l.LastSuccess == nil {
 		return 0
 	}
-	return g.LastSuccess.Token
+	return l.LastSuccess.Token
 }
 
 // restartStreak resets the count of consecutive failures after a successful run.

@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-func TestAnArchivedRunIsFoundAsLongAsItCounts(t *testing.T) {
+func TestArchivedRunStateIsFoundThroughoutRetention(t *testing.T) {
 	at := Clock(0).Now
 	name := storage.RunStateNames("k", "id", at, at)[0]
 	for age := time.Duration(0); age <= 400*Day; age += 10 * Day {

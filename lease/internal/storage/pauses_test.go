@@ -12,13 +12,13 @@ import (
 )
 
 // expiringStore is a store that reports a document retention of one day.
-type forgetful struct{ backends.Store }
+type expiringStore struct{ backends.Store }
 
-func (forgetful) Retention() (time.Duration, bool)     { return Day, false }
-func (forgetful) RetentionRemedy(time.Duration) string { return "keep them longer" }
+func (expiringStore) Retention() (time.Duration, bool)     { return Day, false }
+func (expiringStore) RetentionRemedy(time.Duration) string { return "keep them longer" }
 
-func TestAPauseMustNotOutlastTheStoresMemory(t *testing.T) {
-	c := storage.New(forgetful{memory.New(nil)}, backends.Options{})
+func TestPauseMustNotOutlastStoreRetention(t *testing.T) {
+	c := storage.New(expiringStore{memory.New(nil)}, backends.Options{})
 
 	for length, refused := range map[time.Duration]bool{time.Hour: false, 2 * Day: true, 0: true} {
 		if err := c.CheckPauseLasts(backends.Pause{For: length}); (err != nil) != refused {

@@ -25,7 +25,7 @@ func TestAConflictWithoutAChangeIsAnError(t *testing.T) {
 		defer cancel()
 
 		_, err := host(immutable{memory.New(nil)}).Acquire(ctx, Request(""))
-		if !strings.Contains(Said(err), "rejects writes as conflicts") {
+		if !strings.Contains(DescribeError(err), "rejects writes as conflicts") {
 			t.Error(err)
 		}
 	})

@@ -63,7 +63,7 @@ type awsSettings struct {
 func readAWSSettings() (s awsSettings, err error) {
 	s.env, err = config.NewEnvConfig()
 	if err != nil {
-		return s, cloudauth.Mistake(err.Error(), "correct the environment variable")
+		return s, cloudauth.LocalError(err.Error(), "correct the environment variable")
 	}
 
 	// Ignore an unusable profile if the environment provides credentials, because the profile may
@@ -76,7 +76,7 @@ func readAWSSettings() (s awsSettings, err error) {
 	if file := cmp.Or(s.env.CustomCABundle, s.profile.CustomCABundle); file != "" {
 		s.bundle = &secret.Roots{
 			Read:     func() []byte { return secret.Reread(file) },
-			Unusable: cloudauth.Mistake("cannot read certificates from "+file, "correct AWS_CA_BUNDLE or ca_bundle"),
+			Unusable: cloudauth.LocalError("cannot read certificates from "+file, "correct AWS_CA_BUNDLE or ca_bundle"),
 		}
 	}
 
@@ -100,7 +100,7 @@ func (s *awsSettings) readProfile() (err error) {
 
 	// The AWS SDK reads both files without a size limit.
 	if err := cmp.Or(secret.CheckSize(s.configFiles[0]), secret.CheckSize(s.credentialsFiles[0])); err != nil {
-		return cloudauth.Mistake("cannot load the AWS profile: "+err.Error(), "check AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE")
+		return cloudauth.LocalError("cannot load the AWS profile: "+err.Error(), "check AWS_CONFIG_FILE and AWS_SHARED_CREDENTIALS_FILE")
 	}
 
 	s.profile, err = config.LoadSharedConfigProfile(context.Background(), name, func(o *config.LoadSharedConfigOptions) {
@@ -112,10 +112,10 @@ func (s *awsSettings) readProfile() (err error) {
 	case err == nil, missing.Profile == name && s.env.SharedConfigProfile == "":
 		return nil
 	case missing.Profile == name:
-		return cloudauth.Mistake(fmt.Sprintf("there is no AWS profile %q in %s", name, files), "correct AWS_PROFILE or HOME")
+		return cloudauth.LocalError(fmt.Sprintf("there is no AWS profile %q in %s", name, files), "correct AWS_PROFILE or HOME")
 	}
 
-	return cloudauth.Mistake(fmt.Sprintf("the AWS profile %q cannot be used: %v", name, err), "correct "+files)
+	return cloudauth.LocalError(fmt.Sprintf("the AWS profile %q cannot be used: %v", name, err), "correct "+files)
 }
 
 // endpoint returns the custom endpoint that is configured for service, or "".

@@ -113,7 +113,7 @@ func (s *awsSettings) credentials(ctx context.Context, region string) (aws.Crede
 	provider, err := s.defaultChain(ctx, base)
 	switch {
 	case err != nil:
-		return aws.Credentials{}, cloudauth.Mistake("AWS authentication failed: "+err.Error(), remedy)
+		return aws.Credentials{}, cloudauth.LocalError("AWS authentication failed: "+err.Error(), remedy)
 	case aws.IsCredentialsProvider(provider, (*ec2rolecreds.Provider)(nil)):
 		remedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE, or attach an IAM role to the machine"
 	}
@@ -150,7 +150,7 @@ func retrieve(ctx context.Context, provider aws.CredentialsProvider, remedy stri
 
 	cause := strings.TrimPrefix(err.Error(), "failed to refresh cached credentials, ")
 	if errors.As(err, new(*os.PathError)) { // an unreadable token file
-		return keys, cloudauth.Mistake("AWS authentication failed: "+cause, remedy)
+		return keys, cloudauth.LocalError("AWS authentication failed: "+cause, remedy)
 	}
 
 	refusal, refused := errors.AsType[smithy.APIError](err)

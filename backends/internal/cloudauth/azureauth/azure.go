@@ -48,7 +48,7 @@ func sourceOf(account string) (fetch cloudauth.Source, endpoint string) {
 		key, err := base64.StdEncoding.DecodeString(settings["AccountKey"])
 		switch {
 		case err != nil:
-			return nil, time.Time{}, cloudauth.Mistake("the storage account key is not valid base64",
+			return nil, time.Time{}, cloudauth.LocalError("the storage account key is not valid base64",
 				"correct AZURE_STORAGE_CONNECTION_STRING or AZURE_STORAGE_KEY")
 		case len(key) > 0:
 			return versioned(sharedKey(account, key)), time.Time{}, nil
@@ -179,7 +179,7 @@ func azureFailure(err error, skipped string) error {
 
 		cause := "Azure authentication failed: " + cmp.Or(strings.Join(reasons, ", "), "no credentials found")
 		if name := unreadableFile(); name != "" {
-			return cloudauth.Mistake(cause, "specify a readable file in "+name)
+			return cloudauth.LocalError(cause, "specify a readable file in "+name)
 		}
 		return cloudauth.Failure(cause, remedy, false)
 	}

@@ -79,7 +79,7 @@ func findGoogle(named string) (a googleAccount, err error) {
 		return a, nil
 	}
 	if a.text, err = secret.ReadFile(path); err != nil {
-		return a, cloudauth.Mistake("the credentials cannot be read: "+err.Error(),
+		return a, cloudauth.LocalError("the credentials cannot be read: "+err.Error(),
 			"set GOOGLE_APPLICATION_CREDENTIALS to a readable file")
 	}
 	a.path = path
@@ -87,19 +87,19 @@ func findGoogle(named string) (a googleAccount, err error) {
 	case google.ServiceAccount, google.AuthorizedUser, google.ExternalAccount, google.ExternalAccountAuthorizedUser, google.ImpersonatedServiceAccount:
 		return a, nil
 	}
-	return a, cloudauth.Mistake(path+" contains no Google credentials",
+	return a, cloudauth.LocalError(path+" contains no Google credentials",
 		"use a service account's JSON key file, or the file created by gcloud auth application-default login")
 }
 
 func (a *googleAccount) token(ctx context.Context, scope string) (*oauth2.Token, error) {
 	if a.path == "" {
-		return machineToken(ctx)
+		return metadataToken(ctx)
 	}
 
-	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: within{ctx}})
+	ctx = context.WithValue(ctx, oauth2.HTTPClient, &http.Client{Transport: contextTransport{ctx}})
 	c, err := google.CredentialsFromJSONWithType(ctx, a.text, google.CredentialsType(a.Type), scope)
 	if err != nil {
-		return nil, cloudauth.Mistake("the credentials in "+a.path+" cannot be used", "create the file again")
+		return nil, cloudauth.LocalError("the credentials in "+a.path+" cannot be used", "create the file again")
 	}
 
 	return c.TokenSource.Token()
@@ -107,9 +107,9 @@ func (a *googleAccount) token(ctx context.Context, scope string) (*oauth2.Token,
 
 // contextTransport applies its context to every request, because Google's library sends some
 // requests without a context.
-type within struct{ context.Context }
+type contextTransport struct{ context.Context }
 
-func (w within) RoundTrip(r *http.Request) (*http.Response, error) {
+func (w contextTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return cloudauth.Transport.RoundTrip(r.WithContext(w))
 }
 
@@ -137,7 +137,7 @@ func (a *googleAccount) failed(err error) error {
 		cause := fmt.Sprintf("the credentials in %s were rejected: %d %s %s", a.path, status, said.Error, said.Text)
 		return cloudauth.Failure(cause, remedy, cloudauth.IsRefusal(status))
 	case strings.Contains(err.Error(), "private key"):
-		return cloudauth.Mistake("the key in "+a.path+" cannot be used", "get a new key")
+		return cloudauth.LocalError("the key in "+a.path+" cannot be used", "get a new key")
 	}
 
 	// The library has no typed error for a rejected federation or impersonation, so parse the
@@ -148,7 +148,7 @@ func (a *googleAccount) failed(err error) error {
 
 	cause := fmt.Sprintf("cannot obtain a token for the credentials in %s: %v", a.path, err)
 	if strings.Contains(err.Error(), "credential file") { // the federation's source token
-		return cloudauth.Mistake(cause, "check the file named by credential_source in the credentials")
+		return cloudauth.LocalError(cause, "check the file named by credential_source in the credentials")
 	}
 	if cloudauth.IsRefusal(status) {
 		return cloudauth.Failure(cause, "check that the workload identity pool accepts this identity, and that the identity may impersonate the service account", true)
@@ -159,7 +159,7 @@ func (a *googleAccount) failed(err error) error {
 
 // metadataToken requests a token directly from the metadata server. Google's library would first
 // probe for that server, which can outlast ctx.
-func machineToken(ctx context.Context) (*oauth2.Token, error) {
+func metadataToken(ctx context.Context) (*oauth2.Token, error) {
 	host := cmp.Or(os.Getenv("GCE_METADATA_HOST"), "169.254.169.254")
 	address := "http://" + host + "/computeMetadata/v1/instance/service-accounts/default/token"
 	r, err := http.NewRequestWithContext(ctx, "GET", address, nil)

@@ -57,8 +57,8 @@ func TestGoogleMetadataServer(t *testing.T) {
 
 // An authentication error is one line and contains no secrets.
 func TestGoogleRefusals(t *testing.T) {
-	person := func(status int, answer string) string {
-		return authtest.File(t, `{"type":"authorized_user","client_id":"c","client_secret":"secret","refresh_token":"secret","token_uri":"`+authtest.Answering(t, status, answer).URL+`"}`)
+	userCredentials := func(status int, body string) string {
+		return authtest.File(t, `{"type":"authorized_user","client_id":"c","client_secret":"secret","refresh_token":"secret","token_uri":"`+authtest.Answering(t, status, body).URL+`"}`)
 	}
 	pool := authtest.Answering(t, 400, `{"error":"unauthorized_client",
 "error_description":"rejected by the attribute condition"}`)
@@ -73,9 +73,9 @@ func TestGoogleRefusals(t *testing.T) {
 		"not credentials":        {authtest.File(t, "secret"), "no Google credentials", "service account", true},
 		"a broken key":           {authtest.File(t, `{"type":"service_account","private_key":"secret"}`), "cannot be used", "get a new key", true},
 		"an incomplete file":     {authtest.File(t, `{"type":"impersonated_service_account"}`), "cannot be used", "create the file again", true},
-		"a revoked token":        {person(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked", "gcloud auth", true},
-		"a busy server":          {person(503, `busy`), "503", "gcloud auth", false},
-		"a silent one":           {person(0, ""), "in time", "--backend-timeout", false},
+		"a revoked token":        {userCredentials(400, `{"error":"invalid_grant","error_description":"Token has been revoked."}`), "400 invalid_grant Token has been revoked", "gcloud auth", true},
+		"a busy server":          {userCredentials(503, `busy`), "503", "gcloud auth", false},
+		"a silent one":           {userCredentials(0, ""), "in time", "--backend-timeout", false},
 		"an attribute condition": {federated, "attribute condition", "identity pool", true},
 	} {
 		_, err := authtest.Signed(t, Google(c.file, "s", ""), name == "a silent one")

@@ -101,13 +101,13 @@ func (k *kubeconfig) add(file string) error {
 	k.Current = cmp.Or(k.Current, more.Current)
 	k.Contexts = append(k.Contexts, more.Contexts...)
 	for _, e := range more.Clusters {
-		beside(file, &e.Cluster.CAFile)
+		resolvePaths(file, &e.Cluster.CAFile)
 		k.Clusters = append(k.Clusters, e)
 	}
 	for _, e := range more.Users {
-		beside(file, &e.User.TokenFile, &e.User.CertFile, &e.User.KeyFile)
+		resolvePaths(file, &e.User.TokenFile, &e.User.CertFile, &e.User.KeyFile)
 		if strings.Contains(e.User.Exec.Command, "/") { // a bare name is looked up in PATH
-			beside(file, &e.User.Exec.Command)
+			resolvePaths(file, &e.User.Exec.Command)
 		}
 		k.Users = append(k.Users, e)
 	}
@@ -115,7 +115,7 @@ func (k *kubeconfig) add(file string) error {
 	return nil
 }
 
-func beside(file string, paths ...*string) {
+func resolvePaths(file string, paths ...*string) {
 	for _, p := range paths {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Dir(file) + "/" + *p // Join could reduce ./plugin to a PATH lookup

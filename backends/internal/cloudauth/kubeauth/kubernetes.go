@@ -71,11 +71,11 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 		ca, err = c.configure(l.entry.Cluster)
 	}
 	if err != nil {
-		return c, cloudauth.Mistake(err.Error(), remedy)
+		return c, cloudauth.LocalError(err.Error(), remedy)
 	}
 
 	if c.TLS.RootCAs != nil {
-		roots := &secret.Roots{Read: l.authority}
+		roots := &secret.Roots{Read: l.caCertificates}
 		c.TLS.RootCAs, _ = roots.Take(ca) // already validated by configure
 		secret.Trust(c.TLS, roots.Current)
 	}
@@ -141,7 +141,7 @@ func (l *kubeLogin) current() kubeEntry {
 }
 
 // caCertificates returns the cluster's current CA certificates in PEM format, or nil.
-func (l *kubeLogin) authority() []byte {
+func (l *kubeLogin) caCertificates() []byte {
 	cluster := l.current().Cluster
 	if cluster.CA == "" {
 		return secret.Reread(cluster.CAFile)
@@ -171,7 +171,7 @@ func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (backends.Sign, time
 	if got.Cert != "" {
 		pair, err := tls.X509KeyPair([]byte(got.Cert), []byte(got.Key))
 		if err != nil {
-			return nil, time.Time{}, cloudauth.Mistake("the client certificate cannot be used: "+err.Error(), "get a new certificate")
+			return nil, time.Time{}, cloudauth.LocalError("the client certificate cannot be used: "+err.Error(), "get a new certificate")
 		}
 		l.certificate.Store(&pair)
 	}
@@ -218,12 +218,12 @@ func (u *kubeUser) credentials(ctx context.Context, cluster kubeCluster) (got ku
 	cert, certErr := pemOf(u.Cert, u.CertFile)
 	key, keyErr := pemOf(u.Key, u.KeyFile)
 	if err := cmp.Or(err, certErr, keyErr); err != nil {
-		return got, cloudauth.Mistake("the credentials cannot be read: "+err.Error(), remedy)
+		return got, cloudauth.LocalError("the credentials cannot be read: "+err.Error(), remedy)
 	}
 	got.Cert, got.Key = string(cert), string(key)
 
 	if u.Provider.Name != "" && got.Token+got.Cert == "" {
-		return got, cloudauth.Mistake("the kubeconfig has auth-provider "+u.Provider.Name+", which lockrun does not support",
+		return got, cloudauth.LocalError("the kubeconfig has auth-provider "+u.Provider.Name+", which lockrun does not support",
 			"use an exec plugin, like kubelogin or gke-gcloud-auth-plugin")
 	}
 

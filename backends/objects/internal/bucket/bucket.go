@@ -139,7 +139,7 @@ func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends
 
 // explainLongName adds a remedy to err if it has none and name may be too long. Some S3-compatible
 // servers store objects as files, whose names are limited to 255 bytes.
-func (s *Store) blameLength(name string, err error) error {
+func (s *Store) explainLongName(name string, err error) error {
 	long := slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return len(part) > 255 })
 
 	if known, ok := errors.AsType[*backends.Error](err); ok && known.Remedy == "" && long && !s.vendor {
@@ -152,7 +152,7 @@ func (s *Store) blameLength(name string, err error) error {
 func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time, error) {
 	a, err := s.send(ctx, s.get(s, s.prefix+name), 404)
 	if err != nil {
-		return backends.Item{}, time.Time{}, s.blameLength(name, err)
+		return backends.Item{}, time.Time{}, s.explainLongName(name, err)
 	}
 
 	if a.Status == 404 {
@@ -219,9 +219,9 @@ func (s *Store) write(ctx context.Context, name, version string, data []byte, ba
 		body = append([]byte(versionedStamp), body...)
 	}
 
-	a, err := s.send(ctx, s.put(s, s.prefix+name, spell(version, bare), body), 404, 409, 412)
+	a, err := s.send(ctx, s.put(s, s.prefix+name, formatVersion(version, bare), body), 404, 409, 412)
 	if err != nil {
-		return written{}, s.blameLength(name, err)
+		return written{}, s.explainLongName(name, err)
 	}
 	if a.Status >= 300 {
 		return s.refused(ctx, name, version, a)
@@ -235,7 +235,7 @@ func (s *Store) write(ctx context.Context, name, version string, data []byte, ba
 	}, nil
 }
 
-func spell(version string, bare bool) string {
+func formatVersion(version string, bare bool) string {
 	if bare {
 		return strings.Trim(version, `"`)
 	}
@@ -301,7 +301,7 @@ func (s *Store) Init(ctx context.Context) error {
 		maybeMissing = append(maybeMissing, 403)
 	}
 
-	a, err := s.look(ctx, maybeMissing...)
+	a, err := s.listOne(ctx, maybeMissing...)
 	if err != nil || a.Status < 300 {
 		return err
 	}
@@ -320,7 +320,7 @@ func (s *Store) createBucket(ctx context.Context) error {
 	case a.Status < 300 || code == "BucketAlreadyOwnedByYou" || code == "ContainerAlreadyExists":
 		return nil
 	case a.Status == 409:
-		_, err = s.look(ctx) // the bucket exists, but may belong to someone else
+		_, err = s.listOne(ctx) // the bucket exists, but may belong to someone else
 		return err
 	}
 

@@ -76,7 +76,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 	backendtest.Findings(t, s, "^$")
 
 	// The conformance suite cannot run here, because it uses names that are too long for SeaweedFS.
-	t.Run("pages", func(t *testing.T) { testFolderOrder(t, driver.Open(t, at("pages"))) })
+	t.Run("pages", func(t *testing.T) { testDirectoryOrder(t, driver.Open(t, at("pages"))) })
 	t.Run("conditions", func(t *testing.T) { testConditions(t, driver.Open(t, at("conditions"))) })
 
 	t.Run("a directory marker is not listed", func(t *testing.T) {
@@ -103,7 +103,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 	})
 }
 
-func testFolderOrder(t *testing.T, s backends.Store) {
+func testDirectoryOrder(t *testing.T, s backends.Store) {
 	names := []string{"s/k-/1", "s/k-a", "s/k/1-2", "s/k/1/1", "s/k/10", "s/k2/1", "s/k2/2"}
 	for _, name := range append([]string{"s/j/1", "s/l/1"}, names...) {
 		check(t, bucket.Put(t.Context(), s, name, "x"))

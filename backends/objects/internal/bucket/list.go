@@ -129,6 +129,6 @@ func parseListing(body []byte) (objects []string, next string, err error) {
 
 // listOne lists one object. It tests access to the bucket using only permissions that jobs need
 // anyway.
-func (s *Store) look(ctx context.Context, expected ...int) (*backends.Answer, error) {
+func (s *Store) listOne(ctx context.Context, expected ...int) (*backends.Answer, error) {
 	return s.send(ctx, s.list(s, page{prefix: s.prefix + "k/", size: 1}), expected...)
 }

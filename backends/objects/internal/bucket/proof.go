@@ -11,8 +11,8 @@ import (
 const (
 	// proofMarker is the name of an object that records that the server passed prove. Older
 	// releases trust this marker on any server.
-	mark     = "conditions"
-	markText = "The server refuses a write whose condition does not hold.\n"
+	proofMarker     = "conditions"
+	proofMarkerText = "The server refuses a write whose condition does not hold.\n"
 
 	// trialPrefix is the name prefix of the temporary objects that are used to test conditions.
 	trialPrefix = "trial-"
@@ -36,11 +36,11 @@ func (s *Store) proveOnce(ctx context.Context) error {
 		return s.prove(ctx)
 	}
 
-	found, _, err := s.read(ctx, mark)
+	found, _, err := s.read(ctx, proofMarker)
 	if err != nil {
 		return err
 	}
-	if string(found.Data) == markText {
+	if string(found.Data) == proofMarkerText {
 		s.proven.Store(true)
 		return nil
 	}
@@ -48,7 +48,7 @@ func (s *Store) proveOnce(ctx context.Context) error {
 	if err := s.prove(ctx); err != nil {
 		return err
 	}
-	_, _ = s.write(ctx, mark, found.Version, []byte(markText), false) // on failure, the next run on a new key repeats the check
+	_, _ = s.write(ctx, proofMarker, found.Version, []byte(proofMarkerText), false) // on failure, the next run on a new key repeats the check
 
 	return nil
 }
@@ -82,12 +82,12 @@ func (s *Store) prove(ctx context.Context) error {
 
 	for _, version := range []string{"", stale} {
 		_, body := backends.Stamp(nil)
-		a, err := s.send(ctx, s.put(s, s.prefix+name, spell(version, bare), body), 409, 412)
+		a, err := s.send(ctx, s.put(s, s.prefix+name, formatVersion(version, bare), body), 409, 412)
 		if err != nil {
 			return err
 		}
 		if a.Status < 300 {
-			_ = s.Delete(ctx, mark) // make older releases repeat the check too
+			_ = s.Delete(ctx, proofMarker) // make older releases repeat the check too
 			return backends.Permanent("the server ignores write conditions, so it could grant the same lease to several hosts",
 				needConditions)
 		}
@@ -113,7 +113,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 
 	err = s.Delete(ctx, name)
 	if err == nil {
-		_, err = s.look(ctx)
+		_, err = s.listOne(ctx)
 	}
 
 	return []backends.Check{

@@ -58,11 +58,11 @@ func TestQuirksOfServers(t *testing.T) {
 		"writes per acquisition":     testRequests,
 		"immutable objects":          testImmutable,
 		"no object can be created":   testNoCreation,
-		"deleted after a lost race":  testDeletedSince,
-		"checksum and encryption":    testDemandedHeaders,
+		"deleted after a lost race":  testDeletedAfterConflict,
+		"checksum and encryption":    testRequiredHeaders,
 		"If-Match creates an object": testRecreates,
 		"deletes":                    testDeletes,
-		"no start-after in listings": testNoStart,
+		"no start-after in listings": testNoStartAfter,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, with) })
 	}
@@ -70,9 +70,9 @@ func TestQuirksOfServers(t *testing.T) {
 
 // nginx turns the ETag of a response that it compresses into a weak ETag.
 func testCompressingProxy(t *testing.T, with withQuirk) {
-	s := driver.Open(t, with(func(answer http.Header, r *http.Request) (int, string) {
+	s := driver.Open(t, with(func(response http.Header, r *http.Request) (int, string) {
 		if r.Method == "GET" && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
-			answer.Set("ETag", `W/"weak"`)
+			response.Set("ETag", `W/"weak"`)
 		}
 		return 0, ""
 	}))
@@ -121,16 +121,16 @@ func testBareETags(t *testing.T, with withQuirk) {
 
 func testLaterVersioning(t *testing.T, with withQuirk) {
 	var versioned atomic.Bool
-	open := driver.Opener(t, with(func(answer http.Header, r *http.Request) (int, string) {
+	open := driver.Opener(t, with(func(response http.Header, r *http.Request) (int, string) {
 		if versioned.Load() {
 			r.Header.Del("If-Match")
 			r.Header.Del("If-None-Match")
-			answer.Set("X-Amz-Version-Id", rand.Text())
+			response.Set("X-Amz-Version-Id", rand.Text())
 		}
 		return 0, ""
 	}))
-	mark := "x\nThe server refuses a write whose condition does not hold.\n"
-	check(t, bucket.Put(t.Context(), open(), "conditions", mark))
+	marker := "x\nThe server refuses a write whose condition does not hold.\n"
+	check(t, bucket.Put(t.Context(), open(), "conditions", marker))
 	backendtest.Release(t, backendtest.Acquire(t, open(), "old"))
 
 	versioned.Store(true)
@@ -147,11 +147,11 @@ func testLaterVersioning(t *testing.T, with withQuirk) {
 // own service, a run on a new key only reads the proof marker.
 func testRequests(t *testing.T, with withQuirk) {
 	var writes atomic.Int32
-	open := driver.Opener(t, with(func(answer http.Header, r *http.Request) (int, string) {
+	open := driver.Opener(t, with(func(response http.Header, r *http.Request) (int, string) {
 		if r.Method == "PUT" {
 			writes.Add(1)
 		}
-		answer.Set("X-Amz-Version-Id", rand.Text())
+		response.Set("X-Amz-Version-Id", rand.Text())
 		return 0, ""
 	}))
 	vendor := func() backends.Store {
@@ -205,7 +205,7 @@ func testNoCreation(t *testing.T, with withQuirk) {
 	}
 }
 
-func testDeletedSince(t *testing.T, with withQuirk) {
+func testDeletedAfterConflict(t *testing.T, with withQuirk) {
 	s := driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
 		if r.Method == "PUT" && strings.HasSuffix(r.URL.Path, "/contested") {
 			return 412, "PreconditionFailed"
@@ -218,7 +218,7 @@ func testDeletedSince(t *testing.T, with withQuirk) {
 	}
 }
 
-func testDemandedHeaders(t *testing.T, with withQuirk) {
+func testRequiredHeaders(t *testing.T, with withQuirk) {
 	raw := with(func(_ http.Header, r *http.Request) (int, string) {
 		const sse = "X-Amz-Server-Side-Encryption"
 		encrypted := r.Header.Get(sse) == "aws:kms" && r.Header.Get(sse+"-Aws-Kms-Key-Id") == "alias/a"
@@ -268,7 +268,7 @@ func testDeletes(t *testing.T, with withQuirk) {
 	}
 }
 
-func testNoStart(t *testing.T, with withQuirk) {
+func testNoStartAfter(t *testing.T, with withQuirk) {
 	s := driver.Open(t, with(func(_ http.Header, r *http.Request) (int, string) {
 		if r.URL.Query().Has("start-after") {
 			return 400, "InvalidHeaderValue"
@@ -286,7 +286,7 @@ func testNoStart(t *testing.T, with withQuirk) {
 }
 
 // Bucket names are global, so another account may take the name while Init is running.
-func TestInitLosesTheName(t *testing.T) {
+func TestInitFailsIfTheBucketNameIsTaken(t *testing.T) {
 	var taken atomic.Bool
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch body, _ := io.ReadAll(r.Body); {
@@ -309,7 +309,7 @@ func TestInitLosesTheName(t *testing.T) {
 
 // A job's credentials may allow listing the bucket but not creating it, and an administrator's may
 // allow nothing but creating it.
-func TestInitWithFewRights(t *testing.T) {
+func TestInitWithLimitedPermissions(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "id")
 	t.Setenv("AZURE_STORAGE_SAS_TOKEN", "sig=1")
 
@@ -342,7 +342,7 @@ func TestInitWithFewRights(t *testing.T) {
 	}
 }
 
-func TestGoogleEmulatorGetsNoLogin(t *testing.T) {
+func TestGoogleEmulatorNeedsNoCredentials(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
 	defer server.Close()
 	t.Setenv("STORAGE_EMULATOR_HOST", server.URL+"/")

@@ -49,7 +49,7 @@ func (a Account) isOther() bool { return a.uid != strconv.Itoa(os.Getuid()) }
 
 // hasPrivateGroup reports whether the account is not root and its primary group has the same name
 // as the user.
-func (a Account) hasOwnGroup() bool {
+func (a Account) hasPrivateGroup() bool {
 	group, err := user.LookupGroupId(a.gid)
 	return err == nil && group.Name == a.name && a.uid != "0"
 }
@@ -111,7 +111,7 @@ func (a Account) credential(id string) (*syscall.Credential, error) {
 // groups returns the account's group IDs. It prefers id(1), which like cron sees LDAP groups,
 // whereas a statically linked lockrun sees only /etc/group.
 func (a Account) groups(id string) ([]string, error) {
-	const mostOnMacOS = 16 // the limit of setgroups(2)
+	const maxGroupsOnMacOS = 16 // the limit of setgroups(2)
 
 	out, err := exec.Command(id, "-G", "--", a.name).Output()
 	groups := strings.Fields(string(out))
@@ -120,7 +120,7 @@ func (a Account) groups(id string) ([]string, error) {
 	}
 
 	if runtime.GOOS == "darwin" {
-		groups = groups[:min(len(groups), mostOnMacOS)]
+		groups = groups[:min(len(groups), maxGroupsOnMacOS)]
 	}
 	return groups, err
 }

@@ -53,9 +53,9 @@ type Program struct {
 // FindProgram searches the PATH in env for crontab(1). Like package exec, it does not use relative
 // directories.
 func FindProgram(env []string) (Program, error) {
-	for _, folder := range filepath.SplitList(config.Variable(env, "PATH")) {
-		path, err := exec.LookPath(filepath.Join(folder, "crontab"))
-		if err == nil && filepath.IsAbs(folder) {
+	for _, dir := range filepath.SplitList(config.Variable(env, "PATH")) {
+		path, err := exec.LookPath(filepath.Join(dir, "crontab"))
+		if err == nil && filepath.IsAbs(dir) {
 			return Program{path: path, env: append(slices.Clip(env), "LC_ALL=C")}, nil
 		}
 	}
@@ -70,9 +70,9 @@ func (p Program) Read() (Crontab, error) {
 		return Crontab{Text: text}, nil
 	}
 
-	said := strings.ToLower(err.Error())
+	message := strings.ToLower(err.Error())
 	// BusyBox reports "no such file".
-	if strings.Contains(said, "no crontab") || strings.Contains(said, "no such file") {
+	if strings.Contains(message, "no crontab") || strings.Contains(message, "no such file") {
 		return Crontab{}, nil
 	}
 	return Crontab{}, err
@@ -80,16 +80,16 @@ func (p Program) Read() (Crontab, error) {
 
 // run runs crontab(1) and returns its stdout. If the program fails, the error includes its stderr.
 func (p Program) run(input io.Reader, arg string) (string, error) {
-	var out, said bytes.Buffer
+	var out, stderr bytes.Buffer
 	cmd := exec.Command(p.path, arg)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = p.env, input, &out, &said
+	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = p.env, input, &out, &stderr
 
 	err := cmd.Run()
 	switch {
 	case err == nil:
 		return out.String(), nil
-	case errors.As(err, new(*exec.ExitError)) && said.Len() > 0:
-		return "", fmt.Errorf("crontab %s failed: %q", arg, strings.Join(strings.Fields(said.String()), " "))
+	case errors.As(err, new(*exec.ExitError)) && stderr.Len() > 0:
+		return "", fmt.Errorf("crontab %s failed: %q", arg, strings.Join(strings.Fields(stderr.String()), " "))
 	case errors.As(err, new(*exec.ExitError)):
 		return "", fmt.Errorf("crontab %s failed: %w", arg, err)
 	}

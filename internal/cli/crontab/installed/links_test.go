@@ -8,7 +8,7 @@ import (
 )
 
 // Debian's cron follows a symbolic link in cron.d only if root owns both the link and its target.
-func TestALinkOfAnotherUserIsIgnored(t *testing.T) {
+func TestSymlinkOwnedByAnotherUserIsIgnored(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("changing a link's owner requires root")
 	}

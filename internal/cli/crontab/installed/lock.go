@@ -20,7 +20,7 @@ const lockTimeout = time.Minute
 // It locks a file in the private state directory, because any user could hold a lock on /etc/cron.d. If that directory is unavailable or
 // does not support flock(2), the caller proceeds without a lock, since the host must still get its crontab.
 func Lock(env []string) (unlock func(), _ error) {
-	path, err := stateFolder(env)
+	path, err := stateDir(env)
 	if err != nil {
 		return func() {}, nil
 	}

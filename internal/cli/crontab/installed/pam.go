@@ -28,7 +28,7 @@ func (c Cron) pamCalls(module string, a Account, in Crontab) []map[string]string
 // Umask returns the umask that a job starts with: cron's own, unless pam_umask overrides it.
 func (c Cron) Umask(a Account, in Crontab) int {
 	setting := func(name string) string {
-		m := regexp.MustCompile(`(?m)^\s*` + name + `\s+(\w+)`).FindStringSubmatch(c.text("etc/login.defs"))
+		m := regexp.MustCompile(`(?m)^\s*` + name + `\s+(\w+)`).FindStringSubmatch(c.readFile("etc/login.defs"))
 		if m == nil {
 			return ""
 		}
@@ -43,7 +43,7 @@ func (c Cron) Umask(a Account, in Crontab) int {
 
 		_, on := args["usergroups"]
 		_, off := args["nousergroups"]
-		if (on || setting("USERGROUPS_ENAB") == "yes") && !off && a.hasOwnGroup() {
+		if (on || setting("USERGROUPS_ENAB") == "yes") && !off && a.hasPrivateGroup() {
 			mask = mask&^0o070 | mask>>3&0o070 // copy the owner's bits to the group
 		}
 	}
@@ -56,22 +56,22 @@ func (c Cron) pamVariables(a Account, in Crontab) Variables {
 
 	for _, args := range c.pamCalls("pam_env.so", a, in) {
 		conf := cmp.Or(args["conffile"], "/etc/security/pam_env.conf")
-		if !readPamEnvConf(v.Values, c.text(conf), a) {
-			v.Doubt = "lockrun cannot parse part of " + conf + ", so this job may lack environment variables that cron would set"
+		if !readPamEnvConf(v.Values, c.readFile(conf), a) {
+			v.Warning = "lockrun cannot parse part of " + conf + ", so this job may lack environment variables that cron would set"
 		}
 
 		if args["readenv"] != "0" {
-			readEnvironment(v.Values, c.text(cmp.Or(args["envfile"], "/etc/environment")))
+			readEnvironment(v.Values, c.readFile(cmp.Or(args["envfile"], "/etc/environment")))
 		}
 		if args["user_readenv"] == "1" {
-			v.Doubt = "cron also sets environment variables from ~/.pam_environment, which this run does not receive"
+			v.Warning = "cron also sets environment variables from ~/.pam_environment, which this run does not receive"
 		}
 	}
 	return v
 }
 
 func (c Cron) pamFile(name string) string {
-	return cmp.Or(c.text("etc/pam.d/"+name), c.text("usr/lib/pam.d/"+name))
+	return cmp.Or(c.readFile("etc/pam.d/"+name), c.readFile("usr/lib/pam.d/"+name))
 }
 
 // callsIn returns the arguments of each invocation of module in the pam.d file name and the files

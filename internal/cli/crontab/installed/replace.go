@@ -20,14 +20,14 @@ const untouched = "the installed crontab is unchanged"
 
 // Replace implements Place.
 func (p Program) Replace(old Crontab, text string) (copied string, _ error) {
-	folder, err := stateFolder(p.env)
+	dir, err := stateDir(p.env)
 	if err != nil {
 		return "", err
 	}
 
 	// Give crontab(1) a file rather than a pipe, so that it cannot install a truncated crontab if
 	// lockrun is killed.
-	next, copied, err := prepare(folder, text, old, p.env)
+	next, copied, err := prepare(dir, text, old, p.env)
 	if err != nil {
 		return "", err
 	}
@@ -58,7 +58,7 @@ func (p Program) install(path, text string) error {
 	if _, err := p.run(file, "-"); err != nil {
 		return err
 	}
-	if !p.has(text) {
+	if !p.isInstalled(text) {
 		return errors.New("crontab -l does not show the crontab that was just installed (is the disk full?)")
 	}
 	return nil
@@ -67,7 +67,7 @@ func (p Program) install(path, text string) error {
 // restore reinstalls the old crontab if a failed installation modified it.
 func (p Program) restore(old Crontab, copied string) error {
 	switch {
-	case p.has(old.Text):
+	case p.isInstalled(old.Text):
 		return nil
 	case copied != "":
 		return p.install(copied, old.Text)
@@ -79,7 +79,7 @@ func (p Program) restore(old Crontab, copied string) error {
 
 // isInstalled reports whether text is the installed crontab, ignoring the comment header that some
 // crontab programs prepend.
-func (p Program) has(text string) bool {
+func (p Program) isInstalled(text string) bool {
 	now, err := p.Read()
 	header, found := strings.CutSuffix(strings.TrimRight(now.Text, "\n"), strings.TrimRight(text, "\n"))
 
@@ -89,13 +89,13 @@ func (p Program) has(text string) bool {
 
 // prepare writes text to a temporary file in dir, under a name that cron ignores, and backs up old.
 // It returns the paths of both files, and leaves neither behind on error.
-func prepare(folder, text string, old Crontab, env []string) (next, copied string, _ error) {
-	next, err := writeFile(folder, ".lockrun-", text)
+func prepare(dir, text string, old Crontab, env []string) (next, copied string, _ error) {
+	next, err := writeFile(dir, ".lockrun-", text)
 	if err != nil {
-		return "", "", fmt.Errorf("cannot write to %s: %w; %s", folder, ui.Cause(err), untouched)
+		return "", "", fmt.Errorf("cannot write to %s: %w; %s", dir, ui.Cause(err), untouched)
 	}
 
-	copied, err = keepCopy(old, env)
+	copied, err = backUp(old, env)
 	if err != nil {
 		_ = os.Remove(next)
 		return "", "", err
@@ -104,12 +104,12 @@ func prepare(folder, text string, old Crontab, env []string) (next, copied strin
 }
 
 // backUp writes a timestamped copy of old and returns its path, or "" if old is empty.
-func keepCopy(old Crontab, env []string) (path string, _ error) {
+func backUp(old Crontab, env []string) (path string, _ error) {
 	if old.Text == "" {
 		return "", nil
 	}
 
-	folder, err := stateFolder(env)
+	dir, err := stateDir(env)
 	if err != nil {
 		return "", err
 	}
@@ -119,15 +119,15 @@ func keepCopy(old Crontab, env []string) (path string, _ error) {
 		name = filepath.Base(old.Path) + "-" + name
 	}
 
-	path, err = writeFile(folder, name, old.Text)
+	path, err = writeFile(dir, name, old.Text)
 	if err != nil {
-		return "", fmt.Errorf("cannot back up the old crontab in %s: %w; %s", folder, ui.Cause(err), untouched)
+		return "", fmt.Errorf("cannot back up the old crontab in %s: %w; %s", dir, ui.Cause(err), untouched)
 	}
 	return path, nil
 }
 
 // stateDir returns the directory for backups and the lock file, creating it if necessary.
-func stateFolder(env []string) (string, error) {
+func stateDir(env []string) (string, error) {
 	const noCopy = "cannot back up the old crontab: %v; " + untouched
 
 	getenv := home.Own(func(name string) string { return config.Variable(env, name) }, os.Geteuid())
@@ -140,17 +140,17 @@ func stateFolder(env []string) (string, error) {
 		return "", fmt.Errorf(noCopy, "HOME is not set")
 	}
 
-	folder := filepath.Join(state, "lockrun")
-	if err := os.MkdirAll(folder, 0o700); err != nil {
+	dir := filepath.Join(state, "lockrun")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf(noCopy, err)
 	}
-	return folder, nil
+	return dir, nil
 }
 
 // writeFile creates a file in dir that only the current user can read, because a crontab may
 // contain passwords. It removes the file on error.
-func writeFile(folder, prefix, text string) (path string, _ error) {
-	file, err := os.CreateTemp(folder, prefix)
+func writeFile(dir, prefix, text string) (path string, _ error) {
+	file, err := os.CreateTemp(dir, prefix)
 	if err != nil {
 		return "", err
 	}

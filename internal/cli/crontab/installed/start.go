@@ -73,7 +73,7 @@ func (j Job) command() (*exec.Cmd, error) {
 
 	shell := j.Variables.Values["SHELL"]
 	cmd := &exec.Cmd{
-		Path: shell, Args: []string{shell, "-c", j.Command}, Dir: j.folder(), Env: j.Variables.Env(),
+		Path: shell, Args: []string{shell, "-c", j.Command}, Dir: j.workDir(), Env: j.Variables.Env(),
 		SysProcAttr: &syscall.SysProcAttr{Setsid: true, Credential: credential},
 	}
 	if j.Input != "" {
@@ -85,7 +85,7 @@ func (j Job) command() (*exec.Cmd, error) {
 // workDir returns the job's home directory, or / if that is missing, as it is for accounts such as
 // nobody. cronie does not run such a job, so there the missing directory is returned and the job
 // fails to start.
-func (j Job) folder() string {
+func (j Job) workDir() string {
 	home := j.Variables.Values["HOME"]
 
 	info, err := os.Stat(home)

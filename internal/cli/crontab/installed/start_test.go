@@ -38,7 +38,7 @@ func hostWith(t *testing.T, kind crontab.Cron, system string, files ...string) C
 
 // runAsDaemon runs command as the user "daemon" with its output redirected to a file, and returns
 // that output.
-func runAsDaemon(t *testing.T, c Cron, command string) (said string, code int, _ error) {
+func runAsDaemon(t *testing.T, c Cron, command string) (printed string, code int, _ error) {
 	account, err := AccountOf("daemon", nil)
 	check(t, err)
 	if os.Getuid() != 0 {
@@ -59,14 +59,14 @@ func runAsDaemon(t *testing.T, c Cron, command string) (said string, code int, _
 	return string(text), code, err
 }
 
-func TestALineOfAnotherUser(t *testing.T) {
+func TestRunAsAnotherUser(t *testing.T) {
 	const command = `echo $(id -un) $(id -Gn) $LOGNAME $PWD; exit 3`
 
-	if said, code, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), command); code != 3 || said != "daemon daemon daemon /\n" {
-		t.Errorf("got %d, %v, %q", code, err, said)
+	if printed, code, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), command); code != 3 || printed != "daemon daemon daemon /\n" {
+		t.Errorf("got %d, %v, %q", code, err, printed)
 	}
-	if said, _, err := runAsDaemon(t, hostWith(t, crontab.Cronie, "linux"), command); err == nil || said != "" {
-		t.Errorf("got %v, %q, want an error under cronie for a missing home directory", err, said)
+	if printed, _, err := runAsDaemon(t, hostWith(t, crontab.Cronie, "linux"), command); err == nil || printed != "" {
+		t.Errorf("got %v, %q, want an error under cronie for a missing home directory", err, printed)
 	}
 }
 
@@ -77,16 +77,16 @@ func TestAnotherUsersJobGetsOnlyPipes(t *testing.T) {
 	defer syscall.Close(private)
 
 	command := fmt.Sprintf(`test -p /dev/fd/1 && test -p /dev/fd/2 && ! test -e /dev/fd/%d && seq 100000`, private)
-	if said, code, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), command); code != 0 || strings.Count(said, "\n") != 100000 {
-		t.Errorf("got %d, %v, %d bytes", code, err, len(said))
+	if printed, code, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), command); code != 0 || strings.Count(printed, "\n") != 100000 {
+		t.Errorf("got %d, %v, %d bytes", code, err, len(printed))
 	}
 }
 
-func TestAProcessThatStaysDoesNotKeepTheCaller(t *testing.T) {
-	said, _, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), "sleep 3000 & echo $!")
+func TestRunDoesNotWaitForBackgroundProcesses(t *testing.T) {
+	printed, _, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), "sleep 3000 & echo $!")
 	check(t, err)
 
-	pid, err := strconv.Atoi(strings.TrimSpace(said))
+	pid, err := strconv.Atoi(strings.TrimSpace(printed))
 	check(t, err)
 	check(t, syscall.Kill(pid, syscall.SIGKILL))
 }
@@ -96,7 +96,7 @@ func TestGroupsOfADirectoryService(t *testing.T) {
 	cron := hostWith(t, crontab.Vixie, "linux")
 	write(t, cron.path(crontab.IDProgram), "#!/bin/sh\necho 1 54321\n", 0o755)
 
-	if said, _, err := runAsDaemon(t, cron, "id -G"); !strings.HasSuffix(said, " 54321\n") {
-		t.Errorf("got %q, %v", said, err)
+	if printed, _, err := runAsDaemon(t, cron, "id -G"); !strings.HasSuffix(printed, " 54321\n") {
+		t.Errorf("got %q, %v", printed, err)
 	}
 }

@@ -43,14 +43,14 @@ func (c Cron) System() (found []Crontab, leftOut []error) {
 		paths = append(paths, c.path("etc/crontab"))
 	}
 
-	for _, folder := range c.folders() {
-		entries, err := os.ReadDir(folder)
+	for _, dir := range c.systemDirs() {
+		entries, err := os.ReadDir(dir)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			leftOut = append(leftOut, fmt.Errorf("%s: %w", folder, ui.Cause(err)))
+			leftOut = append(leftOut, fmt.Errorf("%s: %w", dir, ui.Cause(err)))
 		}
 		for _, entry := range entries {
 			if entry.Name()[0] != '.' { // hidden files are never meant for cron
-				paths = append(paths, filepath.Join(folder, entry.Name()))
+				paths = append(paths, filepath.Join(dir, entry.Name()))
 			}
 		}
 	}
@@ -75,13 +75,13 @@ func (c Cron) whyIgnored(path string) string {
 	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
 	name := filepath.Base(path)
-	inFolder := filepath.Base(filepath.Dir(path)) == "cron.d"
+	inCronD := filepath.Base(filepath.Dir(path)) == "cron.d"
 	isCopy := slices.ContainsFunc([]string{"~", ".rpmsave", ".rpmorig", ".rpmnew"}, func(end string) bool { return strings.HasSuffix(name, end) })
 
 	switch {
-	case c.Kind == crontab.BusyBox && (inFolder || path == c.path("etc/crontab")):
+	case c.Kind == crontab.BusyBox && (inCronD || path == c.path("etc/crontab")):
 		return "BusyBox reads only per-user crontabs"
-	case !inFolder:
+	case !inCronD:
 	case name[0] == '.':
 		return "its name starts with a dot"
 	case c.OS == "freebsd":
@@ -181,7 +181,7 @@ func (f File) Replace(old Crontab, text string) (copied string, _ error) {
 	}
 	defer os.Remove(next)
 
-	err = f.passOnMode(next)
+	err = f.inheritMode(next)
 	if err == nil {
 		err = os.Rename(next, f.path)
 	}
@@ -194,9 +194,9 @@ func (f File) Replace(old Crontab, text string) (copied string, _ error) {
 
 // inheritMode gives the file next the read permissions of the installed crontab, which may contain
 // passwords. If no crontab is installed yet, the permissions follow f.Source and the umask.
-func (f File) passOnMode(next string) error {
+func (f File) inheritMode(next string) error {
 	if old, err := os.Stat(f.path); err == nil {
-		return shareLike(next, old, 0o044)
+		return copyReadAccess(next, old, 0o044)
 	}
 
 	umask := syscall.Umask(0o077)
@@ -206,12 +206,12 @@ func (f File) passOnMode(next string) error {
 	if f.Source == nil || f.Source.Mode()&0o044 == 0o044 { // the group is irrelevant
 		return os.Chmod(next, 0o600|readers)
 	}
-	return shareLike(next, f.Source, readers)
+	return copyReadAccess(next, f.Source, readers)
 }
 
 // copyReadAccess gives path the group of model, and the permission bits in readers that model has.
 // If the group cannot be set, path gets no group permission.
-func shareLike(path string, model os.FileInfo, readers os.FileMode) error {
+func copyReadAccess(path string, model os.FileInfo, readers os.FileMode) error {
 	// Only root can assign an arbitrary group.
 	if os.Chown(path, -1, int(model.Sys().(*syscall.Stat_t).Gid)) != nil {
 		readers &= 0o004

@@ -8,7 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 )
 
-func TestOnlyFilesThatCronWouldRead(t *testing.T) {
+func TestSystemSkipsFilesThatCronIgnores(t *testing.T) {
 	for _, c := range []struct {
 		kind         crontab.Cron
 		system, want string
@@ -41,7 +41,7 @@ func TestOnlyFilesThatCronWouldRead(t *testing.T) {
 	}
 }
 
-func TestAReplacedFileIsOneThatCronTrustsAndNoMoreCanRead(t *testing.T) {
+func TestReplaceSetsTrustedModeWithoutWideningAccess(t *testing.T) {
 	for before, after := range map[os.FileMode]os.FileMode{0o644: 0o644, 0o600: 0o600, 0o640: 0o640, 0o775: 0o644} {
 		cron := hostWith(t, crontab.Cronie, "linux")
 		path := cron.path("etc/cron.d/shop")

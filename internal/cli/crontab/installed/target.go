@@ -12,7 +12,7 @@ import (
 // The functions in this file predict how cron will treat a crontab that is installed as a File.
 
 // systemDirs returns the directories from which cron reads system crontabs.
-func (c Cron) folders() []string {
+func (c Cron) systemDirs() []string {
 	if c.OS == "freebsd" {
 		return []string{c.path("etc/cron.d"), c.path("usr/local/etc/cron.d")}
 	}
@@ -21,11 +21,11 @@ func (c Cron) folders() []string {
 
 // IsRead reports whether this host's cron reads a system crontab from f's path.
 func (f File) IsRead() bool {
-	folder := filepath.Dir(f.path)
-	isHere := func(other string) bool { return folder == other || crontab.SameFile(folder, other) }
+	dir := filepath.Dir(f.path)
+	isHere := func(other string) bool { return dir == other || crontab.SameFile(dir, other) }
 
 	isMain := filepath.Base(f.path) == "crontab" && isHere(f.cron.path("etc"))
-	return isMain || slices.ContainsFunc(f.cron.folders(), isHere)
+	return isMain || slices.ContainsFunc(f.cron.systemDirs(), isHere)
 }
 
 // IsAt reports whether path names the same directory entry as f. A link to the file does not count,
@@ -36,8 +36,8 @@ func (f File) IsAt(path string) bool {
 
 // IsOfAUser reports whether f is in a directory of per-user crontabs, which have no user column.
 func (f File) IsOfAUser() bool {
-	return slices.ContainsFunc([]string{"var/spool/cron", "var/cron", "etc/crontabs"}, func(folder string) bool {
-		return strings.HasPrefix(f.path, f.cron.path(folder)+"/")
+	return slices.ContainsFunc([]string{"var/spool/cron", "var/cron", "etc/crontabs"}, func(dir string) bool {
+		return strings.HasPrefix(f.path, f.cron.path(dir)+"/")
 	})
 }
 

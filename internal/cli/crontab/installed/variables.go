@@ -13,8 +13,8 @@ import (
 
 // Variables is the environment that cron gives to a job.
 type Variables struct {
-	Values map[string]string
-	Doubt  string // a warning that Values may be incomplete, or ""
+	Values  map[string]string
+	Warning string // a warning that Values may be incomplete, or ""
 }
 
 // Env returns the variables as sorted NAME=VALUE strings.
@@ -27,9 +27,9 @@ func (v Variables) Env() (env []string) {
 
 // Variables returns the environment of a job, given its account and its crontab. crontabVars holds
 // the crontab's own assignments, and callerEnv is this process's environment.
-func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, caller []string) Variables {
+func (c Cron) Variables(a Account, in Crontab, crontabVars map[string]string, callerEnv []string) Variables {
 	if c.Kind == crontab.BusyBox {
-		return c.busyBoxVariables(a, ofCrontab, caller)
+		return c.busyBoxVariables(a, crontabVars, callerEnv)
 	}
 
 	v := c.pamVariables(a, in)
@@ -38,8 +38,8 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 	v.Values["SHELL"], v.Values["HOME"] = "/bin/sh", a.home
 	switch inherits := c.inheritsPath(); {
 	case inherits && c.Kind != crontab.Cronie && v.Values["PATH"] != "":
-	case inherits && ofCrontab["PATH"] == "":
-		v.Values["PATH"], v.Doubt = c.defaultPath(), "cron jobs inherit the cron daemon's PATH, which lockrun cannot determine"
+	case inherits && crontabVars["PATH"] == "":
+		v.Values["PATH"], v.Warning = c.defaultPath(), "cron jobs inherit the cron daemon's PATH, which lockrun cannot determine"
 	default:
 		v.Values["PATH"] = c.defaultPath()
 	}
@@ -47,7 +47,7 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 		maps.Copy(v.Values, c.locale())
 	}
 
-	for name, value := range ofCrontab {
+	for name, value := range crontabVars {
 		// Debian's cron strips trailing blanks even from a quoted value.
 		if c.Kind == crontab.Vixie && c.OS == "linux" {
 			value = strings.TrimRight(value, " \t")
@@ -62,9 +62,9 @@ func (c Cron) Variables(a Account, in Crontab, ofCrontab map[string]string, call
 
 	switch {
 	case c.Kind == crontab.Supercronic:
-		v.Doubt = "supercronic passes its own environment variables to jobs, but this run does not receive them"
+		v.Warning = "supercronic passes its own environment variables to jobs, but this run does not receive them"
 	case c.OS == "freebsd":
-		v.Doubt = "cron also sets environment variables from /etc/login.conf, which this run does not receive"
+		v.Warning = "cron also sets environment variables from /etc/login.conf, which this run does not receive"
 	}
 	return v
 }
@@ -85,7 +85,7 @@ func (c Cron) inheritsPath() bool {
 	option := regexp.MustCompile(`(?m)^(ExecStart|EXTRA_OPTS|CRONDARGS)=(.*[\s"'])?-[a-zA-Z]*P`)
 
 	return slices.ContainsFunc([]string{"lib/systemd/system/cron.service", "etc/default/cron", "etc/sysconfig/crond"}, func(name string) bool {
-		return option.MatchString(c.text(name))
+		return option.MatchString(c.readFile(name))
 	})
 }
 
@@ -97,7 +97,7 @@ func (c Cron) locale() map[string]string {
 	}
 
 	set := map[string]string{}
-	readEnvironment(set, c.text("etc/locale.conf"))
+	readEnvironment(set, c.readFile("etc/locale.conf"))
 	maps.DeleteFunc(set, func(name, _ string) bool { return !strings.HasPrefix(name, "LANG") && !strings.HasPrefix(name, "LC_") })
 
 	if len(set) == 0 {
@@ -108,34 +108,34 @@ func (c Cron) locale() map[string]string {
 
 // busyBoxVariables uses callerEnv in place of the daemon's environment, which BusyBox passes to
 // jobs. In a container, both come from the image.
-func (c Cron) busyBoxVariables(a Account, ofCrontab map[string]string, caller []string) Variables {
+func (c Cron) busyBoxVariables(a Account, crontabVars map[string]string, callerEnv []string) Variables {
 	values := map[string]string{}
-	for _, pair := range slices.Backward(caller) { // the first duplicate wins
+	for _, pair := range slices.Backward(callerEnv) { // the first duplicate wins
 		name, value, _ := strings.Cut(pair, "=")
 		values[name] = value
 	}
 
 	values["SHELL"] = "/bin/sh"
-	if root := regexp.MustCompile(`(?m)^root:.*:(/.+)$`).FindStringSubmatch(c.text("etc/passwd")); root != nil {
+	if root := regexp.MustCompile(`(?m)^root:.*:(/.+)$`).FindStringSubmatch(c.readFile("etc/passwd")); root != nil {
 		values["SHELL"] = root[1]
 	}
 
 	// Apart from SHELL and PATH, BusyBox does not pass the crontab's variables to jobs.
-	if shell, isSet := ofCrontab["SHELL"]; isSet {
+	if shell, isSet := crontabVars["SHELL"]; isSet {
 		values["SHELL"] = shell
 	}
-	if path, isSet := ofCrontab["PATH"]; isSet && !c.hasOldBusyBox() {
+	if path, isSet := crontabVars["PATH"]; isSet && !c.hasOldBusyBox() {
 		values["PATH"] = path
 	}
 	values["HOME"], values["LOGNAME"], values["USER"] = a.home, a.name, a.name
 
-	return Variables{Values: values, Doubt: "BusyBox's cron passes its own environment to jobs, but this run inherits your environment instead"}
+	return Variables{Values: values, Warning: "BusyBox's cron passes its own environment to jobs, but this run inherits your environment instead"}
 }
 
 // hasOldBusyBox reports whether the host has BusyBox 1.35 or earlier, whose cron ignores a
 // crontab's PATH.
 func (c Cron) hasOldBusyBox() bool {
-	release := regexp.MustCompile(`BusyBox v1\.(\d+)\.`).FindStringSubmatch(c.text("bin/busybox"))
+	release := regexp.MustCompile(`BusyBox v1\.(\d+)\.`).FindStringSubmatch(c.readFile("bin/busybox"))
 	if release == nil {
 		return false
 	}
@@ -146,7 +146,7 @@ func (c Cron) hasOldBusyBox() bool {
 
 // readFile returns the contents of a file under c.Root, or "" if it cannot be read. Cron and PAM
 // also tolerate missing files.
-func (c Cron) text(name string) string {
+func (c Cron) readFile(name string) string {
 	text, _ := os.ReadFile(c.path(name))
 	return string(text)
 }

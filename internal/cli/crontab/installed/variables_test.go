@@ -39,13 +39,13 @@ func TestVariablesOfEachCron(t *testing.T) {
 			`A DEFAULT=\$`), shop, "BOTH=crontab " + cron + "/usr/bin:/bin SHELL=/bin/sh", "pam_env.conf"},
 	} {
 		v := c.cron.Variables(c.account, Crontab{Path: "/etc/crontab"}, map[string]string{"BOTH": "crontab", "LOGNAME": "other"}, []string{"CALLER=1"})
-		if got := strings.Join(v.Env(), " "); got != c.want || !strings.Contains(v.Doubt, c.warning) || (v.Doubt == "") != (c.warning == "") {
-			t.Errorf("%s: got %s with the warning %q", name, got, v.Doubt)
+		if got := strings.Join(v.Env(), " "); got != c.want || !strings.Contains(v.Warning, c.warning) || (v.Warning == "") != (c.warning == "") {
+			t.Errorf("%s: got %s with the warning %q", name, got, v.Warning)
 		}
 	}
 }
 
-func TestOnlyALaterBusyBoxTakesTheCrontabsPath(t *testing.T) {
+func TestOldBusyBoxIgnoresCrontabPath(t *testing.T) {
 	for program, want := range map[string]string{"\x7fELF\x00BusyBox v1.35.0 (Debian)": "/image", "BusyBox v1.37.0": "/crontab", "": "/crontab"} {
 		cron := hostWith(t, crontab.BusyBox, "linux", "bin/busybox", program)
 

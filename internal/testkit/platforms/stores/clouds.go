@@ -15,14 +15,14 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-func inXML(status int, code string) answer {
-	return answer{status, "<Error><Code>" + code + "</Code></Error>"}
+func inXML(status int, code string) errorResponse {
+	return errorResponse{status, "<Error><Code>" + code + "</Code></Error>"}
 }
 
 func notGet(r *http.Request) bool { return r.Method != http.MethodGet }
 
 func stageS3(h *host, k kind) event {
-	f := startFront(h, testserver.StartCloud(h, "s3").Addr(), vendor{
+	f := startFaultProxy(h, testserver.StartCloud(h, "s3").Addr(), vendor{
 		unavailable: inXML(503, "ServiceUnavailable"),
 		wrongKey:    inXML(403, "InvalidAccessKeyId"),
 		noWrites:    inXML(403, "QuotaExceeded"), // Ceph's error; AWS has no quota
@@ -34,11 +34,11 @@ func stageS3(h *host, k kind) event {
 }
 
 func stageDynamoDB(h *host, k kind) event {
-	ofType := func(status int, name string) answer {
-		return answer{status, `{"__type":"com.amazonaws.dynamodb.v20120810#` + name + `"}`}
+	ofType := func(status int, name string) errorResponse {
+		return errorResponse{status, `{"__type":"com.amazonaws.dynamodb.v20120810#` + name + `"}`}
 	}
 
-	f := startFront(h, testserver.StartCloud(h, "dynamodb").Addr(), vendor{
+	f := startFaultProxy(h, testserver.StartCloud(h, "dynamodb").Addr(), vendor{
 		unavailable: ofType(500, "InternalServerError"),
 		wrongKey:    ofType(400, "UnrecognizedClientException"),
 		noWrites:    ofType(400, "ProvisionedThroughputExceededException"),
@@ -58,11 +58,11 @@ func awsKeys(h *host) (put func(key string)) {
 }
 
 func stageGCS(h *host, k kind) event {
-	ofReason := func(status int, reason string) answer {
-		return answer{status, fmt.Sprintf(`{"error":{"code":%d,"message":"refused","errors":[{"reason":%q}]}}`, status, reason)}
+	ofReason := func(status int, reason string) errorResponse {
+		return errorResponse{status, fmt.Sprintf(`{"error":{"code":%d,"message":"refused","errors":[{"reason":%q}]}}`, status, reason)}
 	}
 
-	f := startFront(h, testserver.StartCloud(h, "gs").Addr(), vendor{
+	f := startFaultProxy(h, testserver.StartCloud(h, "gs").Addr(), vendor{
 		unavailable: ofReason(503, "backendError"),
 		wrongKey:    ofReason(401, "authError"),
 		noWrites:    ofReason(403, "retentionPolicyNotMet"),
@@ -74,23 +74,23 @@ func stageGCS(h *host, k kind) event {
 }
 
 func stageFirestore(h *host, k kind) event {
-	ofStatus := func(status int, name string) answer {
-		return answer{status, fmt.Sprintf(`{"error":{"code":%d,"message":"refused","status":%q}}`, status, name)}
+	ofStatus := func(status int, name string) errorResponse {
+		return errorResponse{status, fmt.Sprintf(`{"error":{"code":%d,"message":"refused","status":%q}}`, status, name)}
 	}
 
-	f := startFront(h, testserver.StartFirestore(h).Addr(), vendor{
+	f := startFaultProxy(h, testserver.StartFirestore(h).Addr(), vendor{
 		unavailable: ofStatus(503, "UNAVAILABLE"),
 		wrongKey:    ofStatus(401, "UNAUTHENTICATED"),
 		noWrites:    ofStatus(429, "RESOURCE_EXHAUSTED"),
 		isWrite:     func(r *http.Request) bool { return strings.HasSuffix(r.URL.Path, ":commit") },
-		admit:       func(r *http.Request) { r.Header.Set("Authorization", "Bearer owner") },
+		authorize:   func(r *http.Request) { r.Header.Set("Authorization", "Bearer owner") },
 	})
 	h.use("firestore://lockrun-test/jobs?endpoint=" + f.URL)
 
 	return f.event(k, googleKeys(f))
 }
 
-func googleKeys(f *front) (put func(key string)) {
+func googleKeys(f *faultProxy) (put func(key string)) {
 	h, tokens := f.host, httptest.NewServer(http.HandlerFunc(f.serveTokens))
 	h.Cleanup(tokens.Close)
 	h.env = append(h.env, "GOOGLE_APPLICATION_CREDENTIALS="+h.path("google.json"))
@@ -105,12 +105,12 @@ func googleKeys(f *front) (put func(key string)) {
 // not be rotated during a run, because it is passed in an environment variable.
 func stageAzure(h *host, k kind) event {
 	signature := accountSignature()
-	f := startFront(h, testserver.StartCloud(h, "azblob").Addr(), vendor{
+	f := startFaultProxy(h, testserver.StartCloud(h, "azblob").Addr(), vendor{
 		unavailable: inXML(503, "ServerBusy"),
 		wrongKey:    inXML(401, "InvalidAuthenticationInfo"),
 		noWrites:    inXML(409, "BlobImmutableDueToPolicy"),
 		isWrite:     notGet,
-		admit: func(r *http.Request) {
+		authorize: func(r *http.Request) {
 			r.Header.Del("Authorization")
 			r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+signature, "&")
 		},
@@ -132,14 +132,14 @@ func stageAzure(h *host, k kind) event {
 // accountSignature returns a shared access signature (SAS) with full access to the emulator's
 // blobs.
 func accountSignature() string {
-	const rights, expiry, version = "rwdlac", "2099-01-01T00:00:00Z", "2019-12-12"
+	const permissions, expiry, version = "rwdlac", "2099-01-01T00:00:00Z", "2019-12-12"
 
 	key, _ := base64.StdEncoding.DecodeString(testserver.AzureKey) // the key is a valid constant
 	mac := hmac.New(sha256.New, key)
-	fmt.Fprintf(mac, "devstoreaccount1\n%s\nb\nsco\n\n%s\n\n\n%s\n", rights, expiry, version)
+	fmt.Fprintf(mac, "devstoreaccount1\n%s\nb\nsco\n\n%s\n\n\n%s\n", permissions, expiry, version)
 
 	return url.Values{
-		"sp": {rights}, "ss": {"b"}, "srt": {"sco"}, "se": {expiry}, "sv": {version},
+		"sp": {permissions}, "ss": {"b"}, "srt": {"sco"}, "se": {expiry}, "sv": {version},
 		"sig": {base64.StdEncoding.EncodeToString(mac.Sum(nil))},
 	}.Encode()
 }

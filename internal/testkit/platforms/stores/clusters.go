@@ -16,50 +16,50 @@ import (
 type object = map[string]any
 
 func stageEtcd(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	e := testserver.StartEtcds(h, 1, certs, "--bcrypt-cost=4")[0]
 	h.use("etcd://" + e.Addr() + query)
 
-	var answer struct {
+	var response struct {
 		Token  string
 		Header struct {
 			Member string `json:"member_id"`
 		}
 	}
-	ask := func(what string, body object) {
+	post := func(what string, body object) {
 		client := &backends.HTTP{Direct: true}
 		defer client.Close()
 
 		header := map[string]string{}
-		if answer.Token != "" {
-			header["Authorization"] = answer.Token
+		if response.Token != "" {
+			header["Authorization"] = response.Token
 		}
 
-		_, err := client.Ask(context.Background(), "POST", e.URL()+"/v3/"+what, header, body, &answer)
+		_, err := client.Ask(context.Background(), "POST", e.URL()+"/v3/"+what, header, body, &response)
 		h.must(err)
 	}
 
 	if k == password || k == restart { // a restart invalidates authentication tokens
-		ask("auth/user/add", object{"name": "root", "password": oldSecret})
-		ask("auth/role/add", object{"name": "root"})
-		ask("auth/user/grant", object{"user": "root", "role": "root"})
-		ask("auth/enable", object{})
+		post("auth/user/add", object{"name": "root", "password": oldSecret})
+		post("auth/role/add", object{"name": "root"})
+		post("auth/user/grant", object{"user": "root", "role": "root"})
+		post("auth/enable", object{})
 		h.useWithPassword("etcd://root@" + e.Addr())
 	}
 
 	change := func() {
-		ask("auth/authenticate", object{"name": "root", "password": oldSecret})
-		ask("auth/user/changepw", object{"name": "root", "password": newSecret})
+		post("auth/authenticate", object{"name": "root", "password": oldSecret})
+		post("auth/user/changepw", object{"name": "root", "password": newSecret})
 	}
 	noSpace := func(action string) {
-		ask("maintenance/status", object{})
-		ask("maintenance/alarm", object{"action": action, "alarm": "NOSPACE", "memberID": answer.Header.Member})
+		post("maintenance/status", object{})
+		post("maintenance/alarm", object{"action": action, "alarm": "NOSPACE", "memberID": response.Header.Member})
 	}
 
 	return map[kind]event{
 		restart:     {begin: e.Kill, end: e.Restart},
 		password:    {begin: change, end: h.takeNewPassword},
-		certificate: h.newAuthority(e.Restart),
+		certificate: h.rotateCA(e.Restart),
 		writes:      {begin: func() { noSpace("ACTIVATE") }, end: func() { noSpace("DEACTIVATE") }},
 	}[k]
 }
@@ -120,13 +120,13 @@ func stageKubernetes(h *host, k kind) event {
 	return map[kind]event{
 		restart:     {begin: api.Kill, end: api.Restart},
 		password:    {begin: revoke, end: takeToken},
-		certificate: h.newAuthority(api.Restart),
+		certificate: h.rotateCA(api.Restart),
 		writes:      {begin: func() { api.Kubectl("create", "-f", policy) }, end: func() { api.Kubectl("delete", "-f", policy) }},
 	}[k]
 }
 
 func stageNATS(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	config := []string{"authorization { users: [{user: job, password: " + oldSecret + "}] }"}
 	if certs != nil {
 		config = append(config, fmt.Sprintf("tls { cert_file: %s, key_file: %s, ca_file: %[1]s, verify: true }", certs.File, certs.KeyFile))
@@ -153,13 +153,13 @@ func stageNATS(h *host, k kind) event {
 	return map[kind]event{
 		restart:     {begin: n.Kill, end: n.Restart},
 		password:    {begin: func() { n.Reload(oldSecret, newSecret) }, end: h.takeNewPassword},
-		certificate: h.newAuthority(n.Restart),
+		certificate: h.rotateCA(n.Restart),
 		writes:      {begin: func() { maxMessage(1) }, end: func() { maxMessage(-1) }},
 	}[k]
 }
 
 func stageZooKeeper(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	z := testserver.StartZooKeeper(h, testserver.ZooKeeperConfig{TLS: certs})
 	h.useWithPassword("zookeeper://job@" + z.Addr() + "/jobs" + query)
 
@@ -173,7 +173,7 @@ func stageZooKeeper(h *host, k kind) event {
 		restart: {begin: z.Kill, end: z.Restart},
 		// Set the ACL twice, to cover nodes that are created during the first pass.
 		password:    {begin: func() { administer(handOver, handOver) }, end: h.takeNewPassword},
-		certificate: h.newAuthority(z.Restart),
+		certificate: h.rotateCA(z.Restart),
 		writes:      {begin: func() { administer("setquota -B 1 /jobs") }, end: func() { administer("delquota /jobs") }},
 	}[k]
 }
@@ -181,7 +181,7 @@ func stageZooKeeper(h *host, k kind) event {
 // stageKafka stops the broker cleanly, because after SIGKILL the restarted broker would wait for
 // its old session to expire.
 func stageKafka(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	b := testserver.StartKafka(h, testserver.KafkaConfig{TLS: certs, ByName: h.byName, Users: map[string]string{"job": oldSecret}})
 	if query == "" {
 		query = "?tls=false"
@@ -194,7 +194,7 @@ func stageKafka(h *host, k kind) event {
 	return map[kind]event{
 		restart:     {begin: b.Quit, end: b.Restart},
 		password:    {begin: func() { b.SetPassword("job", newSecret); reload() }, end: h.takeNewPassword},
-		certificate: h.newAuthority(reload),
+		certificate: h.rotateCA(reload),
 		writes:      {begin: func() { maxMessage("1") }, end: func() { maxMessage("1048588") }},
 	}[k]
 }

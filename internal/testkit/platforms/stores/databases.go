@@ -10,7 +10,7 @@ import (
 )
 
 func stagePostgres(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	p := testserver.StartPostgres(h, testserver.PostgresConfig{TLS: certs})
 	p.Exec("CREATE ROLE job LOGIN PASSWORD '" + oldSecret + "'; GRANT CREATE ON SCHEMA public TO job")
 	h.useWithPassword(p.URLFor("job", "") + query)
@@ -27,13 +27,13 @@ func stagePostgres(h *host, k kind) event {
 	return map[kind]event{
 		restart:     {begin: p.Kill, end: p.Restart},
 		password:    {begin: change, end: h.takeNewPassword},
-		certificate: h.newAuthority(func() { p.CopyKey(certs); p.Restart() }),
+		certificate: h.rotateCA(func() { p.CopyKey(certs); p.Restart() }),
 		writes:      {begin: func() { readOnly("on") }, end: func() { readOnly("off") }},
 	}[k]
 }
 
 func stageMariaDB(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	m := testserver.StartMariaDB(h, testserver.MariaDBConfig{TLS: certs})
 	m.Exec("CREATE USER job IDENTIFIED BY '" + oldSecret + "'")
 	m.Exec("GRANT ALL ON " + testserver.Database + ".* TO job")
@@ -47,14 +47,14 @@ func stageMariaDB(h *host, k kind) event {
 	return map[kind]event{
 		restart:     {begin: m.Kill, end: m.Restart},
 		password:    {begin: change, end: h.takeNewPassword},
-		certificate: h.newAuthority(m.Restart),
+		certificate: h.rotateCA(m.Restart),
 		writes:      {begin: func() { m.Exec("SET GLOBAL read_only = 1") }, end: func() { m.Exec("SET GLOBAL read_only = 0") }},
 	}[k]
 }
 
 // stageRedis puts the password in the config file's URL instead of a password file.
 func stageRedis(h *host, k kind) event {
-	certs, query := h.certify(k)
+	certs, query := h.setUpTLS(k)
 	user := []string{"--user", "job", "on", ">" + oldSecret, "~*", "&*", "+@all"}
 	r := testserver.StartRedis(h, testserver.RedisConfig{Persist: true, TLS: certs, Args: user})
 
@@ -70,7 +70,7 @@ func stageRedis(h *host, k kind) event {
 	return map[kind]event{
 		restart:     {begin: r.Kill, end: r.Restart},
 		password:    {begin: change, end: func() { use(newSecret) }},
-		certificate: h.newAuthority(r.Restart),
+		certificate: h.rotateCA(r.Restart),
 		writes:      {begin: func() { maxMemory("1") }, end: func() { maxMemory("0") }},
 	}[k]
 }

@@ -15,27 +15,27 @@ import (
 )
 
 // errorResponse is an HTTP error in the format that a vendor documents.
-type answer struct {
+type errorResponse struct {
 	status int
 	body   string
 }
 
-func (a answer) send(w http.ResponseWriter) {
+func (a errorResponse) send(w http.ResponseWriter) {
 	w.WriteHeader(a.status)
 	fmt.Fprint(w, a.body)
 }
 
 // vendor describes how a cloud service rejects requests.
 type vendor struct {
-	unavailable, wrongKey, noWrites answer
+	unavailable, wrongKey, noWrites errorResponse
 
-	isWrite func(*http.Request) bool
-	admit   func(*http.Request) // adds the credentials that the emulator expects; may be nil
+	isWrite   func(*http.Request) bool
+	authorize func(*http.Request) // adds the credentials that the emulator expects; may be nil
 }
 
 // faultProxy is a reverse proxy that simulates the faults of a cloud service. The emulator behind
 // it cannot do that, because it checks no credentials, has no TLS, and loses its data on restart.
-type front struct {
+type faultProxy struct {
 	*httptest.Server
 	vendor
 	host *host
@@ -48,8 +48,8 @@ var silent = log.New(io.Discard, "", 0)
 
 // startFaultProxy starts a TLS proxy in front of emulator, and makes h trust its certificate
 // through SSL_CERT_FILE.
-func startFront(h *host, emulator string, v vendor) *front {
-	f := &front{vendor: v, host: h}
+func startFaultProxy(h *host, emulator string, v vendor) *faultProxy {
+	f := &faultProxy{vendor: v, host: h}
 	f.key.Store(oldSecret)
 
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: emulator})
@@ -61,7 +61,7 @@ func startFront(h *host, emulator string, v vendor) *front {
 		}
 	}))
 
-	certs, _ := h.certify(certificate)
+	certs, _ := h.setUpTLS(certificate)
 	f.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		pair, err := tls.LoadX509KeyPair(certs.File, certs.KeyFile)
 		return &tls.Config{Certificates: []tls.Certificate{pair}}, err
@@ -74,7 +74,7 @@ func startFront(h *host, emulator string, v vendor) *front {
 	return f
 }
 
-func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
+func (f *faultProxy) refuses(w http.ResponseWriter, r *http.Request) bool {
 	switch {
 	case f.down.Load():
 		panic(http.ErrAbortHandler) // closes the connection
@@ -85,8 +85,8 @@ func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
 	case f.full.Load() && f.isWrite(r):
 		f.noWrites.send(w)
 	default:
-		if f.admit != nil {
-			f.admit(r)
+		if f.authorize != nil {
+			f.authorize(r)
 		}
 		return false
 	}
@@ -95,10 +95,12 @@ func (f *front) refuses(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // accepts reports whether credential, a header or a token, contains the valid key.
-func (f *front) accepts(login string) bool { return strings.Contains(login, f.key.Load().(string)) }
+func (f *faultProxy) accepts(credential string) bool {
+	return strings.Contains(credential, f.key.Load().(string))
+}
 
 // event returns the simulated event of kind k. putKey writes a key to the host's credentials file.
-func (f *front) event(k kind, putKey func(string)) event {
+func (f *faultProxy) event(k kind, putKey func(string)) event {
 	putKey(oldSecret)
 
 	comeBack := func() {
@@ -111,14 +113,14 @@ func (f *front) event(k kind, putKey func(string)) event {
 	return map[kind]event{
 		restart:     {begin: func() { f.down.Store(true) }, end: comeBack},
 		password:    {begin: func() { f.key.Store(newSecret) }, end: func() { putKey(newSecret) }},
-		certificate: f.host.newAuthority(f.CloseClientConnections),
+		certificate: f.host.rotateCA(f.CloseClientConnections),
 		writes:      {begin: func() { f.full.Store(true) }, end: func() { f.full.Store(false) }},
 	}[k]
 }
 
 // serveTokens mocks the OAuth token endpoints of Google and Microsoft. It issues a token only for
 // the valid key.
-func (f *front) serveTokens(w http.ResponseWriter, r *http.Request) {
+func (f *faultProxy) serveTokens(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 
 	switch key := r.FormValue("refresh_token") + r.FormValue("client_assertion"); {
@@ -128,6 +130,6 @@ func (f *front) serveTokens(w http.ResponseWriter, r *http.Request) {
 	case f.accepts(key):
 		fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3599}`, key)
 	default:
-		answer{http.StatusBadRequest, `{"error":"invalid_grant","error_description":"Token has been expired or revoked."}`}.send(w)
+		errorResponse{http.StatusBadRequest, `{"error":"invalid_grant","error_description":"Token has been expired or revoked."}`}.send(w)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // waitLimit is the maximum time to wait for a process to exit.
-const patience = 5 * time.Minute
+const waitLimit = 5 * time.Minute
 
 // The passwords, keys and tokens of all stores, before and after rotation.
 const (
@@ -92,7 +92,7 @@ func (h *host) takeNewPassword() { h.write("password", newSecret) }
 
 // setUpTLS creates certificates if k is the certificate event. It returns the server's certificate,
 // and the URL query that selects the host's copy.
-func (h *host) certify(k kind) (served *testserver.Certs, query string) {
+func (h *host) setUpTLS(k kind) (served *testserver.Certs, query string) {
 	if k != certificate {
 		return nil, ""
 	}
@@ -106,7 +106,7 @@ func (h *host) certify(k kind) (served *testserver.Certs, query string) {
 // rotateCA returns an event that switches the server to a certificate from a new CA. The host
 // receives the new CA and client certificate only when the event ends. load makes the server use
 // its new files.
-func (h *host) newAuthority(load func()) event {
+func (h *host) rotateCA(load func()) event {
 	return event{
 		begin: func() { h.served.ReplaceWith(h, testserver.NewCerts(h)); load() },
 		end:   func() { h.trusted.ReplaceWith(h, h.served) },
@@ -166,8 +166,8 @@ func (h *host) start(name string, cmd *exec.Cmd) *process {
 func (p *process) wait() int {
 	select {
 	case <-p.ended:
-	case <-time.After(patience):
-		p.host.Fatalf("%s did not exit within %s", p.name, patience)
+	case <-time.After(waitLimit):
+		p.host.Fatalf("%s did not exit within %s", p.name, waitLimit)
 	}
 
 	return p.cmd.ProcessState.ExitCode()

@@ -83,7 +83,7 @@ var (
 	pattern   = flag.String("run", "", "run only the cells whose names match this regular expression")
 	scenarios = flag.String("scenario", "", "run only the network and switchover scenarios whose names match this regular expression")
 	list      = flag.Bool("list", false, "print the names of the cells")
-	atOnce    = flag.Int("parallel", 6, "number of cells to run concurrently")
+	parallel  = flag.Int("parallel", 6, "number of cells to run concurrently")
 	restarts  = flag.Int("restarts", 3, "number of restarts per server; a starting server returns misleading errors only briefly")
 	program   = flag.String("lockrun", "", "lockrun binary to test, such as an earlier release (default: build this tree)")
 	verbose   = flag.Bool("v", false, "print lockrun's output, even for cells that pass")
@@ -125,14 +125,14 @@ func playAll() (passed bool, err error) {
 	}
 
 	failures := make([]error, len(chosen))
-	turns := make(chan struct{}, max(*atOnce, 1))
+	semaphore := make(chan struct{}, max(*parallel, 1))
 
 	var playing sync.WaitGroup
 	for i, c := range chosen {
-		turns <- struct{}{}
+		semaphore <- struct{}{}
 		playing.Go(func() {
 			failures[i] = c.play()
-			<-turns
+			<-semaphore
 		})
 	}
 	playing.Wait()

@@ -21,9 +21,9 @@ type event struct{ begin, end func() }
 // runs until finish is called.
 type job struct {
 	*host
-	key     string
-	waiting string // --standby or --wait
-	runs    []*process
+	key      string
+	waitFlag string // --standby or --wait
+	runs     []*process
 }
 
 const script = `echo start >>$LOCKRUN_KEY.log; until [ -e $LOCKRUN_KEY.finish ]; do sleep 0.5; done; echo end >>$LOCKRUN_KEY.log`
@@ -35,7 +35,7 @@ func (j *job) line(options ...string) []string {
 
 func (j *job) start() {
 	for _, name := range []string{"one", "two"} {
-		j.runs = append(j.runs, j.spawn(j.key+" on "+name, j.line("--holder", name, j.waiting, "4m")...))
+		j.runs = append(j.runs, j.spawn(j.key+" on "+name, j.line("--holder", name, j.waitFlag, "4m")...))
 	}
 }
 
@@ -58,12 +58,12 @@ func (j *job) wantOnce() {
 // playRound subjects three jobs to one event: one job is due, one is running, and one ends during
 // the event.
 func playRound(h *host, e event, k kind, n int) {
-	newJob := func(moment string) *job { return &job{host: h, key: fmt.Sprint(moment, "-", n), waiting: "--standby"} }
+	newJob := func(moment string) *job { return &job{host: h, key: fmt.Sprint(moment, "-", n), waitFlag: "--standby"} }
 	atTick, midJob, atEnd := newJob("tick"), newJob("mid-job"), newJob("end")
 	if k == writes {
 		// Use --wait, because a standby would keep waiting even if lockrun did not recognise the
 		// error as an outage.
-		atTick.waiting = "--wait"
+		atTick.waitFlag = "--wait"
 	}
 
 	midJob.start()

@@ -46,18 +46,18 @@ func main() {
 		return
 	}
 	if len(os.Args) < 4 {
-		ignoreEnds()
+		ignoreTermination()
 		time.Sleep(10 * time.Minute) // longer than any run may last
 		return
 	}
 	work, err := time.ParseDuration(os.Args[2])
 	check(err)
 	if os.Args[3] == "stubborn" {
-		ignoreEnds()
+		ignoreTermination()
 	}
 	lockrun := os.Getppid()
 	slot := os.Getenv("LOCKRUN_SLOT")
-	say("S", os.Getpid(), cmp.Or(os.Getenv("LOCKRUN_TOKEN"), "0"), slot)
+	report("S", os.Getpid(), cmp.Or(os.Getenv("LOCKRUN_TOKEN"), "0"), slot)
 	key := os.Getenv("LOCKRUN_KEY")
 	claims := []*claim{newClaim(key + "." + slot)}
 	if id := os.Getenv("LOCKRUN_RUN_ID"); id != "" {
@@ -105,11 +105,11 @@ func main() {
 			time.Sleep(min(tick, end-boottime.Now()))
 			for _, c := range claims {
 				if c.other != "" && c.take() {
-					say("o", c.other)
+					report("o", c.other)
 					c.other = ""
 				}
 			}
-			say("B")
+			report("B")
 		}
 	})
 }
@@ -119,7 +119,9 @@ func end(child *exec.Cmd) {
 	_ = child.Wait()
 }
 
-func ignoreEnds() { signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT) }
+func ignoreTermination() {
+	signal.Ignore(syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT)
+}
 
 // count increments the number in a file, and calls work between the read and the write. An update
 // is therefore lost if two jobs overlap.
@@ -131,7 +133,7 @@ func count(name string, work func()) {
 	work()
 	_, err = f.WriteAt(fmt.Appendf(nil, "%-20d", n+1), 0)
 	check(err)
-	say("W", n+1)
+	report("W", n+1)
 }
 
 // claim is a file that a job locks with flock, and shares with its descendants. The kernel releases
@@ -166,7 +168,7 @@ func (c *claim) take() bool {
 
 // report prints a timestamped line with a single write(2), so that lines from different processes
 // do not interleave.
-func say(kind string, args ...any) {
+func report(kind string, args ...any) {
 	_, _ = os.Stdout.Write(fmt.Appendln(nil, append([]any{kind, int64(boottime.Now())}, args...)...))
 }
 

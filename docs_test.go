@@ -43,7 +43,8 @@ func TestOptionsAreDocumented(t *testing.T) {
 	wantFile(t, file, generated)
 }
 
-// TestTranslationsAreDocumented compares docs/comparison.md with the hints for other tools' options.
+// TestTranslationsAreDocumented compares docs/comparison.md with the hints for other tools'
+// options.
 func TestTranslationsAreDocumented(t *testing.T) {
 	page := readFile("docs/comparison.md")
 	for _, tr := range config.Translations {

@@ -79,7 +79,8 @@ func ListFrom(ctx context.Context, s Store, prefix, after string, limit int) ([]
 	return names[:min(len(names), limit)], err
 }
 
-// Batches yields the names that begin with prefix, in byte order, up to size at a time. timeout bounds each request.
+// Batches yields the names that begin with prefix, in byte order, up to size at a time. timeout
+// bounds each request.
 func Batches(ctx context.Context, s Store, prefix string, size int, timeout time.Duration) iter.Seq2[[]string, error] {
 	pager, pages := s.(Pager)
 

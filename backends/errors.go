@@ -78,8 +78,8 @@ type HeldError struct {
 	// is Final, and otherwise 0. [Request.Rerun] overrides such a refusal.
 	Attempts int
 
-	// Drained is true if the requesting host is paused instead of the key. Paused and Final are then
-	// also true, and the refusal is not recorded in the history.
+	// Drained is true if the requesting host is paused instead of the key. Paused and Final are
+	// then also true, and the refusal is not recorded in the history.
 	Drained bool
 
 	//lint:ignore U1000 package refusal reaches it through a promoted method

@@ -15,7 +15,8 @@ import (
 // largeStores are the stores that are measured with very many keys.
 var largeStores = []string{"SQLite", "Redis", "PostgreSQL"}
 
-// measureManyKeys compares a run on a large store with one on a new store, and times the commands that read every key.
+// measureManyKeys compares a run on a large store with one on a new store, and times the commands
+// that read every key.
 func measureManyKeys(b *bench) {
 	b.header(fmt.Sprint(b.keys, " keys"), "a run, against a new store", "`status`", "`serve --group`", "peak memory")
 

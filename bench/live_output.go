@@ -16,7 +16,8 @@ import (
 const (
 	liveOutput = "--live-output"
 
-	// fillBuffer prints more than the default 16 KB. The text is random, so that a store cannot compress it well.
+	// fillBuffer prints more than the default 16 KB. The text is random, so that a store cannot
+	// compress it well.
 	fillBuffer = "head -c 20000 /dev/urandom | base64"
 
 	minutesPerDay = 24 * 60
@@ -47,7 +48,8 @@ func measureLiveOutput(b *bench) {
 	b.peakMemoryRow(liveOutput)
 }
 
-// measureLiveTrips counts the round trips of a successful run that prints, with and without --live-output.
+// measureLiveTrips counts the round trips of a successful run that prints, with and without
+// --live-output.
 func measureLiveTrips(b *bench) {
 	b.header("round trips with `--keep-output`", "with `--live-output`", "without", "release "+releases.Latest().Version,
 		"ratio of the last two", "goal")
@@ -74,7 +76,8 @@ func measureLiveTrips(b *bench) {
 	row("a first run of 12 s", "Redis", "echo started; sleep 12", 1) // long enough for one periodic snapshot
 }
 
-// measureLiveSpace prints the size of one key's snapshots. The last case is the worst for a job with one slot.
+// measureLiveSpace prints the size of one key's snapshots. The last case is the worst for a job
+// with one slot.
 func measureLiveSpace(b *bench) {
 	const limit = 150_000
 	b.header("current snapshots of a key on Redis", "documents", "size", "goal")
@@ -105,7 +108,8 @@ func measureLiveSpace(b *bench) {
 	row("running, after 10 successes and 5 crashes", 10, 5)
 }
 
-// startUntilSnapshot starts a long job, and returns once it has stored a snapshot and had time to delete obsolete ones.
+// startUntilSnapshot starts a long job, and returns once it has stored a snapshot and had time to
+// delete obsolete ones.
 func startUntilSnapshot(t tb, url string, wrap wrapper) *command {
 	_, _, before := storedSnapshots(t, url)
 	run := newCommand(t, wrap.around("/bin/sh", "-c", fillBuffer+"; exec sleep 60"))
@@ -120,7 +124,8 @@ func startUntilSnapshot(t tb, url string, wrap wrapper) *command {
 	return run
 }
 
-// storedSnapshots reads the raw documents, so that it also counts expired snapshots that were not deleted.
+// storedSnapshots reads the raw documents, so that it also counts expired snapshots that were not
+// deleted.
 func storedSnapshots(t tb, url string) (documents, size int, newestToken int64) {
 	ctx, store := context.Background(), openStore(t, url)
 	defer store.Close()
@@ -140,7 +145,8 @@ func storedSnapshots(t tb, url string) (documents, size int, newestToken int64) 
 	return documents, size, newestToken
 }
 
-// measureLiveDisk prints the daily growth of the stores that keep old versions, extrapolated to one run a minute.
+// measureLiveDisk prints the daily growth of the stores that keep old versions, extrapolated to one
+// run a minute.
 func measureLiveDisk(b *bench) {
 	b.header("daily growth, one run a minute", "without the option", "printing one line", "printing 16 KB or more")
 

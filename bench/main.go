@@ -1,5 +1,5 @@
-// Command bench measures lockrun and its peers on real servers, and prints the tables of bench/results.md.
-// Run it on Linux, from the root of the repository:
+// Command bench measures lockrun and its peers on real servers, and prints the tables of
+// bench/results.md. Run it on Linux, from the root of the repository:
 //
 //	make bench BENCHFLAGS='-only goals -match handover'
 package main
@@ -137,7 +137,8 @@ func (b *bench) run(names []string, update bool) error {
 	return nil
 }
 
-// updateResults replaces each paragraph of the file that starts with the same line as a paragraph of the report.
+// updateResults replaces each paragraph of the file that starts with the same line as a paragraph
+// of the report.
 func updateResults(file, report string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {

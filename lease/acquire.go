@@ -22,8 +22,8 @@ type acquireCall struct {
 	memory *waiterMemory
 	turn   bool // true if Wait has just found no waiter ahead of this run
 
-	// Each call to the decide method saves its arguments in d and at, and its results in lease and crashes. d is nil if
-	// the store never responded, because decide was then never called.
+	// Each call to the decide method saves its arguments in d and at, and its results in lease and
+	// crashes. d is nil if the store never responded, because decide was then never called.
 	d       *state.Document
 	at      state.Moment
 	lease   *held // nil if the write only records crashes or abandons a lease
@@ -47,9 +47,9 @@ func (b *backend) Acquire(ctx context.Context, r core.Request) (backends.Lease, 
 	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
 	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil {
-		// The write succeeded but granted no lease. It either recorded other runs' crashes, or cancelled a lease from
-		// this run's earlier request because the run id has since succeeded. Send the request again to get a lease or
-		// the reason for the refusal.
+		// The write succeeded but granted no lease. It either recorded other runs' crashes, or
+		// cancelled a lease from this run's earlier request because the run id has since succeeded.
+		// Send the request again to get a lease or the reason for the refusal.
 		a.wroteCrashes = true
 		b.cleaner.AfterRecord(ctx, a.d, a.at)
 		err = a.sendAndReportCrashes(ctx)
@@ -70,7 +70,8 @@ func (b *backend) Acquire(ctx context.Context, r core.Request) (backends.Lease, 
 	return nil, b.store.Explain("take the lease", err)
 }
 
-// sendAndReportCrashes sends the lease request, and calls OnCrash for each crashed run that the request discovered.
+// sendAndReportCrashes sends the lease request, and calls OnCrash for each crashed run that the
+// request discovered.
 func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	a.crashes = nil
 	err := a.send(ctx)
@@ -98,15 +99,16 @@ func (a *acquireCall) sendAndReportCrashes(ctx context.Context) error {
 	return err
 }
 
-// send requests the lease. If the run has just finished waiting, send reuses the key's document as Wait last saw it, so
-// that acquiring the lease takes one write and no read.
+// send requests the lease. If the run has just finished waiting, send reuses the key's document as
+// Wait last saw it, so that acquiring the lease takes one write and no read.
 func (a *acquireCall) send(ctx context.Context) error {
 	decide := func(d *state.Document, at state.Moment) error { return a.decide(ctx, d, at) }
 
 	// If Wait has just found this run to be first in the queue, skip reading the queue again.
 	//
-	// A run that needs several keys must still read the queue. Multi-key runs keep their position when they move
-	// between queues, so another multi-key run may have joined ahead of this one since Wait returned.
+	// A run that needs several keys must still read the queue. Multi-key runs keep their position
+	// when they move between queues, so another multi-key run may have joined ahead of this one
+	// since Wait returned.
 	v, ready := a.waiter.takeTurn()
 	switch {
 	case ready && !state.HasSeveralKeys(a.r.Request):
@@ -118,17 +120,20 @@ func (a *acquireCall) send(ctx context.Context) error {
 	return a.b.store.Change(ctx, a.r.Key, a.r.RunID, decide)
 }
 
-// mayAssumeNewKey reports whether Acquire may skip its initial read by guessing that the key does not exist yet.
+// mayAssumeNewKey reports whether Acquire may skip its initial read by guessing that the key does
+// not exist yet.
 //
-// The guess substitutes an empty document for the real one, so only a run's first request may guess. A run that had
-// already seen another holder's lease would conclude that the store had lost that lease. A run with --replace never
-// guesses, because it computes its queue position only once, from the first document that it sees.
+// The guess substitutes an empty document for the real one, so only a run's first request may
+// guess. A run that had already seen another holder's lease would conclude that the store had lost
+// that lease. A run with --replace never guesses, because it computes its queue position only once,
+// from the first document that it sees.
 func (a *acquireCall) mayAssumeNewKey() bool {
 	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
 }
 
-// decide is the storage.Decision that acquires the lease. It is called again after each write conflict.
+// decide is the storage.Decision that acquires the lease. It is called again after each write
+// conflict.
 func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Moment) error {
 	b, r, turn := a.b, a.r.Request, a.turn
 	a.d, a.at, a.lease, a.crashes, a.turn = d, at, nil, nil, false
@@ -151,16 +156,17 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 
 	err = a.take(ctx, turn, warning, unmigrated, b.store.Warning())
-	// CollectCrashes has marked the crashes of earlier runs as reported in d. That change must be saved even if this
-	// run is refused, so return nil, because an error would cancel the write.
+	// CollectCrashes has marked the crashes of earlier runs as reported in d. That change must be
+	// saved even if this run is refused, so return nil, because an error would cancel the write.
 	if backends.Positive(err) && len(a.crashes) > 0 {
 		return nil
 	}
 	return err
 }
 
-// take adds the run's lease to the key's document, or returns an error that explains why the lease is refused. If turn
-// is true, the run is already known to be first in the queue, so take does not check for earlier waiters.
+// take adds the run's lease to the key's document, or returns an error that explains why the lease
+// is refused. If turn is true, the run is already known to be first in the queue, so take does not
+// check for earlier waiters.
 func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) error {
 	b, r, d, at := a.b, a.r.Request, a.d, a.at
 
@@ -186,8 +192,9 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 
 	d.AdoptLimit(r, at)
 
-	// Call OnFree so that the caller can prepare the job before the lease is written. Skip the call if the run still
-	// needs a lease from another store or on another key (r.Provisional), because that lease may be refused.
+	// Call OnFree so that the caller can prepare the job before the lease is written. Skip the call
+	// if the run still needs a lease from another store or on another key (r.Provisional), because
+	// that lease may be refused.
 	if r.Provisional == 0 && a.r.OnFree != nil {
 		a.r.OnFree()
 	}
@@ -218,19 +225,22 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	return nil
 }
 
-// granted is called once the store has granted the lease. It removes the run from the queue of waiters.
+// granted is called once the store has granted the lease. It removes the run from the queue of
+// waiters.
 func (a *acquireCall) granted(ctx context.Context) {
 	a.b.owners.add(a.r.Owner).creating.Store(false)
 	a.b.queue.forget(a.r.Owner)
 
 	if a.waiter != nil {
-		// Delete the queue entry in the background while the job starts. Release and Close wait for the deletion.
+		// Delete the queue entry in the background while the job starts. Release and Close wait for
+		// the deletion.
 		a.waiter.served.Store(true)
 		go a.b.queue.leave(context.WithoutCancel(ctx), a.waiter)
 	}
 
-	// If this run took over from a crashed holder, clean up the key's old data now. Cleanup normally happens when a
-	// lease is released, so it would never happen for a job that crashes every time.
+	// If this run took over from a crashed holder, clean up the key's old data now. Cleanup
+	// normally happens when a lease is released, so it would never happen for a job that crashes
+	// every time.
 	if a.lease.slot.Takeover {
 		ctx, cancel := context.WithTimeout(ctx, min(a.r.TTL/4, a.b.store.Timeouts.Takeover))
 		defer cancel()
@@ -238,8 +248,8 @@ func (a *acquireCall) granted(ctx context.Context) {
 	}
 }
 
-// refused handles a failed request. If the run is giving up, the refusal is recorded in the history. If the run will
-// keep waiting, its queue position is added to err.
+// refused handles a failed request. If the run is giving up, the refusal is recorded in the
+// history. If the run will keep waiting, its queue position is added to err.
 func (a *acquireCall) refused(ctx context.Context, err error) {
 	refused, isHeld := errors.AsType[*backends.HeldError](err)
 	if isHeld && a.d != nil {
@@ -255,8 +265,8 @@ func (a *acquireCall) refused(ctx context.Context, err error) {
 	switch {
 	case a.d == nil: // the store did not respond
 	case isHeld && refused.Drained, ends && a.r.Job != "":
-		// Leave the queue without recording the refusal in this key's history. Either an operator has paused this host,
-		// or the key was passed with --with and is not the job's own key.
+		// Leave the queue without recording the refusal in this key's history. Either an operator
+		// has paused this host, or the key was passed with --with and is not the job's own key.
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
 	case ends:
 		a.b.queue.leaveQueue(ctx, a.r.Owner)
@@ -294,9 +304,9 @@ func (b *backend) Probe(ctx context.Context, request core.Request) error {
 	}))
 }
 
-// Abandon releases any lease that a failed Acquire may have created. If Acquire sent a write, that write may still be
-// in flight, so Abandon rewrites the key's document even if it finds no lease there. The delayed write then fails its
-// version check.
+// Abandon releases any lease that a failed Acquire may have created. If Acquire sent a write, that
+// write may still be in flight, so Abandon rewrites the key's document even if it finds no lease
+// there. The delayed write then fails its version check.
 func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	defer b.queue.leaveQueue(ctx, r.Owner)
 	if b.owners.get(r.Owner) == nil {
@@ -312,8 +322,9 @@ func (b *backend) Abandon(ctx context.Context, r backends.Request) error {
 	})
 	if err == nil {
 		b.owners.remove(r.Key, r.Owner)
-		// Old data is normally cleaned up when a lease is released, but some keys never get that far. For example, if a
-		// job needs leases from two stores and the other store always refuses, every run ends here. Clean up here too.
+		// Old data is normally cleaned up when a lease is released, but some keys never get that
+		// far. For example, if a job needs leases from two stores and the other store always
+		// refuses, every run ends here. Clean up here too.
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("release the lease", err)

@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// errMustRead means that the caller must reread the key's document before recording a job's result, because the result
-// is late or the cached document does not show the lease as live.
+// errMustRead means that the caller must reread the key's document before recording a job's result,
+// because the result is late or the cached document does not show the lease as live.
 var errMustRead = errors.New("cannot record the job's result from cached state; the key must be read from the store")
 
 // reportCall holds the state of one attempt to report a job's result.
@@ -28,16 +28,17 @@ type reportCall struct {
 	recorded // the result of the latest try at updating the key's document
 }
 
-// Report implements core.Lease. It records the job's result and releases the lease. The parameter ago is the time that
-// has passed since the job ended.
+// Report implements core.Lease. It records the job's result and releases the lease. The parameter
+// ago is the time that has passed since the job ended.
 //
-// Normally the job has just ended and the lease is still live, so a single write based on the cached document is
-// enough. In two cases Report must read the store first:
+// Normally the job has just ended and the lease is still live, so a single write based on the
+// cached document is enough. In two cases Report must read the store first:
 //
-//   - The job ended a second or more ago. The key has remained held since then, so ticks in that interval wrongly
-//     appear to have been blocked by a running job. Correcting their status requires the store-wide pause rules.
-//   - The lease has already ended. Report then needs the stored state of the run id, and any record of how the lease
-//     ended.
+//   - The job ended a second or more ago. The key has remained held since then, so ticks in that
+//     interval wrongly appear to have been blocked by a running job. Correcting their status
+//     requires the store-wide pause rules.
+//   - The lease has already ended. Report then needs the stored state of the run id, and any record
+//     of how the lease ended.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
@@ -53,7 +54,8 @@ func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) 
 }
 
 func (c *reportCall) send(ctx context.Context) error {
-	// Try the cached document first. A hedged attempt cannot, because it uses a second connection with an empty cache.
+	// Try the cached document first. A hedged attempt cannot, because it uses a second connection
+	// with an empty cache.
 	if c.via.backend == c.b {
 		if err := c.b.store.ChangeCached(ctx, c.key, c.decidePrompt); !errors.Is(err, errMustRead) {
 			return err
@@ -63,8 +65,9 @@ func (c *reportCall) send(ctx context.Context) error {
 	return c.via.store.Change(ctx, c.key, c.slot.RunID, func(d *state.Document, at state.Moment) error { return c.decide(ctx, d, at) })
 }
 
-// begin starts one attempt to write the job's result to the key's document d, and returns the state.Report to apply.
-// The write is retried after a conflict, so begin also resets the fields of c that the previous attempt set.
+// begin starts one attempt to write the job's result to the key's document d, and returns the
+// state.Report to apply. The write is retried after a conflict, so begin also resets the fields of
+// c that the previous attempt set.
 func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 	ago := boottime.Now() - c.endedAt
 	if ago < time.Second { // the job has only just ended, so the store's current time is the more reliable end time
@@ -136,11 +139,11 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	return nil
 }
 
-// decideGoneAdditionalKey updates a key that was locked with --with, if its lease ended before the job's result was
-// reported.
+// decideGoneAdditionalKey updates a key that was locked with --with, if its lease ended before the
+// job's result was reported.
 //
-// The result belongs in the history of the job's main key, so no record is added here. However, the result may still
-// determine whether this key stays blocked for --lock-delay.
+// The result belongs in the history of the job's main key, so no record is added here. However, the
+// result may still determine whether this key stays blocked for --lock-delay.
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &core.BrokenError{By: "broken by an operator"}

@@ -11,14 +11,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// A release is a hedged request: if the store does not respond promptly, a second attempt runs concurrently on a new
-// connection. The client cannot tell a dead connection from a slow server, so the first attempt keeps its whole timeout.
+// A release is a hedged request: if the store does not respond promptly, a second attempt runs
+// concurrently on a new connection. The client cannot tell a dead connection from a slow server, so
+// the first attempt keeps its whole timeout.
 //
-// Both attempts may reach the server. Each is a compare-and-swap of the key's document, so the later one conflicts and then
-// finds the record of the earlier one, exactly like a retry after a lost response.
+// Both attempts may reach the server. Each is a compare-and-swap of the key's document, so the
+// later one conflicts and then finds the record of the earlier one, exactly like a retry after a
+// lost response.
 
-// hedgeDelay is the delay before a second, concurrent attempt to release a lease. It is capped at a third of the
-// timeout.
+// hedgeDelay is the delay before a second, concurrent attempt to release a lease. It is capped at a
+// third of the timeout.
 const hedgeDelay = time.Second
 
 var (
@@ -33,14 +35,15 @@ type route struct {
 	over     *atomic.Bool // set once the release has finished; nil if there is only one attempt
 }
 
-// check returns an error if this attempt to release the lease must not write d, either because the release has already
-// finished or because d comes from the wrong store.
+// check returns an error if this attempt to release the lease must not write d, either because the
+// release has already finished or because d comes from the wrong store.
 func (r route) check(d *state.Document) error {
 	switch {
 	case r.over != nil && r.over.Load():
 		return errSuperseded
 	case d.Token < r.minToken:
-		// This is not the store that granted the lease. For example, the kubeconfig may now select another cluster.
+		// This is not the store that granted the lease. For example, the kubeconfig may now select
+		// another cluster.
 		return errUnknownLease
 	}
 	return nil
@@ -55,11 +58,13 @@ type recorded struct {
 	broken  *core.BrokenError
 }
 
-// releaseAttempt records a run's result in the key's document. It must be safe to call concurrently.
+// releaseAttempt records a run's result in the key's document. It must be safe to call
+// concurrently.
 type releaseAttempt func(context.Context, route) (recorded, error)
 
-// release calls attempt to record the run's result. If that call is slow, release may make a second, concurrent call on
-// a new connection. It then cleans up using the connection that succeeded.
+// release calls attempt to record the run's result. If that call is slow, release may make a
+// second, concurrent call on a new connection. It then cleans up using the connection that
+// succeeded.
 func (l *held) release(ctx context.Context, end backends.End, attempt releaseAttempt) (recorded, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -83,7 +88,8 @@ type attemptResult struct {
 	err error
 }
 
-// hedge holds the state of one lease release, which starts a second, concurrent attempt if the first is slow.
+// hedge holds the state of one lease release, which starts a second, concurrent attempt if the
+// first is slow.
 type hedge struct {
 	*held
 	attempt releaseAttempt
@@ -91,15 +97,17 @@ type hedge struct {
 	over    atomic.Bool
 }
 
-// run starts the first attempt to release the lease, and starts a second attempt on a new connection if the first is
-// slow. It returns the result of the first attempt, unless the second succeeds sooner. The connection that produced the
-// result stays open until ctx ends, so that the caller can use it for cleanup.
+// run starts the first attempt to release the lease, and starts a second attempt on a new
+// connection if the first is slow. It returns the result of the first attempt, unless the second
+// succeeds sooner. The connection that produced the result stays open until ctx ends, so that the
+// caller can use it for cleanup.
 func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	defer h.over.Store(true)
 
-	// Once this function has returned, cancelling ctx must not cancel the first release attempt. That attempt may still
-	// be stuck on a dead connection after the second has succeeded. A timeout makes the store client discard the
-	// connection, whereas after a cancellation the client would reuse it.
+	// Once this function has returned, cancelling ctx must not cancel the first release attempt.
+	// That attempt may still be stuck on a dead connection after the second has succeeded. A
+	// timeout makes the store client discard the connection, whereas after a cancellation the
+	// client would reuse it.
 	firstCtx, cancelFirst := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	detach := context.AfterFunc(ctx, func() {
 		if time.Now().Before(deadline) {
@@ -108,8 +116,8 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	})
 	defer detach()
 
-	// The buffer is large enough that no sender blocks: each of the two attempts sends at most one result, and the
-	// second attempt may also report a panic while closing its connection.
+	// The buffer is large enough that no sender blocks: each of the two attempts sends at most one
+	// result, and the second attempt may also report a panic while closing its connection.
 	results := make(chan attemptResult, 3)
 	onPanic := func(bug error) { results <- attemptResult{err: bug} }
 
@@ -130,9 +138,9 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 	return result
 }
 
-// first makes the initial attempt to release the lease, using the existing connections. If it fails before the second
-// attempt has started, it returns the error. If it fails later, it retries, because returning an error would cancel the
-// second attempt.
+// first makes the initial attempt to release the lease, using the existing connections. If it fails
+// before the second attempt has started, it returns the error. If it fails later, it retries,
+// because returning an error would cancel the second attempt.
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
 
@@ -149,8 +157,8 @@ func (h *hedge) first(ctx context.Context) attemptResult {
 	return result
 }
 
-// second makes a second attempt to release the lease, on a new connection. It discards errors, because a server that
-// rejects new connections may still respond to the first attempt.
+// second makes a second attempt to release the lease, on a new connection. It discards errors,
+// because a server that rejects new connections may still respond to the first attempt.
 func (h *hedge) second(ctx context.Context, results chan<- attemptResult) {
 	via, err := h.b.spare.get()
 	if err != nil {

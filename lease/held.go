@@ -57,19 +57,20 @@ func (l *held) Files() []*os.File {
 	return nil
 }
 
-// restoreTerms restores this lease's settings (state.Terms) in d if an older version of lockrun dropped them when
-// rewriting the document.
+// restoreTerms restores this lease's settings (state.Terms) in d if an older version of lockrun
+// dropped them when rewriting the document.
 func (l *held) restoreTerms(d *state.Document) {
 	if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
 		own.Terms = l.slot.Terms
 	}
 }
 
-// changeOrDisown updates the key's document by calling decide. If the lease turns out to be lost, it also frees the
-// resources that this process holds for the lease.
+// changeOrDisown updates the key's document by calling decide. If the lease turns out to be lost,
+// it also frees the resources that this process holds for the lease.
 //
-// Do not use changeOrDisown to store the job's result. Some stores rely on those resources to detect that the holder is
-// alive, so freeing them before the result is stored would look like a crash, and a waiting run would repeat the job.
+// Do not use changeOrDisown to store the job's result. Some stores rely on those resources to
+// detect that the holder is alive, so freeing them before the result is stored would look like a
+// crash, and a waiting run would repeat the job.
 func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
 	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
 		l.restoreTerms(d)
@@ -81,8 +82,8 @@ func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide
 	return err
 }
 
-// disown frees this process's in-memory state for the run that held the lease. It does nothing if the run has since
-// requested a newer lease, because that lease uses the same state.
+// disown frees this process's in-memory state for the run that held the lease. It does nothing if
+// the run has since requested a newer lease, because that lease uses the same state.
 func (l *held) disown() {
 	if c := l.b.owners.get(l.slot.Owner); c != nil && c.token.Load() == l.slot.Token {
 		l.b.owners.remove(l.key, l.slot.Owner)
@@ -121,8 +122,9 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 	return r, err
 }
 
-// finish performs the steps of a release that follow recording the result, such as saving the job's output and cleaning
-// up. It uses the backend via, because that backend's connection is known to work.
+// finish performs the steps of a release that follow recording the result, such as saving the job's
+// output and cleaning up. It uses the backend via, because that backend's connection is known to
+// work.
 func (l *held) finish(ctx context.Context, via *backend, end backends.End, r recorded) error {
 	if s := via.store.Can.Syncer; s != nil && end.Outcome == backends.Succeeded && l.slot.RunID != "" {
 		if err := s.Sync(ctx); err != nil { // a success must be durable, or a power failure could repeat the job

@@ -1,14 +1,16 @@
-// Package lease implements lockrun's lease protocol for all stores. It is intended for programs that renew leases
-// themselves or administer them. To run a function under a lock, use package lock instead.
+// Package lease implements lockrun's lease protocol for all stores. It is intended for programs
+// that renew leases themselves or administer them. To run a function under a lock, use package lock
+// instead.
 //
-// A store (see backends.Store) only has to provide compare-and-swap on small documents. Each key has one document that
-// holds all of its lease state. An operation reads the document, modifies it, and writes it back conditionally,
-// retrying on conflict. The slot, fencing token, attempt count and run result therefore change atomically. Separate
-// documents hold the queue, stop requests, refusals, the host roster and archived data.
+// A store (see backends.Store) only has to provide compare-and-swap on small documents. Each key
+// has one document that holds all of its lease state. An operation reads the document, modifies it,
+// and writes it back conditionally, retrying on conflict. The slot, fencing token, attempt count
+// and run result therefore change atomically. Separate documents hold the queue, stop requests,
+// refusals, the host roster and archived data.
 package lease
 
-// This package contains the lease operations and the queue. Everything else is in internal packages, each of which may
-// import only those listed before it:
+// This package contains the lease operations and the queue. Everything else is in internal
+// packages, each of which may import only those listed before it:
 //
 //	state     the key's document and its rules, as pure functions
 //	storage   document names, store requests and timeouts
@@ -49,7 +51,8 @@ var (
 	_ core.Lease   = (*held)(nil)
 )
 
-// New returns the backend of a store. It does not use the network. Closing the backend closes the store.
+// New returns the backend of a store. It does not use the network. Closing the backend closes the
+// store.
 func New(s backends.Store, o backends.Options) backends.Backend { return newBackend(s, o).Public() }
 
 func newBackend(s backends.Store, o backends.Options) *backend {
@@ -67,8 +70,8 @@ func newBackend(s backends.Store, o backends.Options) *backend {
 	return b
 }
 
-// KeyName returns the name of a key's document in the store. Names are at most 850 bytes, within the 1024-byte limit of
-// object stores.
+// KeyName returns the name of a key's document in the store. Names are at most 850 bytes, within
+// the 1024-byte limit of object stores.
 func KeyName(key string) string { return storage.KeyName(key) }
 
 // Drift returns the maximum assumed drift between two clocks over the duration d.
@@ -93,7 +96,8 @@ func (b *backend) Doctor(ctx context.Context) []backends.Check {
 	return nil
 }
 
-// Scope implements backends.Scoped. It returns the store's name if the store does not implement that interface.
+// Scope implements backends.Scoped. It returns the store's name if the store does not implement
+// that interface.
 func (b *backend) Scope(ctx context.Context) (string, error) {
 	s := b.store.Can.Scoped
 	if s == nil {

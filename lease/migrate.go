@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 )
 
-// MigrateOptions configures Migrate. The zero value migrates all of the target store's own 0.1.0 data.
+// MigrateOptions configures Migrate. The zero value migrates all of the target store's own 0.1.0
+// data.
 type MigrateOptions struct {
 	From      backends.Backend // the source of the old data; nil means the target store
 	MarksOnly bool             // migrate only attempt counts and which run ids are done
@@ -27,10 +28,11 @@ type Migrated struct {
 	Ahead []backends.DoneError // future ticks that are already marked as done
 }
 
-// Migrate blocks version 0.1.0 from using a store, and merges that version's data into the current format without
-// deleting it. Migrate can safely be interrupted, repeated, or run concurrently with jobs and other migrations. If a
-// 0.1.0 job still holds a key, Migrate merges what it can and returns a *backends.HeldError. The destination backend,
-// and o.From if it is set, must have been created by New.
+// Migrate blocks version 0.1.0 from using a store, and merges that version's data into the current
+// format without deleting it. Migrate can safely be interrupted, repeated, or run concurrently with
+// jobs and other migrations. If a 0.1.0 job still holds a key, Migrate merges what it can and
+// returns a *backends.HeldError. The destination backend, and o.From if it is set, must have been
+// created by New.
 func Migrate(ctx context.Context, into backends.Backend, o MigrateOptions) (Migrated, error) {
 	b, ok := unwrap(into)
 	if !ok {
@@ -53,8 +55,9 @@ func Migrate(ctx context.Context, into backends.Backend, o MigrateOptions) (Migr
 	return Migrated(counts), err
 }
 
-// Upgrade migrates a SQLite file written by version 0.1.0, however long that takes, and does nothing for other stores.
-// Calling it is optional: every operation attempts the same migration within its own deadline, and reports any error.
+// Upgrade migrates a SQLite file written by version 0.1.0, however long that takes, and does
+// nothing for other stores. Calling it is optional: every operation attempts the same migration
+// within its own deadline, and reports any error.
 func Upgrade(ctx context.Context, backend backends.Backend) {
 	if b, ok := unwrap(backend); ok {
 		b.legacy.UpgradeNow(ctx)

@@ -8,7 +8,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// ownership tracks a lease that this process holds, or may hold because it has sent the write that acquires the lease.
+// ownership tracks a lease that this process holds, or may hold because it has sent the write that
+// acquires the lease.
 type ownership struct {
 	unanswered atomic.Bool  // a write got no response and may still be applied
 	creating   atomic.Bool  // a write to create the key's document is unconfirmed; see state.CreationTooSlow
@@ -69,9 +70,10 @@ func (o *owners) remove(key, owner string) {
 	}
 }
 
-// attend registers this process with the store, so that the store can detect its death and other runs need not wait for
-// the lease to expire. Call it before writing the lease, and save the returned identifier in Slot.Proof. The result is
-// "" if detection is unsupported or disabled, in which case the lease lasts until it is released or expires.
+// attend registers this process with the store, so that the store can detect its death and other
+// runs need not wait for the lease to expire. Call it before writing the lease, and save the
+// returned identifier in Slot.Proof. The result is "" if detection is unsupported or disabled, in
+// which case the lease lasts until it is released or expires.
 func (o *owners) attend(r backends.Request) string {
 	//lint:ignore SA1019 older programs set it
 	if o.store.Can.Witness == nil || r.Loose || r.Detached {
@@ -80,8 +82,9 @@ func (o *owners) attend(r backends.Request) string {
 
 	proof := o.store.Can.Witness.Attend(r.Owner)
 	if r.LockDelay > 0 {
-		// --lock-delay must keep the key locked for some time after a crash, but the store can detect only that the
-		// holder has died, not when. Disable the detection, so that a dead holder's lease lasts until it expires.
+		// --lock-delay must keep the key locked for some time after a crash, but the store can
+		// detect only that the holder has died, not when. Disable the detection, so that a dead
+		// holder's lease lasts until it expires.
 		return ""
 	}
 	return proof

@@ -58,8 +58,9 @@ func (b *backend) PauseRules(ctx context.Context) (all []backends.PauseRule, _ e
 	return all, b.store.Explain("read the pause rules", err)
 }
 
-// CopyPauseRules implements backends.RulePauser. It copies the store-wide pauses into the key's document. That write
-// makes a concurrent lease request fail its compare-and-swap, so the request retries and sees the new pause.
+// CopyPauseRules implements backends.RulePauser. It copies the store-wide pauses into the key's
+// document. That write makes a concurrent lease request fail its compare-and-swap, so the request
+// retries and sees the new pause.
 func (b *backend) CopyPauseRules(ctx context.Context, key string) error {
 	return b.store.Explain("pause a key", b.rewrite(ctx, key, (*state.Document).CopyRules))
 }
@@ -74,8 +75,9 @@ func (b *backend) ResumeScope(ctx context.Context, key string, scope backends.Pa
 	return b.store.Explain("resume a key", err)
 }
 
-// rewrite applies change to an existing key after the pause rules have changed. It always writes the key's document,
-// because the write wakes the key's waiters and makes any concurrent write based on the old rules fail with a conflict.
+// rewrite applies change to an existing key after the pause rules have changed. It always writes
+// the key's document, because the write wakes the key's waiters and makes any concurrent write
+// based on the old rules fail with a conflict.
 func (b *backend) rewrite(ctx context.Context, key string, change func(*state.Document, state.Moment)) error {
 	return b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if d.Gone() {

@@ -8,11 +8,13 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// public wraps backend for external callers, whose backends.Request it converts to a core.Request. lockrun's own code
-// needs the extra fields of core.Request, so it removes the wrapper with core.Of.
+// public wraps backend for external callers, whose backends.Request it converts to a core.Request.
+// lockrun's own code needs the extra fields of core.Request, so it removes the wrapper with
+// core.Of.
 type public struct{ *backend }
 
-// publicIniter is the backend of a store that requires one-time initialisation. It adds an Init method to `public`.
+// publicIniter is the backend of a store that requires one-time initialisation. It adds an Init
+// method to `public`.
 type publicIniter struct {
 	public
 	backends.Initer

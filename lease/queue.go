@@ -33,14 +33,15 @@ func (q *queue) hasWaiters() bool {
 	return len(q.waiters) > 0
 }
 
-// inUse returns a refusal if the key is held, is paused or has waiters. Cleanup never removes such a key.
+// inUse returns a refusal if the key is held, is paused or has waiters. Cleanup never removes such
+// a key.
 func (q *queue) inUse(ctx context.Context, d *state.Document, at state.Moment) error {
 	return q.refusal(ctx, d, backends.Request{Key: d.Key, Slots: 1}, nil, at)
 }
 
-// refusal returns an error that explains why r cannot be granted now, or nil if it can be. It checks both the state of
-// the key and whether other runs are ahead in the queue. The parameter w is the run's own waiter, or nil if the run is
-// not queued.
+// refusal returns an error that explains why r cannot be granted now, or nil if it can be. It
+// checks both the state of the key and whether other runs are ahead in the queue. The parameter w
+// is the run's own waiter, or nil if the run is not queued.
 func (q *queue) refusal(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) error {
 	if err := d.RefusalInQueue(r, w.ownEntry(), at); err != nil {
 		return err
@@ -56,8 +57,9 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	}
 
 	if w == nil && r.Ticket != 0 {
-		// The run needs several keys and is waiting in another key's queue. Treat it as if it had joined this queue
-		// with the same ticket, so that runs that began waiting later cannot block it.
+		// The run needs several keys and is waiting in another key's queue. Treat it as if it had
+		// joined this queue with the same ticket, so that runs that began waiting later cannot
+		// block it.
 		w = &waiter{name: storage.QueueEntries.Dir(r.Key) + state.Ticket(r.Ticket, r.Owner), pace: paceOf(q.store), seen: at.Now}
 	}
 
@@ -68,9 +70,9 @@ func (q *queue) waiterAhead(ctx context.Context, d *state.Document, r backends.R
 	return o.HeldError(r, at)
 }
 
-// obstacleTo finds the waiters in the queue that block r. A run that is not queued yet (w is nil) is behind every
-// waiter, so the last few are usually enough to block it. obstacleTo checks those first, to avoid listing the whole
-// queue.
+// obstacleTo finds the waiters in the queue that block r. A run that is not queued yet (w is nil)
+// is behind every waiter, so the last few are usually enough to block it. obstacleTo checks those
+// first, to avoid listing the whole queue.
 func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Request, w *waiter, at state.Moment) (state.Obstacle, error) {
 	if w == nil {
 		back, front, err := q.listEnds(ctx, d, r, at)
@@ -93,7 +95,8 @@ func (q *queue) obstacleTo(ctx context.Context, d *state.Document, r backends.Re
 	return o, err
 }
 
-// listAhead returns the names of the queue entries ahead of w, nearest first. If w is nil, it returns all entries.
+// listAhead returns the names of the queue entries ahead of w, nearest first. If w is nil, it
+// returns all entries.
 func (q *queue) listAhead(ctx context.Context, d *state.Document, w *waiter) ([]string, error) {
 	names, err := q.listFront(ctx, d, w)
 
@@ -103,8 +106,9 @@ func (q *queue) listAhead(ctx context.Context, d *state.Document, w *waiter) ([]
 	return names, err
 }
 
-// listFront returns the names of the queue entries from the front of the queue up to waiter w, and possibly beyond. If
-// w is near the front, it lists only the first few entries, so that a long queue does not delay w's start.
+// listFront returns the names of the queue entries from the front of the queue up to waiter w, and
+// possibly beyond. If w is near the front, it lists only the first few entries, so that a long
+// queue does not delay w's start.
 func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]string, error) {
 	const front = 8
 
@@ -121,9 +125,9 @@ func (q *queue) listFront(ctx context.Context, d *state.Document, w *waiter) ([]
 	return q.store.List(ctx, storage.QueueEntries.Dir(d.Key))
 }
 
-// findObstacle checks whether r is blocked by the waiters ahead of it, given the names of their queue entries. It loads
-// the entries in growing batches, and stops as soon as it has found enough waiters to block r. The loaded entries are
-// returned in `read`.
+// findObstacle checks whether r is blocked by the waiters ahead of it, given the names of their
+// queue entries. It loads the entries in growing batches, and stops as soon as it has found enough
+// waiters to block r. The loaded entries are returned in `read`.
 func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.Request, ahead []string, asOf time.Time,
 	at state.Moment) (o state.Obstacle, read []state.QueueEntry, err error) {
 	for n := max(1, r.Slots); len(ahead) > 0 && !o.Sufficient; n *= 8 {
@@ -140,8 +144,9 @@ func (q *queue) findObstacle(ctx context.Context, d *state.Document, r backends.
 	return o, read, nil
 }
 
-// position returns the 1-based queue position that a run has or would get, or 0 if the store is unavailable. Only the
-// first few entries are checked for expiry, because dead waiters accumulate at the front.
+// position returns the 1-based queue position that a run has or would get, or 0 if the store is
+// unavailable. Only the first few entries are checked for expiry, because dead waiters accumulate
+// at the front.
 func (q *queue) position(ctx context.Context, d *state.Document, w *waiter, at state.Moment) int {
 	if !d.MayHaveQueue(at) {
 		return 1

@@ -11,14 +11,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Record adds r to the history without releasing a lease. A successful record also marks its run id as done.
+// Record adds r to the history without releasing a lease. A successful record also marks its run id
+// as done.
 func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	if err := backends.CheckKey(r.Key); err != nil {
 		return err
 	}
 	if r.Outcome.Note() {
-		// This record describes an event such as a pause, not a run. Write it to the audit log, because older versions
-		// of lockrun would mistake it for a failed run if it were in the key's history.
+		// This record describes an event such as a pause, not a run. Write it to the audit log,
+		// because older versions of lockrun would mistake it for a failed run if it were in the
+		// key's history.
 		return b.RecordAct(ctx, r)
 	}
 	if r.Outcome.Refusal() {
@@ -68,8 +70,8 @@ func (b *backend) earlierRecord(ctx context.Context, r backends.Record) (*backen
 	return archive.FindRecord(ctx, b.store, d, r.Token, r.StartedAt)
 }
 
-// recordRefusal records a refused run. It creates the key's document if necessary, because history queries only find
-// keys that have one.
+// recordRefusal records a refused run. It creates the key's document if necessary, because history
+// queries only find keys that have one.
 func (b *backend) recordRefusal(ctx context.Context, r backends.Record) error {
 	var d *state.Document
 	err := b.store.Change(ctx, r.Key, "", func(current *state.Document, at state.Moment) error {

@@ -11,8 +11,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rosters maintains each scheduled job's roster, a summary of its runs per host. Records are added to the roster
-// before cleanup deletes them. With the default retention, the roster is updated only occasionally.
+// rosters maintains each scheduled job's roster, a summary of its runs per host. Records are added
+// to the roster before cleanup deletes them. With the default retention, the roster is updated only
+// occasionally.
 type rosters struct {
 	client  *storage.Client
 	history *history.Reports
@@ -20,8 +21,8 @@ type rosters struct {
 
 var _ backends.Retirer = rosters{}
 
-// updateRoster brings the key's summary of runs per host up to date. r.change adds the newest records itself, so the
-// callback has nothing to do.
+// updateRoster brings the key's summary of runs per host up to date. r.change adds the newest
+// records itself, so the callback has nothing to do.
 func (r rosters) updateRoster(ctx context.Context, key string) error {
 	return r.change(ctx, key, func(*backends.Roster) error { return nil })
 }
@@ -43,8 +44,8 @@ func (r rosters) Retire(ctx context.Context, key, holder string) error {
 	return r.client.Explain("retire a host", err)
 }
 
-// change updates a key's roster from recent records, applies edit and writes the result. It does nothing for an
-// unscheduled key.
+// change updates a key's roster from recent records, applies edit and writes the result. It does
+// nothing for an unscheduled key.
 func (r rosters) change(ctx context.Context, key string, edit func(*backends.Roster) error) error {
 	current, err := r.history.CurrentRoster(ctx, key)
 	if err != nil || current == nil {

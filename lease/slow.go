@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// addHolderHealth annotates a refusal with whether the current holder is unusually slow or has missed a heartbeat. It
-// sends no requests.
+// addHolderHealth annotates a refusal with whether the current holder is unusually slow or has
+// missed a heartbeat. It sends no requests.
 func addHolderHealth(d *state.Document, refused *backends.HeldError, at state.Moment) {
 	refused.Slow = holderIsSlow(d, refused, at)
 

@@ -52,16 +52,19 @@ func (b *backend) SnapshotTokens(ctx context.Context, key string) (tokens []int6
 	return tokens, nil
 }
 
-// maxSnapshotConflicts is how many times a snapshot write is retried after a conflict. A run can conflict with two of
-// its own earlier writes: one whose response was lost, and one that is still in flight.
+// maxSnapshotConflicts is how many times a snapshot write is retried after a conflict. A run can
+// conflict with two of its own earlier writes: one whose response was lost, and one that is still
+// in flight.
 const maxSnapshotConflicts = 2
 
-// SaveSnapshot implements snapshot.Store. Every write is conditional, so a delayed one cannot replace a newer snapshot.
+// SaveSnapshot implements snapshot.Store. Every write is conditional, so a delayed one cannot
+// replace a newer snapshot.
 func (b *backend) SaveSnapshot(ctx context.Context, s snapshot.Snapshot, version string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, b.store.Timeouts.Request)
 	defer cancel()
 
-	// Delay cancellation, because interrupting a write would break the connection that is needed to release the lease.
+	// Delay cancellation, because interrupting a write would break the connection that is needed to
+	// release the lease.
 	request, stop := storage.Lingering(ctx)
 	defer stop()
 

@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/reopen"
 )
 
-// spare is a second backend for the same store, with its own connection. It is open only while a slow lease release is
-// being retried on it (see hedge.go). Concurrent releases share it, so that a program with many leases does not flood a
-// slow server with connections.
+// spare is a second backend for the same store, with its own connection. It is open only while a
+// slow lease release is being retried on it (see hedge.go). Concurrent releases share it, so that a
+// program with many leases does not flood a slow server with connections.
 type spare struct {
 	open    reopen.Func // nil if the store cannot be opened again
 	options backends.Options
@@ -22,7 +22,8 @@ type spare struct {
 // SetReopen lets reopen.Enable supply the function that opens a second connection to the store.
 func (p public) SetReopen(open reopen.Func) { p.spare.open = open }
 
-// get returns the second connection to the store, opening it if necessary. If get succeeds, the caller must call put.
+// get returns the second connection to the store, opening it if necessary. If get succeeds, the
+// caller must call put.
 func (s *spare) get() (*backend, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -39,8 +40,8 @@ func (s *spare) get() (*backend, error) {
 	return s.backend, nil
 }
 
-// put releases the backend that get returned. When no users remain, the backend is closed rather than kept, because an
-// idle connection could be dead by the time it is needed again.
+// put releases the backend that get returned. When no users remain, the backend is closed rather
+// than kept, because an idle connection could be dead by the time it is needed again.
 func (s *spare) put() {
 	var unused *backend
 

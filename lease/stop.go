@@ -12,16 +12,19 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stopRequest is a request for a lease holder to stop its job. Each request is a separate document, named after the
-// lease's token. If it were a field of the key's document, older versions of lockrun would drop it on their next write.
+// stopRequest is a request for a lease holder to stop its job. Each request is a separate document,
+// named after the lease's token. If it were a field of the key's document, older versions of
+// lockrun would drop it on their next write.
 //
-// The holder deletes the request after releasing its lease. Cleanup deletes any request written after the release.
+// The holder deletes the request after releasing its lease. Cleanup deletes any request written
+// after the release.
 type stopRequest struct {
 	Reason string `json:"reason"`
 }
 
-// RequestStop implements backends.Stopper. It writes a stop request even if the holder's lease is not marked Stoppable,
-// because an older version of lockrun may have dropped that flag when rewriting the document; see state.Terms.
+// RequestStop implements backends.Stopper. It writes a stop request even if the holder's lease is
+// not marked Stoppable, because an older version of lockrun may have dropped that flag when
+// rewriting the document; see state.Terms.
 func (b *backend) RequestStop(ctx context.Context, key string, token int64, reason string) ([]backends.State, error) {
 	var holders []backends.State
 	err := b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {
@@ -63,10 +66,12 @@ func (q *queue) stopHolders(ctx context.Context, d *state.Document, r backends.R
 	return nil
 }
 
-// stoppedEarly returns a non-retryable error if run r was asked to stop before it could start its job.
+// stoppedEarly returns a non-retryable error if run r was asked to stop before it could start its
+// job.
 //
-// For example, r is granted a lease but the response is lost. An operator then requests a stop, sees the lease expire,
-// and concludes that the job has stopped. When r retries, it must not start the job under a new lease.
+// For example, r is granted a lease but the response is lost. An operator then requests a stop,
+// sees the lease expire, and concludes that the job has stopped. When r retries, it must not start
+// the job under a new lease.
 func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if !b.owners.has(r.Owner) { // the run has sent no write, so it cannot have had a lease
 		return nil
@@ -83,7 +88,8 @@ func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backend
 	return &backends.HeldError{Key: r.Key, Final: true, Since: at.Now, Until: at.Now, Reason: "before its job could start, this run was " + why}
 }
 
-// stopDelay is the delay before the first check for a stop request, so that short jobs avoid the extra read.
+// stopDelay is the delay before the first check for a stop request, so that short jobs avoid the
+// extra read.
 const stopDelay = time.Second
 
 // AwaitStop implements backends.Stoppable.
@@ -112,11 +118,11 @@ func (l *held) StopRequested(ctx context.Context) bool {
 	return found
 }
 
-// awaitCreation waits for a notification that the named document has been created. It can return early, so the caller
-// must check whether the document exists.
+// awaitCreation waits for a notification that the named document has been created. It can return
+// early, so the caller must check whether the document exists.
 //
-// It does not wait at all on stores without notifications. That includes SQLite, whose Watch method only simulates
-// notifications by polling, far more often than is needed here.
+// It does not wait at all on stores without notifications. That includes SQLite, whose Watch method
+// only simulates notifications by polling, far more often than is needed here.
 func (b *backend) awaitCreation(ctx context.Context, name string) {
 	can := b.store.Can
 	for quiet := can.Watcher != nil && can.Witness == nil; quiet && backends.Ended(ctx) == nil; {

@@ -9,11 +9,12 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TickTime implements core.TickKeeper. It returns the time from which to compute the current tick. Normally it returns
-// `shown`, the time on the store's clock, so that all hosts agree on the tick.
+// TickTime implements core.TickKeeper. It returns the time from which to compute the current tick.
+// Normally it returns `shown`, the time on the store's clock, so that all hosts agree on the tick.
 //
-// For SQLite, which serves only one host, it returns the system time, because cron uses that. The two can differ: while
-// a job is running, a SQLite store's clock does not follow changes to the system clock.
+// For SQLite, which serves only one host, it returns the system time, because cron uses that. The
+// two can differ: while a job is running, a SQLite store's clock does not follow changes to the
+// system clock.
 func (b *backend) TickTime(shown time.Time) time.Time {
 	if b.store.Can.Witness != nil {
 		return state.Micros(time.Now())

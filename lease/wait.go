@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Each waiter watches the queue entry ahead of it, and only the waiters at the front watch the key. Releasing a lease
-// therefore wakes one run, regardless of the queue's length.
+// Each waiter watches the queue entry ahead of it, and only the waiters at the front watch the key.
+// Releasing a lease therefore wakes one run, regardless of the queue's length.
 
 // wakeup describes what a waiter last read, and when it should check the store again.
 type wakeup struct {
@@ -34,16 +34,17 @@ const stall = time.Second
 
 // errStalled reports a store outage that was too short to cause a timeout.
 //
-// A job that finished during the outage may not have recorded its result yet, and so appears to have crashed. Wait
-// returns errStalled so that the caller allows time for that result to arrive before rerunning the job. See
-// backends.Caution.
+// A job that finished during the outage may not have recorded its result yet, and so appears to
+// have crashed. Wait returns errStalled so that the caller allows time for that result to arrive
+// before rerunning the job. See backends.Caution.
 var errStalled = errors.New("the store was briefly unavailable")
 
 // Wait blocks until the caller should try Acquire again. It returns nil in three cases:
 //
 //   - The lease may now be available to r.
 //   - The lease will never be granted to r, so there is no point in waiting.
-//   - The run is a standby that has just joined the queue, having only polled the key until now; see reserve.go.
+//   - The run is a standby that has just joined the queue, having only polled the key until now;
+//     see reserve.go.
 func (b *backend) Wait(ctx context.Context, r core.Request) error {
 	wasInReserve := false
 
@@ -58,9 +59,10 @@ func (b *backend) Wait(ctx context.Context, r core.Request) error {
 			r.OnReserve()
 			backends.Sleep(ctx, o.longest)
 		case wasInReserve:
-			// This standby has just joined the queue. Until now it polled only occasionally, so it may have missed a
-			// store outage. A standby must not take over a job soon after an outage, so return and let the caller start
-			// timing how long the store has been reachable.
+			// This standby has just joined the queue. Until now it polled only occasionally, so it
+			// may have missed a store outage. A standby must not take over a job soon after an
+			// outage, so return and let the caller start timing how long the store has been
+			// reachable.
 			return nil
 		case b.queue.sleep(ctx, r.Request, o):
 			return nil
@@ -75,7 +77,8 @@ func (b *backend) Wait(ctx context.Context, r core.Request) error {
 	}
 }
 
-// waitFailed adds context to err, and wraps it in a NoPlaceError if the run's queue entry was never written.
+// waitFailed adds context to err, and wraps it in a NoPlaceError if the run's queue entry was never
+// written.
 func (b *backend) waitFailed(owner string, err error) error {
 	err = b.store.Explain("wait", err)
 
@@ -106,8 +109,8 @@ func (b *backend) Enqueue(ctx context.Context, r backends.Request) (ticket int64
 	return ticket, b.store.Explain("wait", err)
 }
 
-// check reads the key, maintains the run's queue entry, and returns what to wait for next. It returns nil if the wait
-// is over.
+// check reads the key, maintains the run's queue entry, and returns what to wait for next. It
+// returns nil if the wait is over.
 func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error) {
 	r := request.Request
 
@@ -135,7 +138,8 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 
 	// The wait is over if the run can never acquire the lease.
 	over := state.IsFinal(refusal) ||
-		// The wait is also over if the run already holds the lease, from a request whose response was lost.
+		// The wait is also over if the run already holds the lease, from a request whose response
+		// was lost.
 		d.LeaseOf(r.Owner, at) != nil ||
 		// There is no need to wait if the key is free and no run is queued.
 		(refusal == nil && w == nil && !d.MayHaveQueue(at))
@@ -159,8 +163,8 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 		if err != nil {
 			return nil, err
 		}
-		// The code below assumes that every queue entry in v.Extra is ahead of w. These entries were loaded before w
-		// had a position in the queue, so discard them.
+		// The code below assumes that every queue entry in v.Extra is ahead of w. These entries
+		// were loaded before w had a position in the queue, so discard them.
 		v.Extra = nil
 	}
 
@@ -180,7 +184,8 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 	}
 
 	standsBy := refused != nil && refused.SameRun
-	// Let the next run in line prepare to start. Standbys are excluded because they rarely have to start.
+	// Let the next run in line prepare to start. Standbys are excluded because they rarely have to
+	// start.
 	if !ahead.Sufficient && !standsBy && request.OnFront != nil {
 		request.OnFront()
 	}
@@ -191,8 +196,9 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 	return w.planWakeup(d, v, refused, ahead, at), err
 }
 
-// maintainEntry renews w's queue entry and the queue summary in d before they expire, and reports whether earlier
-// waiters block w. If w is first in the queue and the key is free, its wait is over, so nothing is renewed.
+// maintainEntry renews w's queue entry and the queue summary in d before they expire, and reports
+// whether earlier waiters block w. If w is first in the queue and the key is free, its wait is
+// over, so nothing is renewed.
 func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends.Request, w *waiter, v storage.View,
 	refused *backends.HeldError) (state.Obstacle, error) {
 	if err := q.reorder(ctx, d, r, w); err != nil {
@@ -253,13 +259,13 @@ func (q *queue) maintainEntry(ctx context.Context, d *state.Document, r backends
 	return o, err
 }
 
-// reorder rereads w.ahead, the list of waiters ahead of w, if it may be stale. Runs normally join at the back of the
-// queue, but can be inserted ahead of w in two cases:
+// reorder rereads w.ahead, the list of waiters ahead of w, if it may be stale. Runs normally join
+// at the back of the queue, but can be inserted ahead of w in two cases:
 //
-//   - After a store outage, runs are ordered by when they began waiting, not by when they reconnect. The list is
-//     reread once, after they have had time to reconnect.
-//   - A run that needs several keys keeps its priority when it moves from one key's queue to another. If w also needs
-//     several keys, the list is reread on every call.
+//   - After a store outage, runs are ordered by when they began waiting, not by when they
+//     reconnect. The list is reread once, after they have had time to reconnect.
+//   - A run that needs several keys keeps its priority when it moves from one key's queue to
+//     another. If w also needs several keys, the list is reread on every call.
 func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Request, w *waiter) error {
 	mayBeOutOfDate := w.unordered || state.HasSeveralKeys(r)
 	if r.Caution.Unordered || !mayBeOutOfDate {
@@ -274,10 +280,11 @@ func (q *queue) reorder(ctx context.Context, d *state.Document, r backends.Reque
 	return err
 }
 
-// keepEntryAlive refreshes w's queue entry so that the entry does not expire while the run retries Acquire.
+// keepEntryAlive refreshes w's queue entry so that the entry does not expire while the run retries
+// Acquire.
 //
-// Wait normally does this. But a run that has passed its wait timeout and finds the key only briefly blocked keeps
-// retrying Acquire without calling Wait.
+// Wait normally does this. But a run that has passed its wait timeout and finds the key only
+// briefly blocked keeps retrying Acquire without calling Wait.
 func (q *queue) keepEntryAlive(ctx context.Context, d *state.Document, w *waiter, at state.Moment) error {
 	if w.due(at) {
 		if err := q.refreshEntry(ctx, w, at); err != nil {
@@ -300,7 +307,8 @@ func (q *queue) announce(ctx context.Context, key string, w *waiter, v storage.V
 	return q.store.ChangeFrom(ctx, key, "", v, func(d *state.Document, _ state.Moment) error { return w.announceIn(d) })
 }
 
-// announceIn records in d that w is waiting, or returns storage.ErrUnchanged if d already shows that.
+// announceIn records in d that w is waiting, or returns storage.ErrUnchanged if d already shows
+// that.
 func (w *waiter) announceIn(d *state.Document) error {
 	if !d.Unannounced(&w.entry) {
 		return storage.ErrUnchanged
@@ -310,14 +318,15 @@ func (w *waiter) announceIn(d *state.Document) error {
 	return nil
 }
 
-// planWakeup decides when waiter w should next check the store. It chooses a document to watch for changes (the key's
-// document or the queue entry of an earlier waiter), and the longest time to sleep.
+// planWakeup decides when waiter w should next check the store. It chooses a document to watch for
+// changes (the key's document or the queue entry of an earlier waiter), and the longest time to
+// sleep.
 func (w *waiter) planWakeup(d *state.Document, v storage.View, refused *backends.HeldError, ahead state.Obstacle, at state.Moment) *wakeup {
 	o := &wakeup{w: w, v: v, watched: v.Items[0], longest: w.untilBeat(at), poll: w.interval(d, slices.Concat(w.ahead, w.front))}
 	o.enough = len(w.ahead) == 0 && (w.entry.RunID == "" || !d.Archived)
 
-	// Enforce a minimum sleep to avoid a busy loop: with an imprecise clock, a lease can outlast its reported remaining
-	// time.
+	// Enforce a minimum sleep to avoid a busy loop: with an imprecise clock, a lease can outlast
+	// its reported remaining time.
 	until := func(left time.Duration) {
 		o.longest = min(o.longest, max(left+time.Millisecond, 2*w.pace.fastest))
 	}
@@ -342,8 +351,8 @@ func (w *waiter) planWakeup(d *state.Document, v storage.View, refused *backends
 	return o
 }
 
-// sleep blocks until the store should be checked again. It returns true if a notification has already shown that it is
-// r's turn.
+// sleep blocks until the store should be checked again. It returns true if a notification has
+// already shown that it is r's turn.
 func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn bool) {
 	ctx, cancel := context.WithTimeout(ctx, o.longest)
 	defer cancel()
@@ -365,13 +374,14 @@ func (q *queue) sleep(ctx context.Context, r backends.Request, o *wakeup) (turn 
 	return turn
 }
 
-// freed reports whether the first waiter can try to acquire the lease without rereading the store, given next, the
-// key's document from a change notification. Even if next shows a free key, the result is false in two cases:
+// freed reports whether the first waiter can try to acquire the lease without rereading the store,
+// given next, the key's document from a change notification. Even if next shows a free key, the
+// result is false in two cases:
 //
-//   - r has a run id and the key has an archive. The run id may be marked as done in the archive, which the
-//     notification does not include.
-//   - A lease appears to have expired. The notification does not include the store's time, and a newly renewed lease
-//     can look expired if the store's clock was set back.
+//   - r has a run id and the key has an archive. The run id may be marked as done in the archive,
+//     which the notification does not include.
+//   - A lease appears to have expired. The notification does not include the store's time, and a
+//     newly renewed lease can look expired if the store's clock was set back.
 func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 	v := o.v
 	v.Items, v.Stale = []backends.Item{next}, true

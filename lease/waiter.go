@@ -36,8 +36,9 @@ func paceOf(store *storage.Client) pace {
 	return freePace
 }
 
-// waiter is a queued run in this process. A run sends one request at a time, so the fields need no mutex. Only the
-// deletion of the queue entry can run concurrently, and the flags that it uses are atomic.
+// waiter is a queued run in this process. A run sends one request at a time, so the fields need no
+// mutex. Only the deletion of the queue entry can run concurrently, and the flags that it uses are
+// atomic.
 type waiter struct {
 	name   string // the document name of the queue entry
 	key    string
@@ -53,8 +54,9 @@ type waiter struct {
 	front []string         // names of the first entries, if only the ends of the queue were listed; see listEnds
 	asked []int64          // tokens of the holders that this run has sent stop requests to
 
-	// unordered is true if `ahead` may be incomplete and must be listed again. After a store outage, runs are queued in
-	// the order in which they began waiting, so a run that reconnects later can join in front of this one.
+	// unordered is true if `ahead` may be incomplete and must be listed again. After a store
+	// outage, runs are queued in the order in which they began waiting, so a run that reconnects
+	// later can join in front of this one.
 	unordered bool
 
 	seen           time.Time // the store's time at the last check
@@ -88,12 +90,12 @@ func (w *waiter) ownEntry() *state.QueueEntry {
 	return &w.entry
 }
 
-// isNotBehind reports whether w is at or ahead of the named entry in the queue. It returns false if w is nil, because a
-// run that has not joined the queue is behind every entry.
+// isNotBehind reports whether w is at or ahead of the named entry in the queue. It returns false if
+// w is nil, because a run that has not joined the queue is behind every entry.
 func (w *waiter) isNotBehind(name string) bool { return w != nil && name >= w.name }
 
-// snapshot returns a partial copy of w with the same ticket. It reads only immutable fields, so it is safe to call
-// concurrently with the run's own requests.
+// snapshot returns a partial copy of w with the same ticket. It reads only immutable fields, so it
+// is safe to call concurrently with the run's own requests.
 func (w *waiter) snapshot(r backends.Request, at state.Moment) *waiter {
 	if w == nil {
 		return nil
@@ -103,7 +105,8 @@ func (w *waiter) snapshot(r backends.Request, at state.Moment) *waiter {
 		entry: state.QueueEntry{Replace: r.Replace, Ticket: path.Base(w.name)}}
 }
 
-// join assigns a ticket to the run and registers its waiter. The queue entry is written later, by refreshEntry.
+// join assigns a ticket to the run and registers its waiter. The queue entry is written later, by
+// refreshEntry.
 func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) (*waiter, error) {
 	ahead, front, err := q.listEnds(ctx, d, r, at)
 	if err != nil {
@@ -121,8 +124,8 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 	case r.Ticket != 0:
 		ticket, ahead = state.Ticket(r.Ticket, r.Owner), nil
 	case r.Caution.Unordered:
-		// Runs could not join the queue during the outage that has just ended, so position this run by when it began
-		// waiting. queue.reorder later finds out which waiters are ahead of it.
+		// Runs could not join the queue during the outage that has just ended, so position this run
+		// by when it began waiting. queue.reorder later finds out which waiters are ahead of it.
 		ticket, ahead = state.Ticket(at.Now.Add(-r.Waited).UnixMicro(), r.Owner), nil
 	}
 
@@ -149,12 +152,12 @@ func (w *waiter) untilBeat(at state.Moment) time.Duration {
 	return min(left-w.pace.life, 0) + w.pace.beat
 }
 
-// due reports whether the queue entry should be refreshed now. It returns true slightly early to save a separate
-// wakeup.
+// due reports whether the queue entry should be refreshed now. It returns true slightly early to
+// save a separate wakeup.
 func (w *waiter) due(at state.Moment) bool { return w.untilBeat(at) < w.pace.beat/3 }
 
-// refreshEntry extends the expiry of w's queue entry. If the entry was deleted during an outage, refreshEntry recreates
-// it at the same position in the queue.
+// refreshEntry extends the expiry of w's queue entry. If the entry was deleted during an outage,
+// refreshEntry recreates it at the same position in the queue.
 func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) error {
 	ctx, cancel := storage.Lingering(ctx)
 	defer cancel()
@@ -174,12 +177,12 @@ func (q *queue) refreshEntry(ctx context.Context, w *waiter, at state.Moment) er
 	}
 }
 
-// asOf returns the time that w should use to decide whether other waiters' queue entries have expired. This is normally
-// the current time.
+// asOf returns the time that w should use to decide whether other waiters' queue entries have
+// expired. This is normally the current time.
 //
-// All entries expire during a long store outage, so the first waiter to reconnect would jump the queue. For a short
-// period after an outage, asOf therefore returns the time of w's last check before the outage. This lets the other
-// waiters refresh their entries.
+// All entries expire during a long store outage, so the first waiter to reconnect would jump the
+// queue. For a short period after an outage, asOf therefore returns the time of w's last check
+// before the outage. This lets the other waiters refresh their entries.
 func (w *waiter) asOf(at state.Moment) time.Time {
 	if w == nil {
 		return at.Now
@@ -196,8 +199,8 @@ func (w *waiter) asOf(at state.Moment) time.Time {
 	return at.Now
 }
 
-// hasMissedBeat reports whether w has not checked the key for so long that the store or this host must have been
-// unavailable.
+// hasMissedBeat reports whether w has not checked the key for so long that the store or this host
+// must have been unavailable.
 func (w *waiter) hasMissedBeat(at state.Moment) bool {
 	return w != nil && at.Now.Sub(w.seen) > w.pace.life-w.pace.beat
 }
@@ -207,8 +210,9 @@ func (w *waiter) giveTurn(v storage.View) {
 	w.turn, w.turnAt = v, time.Now()
 }
 
-// takeTurn returns the read that showed that it is w's turn, so that Acquire need not read the store again. It returns
-// false if giveTurn has not saved a read in the last second, or if that read has already been taken.
+// takeTurn returns the read that showed that it is w's turn, so that Acquire need not read the
+// store again. It returns false if giveTurn has not saved a read in the last second, or if that
+// read has already been taken.
 func (w *waiter) takeTurn() (storage.View, bool) {
 	if w == nil || time.Since(w.turnAt) > time.Second {
 		return storage.View{}, false
@@ -218,8 +222,8 @@ func (w *waiter) takeTurn() (storage.View, bool) {
 	return w.turn, true
 }
 
-// interval returns the polling interval for a store without notifications. The interval grows with w's position in the
-// queue, and with the time since the key last changed hands.
+// interval returns the polling interval for a store without notifications. The interval grows with
+// w's position in the queue, and with the time since the key last changed hands.
 func (w *waiter) interval(d *state.Document, ahead []string) time.Duration {
 	if d.Token != w.token {
 		w.token, w.moved = d.Token, time.Now()
@@ -248,8 +252,9 @@ func (q *queue) leaveQueue(ctx context.Context, owner string) {
 	}
 }
 
-// leave deletes w's queue entry. If a deletion is already in progress, leave waits for it. It waits on a channel,
-// because the fake clock in simulation tests does not advance while a goroutine is blocked on a mutex.
+// leave deletes w's queue entry. If a deletion is already in progress, leave waits for it. It waits
+// on a channel, because the fake clock in simulation tests does not advance while a goroutine is
+// blocked on a mutex.
 func (q *queue) leave(ctx context.Context, w *waiter) {
 	if w.leaving.Swap(true) {
 		<-w.left
@@ -273,8 +278,8 @@ func (q *queue) leave(ctx context.Context, w *waiter) {
 	}
 }
 
-// withdraw records in the key's document that w, a --replace run, has stopped waiting. Errors are ignored, because w's
-// claim on the key expires at the same time as w's queue entry.
+// withdraw records in the key's document that w, a --replace run, has stopped waiting. Errors are
+// ignored, because w's claim on the key expires at the same time as w's queue entry.
 func (q *queue) withdraw(ctx context.Context, w *waiter) {
 	_ = q.store.Change(ctx, w.key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.WithdrawReplacer(path.Base(w.name)) {

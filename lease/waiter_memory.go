@@ -9,14 +9,15 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// waiterMemory is the state that a run keeps from its first request until it acquires the lease or gives up.
+// waiterMemory is the state that a run keeps from its first request until it acquires the lease or
+// gives up.
 //
 // A run cannot rely on the key's current document alone, for two reasons:
 //
-//   - If the store loses data, the key appears free while the holder's job is still running. A waiter must remember the
-//     leases that it has seen, or it would acquire the key immediately.
-//   - Among runs with --replace, the newest one wins. Such a run must remember its original queue position, or after a
-//     delay it would wrongly consider itself the newest.
+//   - If the store loses data, the key appears free while the holder's job is still running. A
+//     waiter must remember the leases that it has seen, or it would acquire the key immediately.
+//   - Among runs with --replace, the newest one wins. Such a run must remember its original queue
+//     position, or after a delay it would wrongly consider itself the newest.
 type waiterMemory struct {
 	ticket string // for a run with --replace, the ticket assigned at its first request
 	born   int64  // first revision of the key's document (Document.Born) when the leases below were seen
@@ -25,8 +26,9 @@ type waiterMemory struct {
 
 	reserve reserve
 
-	// Before reporting another run's crash, this run marks the crash as reported in the store. If that write is applied
-	// but its response is lost, the retry skips the crash. crashes keeps a copy, so that the crash is still reported.
+	// Before reporting another run's crash, this run marks the crash as reported in the store. If
+	// that write is applied but its response is lost, the retry skips the crash. crashes keeps a
+	// copy, so that the crash is still reported.
 	crashes []backends.Record
 }
 
@@ -36,8 +38,9 @@ type seenLease struct {
 	expiryDeadline time.Duration // latest possible expiry, by boottime.Now; set only if the store has lost the lease
 }
 
-// see updates m with the leases and any pause in the key's document d. It then returns an error that explains why r
-// cannot be granted now, or nil if it can be. It does not check whether other runs are ahead in the queue.
+// see updates m with the leases and any pause in the key's document d. It then returns an error
+// that explains why r cannot be granted now, or nil if it can be. It does not check whether other
+// runs are ahead in the queue.
 func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.QueueEntry, at state.Moment) error {
 	if r.Replace && m.ticket == "" {
 		m.ticket = d.ReplacerTicket(r, at)
@@ -58,11 +61,12 @@ func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.Que
 	return m.leases[i].RememberedError(r, m.leases[i].expiryDeadline-boottime.Now(), at)
 }
 
-// noteLeases remembers other runs' live leases, so that this run still waits for them if the store loses data.
+// noteLeases remembers other runs' live leases, so that this run still waits for them if the store
+// loses data.
 //
-// If data loss erases a lease, its job may still be running. The lease may just have been renewed, so this run waits
-// for up to a full TTL after detecting the loss. The wait usually ends much sooner, once the holder has noticed the
-// loss, stopped its job and recorded the result.
+// If data loss erases a lease, its job may still be running. The lease may just have been renewed,
+// so this run waits for up to a full TTL after detecting the loss. The wait usually ends much
+// sooner, once the holder has noticed the loss, stopped its job and recorded the result.
 func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at state.Moment) {
 	var leases []seenLease
 
@@ -84,7 +88,8 @@ func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at stat
 	m.leases, m.born = leases, d.Born
 }
 
-// memoryOf returns the waiterMemory for owner, creating it if necessary. Only that owner's requests may use the result.
+// memoryOf returns the waiterMemory for owner, creating it if necessary. Only that owner's requests
+// may use the result.
 func (q *queue) memoryOf(owner string) *waiterMemory {
 	q.mu.Lock()
 	defer q.mu.Unlock()

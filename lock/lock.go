@@ -25,8 +25,8 @@ import (
 
 // Errors returned by [Client.Run]. Test for them with [errors.Is].
 //
-// If the function passed to Run calls Run again and returns that call's error, errors.Is cannot tell
-// which of the two calls failed. Use [Skipped] to test whether the outer call was skipped.
+// If the function passed to Run calls Run again and returns that call's error, errors.Is cannot
+// tell which of the two calls failed. Use [Skipped] to test whether the outer call was skipped.
 var (
 	// ErrHeld means that the function was not called, because a requested key is held by another
 	// run or is paused, or because the [Attempts] limit was reached. For the details, use

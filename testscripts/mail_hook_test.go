@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// subjectOfHookMail checks the recipient and the header encoding of a message from mail.sh, and returns the decoded subject.
+// subjectOfHookMail checks the recipient and the header encoding of a message from mail.sh, and
+// returns the decoded subject.
 func subjectOfHookMail(t *testing.T, text string) string {
 	t.Helper()
 

@@ -13,21 +13,23 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// fastSchedule replaces "* * * * *" when a recipeFleet starts a crontab line, so that a test does not wait a minute per tick.
+// fastSchedule replaces "* * * * *" when a recipeFleet starts a crontab line, so that a test does
+// not wait a minute per tick.
 const (
 	fastSchedule = "*/2 * * * * *"
 	fastInterval = 2 * time.Second
 )
 
-// fleetCrontab is the crontab before adoption. Its parameter is the time of the daily jobs, which only start when a test starts them.
+// fleetCrontab is the crontab before adoption. Its parameter is the time of the daily jobs, which
+// only start when a test starts them.
 const fleetCrontab = `* * * * * ./sync
 * * * * * ./close_books
 %[1]s * * * ./backup
 %[1]s * * * ./charge_cards
 `
 
-// fleetJob logs its start, and then runs for as long as the file NAME.hold exists. Its file lock detects overlapping runs
-// independently of lockrun.
+// fleetJob logs its start, and then runs for as long as the file NAME.hold exists. Its file lock
+// detects overlapping runs independently of lockrun.
 const fleetJob = `name=${0##*/}
 cd "$(dirname "$(readlink "$0")")"
 exec 9>"$name.lock"
@@ -35,8 +37,9 @@ flock -n 9 || echo "$name $LOCKRUN_RUN_ID" >>overlaps
 echo "$LOCKRUN_RUN_ID $FLEET_HOST" >>"$name.log"
 while test -e "$name.hold"; do sleep 0.05; done`
 
-// recipeFleet is two hosts that were set up with the README's commands. Each has its own binary, configuration and crontab.
-// The test plays the role of cron, so that it can run a tick in every intermediate state of a procedure.
+// recipeFleet is two hosts that were set up with the README's commands. Each has its own binary,
+// configuration and crontab. The test plays the role of cron, so that it can run a tick in every
+// intermediate state of a procedure.
 type recipeFleet struct {
 	t            *testing.T
 	hosts        []*host
@@ -90,8 +93,8 @@ func newRecipeFleet(t *testing.T, binary, config string) *recipeFleet {
 	return f
 }
 
-// manualBlocks returns the code blocks of a section, with transcripts reduced to their commands. It requires exactly count
-// blocks, so that a step cannot be added to the manual without being tested.
+// manualBlocks returns the code blocks of a section, with transcripts reduced to their commands. It
+// requires exactly count blocks, so that a step cannot be added to the manual without being tested.
 func manualBlocks(t *testing.T, page, heading string, count int) (blocks []string) {
 	t.Helper()
 	_, section, _ := strings.Cut(readRepo(t, page), "\n## "+heading+"\n")
@@ -116,7 +119,8 @@ func (f *recipeFleet) localise(h *host, text string) string {
 	return strings.NewReplacer(append(paths, f.replacements...)...).Replace(text)
 }
 
-// run runs commands from the manual on h, requires them to succeed, and returns their standard output.
+// run runs commands from the manual on h, requires them to succeed, and returns their standard
+// output.
 func (f *recipeFleet) run(h *host, commands string) string {
 	f.t.Helper()
 	r := h.bash(f.localise(h, commands))
@@ -153,7 +157,8 @@ func (f *recipeFleet) start(h *host, job string) *run {
 	return h.bash(strings.Replace(line[1], "* * * * *", fastSchedule, 1))
 }
 
-// runEverywhere starts jobs on all hosts concurrently, and waits until each run has succeeded or been skipped.
+// runEverywhere starts jobs on all hosts concurrently, and waits until each run has succeeded or
+// been skipped.
 func (f *recipeFleet) runEverywhere(jobs ...string) {
 	f.t.Helper()
 	var runs []*run
@@ -173,7 +178,8 @@ func (f *recipeFleet) runEverywhere(jobs ...string) {
 	}
 }
 
-// tick waits for the next tick, and requires both frequent jobs to run. On a loaded machine, a run may get a later tick.
+// tick waits for the next tick, and requires both frequent jobs to run. On a loaded machine, a run
+// may get a later tick.
 func (f *recipeFleet) tick() {
 	f.t.Helper()
 	s, err := schedule.Parse(fastSchedule)
@@ -216,7 +222,8 @@ func (f *recipeFleet) hold(h *host, job string) (finish func()) {
 	}
 }
 
-// verifyNoRepeats starts the daily jobs once more, and checks that all jobs have run, with no overlap and no tick twice.
+// verifyNoRepeats starts the daily jobs once more, and checks that all jobs have run, with no
+// overlap and no tick twice.
 func (f *recipeFleet) verifyNoRepeats() {
 	f.t.Helper()
 	f.runEverywhere("backup", "charge_cards")
@@ -236,7 +243,8 @@ func (f *recipeFleet) verifyNoRepeats() {
 	}
 }
 
-// verifyNoGaps checks that the job with --catch-up ran every tick, including those that passed between two calls of tick.
+// verifyNoGaps checks that the job with --catch-up ran every tick, including those that passed
+// between two calls of tick.
 func (f *recipeFleet) verifyNoGaps() {
 	f.t.Helper()
 	ticks := f.ticks("close_books")

@@ -13,7 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// These tests follow the manual's multi-step procedures on a recipeFleet, taking the commands from the manual.
+// These tests follow the manual's multi-step procedures on a recipeFleet, taking the commands from
+// the manual.
 
 func currentBinary() string { return filepath.Join(binDir, "lockrun") }
 
@@ -132,7 +133,8 @@ func TestProcedureRotatePassword(t *testing.T) {
 	server.Exec(onServer)
 	server.Exec("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'lockrun'")
 
-	// The backup becomes due while no host has the new password. The first host to get the password runs it.
+	// The backup becomes due while no host has the new password. The first host to get the password
+	// runs it.
 	backups := []*run{f.start(f.hosts[0], "backup"), f.start(f.hosts[1], "backup")}
 	for i, code := range []int{0, 76} {
 		f.hosts[i].lockrun(69, "history", "-b", "prod")

@@ -31,7 +31,8 @@ func (h *host) wantLog(want string) {
 	h.touch("log")
 }
 
-// manualHook returns the manual's hook command for an example script. Its configuration files are in the working directory.
+// manualHook returns the manual's hook command for an example script. Its configuration files are
+// in the working directory.
 func manualHook(t *testing.T, script string) string {
 	t.Helper()
 	found := regexp.MustCompile(`(?m)^problem = "(\S+/` + script + ` .*)"`).FindStringSubmatch(readRepo(t, "docs/monitoring.md"))
@@ -183,7 +184,8 @@ func TestRecipeGroupBot(t *testing.T) {
 	}
 }
 
-// The manual's query for the past day's problems must include a hung job that was stopped, and the tick that it blocked.
+// The manual's query for the past day's problems must include a hung job that was stopped, and the
+// tick that it blocked.
 func TestRecipeRecentProblems(t *testing.T) {
 	t.Parallel()
 	query := regexp.MustCompile(`(?m)^lockrun history .*--since 1d.*`).FindString(readRepo(t, "docs/operating.md"))
@@ -198,7 +200,8 @@ func TestRecipeRecentProblems(t *testing.T) {
 	}
 }
 
-// A later success must not hide an interrupted payment from someone who relies on an example hook or the Nagios plugin.
+// A later success must not hide an interrupted payment from someone who relies on an example hook
+// or the Nagios plugin.
 func TestExamplesReportInterruptedPayment(t *testing.T) {
 	t.Parallel()
 	h := recipeHost(t).with("SENDMAIL=alert")

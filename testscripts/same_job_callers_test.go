@@ -32,7 +32,8 @@ var callerScripts = map[string]string{
 		echo during; echo warning >&2; touch proceed; wait; echo after`,
 }
 
-// compareCallers checks that lockrun changes nothing for the caller: its input position, its other children and its log.
+// compareCallers checks that lockrun changes nothing for the caller: its input position, its other
+// children and its log.
 func compareCallers(t *testing.T) {
 	const await = "await() { until test -e $1; do sleep 0.01; done; }\n"
 	retries := wrapping{"--retries", "--retries 2 --retry-delay 0 --keep-output 1KB"}

@@ -28,7 +28,8 @@ func SparesConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	t.Run("a release bypasses dead connections", func(t *testing.T) { testDeadConnections(t, p, open) })
 }
 
-// testDeadConnections fills the store's connection pool, and silently drops all its connections before the release.
+// testDeadConnections fills the store's connection pool, and silently drops all its connections
+// before the release.
 func testDeadConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	s := open()
 	b := reopen.Enable(lease.New(s, backends.Options{}), func() (backends.Store, error) { return open(), nil })

@@ -17,7 +17,8 @@ func testHangingSnapshot(t *testing.T, p *testserver.Proxy, s backends.Store) {
 	snapshottest.SurvivesFault(t, s, "hanging-snapshot", func(save func(context.Context) error) {
 		lost := p.LoseReply("", testserver.KeepOpen)
 
-		// On a busy host the timeout can pass before the request is sent. Some clients recover by themselves, so ignore the error.
+		// On a busy host the timeout can pass before the request is sent. Some clients recover by
+		// themselves, so ignore the error.
 		Await(t, "a snapshot to hang", func() bool {
 			_ = save(Within(t, 100*time.Millisecond))
 			return lost()

@@ -73,7 +73,8 @@ type exchangeResult struct {
 	found      []*record
 }
 
-// exclusive calls do with exclusive use of the store. If the log has lost records, it drops the view and calls do again.
+// exclusive calls do with exclusive use of the store. If the log has lost records, it drops the
+// view and calls do again.
 func (s *Store) exclusive(ctx context.Context, do func() error) error {
 	return s.busy.Do(ctx, func() error {
 		s.view.trim()

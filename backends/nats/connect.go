@@ -152,8 +152,9 @@ func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err 
 	return conn, backends.Unreachable(ctx, server, err)
 }
 
-// contextDialer adapts package dial to the NATS library, which passes no context to its dialer. If a server rejects the
-// client, for example at its connection limit, the library also dials the cluster members that the server has advertised.
+// contextDialer adapts package dial to the NATS library, which passes no context to its dialer. If
+// a server rejects the client, for example at its connection limit, the library also dials the
+// cluster members that the server has advertised.
 type contextDialer struct{ ctx context.Context }
 
 func (d contextDialer) Dial(network, addr string) (net.Conn, error) {

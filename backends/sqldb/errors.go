@@ -55,8 +55,9 @@ func (r *refusal) Is(target error) bool {
 	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies || byDirectory)
 }
 
-// lacksFunction reports whether the server lacks one of PostgreSQL's system functions. The same code is returned for a function or
-// operator that does not accept a column's type, but none of those starts with "pg_".
+// lacksFunction reports whether the server lacks one of PostgreSQL's system functions. The same
+// code is returned for a function or operator that does not accept a column's type, but none of
+// those starts with "pg_".
 func (r *refusal) lacksFunction() bool { return r.code == "42883" && strings.Contains(r.text, "pg_") }
 
 func refused(number, text string) error {

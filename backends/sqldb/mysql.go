@@ -54,7 +54,8 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 		return nil, err
 	}
 
-	// c.DialFunc must stay unset, because it would override a dialer that the program has registered with the driver.
+	// c.DialFunc must stay unset, because it would override a dialer that the program has
+	// registered with the driver.
 	raw, err := connector.Connect(ctx)
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		if errors.As(err, new(*net.DNSError)) {

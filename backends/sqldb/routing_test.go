@@ -31,7 +31,8 @@ func TestMySQLUsesARegisteredDialer(t *testing.T) {
 	}
 }
 
-// pgpool may route a query that starts with SELECT to a lagging replica, whose old version would end every watch immediately.
+// pgpool may route a query that starts with SELECT to a lagging replica, whose old version would
+// end every watch immediately.
 func TestAPostgresWatchQueriesThePrimary(t *testing.T) {
 	t.Parallel()
 	server := testserver.StartPostgres(t, testserver.PostgresConfig{})

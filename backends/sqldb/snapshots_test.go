@@ -13,7 +13,8 @@ func (d *database) testSnapshots(t *testing.T) {
 	table := createTable(t, d.url)
 	snapshottest.Lifecycle(t, driver.Open(t, d.as(table, "clerk")), "k")
 
-	// A rejected snapshot must not close the run's only connection, because a full server would not accept another.
+	// A rejected snapshot must not close the run's only connection, because a full server would not
+	// accept another.
 	p := testserver.StartProxy(t, d.addr)
 	store := driver.Open(t, strings.Replace(table, d.addr, p.Addr(), 1))
 	d.exec("ALTER TABLE " + tableOf(table) + " ADD CHECK (name NOT LIKE 'l/rejected/%')")

@@ -195,7 +195,8 @@ func (s *listener) outdated(ctx context.Context, c conn, watches []*watch) ([]*w
 		names[i] = w.name
 	}
 
-	// With dialect.begin, a proxy that sends lone SELECTs to a lagging replica routes this query to the primary.
+	// With dialect.begin, a proxy that sends lone SELECTs to a lagging replica routes this query to
+	// the primary.
 	rows, err := c.query(ctx, s.dialect.begin+"SELECT current_setting('transaction_read_only'); "+
 		"SELECT "+s.columns+" FROM "+s.table+s.among(names))
 	if err != nil {

@@ -24,8 +24,8 @@ const restore = "restore the database from a backup, or move it and its -wal and
 
 const checkDisk = "check the kernel log for disk errors"
 
-// temporary reports whether a retry may succeed: another process holds the lock, or has just created a -wal or -shm file and not yet
-// set its mode.
+// temporary reports whether a retry may succeed: another process holds the lock, or has just
+// created a -wal or -shm file and not yet set its mode.
 func temporary(err error, tries int) bool {
 	switch code(err) {
 	case codeBusy, codeLocked, codeProtocol:

@@ -122,7 +122,8 @@ func (c *client) roundTripAny(ctx context.Context, patience time.Duration, reque
 	}
 }
 
-// needsNewSession reports whether a request was refused because of the server, the session or an outdated password.
+// needsNewSession reports whether a request was refused because of the server, the session or an
+// outdated password.
 func (c *client) needsNewSession(r reply, requests []request) bool {
 	for i, a := range r.responses {
 		errCode := a.code
@@ -195,8 +196,8 @@ func (c *client) dial(ctx context.Context, patience time.Duration, requests []re
 	return r, nil
 }
 
-// changes returns a channel that is closed when a watched node changes. It is also closed when the connection ends, since the
-// server then forgets its watches.
+// changes returns a channel that is closed when a watched node changes. It is also closed when the
+// connection ends, since the server then forgets its watches.
 func (c *client) changes() <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -19,7 +19,8 @@ type commandLine struct {
 	subcommands Commands            // all subcommands, for suggestions
 }
 
-// parseArgs parses a command line without the program name. The default subcommand is run. Nothing after "--" or the job's first word is parsed.
+// parseArgs parses a command line without the program name. The default subcommand is run. Nothing
+// after "--" or the job's first word is parsed.
 func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 	cl := commandLine{subcommand: RunCommand, subcommands: subcommands, options: map[string][]string{}}
 	head, tail := argv, []string(nil)

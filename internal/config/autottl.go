@@ -15,7 +15,8 @@ const (
 	AutoTTLRuns = 100 // number of recent successes to consider
 )
 
-// WithTTL returns a copy of c with this TTL, and with defaults for heartbeat and grace derived from it.
+// WithTTL returns a copy of c with this TTL, and with defaults for heartbeat and grace derived from
+// it.
 func (c *Config) WithTTL(ttl time.Duration) *Config {
 	n := *c
 	n.TTL = ttl

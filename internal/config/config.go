@@ -147,8 +147,9 @@ const (
 	exitConfig = "config"
 )
 
-// Read builds the configuration from argv (without the program name), env and the config files. If there are problems, it still
-// returns what it could read, so that the caller can report them in the requested format.
+// Read builds the configuration from argv (without the program name), env and the config files. If
+// there are problems, it still returns what it could read, so that the caller can report them in
+// the requested format.
 func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, []Problem) {
 	cl, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: cl, env: env, codes: codes, chosen: layer{}, cfg: defaults()}

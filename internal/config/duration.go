@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// parseDuration accepts Go's syntax with days, and the spellings of systemd and ISO 8601: 1d12h, "1h 30min", PT25M.
+// parseDuration accepts Go's syntax with days, and the spellings of systemd and ISO 8601: 1d12h,
+// "1h 30min", PT25M.
 func parseDuration(s string) (time.Duration, error) {
 	d, err := parseWithDays(s)
 	if err == nil {

@@ -39,8 +39,8 @@ func (s *resolver) checkForeignHome() {
 	}
 }
 
-// ignoredFileSetsBackend reports whether ignoredFile would select a store for this job. Another user controls the file, so
-// none of its content is used or printed.
+// ignoredFileSetsBackend reports whether ignoredFile would select a store for this job. Another
+// user controls the file, so none of its content is used or printed.
 func (s *resolver) ignoredFileSetsBackend() bool {
 	if info, err := os.Stat(s.ignoredFile); err != nil || !info.Mode().IsRegular() {
 		return false

@@ -170,7 +170,8 @@ func (s *resolver) validateTimes() {
 	}
 }
 
-// roundDown truncates a suggested limit, so that ui.Duration does not round it up to an invalid value.
+// roundDown truncates a suggested limit, so that ui.Duration does not round it up to an invalid
+// value.
 func roundDown(d time.Duration) time.Duration {
 	for _, unit := range []time.Duration{time.Minute, time.Second, 10 * time.Millisecond} {
 		if d >= 60*unit {
@@ -209,7 +210,8 @@ func (s *resolver) validateStores() {
 	}
 }
 
-// exclusive resolves two mutually exclusive options. The higher level wins, and a tie is a conflict.
+// exclusive resolves two mutually exclusive options. The higher level wins, and a tie is a
+// conflict.
 func (s *resolver) exclusive(a, b string, both bool, dropA, dropB func()) {
 	la, lb := s.chosen[a], s.chosen[b]
 	switch {

@@ -144,7 +144,8 @@ func (s *resolver) putExitCode(pair string) error {
 	return nil
 }
 
-// numericExitName returns the error for --exit-code CODE=0, which shows how to treat that code as a success.
+// numericExitName returns the error for --exit-code CODE=0, which shows how to treat that code as a
+// success.
 func (s *resolver) numericExitName(code int) error {
 	remedy := fmt.Sprintf("to treat the command's exit code %d as success, use -c 'COMMAND || { code=$?; [ $code = %[1]d ] || exit $code; }'", code)
 	for _, own := range s.codes {

@@ -31,7 +31,8 @@ func inherited(o *Option, value string, env []string) bool {
 	return nested(env) && (o.outer || o.Name == "schedule" && value == Variable(env, outerSchedule))
 }
 
-// variableSettings returns the options that are set in env. For a repeatable option, each line is a value.
+// variableSettings returns the options that are set in env. For a repeatable option, each line is a
+// value.
 func variableSettings(env []string) layer {
 	found := layer{}
 	for _, kv := range slices.Backward(env) { // the first duplicate wins, as in getenv
@@ -77,7 +78,8 @@ func ChildEnv(env, grant []string) []string {
 	return append(out, grant...)
 }
 
-// withoutPasswords removes the secrets from each URL in value. If a URL cannot be parsed, it returns "" to be safe.
+// withoutPasswords removes the secrets from each URL in value. If a URL cannot be parsed, it
+// returns "" to be safe.
 func withoutPasswords(value string) string {
 	lines := strings.Split(value, "\n")
 	for i, line := range lines {
@@ -93,7 +95,8 @@ func withoutPasswords(value string) string {
 	return strings.Join(lines, "\n")
 }
 
-// isURL reports whether text is meant as a URL, valid or not, rather than the name of a [backends.NAME] table.
+// isURL reports whether text is meant as a URL, valid or not, rather than the name of a
+// [backends.NAME] table.
 func isURL(text string) bool { return strings.ContainsAny(text, ":/") }
 
 // IsVariable reports whether the named environment variable sets an option.

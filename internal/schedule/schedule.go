@@ -87,7 +87,8 @@ func (s *Schedule) matchSecond(t time.Time, step time.Duration) time.Time {
 	return t
 }
 
-// search steps through the minutes until it finds a tick. It skips days and hours that do not match.
+// search steps through the minutes until it finds a tick. It skips days and hours that do not
+// match.
 func (s *Schedule) search(from time.Time, step time.Duration) time.Time {
 	// The rarest tick is February 29 on a given weekday. Its longest gap spans 2100, which is not a
 	// leap year.

@@ -47,7 +47,8 @@ func Cause(err error) error {
 	return err
 }
 
-// OneLine escapes unprintable characters, so that untrusted text can neither start a new line nor control a terminal.
+// OneLine escapes unprintable characters, so that untrusted text can neither start a new line nor
+// control a terminal.
 func OneLine(s string) string {
 	if clean(s) {
 		return s
@@ -69,8 +70,8 @@ func OneLine(s string) string {
 	return b.String()
 }
 
-// JSON encodes v as one line that is safe to print. Unlike encoding/json, it also escapes DEL, U+009B (which acts like ESC [)
-// and the characters that change the direction of text.
+// JSON encodes v as one line that is safe to print. Unlike encoding/json, it also escapes DEL,
+// U+009B (which acts like ESC [) and the characters that change the direction of text.
 func JSON(v any) ([]byte, error) {
 	b, err := json.Marshal(v)
 	if err != nil || clean(string(b)) {

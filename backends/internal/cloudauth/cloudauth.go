@@ -101,7 +101,8 @@ func CannotOpen(u *backends.URL, err error) error {
 	return err
 }
 
-// Unreadable reports whether path names a file that is missing or too large, or that this user may not read.
+// Unreadable reports whether path names a file that is missing or too large, or that this user may
+// not read.
 func Unreadable(path string) bool {
 	return path != "" && (unix.Access(path, unix.R_OK) != nil || secret.CheckSize(path) != nil)
 }

@@ -27,7 +27,8 @@ var doctorRow = &config.Command{
 	},
 }
 
-// doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not count as a failure.
+// doDoctor checks the stores, this host and, with --key, the settings of a job. Advice does not
+// count as a failure.
 func doDoctor(inv *invocation.Invocation) error {
 	adoptRunInPod(inv)
 	return withStores(inv, examine)

@@ -115,8 +115,9 @@ func (l Line) With(options []string) (command, input string, _ error) {
 
 var errorLogSuffix = pattern(`^ 2(>>\S+)`)
 
-// withoutErrorLog removes the redirection of stderr from the end of a converted line, so that the operator sees lockrun's
-// messages. If the job appends all its output to that log, the log becomes lockrun's stdout, where --live-output can read it.
+// withoutErrorLog removes the redirection of stderr from the end of a converted line, so that the
+// operator sees lockrun's messages. If the job appends all its output to that log, the log becomes
+// lockrun's stdout, where --live-output can read it.
 func withoutErrorLog(suffix string, job shellscript.Script) string {
 	if job.AppendsBoth {
 		return errorLogSuffix().ReplaceAllString(suffix, " $1")

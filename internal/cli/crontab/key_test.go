@@ -2,9 +2,10 @@ package crontab
 
 import "testing"
 
-// A generated key starts with the line's first program, or with its first word if the parser rejects the line. A parser that
-// accepts different lines therefore changes keys, and hosts with different releases would each run such a job. These keys are
-// those of release 1.3.0, and they differ with mvdan.cc/sh 3.15.0.
+// A generated key starts with the line's first program, or with its first word if the parser
+// rejects the line. A parser that accepts different lines therefore changes keys, and hosts with
+// different releases would each run such a job. These keys are those of release 1.3.0, and they
+// differ with mvdan.cc/sh 3.15.0.
 func TestKeysDoNotChangeWithTheShellParser(t *testing.T) {
 	for command, want := range map[string]string{
 		"TZ=UTC export A=1 && ./report": "export-3256d2e5",

@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// schedulerCommand matches the schedulers of Laravel, Symfony's schedule bundle, Crunz, Yii, CakePHP, CodeIgniter and Magento,
-// with any options before the subcommand.
+// schedulerCommand matches the schedulers of Laravel, Symfony's schedule bundle, Crunz, Yii,
+// CakePHP, CodeIgniter and Magento, with any options before the subcommand.
 var schedulerCommand = pattern(`\b(artisan|console|crunz|yii|cake|spark|magento)(\.php)?['"]?\s+(-\S+\s+([^-\s]\S*\s+)?)*['"]?` +
 	`(schedule[:/ ]run|tasks:run|cron:run)($|[^\w:-])`)
 

@@ -154,7 +154,8 @@ func (p *plan) explicitFlags() config.Flags {
 	return flags
 }
 
-// generatedAbouts returns the descriptions that this release and earlier releases derive from the command.
+// generatedAbouts returns the descriptions that this release and earlier releases derive from the
+// command.
 func (p *plan) generatedAbouts() []string {
 	abouts := []string{about(p.script, p.vars)}
 	if earlier := asciiNames.about(p.script, p.vars); earlier != "" {

@@ -1,4 +1,5 @@
-// Package doctor checks the stores, this host and the settings of one job. Each finding has a cause and, if needed, a remedy.
+// Package doctor checks the stores, this host and the settings of one job. Each finding has a cause
+// and, if needed, a remedy.
 package doctor
 
 import (

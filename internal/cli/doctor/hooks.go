@@ -9,8 +9,9 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 )
 
-// checkHooks reports hooks whose program is missing or not executable, without running any hook. The finding is only advice,
-// because the job may run with a different PATH or working directory. It omits the hook's arguments, which may contain a secret.
+// checkHooks reports hooks whose program is missing or not executable, without running any hook.
+// The finding is only advice, because the job may run with a different PATH or working directory.
+// It omits the hook's arguments, which may contain a secret.
 func (c *Checker) checkHooks() {
 	for _, event := range config.Events {
 		for _, command := range c.Cfg.Hooks[event] {

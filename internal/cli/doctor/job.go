@@ -12,7 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// checkJob compares the job's settings with its history. Conflicting settings are reported even without a key.
+// checkJob compares the job's settings with its history. Conflicting settings are reported even
+// without a key.
 func (c *Checker) checkJob() {
 	for _, p := range c.Cfg.Conflicts {
 		c.fail("job", "settings", p.Text, fmt.Sprintf("a run with these settings would exit %d", c.ExitCode(p.Exit)))

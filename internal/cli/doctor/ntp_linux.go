@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// kernelClock reads the kernel's NTP state. This needs no privilege, but some containers block the system call.
+// kernelClock reads the kernel's NTP state. This needs no privilege, but some containers block the
+// system call.
 func kernelClock() (synced bool, maxError time.Duration, err error) {
 	var t unix.Timex
 	state, err := unix.Adjtimex(&t)

@@ -1,4 +1,5 @@
-// Package help generates the help texts, the manual page and the completion scripts from the tables of subcommands and options.
+// Package help generates the help texts, the manual page and the completion scripts from the tables
+// of subcommands and options.
 package help
 
 import (

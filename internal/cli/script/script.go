@@ -26,8 +26,8 @@ type acquireResult struct {
 	Record backends.Record // has no outcome if the lease is held
 	Exit   run.Exit
 
-	// refusal identifies the signal that interrupted the request. The renewer ignores signals, so it
-	// does not need to send this field.
+	// refusal identifies the signal that interrupted the request. The renewer ignores signals, so
+	// it does not need to send this field.
 	refusal error
 }
 

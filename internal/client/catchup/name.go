@@ -17,20 +17,23 @@ import (
 	"github.com/lockrun/lockrun/internal/ui/duration"
 )
 
-// These errors explain why --catch-up declined to run the most recent tick, even though that tick has no successful
-// run. They typically occur when lockrun is started between ticks instead of on schedule.
+// These errors explain why --catch-up declined to run the most recent tick, even though that tick
+// has no successful run. They typically occur when lockrun is started between ticks instead of on
+// schedule.
 var (
 	ErrNotOwed = errors.New("the run was due while the job was paused, or before the job had this schedule")
 	ErrTooOld  = errors.New("the tick is too old")
 )
 
-// holdSlack is the extra time that a run allows when it waits for the previous run's --hold-at-least or --lock-delay to end.
+// holdSlack is the extra time that a run allows when it waits for the previous run's
+// --hold-at-least or --lock-delay to end.
 const holdSlack = 10 * time.Second
 
 // Take acquires the lease for the next run of the series by calling acq.Take.
 //
-// While Take waits, an older tick (scheduled time) may turn out to need running, for example because the job that holds the
-// key crashes. Take then releases the unused lease and requests the older tick instead.
+// While Take waits, an older tick (scheduled time) may turn out to need running, for example
+// because the job that holds the key crashes. Take then releases the unused lease and requests the
+// older tick instead.
 func (s *Series) Take(ctx context.Context, acq *storeset.Acquisition) error {
 	request, options, began := acq.Request, acq.Options, acq.Options.Now()-acq.Delay
 
@@ -50,9 +53,9 @@ func (s *Series) Take(ctx context.Context, acq *storeset.Acquisition) error {
 	}
 }
 
-// passesOwedTick is called just after acq has acquired its lease, and reports whether a tick older than acq.Tick still has
-// to run first. If the store does not respond quickly, passesOwedTick returns false, so the run proceeds and the next
-// invocation catches up on any older tick.
+// passesOwedTick is called just after acq has acquired its lease, and reports whether a tick older
+// than acq.Tick still has to run first. If the store does not respond quickly, passesOwedTick
+// returns false, so the run proceeds and the next invocation catches up on any older tick.
 func (s *Series) passesOwedTick(ctx context.Context, acq *storeset.Acquisition) bool {
 	if acq.Lease == nil || acq.Outage != nil {
 		return false
@@ -73,18 +76,20 @@ func (s *Series) passesOwedTick(ctx context.Context, acq *storeset.Acquisition) 
 	return !owed.IsZero() && ctx.Err() == nil
 }
 
-// Name chooses the tick for the next run, and sets the run id in acq.Request accordingly. It chooses the oldest missed or
-// interrupted tick, or the current tick if there is nothing to catch up on. It returns an error if the run must not start, for
-// example because the tick is too old. Name is the callback for storeset.Acquisition.Name.
+// Name chooses the tick for the next run, and sets the run id in acq.Request accordingly. It
+// chooses the oldest missed or interrupted tick, or the current tick if there is nothing to catch
+// up on. It returns an error if the run must not start, for example because the tick is too old.
+// Name is the callback for storeset.Acquisition.Name.
 func (s *Series) Name(ctx context.Context, acq *storeset.Acquisition, ago time.Duration) error {
 	l, err := s.read(ctx, acq, ago)
 	if err != nil {
 		return err
 	}
 
-	// A run that starts just before a tick is assigned to that tick, to allow for schedulers that fire early. Sleep
-	// until the tick is actually due. Otherwise, if cron starts lockrun every minute to check for missed ticks, the
-	// invocation just before midnight could start a midnight job before the day is over.
+	// A run that starts just before a tick is assigned to that tick, to allow for schedulers that
+	// fire early. Sleep until the tick is actually due. Otherwise, if cron starts lockrun every
+	// minute to check for missed ticks, the invocation just before midnight could start a midnight
+	// job before the day is over.
 	if early := s.current.At.Sub(s.current.Started) - ago; early > 0 {
 		if !backends.Sleep(ctx, early) {
 			return ctx.Err()
@@ -110,8 +115,8 @@ func (s *Series) Name(ctx context.Context, acq *storeset.Acquisition, ago time.D
 	return nil
 }
 
-// oldestOwed returns the oldest missed or interrupted tick (scheduled time) that still has to run and is earlier than
-// `before`. It returns the zero time if there is none.
+// oldestOwed returns the oldest missed or interrupted tick (scheduled time) that still has to run
+// and is earlier than `before`. It returns the zero time if there is none.
 func (s *Series) oldestOwed(ctx context.Context, acq *storeset.Acquisition, l ledger, before time.Time) time.Time {
 	if s.tooOld() {
 		return time.Time{}
@@ -141,18 +146,19 @@ func (s *Series) probe(ctx context.Context, acq *storeset.Acquisition, tick time
 
 // requestFor returns a copy of r that requests the lease for the given missed tick.
 //
-// --catch-up must not rerun failed ticks. The store already enforces that rule for standbys, so the request sets
-// r.Standby.
+// --catch-up must not rerun failed ticks. The store already enforces that rule for standbys, so the
+// request sets r.Standby.
 func (s *Series) requestFor(tick time.Time, r backends.Request) backends.Request {
 	r.RunID, r.Zone = holder.Tick{At: tick}.RunID(), s.current.Zone
 	r.Standby, r.Rerun = true, false
 	return r
 }
 
-// windowStart returns the start of the catch-up window. tick is the current tick, in the schedule's time zone.
+// windowStart returns the start of the catch-up window. tick is the current tick, in the schedule's
+// time zone.
 //
-// The day on which daylight saving time ends has 25 hours. A window of a day or more is extended by the extra hour, because
-// otherwise --catch-up 1d would not include the previous night's tick.
+// The day on which daylight saving time ends has 25 hours. A window of a day or more is extended by
+// the extra hour, because otherwise --catch-up 1d would not include the previous night's tick.
 func windowStart(tick time.Time, window time.Duration) time.Time {
 	start := tick.Add(-window)
 	if window < 24*time.Hour {
@@ -164,17 +170,19 @@ func windowStart(tick time.Time, window time.Duration) time.Time {
 	return start.Add(-time.Duration(max(then-now, 0)) * time.Second)
 }
 
-// tooOld reports whether even the current tick was outside the catch-up window when the series started. If so, no tick runs.
+// tooOld reports whether even the current tick was outside the catch-up window when the series
+// started. If so, no tick runs.
 func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.window }
 
-// nameCurrent assigns the current tick to the request. It returns a refusal if that tick is too old for --catch-up, was
-// due before the job began to use this schedule, or was due during a pause.
+// nameCurrent assigns the current tick to the request. It returns a refusal if that tick is too old
+// for --catch-up, was due before the job began to use this schedule, or was due during a pause.
 func (s *Series) nameCurrent(ctx context.Context, acq *storeset.Acquisition, l ledger) error {
 	acq.Tick, acq.Request.RunID, acq.Request.Zone = s.current, s.current.RunID(), s.current.Zone
 
-	// Avoid repeating work after a schedule change. Suppose that a daily job runs at 02:00, and at noon its schedule is
-	// changed to 03:00. Today's 03:00 tick now looks missed, although the day's work is done. A tick that is older than the
-	// store's first record of the new schedule is therefore skipped, unless lockrun was started on time for that tick.
+	// Avoid repeating work after a schedule change. Suppose that a daily job runs at 02:00, and at
+	// noon its schedule is changed to 03:00. Today's 03:00 tick now looks missed, although the
+	// day's work is done. A tick that is older than the store's first record of the new schedule is
+	// therefore skipped, unless lockrun was started on time for that tick.
 	beforeSchedule := s.current.BetweenTicks() && !s.unseen && l.predates(s.current.At)
 
 	switch {
@@ -191,11 +199,12 @@ func (s *Series) nameCurrent(ctx context.Context, acq *storeset.Acquisition, l l
 	return nil
 }
 
-// decline skips the run without requesting a lease. It records the skip in the history with the message `why`, and returns an
-// error that wraps cause.
+// decline skips the run without requesting a lease. It records the skip in the history with the
+// message `why`, and returns an error that wraps cause.
 //
-// If the tick has already succeeded, the run should be reported as done rather than skipped. decline then returns nil,
-// so that the caller requests the lease as usual and gets that response from the store.
+// If the tick has already succeeded, the run should be reported as done rather than skipped.
+// decline then returns nil, so that the caller requests the lease as usual and gets that response
+// from the store.
 func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why string) error {
 	answer := acq.Probe(ctx, acq.Request)
 
@@ -217,11 +226,12 @@ func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why st
 	return backends.InWords(refusal.Error(), errors.Join(refusal, cause))
 }
 
-// read loads the state of the job's ticks (scheduled times). If the job uses several stores, read queries the main store,
-// because no other store tracks all missed ticks.
+// read loads the state of the job's ticks (scheduled times). If the job uses several stores, read
+// queries the main store, because no other store tracks all missed ticks.
 //
-// A scheduled run normally reads the store's clock to determine the current tick. The first call of read takes the time
-// from its own response instead, so --catch-up costs no extra request if no tick was missed.
+// A scheduled run normally reads the store's clock to determine the current tick. The first call of
+// read takes the time from its own response instead, so --catch-up costs no extra request if no
+// tick was missed.
 func (s *Series) read(ctx context.Context, acq *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
 	var key *backends.Entry
 	first := s.current.At.IsZero()
@@ -251,8 +261,9 @@ func (s *Series) read(ctx context.Context, acq *storeset.Acquisition, ago time.D
 
 // hasFailed reports whether the run for the current tick has ended without success.
 //
-// The ledger l does not list failed ticks. It also omits ticks that are being rerun or were due before the schedule's
-// first run, so a tick's absence does not prove a failure, and hasFailed has to query the store.
+// The ledger l does not list failed ticks. It also omits ticks that are being rerun or were due
+// before the schedule's first run, so a tick's absence does not prove a failure, and hasFailed has
+// to query the store.
 func (s *Series) hasFailed(ctx context.Context, acq *storeset.Acquisition, l ledger) bool {
 	if !l.mayHaveFailed(s.current.At) {
 		return false

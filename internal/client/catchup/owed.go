@@ -11,7 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// ledger holds the store's information about the ticks of one schedule. Its methods decide which ticks must be caught up.
+// ledger holds the store's information about the ticks of one schedule. Its methods decide which
+// ticks must be caught up.
 type ledger struct {
 	expr, zone string
 	cron       *schedule.Schedule
@@ -29,10 +30,11 @@ func newLedger(expr, zone string, key *backends.Entry) ledger {
 	return l
 }
 
-// owedBetween returns the oldest missed or interrupted tick that lies strictly between `after` and `before`. It returns the
-// zero time if there is none.
+// owedBetween returns the oldest missed or interrupted tick that lies strictly between `after` and
+// `before`. It returns the zero time if there is none.
 //
-// A tick that another host is catching up on is returned too, so that this host does not run a later tick first.
+// A tick that another host is catching up on is returned too, so that this host does not run a
+// later tick first.
 func (l ledger) owedBetween(after, before time.Time) time.Time {
 	for _, s := range l.stretches {
 		if s.Fate == backends.TickPaused || !s.Last.After(after) {
@@ -55,16 +57,17 @@ func (l ledger) owedBetween(after, before time.Time) time.Time {
 	return time.Time{}
 }
 
-// runsOnTime reports whether tick has a run in progress that started before the next tick was due. That is an ordinary
-// scheduled run rather than a catch-up run, so later ticks need not wait for it if --slots allows concurrent runs.
+// runsOnTime reports whether tick has a run in progress that started before the next tick was due.
+// That is an ordinary scheduled run rather than a catch-up run, so later ticks need not wait for it
+// if --slots allows concurrent runs.
 func (l ledger) runsOnTime(tick time.Time) bool {
 	return slices.ContainsFunc(l.key.Running(), func(s backends.State) bool {
 		return s.RunID == tick.UTC().Format(time.RFC3339) && s.AcquiredAt.Before(l.cron.After(tick))
 	})
 }
 
-// fateOf returns the state that the store reports for an unfinished tick, such as backends.TickRunning. It returns "" if the
-// tick has finished or is unknown to the store.
+// fateOf returns the state that the store reports for an unfinished tick, such as
+// backends.TickRunning. It returns "" if the tick has finished or is unknown to the store.
 func (l ledger) fateOf(tick time.Time) backends.Fate {
 	if i := slices.IndexFunc(l.stretches, func(s backends.Stretch) bool { return s.Has(tick) }); i >= 0 {
 		return l.stretches[i].Fate
@@ -72,8 +75,8 @@ func (l ledger) fateOf(tick time.Time) backends.Fate {
 	return ""
 }
 
-// mayHaveFailed reports whether the run scheduled at tick may have ended without success. If it returns false, the caller
-// need not query the store to find out.
+// mayHaveFailed reports whether the run scheduled at tick may have ended without success. If it
+// returns false, the caller need not query the store to find out.
 func (l ledger) mayHaveFailed(tick time.Time) bool {
 	open := l.fateOf(tick) != "" || tick.After(l.key.At) || l.neverRan()
 
@@ -83,15 +86,15 @@ func (l ledger) mayHaveFailed(tick time.Time) bool {
 	return !open && !succeeded
 }
 
-// neverRan reports whether the store shows that the job has never started. It also returns true if `lockrun forget` has
-// erased all of the job's runs.
+// neverRan reports whether the store shows that the job has never started. It also returns true if
+// `lockrun forget` has erased all of the job's runs.
 func (l ledger) neverRan() bool {
 	started := func(r backends.Record) bool { return r.Outcome.Started() && !health.IsMark(&r) }
 	return l.key != nil && len(health.OwnRuns(l.key)) == 0 && !slices.ContainsFunc(l.key.Recent, started)
 }
 
-// predates reports whether tick was due before the job began to use its current schedule, as far as the store knows. It
-// returns false if the store is unavailable.
+// predates reports whether tick was due before the job began to use its current schedule, as far as
+// the store knows. It returns false if the store is unavailable.
 func (l ledger) predates(tick time.Time) bool {
 	if l.key == nil {
 		return false
@@ -101,18 +104,19 @@ func (l ledger) predates(tick time.Time) bool {
 		return s.Since.Before(tick) && schedule.SameTicks(s.Schedule, s.Zone, l.expr, l.zone)
 	}
 	ranBefore := func(r backends.Record) bool {
-		// Search the run history for the schedule too. l.key.Schedules may be incomplete, because lockrun 1.0.0 removes a
-		// schedule from that list when another schedule replaces it.
+		// Search the run history for the schedule too. l.key.Schedules may be incomplete, because
+		// lockrun 1.0.0 removes a schedule from that list when another schedule replaces it.
 		return r.Schedule != "" && r.StartedAt.Before(tick) && schedule.SameTicks(r.Schedule, cmp.Or(r.Zone, l.zone), l.expr, l.zone)
 	}
 
 	return !slices.ContainsFunc(l.key.Schedules, seen) && !slices.ContainsFunc(l.key.Recent, ranBefore)
 }
 
-// excused reports whether tick should be skipped because it was due during a pause that had already ended when this
-// invocation began, at `start`.
+// excused reports whether tick should be skipped because it was due during a pause that had already
+// ended when this invocation began, at `start`.
 //
-// An invocation that began during the pause may wait for the pause to end and then run the tick, like any other run.
+// An invocation that began during the pause may wait for the pause to end and then run the tick,
+// like any other run.
 func (l ledger) excused(tick, start time.Time) bool {
 	if l.fateOf(tick) != backends.TickPaused || health.PauseOf(l.key) != nil {
 		return false

@@ -19,8 +19,9 @@ const (
 	// AbandonTime is the timeout for cleaning up after a cancelled lease request.
 	AbandonTime = time.Second
 
-	// quickAbandon is the timeout for cleaning up after a failed lease request. It is short so that, when the store is
-	// unavailable, the run exits no more than a second after --backend-timeout expires.
+	// quickAbandon is the timeout for cleaning up after a failed lease request. It is short so
+	// that, when the store is unavailable, the run exits no more than a second after
+	// --backend-timeout expires.
 	quickAbandon = 600 * time.Millisecond
 )
 
@@ -30,11 +31,12 @@ type Answer struct {
 	Waited time.Duration // set even if Acquire returns an error
 }
 
-// Acquire requests a lease from store. If the key is busy or the store is unavailable, Acquire waits for as long as o
-// allows.
+// Acquire requests a lease from store. If the key is busy or the store is unavailable, Acquire
+// waits for as long as o allows.
 //
-// An error means either that the store refused the lease, or that the request failed. A failed or cancelled request may
-// still have created a lease, so Acquire tries to release that lease before it returns the error.
+// An error means either that the store refused the lease, or that the request failed. A failed or
+// cancelled request may still have created a lease, so Acquire tries to release that lease before
+// it returns the error.
 func Acquire(ctx context.Context, store core.Backend, req backends.Request, o Options) (Answer, error) {
 	if err := ctx.Err(); err != nil {
 		return Answer{}, err
@@ -54,8 +56,8 @@ func Acquire(ctx context.Context, store core.Backend, req backends.Request, o Op
 	return answer, err
 }
 
-// acquirer holds the state of one call to Acquire, and implements the operation interface. It sends the lease requests,
-// while the embedded waiter decides when to wait, retry or give up.
+// acquirer holds the state of one call to Acquire, and implements the operation interface. It sends
+// the lease requests, while the embedded waiter decides when to wait, retry or give up.
 type acquirer struct {
 	*waiter
 	store core.Backend
@@ -77,8 +79,8 @@ func (a *acquirer) acquire(ctx context.Context) (Answer, error) {
 	return Answer{Lease: a.lease, Waited: a.req.Waited}, err
 }
 
-// ask retries the lease request until the store responds or ctx ends. Every try uses the same owner ID, so a retry recognises
-// a lease that was granted to an earlier try whose response was lost.
+// ask retries the lease request until the store responds or ctx ends. Every try uses the same owner
+// ID, so a retry recognises a lease that was granted to an earlier try whose response was lost.
 func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	a.req.Last, a.req.Waited = step.Last, max(a.req.Waited, step.Waited)
 	a.req.Caution = a.caution() // a.try sets this too, but is not called if another store blocks the run
@@ -95,7 +97,8 @@ func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	return waiting.Answer{Err: err, Caution: a.req.Caution}
 }
 
-// try sends one lease request. It returns an error if the lease expired before the response arrived.
+// try sends one lease request. It returns an error if the lease expired before the response
+// arrived.
 func (a *acquirer) try(ctx context.Context) error {
 	a.req.Caution = a.caution()
 	if a.req.Caution.Unordered { // the store derives the run's queue position from Waited
@@ -105,9 +108,9 @@ func (a *acquirer) try(ctx context.Context) error {
 	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
 	lease, err := a.store.Acquire(ctx, a.request(a.req))
 
-	// The TTL counts from sentAt, so slow DNS lookups can leave a newly granted lease with too little time to start the job.
-	// If the lookups took more than a third of the TTL, restart the TTL by acquiring the same lease again over the
-	// connection that is now open.
+	// The TTL counts from sentAt, so slow DNS lookups can leave a newly granted lease with too
+	// little time to start the job. If the lookups took more than a third of the TTL, restart the
+	// TTL by acquiring the same lease again over the connection that is now open.
 	if err == nil && dial.AllowanceUsed(ctx)-usedBefore > lease.Grant().TTL/3 {
 		sentAt = a.Now()
 		lease, err = a.store.Acquire(ctx, a.request(a.req))
@@ -128,8 +131,8 @@ func (a *acquirer) try(ctx context.Context) error {
 	return nil
 }
 
-// queue blocks in the key's wait queue until it is worth requesting the lease again, or until ctx ends. answer.Err is set
-// only if the store failed.
+// queue blocks in the key's wait queue until it is worth requesting the lease again, or until ctx
+// ends. answer.Err is set only if the store failed.
 func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting.Answer) {
 	req := a.request(a.req)
 	req.Caution, req.Waited = step.Caution, step.Waited
@@ -150,19 +153,19 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 	return answer
 }
 
-// enterReserve is called before a long sleep by a standby that is "in reserve": one that polls the key occasionally
-// instead of joining the key's queue.
+// enterReserve is called before a long sleep by a standby that is "in reserve": one that polls the
+// key occasionally instead of joining the key's queue.
 //
-// An outage during the sleep would go unnoticed, so the run discards its record of how long the store has been
-// continuously reachable.
+// An outage during the sleep would go unnoticed, so the run discards its record of how long the
+// store has been continuously reachable.
 func (a *acquirer) enterReserve() {
 	a.contact.update((*waiting.Contact).StopObserving)
 	a.inReserve.Store(true)
 	a.disconnectInReserve()
 }
 
-// disconnectInReserve closes idle connections if the run is a reserve standby. Such a run only polls the store
-// occasionally, and needs no connection between polls.
+// disconnectInReserve closes idle connections if the run is a reserve standby. Such a run only
+// polls the store occasionally, and needs no connection between polls.
 func (a *acquirer) disconnectInReserve() {
 	if !a.inReserve.Load() {
 		return
@@ -194,11 +197,13 @@ func (a *acquirer) reportWait(ctx context.Context, req backends.Request) {
 
 func (a *acquirer) lastSeen() *backends.HeldError { return a.store.LastSeen(a.req) }
 
-// leave removes the run's queue entry and releases its leases. Errors are ignored, because both expire on their own.
+// leave removes the run's queue entry and releases its leases. Errors are ignored, because both
+// expire on their own.
 func (a *acquirer) leave() { _ = abandon(a.store, a.req, quickAbandon) }
 
-// giveUp cleans up when the run stops waiting because of the error `why`. If the store refused the lease, giveUp records the
-// refusal in the history. Nothing is recorded on a host that an operator has drained for maintenance.
+// giveUp cleans up when the run stops waiting because of the error `why`. If the store refused the
+// lease, giveUp records the refusal in the history. Nothing is recorded on a host that an operator
+// has drained for maintenance.
 func (a *acquirer) giveUp(why error) {
 	if isUnanswered(why) {
 		_ = abandon(a.store, a.req, min(quickAbandon, a.timeout())) // if this fails too, the lease expires
@@ -215,8 +220,9 @@ func (a *acquirer) giveUp(why error) {
 	})
 }
 
-// withdraw cleans up after the run is cancelled: it removes the run from the key's wait queue, and releases any lease. If
-// the run was waiting for the key, withdraw also records the interruption in the history.
+// withdraw cleans up after the run is cancelled: it removes the run from the key's wait queue, and
+// releases any lease. If the run was waiting for the key, withdraw also records the interruption in
+// the history.
 func (a *acquirer) withdraw() error {
 	ctx, cancel := context.WithTimeout(context.Background(), AbandonTime)
 	defer cancel()
@@ -246,7 +252,8 @@ func probe(ctx context.Context, store core.Backend, req core.Request, limit time
 	return err
 }
 
-// abandon releases any lease and queue entry that req may have created, even if no response was received.
+// abandon releases any lease and queue entry that req may have created, even if no response was
+// received.
 func abandon(store core.Backend, req backends.Request, limit time.Duration) error {
 	_, err := Retry(context.Background(), limit, func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, store.Abandon(ctx, req)
@@ -257,7 +264,8 @@ func abandon(store core.Backend, req backends.Request, limit time.Duration) erro
 	return nil
 }
 
-// AbandonError means that an unused lease could not be released, and may block the key until it expires.
+// AbandonError means that an unused lease could not be released, and may block the key until it
+// expires.
 type AbandonError struct{ Err error }
 
 func (e AbandonError) Error() string { return e.Err.Error() }

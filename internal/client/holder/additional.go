@@ -23,7 +23,8 @@ type Key struct {
 	Slots int // how many runs may hold the key concurrently
 }
 
-// CheckKeys validates a run's additional keys, and returns a *backends.UsageError if any is invalid. own is the run's own key.
+// CheckKeys validates a run's additional keys, and returns a *backends.UsageError if any is
+// invalid. own is the run's own key.
 func CheckKeys(own string, additional []Key) error {
 	if len(additional) > MaxKeys {
 		return &backends.UsageError{What: fmt.Sprintf("%d additional keys", len(additional)), Why: fmt.Sprintf("a run can hold up to %d", MaxKeys),
@@ -62,14 +63,15 @@ func Names(keys []Key) (names []string) {
 	return names
 }
 
-// AdditionalOwner returns the owner ID of a run's lease on an additional key. Each key needs a distinct ID, because a backend
-// distinguishes a process's requests by owner. The ID is derived from the run's owner ID, so that other processes can find all
-// of the run's leases.
+// AdditionalOwner returns the owner ID of a run's lease on an additional key. Each key needs a
+// distinct ID, because a backend distinguishes a process's requests by owner. The ID is derived
+// from the run's owner ID, so that other processes can find all of the run's leases.
 func AdditionalOwner(owner, key string) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(owner+"\n"+key)))
 }
 
-// additionalKey wraps a store, and translates requests for the run's own key into requests for one additional key.
+// additionalKey wraps a store, and translates requests for the run's own key into requests for one
+// additional key.
 type additionalKey struct {
 	core.Backend
 	key Key
@@ -98,11 +100,12 @@ func (k additionalKey) fullRequest(r core.Request) core.Request {
 	return r
 }
 
-// refusalFor marks the refusal err as transient if r has a run id and is blocked only by an earlier run in the queue.
-// The caller then retries instead of skipping the job, because if the earlier run is dead, the work for that run id
-// might otherwise never be done.
+// refusalFor marks the refusal err as transient if r has a run id and is blocked only by an earlier
+// run in the queue. The caller then retries instead of skipping the job, because if the earlier run
+// is dead, the work for that run id might otherwise never be done.
 //
-// The store already applies this rule to the job's own key. refusalFor extends the rule to additional keys.
+// The store already applies this rule to the job's own key. refusalFor extends the rule to
+// additional keys.
 func refusalFor(r core.Request, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && r.RunID != "" {
 		held.Transient = held.Transient || refusal.Of(held).Kind == refusal.Waiter
@@ -165,9 +168,9 @@ func nameLoss(key string, err error) error {
 
 // Release releases the lease on an additional key (--with).
 //
-// Such a key has no history, so the store cannot tell a retry of a successful release from the release of a lost lease,
-// and returns ErrLost for both. Release therefore ignores ErrLost. The caller, leases.Release, detects a real loss by
-// renewing the lease first.
+// Such a key has no history, so the store cannot tell a retry of a successful release from the
+// release of a lost lease, and returns ErrLost for both. Release therefore ignores ErrLost. The
+// caller, leases.Release, detects a real loss by renewing the lease first.
 func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	end.Output, end.At = "", nil
 
@@ -177,12 +180,12 @@ func (l additionalLease) Release(ctx context.Context, end backends.End) error {
 	return nil
 }
 
-// Report releases the lease on an additional key when the job has ended. If an operator has forcibly unlocked the key,
-// Report returns an error that names the key.
+// Report releases the lease on an additional key when the job has ended. If an operator has
+// forcibly unlocked the key, Report returns an error that names the key.
 //
-// Report returns an empty Receipt, because the store sets Receipt.Gone both if the lease was lost and if this call
-// repeats a successful release. To detect a lost lease, the caller (leases.Report) renews the lease before releasing
-// it.
+// Report returns an empty Receipt, because the store sets Receipt.Gone both if the lease was lost
+// and if this call repeats a successful release. To detect a lost lease, the caller (leases.Report)
+// renews the lease before releasing it.
 func (l additionalLease) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	end.Output, end.At = "", nil
 

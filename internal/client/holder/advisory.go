@@ -14,13 +14,16 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// Advisory makes a store optional: the store can still refuse a run, for example because the key is held, but if it is
-// unavailable the run continues without it. Use [Combine] to join the result to the required stores.
+// Advisory makes a store optional: the store can still refuse a run, for example because the key is
+// held, but if it is unavailable the run continues without it. Use [Combine] to join the result to
+// the required stores.
 //
-// Advisory is used for the fallback store while the main store is available. The run still tries to lock the fallback
-// store, to avoid overlapping with a host that cannot reach the main store and locks only the fallback.
+// Advisory is used for the fallback store while the main store is available. The run still tries to
+// lock the fallback store, to avoid overlapping with a host that cannot reach the main store and
+// locks only the fallback.
 //
-// note is prepended to the reason in each run record. onFailure is called the first time that the store fails.
+// note is prepended to the reason in each run record. onFailure is called the first time that the
+// store fails.
 func Advisory(store core.Backend, note string, onFailure func(error)) core.Backend {
 	return &advisory{Backend: store, note: note, onFailure: onFailure}
 }
@@ -32,11 +35,12 @@ type advisory struct {
 	reported  sync.Once
 }
 
-// advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store, even if a slow main
-// store has used up the timeout. Otherwise the job would start without that lease, and could overlap with a run that
-// holds a lease only in the fallback store.
+// advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store,
+// even if a slow main store has used up the timeout. Otherwise the job would start without that
+// lease, and could overlap with a run that holds a lease only in the fallback store.
 //
-// About half of the time is for the request itself. The rest is for renewing the run's other leases afterwards.
+// About half of the time is for the request itself. The rest is for renewing the run's other leases
+// afterwards.
 const advisoryTime = 2500 * time.Millisecond
 
 func isAdvisory(store core.Backend) bool {
@@ -54,7 +58,8 @@ func hasAdvisoryPart(l core.Lease) bool {
 	return false
 }
 
-// withAtLeast extends the deadline of ctx so that at least d remains. A cancellation of ctx still applies.
+// withAtLeast extends the deadline of ctx so that at least d remains. A cancellation of ctx still
+// applies.
 func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {
 	if deadline, limited := ctx.Deadline(); !limited || time.Until(deadline) >= d {
 		return ctx, func() {}
@@ -69,11 +74,11 @@ func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context
 	return extended, func() { stop(); cancel() }
 }
 
-// try sends a request to the optional (advisory) store. The request gets half of the time remaining in ctx, which leaves the
-// other half for the required stores.
+// try sends a request to the optional (advisory) store. The request gets half of the time remaining
+// in ctx, which leaves the other half for the required stores.
 func (a *advisory) try(ctx context.Context, request func(context.Context) error) {
-	// Do not extend the timeout for slow DNS lookups, because the run's leases in the other stores could expire in the
-	// meantime.
+	// Do not extend the timeout for slow DNS lookups, because the run's leases in the other stores
+	// could expire in the meantime.
 	half, cancel := share(dial.LimitAllowance(ctx, 0), 2)
 	defer cancel()
 
@@ -109,8 +114,8 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 	return advisoryLease{Lease: core.LeaseOf(granted), store: a}, nil
 }
 
-// Probe and LastSeen always return nil, as if the key were free. If the key is held in this store, the run finds out
-// only when it calls Acquire.
+// Probe and LastSeen always return nil, as if the key were free. If the key is held in this store,
+// the run finds out only when it calls Acquire.
 func (a *advisory) Probe(context.Context, core.Request) error     { return nil }
 func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
 
@@ -119,7 +124,8 @@ func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
 	return nil
 }
 
-// advisoryLease is a lease from an optional store. Its methods suppress errors, so losing this lease never stops the job.
+// advisoryLease is a lease from an optional store. Its methods suppress errors, so losing this
+// lease never stops the job.
 type advisoryLease struct {
 	core.Lease
 	store *advisory
@@ -143,14 +149,15 @@ func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Du
 	return core.Receipt{Repeated: receipt.Repeated}, nil
 }
 
-// noted returns end with a.note prepended to its Reason. The note explains to readers of the history why the run used this
-// store.
+// noted returns end with a.note prepended to its Reason. The note explains to readers of the
+// history why the run used this store.
 func (a *advisory) noted(end backends.End) backends.End {
 	end.Reason = strings.TrimSuffix(a.note+"; "+end.Reason, "; ")
 	return end
 }
 
-// noLease is a placeholder lease. It lets a run continue when an optional store does not respond to the lease request.
+// noLease is a placeholder lease. It lets a run continue when an optional store does not respond to
+// the lease request.
 type noLease struct {
 	store *advisory
 	req   backends.Request
@@ -167,7 +174,8 @@ func (noLease) Renew(context.Context, time.Duration) error { return nil }
 func (noLease) StopRequested(context.Context) bool         { return false }
 func (noLease) AwaitStop(context.Context) (string, error)  { return "", errors.ErrUnsupported }
 
-// Release cleans up after a lease request that got no response, because the store may have granted the lease anyway.
+// Release cleans up after a lease request that got no response, because the store may have granted
+// the lease anyway.
 func (l noLease) Release(ctx context.Context, _ backends.End) error {
 	return l.store.Abandon(ctx, l.req)
 }

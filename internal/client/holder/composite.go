@@ -15,15 +15,18 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// composite holds the logic for a run that needs more than one lease: one in each store (stores.go), or one on each key
-// (keys.go). Each store or key is called a part. The run acquires the leases of all parts, or of none.
+// composite holds the logic for a run that needs more than one lease: one in each store
+// (stores.go), or one on each key (keys.go). Each store or key is called a part. The run acquires
+// the leases of all parts, or of none.
 //
-// Until all parts have granted their leases, the job might not start, so the leases are marked as provisional. A provisional
-// lease has a short TTL in case this host dies, and a competing run that finds one retries instead of skipping the job. When
-// all leases have been granted, a renewal turns them into normal leases. If one is refused, the others are released, so a
-// run never holds one lease while it waits for another.
+// Until all parts have granted their leases, the job might not start, so the leases are marked as
+// provisional. A provisional lease has a short TTL in case this host dies, and a competing run that
+// finds one retries instead of skipping the job. When all leases have been granted, a renewal turns
+// them into normal leases. If one is refused, the others are released, so a run never holds one
+// lease while it waits for another.
 //
-// The fencing token, status and history come from parts[0]. Only one run may use a value of this type at a time.
+// The fencing token, status and history come from parts[0]. Only one run may use a value of this
+// type at a time.
 type composite struct {
 	core.Backend // parts[0]
 	parts        []core.Backend
@@ -31,7 +34,8 @@ type composite struct {
 	refuser      atomic.Int32 // the index of the part that was refused most recently
 }
 
-// share returns a context with 1/n of the time remaining in ctx, so that an unresponsive store leaves time for the others.
+// share returns a context with 1/n of the time remaining in ctx, so that an unresponsive store
+// leaves time for the others.
 func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -40,8 +44,8 @@ func share(ctx context.Context, n int) (context.Context, context.CancelFunc) {
 	return dial.WithTimeout(ctx, time.Until(deadline)/time.Duration(n))
 }
 
-// provisionalTTL returns the initial TTL to use when a run needs several leases. The TTL is just long enough to keep
-// one lease valid while the run acquires the rest.
+// provisionalTTL returns the initial TTL to use when a run needs several leases. The TTL is just
+// long enough to keep one lease valid while the run acquires the rest.
 func provisionalTTL(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -63,9 +67,9 @@ func concurrently(n int, do func(i int) error) []error {
 	return errs
 }
 
-// releaseEach releases a run's n leases by calling `do` with each index, and returns the errors by index. Unless
-// concurrent is true, it releases them in reverse order of acquisition, so that a waiting run that acquires the first
-// lease finds the others already free.
+// releaseEach releases a run's n leases by calling `do` with each index, and returns the errors by
+// index. Unless concurrent is true, it releases them in reverse order of acquisition, so that a
+// waiting run that acquires the first lease finds the others already free.
 func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx context.Context, i int) error) []error {
 	if concurrent {
 		return concurrently(n, func(i int) error { return do(ctx, i) })
@@ -82,8 +86,9 @@ func releaseEach(ctx context.Context, n int, concurrent bool, do func(ctx contex
 
 // confirm completes an acquisition by combining the granted leases into one.
 //
-// The leases in granted[:provisional] were acquired with a short TTL, so confirm renews them to the full TTL. If one
-// has already expired, confirm returns an error, and the caller must retry the acquisition.
+// The leases in granted[:provisional] were acquired with a short TTL, so confirm renews them to the
+// full TTL. If one has already expired, confirm returns an error, and the caller must retry the
+// acquisition.
 func (c *composite) confirm(ctx context.Context, r backends.Request, granted []core.Lease, provisional int) (backends.Lease, error) {
 	held := &leases{concurrent: c.concurrent}
 	for i, lease := range granted {
@@ -118,17 +123,17 @@ func (c *composite) confirm(ctx context.Context, r backends.Request, granted []c
 	return held, nil
 }
 
-// refused handles a refusal from c.parts[i], one of the run's stores or keys. It releases the run's other leases, and
-// saves i so that Wait can wait in the queue of the part that refused. If the run gives up instead, the refusal is
-// recorded in c.parts[0], which holds the job's history.
+// refused handles a refusal from c.parts[i], one of the run's stores or keys. It releases the run's
+// other leases, and saves i so that Wait can wait in the queue of the part that refused. If the run
+// gives up instead, the refusal is recorded in c.parts[0], which holds the job's history.
 func (c *composite) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
 	c.refuser.Store(int32(i))
 
 	others := &composite{parts: slices.Delete(slices.Clone(c.parts), i, i+1), concurrent: c.concurrent}
 	_ = abandon(others, r, quickAbandon) // if this fails, the provisional leases expire
 
-	// If the run is giving up, record the refusal in the job's history. Invalid requests are not recorded, and neither are
-	// runs on a host that is drained for maintenance.
+	// If the run is giving up, record the refusal in the job's history. Invalid requests are not
+	// recorded, and neither are runs on a host that is drained for maintenance.
 	recordable := !backends.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
 	if i > 0 && endsRun(r, refusal) && recordable {
 		_ = c.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
@@ -136,8 +141,8 @@ func (c *composite) refused(ctx context.Context, r backends.Request, i int, refu
 	return refusal
 }
 
-// endsRun reports whether the run must give up after the store has refused the request r. It must if the refusal is
-// permanent, or if the key is busy and r was the run's last try.
+// endsRun reports whether the run must give up after the store has refused the request r. It must
+// if the refusal is permanent, or if the key is busy and r was the run's last try.
 func endsRun(r backends.Request, refusal error) bool {
 	kind := waiting.KindOf(refusal)
 	return kind == waiting.Final || (kind == waiting.Taken && r.Last)

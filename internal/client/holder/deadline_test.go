@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
-// The outage lengths are those in docs/choosing.md. The worst moment for an outage to begin is just before a heartbeat.
+// The outage lengths are those in docs/choosing.md. The worst moment for an outage to begin is just
+// before a heartbeat.
 func TestAJobSurvivesTheDocumentedOutageAtTheWorstMoment(t *testing.T) {
 	const s = time.Second
 

@@ -1,8 +1,10 @@
-// Package holder implements the client side of a lease. It acquires, renews and releases the lease on one or more
-// stores, and tracks how long the lease is valid. It is shared by the lockrun CLI and the Go API in package lock.
+// Package holder implements the client side of a lease. It acquires, renews and releases the lease
+// on one or more stores, and tracks how long the lease is valid. It is shared by the lockrun CLI
+// and the Go API in package lock.
 //
-// The package does not deal with flags, messages or processes, and never stops the job. It publishes [Deadlines], which the
-// caller enforces independently, so that a slow store cannot delay stopping the job.
+// The package does not deal with flags, messages or processes, and never stops the job. It
+// publishes [Deadlines], which the caller enforces independently, so that a slow store cannot delay
+// stopping the job.
 package holder
 
 import (
@@ -23,8 +25,8 @@ import (
 // Forever is the duration that means "wait indefinitely".
 const Forever = waiting.Forever
 
-// Options configure how a lease is acquired and renewed. The zero value does not wait, and derives Heartbeat and
-// Grace from the TTL.
+// Options configure how a lease is acquired and renewed. The zero value does not wait, and derives
+// Heartbeat and Grace from the TTL.
 type Options struct {
 	Wait    time.Duration // how long to wait for a key that is held or paused
 	Standby time.Duration // how long to wait if the holder has the same run id
@@ -34,21 +36,23 @@ type Options struct {
 	Heartbeat time.Duration
 	Grace     time.Duration // how long the job has to stop before it is killed
 
-	// CatchUp is the value of --catch-up: how far back a later run looks for ticks that did not complete. It also
-	// extends the time for which [Lease.Release] retries writing the job's result, because a later run that finds no
-	// result could repeat the job.
+	// CatchUp is the value of --catch-up: how far back a later run looks for ticks that did not
+	// complete. It also extends the time for which [Lease.Release] retries writing the job's
+	// result, because a later run that finds no result could repeat the job.
 	CatchUp time.Duration
 
 	// Timeout limits one store request, including its retries. Zero selects the default.
 	//
-	// Releasing a lease can be retried for longer, because another host might rerun the job if its result is missing.
-	// This applies only if Standby or CatchUp is set, or if Timeout is zero.
+	// Releasing a lease can be retried for longer, because another host might rerun the job if its
+	// result is missing. This applies only if Standby or CatchUp is set, or if Timeout is zero.
 	Timeout time.Duration
 
-	// Spent is the part of Timeout that the run has already used to read the store's clock or history.
+	// Spent is the part of Timeout that the run has already used to read the store's clock or
+	// history.
 	Spent time.Duration
 
-	// OnTerminal means that the run is interactive, so configuration errors are reported immediately instead of being retried.
+	// OnTerminal means that the run is interactive, so configuration errors are reported
+	// immediately instead of being retried.
 	OnTerminal bool
 
 	// OnWait is called when a wait begins, and then every minute. It may be nil.
@@ -61,16 +65,16 @@ type Options struct {
 	OnFront, OnFree func()
 	OnCrash         func(backends.Record)
 
-	// Continues is true if the caller will start the job even when the store is unavailable (--on-unavailable run or
-	// fallback).
+	// Continues is true if the caller will start the job even when the store is unavailable
+	// (--on-unavailable run or fallback).
 	//
-	// Even then, an outage does not let the run bypass a lease or pause that was already blocking it. Acquire waits
-	// until that lease or pause is due to expire. If the run may not wait that long, Acquire returns
-	// waiting.ErrLastSeen, and the job must not start.
+	// Even then, an outage does not let the run bypass a lease or pause that was already blocking
+	// it. Acquire waits until that lease or pause is due to expire. If the run may not wait that
+	// long, Acquire returns waiting.ErrLastSeen, and the job must not start.
 	Continues bool
 
-	// Others lists the job's stores except the first. Before every lease request, [Veto] checks them for a pause or an
-	// earlier success of the run id.
+	// Others lists the job's stores except the first. Before every lease request, [Veto] checks
+	// them for a pause or an earlier success of the run id.
 	Others []core.Backend
 
 	// Clock is the time source for deadlines. The default is the boot clock.
@@ -105,8 +109,8 @@ func (o Options) request(r backends.Request) core.Request {
 // ErrNoAnswer means that a call to a store did not return.
 var ErrNoAnswer = errors.New("the store did not respond in time")
 
-// Call calls f, and returns soon after ctx has ended or the limit has passed, even if a client library hangs. A panic becomes
-// an error.
+// Call calls f, and returns soon after ctx has ended or the limit has passed, even if a client
+// library hangs. A panic becomes an error.
 func Call[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := dial.WithTimeout(ctx, limit)
 	defer cancel()
@@ -125,8 +129,9 @@ func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Conte
 	})
 }
 
-// retryAnyError is like Retry, but also retries errors that are classified as permanent, once a second. Use it after a lease
-// has been granted: the configuration is then known to work, so any error may be temporary.
+// retryAnyError is like Retry, but also retries errors that are classified as permanent, once a
+// second. Use it after a lease has been granted: the configuration is then known to work, so any
+// error may be temporary.
 func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	return Call(ctx, limit, func(ctx context.Context) (value T, why error) {
 		for {
@@ -145,8 +150,8 @@ func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(conte
 	})
 }
 
-// detached calls f in a goroutine and returns its result. After ctx ends, it waits up to slack longer before returning
-// ErrNoAnswer, because f's own error is usually more informative.
+// detached calls f in a goroutine and returns its result. After ctx ends, it waits up to slack
+// longer before returning ErrNoAnswer, because f's own error is usually more informative.
 func detached[T any](ctx context.Context, slack time.Duration, f func(context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -175,8 +180,9 @@ func detached[T any](ctx context.Context, slack time.Duration, f func(context.Co
 	}
 }
 
-// growStack grows a new goroutine's stack to the size that a request needs. Otherwise the runtime would double the stack three
-// times during the request, which takes an eighth of a short run's time.
+// growStack grows a new goroutine's stack to the size that a request needs. Otherwise the runtime
+// would double the stack three times during the request, which takes an eighth of a short run's
+// time.
 //
 //go:noinline
 func growStack() {

@@ -14,19 +14,22 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// This file lets a run lock additional keys, such as a key for a shared database, together with the job's own key. The tick,
-// the attempt count and the history are stored only under the job's own key.
+// This file lets a run lock additional keys, such as a key for a shared database, together with the
+// job's own key. The tick, the attempt count and the history are stored only under the job's own
+// key.
 //
-// All keys are requested concurrently, so their order does not matter, and an additional key adds no round trip. If one key
-// is busy, the run releases the others and waits in the busy key's queue. A waiting run therefore holds no lease, which
-// prevents deadlocks and leaves the free keys available to other runs.
+// All keys are requested concurrently, so their order does not matter, and an additional key adds
+// no round trip. If one key is busy, the run releases the others and waits in the busy key's queue.
+// A waiting run therefore holds no lease, which prevents deadlocks and leaves the free keys
+// available to other runs.
 //
-// Runs that need the same keys start in FIFO order. A run receives a sequence number (its ticket) when it first waits, and
-// that number determines its position in every key's queue. When the run moves from one queue to another, it joins the new
-// queue before leaving the old one, so that a later run cannot overtake it.
+// Runs that need the same keys start in FIFO order. A run receives a sequence number (its ticket)
+// when it first waits, and that number determines its position in every key's queue. When the run
+// moves from one queue to another, it joins the new queue before leaving the old one, so that a
+// later run cannot overtake it.
 
-// keys is a backend that locks several keys for one run. parts[0] locks the job's own key, and each further element locks
-// one additional key.
+// keys is a backend that locks several keys for one run. parts[0] locks the job's own key, and each
+// further element locks one additional key.
 type keys struct {
 	composite
 
@@ -51,15 +54,16 @@ func withKeys(store core.Backend, additional []Key) core.Backend {
 	return k
 }
 
-// Acquire requests all keys concurrently. After a store failure, the caller must retry or call Abandon.
+// Acquire requests all keys concurrently. After a store failure, the caller must retry or call
+// Abandon.
 func (k *keys) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	r.Ticket = k.ticket.Load()
 
 	part := r
 	part.Provisional = provisionalTTL(ctx)
 
-	// On a retry, check that all keys are free before acquiring any. Otherwise two runs could livelock by each
-	// acquiring some of the keys.
+	// On a retry, check that all keys are free before acquiring any. Otherwise two runs could
+	// livelock by each acquiring some of the keys.
 	if k.askedBefore.Swap(true) {
 		if i, answers := k.probeFirst(ctx, part); answers[i] != nil {
 			return nil, k.refusedAt(ctx, r.Request, i, answers)
@@ -84,11 +88,11 @@ func (k *keys) Acquire(ctx context.Context, r core.Request) (backends.Lease, err
 	return k.confirm(ctx, r.Request, granted, len(granted))
 }
 
-// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns an index i and one error
-// per key. If error i is nil, nothing blocks the run; otherwise key i does.
+// probeFirst checks whether all of the run's keys are free, using read-only probes. It returns an
+// index i and one error per key. If error i is nil, nothing blocks the run; otherwise key i does.
 //
-// A probe neither keeps the run in a queue nor records a refusal when the run gives up. If key i is busy, probeFirst
-// therefore follows the probe with a real lease request for that key.
+// A probe neither keeps the run in a queue nor records a refusal when the run gives up. If key i is
+// busy, probeFirst therefore follows the probe with a real lease request for that key.
 func (k *keys) probeFirst(ctx context.Context, r core.Request) (int, []error) {
 	answers := k.probe(ctx, r)
 
@@ -102,16 +106,18 @@ func (k *keys) probeFirst(ctx context.Context, r core.Request) (int, []error) {
 	return i, answers
 }
 
-// obstacle chooses which error to report when a run has requested several keys. answers has one result per key. obstacle
-// returns the chosen error and its index, or a nil error if all keys are free.
+// obstacle chooses which error to report when a run has requested several keys. answers has one
+// result per key. obstacle returns the chosen error and its index, or a nil error if all keys are
+// free.
 func obstacle(r backends.Request, answers []error) (int, error) {
 	markLeaving(r, answers)
 
-	// If the job's own key (index 0) was refused, return that refusal, because only that key shows whether the tick is
-	// already done or running.
+	// If the job's own key (index 0) was refused, return that refusal, because only that key shows
+	// whether the tick is already done or running.
 	//
-	// The exception is a run with --replace, which would react to that refusal by stopping the key's holder. That must
-	// not happen while another key still blocks the run, so errors from the other keys take priority.
+	// The exception is a run with --replace, which would react to that refusal by stopping the
+	// key's holder. That must not happen while another key still blocks the run, so errors from the
+	// other keys take priority.
 	own := waiting.KindOf(answers[0])
 	mayStopHolder := r.Replace && !endsRun(r, answers[0])
 	if own != waiting.Granted && own != waiting.Unanswered && !mayStopHolder {
@@ -130,11 +136,13 @@ func obstacle(r backends.Request, answers []error) (int, error) {
 	return i, answers[i]
 }
 
-// markLeaving makes the run retry if a --with key is held but about to be released, by marking that key's error as
-// transient. answers holds the result of probing or acquiring each key, starting with the job's own key.
+// markLeaving makes the run retry if a --with key is held but about to be released, by marking that
+// key's error as transient. answers holds the result of probing or acquiring each key, starting
+// with the job's own key.
 //
-// A key is about to be released if it is held by an earlier run of the same job, and that run is ending: either it has
-// already released the job's own key, or this run is stopping it with --replace.
+// A key is about to be released if it is held by an earlier run of the same job, and that run is
+// ending: either it has already released the job's own key, or this run is stopping it with
+// --replace.
 func markLeaving(r backends.Request, answers []error) {
 	ownKeyReleased := answers[0] == nil && r.Slots == 1
 	if !ownKeyReleased && !r.Replace {
@@ -149,8 +157,8 @@ func markLeaving(r backends.Request, answers []error) {
 	}
 }
 
-// refusedAt handles a failure to acquire key i, whose error is answers[i]. If the store refused the lease, the run
-// releases its other keys and, if it is going to wait, joins the queue for key i.
+// refusedAt handles a failure to acquire key i, whose error is answers[i]. If the store refused the
+// lease, the run releases its other keys and, if it is going to wait, joins the queue for key i.
 func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers []error) error {
 	err := answers[i]
 
@@ -174,8 +182,8 @@ func (k *keys) Wait(ctx context.Context, r core.Request) error {
 	return k.waitingAt().Wait(ctx, r)
 }
 
-// Probe checks whether all of the run's keys are free, without acquiring them. If the check fails for more than one
-// key, [obstacle] chooses which error to return.
+// Probe checks whether all of the run's keys are free, without acquiring them. If the check fails
+// for more than one key, [obstacle] chooses which error to return.
 func (k *keys) Probe(ctx context.Context, r core.Request) error {
 	r.Ticket = k.ticket.Load()
 
@@ -187,8 +195,9 @@ func (k *keys) probe(ctx context.Context, r core.Request) []error {
 	return concurrently(len(k.parts), func(i int) error { return k.parts[i].Probe(ctx, r) })
 }
 
-// Attach looks up an existing lease by key and fencing token, so that this process can renew or release a lease that a shell
-// script acquired with an earlier lockrun command. The returned lease also covers any additional keys acquired with it.
+// Attach looks up an existing lease by key and fencing token, so that this process can renew or
+// release a lease that a shell script acquired with an earlier lockrun command. The returned lease
+// also covers any additional keys acquired with it.
 func Attach(ctx context.Context, store core.Backend, key string, token int64) (core.Lease, error) {
 	attached, err := store.Attach(ctx, key, token)
 	if err != nil {

@@ -40,14 +40,15 @@ type Listener struct {
 	Stop      func(reason string)        // called on a stop request; renewals continue while the job stops
 }
 
-// Lease is a granted lease together with its state and deadlines. Its methods are safe for concurrent use.
+// Lease is a granted lease together with its state and deadlines. Its methods are safe for
+// concurrent use.
 type Lease struct {
 	backends.Grant
 	Timing  Timing
 	AskedAt time.Duration // when the request that acquired the lease was sent
 
-	// OnLateReport, if not nil, is called before Release retries recording the job's result. expired is true if the lease has
-	// expired by then. Set this field before calling Release.
+	// OnLateReport, if not nil, is called before Release retries recording the job's result.
+	// expired is true if the lease has expired by then. Set this field before calling Release.
 	OnLateReport func(err error, expired bool)
 
 	store    core.Backend
@@ -78,16 +79,19 @@ func newLease(store core.Backend, req backends.Request, granted core.Lease, sent
 	}
 }
 
-// Files returns any open files on which the lease depends, such as lock files. They must stay open while the lease is held.
+// Files returns any open files on which the lease depends, such as lock files. They must stay open
+// while the lease is held.
 func (l *Lease) Files() []*os.File { return l.granted.Files() }
 
-// Interrupted returns the record of the run id's previous attempt if that attempt was interrupted, and nil otherwise.
+// Interrupted returns the record of the run id's previous attempt if that attempt was interrupted,
+// and nil otherwise.
 func (l *Lease) Interrupted() *backends.Record { return l.granted.Interrupted() }
 
 // FailedRenewals counts the renewals that did not succeed.
 func (l *Lease) FailedRenewals() int { return int(l.failures.Load()) }
 
-// Deadlines returns the times at which the job must be stopped and the lease expires. Each renewal postpones them.
+// Deadlines returns the times at which the job must be stopped and the lease expires. Each renewal
+// postpones them.
 func (l *Lease) Deadlines() Deadlines { return l.Timing.Deadlines(l.lastSent()) }
 
 func (l *Lease) lastSent() time.Duration {
@@ -97,7 +101,8 @@ func (l *Lease) lastSent() time.Duration {
 	return l.sentAt
 }
 
-// State returns the lease's current state. An expired lease is reported as Lost, even if no renewal has failed yet.
+// State returns the lease's current state. An expired lease is reported as Lost, even if no renewal
+// has failed yet.
 func (l *Lease) State() State {
 	if l.options.Now() >= l.Deadlines().Expiry {
 		l.enter(Lost, errExpired)
@@ -109,13 +114,14 @@ func (l *Lease) State() State {
 	return l.state
 }
 
-// Overdue reports whether the lease has ended or is about to expire, in which case the job must stop or must not start.
+// Overdue reports whether the lease has ended or is about to expire, in which case the job must
+// stop or must not start.
 func (l *Lease) Overdue() bool {
 	return l.options.Now() >= l.Deadlines().Stop || l.State() >= Lost
 }
 
-// AwaitOverdue returns true as soon as the deadline for stopping the job has passed, or false if ctx ends first. It does
-// not contact the store.
+// AwaitOverdue returns true as soon as the deadline for stopping the job has passed, or false if
+// ctx ends first. It does not contact the store.
 func (l *Lease) AwaitOverdue(ctx context.Context) bool {
 	for !l.Overdue() {
 		if !l.sleepUntil(ctx, l.Deadlines().Stop, time.Second) {
@@ -136,12 +142,12 @@ func (l *Lease) Cause() error {
 	return l.cause
 }
 
-// Panicked reports whether the store client panicked while maintaining the lease. If so, do not use the store again, because
-// the panic may have left a mutex locked.
+// Panicked reports whether the store client panicked while maintaining the lease. If so, do not use
+// the store again, because the panic may have left a mutex locked.
 func (l *Lease) Panicked() bool { return panics.Is(l.Cause()) }
 
-// enter moves the lease to state s, and saves the error that caused the change. It does nothing if the lease is already
-// in a final state.
+// enter moves the lease to state s, and saves the error that caused the change. It does nothing if
+// the lease is already in a final state.
 func (l *Lease) enter(s State, cause error) {
 	l.mu.Lock()
 	was := l.state

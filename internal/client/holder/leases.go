@@ -16,14 +16,16 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// leases is a composite lease with one part per store or per key. If any part is lost, the whole lease is lost.
+// leases is a composite lease with one part per store or per key. If any part is lost, the whole
+// lease is lost.
 type leases struct {
 	all        []heldIn
 	concurrent bool  // the leases may be released concurrently, in any order
 	gone       error // set if one of the leases was already lost when Attach looked for it
 
-	// checked is true once the leases have been tested for loss, which is done by renewing them just before the release. If
-	// the release is retried, the test is skipped, because leases that are already released would look lost.
+	// checked is true once the leases have been tested for loss, which is done by renewing them
+	// just before the release. If the release is retried, the test is skipped, because leases that
+	// are already released would look lost.
 	checked   atomic.Bool
 	goneParts atomic.Pointer[[]int] // the indexes of the lost leases, cached by findGone
 }
@@ -34,10 +36,11 @@ type heldIn struct {
 	store string // the store's name; "" if the leases are for several keys (--with) rather than several stores
 }
 
-// attach adds part, an existing lease in one store or on one key, to l. err is the error from looking up that lease.
+// attach adds part, an existing lease in one store or on one key, to l. err is the error from
+// looking up that lease.
 //
-// If the lease no longer exists (ErrLost), attach saves the error in l.gone and returns nil, because the caller must still
-// be able to release the run's other leases.
+// If the lease no longer exists (ErrLost), attach saves the error in l.gone and returns nil,
+// because the caller must still be able to release the run's other leases.
 func (l *leases) attach(part heldIn, err error) error {
 	switch {
 	case err == nil:
@@ -58,8 +61,8 @@ func (h heldIn) on(err error) error {
 	return err
 }
 
-// Grant combines the grants of the run's leases. It starts from the first lease's grant, and takes the largest
-// allowance for clock drift and the first non-empty warning among all the leases.
+// Grant combines the grants of the run's leases. It starts from the first lease's grant, and takes
+// the largest allowance for clock drift and the first non-empty warning among all the leases.
 func (l *leases) Grant() backends.Grant {
 	grant := l.all[0].Grant()
 	for _, h := range l.all[1:] {
@@ -77,8 +80,8 @@ func (l *leases) Grant() backends.Grant {
 // Request returns the request that acquired the first of the run's leases.
 func (l *leases) Request() backends.Request { return l.all[0].Request() }
 
-// Interrupted returns the record of the previous attempt if it was interrupted. It checks only the first lease, whose
-// store and key track the job's attempts.
+// Interrupted returns the record of the previous attempt if it was interrupted. It checks only the
+// first lease, whose store and key track the job's attempts.
 func (l *leases) Interrupted() *backends.Record { return l.all[0].Interrupted() }
 
 // Files returns the files that must stay open while the run's leases are held, such as lock files.
@@ -97,8 +100,8 @@ func (l *leases) Syncers() (all []backends.Syncer) {
 	return all
 }
 
-// Renew renews all of the run's leases concurrently, so that an unresponsive store cannot delay the others. It returns as
-// soon as any lease turns out to be lost.
+// Renew renews all of the run's leases concurrently, so that an unresponsive store cannot delay the
+// others. It returns as soon as any lease turns out to be lost.
 func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	if l.gone != nil {
 		return l.gone
@@ -116,7 +119,8 @@ func (l *leases) Renew(ctx context.Context, ttl time.Duration) error {
 	}))
 }
 
-// lossOrFailure returns the first error in answers that matches ErrLost, or else the first non-nil error.
+// lossOrFailure returns the first error in answers that matches ErrLost, or else the first non-nil
+// error.
 func lossOrFailure(answers []error) error {
 	if i := slices.IndexFunc(answers, func(err error) bool { return errors.Is(err, backends.ErrLost) }); i >= 0 {
 		return answers[i]
@@ -124,12 +128,13 @@ func lossOrFailure(answers []error) error {
 	return cmp.Or(answers...)
 }
 
-// Release releases the leases that a shell script acquired with an earlier lockrun command. Unlike Report, it records the
-// run as lost if any lease has been lost.
+// Release releases the leases that a shell script acquired with an earlier lockrun command. Unlike
+// Report, it records the run as lost if any lease has been lost.
 //
 // In two cases, Release first renews the leases to check that none has been lost:
 //   - the release will mark a run id as done, which cannot be undone; or
-//   - the run holds additional keys, because releasing an additional key succeeds even if its lease was lost.
+//   - the run holds additional keys, because releasing an additional key succeeds even if its lease
+//     was lost.
 func (l *leases) Release(ctx context.Context, end backends.End) error {
 	var lost error
 	noteLoss := func(err error) {
@@ -160,10 +165,12 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 
 // Report records the job's result and releases every lease in l.all (one per store or per key).
 //
-// If an operator has forcibly unlocked one lease, the remaining leases must be released with the outcome Lost. Report looks
-// for lost leases first, because a success cannot be undone once it is recorded.
+// If an operator has forcibly unlocked one lease, the remaining leases must be released with the
+// outcome Lost. Report looks for lost leases first, because a success cannot be undone once it is
+// recorded.
 //
-// l.all[0] is normally released last, so that the next run to acquire it finds the other leases free.
+// l.all[0] is normally released last, so that the next run to acquire it finds the other leases
+// free.
 func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt core.Receipt, _ error) {
 	began := boottime.Now()
 	receipts, answers := make([]core.Receipt, len(l.all)), make([]error, len(l.all))
@@ -202,8 +209,8 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	return receipt, lossOrFailure(answers)
 }
 
-// findGone renews the leases in l.all to find out which have been lost, and returns their indexes in descending order. The
-// result is cached in case the release is retried.
+// findGone renews the leases in l.all to find out which have been lost, and returns their indexes
+// in descending order. The result is cached in case the release is retried.
 func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	if parts := l.partsToVerify(end); len(parts) > 0 && !l.checked.Swap(true) {
 		ctx, cancel := share(ctx, 2)
@@ -226,10 +233,12 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 	return nil
 }
 
-// partsToVerify returns the indexes in l.all of the leases that must be renewed before release, to check that they have
-// not been lost. The check is needed in two cases:
-//   - The run holds additional keys (--with). Releasing such a key succeeds even if its lease was lost.
-//   - The release marks a run id as done. One store could record that success before another reports a lost lease.
+// partsToVerify returns the indexes in l.all of the leases that must be renewed before release, to
+// check that they have not been lost. The check is needed in two cases:
+//   - The run holds additional keys (--with). Releasing such a key succeeds even if its lease was
+//     lost.
+//   - The release marks a run id as done. One store could record that success before another
+//     reports a lost lease.
 func (l *leases) partsToVerify(end backends.End) []int {
 	parts := l.lastFirst()
 	endedByItself := end.Outcome == backends.Succeeded || end.Outcome == backends.Failed
@@ -243,11 +252,12 @@ func (l *leases) partsToVerify(end backends.End) []int {
 	return nil
 }
 
-// reportSteps returns the order in which to release the leases, as batches of indexes into l.all. The leases in one batch
-// are released concurrently.
+// reportSteps returns the order in which to release the leases, as batches of indexes into l.all.
+// The leases in one batch are released concurrently.
 //
-// With multiple stores, the leases that are known to be lost (`gone`) are released first. The response may reveal that
-// an operator forcibly unlocked the lease, in which case the remaining stores must record a different result.
+// With multiple stores, the leases that are known to be lost (`gone`) are released first. The
+// response may reveal that an operator forcibly unlocked the lease, in which case the remaining
+// stores must record a different result.
 func (l *leases) reportSteps(gone []int) [][]int {
 	order := l.lastFirst()
 	if l.concurrent {
@@ -275,7 +285,8 @@ func (l *leases) StopRequested(ctx context.Context) bool {
 	return false
 }
 
-// AwaitStop waits until any of the run's leases receives a request to stop the job. It returns the reason for the request.
+// AwaitStop waits until any of the run's leases receives a request to stop the job. It returns the
+// reason for the request.
 func (l *leases) AwaitStop(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

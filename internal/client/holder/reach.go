@@ -9,13 +9,13 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// AwaitingStore returns a copy of o that makes a run wait for the store even if it is down from the first request. It
-// has an effect only if Wait, Standby or CatchUp is set. The wait begins with this call, and each failed request calls
-// onDown.
+// AwaitingStore returns a copy of o that makes a run wait for the store even if it is down from the
+// first request. It has an effect only if Wait, Standby or CatchUp is set. The wait begins with
+// this call, and each failed request calls onDown.
 //
-// If the run has a schedule, expr, the wait ends no later than the next tick. `ago` is the time since the run started,
-// which identifies the run's own tick. Ticks are computed from the host's clock, because the scheduler uses that clock
-// to start the next run.
+// If the run has a schedule, expr, the wait ends no later than the next tick. `ago` is the time
+// since the run started, which identifies the run's own tick. Ticks are computed from the host's
+// clock, because the scheduler uses that clock to start the next run.
 func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error)) Options {
 	if max(o.Wait, o.Standby, o.CatchUp) == 0 {
 		return o
@@ -26,8 +26,8 @@ func (o Options) AwaitingStore(expr string, ago time.Duration, onDown func(error
 	return o
 }
 
-// nextTick returns the time of the tick that follows this run's own tick, on the same clock as `now`. `ago` is the time
-// since the current run started.
+// nextTick returns the time of the tick that follows this run's own tick, on the same clock as
+// `now`. `ago` is the time since the current run started.
 func nextTick(expr string, ago, now time.Duration) time.Duration {
 	if expr == "" {
 		return Forever
@@ -46,7 +46,8 @@ func nextTick(expr string, ago, now time.Duration) time.Duration {
 	return now + next.Sub(wall)
 }
 
-// AwaitsStore reports whether the run waits for an unavailable store to recover. Use AwaitingStore to enable this.
+// AwaitsStore reports whether the run waits for an unavailable store to recover. Use AwaitingStore
+// to enable this.
 func (o Options) AwaitsStore() bool { return o.onDown != nil }
 
 func (o Options) policy() waiting.Policy {
@@ -59,8 +60,8 @@ func (o Options) policy() waiting.Policy {
 	return waiting.GivesUp
 }
 
-// Reach calls ask repeatedly until the store responds, for as long as o allows the run to wait. ask must not acquire a
-// lease. waited is 0 if the store was available from the start.
+// Reach calls ask repeatedly until the store responds, for as long as o allows the run to wait. ask
+// must not acquire a lease. waited is 0 if the store was available from the start.
 func Reach(ctx context.Context, o Options, ask func(context.Context) error) (waited time.Duration, err error) {
 	w := newWaiter(backends.Request{}, o)
 	w.seen = waiting.ResolvingTick()
@@ -72,9 +73,10 @@ func Reach(ctx context.Context, o Options, ask func(context.Context) error) (wai
 	return waited, err
 }
 
-// Read calls f, which reads from the store, and retries after temporary failures. Callbacks passed to [Reach] should
-// read the store this way, because Read records the result of every try. The run uses those results to determine
-// whether the store has failed, and how long it has been responding since.
+// Read calls f, which reads from the store, and retries after temporary failures. Callbacks passed
+// to [Reach] should read the store this way, because Read records the result of every try. The run
+// uses those results to determine whether the store has failed, and how long it has been responding
+// since.
 func Read[T any](ctx context.Context, o Options, f func(context.Context) (T, error)) (T, error) {
 	return Retry(ctx, o.timeout(), func(ctx context.Context) (T, error) {
 		value, err := f(ctx)

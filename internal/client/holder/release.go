@@ -8,9 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// Release records the run's result, releases the lease, and returns the store's time. The store accepts the result even if
-// the lease has been lost. The exception is a lease that an operator has forcibly unlocked, for which Release returns a
-// [*core.BrokenError].
+// Release records the run's result, releases the lease, and returns the store's time. The store
+// accepts the result even if the lease has been lost. The exception is a lease that an operator has
+// forcibly unlocked, for which Release returns a [*core.BrokenError].
 //
 // If the store is unavailable, Release may keep retrying for a long time; see report.go.
 func (l *Lease) Release(ctx context.Context, end backends.End) (time.Time, error) {
@@ -28,7 +28,8 @@ func (l *Lease) Abandon() error {
 	return abandon(l.store, l.req, AbandonTime)
 }
 
-// FindRecord searches the key's recent history for the run with the given token and one of the given outcomes.
+// FindRecord searches the key's recent history for the run with the given token and one of the
+// given outcomes.
 func FindRecord(store core.Backend, key string, token int64, limit time.Duration, outcomes ...backends.Outcome) (backends.Record, bool) {
 	const latest = 64 // with multiple slots, other runs may have finished after this one
 

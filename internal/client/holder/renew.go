@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// Keep renews the lease in the background. Call it once, before other goroutines use l, and call the returned function after
-// releasing the lease.
+// Keep renews the lease in the background. Call it once, before other goroutines use l, and call
+// the returned function after releasing the lease.
 func (l *Lease) Keep(listener Listener) (cancel func()) {
 	l.listener = listener
 	l.publishDeadlines()
@@ -27,8 +27,8 @@ func (l *Lease) Keep(listener Listener) (cancel func()) {
 	return cancel
 }
 
-// StopRenewing stops the renewals and returns the lease's previous state. A renewal in flight is harmless, because it cannot
-// revive a released lease.
+// StopRenewing stops the renewals and returns the lease's previous state. A renewal in flight is
+// harmless, because it cannot revive a released lease.
 func (l *Lease) StopRenewing() State {
 	was := l.State()
 	l.enter(Done, nil)
@@ -48,8 +48,9 @@ func (l *Lease) relayStop(ctx context.Context) {
 	}
 	l.listener.Stop(reason)
 
-	// A run with --replace reads the lease's Stoppable field to learn that this job will stop on request. lockrun 0.2.0
-	// erases that field whenever it writes the key, so renew the lease once more to restore the field.
+	// A run with --replace reads the lease's Stoppable field to learn that this job will stop on
+	// request. lockrun 0.2.0 erases that field whenever it writes the key, so renew the lease once
+	// more to restore the field.
 	if backends.Sleep(ctx, time.Second) && l.State() < Lost {
 		ctx, cancel := context.WithTimeout(ctx, l.options.timeout())
 		defer cancel()
@@ -57,15 +58,17 @@ func (l *Lease) relayStop(ctx context.Context) {
 	}
 }
 
-// StopRequested queries the store to find out whether anyone has asked this run to stop. Stop requests normally arrive
-// through Listener.Stop, but a short job can finish before that callback is called.
+// StopRequested queries the store to find out whether anyone has asked this run to stop. Stop
+// requests normally arrive through Listener.Stop, but a short job can finish before that callback
+// is called.
 func (l *Lease) StopRequested(ctx context.Context) bool {
 	asked, _ := Call(ctx, l.options.timeout(), func(ctx context.Context) (bool, error) { return l.granted.StopRequested(ctx), nil })
 	return asked
 }
 
-// maxRenewalDelay is the longest delay before a failed renewal is retried. It does not grow with the TTL: a long TTL is
-// meant to outlast outages, which requires renewing promptly once the store is back.
+// maxRenewalDelay is the longest delay before a failed renewal is retried. It does not grow with
+// the TTL: a long TTL is meant to outlast outages, which requires renewing promptly once the store
+// is back.
 const maxRenewalDelay = 5 * time.Second
 
 // renewLoop renews the lease at each heartbeat, until the lease is lost or released, or ctx ends.
@@ -80,8 +83,8 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	for l.sleepUntil(ctx, due, max(every/4, time.Second)) && l.State() < Lost {
 		ctx := l.withDeadlines(ctx)
 
-		// If this renewal fails, the retry must start by `latest`, to leave time before the lease's next deadline.
-		// Compute it now, so that a slow request does not postpone it.
+		// If this renewal fails, the retry must start by `latest`, to leave time before the lease's
+		// next deadline. Compute it now, so that a slow request does not postpone it.
 		latest := l.options.Now() + backoff.Limit(ctx, l.Timing.TTL)
 		err := l.renew(ctx)
 
@@ -97,8 +100,9 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	}
 }
 
-// withDeadlines returns a context that shortens the backoff delays, so that a failed renewal is retried before the job
-// must stop, and again before the lease expires. The context is not cancelled at either time.
+// withDeadlines returns a context that shortens the backoff delays, so that a failed renewal is
+// retried before the job must stop, and again before the lease expires. The context is not
+// cancelled at either time.
 //
 // The expiry matters because a job may still be running after it was asked to stop.
 func (l *Lease) withDeadlines(ctx context.Context) context.Context {
@@ -108,8 +112,9 @@ func (l *Lease) withDeadlines(ctx context.Context) context.Context {
 	return backoff.WithDeadline(ctx, deadlines.Expiry-now)
 }
 
-// sleepUntil sleeps until due, and returns false if ctx ends first. It rechecks the clock after each step, because Go's timers
-// stop while the host is suspended, whereas the lease can still expire.
+// sleepUntil sleeps until due, and returns false if ctx ends first. It rechecks the clock after
+// each step, because Go's timers stop while the host is suspended, whereas the lease can still
+// expire.
 func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 	for {
 		left := due - l.options.Now()
@@ -122,8 +127,8 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 	}
 }
 
-// renew sends one renewal. The new deadlines count from just before the request is sent, because the store may restart the TTL
-// at any time after that.
+// renew sends one renewal. The new deadlines count from just before the request is sent, because
+// the store may restart the TTL at any time after that.
 func (l *Lease) renew(ctx context.Context) error {
 	sentAt := l.options.Now()
 	limit := l.renewalTimeout(sentAt)
@@ -135,8 +140,8 @@ func (l *Lease) renew(ctx context.Context) error {
 		l.failures.Add(1)
 	}
 
-	// Close to the lease's expiry, a renewal gets less time than usual, so a timeout says little about what is wrong
-	// with the store. In that case keep the previous renewal's error, if any.
+	// Close to the lease's expiry, a renewal gets less time than usual, so a timeout says little
+	// about what is wrong with the store. In that case keep the previous renewal's error, if any.
 	cutShort := err != nil && limit < l.options.timeout() && backends.Ended(ctx) != nil
 
 	switch {
@@ -155,7 +160,8 @@ func (l *Lease) renew(ctx context.Context) error {
 	return err
 }
 
-// renewalTimeout returns the timeout of one renewal, chosen so that a lost request can be retried before the job must stop.
+// renewalTimeout returns the timeout of one renewal, chosen so that a lost request can be retried
+// before the job must stop.
 func (l *Lease) renewalTimeout(now time.Duration) time.Duration {
 	deadlines := l.Deadlines()
 
@@ -167,8 +173,8 @@ func (l *Lease) renewalTimeout(now time.Duration) time.Duration {
 	return min(l.options.timeout(), max(left, 20*time.Millisecond))
 }
 
-// extend advances the deadlines after a successful renewal. It returns false if the response arrived after the lease expired,
-// because the job is then already being killed.
+// extend advances the deadlines after a successful renewal. It returns false if the response
+// arrived after the lease expired, because the job is then already being killed.
 func (l *Lease) extend(sentAt time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

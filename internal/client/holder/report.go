@@ -14,20 +14,23 @@ import (
 
 // This file sends a finished job's result to the store, and retries if the store is unavailable.
 //
-// Retrying matters for a job with a tick or run id. If its result is missing, a waiting run or a later run with --catch-up
-// assumes that the job crashed, and runs it again. The retries therefore continue for as long as such a run could start,
-// even after the lease has expired. To let the result arrive first, the other runs wait a few seconds after the store
-// recovers; see package waiting.
+// Retrying matters for a job with a tick or run id. If its result is missing, a waiting run or a
+// later run with --catch-up assumes that the job crashed, and runs it again. The retries therefore
+// continue for as long as such a run could start, even after the lease has expired. To let the
+// result arrive first, the other runs wait a few seconds after the store recovers; see package
+// waiting.
 //
-// Retrying also matters with --pause-after, because a run that is wrongly counted as a crash could pause the key.
+// Retrying also matters with --pause-after, because a run that is wrongly counted as a crash could
+// pause the key.
 
 const (
 	shortestReport = 2 * time.Minute
 	longestReport  = 24 * time.Hour
 
-	// quickTry is the request timeout in tryQuickly, which resends a job's result alongside the normal retries. After
-	// an outage, a standby host waits only a few seconds for the result before it reruns the job. With the normal
-	// timeout, a single hung request could use up that time.
+	// quickTry is the request timeout in tryQuickly, which resends a job's result alongside the
+	// normal retries. After an outage, a standby host waits only a few seconds for the result
+	// before it reruns the job. With the normal timeout, a single hung request could use up that
+	// time.
 	quickTry = 1500 * time.Millisecond
 )
 
@@ -55,7 +58,8 @@ func newReport(l *Lease, end backends.End) *report {
 	return r
 }
 
-// deliver sends the job's result to the store. It retries until the store responds, the retry period is over, or ctx ends.
+// deliver sends the job's result to the store. It retries until the store responds, the retry
+// period is over, or ctx ends.
 func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	if r.end.Outcome == backends.Lost { // a lost run may be repeated anyway, so try only briefly
 		result := r.try(ctx, min(r.options.timeout(), 2*time.Second))
@@ -72,9 +76,10 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	return result.at, result.err
 }
 
-// repeat keeps sending the job's result after the first try has failed, and returns the first response from the store. It
-// runs two retry loops concurrently. One uses the normal timeout, which a slow store needs. The other uses a short timeout,
-// so that a hanging request does not delay the result once the store has recovered.
+// repeat keeps sending the job's result after the first try has failed, and returns the first
+// response from the store. It runs two retry loops concurrently. One uses the normal timeout, which
+// a slow store needs. The other uses a short timeout, so that a hanging request does not delay the
+// result once the store has recovered.
 func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -102,8 +107,9 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 	return result
 }
 
-// tryQuickly keeps resending the job's result with a short timeout, in case the normal retry loop is stuck in a
-// request. It starts sending only when the lease expires, because from then on a waiting host could run the job again.
+// tryQuickly keeps resending the job's result with a short timeout, in case the normal retry loop
+// is stuck in a request. It starts sending only when the lease expires, because from then on a
+// waiting host could run the job again.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
 		return delivery{}, false
@@ -117,7 +123,8 @@ func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
 	}
 }
 
-// try sends the job's result to the store, and retries until the store responds or limit has elapsed.
+// try sends the job's result to the store, and retries until the store responds or limit has
+// elapsed.
 func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	result, err := retryAnyError(r.withDeadlines(ctx, limit), limit, func(ctx context.Context) (result delivery, err error) {
 		end := r.end
@@ -136,9 +143,9 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 	return result
 }
 
-// withDeadlines returns a context that makes the backoff shorten its delays, so that a failed request is retried before
-// the lease expires, and before the run gives up sending its result. These two deadlines affect only the backoff and
-// never cancel the context.
+// withDeadlines returns a context that makes the backoff shorten its delays, so that a failed
+// request is retried before the lease expires, and before the run gives up sending its result.
+// These two deadlines affect only the backoff and never cancel the context.
 //
 // limit is the timeout of the current try.
 func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context.Context {
@@ -150,8 +157,9 @@ func (r *report) withDeadlines(ctx context.Context, limit time.Duration) context
 	return backoff.WithDeadline(ctx, r.Deadlines().Expiry-r.options.Now())
 }
 
-// mayBeLate reports whether the job's result is still worth sending after the lease has expired. Without the result,
-// the run counts as a crash, which could cause its run id to be run again or --pause-after to pause the key.
+// mayBeLate reports whether the job's result is still worth sending after the lease has expired.
+// Without the result, the run counts as a crash, which could cause its run id to be run again or
+// --pause-after to pause the key.
 func (r *report) mayBeLate() bool {
 	return (r.req.RunID != "" || r.req.PauseAfter > 0) && r.end.Outcome.Started()
 }
@@ -167,10 +175,11 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 	return (r.decidesRepeat() || errors.Is(err, backends.ErrThrottled)) && r.timeLeft() > 0
 }
 
-// decidesRepeat reports whether recording the job's result could prevent another host from running the job again.
+// decidesRepeat reports whether recording the job's result could prevent another host from running
+// the job again.
 func (r *report) decidesRepeat() bool {
-	// If the job failed while lockrun was shutting down, a standby host reruns it whether or not the result is
-	// recorded.
+	// If the job failed while lockrun was shutting down, a standby host reruns it whether or not
+	// the result is recorded.
 	shutDown := r.leaving() && r.end.Outcome != backends.Succeeded
 	return r.mayBeLate() && !shutDown
 }
@@ -180,8 +189,9 @@ func (r *report) leaving() bool { return r.end.Signal != "" }
 
 // timeLeft returns how much longer the run may retry writing the job's result.
 func (r *report) timeLeft() time.Duration {
-	// Another host that finds no result may rerun the job, so keep retrying for as long as such a rerun could start.
-	// Estimate that period from this run's options, assuming that all hosts use the same options.
+	// Another host that finds no result may rerun the job, so keep retrying for as long as such a
+	// rerun could start. Estimate that period from this run's options, assuming that all hosts use
+	// the same options.
 	o := r.options
 	limit := min(max(o.Standby, o.CatchUp, o.Wait, shortestReport), longestReport)
 
@@ -197,8 +207,10 @@ func (r *report) timeLeft() time.Duration {
 	return max(r.endedAt+limit-r.options.Now(), 0)
 }
 
-// Repeated reports whether the job was started again (with the same run id) before this run's result reached the store.
+// Repeated reports whether the job was started again (with the same run id) before this run's
+// result reached the store.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
 
-// Vanished reports whether the release found the lease missing from the store even though it had not expired.
+// Vanished reports whether the release found the lease missing from the store even though it had
+// not expired.
 func (l *Lease) Vanished() bool { return l.vanished.Load() }

@@ -11,14 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
-// This file renews and releases detached leases, which another process has acquired on behalf of a script.
+// This file renews and releases detached leases, which another process has acquired on behalf of a
+// script.
 
-// longestAttach is how long to wait for an unavailable store when releasing the lease of a script that succeeded. It is
-// long enough for a server restart or a leader election. The limit cannot be derived from the lease's run id and TTL,
-// because they would have to be read from that same store.
+// longestAttach is how long to wait for an unavailable store when releasing the lease of a script
+// that succeeded. It is long enough for a server restart or a leader election. The limit cannot be
+// derived from the lease's run id and TTL, because they would have to be read from that same store.
 const longestAttach = 20 * time.Second
 
-// RenewDetached renews a lease that another process acquired, and returns its TTL. A ttl of 0 keeps the current TTL.
+// RenewDetached renews a lease that another process acquired, and returns its TTL. A ttl of 0 keeps
+// the current TTL.
 func RenewDetached(ctx context.Context, store core.Backend, key string, token int64, ttl time.Duration, o Options) (time.Duration, error) {
 	return firstContact(ctx, o, o.timeout(), func(ctx context.Context) (time.Duration, error) {
 		granted, err := Attach(ctx, store, key, token)
@@ -31,7 +33,8 @@ func RenewDetached(ctx context.Context, store core.Backend, key string, token in
 	})
 }
 
-// ReleaseDetached releases a lease that another process acquired, and returns how long the lease was held.
+// ReleaseDetached releases a lease that another process acquired, and returns how long the lease
+// was held.
 func ReleaseDetached(ctx context.Context, store core.Backend, key string, token int64, end backends.End, o Options) (time.Duration, error) {
 	limit := o.timeout()
 	if end.Outcome == backends.Succeeded {
@@ -59,8 +62,9 @@ func ReleaseDetached(ctx context.Context, store core.Backend, key string, token 
 
 // firstContact calls f, the process's first request to the store, and retries it for up to limit.
 //
-// An error that looks permanent is retried too, unless the run is interactive, where a possible configuration error
-// should be shown immediately. ErrVersion (incompatible data in the store) is never retried.
+// An error that looks permanent is retried too, unless the run is interactive, where a possible
+// configuration error should be shown immediately. ErrVersion (incompatible data in the store) is
+// never retried.
 func firstContact[T any](ctx context.Context, o Options, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -13,13 +13,14 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
-// stores is a backend that acquires a run's lease in several stores. All of them must grant the lease, so a run id is
-// refused if any one store shows that it has already succeeded. If the key has several slots (it allows concurrent runs),
-// the run must get the same slot number in every store.
+// stores is a backend that acquires a run's lease in several stores. All of them must grant the
+// lease, so a run id is refused if any one store shows that it has already succeeded. If the key
+// has several slots (it allows concurrent runs), the run must get the same slot number in every
+// store.
 type stores struct{ composite }
 
-// Combine returns a backend that acquires each lease in all of the given stores. Concurrent runs must not share the returned
-// backend.
+// Combine returns a backend that acquires each lease in all of the given stores. Concurrent runs
+// must not share the returned backend.
 func Combine(all ...core.Backend) core.Backend {
 	if len(all) == 1 {
 		return all[0]
@@ -27,10 +28,11 @@ func Combine(all ...core.Backend) core.Backend {
 	return &stores{composite{Backend: all[0], parts: all}}
 }
 
-// Acquire acquires the lease in every store. If a store fails, the caller must retry or call Abandon.
+// Acquire acquires the lease in every store. If a store fails, the caller must retry or call
+// Abandon.
 //
-// The requests are sequential because each depends on the previous response: with --slots, the run must request the same
-// slot number that the previous store granted.
+// The requests are sequential because each depends on the previous response: with --slots, the run
+// must request the same slot number that the previous store granted.
 func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	var granted []core.Lease
 	last := len(s.parts) - 1
@@ -78,10 +80,12 @@ func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, e
 	return s.confirm(ctx, r.Request, granted, last)
 }
 
-// acquireInTime requests the lease from one store, with a timeout of 90% of the time remaining in ctx.
+// acquireInTime requests the lease from one store, with a timeout of 90% of the time remaining in
+// ctx.
 //
-// The other 10% is kept for the stores that follow. Without it, a slow store could respond at the last moment, and the
-// request to the next store would time out. --on-unavailable would then drop that healthy store instead of the slow one.
+// The other 10% is kept for the stores that follow. Without it, a slow store could respond at the
+// last moment, and the request to the next store would time out. --on-unavailable would then drop
+// that healthy store instead of the slow one.
 func acquireInTime(ctx context.Context, store core.Backend, r core.Request) (backends.Lease, error) {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc
@@ -91,9 +95,9 @@ func acquireInTime(ctx context.Context, store core.Backend, r core.Request) (bac
 	return store.Acquire(ctx, r)
 }
 
-// acquireFrom starts over after two stores have granted different slot numbers, because a run must hold the same slot in
-// every store. It releases the leases in the `asked` stores, and requests them again with `slot` as the lowest acceptable
-// slot number.
+// acquireFrom starts over after two stores have granted different slot numbers, because a run must
+// hold the same slot in every store. It releases the leases in the `asked` stores, and requests
+// them again with `slot` as the lowest acceptable slot number.
 func (s *stores) acquireFrom(ctx context.Context, r core.Request, slot int, asked []core.Backend) (backends.Lease, error) {
 	if err := Combine(asked...).Abandon(ctx, r.Request); err != nil {
 		return nil, err
@@ -103,13 +107,16 @@ func (s *stores) acquireFrom(ctx context.Context, r core.Request, slot int, aske
 	return s.Acquire(ctx, r)
 }
 
-// Wait waits in the queue of the store that refused the run. In two cases it then sleeps for a short random time.
+// Wait waits in the queue of the store that refused the run. In two cases it then sleeps for a
+// short random time.
 //
-// If the refusal did not come from the first store, a competing run may list the stores in a different order. Without the
-// sleep, the two runs could retry in lockstep and block each other indefinitely.
+// If the refusal did not come from the first store, a competing run may list the stores in a
+// different order. Without the sleep, the two runs could retry in lockstep and block each other
+// indefinitely.
 //
-// If the key has several slots, the run needs the same slot in every store, but each store may have a different one
-// free. The wait then returns immediately and the run is refused again, so the sleep prevents a busy loop.
+// If the key has several slots, the run needs the same slot in every store, but each store may have
+// a different one free. The wait then returns immediately and the run is refused again, so the
+// sleep prevents a busy loop.
 func (s *stores) Wait(ctx context.Context, r core.Request) error {
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
@@ -124,8 +131,9 @@ func (s *stores) Probe(ctx context.Context, r core.Request) error {
 	return probe(ctx, s.waitingAt(), r, backends.DefaultTimeout)
 }
 
-// Attach looks up a run's existing leases in all stores. Each store issues its own fencing tokens, so token identifies only
-// the lease in the first store. The other leases are found by that lease's owner.
+// Attach looks up a run's existing leases in all stores. Each store issues its own fencing tokens,
+// so token identifies only the lease in the first store. The other leases are found by that lease's
+// owner.
 func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.Lease, error) {
 	states, err := s.Status(ctx, key)
 	if err != nil {
@@ -140,8 +148,8 @@ func (s *stores) Attach(ctx context.Context, key string, token int64) (backends.
 	return s.attachEach(ctx, states[i])
 }
 
-// attachEach looks up a run's lease in each store, and combines the leases that still exist into one. The run is identified
-// by the key, owner and process in `like`.
+// attachEach looks up a run's lease in each store, and combines the leases that still exist into
+// one. The run is identified by the key, owner and process in `like`.
 func (s *stores) attachEach(ctx context.Context, like backends.State) (core.Lease, error) {
 	held := &leases{}
 	for _, store := range s.parts {
@@ -175,7 +183,8 @@ func attachLike(ctx context.Context, store core.Backend, like backends.State) (c
 	return core.LeaseOf(lease), nil
 }
 
-// Break forcibly ends a lease in the first store, and then ends the same run's leases in the other stores.
+// Break forcibly ends a lease in the first store, and then ends the same run's leases in the other
+// stores.
 func (s *stores) Break(ctx context.Context, key string, token int64, by string) ([]backends.State, error) {
 	broken, failure := s.Backend.Break(ctx, key, token, by)
 
@@ -194,8 +203,8 @@ func (s *stores) Break(ctx context.Context, key string, token int64, by string) 
 	return broken, failure
 }
 
-// tokenIn returns the fencing token of the lease in store whose key, owner and process match the given state. It returns
-// ErrLost if there is no such lease.
+// tokenIn returns the fencing token of the lease in store whose key, owner and process match the
+// given state. It returns ErrLost if there is no such lease.
 func tokenIn(ctx context.Context, store core.Backend, like backends.State) (int64, error) {
 	states, err := store.Status(ctx, like.Key)
 	if err != nil {

@@ -20,21 +20,23 @@ type Tick struct {
 // RunID returns the tick's run id, which is its time in UTC.
 func (t Tick) RunID() string { return t.At.UTC().Format(time.RFC3339) }
 
-// BetweenTicks reports whether the run started so long after its tick that a scheduler such as cron is unlikely to have
-// started it. The threshold is 15 minutes, or half of the interval between ticks if that is shorter.
+// BetweenTicks reports whether the run started so long after its tick that a scheduler such as cron
+// is unlikely to have started it. The threshold is 15 minutes, or half of the interval between
+// ticks if that is shorter.
 func (t Tick) BetweenTicks() bool {
 	return t.Started.Sub(t.At) > min(15*time.Minute, t.Next.Sub(t.At).Abs()/2)
 }
 
-// FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the run started. FindTick uses
-// the store's clock, so that all hosts agree.
+// FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the
+// run started. FindTick uses the store's clock, so that all hosts agree.
 func FindTick(ctx context.Context, store core.Backend, expr string, ago time.Duration, o Options) (Tick, error) {
 	tick, _, err := FindTickWith(ctx, store.Now, store.TickTime, expr, ago, o)
 	return tick, err
 }
 
-// FindTickWith is like FindTick, but takes the store's time from a read that the caller needs anyway, which saves a
-// request. It calls `ask` to perform the read, and timeOf to extract the time from the response.
+// FindTickWith is like FindTick, but takes the store's time from a read that the caller needs
+// anyway, which saves a request. It calls `ask` to perform the read, and timeOf to extract the time
+// from the response.
 func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, error), timeOf func(T) time.Time,
 	expr string, ago time.Duration, o Options) (_ Tick, answer T, _ error) {
 	s, err := schedule.Parse(expr)
@@ -63,9 +65,9 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		defer cancel()
 	}
 
-	// The store may have read its clock at any moment during the request, so the run's start time is only known to lie
-	// between `earliest` and r.started. If the request was slow and those two times belong to different ticks, read the
-	// clock again.
+	// The store may have read its clock at any moment during the request, so the run's start time
+	// is only known to lie between `earliest` and r.started. If the request was slow and those two
+	// times belong to different ticks, read the clock again.
 	r, err := Read(ctx, o, read)
 	earliest := r.started.Add(-r.took)
 

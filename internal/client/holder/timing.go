@@ -12,7 +12,8 @@ const (
 	DefaultTTL   = time.Minute
 	DefaultGrace = 10 * time.Second
 
-	// MinTTL is the shortest usable lease, since a renewal takes tens of milliseconds on a busy host.
+	// MinTTL is the shortest usable lease, since a renewal takes tens of milliseconds on a busy
+	// host.
 	MinTTL = 100 * time.Millisecond
 )
 
@@ -23,7 +24,8 @@ func (o Options) ForTTL(ttl time.Duration) Options {
 	return o
 }
 
-// Deadlines are instants on the clock of package boottime, which keeps running while the host is suspended.
+// Deadlines are instants on the clock of package boottime, which keeps running while the host is
+// suspended.
 type Deadlines struct {
 	Stop   time.Duration // when the job must be asked to stop
 	Kill   time.Duration // when the grace period ends and the job must be killed
@@ -38,21 +40,24 @@ type Timing struct {
 	Grace     time.Duration
 }
 
-// NewTiming computes the timing of a granted lease. One heartbeat interval, the grace period for stopping the job and the
-// allowance for clock drift must together fit into the TTL. If they do not, NewTiming shortens the grace period.
+// NewTiming computes the timing of a granted lease. One heartbeat interval, the grace period for
+// stopping the job and the allowance for clock drift must together fit into the TTL. If they do
+// not, NewTiming shortens the grace period.
 func NewTiming(g backends.Grant, o Options) Timing {
 	o = o.ForTTL(g.TTL)
 
 	t := Timing{TTL: g.TTL, Drift: g.Drift, Heartbeat: o.Heartbeat}
 	t.Grace = min(o.Grace, t.TTL-t.Drift-t.Heartbeat)
 
-	// Renew well before the Stop deadline, or even a successful renewal would be too late to keep the job running.
+	// Renew well before the Stop deadline, or even a successful renewal would be too late to keep
+	// the job running.
 	t.Heartbeat = min(t.Heartbeat, t.Deadlines(0).Stop*3/4)
 
 	return t
 }
 
-// Deadlines computes the deadlines from sentAt, the time at which the last successful request was sent.
+// Deadlines computes the deadlines from sentAt, the time at which the last successful request was
+// sent.
 func (t Timing) Deadlines(sentAt time.Duration) Deadlines {
 	expiry := sentAt + t.TTL - t.Drift
 	kill := expiry - t.margin()
@@ -60,11 +65,11 @@ func (t Timing) Deadlines(sentAt time.Duration) Deadlines {
 	return Deadlines{Stop: kill - t.Grace, Kill: kill, Expiry: expiry}
 }
 
-// margin returns how long before the lease expires the job must be killed. A margin is needed because killed processes take
-// time to exit on a busy host.
+// margin returns how long before the lease expires the job must be killed. A margin is needed
+// because killed processes take time to exit on a busy host.
 //
-// The margin is normally TTL/20, clamped to between 20 ms and one second. It is smaller if the user has set a grace period
-// that takes up most of the TTL.
+// The margin is normally TTL/20, clamped to between 20 ms and one second. It is smaller if the user
+// has set a grace period that takes up most of the TTL.
 func (t Timing) margin() time.Duration {
 	usual := min(max(t.TTL/20, 20*time.Millisecond), time.Second)
 	room := (t.TTL - t.Drift - t.Grace - t.Heartbeat) / 2

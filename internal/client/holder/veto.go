@@ -12,13 +12,15 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// Veto checks whether any of the stores forbids the run, without acquiring a lease. It returns a refusal if an operator has
-// paused the key or the host, or if the run id has already succeeded.
+// Veto checks whether any of the stores forbids the run, without acquiring a lease. It returns a
+// refusal if an operator has paused the key or the host, or if the run id has already succeeded.
 //
-// The stores are queried concurrently. A store that does not respond within half of the timeout is ignored.
+// The stores are queried concurrently. A store that does not respond within half of the timeout is
+// ignored.
 func Veto(ctx context.Context, stores []core.Backend, req backends.Request, o Options) error {
-	// dial.WithTimeout extends the timeout by the time spent on DNS lookups. Cap that extension, because the run can
-	// continue without a response. The cap still lets the resolver fail over to a second name server.
+	// dial.WithTimeout extends the timeout by the time spent on DNS lookups. Cap that extension,
+	// because the run can continue without a response. The cap still lets the resolver fail over to
+	// a second name server.
 	ctx, cancel := dial.WithTimeout(dial.LimitAllowance(ctx, o.timeout()/2), o.timeout()/2)
 	defer cancel()
 
@@ -53,8 +55,9 @@ func Veto(ctx context.Context, stores []core.Backend, req backends.Request, o Op
 	return cmp.Or(otherVersion, paused)
 }
 
-// pauseProbe returns a copy of req for checking whether the key is paused. If a key is both held and paused, the store
-// reports the pause only to a request with Replace, so the copy sets that flag.
+// pauseProbe returns a copy of req for checking whether the key is paused. If a key is both held
+// and paused, the store reports the pause only to a request with Replace, so the copy sets that
+// flag.
 func pauseProbe(req backends.Request) backends.Request {
 	req.Standby, req.Attempts, req.Replace = false, 0, true
 	return req
@@ -66,11 +69,13 @@ func on(store core.Backend, refusal *backends.HeldError) *backends.HeldError {
 	return refusal
 }
 
-// consult checks whether one of the job's secondary stores (a.Others) blocks the run. It returns the refusal, or nil.
+// consult checks whether one of the job's secondary stores (a.Others) blocks the run. It returns
+// the refusal, or nil.
 //
-// If the key is paused in a secondary store, consult also probes the main store. It prefers the main store's refusal if
-// the run id has already succeeded, the host is paused, or the key is paused there too and the run can queue. Otherwise
-// it returns the secondary store's pause, with onlyOthers set to true.
+// If the key is paused in a secondary store, consult also probes the main store. It prefers the
+// main store's refusal if the run id has already succeeded, the host is paused, or the key is
+// paused there too and the run can queue. Otherwise it returns the secondary store's pause, with
+// onlyOthers set to true.
 func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	if len(a.Others) == 0 {
 		return false, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// waiter runs the loop in which a run waits for its key or its store. Package waiting chooses each step, and the
-// waiter executes it.
+// waiter runs the loop in which a run waits for its key or its store. Package waiting chooses each
+// step, and the waiter executes it.
 type waiter struct {
 	Options
 	run  waiting.Run
@@ -23,8 +23,8 @@ type waiter struct {
 	outageReported bool
 }
 
-// operation is the task that a waiter retries: either determining which tick the run is for, or acquiring a lease. Its
-// methods perform the store requests.
+// operation is the task that a waiter retries: either determining which tick the run is for, or
+// acquiring a lease. Its methods perform the store requests.
 type operation interface {
 	ask(ctx context.Context, step waiting.Step) waiting.Answer
 	queue(ctx context.Context, step waiting.Step) waiting.Answer
@@ -32,17 +32,19 @@ type operation interface {
 	// keyBusy is called for each refusal after which the run waits.
 	keyBusy(context.Context, *backends.HeldError)
 
-	// lastSeen returns the lease or pause that the store most recently reported as blocking the run, or nil.
+	// lastSeen returns the lease or pause that the store most recently reported as blocking the
+	// run, or nil.
 	lastSeen() *backends.HeldError
 
-	// These three methods release anything that the requests have acquired. leave is called before a retry, giveUp when the
-	// run stops waiting, and withdraw when the context is cancelled.
+	// These three methods release anything that the requests have acquired. leave is called before
+	// a retry, giveUp when the run stops waiting, and withdraw when the context is cancelled.
 	leave()
 	giveUp(why error)
 	withdraw() error
 }
 
-// newWaiter returns a waiter for req. The time in req.Waited counts towards the limit on waiting for the key.
+// newWaiter returns a waiter for req. The time in req.Waited counts towards the limit on waiting
+// for the key.
 func newWaiter(req backends.Request, o Options) *waiter {
 	if o.contact == nil {
 		o.contact = new(contact)
@@ -58,8 +60,8 @@ func newWaiter(req backends.Request, o Options) *waiter {
 	return &waiter{Options: o, run: run, delays: backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
 }
 
-// loop retries op, waiting between tries, until op succeeds or the run gives up. It returns nil on success, and otherwise
-// the latest error.
+// loop retries op, waiting between tries, until op succeeds or the run gives up. It returns nil on
+// success, and otherwise the latest error.
 func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 	var answer waiting.Answer
 	retryCtx := ctx // after a failure, retryCtx tells the backoff when the run will give up
@@ -104,7 +106,8 @@ func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 	}
 }
 
-// withdrawn cleans up a cancelled operation. It returns the cleanup error, or else the first non-nil error in errs.
+// withdrawn cleans up a cancelled operation. It returns the cleanup error, or else the first
+// non-nil error in errs.
 func withdrawn(op operation, errs ...error) error {
 	return cmp.Or(op.withdraw(), cmp.Or(errs...))
 }
@@ -122,9 +125,9 @@ func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
 	return step
 }
 
-// caution returns the flags to send with the next lease request. Just after an outage, they let the store refuse the
-// lease even if the key is free, so that other runs have time to report their results and rejoin the queue. See
-// [waiting.Caution].
+// caution returns the flags to send with the next lease request. Just after an outage, they let the
+// store refuse the lease even if the key is free, so that other runs have time to report their
+// results and rejoin the queue. See [waiting.Caution].
 func (w *waiter) caution() backends.Caution {
 	w.contact.update(func(store *waiting.Contact) { w.seen.Store = *store })
 	return waiting.Caution(w.run, w.seen, w.Now())
@@ -170,7 +173,8 @@ func (w *waiter) within(ctx context.Context, step waiting.Step, do func(context.
 	return do(ctx, step)
 }
 
-// contact protects a waiting.Contact with a mutex, because a slow request may return while its retry is running.
+// contact protects a waiting.Contact with a mutex, because a slow request may return while its
+// retry is running.
 type contact struct {
 	mu    sync.Mutex
 	store waiting.Contact
@@ -193,5 +197,6 @@ func (c *contact) hasFailed() (failed bool) {
 	return failed
 }
 
-// isUnanswered reports whether err is a failure that leaves it unknown whether the request took effect.
+// isUnanswered reports whether err is a failure that leaves it unknown whether the request took
+// effect.
 func isUnanswered(err error) bool { return waiting.KindOf(err) == waiting.Unanswered }

@@ -15,7 +15,8 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// InterruptedError means that a shutdown was requested before the job could start. The run holds no lease.
+// InterruptedError means that a shutdown was requested before the job could start. The run holds no
+// lease.
 type InterruptedError struct {
 	Request error // describes the shutdown request; see Shutdown
 }
@@ -32,15 +33,16 @@ type NestedError struct {
 func (e *NestedError) Error() string { return e.Refusal.Error() }
 func (e *NestedError) Unwrap() error { return e.Refusal }
 
-// Preparer is the subset of [Job] that [Run.Ask] calls while it acquires the lease, so that the job can do its startup work in
-// advance.
+// Preparer is the subset of [Job] that [Run.Ask] calls while it acquires the lease, so that the job
+// can do its startup work in advance.
 type Preparer interface {
 	Expect()
 	Prepare()
 }
 
-// Ask acquires the lease, waiting for it if the options allow. If Ask returns nil, the job may start; r.Lease is then nil only
-// if the job runs without a lock. If Ask returns an error, pass it to [Run.Refused].
+// Ask acquires the lease, waiting for it if the options allow. If Ask returns nil, the job may
+// start; r.Lease is then nil only if the job runs without a lock. If Ask returns an error, pass it
+// to [Run.Refused].
 func (r *Run) Ask(job Preparer) error {
 	request, err := r.shutdown.Interrupt(func(ctx context.Context) error { return r.ask(ctx, job) })
 	if request != nil {
@@ -58,8 +60,9 @@ func (r *Run) Ask(job Preparer) error {
 	return nil
 }
 
-// withdraw cleans up when a shutdown interrupts the run while it is acquiring its lease. If the lease was already granted,
-// withdraw releases it. `request` describes the shutdown, and err is the error from acquiring the lease.
+// withdraw cleans up when a shutdown interrupts the run while it is acquiring its lease. If the
+// lease was already granted, withdraw releases it. `request` describes the shutdown, and err is the
+// error from acquiring the lease.
 func (r *Run) withdraw(request, err error) error {
 	if r.Lease != nil {
 		err = r.Lease.Abandon()
@@ -113,7 +116,8 @@ func (r *Run) syncAttempt(ctx context.Context) {
 	}
 }
 
-// acquisition returns the Acquisition that obtains this run's lease from its stores. ago is the time since the run started.
+// acquisition returns the Acquisition that obtains this run's lease from its stores. ago is the
+// time since the run started.
 func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition {
 	o := r.Spec.options()
 	o.Clock = r.clock
@@ -134,11 +138,11 @@ func (r *Run) acquisition(job Preparer, ago time.Duration) *storeset.Acquisition
 	return asking
 }
 
-// completeRequest fills in the request fields that require an open store: the automatic TTL and the list of enclosing runs. (A
-// run encloses this run if its job started this run.)
+// completeRequest fills in the request fields that require an open store: the automatic TTL and the
+// list of enclosing runs. (A run encloses this run if its job started this run.)
 //
-// If enclosing runs hold every slot of a requested key, waiting for that key would deadlock. completeRequest then disables
-// waiting and returns the key's name. Otherwise it returns "".
+// If enclosing runs hold every slot of a requested key, waiting for that key would deadlock.
+// completeRequest then disables waiting and returns the key's name. Otherwise it returns "".
 func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition) (blocked string) {
 	if r.Spec.AutoTTL != nil {
 		asking.Request.TTL = r.Spec.AutoTTL(ctx, asking.Store)
@@ -156,8 +160,9 @@ func (r *Run) completeRequest(ctx context.Context, asking *storeset.Acquisition)
 		return ""
 	}
 
-	// An enclosing run (one whose job started this run) appears to hold the key, so disable waiting to avoid a deadlock. The
-	// request is still worth sending, because the enclosing run's lease may be in a different store.
+	// An enclosing run (one whose job started this run) appears to hold the key, so disable waiting
+	// to avoid a deadlock. The request is still worth sending, because the enclosing run's lease
+	// may be in a different store.
 	asking.Options.Wait, asking.Options.Standby = 0, 0
 	asking.Request.Replace = false
 	return keys[i].Name
@@ -178,7 +183,8 @@ func (r *Run) splay(ctx context.Context) time.Duration {
 	return r.clock() - began
 }
 
-// splayOf returns a delay shorter than d that varies between hosts, but is constant for a given key and host.
+// splayOf returns a delay shorter than d that varies between hosts, but is constant for a given key
+// and host.
 func splayOf(key, host string, d time.Duration) time.Duration {
 	sum := sha256.Sum256([]byte(key + "\x00" + host))
 	return time.Duration(binary.BigEndian.Uint64(sum[:]) % uint64(d))

@@ -27,17 +27,19 @@ type Ending struct {
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
 
-// OnlyRerun is the suffix for messages about a run id that has already succeeded. It deliberately does not say "use
-// --rerun", because a user who followed that advice would do the job's work twice.
+// OnlyRerun is the suffix for messages about a run id that has already succeeded. It deliberately
+// does not say "use --rerun", because a user who followed that advice would do the job's work
+// twice.
 const OnlyRerun = "only --rerun would run it a second time"
 
-// CutShort reports whether the job failed after being interrupted by a signal, a stop request, a timeout or the loss of its
-// lease.
+// CutShort reports whether the job failed after being interrupted by a signal, a stop request, a
+// timeout or the loss of its lease.
 func (e Ending) CutShort() bool {
 	return e.Job.Failed && (e.Job.Cause != NotStopped || e.Job.Signalled)
 }
 
-// Taken reports whether the run was refused because another run is executing, or has executed, the same tick or run id.
+// Taken reports whether the run was refused because another run is executing, or has executed, the
+// same tick or run id.
 func (e Ending) Taken() bool {
 	if held, ok := errors.AsType[*backends.HeldError](e.Refusal); ok && !held.Paused {
 		return held.SameRun
@@ -45,8 +47,8 @@ func (e Ending) Taken() bool {
 	return e.Outcome == backends.Done
 }
 
-// IsRun reports whether the invocation counts as a run and should be recorded. It returns false if a signal or an invalid
-// option ended the invocation before the job could start.
+// IsRun reports whether the invocation counts as a run and should be recorded. It returns false if
+// a signal or an invalid option ended the invocation before the job could start.
 func (e Ending) IsRun() bool { return e.Exit != Interrupted && e.Exit != Usage }
 
 func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
@@ -56,8 +58,8 @@ func (e Ending) as(outcome backends.Outcome, exit Exit, reason string) Ending {
 
 // classify stops renewing the lease, and determines the run's outcome from the job's result.
 //
-// Losing the lease does not by itself override the job's result, because the job would then be run again. The outcome
-// is Lost, even if the job exited with 0, in these cases:
+// Losing the lease does not by itself override the job's result, because the job would then be run
+// again. The outcome is Lost, even if the job exited with 0, in these cases:
 //
 //   - lockrun stopped the job because the lease was lost;
 //   - some of the job's processes could not be killed;
@@ -114,7 +116,8 @@ func (r *Run) ownEnd(e Ending) Ending {
 	return e.as(backends.Succeeded, JobsOwn, "")
 }
 
-// withoutLease adds a warning to e.Reason that the lease was lost before the job finished. The outcome is unchanged.
+// withoutLease adds a warning to e.Reason that the lease was lost before the job finished. The
+// outcome is unchanged.
 func (r *Run) withoutLease(e Ending) Ending {
 	note := fmt.Sprintf("%s has %s, but its lease was gone by then, so another run may have overlapped", r.Spec.Noun, e.Outcome)
 
@@ -135,8 +138,8 @@ func (r *Run) whyLost() string {
 	return cause.Error()
 }
 
-// unlocked returns the ending of a run whose lease an operator has broken with `lockrun unlock`. The job's result is
-// discarded, even if it succeeded.
+// unlocked returns the ending of a run whose lease an operator has broken with `lockrun unlock`.
+// The job's result is discarded, even if it succeeded.
 func (r *Run) unlocked(e Ending, broken *core.BrokenError) Ending {
 	what := "the lease was gone when " + r.Spec.Noun + " ended (" + broken.By + "); another run may have overlapped"
 	if e.Job.Cause == LeaseLost {

@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Event names a point in a run, such as "started", at which --hook can run a command. Every outcome of a run except
-// "not-started" and "unlocked" is also an event, for example "succeeded".
+// Event names a point in a run, such as "started", at which --hook can run a command. Every outcome
+// of a run except "not-started" and "unlocked" is also an event, for example "succeeded".
 type Event string
 
 // These values are the event names that --hook accepts.
@@ -25,26 +25,27 @@ const (
 
 // Observer receives a run's events. It must not block, and cannot change the run's outcome.
 type Observer interface {
-	// Wants reports whether the observer wants the given event. Detecting some events costs an extra store request, which
-	// the run skips if Wants returns false.
+	// Wants reports whether the observer wants the given event. Detecting some events costs an
+	// extra store request, which the run skips if Wants returns false.
 	Wants(Event) bool
 
 	// Event reports an event other than the run's outcome. It may be called from any goroutine.
 	Event(Event, backends.Record)
 
-	// Crash reports that this run has detected the crash of another run. It may be called from any goroutine.
+	// Crash reports that this run has detected the crash of another run. It may be called from any
+	// goroutine.
 	Crash(backends.Record)
 
-	// Outcome is called when the run ends, with the events that its outcome triggers. If writing the result to the
-	// store has to be retried, Outcome is called twice: before the retries and after them. The second call does not
-	// repeat any event from the first.
+	// Outcome is called when the run ends, with the events that its outcome triggers. If writing
+	// the result to the store has to be retried, Outcome is called twice: before the retries and
+	// after them. The second call does not repeat any event from the first.
 	Outcome(Ending, backends.Record, []Event)
 }
 
 func (r *Run) started() { r.Observer.Event(EventStarted, r.SoFar()) }
 
-// emitOutage emits an event if the job is starting although a store is unavailable. The event is EventFallback if the job
-// has a fallback store, and EventUnavailable otherwise.
+// emitOutage emits an event if the job is starting although a store is unavailable. The event is
+// EventFallback if the job has a fallback store, and EventUnavailable otherwise.
 func (r *Run) emitOutage() {
 	switch {
 	case r.Outage == nil:
@@ -55,8 +56,9 @@ func (r *Run) emitOutage() {
 	}
 }
 
-// emitCrash notifies the observer that this run has detected another run's crash. If the job uses several stores, each store
-// reports the same crash. To avoid duplicate notifications, emitCrash forwards only the report from the main store.
+// emitCrash notifies the observer that this run has detected another run's crash. If the job uses
+// several stores, each store reports the same crash. To avoid duplicate notifications, emitCrash
+// forwards only the report from the main store.
 func (r *Run) emitCrash(crash backends.Record) {
 	if crash.Backend == r.Stores.Name() {
 		r.foundCrash.Store(true)
@@ -64,8 +66,9 @@ func (r *Run) emitCrash(crash backends.Record) {
 	}
 }
 
-// conclude publishes the result of a finished run: it notifies r.Listener, writes any remaining history records, and emits
-// events. These steps come last so that they cannot change the outcome or delay killing the job.
+// conclude publishes the result of a finished run: it notifies r.Listener, writes any remaining
+// history records, and emits events. These steps come last so that they cannot change the outcome
+// or delay killing the job.
 func (r *Run) conclude(e Ending) Ending {
 	r.Listener.Ended(e)
 	if e.needsRecord {

@@ -7,11 +7,12 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// Exit is the name of an exit status, such as "skipped". The CLI maps each name to a numeric exit code.
+// Exit is the name of an exit status, such as "skipped". The CLI maps each name to a numeric exit
+// code.
 type Exit string
 
-// These are the exit statuses. Users can change the numeric codes with --exit-code, except those of [JobsOwn], [No] and
-// [Interrupted].
+// These are the exit statuses. Users can change the numeric codes with --exit-code, except those of
+// [JobsOwn], [No] and [Interrupted].
 const (
 	JobsOwn     Exit = ""            // the job's exit code is passed on
 	No          Exit = "no"          // a negative result: the condition is false, or the action did not happen
@@ -29,8 +30,8 @@ const (
 	NotFound      Exit = "not-found"
 )
 
-// ExitOf returns the exit status for err. It returns Skipped only if the store refused the lease, never if the store
-// failed.
+// ExitOf returns the exit status for err. It returns Skipped only if the store refused the lease,
+// never if the store failed.
 func ExitOf(err error) Exit {
 	switch {
 	case err == nil:

@@ -14,13 +14,15 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// This file detects changes in a job's health that a run has caused: a recovery, or an automatic pause by --pause-after.
+// This file detects changes in a job's health that a run has caused: a recovery, or an automatic
+// pause by --pause-after.
 
-// startHealthCheck checks in the background whether the job was failing before this run. It does nothing unless the
-// observer subscribes to EventRecovered.
+// startHealthCheck checks in the background whether the job was failing before this run. It does
+// nothing unless the observer subscribes to EventRecovered.
 //
-// It sets r.wasFailed to a function that waits for the result. A successful run must call that function before
-// releasing its lease, because the release may delete the record of the earlier failure.
+// It sets r.wasFailed to a function that waits for the result. A successful run must call that
+// function before releasing its lease, because the release may delete the record of the earlier
+// failure.
 func (r *Run) startHealthCheck() {
 	if r.Lease == nil || !r.Observer.Wants(EventRecovered) {
 		return
@@ -44,8 +46,9 @@ func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
 	return entries[0], nil
 }
 
-// recovered reports whether the job was failing before this run and is healthy now. A successful run does not always make
-// the job healthy: the run may have been for an old tick, while a newer tick has failed.
+// recovered reports whether the job was failing before this run and is healthy now. A successful
+// run does not always make the job healthy: the run may have been for an old tick, while a newer
+// tick has failed.
 func (r *Run) recovered(e Ending) bool {
 	if e.Outcome != backends.Succeeded || r.wasFailed == nil {
 		return false
@@ -58,11 +61,12 @@ func (r *Run) recovered(e Ending) bool {
 	return err != nil || health.Judge(key).Health != health.Failed // if the read fails, assume a recovery so that the alert is closed
 }
 
-// followsBadRun reports whether any run between the previous success and this run went wrong (see Outcome.Bad).
+// followsBadRun reports whether any run between the previous success and this run went wrong (see
+// Outcome.Bad).
 //
-// It reads the history, because the job's health status can hide an earlier failure. Suppose that one run fails and
-// triggers an alert, and an operator stops the next run. A stopped run is not a failure, so the job looks healthy, but
-// the alert stays open until a run emits EventRecovered.
+// It reads the history, because the job's health status can hide an earlier failure. Suppose that
+// one run fails and triggers an alert, and an operator stops the next run. A stopped run is not a
+// failure, so the job looks healthy, but the alert stays open until a run emits EventRecovered.
 func (r *Run) followsBadRun() bool {
 	if r.Lease.Failures == 0 {
 		return false
@@ -72,16 +76,18 @@ func (r *Run) followsBadRun() bool {
 
 	records, err := r.History(q)
 	if err != nil || len(records) < q.Limit {
-		// The previous run did not succeed, but the history is too incomplete to show why. Assume the usual cause, a
-		// failure, so that the caller reports a recovery and any open alert is closed.
+		// The previous run did not succeed, but the history is too incomplete to show why. Assume
+		// the usual cause, a failure, so that the caller reports a recovery and any open alert is
+		// closed.
 		return true
 	}
 	return slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Outcome.Bad() })
 }
 
-// pausedItself returns the reason to show in a warning if this run caused --pause-after to pause the key. A run can
-// cause that by failing, or by detecting that an earlier run crashed. Every other run gets "", so that the warning is
-// not repeated each time a run is skipped during the pause.
+// pausedItself returns the reason to show in a warning if this run caused --pause-after to pause
+// the key. A run can cause that by failing, or by detecting that an earlier run crashed. Every
+// other run gets "", so that the warning is not repeated each time a run is skipped during the
+// pause.
 func (r *Run) pausedItself(e Ending) (why string) {
 	if e.Refusal != nil {
 		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
@@ -105,8 +111,8 @@ func (r *Run) History(q backends.Query) ([]backends.Record, error) {
 	return queryAfterRun(r, func(ctx context.Context) ([]backends.Record, error) { return r.Store.History(ctx, q) })
 }
 
-// FirstToWarn reports whether this run is the first run of its key to warn about subject. It returns true if the store fails,
-// because a duplicate warning is better than none.
+// FirstToWarn reports whether this run is the first run of its key to warn about subject. It
+// returns true if the store fails, because a duplicate warning is better than none.
 func (r *Run) FirstToWarn(subject string) bool { return r.firstToWarnOn(r.Spec.Key, subject) }
 
 func (r *Run) firstToWarnOn(key, subject string) bool {
@@ -116,8 +122,8 @@ func (r *Run) firstToWarnOn(key, subject string) bool {
 	return first || err != nil
 }
 
-// queryAfterRun sends a request after the run has ended. The request is limited by the backend timeout, and is
-// cancelled early on shutdown.
+// queryAfterRun sends a request after the run has ended. The request is limited by the backend
+// timeout, and is cancelled early on shutdown.
 func queryAfterRun[T any](r *Run, ask func(context.Context) (T, error)) (answer T, _ error) {
 	err := r.shutdown.Hurry(func(ctx context.Context) (err error) {
 		answer, err = holder.Call(ctx, r.Spec.Timeout(), ask)

@@ -15,7 +15,8 @@ type hold struct {
 	finish func()        // stops the goroutines; nil until they have started
 }
 
-// hold starts renewing the lease, if there is one, and notifies job of new deadlines, stop requests and the loss of the lease.
+// hold starts renewing the lease, if there is one, and notifies job of new deadlines, stop requests
+// and the loss of the lease.
 func (r *Run) hold(job Job) *hold {
 	h := &hold{}
 	if r.Lease == nil {
@@ -36,8 +37,9 @@ func (r *Run) hold(job Job) *hold {
 	return h
 }
 
-// settle must be called before releasing the lease, so that renewals delayed by Spec.KeepAfter cannot start during the
-// release. It stops h.timer or, if the timer has already fired, waits until the renewals have started.
+// settle must be called before releasing the lease, so that renewals delayed by Spec.KeepAfter
+// cannot start during the release. It stops h.timer or, if the timer has already fired, waits until
+// the renewals have started.
 func (h *hold) settle() {
 	if h.timer != nil && !h.timer.Stop() {
 		<-h.begun

@@ -6,35 +6,39 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Job is the work that runs under the lease. The Run only supplies deadlines and stop requests. The Job enforces them itself,
-// so that a slow store cannot delay killing the job.
+// Job is the work that runs under the lease. The Run only supplies deadlines and stop requests. The
+// Job enforces them itself, so that a slow store cannot delay killing the job.
 type Job interface {
-	// Check is called before the lease is acquired. It returns an error if it is already clear that the job cannot start.
+	// Check is called before the lease is acquired. It returns an error if it is already clear that
+	// the job cannot start.
 	Check() error
 
-	// Expect and Prepare notify the job that it will probably start soon, so that it can do startup work in advance, such as
-	// starting helper processes. Expect is called when the run is next in line for the key. Prepare is called just before or
-	// after the store write that acquires the lease.
+	// Expect and Prepare notify the job that it will probably start soon, so that it can do startup
+	// work in advance, such as starting helper processes. Expect is called when the run is next in
+	// line for the key. Prepare is called just before or after the store write that acquires the
+	// lease.
 	//
-	// Both methods may be called repeatedly, and must not block. The run may still fail to acquire the lease afterwards.
+	// Both methods may be called repeatedly, and must not block. The run may still fail to acquire
+	// the lease afterwards.
 	Expect()
 	Prepare()
 
-	// Deadlines sets the times by which the job must stop, and is called initially and after each renewal. Stop requests an
-	// immediate stop. Both may be called from any goroutine, even before Work, and must not block.
+	// Deadlines sets the times by which the job must stop, and is called initially and after each
+	// renewal. Stop requests an immediate stop. Both may be called from any goroutine, even before
+	// Work, and must not block.
 	Deadlines(holder.Deadlines)
 	Stop(cause Cause, why error)
 
-	// Work runs the job. It calls started when the job is running, and calls ended exactly once, after the job
-	// has fully terminated.
+	// Work runs the job. It calls started when the job is running, and calls ended exactly once,
+	// after the job has fully terminated.
 	Work(started func(), ended func(Result))
 }
 
 // Cause says why lockrun stopped a job, for example because of a timeout.
 type Cause int
 
-// These are the reasons for stopping a job. Forwarding a signal does not count as stopping the job, because the job decides
-// for itself whether to exit.
+// These are the reasons for stopping a job. Forwarding a signal does not count as stopping the job,
+// because the job decides for itself whether to exit.
 const (
 	NotStopped Cause = iota
 	LeaseLost        // the lease is lost or about to expire
@@ -54,14 +58,15 @@ type Result struct {
 	Panicked bool
 	Cause    Cause
 
-	// Signal names the shutdown signal, such as "TERM", that this process received while the job ran. If the job then
-	// fails, the failure is attributed to the shutdown, and a host waiting with --standby reruns the job. That decision
-	// depends on this field, not on Signalled below.
+	// Signal names the shutdown signal, such as "TERM", that this process received while the job
+	// ran. If the job then fails, the failure is attributed to the shutdown, and a host waiting
+	// with --standby reruns the job. That decision depends on this field, not on Signalled below.
 	Signal string
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal
 
-	// Detail explains a failure if the exit code is not sufficient. If Cause is TimeIsUp, Detail names the timeout.
+	// Detail explains a failure if the exit code is not sufficient. If Cause is TimeIsUp, Detail
+	// names the timeout.
 	Detail string
 
 	// Exit, if set, overrides the exit code of a failed job.
@@ -88,7 +93,8 @@ func (e *StartError) Error() string { return e.Err.Error() }
 // Result returns the Result of a job that failed to start with this error.
 func (e *StartError) Result() Result { return Result{Failed: true, Detail: e.Error(), Exit: e.Exit} }
 
-// Unprepared provides no-op Check, Expect and Prepare methods. Embed it in a Job that needs no preparation.
+// Unprepared provides no-op Check, Expect and Prepare methods. Embed it in a Job that needs no
+// preparation.
 type Unprepared struct{}
 
 func (Unprepared) Check() error { return nil }

@@ -7,19 +7,20 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// Listener receives a run's progress in order to display it. Waiting and Renewal may be called from any goroutine,
-// and must not block.
+// Listener receives a run's progress in order to display it. Waiting and Renewal may be called from
+// any goroutine, and must not block.
 type Listener interface {
 	Splaying(time.Duration)
 
-	// FollowsWait reports whether the run should call Waiting with progress updates while it waits for its key. The updates
-	// are optional because they require reading the key's whole queue once a minute.
+	// FollowsWait reports whether the run should call Waiting with progress updates while it waits
+	// for its key. The updates are optional because they require reading the key's whole queue once
+	// a minute.
 	FollowsWait() bool
 	Waiting(*backends.HeldError)
 
-	// StoreDown is called if the store is already unavailable when the run begins, and the run waits for it to recover.
-	// StoreLost is called if the store fails later, while the run is waiting for the key to become free. Each is called at
-	// most once.
+	// StoreDown is called if the store is already unavailable when the run begins, and the run
+	// waits for it to recover. StoreLost is called if the store fails later, while the run is
+	// waiting for the key to become free. Each is called at most once.
 	StoreDown(error)
 	StoreLost(error)
 
@@ -28,14 +29,16 @@ type Listener interface {
 
 	Renewal(s holder.State, cause error)
 
-	// Reporting is called before each retry when the job's result could not be recorded in the store.
+	// Reporting is called before each retry when the job's result could not be recorded in the
+	// store.
 	Reporting(err error, leaseExpired bool)
 
 	// Ended is called once at the end of the run, after the release of any lease.
 	Ended(Ending)
 
-	// PausedItself is called if the key has reached its --pause-after limit and was paused automatically. The last
-	// failure was either this run's own, or another run's crash that this run detected.
+	// PausedItself is called if the key has reached its --pause-after limit and was paused
+	// automatically. The last failure was either this run's own, or another run's crash that this
+	// run detected.
 	PausedItself(why string)
 
 	// Missed is called when an optional step fails. The run's outcome is not affected.

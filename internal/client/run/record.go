@@ -15,8 +15,8 @@ import (
 // SoFar returns the record of a run that has not ended.
 func (r *Run) SoFar() backends.Record { return r.record("", "") }
 
-// record returns the run's record without the job's result or end time. StartedAt comes from the store's clock if the run has
-// a lease, and from this host's clock otherwise.
+// record returns the run's record without the job's result or end time. StartedAt comes from the
+// store's clock if the run has a lease, and from this host's clock otherwise.
 func (r *Run) record(outcome backends.Outcome, why string) backends.Record {
 	req := &r.Request
 	rec := backends.Record{
@@ -96,9 +96,9 @@ func (r *Run) Record(e Ending) backends.Record {
 
 	rec.Failures = backends.FailuresAfter(r.Lease.Failures, rec.Outcome)
 
-	// The run ends when its lease is released. If the store has not confirmed a release, estimate the end as the time the
-	// lease was granted, plus the job's startup delay, plus the job's duration. The startup delay can be long on a busy
-	// host.
+	// The run ends when its lease is released. If the store has not confirmed a release, estimate
+	// the end as the time the lease was granted, plus the job's startup delay, plus the job's
+	// duration. The startup delay can be long on a busy host.
 	rec.EndedAt = cmp.Or(e.ReleasedAt, rec.StartedAt.Add(started-r.Lease.AskedAt+job.Duration))
 
 	expired := rec.StartedAt.Add(r.Lease.Deadlines().Expiry - r.Lease.AskedAt)
@@ -109,13 +109,15 @@ func (r *Run) Record(e Ending) backends.Record {
 	return rec
 }
 
-// FellBack reports whether the job's regular store was unavailable, so that the run holds a lease only in the fallback store.
+// FellBack reports whether the job's regular store was unavailable, so that the run holds a lease
+// only in the fallback store.
 func (r *Run) FellBack() bool {
 	return r.Outage != nil && r.Lease != nil && r.Stores.One(storeset.Fallback) != nil
 }
 
-// withOutage returns the message `why`, with a note appended if the job ran despite an unavailable store. The note states how
-// the job ran (for example, "without a lease") and gives the store's error.
+// withOutage returns the message `why`, with a note appended if the job ran despite an unavailable
+// store. The note states how the job ran (for example, "without a lease") and gives the store's
+// error.
 func (r *Run) withOutage(why string) string {
 	if r.Outage == nil {
 		return why
@@ -142,9 +144,9 @@ func (r *Run) writeRecord(e Ending) {
 	}
 }
 
-// copiesRecord reports whether the run's result must also be written to the optional --record store, which keeps a copy
-// of the history. That is unnecessary if the run used the same store as its fallback, because the result is then
-// already there.
+// copiesRecord reports whether the run's result must also be written to the optional --record
+// store, which keeps a copy of the history. That is unnecessary if the run used the same store as
+// its fallback, because the result is then already there.
 func (r *Run) copiesRecord(e Ending) bool {
 	store := r.Stores.One(storeset.Record)
 	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {

@@ -39,15 +39,16 @@ func (r *Run) refused(err error) Ending {
 	return e
 }
 
-// howToRunAgain returns advice on how to retry a run id that the store has refused because of earlier unsuccessful attempts.
+// howToRunAgain returns advice on how to retry a run id that the store has refused because of
+// earlier unsuccessful attempts.
 //
-// The advice never recommends --rerun, which runs the job even after a success. If another attempt succeeded before the user
-// followed that advice, the work would be done twice.
+// The advice never recommends --rerun, which runs the job even after a success. If another attempt
+// succeeded before the user followed that advice, the work would be done twice.
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	switch spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts; {
 	case spent:
-		// Always advise the user to check what the job has done. Even an ordinary failure can leave work half finished, and
-		// the store may no longer have a record of how the attempt ended.
+		// Always advise the user to check what the job has done. Even an ordinary failure can leave
+		// work half finished, and the store may no longer have a record of how the attempt ended.
 		return fmt.Sprintf("check what the job has done before you allow another attempt with --attempts %d (--rerun would also repeat a success)",
 			refusal.Attempts+1)
 	case r.Series != nil:
@@ -56,15 +57,16 @@ func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	return "to run it again, use --standby 0"
 }
 
-// unavailable sets the outcome and exit status of a run that could not acquire its lease because a store was unavailable.
+// unavailable sets the outcome and exit status of a run that could not acquire its lease because a
+// store was unavailable.
 func (r *Run) unavailable(e Ending) Ending {
 	e.Outcome = backends.Unavailable
 	if storeset.IsOutage(e.Refusal) && r.Spec.OnUnavailable == Skip {
 		e.Exit = Skipped
 	}
 
-	// A run that needs leases in several stores may have failed on a store other than the main one. In that case, the
-	// run can still be recorded in the main store.
+	// A run that needs leases in several stores may have failed on a store other than the main one.
+	// In that case, the run can still be recorded in the main store.
 	down, named := errors.AsType[*backends.Error](e.Refusal)
 	askedSeveral := len(r.Stores.With(storeset.Backend)) > 1 && r.Store != nil && r.Outage == nil
 	if askedSeveral && named && down.Backend != r.Store.Name() && !r.Spec.Script {
@@ -74,8 +76,9 @@ func (r *Run) unavailable(e Ending) Ending {
 	return e
 }
 
-// cannotStart returns the result of a run whose job cannot start, for example because its program is missing. If an operator
-// has drained this host for maintenance, a missing program is expected, so the run is skipped instead of failing.
+// cannotStart returns the result of a run whose job cannot start, for example because its program
+// is missing. If an operator has drained this host for maintenance, a missing program is expected,
+// so the run is skipped instead of failing.
 func (r *Run) cannotStart(why error) Ending {
 	store, answer := r.Stores.Main().Open()
 	if answer == nil {

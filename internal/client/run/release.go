@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// release records the job's result in the stores and releases the lease. It returns e, updated if the lease turns out to have
-// been lost or broken by an operator.
+// release records the job's result in the stores and releases the lease. It returns e, updated if
+// the lease turns out to have been lost or broken by an operator.
 func (r *Run) release(e Ending) Ending {
 	if r.Lease == nil || e.Job.Survivors || r.Lease.Panicked() {
 		return e
@@ -47,12 +47,12 @@ func (r *Run) release(e Ending) Ending {
 	return e
 }
 
-// onLateReport returns a callback that runs each time writing the job's result to the store fails and must be retried.
-// The callback passes the error to r.Listener.
+// onLateReport returns a callback that runs each time writing the job's result to the store fails
+// and must be retried. The callback passes the error to r.Listener.
 //
-// Normally the outcome is sent to the observer and copied to the --record store only after the write. Because the
-// retries can last for hours, the callback does both at the first failure. A success in the --record store prevents
-// other hosts from repeating the job.
+// Normally the outcome is sent to the observer and copied to the --record store only after the
+// write. Because the retries can last for hours, the callback does both at the first failure. A
+// success in the --record store prevents other hosts from repeating the job.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	passOn := sync.OnceFunc(func() {
 		r.emitOutcome(e)
@@ -67,9 +67,9 @@ func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	}
 }
 
-// shareTicks copies the list of finished ticks between the job's stores. While a job is being moved to a new store,
-// some hosts record their ticks only in the old store, and --catch-up could otherwise run those ticks again later. If
-// copying fails, the next run tries again.
+// shareTicks copies the list of finished ticks between the job's stores. While a job is being moved
+// to a new store, some hosts record their ticks only in the old store, and --catch-up could
+// otherwise run those ticks again later. If copying fails, the next run tries again.
 func (r *Run) shareTicks() {
 	if r.Spec.Schedule == "" || r.Outage != nil || r.Behind() {
 		return

@@ -1,4 +1,5 @@
-// Package run implements the life cycle of one run, from the request for its lease to its last event:
+// Package run implements the life cycle of one run, from the request for its lease to its last
+// event:
 //
 //	ask       resolve the tick, request the lease, and wait for it    acquire.go
 //	hold      renew the lease, and pass its deadlines to the job      hold.go
@@ -7,9 +8,9 @@
 //	release   record the result, and release the lease                release.go
 //	events    emit the events that trigger hooks                      events.go
 //
-// All callers share this code, and differ only in the [Job]: a process tree for the command, a Go function for package
-// lock, and a simulated job for the simulator. The package therefore does not deal with flags, processes or printing, and
-// builds on every platform.
+// All callers share this code, and differ only in the [Job]: a process tree for the command, a Go
+// function for package lock, and a simulated job for the simulator. The package therefore does not
+// deal with flags, processes or printing, and builds on every platform.
 package run
 
 import (
@@ -29,14 +30,16 @@ type Run struct {
 	Spec   Spec
 	Stores *storeset.Set
 
-	// Set these optional fields before the run begins. By default, events are discarded and catch-up is disabled.
+	// Set these optional fields before the run begins. By default, events are discarded and
+	// catch-up is disabled.
 	Listener Listener
 	Observer Observer
 	Series   *catchup.Series // chooses the tick with --catch-up
 
 	LiveOutput *LiveOutput // nil disables output snapshots
 
-	// The run fills in the following fields while it acquires the lease. Listeners and the job may read them.
+	// The run fills in the following fields while it acquires the lease. Listeners and the job may
+	// read them.
 	Request backends.Request
 	Tick    holder.Tick   // zero if the job has no schedule
 	Store   core.Backend  // the stores in use, combined into one backend; nil if none could be opened
@@ -67,7 +70,8 @@ func New(spec Spec, stores *storeset.Set, clock Clock, shutdown Shutdown) *Run {
 	}
 }
 
-// Do acquires the lease, runs the job and releases the lease. If the job did not run, the Ending gives the reason.
+// Do acquires the lease, runs the job and releases the lease. If the job did not run, the Ending
+// gives the reason.
 func (r *Run) Do(job Job) (e Ending) {
 	if err := job.Check(); err != nil {
 		return r.conclude(r.cannotStart(err))
@@ -76,10 +80,12 @@ func (r *Run) Do(job Job) (e Ending) {
 		return r.Refused(err)
 	}
 
-	// Do not start the job if the lease is already about to expire, for example after a slow response from the store.
+	// Do not start the job if the lease is already about to expire, for example after a slow
+	// response from the store.
 	//
-	// Checking only after r.hold has started the renewals would be a race: r.hold could cancel the job because the
-	// lease is expiring, a renewal could then succeed, and the check would let the cancelled job start.
+	// Checking only after r.hold has started the renewals would be a race: r.hold could cancel the
+	// job because the lease is expiring, a renewal could then succeed, and the check would let the
+	// cancelled job start.
 	cameLate := r.Overdue()
 
 	hold := r.hold(job)
@@ -107,12 +113,12 @@ func (r *Run) Do(job Job) (e Ending) {
 	return e
 }
 
-// Overdue reports whether it is too late to start the job, because the lease is lost or about to expire. That can happen if
-// the store responded slowly or this process was frozen.
+// Overdue reports whether it is too late to start the job, because the lease is lost or about to
+// expire. That can happen if the store responded slowly or this process was frozen.
 func (r *Run) Overdue() bool { return r.Lease != nil && r.Lease.Overdue() }
 
-// Close closes the stores without releasing any lease. It does nothing after a store client has panicked, because the panic
-// may have left a mutex locked.
+// Close closes the stores without releasing any lease. It does nothing after a store client has
+// panicked, because the panic may have left a mutex locked.
 func (r *Run) Close() {
 	switch {
 	case r.panicked, r.Lease != nil && r.Lease.Panicked():

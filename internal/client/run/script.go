@@ -11,16 +11,19 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// When a script manages its own lease, the run spans several lockrun processes. The first process calls Ask. Later processes
-// know only the key and the token, and use the methods in this file to renew or release the lease.
+// When a script manages its own lease, the run spans several lockrun processes. The first process
+// calls Ask. Later processes know only the key and the token, and use the methods in this file to
+// renew or release the lease.
 
-// RenewScript renews the script's lease identified by token, and returns its TTL. A ttl of 0 keeps the current TTL.
+// RenewScript renews the script's lease identified by token, and returns its TTL. A ttl of 0 keeps
+// the current TTL.
 func (r *Run) RenewScript(store core.Backend, token int64, ttl time.Duration) (time.Duration, error) {
 	return holder.RenewDetached(context.Background(), store, r.Spec.Key, token, ttl, r.Spec.options())
 }
 
-// ReleaseScript releases a lease that a script acquired through an earlier lockrun process, and returns how long it was
-// held. token identifies the lease. store must combine all of the job's backends.
+// ReleaseScript releases a lease that a script acquired through an earlier lockrun process, and
+// returns how long it was held. token identifies the lease. store must combine all of the job's
+// backends.
 func (r *Run) ReleaseScript(store core.Backend, token int64, end backends.End) (time.Duration, error) {
 	r.Store = store
 
@@ -35,8 +38,9 @@ func (r *Run) ReleaseScript(store core.Backend, token int64, end backends.End) (
 	return held, nil
 }
 
-// CopyScriptRecord copies a run's record to the --record store, if there is one. It is for scripts that manage their
-// own lease: an earlier lockrun process started the run, so the record must first be read from r.Store.
+// CopyScriptRecord copies a run's record to the --record store, if there is one. It is for scripts
+// that manage their own lease: an earlier lockrun process started the run, so the record must first
+// be read from r.Store.
 func (r *Run) CopyScriptRecord(token int64, outcome backends.Outcome) error {
 	if r.Stores.One(storeset.Record) == nil {
 		return nil

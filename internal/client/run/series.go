@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// With --catch-up, one invocation performs a series of runs, one per tick. This file connects a Run to the
-// loop in package catchup.
+// With --catch-up, one invocation performs a series of runs, one per tick. This file connects a Run
+// to the loop in package catchup.
 
 // take acquires the lease. With --catch-up, r.Series chooses the tick to run.
 func (r *Run) take(ctx context.Context, asking *storeset.Acquisition) error {
@@ -24,8 +24,8 @@ func (r *Run) take(ctx context.Context, asking *storeset.Acquisition) error {
 // Behind reports whether the run is catching up on an earlier tick.
 func (r *Run) Behind() bool { return r.Series != nil && r.Series.Behind() }
 
-// EndOfTurn summarises this run's result for catchup.Run, which uses it to decide whether to continue with the next tick.
-// stopAsked reports whether the run received a stop request.
+// EndOfTurn summarises this run's result for catchup.Run, which uses it to decide whether to
+// continue with the next tick. stopAsked reports whether the run received a stop request.
 func (r *Run) EndOfTurn(e Ending) (_ catchup.End, stopAsked bool) {
 	stopAsked = r.Series.StopRequested(r.Lease)
 	byTerminal := e.CutShort() && e.Outcome == backends.Failed // Ctrl-C signals only the job, not lockrun

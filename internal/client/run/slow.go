@@ -12,12 +12,13 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is slow or has missed a
-// lease renewal.
+// notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is
+// slow or has missed a lease renewal.
 //
-// Only the first run to notice emits the event, and it leaves a marker in the store to suppress duplicates. The printed
-// warning about a slow holder must use a different marker. Otherwise a run without hooks, such as a manual run, would
-// set the marker by printing the warning, and no host would emit the event.
+// Only the first run to notice emits the event, and it leaves a marker in the store to suppress
+// duplicates. The printed warning about a slow holder must use a different marker. Otherwise a run
+// without hooks, such as a manual run, would set the marker by printing the warning, and no host
+// would emit the event.
 func (r *Run) notifySlowHolder(e Ending) {
 	held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
 	if !isHeld || e.Exit != Skipped || !r.Observer.Wants(EventSlow) {
@@ -40,8 +41,8 @@ func (r *Run) notifySlowHolder(e Ending) {
 	}
 }
 
-// holderRecord returns a record that describes the run currently holding the key. The record has no outcome, because that
-// run has not ended.
+// holderRecord returns a record that describes the run currently holding the key. The record has no
+// outcome, because that run has not ended.
 func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record {
 	rec := backends.Record{Key: held.Key, Holder: held.Holder, Host: held.Host, PID: held.PID, Token: held.Token,
 		StartedAt: held.Since, Reason: why, Backend: r.Store.Name()}

@@ -9,14 +9,15 @@ import (
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
-// LiveOutput makes a run save snapshots of its job's latest output to the store while the job is running.
+// LiveOutput makes a run save snapshots of its job's latest output to the store while the job is
+// running.
 type LiveOutput struct {
 	Output       func() string // returns the end of the output so far; called concurrently with Job.Work
 	FinalTimeout time.Duration // the timeout for saving the last snapshot and cleaning up when the run ends
 }
 
-// startSnapshots starts saving snapshots of the job's output. It does nothing without a lease from the main store, because
-// snapshots are stored under that lease's token.
+// startSnapshots starts saving snapshots of the job's output. It does nothing without a lease from
+// the main store, because snapshots are stored under that lease's token.
 func (r *Run) startSnapshots() {
 	if r.LiveOutput == nil || r.Lease == nil || r.Outage != nil {
 		return
@@ -47,9 +48,9 @@ func (r *Run) stopSnapshots() {
 	}
 }
 
-// finishSnapshots saves a final snapshot of the job's output if the job succeeded, and deletes obsolete snapshots. It is the
-// last step of a run, so that it delays neither the next lease holder nor the hooks. It does nothing if the store failed to
-// confirm the release of the lease.
+// finishSnapshots saves a final snapshot of the job's output if the job succeeded, and deletes
+// obsolete snapshots. It is the last step of a run, so that it delays neither the next lease holder
+// nor the hooks. It does nothing if the store failed to confirm the release of the lease.
 func (r *Run) finishSnapshots(e Ending) {
 	if r.snapshots == nil || e.ReleasedAt.IsZero() {
 		return

@@ -14,7 +14,8 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 )
 
-// serialStore serves one write at a time, like the SQLite and Kafka clients, and records the snapshot writes.
+// serialStore serves one write at a time, like the SQLite and Kafka clients, and records the
+// snapshot writes.
 type serialStore struct {
 	backends.Store
 	turns backends.Turns
@@ -106,7 +107,8 @@ func TestUnchangedOutputIsNotStoredAgain(t *testing.T) {
 }
 
 func TestHangingSnapshotsDelayNoRenewal(t *testing.T) {
-	// The first job ends while a snapshot is in flight. The request timeout is longer than the lease.
+	// The first job ends while a snapshot is in flight. The request timeout is longer than the
+	// lease.
 	for _, length := range []time.Duration{11 * time.Second, time.Hour + time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			store := newSerialStore()

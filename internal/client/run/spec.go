@@ -10,7 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// Spec configures a run. Fields without a comment correspond to the command-line option of the same name.
+// Spec configures a run. Fields without a comment correspond to the command-line option of the same
+// name.
 type Spec struct {
 	Key   string
 	With  []holder.Key
@@ -37,31 +38,35 @@ type Spec struct {
 	OnUnavailable  OnUnavailable
 	ContinueIfLost bool // --on-lost continue
 
-	// Script is true if the lease is acquired on behalf of another process, typically a shell script. That process does the
-	// work, and can renew or release the lease by passing its fencing token to lockrun. AutoRenewed is true if the current
-	// process also keeps renewing the script's lease.
+	// Script is true if the lease is acquired on behalf of another process, typically a shell
+	// script. That process does the work, and can renew or release the lease by passing its fencing
+	// token to lockrun. AutoRenewed is true if the current process also keeps renewing the script's
+	// lease.
 	Script, AutoRenewed bool
 
-	// OnTerminal means that the run is interactive, so configuration errors are reported immediately instead of being retried.
+	// OnTerminal means that the run is interactive, so configuration errors are reported
+	// immediately instead of being retried.
 	OnTerminal bool
 
 	// Noun is the phrase that refers to the job in messages, such as "the command".
 	Noun string
 
-	// KeepAfter is how long to wait before starting the goroutines that keep the lease renewed. A job that ends sooner
-	// avoids the cost of starting them.
+	// KeepAfter is how long to wait before starting the goroutines that keep the lease renewed. A
+	// job that ends sooner avoids the cost of starting them.
 	KeepAfter time.Duration
 
-	// AutoTTL, if not nil, chooses the TTL once the store is open. Heartbeat and Grace are derived from that TTL
-	// unless they are set.
+	// AutoTTL, if not nil, chooses the TTL once the store is open. Heartbeat and Grace are derived
+	// from that TTL unless they are set.
 	AutoTTL func(ctx context.Context, store core.Backend) time.Duration
 
-	// Enclosure describes the outer runs. It is set if this run may be nested inside another run's job.
+	// Enclosure describes the outer runs. It is set if this run may be nested inside another run's
+	// job.
 	Enclosure Enclosure
 }
 
-// OnUnavailable selects what a run does if a store is unavailable, like the --on-unavailable option. The option's value
-// "fallback" has no constant here: to get that behaviour, add a fallback store to Run.Stores.
+// OnUnavailable selects what a run does if a store is unavailable, like the --on-unavailable
+// option. The option's value "fallback" has no constant here: to get that behaviour, add a fallback
+// store to Run.Stores.
 type OnUnavailable int
 
 // These are values of --on-unavailable.
@@ -71,14 +76,16 @@ const (
 	RunAnyway
 )
 
-// Enclosure describes the enclosing runs of a nested run, which is a run started by another run's job.
+// Enclosure describes the enclosing runs of a nested run, which is a run started by another run's
+// job.
 type Enclosure interface {
-	// Runs returns the enclosing runs that still hold their leases, or nil. If a pause applies to one of them, the
-	// store exempts the nested run from that pause, because a job that is already running must be allowed to finish.
+	// Runs returns the enclosing runs that still hold their leases, or nil. If a pause applies to
+	// one of them, the store exempts the nested run from that pause, because a job that is already
+	// running must be allowed to finish.
 	Runs(ctx context.Context, store core.Backend) *backends.EnclosingRun
 
-	// Blocks reports whether the runs in which this run is nested hold every slot of key. If so, waiting for key would
-	// deadlock.
+	// Blocks reports whether the runs in which this run is nested hold every slot of key. If so,
+	// waiting for key would deadlock.
 	Blocks(ctx context.Context, store core.Backend, key holder.Key) bool
 }
 

@@ -24,23 +24,24 @@ type Acquisition struct {
 	Anyway  bool          // run the job even if a store is unavailable; implied if Set has a fallback store
 	Delay   time.Duration // the time between the start of the run and the call to Take
 
-	// Name, if not nil, replaces the default way of choosing which tick a scheduled run executes. The callback must either
-	// set a.Tick and a.Request.RunID, or return an error that says why the job should not run. It may also make other
-	// changes to a.Request and a.Options.
+	// Name, if not nil, replaces the default way of choosing which tick a scheduled run executes.
+	// The callback must either set a.Tick and a.Request.RunID, or return an error that says why the
+	// job should not run. It may also make other changes to a.Request and a.Options.
 	//
-	// Name is called after a.Store has been opened. A call that fails because of a store outage may be retried. `ago` is the
-	// time since the run started.
+	// Name is called after a.Store has been opened. A call that fails because of a store outage may
+	// be retried. `ago` is the time since the run started.
 	Name func(ctx context.Context, a *Acquisition, ago time.Duration) error
 
-	// Prepare, if not nil, is called after Store has been opened and the run's tick has been chosen. It may query the
-	// store, and change Request and Options.
+	// Prepare, if not nil, is called after Store has been opened and the run's tick has been
+	// chosen. It may query the store, and change Request and Options.
 	Prepare func(context.Context)
 
-	// OnStoreDown is called once if the run waits for a store that is unavailable from the start. If OnStoreDown is nil, the
-	// run does not wait for such a store.
+	// OnStoreDown is called once if the run waits for a store that is unavailable from the start.
+	// If OnStoreDown is nil, the run does not wait for such a store.
 	OnStoreDown func(error)
 
-	// OnFallbackDown, if not nil, is called when the fallback store fails and the run continues with only its other stores.
+	// OnFallbackDown, if not nil, is called when the fallback store fails and the run continues
+	// with only its other stores.
 	OnFallbackDown func(error)
 
 	// Take sets the following fields.
@@ -55,10 +56,11 @@ type Acquisition struct {
 	asked          []*Member // the stores from which the lease is requested
 }
 
-// IsOutage reports whether err means that the store is unavailable, so that the --on-unavailable policy applies.
+// IsOutage reports whether err means that the store is unavailable, so that the --on-unavailable
+// policy applies.
 //
-// The policy may start the job without the store's lease. IsOutage therefore returns false for these errors, which mean
-// that the job could be running on another host:
+// The policy may start the job without the store's lease. IsOutage therefore returns false for
+// these errors, which mean that the job could be running on another host:
 //   - ErrVersion: an incompatible version of lockrun uses the store.
 //   - ErrLastSeen: a lease or pause seen before the outage may still be in effect.
 //   - ErrLocal: only this host is misconfigured.
@@ -69,11 +71,11 @@ func IsOutage(err error) bool {
 	return unanswered && !jobMayRunElsewhere
 }
 
-// Take acquires the lease and stores it in a.Lease. The job may start if there is no error. If the job is to run
-// without a lock, Take succeeds but leaves a.Lease nil.
+// Take acquires the lease and stores it in a.Lease. The job may start if there is no error. If the
+// job is to run without a lock, Take succeeds but leaves a.Lease nil.
 //
-// If a store is unavailable and --on-unavailable lets the job run anyway, Take retries with the remaining stores, so that
-// their leases, pauses and recorded successes still apply.
+// If a store is unavailable and --on-unavailable lets the job run anyway, Take retries with the
+// remaining stores, so that their leases, pauses and recorded successes still apply.
 func (a *Acquisition) Take(ctx context.Context) error {
 	a.began = a.Options.Now() - a.Delay
 	fallback := a.Set.One(Fallback)
@@ -102,9 +104,9 @@ func (a *Acquisition) Take(ctx context.Context) error {
 		a.asked = slices.DeleteFunc(a.asked, func(m *Member) bool { return m == down })
 	}
 
-	// No store that grants leases is available, so the job is about to run without a lock. First check the record store,
-	// which keeps a copy of the history: the job must not run if the key is paused there, or if the run id has already
-	// succeeded.
+	// No store that grants leases is available, so the job is about to run without a lock. First
+	// check the record store, which keeps a copy of the history: the job must not run if the key is
+	// paused there, or if the run id has already succeeded.
 	return holder.Veto(ctx, a.others(ctx), a.Request, a.Options)
 }
 
@@ -118,7 +120,8 @@ func (a *Acquisition) check(ctx context.Context) error {
 	return err
 }
 
-// ask determines which tick the run belongs to, and requests the lease. On error, down is the store that caused it.
+// ask determines which tick the run belongs to, and requests the lease. On error, down is the store
+// that caused it.
 func (a *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	unnamed := a.Request
 	a.Options.Spent = 0
@@ -146,8 +149,9 @@ func (a *Acquisition) ask(ctx context.Context) (down *Member, err error) {
 	return a.blame(err), err
 }
 
-// prepare calls a.Prepare. Unless the run is configured to wait for an unavailable store, all of its requests share one
-// timeout. a.Prepare is then limited to half of the remaining time, leaving the other half for acquiring the lease.
+// prepare calls a.Prepare. Unless the run is configured to wait for an unavailable store, all of
+// its requests share one timeout. a.Prepare is then limited to half of the remaining time, leaving
+// the other half for acquiring the lease.
 func (a *Acquisition) prepare(ctx context.Context) {
 	if a.Options.AwaitsStore() {
 		a.Prepare(ctx)
@@ -162,13 +166,15 @@ func (a *Acquisition) prepare(ctx context.Context) {
 	a.Options.Spent += a.timeoutClock(ctx) - began
 }
 
-// timeoutClock returns the current time for the purpose of measuring the backend timeout. Time spent on DNS lookups is
-// subtracted, up to dial.Allowance, because it does not count towards that timeout.
+// timeoutClock returns the current time for the purpose of measuring the backend timeout. Time
+// spent on DNS lookups is subtracted, up to dial.Allowance, because it does not count towards that
+// timeout.
 func (a *Acquisition) timeoutClock(ctx context.Context) time.Duration {
 	return a.Options.Now() - dial.AllowanceUsed(ctx)
 }
 
-// reach opens the stores and determines which tick the run belongs to. On error, down is the store that caused it.
+// reach opens the stores and determines which tick the run belongs to. On error, down is the store
+// that caused it.
 func (a *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 	if down, err := a.open(ctx); err != nil {
 		return down, err
@@ -176,16 +182,16 @@ func (a *Acquisition) reach(ctx context.Context) (down *Member, err error) {
 
 	err = a.nameRun(ctx)
 
-	// a.Prepare runs next and cannot report that the store is down. If the run is configured to wait for the store,
-	// read the store's clock first, so that holder.Reach sees any outage and waits for it to end. A run that has a tick
-	// has just read the clock.
+	// a.Prepare runs next and cannot report that the store is down. If the run is configured to
+	// wait for the store, read the store's clock first, so that holder.Reach sees any outage and
+	// waits for it to end. A run that has a tick has just read the clock.
 	askedClock := !a.Tick.At.IsZero()
 	if err == nil && a.Prepare != nil && a.Options.AwaitsStore() && !askedClock {
 		_, err = holder.Read(ctx, a.Options, a.Store.Now)
 	}
 
-	// Report the error as a failure to acquire the lease. A message about reading the store's clock would wrongly
-	// suggest a clock problem.
+	// Report the error as a failure to acquire the lease. A message about reading the store's clock
+	// would wrongly suggest a clock problem.
 	if failure, ok := err.(*backends.Error); ok {
 		reworded := *failure
 		reworded.Op = "take the lease"
@@ -201,11 +207,12 @@ func (a *Acquisition) storeDown(err error) {
 	}
 }
 
-// open opens the stores in a.asked, and combines them into a.Store. On error, it also returns the store that failed.
+// open opens the stores in a.asked, and combines them into a.Store. On error, it also returns the
+// store that failed.
 //
-// The fallback store is included even when there is no outage, so that this run cannot overlap with a run that holds only
-// the fallback's lease. As long as all regular stores are available, the fallback is optional, and its failures do not stop
-// the run.
+// The fallback store is included even when there is no outage, so that this run cannot overlap with
+// a run that holds only the fallback's lease. As long as all regular stores are available, the
+// fallback is optional, and its failures do not stop the run.
 func (a *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 	var stores []core.Backend
 
@@ -228,7 +235,8 @@ func (a *Acquisition) open(ctx context.Context) (down *Member, _ error) {
 	return nil, nil
 }
 
-// openWithin opens m, but returns early if ctx ends. Opening can be slow if the embedded store has to be migrated.
+// openWithin opens m, but returns early if ctx ends. Opening can be slow if the embedded store has
+// to be migrated.
 func openWithin(ctx context.Context, m *Member) (core.Backend, error) {
 	if store := m.opened(); store != nil {
 		return store, nil
@@ -242,9 +250,10 @@ func (a *Acquisition) fallbackDown(err error) {
 	}
 }
 
-// others returns the job's stores except the first one that receives the lease request and any that are known to be
-// unavailable. The --record store is included. The run checks these stores before it starts the job, because one of
-// them may show that the key is paused or that the run id has already succeeded.
+// others returns the job's stores except the first one that receives the lease request and any that
+// are known to be unavailable. The --record store is included. The run checks these stores before
+// it starts the job, because one of them may show that the key is paused or that the run id has
+// already succeeded.
 func (a *Acquisition) others(ctx context.Context) (all []core.Backend) {
 	for _, m := range a.Set.Members {
 		i := slices.Index(a.asked, m)
@@ -261,8 +270,8 @@ func (a *Acquisition) others(ctx context.Context) (all []core.Backend) {
 	return all
 }
 
-// nameRun sets the run id of a scheduled run. The id is the tick at which the run started, even if later ticks have passed
-// while the run waited. The time comes from the first available store.
+// nameRun sets the run id of a scheduled run. The id is the tick at which the run started, even if
+// later ticks have passed while the run waited. The time comes from the first available store.
 func (a *Acquisition) nameRun(ctx context.Context) (err error) {
 	switch {
 	case a.Request.Schedule == "" || a.Request.RunID != "":
@@ -283,7 +292,8 @@ func (a *Acquisition) nameRun(ctx context.Context) (err error) {
 	return nil
 }
 
-// Probe returns the refusal that r would currently receive, without modifying any store. a.Store must be open.
+// Probe returns the refusal that r would currently receive, without modifying any store. a.Store
+// must be open.
 func (a *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	if done := holder.Veto(ctx, a.others(ctx), r, a.Options); errors.As(done, new(*backends.DoneError)) {
 		return done
@@ -291,7 +301,8 @@ func (a *Acquisition) Probe(ctx context.Context, r backends.Request) error {
 	return holder.Probe(ctx, a.Store, r, a.Options)
 }
 
-// blame returns the store that caused err. If err does not identify a store, blame returns the first store in a.asked.
+// blame returns the store that caused err. If err does not identify a store, blame returns the
+// first store in a.asked.
 func (a *Acquisition) blame(err error) *Member {
 	failure, named := errors.AsType[*backends.Error](err)
 	i := slices.IndexFunc(a.asked, func(m *Member) bool { return named && m.Name() == failure.Backend })
@@ -299,16 +310,16 @@ func (a *Acquisition) blame(err error) *Member {
 	return a.asked[max(i, 0)]
 }
 
-// closeUnused disconnects from the --record store, unless that store also grants leases. The connection would otherwise
-// be idle while the job runs.
+// closeUnused disconnects from the --record store, unless that store also grants leases. The
+// connection would otherwise be idle while the job runs.
 func (a *Acquisition) closeUnused() {
 	if m := a.Set.One(Record); m != nil && m.Roles == Record {
 		m.closeForNow()
 	}
 }
 
-// Combined opens all stores that have the Backend role, and wraps them in a single core.Backend. Use it to renew or release
-// a lease that another process acquired.
+// Combined opens all stores that have the Backend role, and wraps them in a single core.Backend.
+// Use it to renew or release a lease that another process acquired.
 func (s *Set) Combined() (core.Backend, error) {
 	if err := s.Check(); err != nil {
 		return nil, err
@@ -326,8 +337,8 @@ func (s *Set) Combined() (core.Backend, error) {
 	return holder.Combine(stores...), nil
 }
 
-// Copy writes rec to the record store, an optional store that keeps a copy of the run history. It does nothing if no record
-// store is configured.
+// Copy writes rec to the record store, an optional store that keeps a copy of the run history. It
+// does nothing if no record store is configured.
 func (s *Set) Copy(ctx context.Context, rec backends.Record) error {
 	m := s.One(Record)
 	if m == nil {

@@ -33,13 +33,14 @@ type Marked struct {
 	Already      *backends.DoneError // set if the run id was already done in every store, so nothing changed
 }
 
-// MarkDone marks a run id as succeeded in all stores. It returns a *backends.HeldError if a run with that id currently holds
-// the key, and a *backends.UsageError if the job's schedule has no such tick. All stores with the Backend role must be
-// available.
+// MarkDone marks a run id as succeeded in all stores. It returns a *backends.HeldError if a run
+// with that id currently holds the key, and a *backends.UsageError if the job's schedule has no
+// such tick. All stores with the Backend role must be available.
 //
-// MarkDone takes two precautions against marking only some of the stores. It checks every store before writing to any.
-// It also marks the main store first, so that a run with this id cannot start between two writes and make the second
-// write fail. This does not stop a run that cannot reach the main store and starts anyway because of --on-unavailable.
+// MarkDone takes two precautions against marking only some of the stores. It checks every store
+// before writing to any. It also marks the main store first, so that a run with this id cannot
+// start between two writes and make the second write fail. This does not stop a run that cannot
+// reach the main store and starts anyway because of --on-unavailable.
 func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 	v := s.Visit(Backend)
 
@@ -77,8 +78,8 @@ func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entr
 	return all
 }
 
-// holderOf looks in all stores for a run with this run id that holds a lease and has not succeeded yet. It returns a
-// HeldError that describes the run, or nil if there is none.
+// holderOf looks in all stores for a run with this run id that holds a lease and has not succeeded
+// yet. It returns a HeldError that describes the run, or nil if there is none.
 func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -94,8 +95,9 @@ func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 	return nil
 }
 
-// markEverywhere writes the success record `mark` to each store in which the run id has not succeeded yet. If every store
-// had a success already, the returned DoneError describes that earlier success.
+// markEverywhere writes the success record `mark` to each store in which the run id has not
+// succeeded yet. If every store had a success already, the returned DoneError describes that
+// earlier success.
 func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (already *backends.DoneError, _ error) {
 	changed := false
 

@@ -12,9 +12,10 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// `lockrun done` marks a run id as succeeded. Run ids are compared as exact strings, so this file converts the id that the
-// operator typed to the form that the job uses. An id that cannot be converted is rejected: a success recorded under the
-// wrong id would make the job look healthy, but have no effect on the intended run.
+// `lockrun done` marks a run id as succeeded. Run ids are compared as exact strings, so this file
+// converts the id that the operator typed to the form that the job uses. An id that cannot be
+// converted is rejected: a success recorded under the wrong id would make the job look healthy, but
+// have no effect on the intended run.
 
 // runName is a normalised run id, together with its schedule if the id is a tick.
 type runName struct {
@@ -23,8 +24,8 @@ type runName struct {
 	tick           time.Time // zero unless id is a tick
 }
 
-// nameRun normalises a run id that an operator has entered. entries holds the key's entry from each store, starting
-// with the main store.
+// nameRun normalises a run id that an operator has entered. entries holds the key's entry from each
+// store, starting with the main store.
 func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string) (runName, error) {
 	// RFC 3339 also allows lower case, and a space instead of the T.
 	at, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1))
@@ -51,9 +52,10 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 	return runName{id: id}, nil
 }
 
-// namesIn returns the candidates against which an operator's input is matched to identify a run. There is one for each
-// current lease and recent run in entries. The operator may also mean a tick that has no recent run, so each of the
-// key's past and present schedules is a candidate too, with an empty id.
+// namesIn returns the candidates against which an operator's input is matched to identify a run.
+// There is one for each current lease and recent run in entries. The operator may also mean a tick
+// that has no recent run, so each of the key's past and present schedules is a candidate too, with
+// an empty id.
 func namesIn(entries []*backends.Entry) (all []runName) {
 	for _, e := range entries {
 		for _, s := range e.States {
@@ -69,8 +71,9 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 	return all
 }
 
-// nameInHistory looks up the schedule and time zone of a run id in the main store's full history of key. It returns
-// `refusal` if no run has that id. It is the last resort, for an id that is neither a recent run nor a scheduled tick.
+// nameInHistory looks up the schedule and time zone of a run id in the main store's full history of
+// key. It returns `refusal` if no run has that id. It is the last resort, for an id that is neither
+// a recent run nor a scheduled tick.
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 
@@ -82,8 +85,8 @@ func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) 
 	return runName{}, refusal
 }
 
-// noSuchTick returns the usage error for a run id that is not a scheduled time, and suggests valid times. If id could
-// be parsed as a time, `at` holds that time; otherwise `at` is zero.
+// noSuchTick returns the usage error for a run id that is not a scheduled time, and suggests valid
+// times. If id could be parsed as a time, `at` holds that time; otherwise `at` is zero.
 func noSuchTick(e *backends.Entry, v health.Verdict, cron *schedule.Schedule, id string, at time.Time) error {
 	name := func(tick time.Time) string { return tick.UTC().Format(time.RFC3339) }
 

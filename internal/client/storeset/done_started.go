@@ -10,11 +10,12 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
-// neverStarted reports whether runID has no known attempt. It returns false if the main store does not respond.
+// neverStarted reports whether runID has no known attempt. It returns false if the main store does
+// not respond.
 //
-// An old attempt may be missing from entries, which holds only the last few runs. The store keeps attempt counts for
-// longer, so neverStarted also probes it with a request that allows only one attempt. The store refuses that request if
-// runID has been attempted before.
+// An old attempt may be missing from entries, which holds only the last few runs. The store keeps
+// attempt counts for longer, so neverStarted also probes it with a request that allows only one
+// attempt. The store refuses that request if runID has been attempted before.
 func (s *Set) neverStarted(ctx context.Context, entries []*backends.Entry, key, runID string) bool {
 	isAttempt := func(r backends.Record) bool { return r.RunID == runID && health.JobRan(&r) }
 	for _, e := range entries {

@@ -14,11 +14,12 @@ import (
 // headStart is how long Expire waits for one store before it also contacts the next.
 const headStart = 300 * time.Millisecond
 
-// Expire ends a run's leases on key and on the additional keys. All of the run's processes must be dead. If a store stays
-// unavailable for longer than limit, its leases are left to expire on their own.
+// Expire ends a run's leases on key and on the additional keys. All of the run's processes must be
+// dead. If a store stays unavailable for longer than limit, its leases are left to expire on their
+// own.
 //
-// Runs acquire leases from the first store to the last. Expire works in the opposite order, so that a run that acquires the
-// first lease finds the others already free.
+// Runs acquire leases from the first store to the last. Expire works in the opposite order, so that
+// a run that acquires the first lease finds the others already free.
 func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration, additional ...string) error {
 	owners := map[string]string{key: owner}
 	for _, name := range additional {

@@ -11,10 +11,12 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// fallback wraps a fallback store, which jobs use when their main store is unavailable. Jobs with different main stores can
-// share one fallback store, so the wrapper translates key names to keep those jobs apart; see fallback_keys.go.
+// fallback wraps a fallback store, which jobs use when their main store is unavailable. Jobs with
+// different main stores can share one fallback store, so the wrapper translates key names to keep
+// those jobs apart; see fallback_keys.go.
 //
-// The store is deliberately not embedded, because a promoted method would pass on a key without translating it.
+// The store is deliberately not embedded, because a promoted method would pass on a key without
+// translating it.
 type fallback struct {
 	store core.Backend
 	keys  keyMap
@@ -22,8 +24,8 @@ type fallback struct {
 	asked sync.Map // caches the mapped name by owner and key, so that it cannot change during a run
 }
 
-// fallbackOf wraps the fallback store b, which unrelated jobs may share. The wrapper shows only the keys of jobs whose main
-// store is `main`.
+// fallbackOf wraps the fallback store b, which unrelated jobs may share. The wrapper shows only the
+// keys of jobs whose main store is `main`.
 func fallbackOf(main *Member, b core.Backend) core.Backend {
 	f := &fallback{store: b, keys: newKeyMap(b, cmp.Or(main.Place, main.Name())), main: main}
 	if initer, ok := b.(backends.Initer); ok {
@@ -37,8 +39,9 @@ type fallbackIniter struct {
 	backends.Initer
 }
 
-// Whole returns a view of a fallback store that includes all of its keys. A fallback store is normally wrapped so that
-// it shows only the keys of one main store. If b has no such wrapper, Whole returns b.
+// Whole returns a view of a fallback store that includes all of its keys. A fallback store is
+// normally wrapped so that it shows only the keys of one main store. If b has no such wrapper,
+// Whole returns b.
 func Whole(b core.Backend) core.Backend {
 	if part, ok := b.(interface{ whole() core.Backend }); ok {
 		return part.whole()
@@ -55,8 +58,8 @@ func (f *fallback) Now(ctx context.Context) (time.Time, error)  { return f.store
 func (f *fallback) Scope(ctx context.Context) (string, error)   { return f.store.Scope(ctx) }
 func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store.Doctor(ctx) }
 
-// Claim and Claims return errors.ErrUnsupported. Callers have no need to reserve key names in the shared fallback
-// store, because f does so automatically.
+// Claim and Claims return errors.ErrUnsupported. Callers have no need to reserve key names in the
+// shared fallback store, because f does so automatically.
 func (f *fallback) Claim(context.Context, string, backends.Claim) (backends.Claim, error) {
 	return backends.Claim{}, errors.ErrUnsupported
 }
@@ -65,8 +68,8 @@ func (f *fallback) Claims(context.Context, ...string) ([]backends.Claim, error) 
 	return nil, errors.ErrUnsupported
 }
 
-// refusedAs makes a refusal show the key name that the user knows. The fallback store may hold the key under an
-// internal alias, which would otherwise appear in err.
+// refusedAs makes a refusal show the key name that the user knows. The fallback store may hold the
+// key under an internal alias, which would otherwise appear in err.
 func refusedAs(key string, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok {
 		held.Key = key
@@ -78,8 +81,9 @@ func refusedAs(key string, err error) error {
 	return err
 }
 
-// with calls `do` with the name that key has in the fallback store, which is either the key itself or an alias. It only
-// looks the name up, so a job with another main store can still claim an unused name.
+// with calls `do` with the name that key has in the fallback store, which is either the key itself
+// or an alias. It only looks the name up, so a job with another main store can still claim an
+// unused name.
 func (f *fallback) with(ctx context.Context, key string, do func(name string) error) error {
 	name, err := f.keys.name(ctx, key)
 	if err != nil {
@@ -88,9 +92,9 @@ func (f *fallback) with(ctx context.Context, key string, do func(name string) er
 	return refusedAs(key, do(name))
 }
 
-// repeated prepares a request for a key that the same run (r.Owner) has requested before. It replaces r.Key with the
-// key's name in the fallback store, which the first request cached, so the store is not contacted. If no name is
-// cached, found is false and r.Key is unchanged.
+// repeated prepares a request for a key that the same run (r.Owner) has requested before. It
+// replaces r.Key with the key's name in the fallback store, which the first request cached, so the
+// store is not contacted. If no name is cached, found is false and r.Key is unchanged.
 func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool) {
 	r.Main = f.keys.main
 
@@ -101,8 +105,9 @@ func (f *fallback) repeated(r backends.Request) (_ backends.Request, found bool)
 	return r, found
 }
 
-// claimed returns r with r.Key replaced by the key's name in the fallback store. Several main stores can share one
-// fallback and use the same key, so the name is reserved for this job's main store on first use.
+// claimed returns r with r.Key replaced by the key's name in the fallback store. Several main
+// stores can share one fallback and use the same key, so the name is reserved for this job's main
+// store on first use.
 func (f *fallback) claimed(ctx context.Context, r backends.Request) (backends.Request, error) {
 	if mapped, found := f.repeated(r); found {
 		return mapped, nil
@@ -241,8 +246,9 @@ func (f *fallback) Retire(ctx context.Context, key, holder string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.Retire(ctx, name, holder) })
 }
 
-// Prune deletes old data from the fallback store, but only for jobs whose main store is f.main. Other jobs may use the same
-// store, even as their only store, and are left alone because they may have different retention periods.
+// Prune deletes old data from the fallback store, but only for jobs whose main store is f.main.
+// Other jobs may use the same store, even as their only store, and are left alone because they may
+// have different retention periods.
 func (f *fallback) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
 	ours := func(e *backends.Entry) bool { return usesFallback(e, f.main.Name()) }
 	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, core.SurveyOptions{}, ours)

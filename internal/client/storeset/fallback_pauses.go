@@ -25,9 +25,10 @@ func (f *fallback) Pause(ctx context.Context, key string, p backends.Pause) erro
 	return f.store.Pause(ctx, name, p)
 }
 
-// spareLocalJob handles a name clash before a bulk pause. An unrelated job may use the fallback store as its own main
-// store, under the same key, and must not be paused. If there is such a job, spareLocalJob reserves a different name
-// for key in the fallback store, and the pause is then written under that name.
+// spareLocalJob handles a name clash before a bulk pause. An unrelated job may use the fallback
+// store as its own main store, under the same key, and must not be paused. If there is such a job,
+// spareLocalJob reserves a different name for key in the fallback store, and the pause is then
+// written under that name.
 func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	for e, err := range f.store.Survey(ctx, backends.Selection{Keys: []string{key}}, core.SurveyOptions{}) {
 		if err != nil {
@@ -42,11 +43,11 @@ func (f *fallback) spareLocalJob(ctx context.Context, key string) error {
 	return nil
 }
 
-// heldInMainToo reports whether a run that holds e.Key in the fallback store also holds it in the main store. If so, the
-// fallback's key belongs to a job of that main store.
+// heldInMainToo reports whether a run that holds e.Key in the fallback store also holds it in the
+// main store. If so, the fallback's key belongs to a job of that main store.
 //
-// Normally a tag on the key, or one of its run records, identifies the main store. Neither exists while an older
-// version of lockrun, which writes no tags, is running a job for the first time.
+// Normally a tag on the key, or one of its run records, identifies the main store. Neither exists
+// while an older version of lockrun, which writes no tags, is running a job for the first time.
 func (f *fallback) heldInMainToo(ctx context.Context, e *backends.Entry) bool {
 	main, err := f.main.Open()
 	if err != nil || len(e.Running()) == 0 {
@@ -75,17 +76,20 @@ func (f *fallback) CopyPauseRules(ctx context.Context, key string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.CopyPauseRules(ctx, name) })
 }
 
-// PauseRules returns the fallback store's pause rules that apply to the jobs of f.main. Several main stores can share the
-// fallback, so a rule that pauses a whole host is omitted if it was set for another main store.
+// PauseRules returns the fallback store's pause rules that apply to the jobs of f.main. Several
+// main stores can share the fallback, so a rule that pauses a whole host is omitted if it was set
+// for another main store.
 func (f *fallback) PauseRules(ctx context.Context) ([]backends.PauseRule, error) {
 	rules, err := f.store.PauseRules(ctx)
 	return f.ownRules(rules), err
 }
 
-// ownRules filters the fallback store's pause rules down to those that apply to the main store f.main.
+// ownRules filters the fallback store's pause rules down to those that apply to the main store
+// f.main.
 //
-// Several main stores can share the fallback. A rule that pauses a key prefix applies to all of them. A rule that
-// pauses a host is tagged with the one main store to which it applies, and is returned without the tag.
+// Several main stores can share the fallback. A rule that pauses a key prefix applies to all of
+// them. A rule that pauses a host is tagged with the one main store to which it applies, and is
+// returned without the tag.
 func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRule) {
 	ours := string(backends.HostScope("").Under(f.keys.main))
 
@@ -100,8 +104,8 @@ func (f *fallback) ownRules(rules []backends.PauseRule) (own []backends.PauseRul
 	return own
 }
 
-// errSharedRules is returned for changes to a pause rule that covers multiple keys, because such a rule would affect every job
-// that shares the fallback.
+// errSharedRules is returned for changes to a pause rule that covers multiple keys, because such a
+// rule would affect every job that shares the fallback.
 var errSharedRules = fmt.Errorf("a fallback store can pause only individual keys and hosts: %w", errors.ErrUnsupported)
 
 func (f *fallback) SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error {

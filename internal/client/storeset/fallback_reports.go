@@ -12,9 +12,10 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// This file implements status and history queries on a fallback store. Several main stores can share a fallback, so
-// each key there normally records which main store has claimed it. The queries return the keys claimed by f.main. They
-// also return unclaimed keys, because the next run of such a key would claim it and inherit its data.
+// This file implements status and history queries on a fallback store. Several main stores can
+// share a fallback, so each key there normally records which main store has claimed it. The queries
+// return the keys claimed by f.main. They also return unclaimed keys, because the next run of such
+// a key would claim it and inherit its data.
 
 func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
 	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}, core.SurveyOptions{}) {
@@ -31,8 +32,9 @@ func (f *fallback) History(ctx context.Context, q backends.Query) ([]backends.Re
 	return survey.Collect(f.Records(ctx, q, backends.Selection{Outputs: true}))
 }
 
-// selected looks up the keys that match sel in the fallback store, where a key may be stored under an alias. It returns
-// the stored names in the order that Survey yields them, and a map from each stored name to the original key.
+// selected looks up the keys that match sel in the fallback store, where a key may be stored under
+// an alias. It returns the stored names in the order that Survey yields them, and a map from each
+// stored name to the original key.
 func (f *fallback) selected(ctx context.Context, sel backends.Selection, o core.SurveyOptions) (names []string, keys map[string]string, err error) {
 	if len(sel.Keys) == 0 {
 		keys, err = f.keys.list(ctx, sel, o, anyEntry)

@@ -16,7 +16,8 @@ type ForgetRequest struct {
 	Progress func(store string, sum backends.Pruned) // may be nil
 }
 
-// InUse is the error that Forget returns if a run holds or is waiting for the key. Nothing has been removed.
+// InUse is the error that Forget returns if a run holds or is waiting for the key. Nothing has been
+// removed.
 type InUse struct {
 	Store string
 	By    *backends.HeldError
@@ -27,11 +28,12 @@ func (e *InUse) Error() string {
 	return fmt.Sprintf("cannot remove data from %s while the key is in use: %v", e.Store, e.By)
 }
 
-// Forget removes a key from all stores. If r.RunID is set, it removes only the marker that this run id has succeeded. It
-// returns *InUse if a run is using the key or run id, and ErrNotHeld if there is nothing to remove.
+// Forget removes a key from all stores. If r.RunID is set, it removes only the marker that this run
+// id has succeeded. It returns *InUse if a run is using the key or run id, and ErrNotHeld if there
+// is nothing to remove.
 //
-// If any store is unavailable, Forget removes nothing, because a success marker left in that store would still prevent the
-// run id from running again.
+// If any store is unavailable, Forget removes nothing, because a success marker left in that store
+// would still prevent the run id from running again.
 func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 	if len(s.Members) > 1 { // a single store needs no separate check, because it checks and removes atomically
 		if err := s.checkUnused(ctx, r); err != nil {
@@ -63,7 +65,8 @@ func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 	return nil
 }
 
-// checkUnused returns an error if any store is unavailable, or shows that the key or run id is in use.
+// checkUnused returns an error if any store is unavailable, or shows that the key or run id is in
+// use.
 func (s *Set) checkUnused(ctx context.Context, r ForgetRequest) (refusal error) {
 	v := s.Visit(Any)
 	v.Each(Any, func(_ *Member, b core.Backend) error {

@@ -12,14 +12,16 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// This file works out which ticks a job with several stores has missed. A range of missed ticks is called a gap.
+// This file works out which ticks a job with several stores has missed. A range of missed ticks is
+// called a gap.
 //
-// Gaps are read only from the main store. Another store may see only this host's runs, and would count the ticks that other
-// hosts ran as missed. The other stores are used only to shrink the gaps: if one of them shows that a tick started while the
-// main store was unavailable, that tick was not missed.
+// Gaps are read only from the main store. Another store may see only this host's runs, and would
+// count the ticks that other hosts ran as missed. The other stores are used only to shrink the
+// gaps: if one of them shows that a tick started while the main store was unavailable, that tick
+// was not missed.
 
-// fillGaps checks the ticks that e lists as missed against another store, m. If m shows that a tick did start, fillGaps
-// removes that tick from the list.
+// fillGaps checks the ticks that e lists as missed against another store, m. If m shows that a tick
+// did start, fillGaps removes that tick from the list.
 func fillGaps(ctx context.Context, e *backends.Entry, m *Member, o core.SurveyOptions) error {
 	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool { return s.Fate != backends.TickMissed })
 	if len(gaps) == 0 {
@@ -35,8 +37,8 @@ func fillGaps(ctx context.Context, e *backends.Entry, m *Member, o core.SurveyOp
 	return err
 }
 
-// without removes the given ticks (scheduled times) from the ranges of missed ticks in `all`, splitting a range where
-// necessary. The ticks must be sorted.
+// without removes the given ticks (scheduled times) from the ranges of missed ticks in `all`,
+// splitting a range where necessary. The ticks must be sorted.
 func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch) {
 	for _, s := range all {
 		cron := schedule.Recorded(s.Schedule, s.Zone)
@@ -66,11 +68,12 @@ func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch
 	return left
 }
 
-// recordsAndGaps returns the records that match q from all stores, including records for ranges of missed ticks.
+// recordsAndGaps returns the records that match q from all stores, including records for ranges of
+// missed ticks.
 //
-// One store may consider a tick missed although another store saw it run, so missed ticks are computed from the merged
-// data of all stores. The query to each individual store excludes missed ticks, so that they do not use up part of
-// q.Limit.
+// One store may consider a tick missed although another store saw it run, so missed ticks are
+// computed from the merged data of all stores. The query to each individual store excludes missed
+// ticks, so that they do not use up part of q.Limit.
 func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
 	if !q.AsksFor(backends.Missed) {
 		return r.allRecords(ctx, q, sel)

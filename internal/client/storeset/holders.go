@@ -17,8 +17,8 @@ type lease struct {
 	member *Member
 }
 
-// holders returns the runs that hold key in any store. If token is not 0, it returns only the run that has this
-// token in some store.
+// holders returns the runs that hold key in any store. If token is not 0, it returns only the run
+// that has this token in some store.
 func (v *Visit) holders(ctx context.Context, key string, token int64) (all []runLeases) {
 	v.Each(Leases, func(m *Member, b core.Backend) error {
 		var states []backends.State

@@ -10,16 +10,17 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
-// withRosters selects all keys, with the data that shows which hosts have requested each key: the key's roster of
-// hosts, and the history records that the roster does not include yet.
+// withRosters selects all keys, with the data that shows which hosts have requested each key: the
+// key's roster of hosts, and the history records that the roster does not include yet.
 var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsummed}
 
-// PauseHost prevents new runs from starting on the host named holder. It writes a pause rule to every available store,
-// and fails if a store with the Backend role is unavailable. seen reports whether the host has recently used any key.
+// PauseHost prevents new runs from starting on the host named holder. It writes a pause rule to
+// every available store, and fails if a store with the Backend role is unavailable. seen reports
+// whether the host has recently used any key.
 //
-// A lease request that is already in progress could miss the rule, and start a job after AwaitHost has found the host
-// idle. Like Pause, PauseHost therefore rewrites every key's document, which makes such a request fail its
-// compare-and-swap. The write also wakes the host's waiting runs.
+// A lease request that is already in progress could miss the rule, and start a job after AwaitHost
+// has found the host idle. Like Pause, PauseHost therefore rewrites every key's document, which
+// makes such a request fail its compare-and-swap. The write also wakes the host's waiting runs.
 func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (seen bool, _ error) {
 	v := s.Visit(Backend)
 	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
@@ -50,14 +51,15 @@ func hasAsked(e *backends.Entry, holder string) bool {
 	return r != nil && slices.ContainsFunc(r.Hosts, func(h backends.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
 }
 
-// AwaitHost waits until no job is running on the host named by holder, or until limit has elapsed. Like [Set.Await], it
-// returns the keys that are still running.
+// AwaitHost waits until no job is running on the host named by holder, or until limit has elapsed.
+// Like [Set.Await], it returns the keys that are still running.
 func (s *Set) AwaitHost(ctx context.Context, holder string, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	return s.await(ctx, Keys{}, func(e *backends.Entry) bool { return runsOn(e, holder) }, limit, waiting)
 }
 
-// ResumeHost undoes PauseHost, so that runs can start again on the host named by holder. ended reports whether the host was
-// paused. ResumeHost fails if a store with the Backend role is unavailable.
+// ResumeHost undoes PauseHost, so that runs can start again on the host named by holder. ended
+// reports whether the host was paused. ResumeHost fails if a store with the Backend role is
+// unavailable.
 //
 // There are no waiting runs to wake, because runs on a paused host give up instead of waiting.
 func (s *Set) ResumeHost(ctx context.Context, holder string) (ended bool, _ error) {
@@ -74,7 +76,8 @@ func (v *Visit) endDrain(ctx context.Context, holder string) (ended bool) {
 	return ended
 }
 
-// Drains returns the rules that currently pause a whole host (see PauseHost), from all available stores.
+// Drains returns the rules that currently pause a whole host (see PauseHost), from all available
+// stores.
 func (r Report) Drains(ctx context.Context) (all []backends.PauseRule) {
 	r.Visit(0).eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		inForce, err := rules.PauseRules(ctx)
@@ -95,8 +98,8 @@ type Retired struct {
 	Drained bool     // the host had been paused by PauseHost, and that pause was removed
 }
 
-// RetireHost removes the host named by holder from every job's list of hosts, and undoes any PauseHost call for that host.
-// If any store is unavailable, it changes nothing.
+// RetireHost removes the host named by holder from every job's list of hosts, and undoes any
+// PauseHost call for that host. If any store is unavailable, it changes nothing.
 func (s *Set) RetireHost(ctx context.Context, holder string) (done Retired, _ error) {
 	v := s.Visit(Any)
 

@@ -8,12 +8,12 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// This file recognises the same run in different stores. Runs are matched by owner ID, because each store issues its own
-// fencing tokens. Records from older lockrun versions have no owner ID, so they are matched heuristically by process and
-// timestamps.
+// This file recognises the same run in different stores. Runs are matched by owner ID, because each
+// store issues its own fencing tokens. Records from older lockrun versions have no owner ID, so
+// they are matched heuristically by process and timestamps.
 
-// identity holds the fields that are compared to decide whether leases or records from different stores belong to the same
-// run.
+// identity holds the fields that are compared to decide whether leases or records from different
+// stores belong to the same run.
 type identity struct {
 	owner          string
 	process        process
@@ -39,8 +39,8 @@ func (a identity) same(b identity) bool {
 		return a.owner == b.owner
 	}
 
-	// The same host and PID do not prove that a and b are the same run, because containers reuse PIDs quickly. The
-	// fencing tokens or the times must match too.
+	// The same host and PID do not prove that a and b are the same run, because containers reuse
+	// PIDs quickly. The fencing tokens or the times must match too.
 	apart := min(a.started.Sub(b.started).Abs(), a.ended.Sub(b.ended).Abs())
 	sameToken := a.token != 0 && a.token == b.token
 
@@ -56,8 +56,8 @@ func SameRun(a, b backends.State) bool {
 	return held && (certain || sameSlot) && leaseIdentity(&a).same(leaseIdentity(&b))
 }
 
-// unite merges two lists of records and sorts the result from newest to oldest. Records that describe the same run are
-// combined into one.
+// unite merges two lists of records and sorts the result from newest to oldest. Records that
+// describe the same run are combined into one.
 func unite(first, more []backends.Record) []backends.Record {
 	if len(more) == 0 {
 		return first
@@ -87,7 +87,8 @@ func unite(first, more []backends.Record) []backends.Record {
 	return first
 }
 
-// complete fills in missing details of the record `own`, using another store's record of the same run.
+// complete fills in missing details of the record `own`, using another store's record of the same
+// run.
 func complete(own *backends.Record, other backends.Record) {
 	if own.Outcome == backends.Crashed && other.Outcome != backends.Crashed {
 		// The run only appears to have crashed, because its result reached only the other store.

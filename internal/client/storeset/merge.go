@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
-// merger combines the key listings of a job's secondary stores with the listing of its main store. It relies on all stores
-// listing their keys in the same order.
+// merger combines the key listings of a job's secondary stores with the listing of its main store.
+// It relies on all stores listing their keys in the same order.
 type merger struct {
 	set     *Set
 	named   bool // the caller selected the keys by name, not by prefix
@@ -18,7 +18,8 @@ type merger struct {
 	fillGaps func(*backends.Entry, *Member) error
 }
 
-// cursor iterates over the keys of one secondary store, so that they can be merged with the keys of the main store.
+// cursor iterates over the keys of one secondary store, so that they can be merged with the keys of
+// the main store.
 type cursor struct {
 	*Member
 	entry  *backends.Entry // the current entry; nil when no entries are left
@@ -40,10 +41,12 @@ func (g *merger) add(m *Member, next func() (*backends.Entry, error, bool), fail
 	g.cursors = append(g.cursors, c)
 }
 
-// afterAllKeys is a sentinel that sorts after every key, because valid UTF-8 never contains the byte 0xff.
+// afterAllKeys is a sentinel that sorts after every key, because valid UTF-8 never contains the
+// byte 0xff.
 const afterAllKeys = "\xff"
 
-// yieldBefore yields the keys that other stores have but the main store lacks, up to but excluding the key `end`.
+// yieldBefore yields the keys that other stores have but the main store lacks, up to but excluding
+// the key `end`.
 func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool) bool {
 	for {
 		e := &backends.Entry{Key: end}
@@ -68,8 +71,8 @@ func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool
 	}
 }
 
-// merge adds to e the data that the other stores have for e.Key. The job's health is later computed from the merged entry,
-// so that every command reports the same health.
+// merge adds to e the data that the other stores have for e.Key. The job's health is later computed
+// from the merged entry, so that every command reports the same health.
 func (g *merger) merge(e *backends.Entry) *backends.Entry {
 	for _, c := range g.cursors {
 		if c.entry == nil || c.entry.Key != e.Key {
@@ -95,8 +98,9 @@ func (g *merger) merge(e *backends.Entry) *backends.Entry {
 	return e
 }
 
-// mergeStates combines two views of one key: `own` is the state known so far, and `other` is the state in the store m. The
-// result shows the key as held or paused if either view does, because one store is enough to block a run.
+// mergeStates combines two views of one key: `own` is the state known so far, and `other` is the
+// state in the store m. The result shows the key as held or paused if either view does, because one
+// store is enough to block a run.
 func mergeStates(own []backends.State, m *Member, other []backends.State) []backends.State {
 	pause := pauseIn(own)
 	if pause == nil && pauseIn(other) != nil {
@@ -126,9 +130,9 @@ func mergeStates(own []backends.State, m *Member, other []backends.State) []back
 	return own
 }
 
-// pauseIn returns the State that describes a key's pause, or nil if the key is not paused. `states` has one element per
-// lease on the key, or a single element if the key is not held. In both cases, the first element shows whether the key is
-// paused.
+// pauseIn returns the State that describes a key's pause, or nil if the key is not paused. `states`
+// has one element per lease on the key, or a single element if the key is not held. In both cases,
+// the first element shows whether the key is paused.
 func pauseIn(states []backends.State) *backends.State {
 	if states[0].State == backends.Paused {
 		return &states[0]

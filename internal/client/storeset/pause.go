@@ -26,10 +26,11 @@ type Paused struct {
 	Known bool     // at least one of the keys already existed in a store
 }
 
-// Pause prevents new runs of the selected keys. A pause by prefix also covers keys that do not exist yet.
+// Pause prevents new runs of the selected keys. A pause by prefix also covers keys that do not
+// exist yet.
 //
-// The pause is written to every available store, so that it survives an outage of any one store. Pause fails if a store with
-// the Backend role is unavailable.
+// The pause is written to every available store, so that it survives an outage of any one store.
+// Pause fails if a store with the Backend role is unavailable.
 func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, error) {
 	v := s.Visit(Backend)
 
@@ -41,8 +42,8 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 		return Paused{Keys: keys.Names, Known: len(known) > 0}, v.Err()
 	}
 
-	// Write the pause rule for the prefix before listing the keys, so that a key created after the listing is paused from
-	// its first run.
+	// Write the pause rule for the prefix before listing the keys, so that a key created after the
+	// listing is paused from its first run.
 	p.Bulk, p.Scope = true, keys.scope()
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error { return rules.SetPauseRule(ctx, p.Scope, p) })
 
@@ -60,8 +61,9 @@ func (s *Set) Pause(ctx context.Context, keys Keys, p backends.Pause) (Paused, e
 
 func isKnown(e *backends.Entry) bool { return e.Known }
 
-// keepsRules reports whether m should store rules that pause all keys with a given prefix. It is false for a store that is
-// only a fallback for outages, because unrelated jobs may use that store too, and a rule would pause them as well.
+// keepsRules reports whether m should store rules that pause all keys with a given prefix. It is
+// false for a store that is only a fallback for outages, because unrelated jobs may use that store
+// too, and a rule would pause them as well.
 func (m *Member) keepsRules() bool { return m.Roles != Fallback }
 
 // eachWithRules calls do for each store that keeps prefix pause rules.
@@ -69,7 +71,8 @@ func (v *Visit) eachWithRules(ctx context.Context, do func(context.Context, back
 	v.eachPauserOf(ctx, (*Member).keepsRules, do)
 }
 
-// eachPauser calls the callback once for every store, passing the store's interface for managing pause rules.
+// eachPauser calls the callback once for every store, passing the store's interface for managing
+// pause rules.
 func (v *Visit) eachPauser(ctx context.Context, do func(context.Context, backends.RulePauser) error) {
 	v.eachPauserOf(ctx, func(*Member) bool { return true }, do)
 }
@@ -92,8 +95,9 @@ type Resumed struct {
 	Scopes []backends.PauseScope // the prefixes that are still paused and cover some of the selected keys
 }
 
-// Resume undoes a call to Pause that had the same `keys` argument. Other pauses remain in effect: for example, resuming a
-// prefix does not resume a key that was also paused by name. Resume fails if a store with the Backend role is unavailable.
+// Resume undoes a call to Pause that had the same `keys` argument. Other pauses remain in effect:
+// for example, resuming a prefix does not resume a key that was also paused by name. Resume fails
+// if a store with the Backend role is unavailable.
 func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 	v := s.Visit(Backend)
 
@@ -119,8 +123,8 @@ func (s *Set) Resume(ctx context.Context, keys Keys) (Resumed, error) {
 
 // resumeMany removes the rule that pauses keys.Prefix, and then resumes each key with that prefix.
 //
-// It resumes the keys even if it finds no rule, because an older lockrun version may have paused them without one, or an
-// earlier call may have been interrupted after removing the rule.
+// It resumes the keys even if it finds no rule, because an older lockrun version may have paused
+// them without one, or an earlier call may have been interrupted after removing the rule.
 func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, ended bool) {
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		err := rules.EndPauseRule(ctx, keys.scope())
@@ -139,7 +143,8 @@ func (v *Visit) resumeMany(ctx context.Context, keys Keys) (resumed []string, en
 	return resumed, len(resumed) > 0
 }
 
-// scopesOver returns the sorted scopes (key prefixes) of the pause rules that apply to at least one of the selected keys.
+// scopesOver returns the sorted scopes (key prefixes) of the pause rules that apply to at least one
+// of the selected keys.
 func (v *Visit) scopesOver(ctx context.Context, keys Keys) (scopes []backends.PauseScope) {
 	v.eachWithRules(ctx, func(ctx context.Context, rules backends.RulePauser) error {
 		all, err := rules.PauseRules(ctx)
@@ -167,8 +172,8 @@ func (k Keys) meet(scope backends.PauseScope) bool {
 	return coversAll || coversSome
 }
 
-// RecordAct writes an operator's action, such as a pause, to the audit log. The log is kept in the main store and in any
-// store with the Record role. RecordAct fails if either is unavailable.
+// RecordAct writes an operator's action, such as a pause, to the audit log. The log is kept in the
+// main store and in any store with the Record role. RecordAct fails if either is unavailable.
 func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	v := s.Visit(Any)
 	v.Each(Any, func(m *Member, b core.Backend) error {
@@ -182,9 +187,10 @@ func (s *Set) RecordAct(ctx context.Context, act backends.Record) error {
 	return v.Err()
 }
 
-// Await waits until none of the selected keys has a running job in any store, or until limit has elapsed. It returns the
-// keys whose jobs are still running. The `waiting` callback is called whenever the number of such keys changes. Await fails
-// if a store with the Backend role is unavailable.
+// Await waits until none of the selected keys has a running job in any store, or until limit has
+// elapsed. It returns the keys whose jobs are still running. The `waiting` callback is called
+// whenever the number of such keys changes. Await fails if a store with the Backend role is
+// unavailable.
 func (s *Set) Await(ctx context.Context, of Keys, limit time.Duration, waiting func(running []string)) ([]string, error) {
 	return s.await(ctx, of, func(e *backends.Entry) bool { return len(e.Running()) > 0 }, limit, waiting)
 }
@@ -216,8 +222,8 @@ func pollDelays() backends.Backoff {
 	return backends.Backoff{First: 50 * time.Millisecond, Most: time.Second}
 }
 
-// find looks up `keys` in every store that has one of the given roles. It returns the sorted names of the keys that
-// satisfy `match` in at least one store.
+// find looks up `keys` in every store that has one of the given roles. It returns the sorted names
+// of the keys that satisfy `match` in at least one store.
 func (v *Visit) find(ctx context.Context, roles Role, keys Keys, match func(*backends.Entry) bool) []string {
 	return v.findIn(ctx, roles, backends.Selection{Keys: keys.Names, Prefix: keys.Prefix}, match)
 }
@@ -246,8 +252,8 @@ func (v *Visit) findIn(ctx context.Context, roles Role, sel backends.Selection, 
 	return slices.Sorted(maps.Keys(matches))
 }
 
-// change applies the callback to each key in each store, and returns the changed keys, sorted. The callback must return
-// ErrNotHeld if there was nothing to change.
+// change applies the callback to each key in each store, and returns the changed keys, sorted. The
+// callback must return ErrNotHeld if there was nothing to change.
 func (v *Visit) change(ctx context.Context, keys []string, do func(context.Context, *Member, core.Backend, string) error) []string {
 	const concurrency = 8
 

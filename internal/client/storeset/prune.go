@@ -15,8 +15,8 @@ type PruneRequest struct {
 	End   func(store string, sum backends.Pruned)
 }
 
-// Prune deletes data that is past its retention period from each store. It deletes nothing unless all stores with the
-// Backend or Record role are available.
+// Prune deletes data that is past its retention period from each store. It deletes nothing unless
+// all stores with the Backend or Record role are available.
 func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
 	v := s.Visit(Backend | Record)
 

@@ -15,16 +15,17 @@ import (
 type Report struct {
 	*Set
 
-	// AllowPartial lets a query return partial results instead of an error when the main store is unavailable. The results then
-	// come from the stores with the Record or Fallback role. Do not set AllowPartial for health checks, because partial results
-	// cannot prove that a job is healthy.
+	// AllowPartial lets a query return partial results instead of an error when the main store is
+	// unavailable. The results then come from the stores with the Record or Fallback role. Do not
+	// set AllowPartial for health checks, because partial results cannot prove that a job is
+	// healthy.
 	AllowPartial bool
 }
 
 var _ survey.Source = Report{}
 
-// Now returns the time on the main store's clock. If the main store fails and r.AllowPartial allows another store to be used
-// instead, Now tries the record store and the fallback store.
+// Now returns the time on the main store's clock. If the main store fails and r.AllowPartial allows
+// another store to be used instead, Now tries the record store and the fallback store.
 func (r Report) Now(ctx context.Context) (time.Time, error) {
 	now, err := r.clockOf(ctx, r.Main())
 	if err == nil || !r.AllowPartial {
@@ -77,12 +78,13 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection, o core.Surve
 	}
 }
 
-// surveyWithoutMain completes a Survey after the main store has failed with the error `down`. `named` is the number of keys
-// that the caller requested by name.
+// surveyWithoutMain completes a Survey after the main store has failed with the error `down`.
+// `named` is the number of keys that the caller requested by name.
 //
-// If r.AllowPartial allows partial results, surveyWithoutMain yields the keys that are held in the fallback store. Other keys
-// cannot be reported, because only the main store can show that a key is free. The survey fails with `down` if there is no
-// key to report, or if a key requested by name is missing.
+// If r.AllowPartial allows partial results, surveyWithoutMain yields the keys that are held in the
+// fallback store. Other keys cannot be reported, because only the main store can show that a key is
+// free. The survey fails with `down` if there is no key to report, or if a key requested by name is
+// missing.
 func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
 	var held []*backends.Entry
 	if r.AllowPartial {
@@ -108,8 +110,8 @@ func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error
 	}
 }
 
-// Records yields one record per run, taken from the first store that has the run. With multiple stores, it reads all matching
-// records before yielding any.
+// Records yields one record per run, taken from the first store that has the run. With multiple
+// stores, it reads all matching records before yielding any.
 func (r Report) Records(ctx context.Context, q backends.Query, sel backends.Selection) iter.Seq2[backends.Record, error] {
 	sel.Skipped = r.Skipped
 	if len(r.Members) == 1 {
@@ -159,8 +161,8 @@ func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.S
 	return all, nil
 }
 
-// read opens the store m, passes it to the callback, and returns the callback's sequence. If m cannot be opened, the
-// returned sequence yields only that error.
+// read opens the store m, passes it to the callback, and returns the callback's sequence. If m
+// cannot be opened, the returned sequence yields only that error.
 func read[T any](m *Member, from func(core.Surveyor) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	b, err := m.Open()
 	if err == nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
-// Snapshots of a running job's output are saved only in the main store, because each snapshot is identified by a fencing
-// token from that store.
+// Snapshots of a running job's output are saved only in the main store, because each snapshot is
+// identified by a fencing token from that store.
 
 // Snapshot implements snapshot.Reader.
 func (r Report) Snapshot(ctx context.Context, key string, token int64) (*snapshot.Snapshot, error) {

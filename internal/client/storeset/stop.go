@@ -40,11 +40,12 @@ type Stopped struct {
 	Reason string // the reason in the job's record
 }
 
-// Stop sends a stop request to the holders of a key, and waits for their jobs to end. It lists the holders in all
-// stores before sending any request, to avoid stopping a new run that acquires the key in the meantime.
+// Stop sends a stop request to the holders of a key, and waits for their jobs to end. It lists the
+// holders in all stores before sending any request, to avoid stopping a new run that acquires the
+// key in the meantime.
 //
-// Stop returns the jobs that were sent a request, even if it also returns an error because a required store is
-// unavailable. If no job is running, it returns ErrNotHeld.
+// Stop returns the jobs that were sent a request, even if it also returns an error because a
+// required store is unavailable. If no job is running, it returns ErrNotHeld.
 func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	v := s.Visit(Backend)
 
@@ -78,11 +79,11 @@ func (s *Set) Stop(ctx context.Context, r StopRequest) ([]Stopped, error) {
 	return all, v.Err()
 }
 
-// askToStop writes the stop request to the first available store. One store is enough, because the lease holder watches
-// all of its stores.
+// askToStop writes the stop request to the first available store. One store is enough, because the
+// lease holder watches all of its stores.
 //
-// It returns false if no store responds, or if the store reports that the lease is not held. The latter happens when the
-// job has just ended, or when the run is still acquiring its leases.
+// It returns false if no store responds, or if the store reports that the lease is not held. The
+// latter happens when the job has just ended, or when the run is still acquiring its leases.
 func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (asked bool) {
 	for _, l := range h {
 		tries := 0
@@ -102,9 +103,9 @@ func (v *Visit) askToStop(ctx context.Context, h runLeases, reason string) (aske
 	return false
 }
 
-// awaitStop waits for a record that shows that the job has ended. A missing lease is not proof: if the store has lost the
-// lease, the job continues until its next heartbeat and only then writes a record. awaitStop therefore waits up to one more
-// TTL after the lease disappears.
+// awaitStop waits for a record that shows that the job has ended. A missing lease is not proof: if
+// the store has lost the lease, the job continues until its next heartbeat and only then writes a
+// record. awaitStop therefore waits up to one more TTL after the lease disappears.
 func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 	ttl := h[0].ExpiresAt.Sub(*h[0].RenewedAt)
 
@@ -123,8 +124,8 @@ func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 	}
 }
 
-// fateOf determines whether the job that held the leases h is still running, and if not, how it ended. It queries the
-// stores in order until it finds the job's lease or history record.
+// fateOf determines whether the job that held the leases h is still running, and if not, how it
+// ended. It queries the stores in order until it finds the job's lease or history record.
 func (s *Set) fateOf(ctx context.Context, h runLeases) Stopped {
 	job := Stopped{Job: h[0].State, Fate: Running}
 
@@ -157,9 +158,9 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 		return Running, "", err
 	}
 
-	// isRun reports whether r is the record of the run that held lease l. A run can lock additional keys (--with), but is
-	// recorded only under its main key. For a lease on an additional key, l.Job names that main key, and the record is
-	// matched by owner instead of by token.
+	// isRun reports whether r is the record of the run that held lease l. A run can lock additional
+	// keys (--with), but is recorded only under its main key. For a lease on an additional key,
+	// l.Job names that main key, and the record is matched by owner instead of by token.
 	isRun := func(r backends.Record) bool {
 		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner)
 	}

@@ -1,12 +1,12 @@
-// Package storeset groups the stores that one job uses; see [Role] for their purposes. All commands access the stores
-// through a [Set].
+// Package storeset groups the stores that one job uses; see [Role] for their purposes. All commands
+// access the stores through a [Set].
 //
-// The package also implements operator commands such as stop and unlock, so that they treat the stores consistently. Each
-// command reads all stores before it stops or removes anything. visit.go handles unavailable stores, and identity.go
-// matches a run across stores.
+// The package also implements operator commands such as stop and unlock, so that they treat the
+// stores consistently. Each command reads all stores before it stops or removes anything. visit.go
+// handles unavailable stores, and identity.go matches a run across stores.
 //
-// So that simulation tests can run this package, it contacts one store at a time, and does not parse options, print
-// messages or load drivers.
+// So that simulation tests can run this package, it contacts one store at a time, and does not
+// parse options, print messages or load drivers.
 package storeset
 
 import (
@@ -21,8 +21,9 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
-// Role is a bit mask that says how a job uses a store: to acquire leases (Backend), to keep a copy of its run history
-// (Record), or to acquire a lease when a backend is unavailable (Fallback). One store can have several roles.
+// Role is a bit mask that says how a job uses a store: to acquire leases (Backend), to keep a copy
+// of its run history (Record), or to acquire a lease when a backend is unavailable (Fallback). One
+// store can have several roles.
 type Role uint8
 
 // The roles that a store can have. Each role is configured by a separate option.
@@ -35,7 +36,8 @@ const (
 	Any    = Backend | Record | Fallback
 )
 
-// Member is one of a job's stores. A store that has several roles is represented by a single Member.
+// Member is one of a job's stores. A store that has several roles is represented by a single
+// Member.
 type Member struct {
 	Roles    Role
 	Shown    string // the name to display if the store cannot be opened
@@ -62,8 +64,8 @@ func Opened(roles Role, b core.Backend) *Member {
 // Is reports whether the member has one of these roles.
 func (m *Member) Is(roles Role) bool { return m.Roles&roles != 0 }
 
-// Open returns the store's client, creating it on first use. If that fails, the next call tries again. The client stays
-// open until [Set.Close].
+// Open returns the store's client, creating it on first use. If that fails, the next call tries
+// again. The client stays open until [Set.Close].
 func (m *Member) Open() (core.Backend, error) {
 	if b := m.opened(); b != nil {
 		return b, nil
@@ -85,7 +87,8 @@ func (m *Member) Open() (core.Backend, error) {
 	return m.backend, nil
 }
 
-// closeForNow closes the store until the next call to Open. It does nothing if the store cannot be reopened.
+// closeForNow closes the store until the next call to Open. It does nothing if the store cannot be
+// reopened.
 func (m *Member) closeForNow() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -96,8 +99,8 @@ func (m *Member) closeForNow() {
 	}
 }
 
-// standInFor makes m the fallback store for main, to be used when main is unavailable. Several main stores can share one
-// fallback, so m is wrapped to expose only the keys that belong to main.
+// standInFor makes m the fallback store for main, to be used when main is unavailable. Several main
+// stores can share one fallback, so m is wrapped to expose only the keys that belong to main.
 func (m *Member) standInFor(main *Member) {
 	if m.backend != nil {
 		m.backend = fallbackOf(main, m.backend)
@@ -137,13 +140,13 @@ type Set struct {
 	// LeftOut, if not nil, is called when an operation continues without an unavailable store.
 	LeftOut func(m *Member, why error)
 
-	// Skipped, if not nil, is called when a listing omits a key because the key's data requires a newer version of
-	// lockrun.
+	// Skipped, if not nil, is called when a listing omits a key because the key's data requires a
+	// newer version of lockrun.
 	Skipped func(key string, why error)
 }
 
-// New returns a Set of the given stores, with the default timeout. The first member becomes the main store, so its Roles
-// must include Backend.
+// New returns a Set of the given stores, with the default timeout. The first member becomes the
+// main store, so its Roles must include Backend.
 func New(members ...*Member) *Set {
 	s := &Set{Timeout: backends.DefaultTimeout}
 	for _, m := range members {
@@ -153,8 +156,9 @@ func New(members ...*Member) *Set {
 	return s
 }
 
-// Add adds the store m to the set. Jobs with different main stores can share a fallback store, so if m is only a
-// fallback, Add wraps it to hide the keys that belong to main stores other than s.Main().
+// Add adds the store m to the set. Jobs with different main stores can share a fallback store, so
+// if m is only a fallback, Add wraps it to hide the keys that belong to main stores other than
+// s.Main().
 func (s *Set) Add(m *Member) {
 	s.Members = append(s.Members, m)
 	if m.Roles == Fallback {
@@ -181,8 +185,9 @@ func (s *Set) One(role Role) *Member {
 // Name returns the name of the main store.
 func (s *Set) Name() string { return s.Main().Name() }
 
-// Check validates the URL of each store by opening it, which does not use the network. If a store cannot be opened for
-// another reason, Check ignores the error, and the store is treated as unavailable when it is used.
+// Check validates the URL of each store by opening it, which does not use the network. If a store
+// cannot be opened for another reason, Check ignores the error, and the store is treated as
+// unavailable when it is used.
 func (s *Set) Check() error {
 	for _, m := range s.Members {
 		_, err := m.Open()

@@ -10,11 +10,13 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// ShareTicks synchronises finished ticks between a job's stores. If one store shows that a tick has finished, the tick
-// is marked as finished in every store given with --backend. Call it after a scheduled run.
+// ShareTicks synchronises finished ticks between a job's stores. If one store shows that a tick has
+// finished, the tick is marked as finished in every store given with --backend. Call it after a
+// scheduled run.
 //
-// While a job is being migrated between stores, some hosts still use only the old store, so the new store considers
-// their ticks missed. Without ShareTicks, --catch-up would run those ticks again once the old store is removed.
+// While a job is being migrated between stores, some hosts still use only the old store, so the new
+// store considers their ticks missed. Without ShareTicks, --catch-up would run those ticks again
+// once the old store is removed.
 func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	if len(s.Members) == 1 {
 		return nil
@@ -40,8 +42,8 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	return v.Err()
 }
 
-// endedElsewhere returns the ticks that are missed or unfinished according to the store `own`, but have finished
-// according to another store. e is the key's entry in `own`.
+// endedElsewhere returns the ticks that are missed or unfinished according to the store `own`, but
+// have finished according to another store. e is the key's entry in `own`.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
 	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool {
 		return s.Fate == backends.TickPaused || s.Fate == backends.TickRunning

@@ -13,8 +13,9 @@ import (
 
 // Visit tracks which stores have failed during one operation.
 //
-// After a store fails, the operation skips it and continues with the others. If the store is required, the operation ends with
-// a [Down] error. Otherwise the failure is only reported to [Set.LeftOut].
+// After a store fails, the operation skips it and continues with the others. If the store is
+// required, the operation ends with a [Down] error. Otherwise the failure is only reported to
+// [Set.LeftOut].
 type Visit struct {
 	set   *Set
 	needs Role
@@ -38,20 +39,20 @@ func (d Down) Error() string {
 // Unwrap returns the errors.
 func (d Down) Unwrap() []error { return d }
 
-// Visit starts tracking store failures for one operation. The operation fails only if an unavailable store has one of the
-// roles in `needs`.
+// Visit starts tracking store failures for one operation. The operation fails only if an
+// unavailable store has one of the roles in `needs`.
 func (s *Set) Visit(needs Role) *Visit { return &Visit{set: s, needs: needs} }
 
-// Each calls the callback for each store that has one of the roles and has not failed yet. If the callback returns an error,
-// the store is marked as unavailable.
+// Each calls the callback for each store that has one of the roles and has not failed yet. If the
+// callback returns an error, the store is marked as unavailable.
 func (v *Visit) Each(roles Role, do func(*Member, core.Backend) error) {
 	for _, m := range v.set.With(roles) {
 		v.Ask(m, func(b core.Backend) error { return do(m, b) })
 	}
 }
 
-// Ask opens the store m and passes it to the callback, unless m has already failed during this operation. It reports whether
-// the callback ran and succeeded. Any error marks m as unavailable.
+// Ask opens the store m and passes it to the callback, unless m has already failed during this
+// operation. It reports whether the callback ran and succeeded. Any error marks m as unavailable.
 func (v *Visit) Ask(m *Member, do func(core.Backend) error) bool {
 	if slices.Contains(v.down, m) {
 		return false
@@ -95,14 +96,16 @@ func (s *Set) request(ctx context.Context, do func(context.Context) error) error
 	return do(ctx)
 }
 
-// retry repeats the callback until the store responds or s.Timeout expires. The callback must be idempotent.
+// retry repeats the callback until the store responds or s.Timeout expires. The callback must be
+// idempotent.
 func (s *Set) retry(ctx context.Context, do func(context.Context) error) error {
 	return s.request(ctx, func(ctx context.Context) error {
 		return backends.UntilAnswered(ctx, func() error { return do(ctx) })
 	})
 }
 
-// answered converts ErrNotHeld to nil, because ErrNotHeld is a normal response and not a store failure.
+// answered converts ErrNotHeld to nil, because ErrNotHeld is a normal response and not a store
+// failure.
 func answered(err error) error {
 	if errors.Is(err, backends.ErrNotHeld) {
 		return nil

@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
-// Data can reach the store some time after a run has ended. These constants are the longest delays that a Feed allows for,
-// by kind of data.
+// Data can reach the store some time after a run has ended. These constants are the longest delays
+// that a Feed allows for, by kind of data.
 const (
 	lateRun        = 10 * time.Minute   // the record of a finished run
 	lateRefusal    = 30 * time.Second   // the record of a run that was refused the lease
@@ -21,8 +21,8 @@ const (
 	lateCorrection = 7 * 24 * time.Hour // the actual result of a run that was recorded as crashed
 )
 
-// Feed polls a store for new records, reading only what may have changed. It keeps a small amount of state per key
-// and per recent record.
+// Feed polls a store for new records, reading only what may have changed. It keeps a small amount
+// of state per key and per recent record.
 type Feed struct {
 	Selection  backends.Selection
 	First      func(e *backends.Entry, keys int) backends.Depth // how much to read of a key that is new to the feed
@@ -40,15 +40,16 @@ func Everything(*backends.Entry, int) backends.Depth {
 	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
-// Lately, when used as Feed.First, limits the first poll of a key to the last few minutes of its history. That is the
-// minimum, because later polls reread those minutes to catch late writes, and would report the existing records as new
-// if the first poll had skipped them.
+// Lately, when used as Feed.First, limits the first poll of a key to the last few minutes of its
+// history. That is the minimum, because later polls reread those minutes to catch late writes, and
+// would report the existing records as new if the first poll had skipped them.
 func Lately(e *backends.Entry, _ int) backends.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
 	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
 }
 
-// progress tracks how much of a key's history the feed has read. Times are Unix seconds on the store's clock.
+// progress tracks how much of a key's history the feed has read. Times are Unix seconds on the
+// store's clock.
 type progress struct {
 	revision       uint64
 	runs, refusals int64
@@ -71,8 +72,8 @@ type News struct {
 	Correction bool // the outcome has changed since the last delivery, for example from crashed to lost
 }
 
-// AllNew treats every record of e as new, and wraps each in a [News]. It is for callers that read once instead of
-// polling.
+// AllNew treats every record of e as new, and wraps each in a [News]. It is for callers that read
+// once instead of polling.
 func AllNew(e *backends.Entry) []News {
 	all := make([]News, len(e.Records))
 	for i := range all {
@@ -84,8 +85,8 @@ func AllNew(e *backends.Entry) []News {
 
 var seed = maphash.MakeSeed()
 
-// ID returns a hash that identifies the run described by r. The hash is valid only within this process. If Owner is
-// set, records of the same run from different stores have the same ID.
+// ID returns a hash that identifies the run described by r. The hash is valid only within this
+// process. If Owner is set, records of the same run from different stores have the same ID.
 func ID(r *backends.Record) uint64 {
 	type identity struct {
 		key, holder string
@@ -104,7 +105,8 @@ func ID(r *backends.Record) uint64 {
 	return maphash.Comparable(seed, identity{key: r.Key, holder: r.Holder, at: r.StartedAt.UnixMicro(), pid: r.PID})
 }
 
-// Poll calls deliver with each key and its new records. If Poll fails, the next call delivers the records that were missed.
+// Poll calls deliver with each key and its new records. If Poll fails, the next call delivers the
+// records that were missed.
 func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*backends.Entry, []News)) error {
 	if f.keys == nil {
 		f.keys, f.seen = map[string]progress{}, map[uint64]sighting{}
@@ -141,8 +143,9 @@ func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*backe
 	return nil
 }
 
-// since returns the time from which the next poll must read the history. The time applies to refused runs if refusal is
-// true, and to finished runs otherwise. Each poll overlaps the previous one, because records can be written late.
+// since returns the time from which the next poll must read the history. The time applies to
+// refused runs if refusal is true, and to finished runs otherwise. Each poll overlaps the previous
+// one, because records can be written late.
 func (p progress) since(refusal bool) time.Time {
 	if refusal {
 		return time.Unix(p.refusals, 0).Add(-lateRefusal)
@@ -150,17 +153,19 @@ func (p progress) since(refusal bool) time.Time {
 	return time.Unix(p.runs, 0).Add(-lateRun)
 }
 
-// rescan reports whether to reread the records of runs that were refused the lease. It returns true if the key's
-// revision has changed, and also once every f.Rescan, because recording a refusal does not change the revision.
+// rescan reports whether to reread the records of runs that were refused the lease. It returns true
+// if the key's revision has changed, and also once every f.Rescan, because recording a refusal does
+// not change the revision.
 func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
-// needsRoster reports whether this poll must read the key's roster, the list of hosts that request the key.
+// needsRoster reports whether this poll must read the key's roster, the list of hosts that request
+// the key.
 //
-// The feed updates its cached roster from new run records, but only a reread shows that an operator has removed a host.
-// The feed rereads periodically and when the key changes. If a host has stopped sending requests (p.silent), the feed
-// rereads at every poll.
+// The feed updates its cached roster from new run records, but only a reread shows that an operator
+// has removed a host. The feed rereads periodically and when the key changes. If a host has stopped
+// sending requests (p.silent), the feed rereads at every poll.
 func (f *Feed) needsRoster(e *backends.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
@@ -168,8 +173,8 @@ func (f *Feed) needsRoster(e *backends.Entry) bool {
 
 // depth returns how far back this poll must read a key's history.
 //
-// Two stores may have recorded the same run with slightly different times because of clock skew. depth goes back an extra
-// ClocksApart, so that the poll reads both records and can merge them.
+// Two stores may have recorded the same run with slightly different times because of clock skew.
+// depth goes back an extra ClocksApart, so that the poll reads both records and can merge them.
 func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
 	p, known := f.keys[e.Key]
 	if !known {
@@ -213,9 +218,9 @@ func (f *Feed) news(e *backends.Entry) (all []News) {
 
 // lastOfEachRun keeps only the latest record of each run.
 //
-// A run can have two records: if the store grants a lease so slowly that it has expired when the response arrives, the run
-// acquires a second lease, and each lease leaves a record. With both records, every poll would report that the run's outcome
-// had changed.
+// A run can have two records: if the store grants a lease so slowly that it has expired when the
+// response arrives, the run acquires a second lease, and each lease leaves a record. With both
+// records, every poll would report that the run's outcome had changed.
 func lastOfEachRun(records []backends.Record) (last []*backends.Record) {
 	places := make(map[uint64]int, len(records))
 	for i := range records {
@@ -257,15 +262,16 @@ func (f *Feed) advance(e *backends.Entry) {
 	f.keys[e.Key] = p
 }
 
-// fewestRecent is the minimum number of runs that a store returns in Entry.Recent, if the key has had that many. A
-// shorter list is therefore the key's entire history.
+// fewestRecent is the minimum number of runs that a store returns in Entry.Recent, if the key has
+// had that many. A shorter list is therefore the key's entire history.
 const fewestRecent = 5
 
-// noteForgetting detects that the key was deleted with `lockrun forget` and recreated since the last poll, so that
-// [Feed.Gone] can report the old records as deleted.
+// noteForgetting detects that the key was deleted with `lockrun forget` and recreated since the
+// last poll, so that [Feed.Gone] can report the old records as deleted.
 //
-// A recreated key has a later creation time, e.Began. If an older lockrun version has erased e.Began, noteForgetting
-// instead checks whether all previously seen runs have disappeared from the key's history.
+// A recreated key has a later creation time, e.Began. If an older lockrun version has erased
+// e.Began, noteForgetting instead checks whether all previously seen runs have disappeared from the
+// key's history.
 func (f *Feed) noteForgetting(e *backends.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }
@@ -283,7 +289,8 @@ func (f *Feed) noteForgetting(e *backends.Entry) {
 	f.keys[e.Key] = p
 }
 
-// Gone reports whether r has been deleted from the store together with its key, as of the latest poll.
+// Gone reports whether r has been deleted from the store together with its key, as of the latest
+// poll.
 func (f *Feed) Gone(r *backends.Record) bool {
 	p, known := f.keys[r.Key]
 	tokenForgotten := r.Token != 0 && r.Token <= p.gone

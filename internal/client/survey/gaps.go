@@ -7,15 +7,15 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Gaps remembers which ranges of missed ticks (gaps) have been reported, so that a log does not repeat them at every poll. A
-// gap is reported when it first appears. If more ticks are missed after that, the gap is reported once more when it has
-// stopped growing.
+// Gaps remembers which ranges of missed ticks (gaps) have been reported, so that a log does not
+// repeat them at every poll. A gap is reported when it first appears. If more ticks are missed
+// after that, the gap is reported once more when it has stopped growing.
 type Gaps struct {
 	told map[string]time.Time // the last missed tick that was reported, by key
 }
 
-// News returns the key's gaps (ranges of missed scheduled runs) that need to be reported, oldest first, and marks them as
-// reported.
+// News returns the key's gaps (ranges of missed scheduled runs) that need to be reported, oldest
+// first, and marks them as reported.
 func (g *Gaps) News(e *backends.Entry) (news []backends.Record) {
 	for _, gap := range slices.Backward(e.Missed()) {
 		told := g.told[e.Key]
@@ -39,8 +39,8 @@ func (g *Gaps) MarkReported(r backends.Record) {
 	}
 }
 
-// isOver reports whether gap, a series of missed ticks, has stopped growing. That is the case if the job has run or been
-// paused since the last missed tick, and no tick is currently due.
+// isOver reports whether gap, a series of missed ticks, has stopped growing. That is the case if
+// the job has run or been paused since the last missed tick, and no tick is currently due.
 func isOver(e *backends.Entry, gap backends.Record) bool {
 	if slices.ContainsFunc(e.Ticks, func(s backends.Stretch) bool { return s.Fate == backends.TickDue }) {
 		return false

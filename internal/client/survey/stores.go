@@ -1,4 +1,5 @@
-// Package survey reads keys and run records from stores for lockrun's reports. [Feed] polls for new records.
+// Package survey reads keys and run records from stores for lockrun's reports. [Feed] polls for new
+// records.
 package survey
 
 import (

@@ -7,13 +7,14 @@ import (
 )
 
 const (
-	// replacerRecheck is how often a run with --replace repeats its lease request while it waits for the running job to
-	// stop. Repeating the request lets the run give up promptly if an operator pauses the key.
+	// replacerRecheck is how often a run with --replace repeats its lease request while it waits
+	// for the running job to stop. Repeating the request lets the run give up promptly if an
+	// operator pauses the key.
 	replacerRecheck = 5 * time.Second
 
-	// stopNotice is how long a run with --replace waits for the current lease holder to confirm that it will stop its job.
-	// With some stores the holder finds the stop request only by polling, so stopNotice must cover the longest polling
-	// interval.
+	// stopNotice is how long a run with --replace waits for the current lease holder to confirm
+	// that it will stop its job. With some stores the holder finds the stop request only by
+	// polling, so stopNotice must cover the longest polling interval.
 	stopNotice = 25 * time.Second
 )
 
@@ -25,8 +26,9 @@ type replacer struct {
 	unconfirmedAfter time.Duration // how long the run had waited when it first saw the unconfirmed holder
 }
 
-// limitFor returns how long, in total, a run with --replace waits for the current lease holder to stop. If the holder
-// honours stop requests, the wait is unlimited, because the holder will either stop or lose its lease.
+// limitFor returns how long, in total, a run with --replace waits for the current lease holder to
+// stop. If the holder honours stop requests, the wait is unlimited, because the holder will either
+// stop or lose its lease.
 func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) time.Duration {
 	willStop := !holder.Unstoppable || holder.Token == r.stoppable
 

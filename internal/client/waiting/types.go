@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// This file defines the inputs and outputs of Next. A point in time is expressed as the duration since the host booted;
-// see package boottime.
+// This file defines the inputs and outputs of Next. A point in time is expressed as the duration
+// since the host booted; see package boottime.
 
 // Forever represents an unlimited duration, or a deadline that is never reached.
 const Forever = time.Duration(1<<63 - 1)
@@ -37,7 +37,8 @@ type Run struct {
 	NextTick       time.Duration // the time of the next tick, or Forever if there is no schedule
 }
 
-// Policy determines what a run does if the store is unavailable when the run starts. It is derived from --on-unavailable.
+// Policy determines what a run does if the store is unavailable when the run starts. It is derived
+// from --on-unavailable.
 type Policy int
 
 const (
@@ -46,8 +47,8 @@ const (
 	Continues               // let the caller start the job anyway (--on-unavailable run or fallback)
 )
 
-// Seen is the state that a waiting run carries from one call of [Next] to the next. Create it with [ResolvingTick] or
-// [Acquiring].
+// Seen is the state that a waiting run carries from one call of [Next] to the next. Create it with
+// [ResolvingTick] or [Acquiring].
 type Seen struct {
 	Store   Contact
 	Refusal *backends.HeldError // the latest refusal, ignoring those of kind Settling; may be nil
@@ -73,8 +74,9 @@ type Answer struct {
 	Vetoed  bool             // only an additional store refused the request
 	Reserve bool             // the run polled the key occasionally instead of watching it from the queue
 
-	// LastSeen is the lease or pause that most recently blocked this run. If the store then fails, the job must not
-	// start until LastSeen has expired, even if --on-unavailable is set to "run" or "fallback".
+	// LastSeen is the lease or pause that most recently blocked this run. If the store then fails,
+	// the job must not start until LastSeen has expired, even if --on-unavailable is set to "run"
+	// or "fallback".
 	LastSeen *backends.HeldError
 }
 

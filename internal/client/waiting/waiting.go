@@ -1,5 +1,6 @@
-// Package waiting decides whether a run requests its lease, waits, or gives up. [Next] is a pure function that performs no I/O
-// and reads no clock. Package holder executes the steps that Next returns.
+// Package waiting decides whether a run requests its lease, waits, or gives up. [Next] is a pure
+// function that performs no I/O and reads no clock. Package holder executes the steps that Next
+// returns.
 //
 // # Phases
 //
@@ -11,8 +12,8 @@
 //
 // # Waiting for the key
 //
-// The time limit depends on what blocks the key (the blocker), and counts from the start of the run. A run that reaches
-// the limit is skipped.
+// The time limit depends on what blocks the key (the blocker), and counts from the start of the
+// run. A run that reaches the limit is skipped.
 //
 //	another run, or a pause          --wait
 //	a run of the same tick or id     the longer of --wait and --standby, even if the blocker later changes
@@ -22,26 +23,28 @@
 //
 // # Waiting during an outage
 //
-// An outage means that the store does not respond, throttles requests or rejects writes. A run that reaches the limit exits
-// 69, or applies --on-unavailable.
+// An outage means that the store does not respond, throttles requests or rejects writes. A run that
+// reaches the limit exits 69, or applies --on-unavailable.
 //
 //	without --wait or --standby      no wait
 //	with either option               the longer of the two, but only until the next tick, so that runs do not pile up
 //	once the run is queued           at least as long as it would wait for the key, even past the next tick
 //
-// For example, --wait 30s gives up after 30 seconds and --standby 2h after two hours, or at the next tick if that comes
-// first. Two kinds of run may wait past the next tick: a run with --wait that is already queued, and a run with --standby
-// that has seen another host running its tick.
+// For example, --wait 30s gives up after 30 seconds and --standby 2h after two hours, or at the
+// next tick if that comes first. Two kinds of run may wait past the next tick: a run with --wait
+// that is already queued, and a run with --standby that has seen another host running its tick.
 //
-// With --on-unavailable skip, run or fallback, only a queued run waits for the store, and no longer than it would wait
-// for the key. With "run" or "fallback", the wait also ends when the lease or pause that blocked the run expires, unless
-// the run is a standby whose tick is running on another host.
+// With --on-unavailable skip, run or fallback, only a queued run waits for the store, and no longer
+// than it would wait for the key. With "run" or "fallback", the wait also ends when the lease or
+// pause that blocked the run expires, unless the run is a standby whose tick is running on another
+// host.
 //
 // # Waiting after other store errors
 //
-// Rejected credentials, a missing permission or table, or a bad certificate may be temporary: a server can reject logins while
-// it starts, and a password changes on the server before it changes on the hosts. However, a configuration error must be
-// reported promptly. Such errors are therefore retried for at most two minutes, subject to these limits:
+// Rejected credentials, a missing permission or table, or a bad certificate may be temporary: a
+// server can reject logins while it starts, and a password changes on the server before it changes
+// on the hosts. However, a configuration error must be reported promptly. Such errors are therefore
+// retried for at most two minutes, subject to these limits:
 //
 //	incompatible lockrun version     no wait
 //	invalid command line             no wait
@@ -55,9 +58,9 @@
 //
 // # Request timeouts
 //
-// Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that is not allowed to wait
-// therefore has a single deadline, and any other run overruns its time limit by at most one timeout. Cleaning up after
-// giving up on a store adds less than a second.
+// Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that
+// is not allowed to wait therefore has a single deadline, and any other run overruns its time limit
+// by at most one timeout. Cleaning up after giving up on a store adds less than a second.
 package waiting
 
 import (
@@ -82,39 +85,44 @@ const (
 )
 
 const (
-	// errorTime is the longest time for which a run retries a store error other than an outage, such as a rejected password.
+	// errorTime is the longest time for which a run retries a store error other than an outage,
+	// such as a rejected password.
 	errorTime = 2 * time.Minute
 
-	// longestTransient is how long a run may wait past its deadline for a temporary blocker, such as the queue entry of a
-	// dead process. It is long enough for such an entry to expire on any store.
+	// longestTransient is how long a run may wait past its deadline for a temporary blocker, such
+	// as the queue entry of a dead process. It is long enough for such an entry to expire on any
+	// store.
 	longestTransient = time.Minute
 
-	// lateReleaseTime is how long a recovered store may still show the lease of a job that finished during the outage. The
-	// holder's pending request may have to time out before the holder retries the release.
+	// lateReleaseTime is how long a recovered store may still show the lease of a job that finished
+	// during the outage. The holder's pending request may have to time out before the holder
+	// retries the release.
 	lateReleaseTime = backends.DefaultTimeout + time.Second
 
-	// lastRetry is the minimum time allowed for retrying a failed request, even if the run's deadline is closer than that.
+	// lastRetry is the minimum time allowed for retrying a failed request, even if the run's
+	// deadline is closer than that.
 	lastRetry = time.Second
 
-	// shortestRequest is the minimum time allowed for a request. Consecutive requests share one timeout, so a later
-	// request could otherwise have no time left.
+	// shortestRequest is the minimum time allowed for a request. Consecutive requests share one
+	// timeout, so a later request could otherwise have no time left.
 	shortestRequest = 250 * time.Millisecond
 )
 
-// ResolvingTick returns the initial state of a scheduled run, which must first read the store's clock to determine its
-// tick.
+// ResolvingTick returns the initial state of a scheduled run, which must first read the store's
+// clock to determine its tick.
 func ResolvingTick() Seen { return Seen{phase: resolvingTick} }
 
 // Acquiring returns the initial state of a run that is about to request its lease.
 //
-// `waited` is how long the run has already waited for an unavailable store. askedAt is the time at which the request
-// timeout started counting.
+// `waited` is how long the run has already waited for an unavailable store. askedAt is the time at
+// which the request timeout started counting.
 func Acquiring(run Run, waited, askedAt time.Duration) Seen {
 	return Seen{phase: acquiring, limit: run.Wait, failedSince: waited > 0, wokeAt: askedAt}
 }
 
-// Next decides what a run does next while it determines its tick or acquires its lease: send a request, wait or stop.
-// `answer` is the result of the previous step, or zero on the first call. Pass the returned Seen to the next call.
+// Next decides what a run does next while it determines its tick or acquires its lease: send a
+// request, wait or stop. `answer` is the result of the previous step, or zero on the first call.
+// Pass the returned Seen to the next call.
 func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	m := &moment{Run: run, Seen: seen, answer: answer, now: now}
 
@@ -147,7 +155,8 @@ type moment struct {
 // keyDeadline returns the time at which the run stops waiting for its key.
 func (m *moment) keyDeadline() time.Duration { return later(m.KeyWaitStart, m.limit) }
 
-// limitFor returns how long, in total, the run may wait for the key. The limit depends on why the store refused the lease.
+// limitFor returns how long, in total, the run may wait for the key. The limit depends on why the
+// store refused the lease.
 func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	additionalKey := m.SeveralKeys && refusal.Key != m.Key
 
@@ -160,12 +169,13 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return max(m.Wait, m.Standby)
 	}
 
-	// A run with --standby can use up its whole --wait period during a store outage. Restart that period when the store
-	// recovers, because the job that holds the key may have finished meanwhile, and its host needs time to release the
-	// lease. --standby still limits the total wait.
+	// A run with --standby can use up its whole --wait period during a store outage. Restart that
+	// period when the store recovers, because the job that holds the key may have finished
+	// meanwhile, and its host needs time to release the lease. --standby still limits the total
+	// wait.
 	//
-	// For example, a run with --wait 30s and --standby 2h may have waited an hour for the store. It now waits another 30
-	// seconds for the key instead of giving up immediately.
+	// For example, a run with --wait 30s and --standby 2h may have waited an hour for the store. It
+	// now waits another 30 seconds for the key instead of giving up immediately.
 	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
 		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
@@ -173,8 +183,8 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	return m.limit
 }
 
-// storeDeadline returns the time at which the run stops waiting for an unavailable store to recover. A run that is already
-// queued for its key may wait longer; see outageDeadline.
+// storeDeadline returns the time at which the run stops waiting for an unavailable store to
+// recover. A run that is already queued for its key may wait longer; see outageDeadline.
 func (m *moment) storeDeadline() time.Duration {
 	if m.IfDown != Awaits {
 		return noWait
@@ -182,11 +192,13 @@ func (m *moment) storeDeadline() time.Duration {
 	return min(later(m.StoreWaitStart, max(m.Wait, m.Standby)), m.NextTick)
 }
 
-// outageDeadline returns the time at which the run gives up during a store outage. This is normally storeDeadline. A run
-// that was already waiting for a busy key when the store failed may wait until keyDeadline, if that is later.
+// outageDeadline returns the time at which the run gives up during a store outage. This is normally
+// storeDeadline. A run that was already waiting for a busy key when the store failed may wait until
+// keyDeadline, if that is later.
 func (m *moment) outageDeadline() time.Duration {
-	// standsBy is true if this run is a standby for another host that is running the same tick or run id. A standby keeps
-	// waiting during an outage regardless of --on-unavailable, because starting the job would duplicate that host's work.
+	// standsBy is true if this run is a standby for another host that is running the same tick or
+	// run id. A standby keeps waiting during an outage regardless of --on-unavailable, because
+	// starting the job would duplicate that host's work.
 	standsBy := m.StandsBy && m.blockedBySameRun()
 	waitsForKey := m.phase > acquiring && !m.waitsOnlyForStop()
 
@@ -196,7 +208,8 @@ func (m *moment) outageDeadline() time.Duration {
 	return m.storeDeadline()
 }
 
-// errorDeadline returns when the run stops retrying an error that is not a store outage, such as a rejected password.
+// errorDeadline returns when the run stops retrying an error that is not a store outage, such as a
+// rejected password.
 func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 	mustRun := m.IfDown == Awaits && max(m.Standby, m.CatchUp) > 0
 
@@ -212,8 +225,8 @@ func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
 
 // requestDeadline returns the deadline of the next request.
 func (m *moment) requestDeadline() time.Duration {
-	// There is no deadline while the run is still determining which tick to run. That step may sleep until the tick is due
-	// (with --catch-up), and sets its own request timeouts.
+	// There is no deadline while the run is still determining which tick to run. That step may
+	// sleep until the tick is due (with --catch-up), and sets its own request timeouts.
 	deadline := Forever
 	if m.phase != resolvingTick {
 		deadline = max(m.wokeAt+m.Timeout, m.now+min(m.Timeout, shortestRequest))
@@ -225,8 +238,8 @@ func (m *moment) requestDeadline() time.Duration {
 	return deadline
 }
 
-// waitsOnlyForStop reports whether the run has --replace but not --wait. Such a run sends a stop request to the current
-// lease holder, and waits only if the holder is going to stop.
+// waitsOnlyForStop reports whether the run has --replace but not --wait. Such a run sends a stop
+// request to the current lease holder, and waits only if the holder is going to stop.
 func (m *moment) waitsOnlyForStop() bool { return m.Replace && m.Wait == 0 }
 
 func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.SameRun }
@@ -234,8 +247,9 @@ func (m *moment) blockedBySameRun() bool { return m.Refusal != nil && m.Refusal.
 // The following methods choose the next step.
 
 func (m *moment) ask() Step {
-	// A request that is sent after the deadline for acquiring the key is normally the run's last. With --standby or
-	// --replace it may not be, because the deadline depends on who holds the key, so the response can still extend it.
+	// A request that is sent after the deadline for acquiring the key is normally the run's last.
+	// With --standby or --replace it may not be, because the deadline depends on who holds the key,
+	// so the response can still extend it.
 	limitFixed := m.Standby == 0 && !m.Replace
 	step := Step{Do: Ask, Until: m.requestDeadline(), Last: m.phase == finalRequest || (limitFixed && m.now >= m.keyDeadline())}
 
@@ -274,9 +288,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	m.limit = m.limitFor(refusal)
 	m.Refusal, m.failedSince = refusal, false
 
-	// When its wait ends, a run normally sends one final request (Step.Last), and a refusal is recorded as a skipped
-	// run. Do not send it during the --standby period: another host may have just started the same tick, and this run
-	// must then keep waiting, ready to take over.
+	// When its wait ends, a run normally sends one final request (Step.Last), and a refusal is
+	// recorded as a skipped run. Do not send it during the --standby period: another host may have
+	// just started the same tick, and this run must then keep waiting, ready to take over.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
@@ -294,9 +308,9 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 
 // awaitTurn returns the next step for a run that was refused but has wait time left.
 func (m *moment) awaitTurn() (step Step) {
-	// A transient refusal may only mean that another run has reserved the key, and that run may never start its job.
-	// With the default outage policy (Awaits), stay in the acquiring phase, because a queued run may wait longer for an
-	// unavailable store; see outageDeadline.
+	// A transient refusal may only mean that another run has reserved the key, and that run may
+	// never start its job. With the default outage policy (Awaits), stay in the acquiring phase,
+	// because a queued run may wait longer for an unavailable store; see outageDeadline.
 	if stillAcquiring := m.phase != queued && m.Refusal.Transient && m.IfDown == Awaits; stillAcquiring {
 		m.phase = acquiring
 	} else {
@@ -305,8 +319,8 @@ func (m *moment) awaitTurn() (step Step) {
 	m.waits = true
 
 	if m.answer.Vetoed {
-		// The lease was refused only by one of the run's additional stores. Leave the main store's queue, so that this run
-		// does not block other runs that could start.
+		// The lease was refused only by one of the run's additional stores. Leave the main store's
+		// queue, so that this run does not block other runs that could start.
 		step = Step{Do: Sleep, Until: m.keyDeadline(), Leave: true}
 	} else {
 		step = m.queue(m.keyDeadline())
@@ -316,7 +330,8 @@ func (m *moment) awaitTurn() (step Step) {
 	return step
 }
 
-// queue returns a step that waits in the key's queue until the lease may be available, or until the given deadline.
+// queue returns a step that waits in the key's queue until the lease may be available, or until the
+// given deadline.
 func (m *moment) queue(until time.Duration) Step {
 	caution, settledAt := m.cautionForQueue()
 
@@ -328,9 +343,9 @@ func (m *moment) queue(until time.Duration) Step {
 		return m.ask()
 	}
 
-	// With --on-unavailable run or fallback, the job may start during a store outage, but must first wait for any lease
-	// that was held when the store failed. Occasional polling could miss that lease, so such a run must watch the key
-	// continuously.
+	// With --on-unavailable run or fallback, the job may start during a store outage, but must
+	// first wait for any lease that was held when the store failed. Occasional polling could miss
+	// that lease, so such a run must watch the key continuously.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
@@ -341,8 +356,9 @@ func (m *moment) afterQueue() Step {
 	m.wokeAt = m.now
 	m.hasQueued = m.hasQueued || m.answer.Reserve // a standby that only polls has no queue position to restore after an outage
 
-	// If this run failed to join the queue, other runs may have failed too. Treat that as a store outage, so that the
-	// run waits briefly before acquiring the key and the others can rejoin in their original order.
+	// If this run failed to join the queue, other runs may have failed too. Treat that as a store
+	// outage, so that the run waits briefly before acquiring the key and the others can rejoin in
+	// their original order.
 	if _, noEntry := errors.AsType[*core.NoPlaceError](m.answer.Err); noEntry {
 		m.hasQueued = false
 		m.Store.noteOutage()
@@ -356,12 +372,13 @@ func (m *moment) afterQueue() Step {
 		return m.ask()
 	}
 
-	// If the store has failed, the key may still be held only because its holder was unable to release it. Record the
-	// failure, so that limitFor can extend this run's wait.
+	// If the store has failed, the key may still be held only because its holder was unable to
+	// release it. Record the failure, so that limitFor can extend this run's wait.
 	m.failedSince = m.failedSince || hasFailed
 
-	// With several stores, the key may be paused in one store but free in the store where the run is queued. Every wait
-	// in that queue would then return immediately, so sleep to avoid a busy loop.
+	// With several stores, the key may be paused in one store but free in the store where the run
+	// is queued. Every wait in that queue would then return immediately, so sleep to avoid a busy
+	// loop.
 	pausedElsewhere := m.SeveralStores && m.Refusal.Paused
 	if hasFailed || pausedElsewhere {
 		return Step{Do: Sleep, Until: m.keyDeadline()}
@@ -369,9 +386,10 @@ func (m *moment) afterQueue() Step {
 	return m.ask()
 }
 
-// extendWait lets a run retry for up to longestTransient past its deadline when the key is blocked only temporarily,
-// for example by the queue entry of a dead process. The key may soon be free. It may also be acquired by another run of
-// the same tick or run id, in which case --standby lets this run wait longer.
+// extendWait lets a run retry for up to longestTransient past its deadline when the key is blocked
+// only temporarily, for example by the queue entry of a dead process. The key may soon be free. It
+// may also be acquired by another run of the same tick or run id, in which case --standby lets this
+// run wait longer.
 func (m *moment) extendWait(refusal *backends.HeldError) Step {
 	m.Refusal, m.phase = refusal, extendedWait
 
@@ -382,9 +400,9 @@ func (m *moment) extendWait(refusal *backends.HeldError) Step {
 }
 
 func (m *moment) afterSleep() Step {
-	// The request timeout counts from m.wokeAt, and normally restarts after each sleep. Do not restart it while the run
-	// is waiting for a failed store to prove stable, or a store that keeps failing and recovering could make the run
-	// wait forever.
+	// The request timeout counts from m.wokeAt, and normally restarts after each sleep. Do not
+	// restart it while the run is waiting for a failed store to prove stable, or a store that keeps
+	// failing and recovering could make the run wait forever.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
 	switch {
@@ -411,9 +429,9 @@ func (m *moment) afterFailure(err error) Step {
 		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
 	}
 
-	// If the latest retry hung until the run's deadline, the store may have recovered in the meantime, so send one more
-	// short request before giving up. A shorter timeout for every retry would also detect the recovery, but would give
-	// a slow store less time to respond.
+	// If the latest retry hung until the run's deadline, the store may have recovered in the
+	// meantime, so send one more short request before giving up. A shorter timeout for every retry
+	// would also detect the recovery, but would give a slow store less time to respond.
 	timedOut := m.latest == Unanswered && errors.Is(err, context.DeadlineExceeded)
 	hungUntilLimit := timedOut && m.wokeAt+lastRetry < until && m.now-lastRetry < until
 
@@ -426,12 +444,13 @@ func (m *moment) afterFailure(err error) Step {
 	if waitsForKey := m.phase > acquiring && m.now < m.keyDeadline(); waitsForKey {
 		return Step{Do: Sleep, Until: until, Notice: StoreLost, Err: err}
 	}
-	// A run that uses several stores gives up its queue entry and leases before sleeping (Leave), so that it does not block
-	// runs that need only the healthy stores.
+	// A run that uses several stores gives up its queue entry and leases before sleeping (Leave),
+	// so that it does not block runs that need only the healthy stores.
 	return Step{Do: Sleep, Until: until, Notice: StoreDown, Err: err, Leave: m.SeveralStores}
 }
 
-// isOutage reports whether err means that the store is unavailable, as opposed to an error that an operator may have to fix.
+// isOutage reports whether err means that the store is unavailable, as opposed to an error that an
+// operator may have to fix.
 func isOutage(err error) bool {
 	return !backends.IsPermanent(err) && !errors.Is(err, backends.ErrLocal)
 }

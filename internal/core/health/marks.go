@@ -16,5 +16,6 @@ func IsMark(r *backends.Record) bool {
 // in the history.
 func IsUndoneMark(r *backends.Record) bool { return IsMark(r) && reason.IsUndone(r.Reason) }
 
-// JobRan reports whether a record belongs to a run that started its job, unlike a mark or a refusal.
+// JobRan reports whether a record belongs to a run that started its job, unlike a mark or a
+// refusal.
 func JobRan(r *backends.Record) bool { return r.Outcome.Started() && !IsMark(r) }

@@ -19,7 +19,8 @@ func FuzzSnapshot(f *testing.F) {
 			return
 		}
 
-		// lockrun never rewrites a snapshot that it has read, so only times in UTC must be encodable.
+		// lockrun never rewrites a snapshot that it has read, so only times in UTC must be
+		// encodable.
 		s.StartedAt, s.CapturedAt = s.StartedAt.UTC(), s.CapturedAt.UTC()
 		for _, year := range []int{s.StartedAt.Year(), s.CapturedAt.Year()} {
 			if year < 0 || year > 9999 {

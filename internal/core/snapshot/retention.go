@@ -20,8 +20,8 @@ type Run struct {
 	EndedAt time.Time
 }
 
-// RunOf returns the run that a record describes. A run that was unlocked or lost its lease counts as crashed unless it
-// reported its output, because the snapshot is then the only copy.
+// RunOf returns the run that a record describes. A run that was unlocked or lost its lease counts
+// as crashed unless it reported its output, because the snapshot is then the only copy.
 func RunOf(r backends.Record) Run {
 	run := Run{Token: r.Token, Outcome: r.Outcome, EndedAt: r.EndedAt}
 	if r.Outcome.Kind() == backends.KindCutOff && r.Output == "" {
@@ -39,14 +39,16 @@ func (s Snapshot) PresumedRun() Run {
 	return run
 }
 
-// Expired reports whether the run's snapshot is too old. historyStart is the time before which the key keeps no records.
+// Expired reports whether the run's snapshot is too old. historyStart is the time before which the
+// key keeps no records.
 func (r Run) Expired(now, historyStart time.Time) bool {
 	return r.EndedAt.Before(historyStart) || (r.Outcome == backends.Succeeded && now.Sub(r.EndedAt) > maxSuccessAge)
 }
 
 // Obsolete returns the tokens of those finished runs of one key whose snapshots should be deleted.
 func Obsolete(runs []Run, now, historyStart time.Time) (tokens []int64) {
-	// Sort by end time, because with several slots the run with the lowest token can be the last to finish.
+	// Sort by end time, because with several slots the run with the lowest token can be the last to
+	// finish.
 	newestFirst := slices.SortedFunc(slices.Values(runs), func(a, b Run) int {
 		return cmp.Or(b.EndedAt.Compare(a.EndedAt), cmp.Compare(b.Token, a.Token))
 	})

@@ -1,8 +1,10 @@
-// Package snapshot implements --live-output: it copies the end of a job's output to the store while the job runs and
-// after it succeeds, so that any host can read the output of a running, crashed or successful run.
+// Package snapshot implements --live-output: it copies the end of a job's output to the store while
+// the job runs and after it succeeds, so that any host can read the output of a running, crashed or
+// successful run.
 //
-// Each run overwrites one document. No lease rule reads these documents, so a write that fails, hangs or arrives late
-// cannot change who holds a key. This package defines their format, when they are written and how long they are kept.
+// Each run overwrites one document. No lease rule reads these documents, so a write that fails,
+// hangs or arrives late cannot change who holds a key. This package defines their format, when they
+// are written and how long they are kept.
 package snapshot
 
 import (
@@ -13,8 +15,8 @@ import (
 	"time"
 )
 
-// Snapshot is the end of a run's output at one moment. It identifies its run, because it can outlive the run's record.
-// Both times are on the store's clock.
+// Snapshot is the end of a run's output at one moment. It identifies its run, because it can
+// outlive the run's record. Both times are on the store's clock.
 type Snapshot struct {
 	Key        string    `json:"key"`
 	Token      int64     `json:"token"`
@@ -29,25 +31,28 @@ type Snapshot struct {
 
 // Reader reads snapshots. Its methods apply the store's request timeout.
 type Reader interface {
-	// Snapshot returns the snapshot of the run with this token, or nil if there is none or it has expired.
+	// Snapshot returns the snapshot of the run with this token, or nil if there is none or it has
+	// expired.
 	Snapshot(ctx context.Context, key string, token int64) (*Snapshot, error)
 
-	// SnapshotTokens returns the tokens of the key's stored snapshots, including expired ones, newest first.
+	// SnapshotTokens returns the tokens of the key's stored snapshots, including expired ones,
+	// newest first.
 	SnapshotTokens(ctx context.Context, key string) ([]int64, error)
 }
 
 // Store writes and deletes snapshots. Its methods apply the store's request timeout.
 type Store interface {
-	// SaveSnapshot replaces the snapshot of s's run, unless the stored one is final, and returns the document's version.
-	// lastVersion is the result of the previous call, or "". An outdated lastVersion costs one more request.
+	// SaveSnapshot replaces the snapshot of s's run, unless the stored one is final, and returns
+	// the document's version. lastVersion is the result of the previous call, or "". An outdated
+	// lastVersion costs one more request.
 	SaveSnapshot(ctx context.Context, s Snapshot, lastVersion string) (version string, _ error)
 
 	// TrimSnapshots deletes the key's snapshots that are [Obsolete].
 	TrimSnapshots(ctx context.Context, key string) error
 }
 
-// Encode returns the stored form: one line of JSON, followed by the output. The output is not escaped, because escaping
-// could multiply its size.
+// Encode returns the stored form: one line of JSON, followed by the output. The output is not
+// escaped, because escaping could multiply its size.
 func (s Snapshot) Encode() []byte {
 	header, _ := json.Marshal(s) // every field can be encoded
 	return slices.Concat(header, []byte("\n"), []byte(s.Output))

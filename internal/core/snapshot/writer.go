@@ -14,14 +14,16 @@ const (
 	maxInterval = 5 * time.Minute
 )
 
-// Lease schedules snapshots between renewals, because some store clients serve one request at a time.
+// Lease schedules snapshots between renewals, because some store clients serve one request at a
+// time.
 type Lease interface {
-	// AwaitIdle waits until a request can be sent without delaying a renewal, and returns the timeout for that request.
-	// It returns false if ctx or the lease ends first.
+	// AwaitIdle waits until a request can be sent without delaying a renewal, and returns the
+	// timeout for that request. It returns false if ctx or the lease ends first.
 	AwaitIdle(ctx context.Context) (timeout time.Duration, ok bool)
 }
 
-// Writer stores the snapshots of one run, one at a time. Set its fields, and then call Start, Stop and Finish in that order.
+// Writer stores the snapshots of one run, one at a time. Set its fields, and then call Start, Stop
+// and Finish in that order.
 type Writer struct {
 	Store Store
 	Lease Lease
@@ -31,7 +33,8 @@ type Writer struct {
 	Output  func() string        // the end of the output so far
 	OnError func(error)          // reports a failed periodic snapshot
 
-	// KeepsOldVersions means that every write takes up space on the server, so the writer always uses the longest interval.
+	// KeepsOldVersions means that every write takes up space on the server, so the writer always
+	// uses the longest interval.
 	KeepsOldVersions bool
 
 	cancel  context.CancelFunc
@@ -62,7 +65,8 @@ func (w *Writer) Start() {
 // Stop ends the periodic snapshots. It abandons a write in flight and does not wait for it.
 func (w *Writer) Stop() { w.cancel() }
 
-// Finish stores the final snapshot if the job succeeded, and deletes the key's obsolete snapshots. Call it after the release.
+// Finish stores the final snapshot if the job succeeded, and deletes the key's obsolete snapshots.
+// Call it after the release.
 func (w *Writer) Finish(ctx context.Context, succeeded bool, output string) error {
 	ctx = besteffort.Mark(ctx)
 
@@ -97,7 +101,8 @@ func (w *Writer) snapshot(output string) Snapshot {
 }
 
 func (w *Writer) saveIfChanged(ctx context.Context) error {
-	// Capture before waiting for the lease, because a slow read of a log file could outlast the gap between two renewals.
+	// Capture before waiting for the lease, because a slow read of a log file could outlast the gap
+	// between two renewals.
 	s := w.snapshot(w.Output())
 	if s.Output == w.saved || s.Output == "" {
 		return nil

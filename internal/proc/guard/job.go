@@ -98,8 +98,8 @@ func (j *job) spares(p proctable.Process) bool {
 	return p.PID == 1 || p.PID == j.Lockrun || p.PID == syscall.Getpid()
 }
 
-// commandEnded is called after the command has been reaped. It scans the command's process group one
-// last time, and then forgets the group ID, which the kernel may reuse once the group is empty.
+// commandEnded is called after the command has been reaped. It scans the command's process group
+// one last time, and then forgets the group ID, which the kernel may reuse once the group is empty.
 //
 // Without /proc the ID is kept, because it is the only way to signal the job's remaining processes.
 // The kernel does not reuse the ID while the group has members.

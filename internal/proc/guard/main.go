@@ -28,9 +28,9 @@ const (
 	GateName = "job-gate"
 )
 
-// Environment returns the complete environment for the named helper process. The lockrun binary acts
-// as that helper only if all of these variables are set, so that a single stray variable cannot turn
-// it into a helper.
+// Environment returns the complete environment for the named helper process. The lockrun binary
+// acts as that helper only if all of these variables are set, so that a single stray variable
+// cannot turn it into a helper.
 func Environment(name string) []string {
 	return []string{"LOCKRUN_GUARD=" + name, "GOMAXPROCS=1", "GOGC=25"}
 }

@@ -85,9 +85,9 @@ func (p *proof) noneFromJob() bool {
 	return exact && harmless && syscall.Getppid() == p.self.Parent
 }
 
-// allHarmless reports whether the given processes and their descendants are all certain to be either
-// dead or unrelated to the job. It has two side effects: it records zombies in p.dead, and kills
-// suspect processes whose environment identifies them as part of the job.
+// allHarmless reports whether the given processes and their descendants are all certain to be
+// either dead or unrelated to the job. It has two side effects: it records zombies in p.dead, and
+// kills suspect processes whose environment identifies them as part of the job.
 func (p *proof) allHarmless(children []int) bool {
 	all := true
 
@@ -126,8 +126,9 @@ func (p *proof) isOutsider(other proctable.Process) bool {
 		return false
 	}
 
-	// A live process that started before p.Surveyed cannot belong to the job, because the guard has already killed
-	// every job process of that age. Start times are rounded, so add their resolution, proctable.Tick, as a margin.
+	// A live process that started before p.Surveyed cannot belong to the job, because the guard has
+	// already killed every job process of that age. Start times are rounded, so add their
+	// resolution, proctable.Tick, as a margin.
 	old := other.Start+proctable.Tick < p.Surveyed
 
 	// A process in lockrun's process group is not part of the job, which has a separate group. It

@@ -107,7 +107,8 @@ func (s Socket) write(data []byte, files []int) error {
 	return nil
 }
 
-// read returns exactly size bytes from the socket, and any file descriptors that were sent with them.
+// read returns exactly size bytes from the socket, and any file descriptors that were sent with
+// them.
 func (s Socket) read(size int) (_ *decoder, files []int, err error) {
 	data := make([]byte, size)
 	control := make([]byte, syscall.CmsgSpace(4*maxFiles))

@@ -23,7 +23,8 @@ const (
 	pollIn                        = 1
 )
 
-// action is a buffer large enough for the kernel's struct sigaction. Only the handler field is used.
+// action is a buffer large enough for the kernel's struct sigaction. Only the handler field is
+// used.
 type action struct {
 	handler uintptr
 	_       [4]uint64

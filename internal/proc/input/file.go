@@ -82,8 +82,8 @@ func (f *file) redirect(to *os.File) error {
 }
 
 // restore undoes f.replay, so that the command's input descriptors refer to the file that lockrun
-// inherited. It advances the inherited descriptor past the input that the last retry read, which the
-// caller would otherwise read again, and reports false if that position is unknown.
+// inherited. It advances the inherited descriptor past the input that the last retry read, which
+// the caller would otherwise read again, and reports false if that position is unknown.
 func (f *file) restore() (advanced bool) {
 	if f.original == nil {
 		return true

@@ -113,8 +113,8 @@ func (c Checkpoint) Replay() error {
 	return nil
 }
 
-// Err returns an error if the latest retry of the command received incomplete input because an input
-// file could not be read.
+// Err returns an error if the latest retry of the command received incomplete input because an
+// input file could not be read.
 func (c Checkpoint) Err() error {
 	for _, f := range c.files {
 		if f.feed != nil && len(f.feed.failed) > 0 {

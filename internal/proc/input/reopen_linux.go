@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// reopen opens original's file again, with an independent offset. It works even if the file has been
-// renamed or deleted. It fails if /proc is unavailable, or if the current user lacks permission to
-// open the file.
+// reopen opens original's file again, with an independent offset. It works even if the file has
+// been renamed or deleted. It fails if /proc is unavailable, or if the current user lacks
+// permission to open the file.
 func reopen(original *os.File, offset int64) (*os.File, error) {
 	// Do not reopen a locked file. The lock belongs to the original descriptor, so a retried
 	// command that locks the reopened file would block forever.
@@ -40,8 +40,8 @@ func procPath(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 // shareOffset reports whether two descriptors are known to refer to one open file description.
 func shareOffset(a, b int) bool {
-	// Call kcmp(2) only if both descriptors refer to the same inode, because a seccomp filter may kill
-	// the process for making that system call.
+	// Call kcmp(2) only if both descriptors refer to the same inode, because a seccomp filter may
+	// kill the process for making that system call.
 	var statA, statB unix.Stat_t
 	if unix.Fstat(a, &statA) != nil || unix.Fstat(b, &statB) != nil || statA.Dev != statB.Dev || statA.Ino != statB.Ino {
 		return false

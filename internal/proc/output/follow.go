@@ -6,7 +6,8 @@ import (
 )
 
 // anchorSize is how many bytes a follower rereads to detect that the log file was truncated.
-// Comparing them with the previous read works even if the file has since grown back to its old size.
+// Comparing them with the previous read works even if the file has since grown back to its old
+// size.
 const anchorSize = 256
 
 // follower reads data appended to a log through any descriptor, including descriptors that the

@@ -33,9 +33,9 @@ type Tail struct {
 	// true, Tail captures everything that any process appends to that file, through any descriptor.
 	Follow bool
 
-	// Log is the file to which the command redirects its own output, as in `job >>job.log`, or "". Unlike output on the
-	// inherited streams, which is always captured, redirected output is captured only if Follow is true and lockrun's
-	// own stdout or stderr also appends to Log.
+	// Log is the file to which the command redirects its own output, as in `job >>job.log`, or "".
+	// Unlike output on the inherited streams, which is always captured, redirected output is
+	// captured only if Follow is true and lockrun's own stdout or stderr also appends to Log.
 	Log string
 
 	current atomic.Pointer[sources] // read by SoFar from other goroutines
@@ -50,8 +50,8 @@ type Tail struct {
 }
 
 // sources lists where the command's output is stored: in a memory buffer, and in any files that the
-// command writes to directly. After the command exits, Collect copies the output from the files into
-// the buffer and clears `files`.
+// command writes to directly. After the command exits, Collect copies the output from the files
+// into the buffer and clears `files`.
 type sources struct {
 	kept  *buffer
 	files []*file
@@ -126,20 +126,21 @@ func (t *Tail) isLog(f *os.File) bool {
 	}
 }
 
-// capture starts capturing stream s, and returns the file that the command should write to. to[0] is
-// the stream's destination. If stdout and stderr refer to the same file, the caller passes both.
+// capture starts capturing stream s, and returns the file that the command should write to. to[0]
+// is the stream's destination. If stdout and stderr refer to the same file, the caller passes both.
 func (t *Tail) capture(s stream, u *ui.Printer, to ...*os.File) (*os.File, error) {
 	place := outletOf(ui.FdOf(to[0]))
 	if place.rejectsWrites() {
 		return nil, nil
 	}
 
-	// reopened is true if the command redirects its output to the file that lockrun already writes to, as in
-	// `job 2>>job.log` when lockrun's stderr is also job.log.
+	// reopened is true if the command redirects its output to the file that lockrun already writes
+	// to, as in `job 2>>job.log` when lockrun's stderr is also job.log.
 	//
-	// In that example, the inherited stderr receives only the shell's own errors. Capture those errors
-	// through a pipe, because in job.log they could not be told apart from the other lines. Failing to
-	// forward them does not fail the run, because the command sees its own write errors on job.log.
+	// In that example, the inherited stderr receives only the shell's own errors. Capture those
+	// errors through a pipe, because in job.log they could not be told apart from the other lines.
+	// Failing to forward them does not fail the run, because the command sees its own write errors
+	// on job.log.
 	reopened := t.isLog(to[0])
 	if reopened && !t.Follow && s == stderrStream {
 		return t.captureThroughPipe(place, s, ignoreError, u)

@@ -92,8 +92,8 @@ func (p *pipe) run(warn warner) {
 	}
 }
 
-// copy forwards data from the pipe to p.to until EOF. If p.finish is called first, copy forwards what was left in the
-// pipe and stops. It returns false if the reader of p.to has closed its end.
+// copy forwards data from the pipe to p.to until EOF. If p.finish is called first, copy forwards
+// what was left in the pipe and stops. It returns false if the reader of p.to has closed its end.
 func (p *pipe) copy() (hasReader bool) {
 	r, asleep := ui.FdOf(p.r), ui.FdOf(p.asleep)
 	buf := make([]byte, usualPipeSize)

@@ -60,8 +60,8 @@ type descent struct {
 // process.
 //
 // reread is true if the process or one of its descendants may have exited during the walk. The
-// caller must then list the children of pid's parent again, because orphans may have been reparented
-// to that parent.
+// caller must then list the children of pid's parent again, because orphans may have been
+// reparented to that parent.
 func (d *descent) visit(pid int, accept func(Process) bool) (reread bool) {
 	if d.seen[pid] {
 		return false

@@ -65,8 +65,8 @@ func lastCommand(shell, line string) (words []string) {
 	}
 
 	// Return nil if the shell would run the last command in a child process. Debian's dash always
-	// does so, and bash does so if the command has a redirection. Neither shell forks if the command
-	// starts with `exec`.
+	// does so, and bash does so if the command has a redirection. Neither shell forks if the
+	// command starts with `exec`.
 	program, _ := filepath.EvalSymlinks(shell)
 	if forks := filepath.Base(program) == "dash" || len(last.Redirs) > 0; forks && words[0] != "exec" {
 		return nil

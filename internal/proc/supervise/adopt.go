@@ -22,8 +22,8 @@ var adopts = sync.OnceValue(becomeSubreaper)
 func seesAll() bool { return adopts() && guard.SeesAll() }
 
 // Adopt makes this process a subreaper, so that it inherits orphaned descendants, and returns the
-// attributes with which to start a child. It is for helper processes that run a single command, such
-// as a hook, without a guard (watchdog) process or a terminal.
+// attributes with which to start a child. It is for helper processes that run a single command,
+// such as a hook, without a guard (watchdog) process or a terminal.
 //
 // The calling goroutine must start the child and outlive it, because the child's parent-death
 // signal is tied to that goroutine's OS thread.

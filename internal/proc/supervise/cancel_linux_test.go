@@ -14,7 +14,8 @@ import (
 // worker is a shell command that logs each signal that it receives, and never exits by itself.
 const worker = `sh -c 'echo $$ >worker; exec "$EXE" signals >log'`
 
-// beginWorker starts a job whose script starts a worker, and waits until the worker handles signals.
+// beginWorker starts a job whose script starts a worker, and waits until the worker handles
+// signals.
 func beginWorker(t *testing.T, p plan) *stage {
 	t.Helper()
 	s := begin(t, p)

@@ -31,10 +31,11 @@ func (d *Deadline) Set(term, kill time.Duration) {
 	set, old := d.set, d.kill
 	d.set, d.term, d.kill = true, min(term, kill), kill
 	d.send()
-	// A deadline cannot be extended once it has passed, because the guard process may already have killed the job. In
-	// that case, go back to the old deadline.
+	// A deadline cannot be extended once it has passed, because the guard process may already have
+	// killed the job. In that case, go back to the old deadline.
 	//
-	// This check must follow d.send. If it came first, the old deadline could pass between the check and the send.
+	// This check must follow d.send. If it came first, the old deadline could pass between the
+	// check and the send.
 	if set && boottime.Now() >= old {
 		d.term, d.kill = old, old
 	}

@@ -65,8 +65,8 @@ func (a abilities) gaps() (gaps []Gap) {
 	return gaps
 }
 
-// TryGuard tests whether a guard (watchdog) process can be started, and then kills the test process.
-// It returns nil on success, and otherwise a single Gap that describes the problem.
+// TryGuard tests whether a guard (watchdog) process can be started, and then kills the test
+// process. It returns nil on success, and otherwise a single Gap that describes the problem.
 func TryGuard() []Gap {
 	g, err := startGuard(nil)
 	if err == nil {

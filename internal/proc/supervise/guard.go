@@ -52,8 +52,8 @@ func (t *Tree) notifyGuard(kind guard.Kind) {
 // background processes running.
 //
 // After the command has exited, its process group can disappear and an unrelated group can reuse
-// the ID. When lockrun stops signalling the group by that ID, reportLingering makes the guard forget
-// the ID, so that the guard cannot kill unrelated processes.
+// the ID. When lockrun stops signalling the group by that ID, reportLingering makes the guard
+// forget the ID, so that the guard cannot kill unrelated processes.
 func (t *Tree) reportLingering() {
 	switch {
 	case !t.groupIDReusable && !t.signalsWholeGroup():

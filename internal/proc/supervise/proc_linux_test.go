@@ -61,7 +61,8 @@ func (s *stage) awaitState(name, state string) {
 	s.eventually(name+" is in state "+state, func() bool { return stateOf(s.pid(name)) == state })
 }
 
-// awaitSleep waits until each process has become "sleep 600". By then it has its final session, environment and signal handlers.
+// awaitSleep waits until each process has become "sleep 600". By then it has its final session,
+// environment and signal handlers.
 func (s *stage) awaitSleep(names ...string) {
 	s.t.Helper()
 	for _, name := range names {

@@ -148,8 +148,8 @@ func (t *Tree) waitsForFilters(now time.Duration) bool {
 }
 
 // waitsForCleanup reports whether to delay terminating the processes that have outlived a cancelled
-// command. Those in its process group have already received the forwarded SIGTERM, and many programs
-// skip their cleanup if they receive another.
+// command. Those in its process group have already received the forwarded SIGTERM, and many
+// programs skip their cleanup if they receive another.
 //
 // The second SIGTERM is postponed rather than dropped, because a process that started after the
 // first one would otherwise receive only SIGKILL. There is no such delay after SIGINT, because a
@@ -177,8 +177,8 @@ func (t *Tree) stopsDescendants() bool {
 		return true
 	}
 
-	// The Leave policy normally leaves background processes running, on the assumption that they are
-	// daemons. If the command was killed or will be retried, treat them as unfinished work and
+	// The Leave policy normally leaves background processes running, on the assumption that they
+	// are daemons. If the command was killed or will be retried, treat them as unfinished work and
 	// terminate them.
 	retrying := t.job.Retried && t.status != 0
 	return t.job.Descendants == Leave && (retrying || reportsKill(t.status))

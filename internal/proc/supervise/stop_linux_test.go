@@ -205,8 +205,8 @@ func TestKilledCommandLeavesNothing(t *testing.T) {
 	}
 }
 
-// In each case, the job exits during the grace period. Result.StopDenied must be true only if lockrun
-// could not signal any of the job's processes and nothing else killed the job.
+// In each case, the job exits during the grace period. Result.StopDenied must be true only if
+// lockrun could not signal any of the job's processes and nothing else killed the job.
 func TestStopDeniedWithoutPermissionToSignal(t *testing.T) {
 	t.Parallel()
 	needsLinux(t)

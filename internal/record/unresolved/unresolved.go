@@ -1,5 +1,6 @@
-// Package unresolved passes a key's unresolved runs from the store to the reports. A tick or run id is unresolved if its last
-// permitted attempt was interrupted, and it has neither succeeded nor been marked as done since.
+// Package unresolved passes a key's unresolved runs from the store to the reports. A tick or run id
+// is unresolved if its last permitted attempt was interrupted, and it has neither succeeded nor
+// been marked as done since.
 //
 // A survey reads them if core.SurveyOptions.Unresolved is set. It returns them in an unexported
 // field of backends.Entry, because an exported field could never be changed once released.

@@ -35,7 +35,8 @@ const (
 	flagRandomID = 2 // the trace ID is random; applies to the whole trace
 )
 
-// StartSpan begins the span of a run. It continues the trace of TRACEPARENT in env, if that is valid.
+// StartSpan begins the span of a run. It continues the trace of TRACEPARENT in env, if that is
+// valid.
 func StartSpan(cfg *config.Config, env []string) *Span {
 	if cfg.Trace == "" {
 		return nil

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// Summary returns the one line that best represents a job's output: the last line that is not indented, or the last line if all
-// are indented. For a stack trace, that is the exception instead of a stack frame.
+// Summary returns the one line that best represents a job's output: the last line that is not
+// indented, or the last line if all are indented. For a stack trace, that is the exception instead
+// of a stack frame.
 func Summary(output string) string {
 	lines := nonBlankLines(output)
 	if len(lines) == 0 {
@@ -16,8 +17,8 @@ func Summary(output string) string {
 	return strings.TrimSpace(lines[summaryIndex(lines)])
 }
 
-// Excerpt returns the last n non-blank lines of output. If the [Summary] is not among them, it and an ellipsis replace the first
-// two, so n must be at least 3.
+// Excerpt returns the last n non-blank lines of output. If the [Summary] is not among them, it and
+// an ellipsis replace the first two, so n must be at least 3.
 func Excerpt(output string, n int) []string {
 	lines := nonBlankLines(output)
 	first := len(lines) - n
@@ -31,7 +32,8 @@ func Excerpt(output string, n int) []string {
 	return lines[first:]
 }
 
-// nonBlankLines also splits at carriage returns, so that the last line of a progress bar is its current state.
+// nonBlankLines also splits at carriage returns, so that the last line of a progress bar is its
+// current state.
 func nonBlankLines(output string) []string {
 	lines := strings.FieldsFunc(output, func(r rune) bool { return r == '\n' || r == '\r' })
 	return slices.DeleteFunc(lines, func(line string) bool { return strings.TrimSpace(line) == "" })

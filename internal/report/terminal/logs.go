@@ -13,8 +13,8 @@ import (
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
 
-// LogQuery selects the run whose output lockrun logs prints. With neither Token nor Latest, it selects the newest failed run that
-// has output, or else the newest snapshot.
+// LogQuery selects the run whose output lockrun logs prints. With neither Token nor Latest, it
+// selects the newest failed run that has output, or else the newest snapshot.
 type LogQuery struct {
 	Key    string
 	Token  int64
@@ -25,8 +25,8 @@ type LogQuery struct {
 type Log struct {
 	Output string // empty if the selected run has none
 
-	// Incomplete is the error that prevented reading the leases or snapshots. Output then comes from a record, which another
-	// store can supply while the main store is down.
+	// Incomplete is the error that prevented reading the leases or snapshots. Output then comes
+	// from a record, which another store can supply while the main store is down.
 	Incomplete error
 
 	query    LogQuery
@@ -80,7 +80,8 @@ func (l *Log) readRecords(ctx context.Context, from survey.Source) error {
 	return nil
 }
 
-// endsSearch reports whether the records after r, which all ended earlier, cannot change the result.
+// endsSearch reports whether the records after r, which all ended earlier, cannot change the
+// result.
 func (l *Log) endsSearch(r backends.Record) bool {
 	switch {
 	case l.query.Latest:
@@ -150,7 +151,8 @@ func (l *Log) readSnapshot(ctx context.Context, from snapshot.Reader) error {
 			continue
 		}
 
-		// An empty snapshot of the latest run explains why there is no output, unless another run has some.
+		// An empty snapshot of the latest run explains why there is no output, unless another run
+		// has some.
 		explains := l.Output == "" && len(l.runs) > 0 && token == l.newest().Token
 		if s.Output != "" || l.query.namesRun() || explains {
 			l.snapshot, l.Output, l.run = s, s.Output, cmp.Or(l.withToken(token), runOf(s))
@@ -186,7 +188,8 @@ func (l *Log) snapshotCandidates(ctx context.Context, from snapshot.Reader) (tok
 	return append(tokens, stored...), err
 }
 
-// namesRun reports whether q is about one particular run, so that no other run's output may be substituted.
+// namesRun reports whether q is about one particular run, so that no other run's output may be
+// substituted.
 func (q LogQuery) namesRun() bool { return q.Latest || q.Token != 0 }
 
 // runOf describes the run of a snapshot whose record has left the history.

@@ -6,8 +6,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Caption identifies the run that printed l.Output, which must not be empty. essential is true if the output would mislead
-// without the caption, because it is a snapshot or a newer run exists.
+// Caption identifies the run that printed l.Output, which must not be empty. essential is true if
+// the output would mislead without the caption, because it is a snapshot or a newer run exists.
 func (l *Log) Caption() (text string, essential bool) {
 	text = "output of the run that " + describeRun(l.run)
 	if l.snapshot != nil {

@@ -42,7 +42,8 @@ func RerunOf(j Job, run *backends.Record) *Rerun {
 	return r
 }
 
-// Attempts returns the value of --attempts that allows one more start, or 0 if none is known to be needed.
+// Attempts returns the value of --attempts that allows one more start, or 0 if none is known to be
+// needed.
 func (r *Rerun) Attempts() int {
 	if !r.NoAttemptLeft {
 		return 0

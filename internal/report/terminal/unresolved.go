@@ -11,14 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
-// OtherUnresolved returns the job's unresolved runs, except the one that [Adviser.Choices] already covers as its failure.
+// OtherUnresolved returns the job's unresolved runs, except the one that [Adviser.Choices] already
+// covers as its failure.
 func (j Job) OtherUnresolved() []unresolved.Run {
 	return slices.DeleteFunc(slices.Clone(j.Unresolved), func(r unresolved.Run) bool {
 		return j.Health == health.Failed && j.Overdue == nil && j.Last.RunID == r.RunID
 	})
 }
 
-// ChoicesToResolve returns the ways to resolve a run. There are none while another attempt is running.
+// ChoicesToResolve returns the ways to resolve a run. There are none while another attempt is
+// running.
 func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
 	if r.RunningOn != "" {
 		return nil

@@ -36,7 +36,8 @@ func TestInChromium(t *testing.T) {
 	testserver.Browser(t, "testdata/browser.js", s.URL+"/ops/lockrun/", link, os.Getenv("LOCKRUN_TEST_PICTURES"))
 }
 
-// printingJob serves the page of a running job with a snapshot. A request for /output/print updates the snapshot.
+// printingJob serves the page of a running job with a snapshot. A request for /output/print updates
+// the snapshot.
 func printingJob(t *testing.T) http.Handler {
 	output := strings.Repeat("imported 500 rows\n", 40) + strings.Repeat("x", 300) + "\n"
 

@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 )
 
-// These limits keep the cache at about 20 MB. Every job keeps its newest records, however busy the others are.
+// These limits keep the cache at about 20 MB. Every job keeps its newest records, however busy the
+// others are.
 const (
 	maxRuns     = 30_000
 	maxRefusals = 10_000
@@ -18,7 +19,8 @@ const (
 	maxOutputs  = 20 // per job
 )
 
-// cache holds the records of each job, newest first. Refusals are kept separately, so that they cannot crowd out runs.
+// cache holds the records of each job, newest first. Refusals are kept separately, so that they
+// cannot crowd out runs.
 type cache map[bucket][]*backends.Record
 
 type bucket struct {

@@ -26,7 +26,8 @@ type block struct {
 // alone.
 func (b *block) bad() bool { return b.class != "ok" && b.class != "run" && b.class != "stop" }
 
-// runURL returns the link to a run. Colons are escaped, or html/template would see an unknown scheme and drop the link.
+// runURL returns the link to a run. Colons are escaped, or html/template would see an unknown
+// scheme and drop the link.
 func runURL(r *backends.Record) string {
 	if r.Outcome == running {
 		return "job?key=" + url.QueryEscape(r.Key)

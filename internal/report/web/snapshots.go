@@ -16,7 +16,8 @@ import (
 // unresolved runs.
 const maxShownSnapshots = 4
 
-// snapshotCache loads output snapshots on demand. It reads each at most once per poll, however many viewers there are.
+// snapshotCache loads output snapshots on demand. It reads each at most once per poll, however many
+// viewers there are.
 type snapshotCache struct {
 	timeout time.Duration
 
@@ -39,7 +40,8 @@ func (c *snapshotCache) reset(source snapshot.Reader) {
 	c.source, c.err, c.loaded = source, nil, map[runRef]*snapshot.Snapshot{}
 }
 
-// detach stops using the source. Loaded snapshots stay visible during an outage, like the rest of the page.
+// detach stops using the source. Loaded snapshots stay visible during an outage, like the rest of
+// the page.
 func (c *snapshotCache) detach() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

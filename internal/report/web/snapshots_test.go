@@ -37,7 +37,8 @@ func (s *snapshotStore) Snapshot(ctx context.Context, key string, token int64) (
 	return s.Backend.Snapshot(ctx, key, token)
 }
 
-// start acquires the key "k" for an hour, and returns the lease and a function that stores its snapshot.
+// start acquires the key "k" for an hour, and returns the lease and a function that stores its
+// snapshot.
 func (s *snapshotStore) start(t *testing.T) (backends.Lease, func(output string)) {
 	request := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: 1}
 	l, err := s.Acquire(t.Context(), core.Request{Request: request})

@@ -6,16 +6,18 @@ import (
 )
 
 const (
-	// Servers lock accounts, so a rejected password is sent at most maxAttempts times in any window.
+	// Servers lock accounts, so a rejected password is sent at most maxAttempts times in any
+	// window.
 	maxAttempts = 3
 	window      = 2 * time.Minute
 
-	// leadTime is how long before a deadline an attempt may be made ahead of schedule. Because of Limit, a retry loop makes
-	// that attempt with at least half of leadTime left for connecting, authenticating and the request itself.
+	// leadTime is how long before a deadline an attempt may be made ahead of schedule. Because of
+	// Limit, a retry loop makes that attempt with at least half of leadTime left for connecting,
+	// authenticating and the request itself.
 	leadTime = 3 * time.Second
 
-	// Postponement is how much an attempt ahead of schedule delays the next one: if it has filled the window, the attempt
-	// that was due after 110 seconds is made after 120.
+	// Postponement is how much an attempt ahead of schedule delays the next one: if it has filled
+	// the window, the attempt that was due after 110 seconds is made after 120.
 	Postponement = 10 * time.Second
 )
 
@@ -24,8 +26,8 @@ const (
 // later than this host.
 var schedule = []time.Duration{10 * time.Second, 100 * time.Second, time.Minute}
 
-// Throttle decides when a rejected password may be sent again. The zero value allows an attempt. A Throttle is not safe for
-// concurrent use.
+// Throttle decides when a rejected password may be sent again. The zero value allows an attempt. A
+// Throttle is not safe for concurrent use.
 type Throttle struct {
 	count  int
 	recent [maxAttempts]time.Time // the latest rejections, newest first
@@ -33,8 +35,8 @@ type Throttle struct {
 	early  bool                   // the latest attempt was ahead of schedule
 }
 
-// Allows reports whether the password may be sent now. Between two scheduled attempts, it allows one more shortly before
-// the nearest deadline of ctx, provided that the window has room for it.
+// Allows reports whether the password may be sent now. Between two scheduled attempts, it allows
+// one more shortly before the nearest deadline of ctx, provided that the window has room for it.
 func (t *Throttle) Allows(ctx context.Context) bool {
 	now := time.Now()
 
@@ -47,7 +49,8 @@ func (t *Throttle) Allows(ctx context.Context) bool {
 		return false
 	}
 
-	// If the deadline was already close at the last rejection, give the server most of that time to recover.
+	// If the deadline was already close at the last rejection, give the server most of that time to
+	// recover.
 	left, found := timeLeft(ctx)
 	return found && left <= min(leadTime, now.Sub(t.recent[0])/2)
 }

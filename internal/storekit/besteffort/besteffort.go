@@ -1,5 +1,6 @@
-// Package besteffort marks store requests that a run can do without, such as output snapshots. A store must not let such
-// a request use up anything that a renewal may need: a login attempt, or a connection that might not be replaceable.
+// Package besteffort marks store requests that a run can do without, such as output snapshots. A
+// store must not let such a request use up anything that a renewal may need: a login attempt, or a
+// connection that might not be replaceable.
 package besteffort
 
 import "context"

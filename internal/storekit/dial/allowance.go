@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Allowance is the total time by which DNS lookups may extend the timeouts under one [WithAllowance].
+// Allowance is the total time by which DNS lookups may extend the timeouts under one
+// [WithAllowance].
 const Allowance = 15 * time.Second
 
 type allowanceKey struct{}
@@ -17,17 +18,20 @@ type allowance struct {
 	limit  time.Duration
 }
 
-// WithAllowance returns a context under which [WithTimeout] does not count time spent on DNS lookups. It must not be used for
-// renewing or releasing a lease.
+// WithAllowance returns a context under which [WithTimeout] does not count time spent on DNS
+// lookups. It must not be used for renewing or releasing a lease.
 //
-// Lookups for any store of the process count, because connection pools dial without the context of the request that waits.
+// Lookups for any store of the process count, because connection pools dial without the context of
+// the request that waits.
 func WithAllowance(ctx context.Context) context.Context {
 	return context.WithValue(ctx, allowanceKey{}, allowance{before: names.waiting.elapsed(), limit: Allowance})
 }
 
-// LimitAllowance returns a context under which further DNS lookups extend a new [WithTimeout] by at most d.
+// LimitAllowance returns a context under which further DNS lookups extend a new [WithTimeout] by at
+// most d.
 //
-// context.WithTimeout cannot set such a limit, because it starts no timer if the parent's current deadline is earlier.
+// context.WithTimeout cannot set such a limit, because it starts no timer if the parent's current
+// deadline is earlier.
 func LimitAllowance(ctx context.Context, d time.Duration) context.Context {
 	a, ok := ctx.Value(allowanceKey{}).(allowance)
 	if !ok {
@@ -48,11 +52,11 @@ func AllowanceUsed(ctx context.Context) time.Duration {
 	return min(names.waiting.elapsed()-a.before, a.limit)
 }
 
-// WithTimeout is context.WithTimeout, except that the deadline moves back while a DNS lookup uses the allowance of parent. It
-// never moves past the deadline of parent.
+// WithTimeout is context.WithTimeout, except that the deadline moves back while a DNS lookup uses
+// the allowance of parent. It never moves past the deadline of parent.
 //
-// Code that has copied the deadline, for example to a socket, still times out at the earlier time. The caller should then repeat
-// its request, which joins the lookup in progress.
+// Code that has copied the deadline, for example to a socket, still times out at the earlier time.
+// The caller should then repeat its request, which joins the lookup in progress.
 func WithTimeout(parent context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
 	if parent.Value(allowanceKey{}) == nil || timeout <= 0 {
 		return context.WithTimeout(parent, timeout)
@@ -113,14 +117,15 @@ func (c *extensible) Err() error {
 	return err
 }
 
-// Value bypasses the embedded context. Otherwise derived contexts would attach to it directly, and report a timeout as
-// context.Canceled.
+// Value bypasses the embedded context. Otherwise derived contexts would attach to it directly, and
+// report a timeout as context.Canceled.
 func (c *extensible) Value(key any) any { return c.parent.Value(key) }
 
 // AfterFunc lets package context derive a context from c without starting a goroutine.
 func (c *extensible) AfterFunc(f func()) (stop func() bool) { return context.AfterFunc(c.Context, f) }
 
-// stopwatch measures the time during which at least one of several overlapping activities is in progress.
+// stopwatch measures the time during which at least one of several overlapping activities is in
+// progress.
 type stopwatch struct {
 	mu     sync.Mutex
 	active int

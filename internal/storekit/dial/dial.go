@@ -1,8 +1,8 @@
 // Package dial opens the network connections of all stores, and those for pings, pushes and traces.
 //
-// It builds on Go's resolver and dialer, whose failover is too slow for a request that has five seconds. It retries slow DNS
-// lookups, races the addresses of a host, and records which step of a connection has failed. An [Allowance] keeps the time spent
-// on DNS out of a request's timeout.
+// It builds on Go's resolver and dialer, whose failover is too slow for a request that has five
+// seconds. It retries slow DNS lookups, races the addresses of a host, and records which step of a
+// connection has failed. An [Allowance] keeps the time spent on DNS out of a request's timeout.
 package dial
 
 import (
@@ -38,7 +38,8 @@ type Dialer struct {
 // nor change which name server the stores prefer.
 func Isolated() Dialer { return Dialer{names: &resolver{query: querySystem}} }
 
-// DialContext connects to addr on the network "tcp" or "unix". A network failure is returned as an [*Error].
+// DialContext connects to addr on the network "tcp" or "unix". A network failure is returned as an
+// [*Error].
 func (d Dialer) DialContext(ctx context.Context, network, addr string) (net.Conn, error) {
 	config, err := secret.Current(d.TLS)
 	if err != nil {
@@ -100,7 +101,8 @@ func (d Dialer) resolve(ctx context.Context, network, addr string) ([]string, er
 	return addrs, nil
 }
 
-// alternateFamilies interleaves IPv4 and IPv6 addresses, so that a broken route for one family costs only one addressDelay.
+// alternateFamilies interleaves IPv4 and IPv6 addresses, so that a broken route for one family
+// costs only one addressDelay.
 func alternateFamilies(ips []net.IPAddr) (ordered []net.IPAddr) {
 	var preferred, other []net.IPAddr
 	for _, ip := range ips {
@@ -123,8 +125,9 @@ func alternateFamilies(ips []net.IPAddr) (ordered []net.IPAddr) {
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// race returns the first connection that is established. It starts the next address after a failure or after addressDelay, and
-// lets earlier attempts continue. If all fail, it returns the error of the first address, like net.Dialer.
+// race returns the first connection that is established. It starts the next address after a failure
+// or after addressDelay, and lets earlier attempts continue. If all fail, it returns the error of
+// the first address, like net.Dialer.
 func race(ctx context.Context, network string, addrs []string, connect dialFunc) (net.Conn, error) {
 	defer traceOf(ctx).Begin(Connect)()
 
@@ -171,7 +174,8 @@ func race(ctx context.Context, network string, addrs []string, connect dialFunc)
 	return nil, errs[0]
 }
 
-// handshake secures conn, or closes it. Unless config has a ServerName, the certificate must be valid for the host in addr.
+// handshake secures conn, or closes it. Unless config has a ServerName, the certificate must be
+// valid for the host in addr.
 func handshake(ctx context.Context, conn net.Conn, config *tls.Config, addr string) (net.Conn, error) {
 	defer traceOf(ctx).Begin(Handshake)()
 

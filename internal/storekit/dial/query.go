@@ -10,14 +10,16 @@ import (
 	"time"
 )
 
-// queryFunc looks up host. It calls permit before each exchange with a name server, and skips that server if the result is false.
-// The context passed to permit is cancelled when the server has responded.
+// queryFunc looks up host. It calls permit before each exchange with a name server, and skips that
+// server if the result is false. The context passed to permit is cancelled when the server has
+// responded.
 type queryFunc func(ctx context.Context, host string, permit func(ctx context.Context, server string) bool) ([]net.IPAddr, error)
 
 var errBypassed = errors.New("the name server is unresponsive")
 
-// querySystem is the queryFunc of Go's resolver. It uses a copy of net.DefaultResolver, because a resolver merges concurrent
-// lookups of the same host. Where Go delegates to the C library, as on macOS, permit is never called.
+// querySystem is the queryFunc of Go's resolver. It uses a copy of net.DefaultResolver, because a
+// resolver merges concurrent lookups of the same host. Where Go delegates to the C library, as on
+// macOS, permit is never called.
 func querySystem(ctx context.Context, host string, permit func(context.Context, string) bool) ([]net.IPAddr, error) {
 	system := net.DefaultResolver
 	connect := system.Dial
@@ -129,9 +131,10 @@ func (q *queries) unresponsive() (servers []string) {
 	return servers
 }
 
-// untilFailover returns how much longer to wait before a name server can be considered down. Each DNS request is timed
-// separately, because a lookup with several search domains can be slow even though the server responds to every request.
-// A request that has timed out still counts, because the timeout may be shorter than failoverDelay.
+// untilFailover returns how much longer to wait before a name server can be considered down. Each
+// DNS request is timed separately, because a lookup with several search domains can be slow even
+// though the server responds to every request. A request that has timed out still counts, because
+// the timeout may be shorter than failoverDelay.
 func (q *queries) untilFailover() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -10,28 +10,33 @@ import (
 )
 
 const (
-	// retryDelay is how long a lookup runs before it is repeated. The delay doubles up to maxRetryDelay.
+	// retryDelay is how long a lookup runs before it is repeated. The delay doubles up to
+	// maxRetryDelay.
 	retryDelay    = 400 * time.Millisecond
 	maxRetryDelay = 2 * time.Second
 
-	// failoverDelay is how long the preferred name server has to respond before another server's answer is accepted. It leaves
-	// a request with the default timeout enough time to complete.
+	// failoverDelay is how long the preferred name server has to respond before another server's
+	// answer is accepted. It leaves a request with the default timeout enough time to complete.
 	failoverDelay = 3500 * time.Millisecond
 
-	// failoverLead is the most by which a failover may precede the name server timeout in resolv.conf, which defaults to 5 s.
+	// failoverLead is the most by which a failover may precede the name server timeout in
+	// resolv.conf, which defaults to 5 s.
 	failoverLead = 5*time.Second - failoverDelay
 
-	// slowResultTTL is how long the result of a slow lookup is reused. Other results are not cached.
+	// slowResultTTL is how long the result of a slow lookup is reused. Other results are not
+	// cached.
 	slowResultTTL = 5 * time.Second
 
 	lookupLimit = time.Minute
 )
 
-// names is shared by all stores and credential providers, because they depend on the same name servers.
+// names is shared by all stores and credential providers, because they depend on the same name
+// servers.
 var names = &resolver{query: querySystem}
 
-// resolver runs one lookup at a time for each host. A lookup outlives the request that started it, so that a retry of that
-// request continues to wait instead of starting again at the first name server.
+// resolver runs one lookup at a time for each host. A lookup outlives the request that started it,
+// so that a retry of that request continues to wait instead of starting again at the first name
+// server.
 type resolver struct {
 	query   queryFunc
 	waiting stopwatch // runs while any dial waits for a lookup
@@ -111,15 +116,17 @@ func (r *resolver) complete(l *lookup, host string) {
 	}
 }
 
-// search looks up host as the system is configured to. While there is no answer, it repeats the query in two ways: unchanged, in
-// case a packet was lost, and bypassing the name servers that have not responded.
+// search looks up host as the system is configured to. While there is no answer, it repeats the
+// query in two ways: unchanged, in case a packet was lost, and bypassing the name servers that have
+// not responded.
 //
-// With split-horizon DNS, a later name server may not know the host, or may return the address of a different server. A bypassing
-// query therefore never fails the lookup, and its answer has to wait for failoverDelay. The exception is an address that is also
-// in previous, which lets a renewal or release reconnect quickly.
+// With split-horizon DNS, a later name server may not know the host, or may return the address of a
+// different server. A bypassing query therefore never fails the lookup, and its answer has to wait
+// for failoverDelay. The exception is an address that is also in previous, which lets a renewal or
+// release reconnect quickly.
 //
-// An unchanged query that overtakes the first one is discarded, because it too may have a later name
-// server's answer.
+// An unchanged query that overtakes the first one is discarded, because it too may have a later
+// name server's answer.
 func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupLimit)
 	defer cancel()
@@ -185,8 +192,8 @@ func (r *resolver) accept(a answer) ([]net.IPAddr, error) {
 	return a.ips, a.err
 }
 
-// failOver reports whether the preferred name server is considered down. That is remembered, so that a store that resolves
-// several hosts in a row waits for failoverDelay only once.
+// failOver reports whether the preferred name server is considered down. That is remembered, so
+// that a store that resolves several hosts in a row waits for failoverDelay only once.
 func (r *resolver) failOver(overdue bool) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

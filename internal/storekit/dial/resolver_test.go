@@ -15,7 +15,8 @@ const never = time.Hour
 // refused is the response of a name server that makes the resolver continue with the next one.
 const refused = "REFUSED"
 
-// nameServer returns an address, refused, or "" for an unknown host, and how long the response takes.
+// nameServer returns an address, refused, or "" for an unknown host, and how long the response
+// takes.
 type nameServer func() (ip string, delay time.Duration)
 
 func responds(ip string, delay time.Duration) nameServer {
@@ -33,7 +34,8 @@ func changes(before, after nameServer) nameServer {
 	}
 }
 
-// useNameServers installs a resolver for simulated time. Like Go's, it gives each server five seconds.
+// useNameServers installs a resolver for simulated time. Like Go's, it gives each server five
+// seconds.
 func useNameServers(t *testing.T, servers ...nameServer) {
 	system := names
 	t.Cleanup(func() {

@@ -48,7 +48,8 @@ func IsTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || (ok && network.Timeout())
 }
 
-// During attributes a timeout to step, unless it has a step already. It returns other errors unchanged.
+// During attributes a timeout to step, unless it has a step already. It returns other errors
+// unchanged.
 func During(step Step, err error) error {
 	if !IsTimeout(err) || errors.As(err, new(*Error)) {
 		return err
@@ -57,8 +58,9 @@ func During(step Step, err error) error {
 	return &Error{Step: step, Err: err}
 }
 
-// Trace records the steps in progress. Most client libraries connect in the background and return only the context's error when
-// a request times out, so the step has to be added afterwards. The zero value is ready for concurrent use.
+// Trace records the steps in progress. Most client libraries connect in the background and return
+// only the context's error when a request times out, so the step has to be added afterwards. The
+// zero value is ready for concurrent use.
 type Trace struct {
 	mu    sync.Mutex
 	steps [Login + 1]span
@@ -70,7 +72,8 @@ type span struct {
 	began, ended time.Time
 }
 
-// retryGap is the longest interruption within a span. It joins a step that has timed out to its immediate retry.
+// retryGap is the longest interruption within a span. It joins a step that has timed out to its
+// immediate retry.
 const retryGap = 50 * time.Millisecond
 
 type traceKey struct{}
@@ -108,7 +111,8 @@ func (t *Trace) Begin(step Step) (end func()) {
 	})
 }
 
-// BeginHandshake is Begin for a library that performs the handshake itself, using the returned copy of config.
+// BeginHandshake is Begin for a library that performs the handshake itself, using the returned copy
+// of config.
 func (t *Trace) BeginHandshake(config *tls.Config) *tls.Config {
 	end := t.Begin(Handshake)
 
@@ -124,8 +128,9 @@ func (t *Trace) BeginHandshake(config *tls.Config) *tls.Config {
 	return traced
 }
 
-// Attribute is [During] for the earliest step in progress, if there is one. If the deadline of ctx has passed, the step at that
-// time counts, because the library may since have abandoned the step or started to reconnect.
+// Attribute is [During] for the earliest step in progress, if there is one. If the deadline of ctx
+// has passed, the step at that time counts, because the library may since have abandoned the step
+// or started to reconnect.
 func (t *Trace) Attribute(ctx context.Context, err error) error {
 	at := time.Now()
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(at) {

@@ -1,5 +1,6 @@
-// Package reopen lets a backend open a second instance of its store. The second instance shares no connection, pool or
-// request queue with the first, so it reaches the server even if every existing connection has died silently.
+// Package reopen lets a backend open a second instance of its store. The second instance shares no
+// connection, pool or request queue with the first, so it reaches the server even if every existing
+// connection has died silently.
 package reopen
 
 import (
@@ -46,7 +47,8 @@ func Open(driver backends.OpenFunc, u *backends.URL, o backends.Options) (backen
 	}, nil
 }
 
-// Enable passes open to b, which must be an unused result of lease.New, and returns b. open may be nil.
+// Enable passes open to b, which must be an unused result of lease.New, and returns b. open may be
+// nil.
 func Enable(b backends.Backend, open Func) backends.Backend {
 	b.(interface{ SetReopen(Func) }).SetReopen(open)
 	return b

@@ -34,7 +34,8 @@ func ReadWithin(path string, limit int64, timeout time.Duration) ([]byte, error)
 	}
 }
 
-// ReadAtMost reads a file or pipe, and fails if it has more than limit bytes. All errors are of type *os.PathError.
+// ReadAtMost reads a file or pipe, and fails if it has more than limit bytes. All errors are of
+// type *os.PathError.
 func ReadAtMost(path string, limit int64) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -50,8 +51,8 @@ func ReadAtMost(path string, limit int64) ([]byte, error) {
 	return data, err
 }
 
-// CheckSize returns the error of [ReadFile] if a file that a library is about to read is huge or endless. Other problems are left
-// to the library, and so are pipes, which can be read only once.
+// CheckSize returns the error of [ReadFile] if a file that a library is about to read is huge or
+// endless. Other problems are left to the library, and so are pipes, which can be read only once.
 func CheckSize(path string) error {
 	info, err := os.Stat(path)
 	if err == nil && (info.Size() > maxFile || info.Mode()&os.ModeDevice != 0) {

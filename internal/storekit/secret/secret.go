@@ -79,7 +79,8 @@ func OriginOf(u URL) Origin { return u.reveal().origin }
 // SetOrigin records where u was defined. Later copies of u keep the origin.
 func SetOrigin(u URL, o Origin) { u.reveal().origin = o }
 
-// ShareLogins makes all stores that are opened from u, or from later copies of u, share their authentication state.
+// ShareLogins makes all stores that are opened from u, or from later copies of u, share their
+// authentication state.
 func ShareLogins(u URL) { u.reveal().logins = new(sync.Map) }
 
 // InheritLogins makes derived, a URL that a store has built from its own, share the authentication

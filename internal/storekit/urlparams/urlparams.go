@@ -87,7 +87,8 @@ func (t Table) Translate(u *backends.URL, scheme TLS) (*backends.URL, error) {
 	return &ours, nil
 }
 
-// checkNames is URL.Only, with a message that leaves out the names in Kept that the URL does not use.
+// checkNames is URL.Only, with a message that leaves out the names in Kept that the URL does not
+// use.
 func (t Table) checkNames(u *backends.URL) error {
 	used := slices.DeleteFunc(strings.Fields(t.Kept), func(name string) bool {
 		return u.Query[name] == nil || slices.Contains(t.Own, name)

@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// now reads mach_continuous_time. CLOCK_MONOTONIC counts sleep too, but libc computes it from the wall clock.
+// now reads mach_continuous_time. CLOCK_MONOTONIC counts sleep too, but libc computes it from the
+// wall clock.
 func now() time.Duration {
 	var ts unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &ts)

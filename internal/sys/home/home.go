@@ -43,7 +43,8 @@ func Own(getenv func(string) string, uid int) func(string) string {
 // DatabaseName is the file name of the default store.
 const DatabaseName = "lockrun.db"
 
-// StateDir returns lockrun's directory under XDG_STATE_HOME or HOME, or "" if neither is an absolute path.
+// StateDir returns lockrun's directory under XDG_STATE_HOME or HOME, or "" if neither is an
+// absolute path.
 func StateDir(getenv func(string) string) string {
 	dir := getenv("XDG_STATE_HOME")
 	if !filepath.IsAbs(dir) {
@@ -73,8 +74,9 @@ func isForeign(home string, uid int) bool {
 	return owner != 0 || closed || dir == ofAccount(0)
 }
 
-// usableWithoutAccount reports whether uid has no home directory of its own and can write to path. Container platforms such as
-// OpenShift run an image under an arbitrary uid, with a group-writable HOME. Root is excluded because it can write anywhere.
+// usableWithoutAccount reports whether uid has no home directory of its own and can write to path.
+// Container platforms such as OpenShift run an image under an arbitrary uid, with a group-writable
+// HOME. Root is excluded because it can write anywhere.
 func usableWithoutAccount(path string, uid int) bool {
 	dir, _ := nearest(path)
 	return uid != 0 && ofAccount(uid) == "" && unix.Faccessat(unix.AT_FDCWD, dir, unix.W_OK|unix.X_OK, unix.AT_EACCESS) == nil

@@ -120,7 +120,8 @@ func (s sandbox) run(ctx context.Context, name, cases string) error {
 	return nil
 }
 
-// makeCgroups makes a child of each cgroup that this process is in, so that the caller's limits still apply.
+// makeCgroups makes a child of each cgroup that this process is in, so that the caller's limits
+// still apply.
 func makeCgroups(name string) (groups []string, err error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {

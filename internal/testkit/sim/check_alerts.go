@@ -26,8 +26,9 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 			continue
 		}
 
-		// A lease that its host never used counts as an attempt, because other hosts cannot distinguish it from a crash. That
-		// also applies if the host later starts its job without the store (--on-unavailable).
+		// A lease that its host never used counts as an attempt, because other hosts cannot
+		// distinguish it from a crash. That also applies if the host later starts its job without
+		// the store (--on-unavailable).
 		startedLaterWithoutStore := o.outage && o.grantedAt > r.acquiring().to
 		unheardLease := o.faulted() && (!o.started() || startedLaterWithoutStore)
 		isClear = isClear && !unheardLease && !o.Old && !o.Script && o.job.outcome != backends.Succeeded

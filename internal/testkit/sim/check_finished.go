@@ -112,7 +112,8 @@ func (t *timetable) checkEachTick(history []backends.Record) {
 		}
 		finished := func(r *run) bool { return r.job.outcome == backends.Succeeded || r.job.conclusive() }
 
-		// --catch-up does not run a tick that was due during a pause. The history must still account for that tick.
+		// --catch-up does not run a tick that was due during a pause. The history must still
+		// account for that tick.
 		droppedByPause := t.surelyPaused(tick) && !t.surelyStarted(tick)
 
 		switch {

@@ -90,8 +90,9 @@ func (w *world) checkOverlap(r *run, rivals []*run) {
 		}
 	}
 
-	// 0.2.0 does not store its own slot limit either. Runs with a larger limit can therefore acquire the other slots
-	// between r's grant and the start of r's job. 0.2.0 does see a run that was granted earlier.
+	// 0.2.0 does not store its own slot limit either. Runs with a larger limit can therefore
+	// acquire the other slots between r's grant and the start of r's job. 0.2.0 does see a run that
+	// was granted earlier.
 	forbids := func(o *run) bool { return r.clashes(o) || len(unexempted) >= o.Slots || o.grantedAt < r.askedAt }
 	exemptions = append(exemptions, exemptIf(r.Old && !slices.ContainsFunc(unexempted, forbids), oldHost))
 
@@ -246,9 +247,9 @@ func (w *world) checkOrder(r *run, rivals []*run) {
 	}
 }
 
-// keptSharedKey reports whether r may have blocked the waiter with a provisional lease that r failed to give back. The runs
-// must share a second key, and the fault must fall between r's first write for a lease and its grant, within the lifetime
-// of a provisional lease.
+// keptSharedKey reports whether r may have blocked the waiter with a provisional lease that r
+// failed to give back. The runs must share a second key, and the fault must fall between r's first
+// write for a lease and its grant, within the lifetime of a provisional lease.
 func (w *world) keptSharedKey(r, waiter *run) bool {
 	r, waiter = cmp.Or(r.whole, r), cmp.Or(waiter.whole, waiter)
 

@@ -39,7 +39,8 @@ func (w *world) checkUnresolved(key string) {
 	}
 }
 
-// leavesUnresolved reports whether r was interrupted in its last permitted attempt, and nothing can have resolved its run id.
+// leavesUnresolved reports whether r was interrupted in its last permitted attempt, and nothing can
+// have resolved its run id.
 func (w *world) leavesUnresolved(r *run) bool {
 	interrupted := r.job.interrupted() || r.job.outcome == backends.Stopped
 	if !interrupted || r.RunID == "" || r.Attempts == 0 || r.outage || w.mayBeMarked(r.Key, r.RunID, never) {

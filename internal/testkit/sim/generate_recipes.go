@@ -49,7 +49,8 @@ var recipes = []recipe{
 		line: Run{RunID: "day", TTL: 10 * time.Minute, Wait: 6 * time.Hour, Attempts: 3}},
 }
 
-// outagesAtTheEnd are shorter than a lease, longer than a lease, longer than two minutes, and an hour.
+// outagesAtTheEnd are shorter than a lease, longer than a lease, longer than two minutes, and an
+// hour.
 var outagesAtTheEnd = []time.Duration{10 * time.Second, 70 * time.Second, 300 * time.Second, time.Hour}
 
 // recipe adds three hosts that run one recipe, and an outage around the end of the second job.

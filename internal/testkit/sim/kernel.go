@@ -37,7 +37,8 @@ func newKernel() *kernel { return &kernel{posted: make(chan struct{}, 1)} }
 // after schedules an event. Only an event may call it.
 func (k *kernel) after(d time.Duration, do func()) { k.add(event{at: now() + max(d, 0), do: do}) }
 
-// post schedules an event for this instant, from any goroutine. Events with the same label must be interchangeable.
+// post schedules an event for this instant, from any goroutine. Events with the same label must be
+// interchangeable.
 func (k *kernel) post(label string, do func()) {
 	k.add(event{at: now(), label: label, do: do})
 

@@ -7,8 +7,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 )
 
-// A simulated client uses the real throttle for rejected passwords. It authenticates with every request, which is the worst
-// case: a real client does so only on a new connection.
+// A simulated client uses the real throttle for rejected passwords. It authenticates with every
+// request, which is the worst case: a real client does so only on a new connection.
 
 // These limits are from docs/security.md.
 const (
@@ -22,7 +22,8 @@ type account struct {
 	rejections []time.Duration // since the password was last accepted
 }
 
-// rejectPassword records a rejection by the server, and checks that the client does not risk an account lockout.
+// rejectPassword records a rejection by the server, and checks that the client does not risk an
+// account lockout.
 func (c *connection) rejectPassword() {
 	a := c.account
 	a.throttle.Rejected()

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// These scenarios resemble a lost run and a false warning, but are correct behaviour that the checker must accept.
+// These scenarios resemble a lost run and a false warning, but are correct behaviour that the
+// checker must accept.
 func TestScenariosThatResembleViolations(t *testing.T) {
 	catchUp := func(at time.Duration) Run { return Run{At: at, Schedule: everyMinute, CatchUp: time.Hour} }
 

@@ -26,7 +26,8 @@ const (
 
 const hookTimeout = 10 * time.Second // --hook-timeout
 
-// liveOutput gives --live-output to the runs of some plans, and adds jobs that last long enough for periodic snapshots.
+// liveOutput gives --live-output to the runs of some plans, and adds jobs that last long enough for
+// periodic snapshots.
 func (g *generator) liveOutput() {
 	if g.plan.Seed%kindsOfPlans != 4 || g.plan.Seed/kindsOfPlans%3 != 0 {
 		return
@@ -50,7 +51,8 @@ func (r *run) liveOutput() *product.LiveOutput {
 	return &product.LiveOutput{Output: func() string { return now().String() }, FinalTimeout: hookTimeout}
 }
 
-// snapshotWrites is a process's snapshot fault, and the context of its latest snapshot write until that write returns.
+// snapshotWrites is a process's snapshot fault, and the context of its latest snapshot write until
+// that write returns.
 type snapshotWrites struct {
 	fault    Snapshots
 	inFlight context.Context

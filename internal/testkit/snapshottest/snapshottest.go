@@ -64,7 +64,8 @@ func (r *run) wantOutput(want string) {
 	}
 }
 
-// Lifecycle sends every kind of request that --live-output needs, so it also tests whether a user's permissions suffice.
+// Lifecycle sends every kind of request that --live-output needs, so it also tests whether a user's
+// permissions suffice.
 func Lifecycle(t *testing.T, store backends.Store, key string) {
 	ctx := t.Context()
 	largest := strings.Repeat("\x00\xff\n'", 16<<10)
@@ -90,8 +91,8 @@ func Lifecycle(t *testing.T, store backends.Store, key string) {
 	}
 }
 
-// SurvivesFault checks that the first renewal after a failed snapshot succeeds on the same client. sabotage injects a
-// fault and calls save, which writes a snapshot.
+// SurvivesFault checks that the first renewal after a failed snapshot succeeds on the same client.
+// sabotage injects a fault and calls save, which writes a snapshot.
 func SurvivesFault(t *testing.T, store backends.Store, key string, sabotage func(save func(context.Context) error)) {
 	r := start(t, store, key)
 	sabotage(func(ctx context.Context) error { return r.save(ctx, "running", false) })

@@ -5,7 +5,8 @@ import (
 	"path/filepath"
 )
 
-// Browser runs a Node.js script with the path of Chromium as its first argument. If the script fails, so does the test.
+// Browser runs a Node.js script with the path of Chromium as its first argument. If the script
+// fails, so does the test.
 func Browser(t TB, script string, args ...string) {
 	t.Helper()
 	Need(t, "chromium", "node", "npm")

@@ -41,7 +41,8 @@ func (c *Certs) make() error {
 	}
 	serial := big.NewInt(time.Now().UnixNano())
 	cert := &x509.Certificate{
-		// Kubernetes uses the common name as the user name. The serial number keeps two CAs distinct.
+		// Kubernetes uses the common name as the user name. The serial number keeps two CAs
+		// distinct.
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "client", SerialNumber: serial.String()},
 		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		DNSNames: []string{"localhost", HostName}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
@@ -53,7 +54,8 @@ func (c *Certs) make() error {
 	return errors.Join(err1, err2, writePEM(c.File, "CERTIFICATE", public), writePEM(c.KeyFile, "PRIVATE KEY", private))
 }
 
-// writePEM writes a world-readable file, because some servers run as their own user. The key protects nothing.
+// writePEM writes a world-readable file, because some servers run as their own user. The key
+// protects nothing.
 func writePEM(file, kind string, der []byte) error {
 	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o644)
 }

@@ -41,8 +41,8 @@ func StartCloud(t TB, scheme string) *Cloud {
 // AzureKey is the published key of devstoreaccount1, the account of Azure's emulator.
 const AzureKey = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw=="
 
-// StartSeaweedFS starts a real S3 server, which checks signatures. Its access key is "id", and the secret "secret".
-// It delays writes for its first 15 seconds, so start it early.
+// StartSeaweedFS starts a real S3 server, which checks signatures. Its access key is "id", and the
+// secret "secret". It delays writes for its first 15 seconds, so start it early.
 func StartSeaweedFS(t TB) *Cloud {
 	t.Helper()
 	weed := fetched(t, "weed") + "/env/bin/weed"

@@ -33,7 +33,8 @@ func StartCluster(t TB, config RedisConfig) *Cluster {
 	return c
 }
 
-// AwaitGood waits until every running node reports a healthy cluster, and all replicas are connected.
+// AwaitGood waits until every running node reports a healthy cluster, and all replicas are
+// connected.
 func (c *Cluster) AwaitGood() {
 	c.t.Helper()
 	await(c.t, "a healthy cluster", func() error {
@@ -98,7 +99,8 @@ func (c *Cluster) masterBy(r *Redis, key string) *Redis {
 	return byPort(c.Nodes, port)
 }
 
-// Failover promotes the replica of a key's master, and returns it once all nodes agree. The old master becomes a replica.
+// Failover promotes the replica of a key's master, and returns it once all nodes agree. The old
+// master becomes a replica.
 func (c *Cluster) Failover(key string) *Redis {
 	c.t.Helper()
 	old := c.MasterOf(key)

@@ -79,8 +79,8 @@ func npm(packages ...string) download {
 	}}
 }
 
-// goInstall builds a Go program without debug information. The standard library keeps its default compiler flags, so that it
-// comes from the build cache.
+// goInstall builds a Go program without debug information. The standard library keeps its default
+// compiler flags, so that it comes from the build cache.
 func goInstall(version string, compilerFlags ...string) download {
 	gcflags := "-gcflags=all=-dwarf=false " + strings.Join(compilerFlags, " ")
 

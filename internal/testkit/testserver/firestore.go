@@ -48,7 +48,8 @@ func (f *Firestore) Clear() {
 	}
 }
 
-// warmUp sends each kind of request once. Java loads classes on first use, which can outlast a client's timeout on a busy machine.
+// warmUp sends each kind of request once. Java loads classes on first use, which can outlast a
+// client's timeout on a busy machine.
 func (f *Firestore) warmUp() error {
 	const database = "projects/warm-up/databases/(default)/documents"
 	for _, request := range [][2]string{

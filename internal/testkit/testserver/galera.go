@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// Galera is a cluster of three MariaDB servers. A dead node is evicted after 5 s. Shorter timeouts split a busy cluster
-// permanently.
+// Galera is a cluster of three MariaDB servers. A dead node is evicted after 5 s. Shorter timeouts
+// split a busy cluster permanently.
 type Galera struct{ Nodes []*MariaDB }
 
-// StartGalera starts the cluster and waits until all nodes are synced. They join one by one, in about 7 s.
+// StartGalera starts the cluster and waits until all nodes are synced. They join one by one, in
+// about 7 s.
 func StartGalera(t TB, config MariaDBConfig) *Galera {
 	t.Helper()
 	Need(t, "libgalera_smm.so", "rsync")
@@ -36,7 +37,8 @@ func StartGalera(t TB, config MariaDBConfig) *Galera {
 	first := g.Nodes[0]
 	first.argv = append(first.argv, "--wsrep-new-cluster")
 	run(first.Process)
-	// Seeding the other nodes with the first one's data avoids a full state transfer, which takes 7 to 13 s.
+	// Seeding the other nodes with the first one's data avoids a full state transfer, which takes 7
+	// to 13 s.
 	first.Quit()
 	for _, m := range g.Nodes[1:] {
 		m.fill = func() error { return os.CopyFS(m.data(), os.DirFS(first.data())) }

@@ -37,8 +37,8 @@ listen store
 
 func (p *HAProxy) socket() string { return filepath.Join(p.dir, "socket") }
 
-// SwitchTo sends new connections to another server. Established connections stay with the previous server, which is also
-// HAProxy's default when a health check fails.
+// SwitchTo sends new connections to another server. Established connections stay with the previous
+// server, which is also HAProxy's default when a health check fails.
 func (p *HAProxy) SwitchTo(upstream string) {
 	p.t.Helper()
 

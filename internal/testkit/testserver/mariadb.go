@@ -64,7 +64,8 @@ func newMariaDB(t TB, config MariaDBConfig) *MariaDB {
 	return newDatabase(t, config, "mysql", data, []string{find("mariadbd"), "--no-defaults", ariaOption})
 }
 
-// newDatabase prepares a server with a copy of data. Its commits survive kill -9, but not a power cut.
+// newDatabase prepares a server with a copy of data. Its commits survive kill -9, but not a power
+// cut.
 func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *MariaDB {
 	t.Helper()
 	m := &MariaDB{Process: prepare(t, filepath.Base(argv[0]))}
@@ -77,7 +78,8 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 	}
 	if !config.Clock.IsZero() {
 		Need(t, "libfaketime.so.1")
-		// Use an offset, because a fixed time would repeat after a restart. The monotonic clock stays real, for timed waits.
+		// Use an offset, because a fixed time would repeat after a restart. The monotonic clock
+		// stays real, for timed waits.
 		m.env = append(m.env, "LD_PRELOAD="+find("libfaketime.so.1"), "FAKETIME_DONT_FAKE_MONOTONIC=1",
 			fmt.Sprintf("FAKETIME=%+.3f", time.Until(config.Clock).Seconds()))
 	}

@@ -20,7 +20,8 @@ func StartNATS(t TB, lines ...string) *NATS {
 	return StartNATSCluster(t, 1, lines...)[0]
 }
 
-// StartNATSCluster starts n servers. They are built from source, because Debian's release is too old.
+// StartNATSCluster starts n servers. They are built from source, because Debian's release is too
+// old.
 func StartNATSCluster(t TB, n int, lines ...string) []*NATS {
 	t.Helper()
 	program := fetched(t, "nats") + "/nats-server"
@@ -49,7 +50,8 @@ func StartNATSCluster(t TB, n int, lines ...string) []*NATS {
 // Name returns the server's name in the cluster.
 func (s *NATS) Name() string { return fmt.Sprint("n", s.port) }
 
-// StartNATSLeaf starts a server whose JetStream has this domain, and a leaf node without JetStream that connects to it.
+// StartNATSLeaf starts a server whose JetStream has this domain, and a leaf node without JetStream
+// that connects to it.
 func StartNATSLeaf(t TB, domain string) (hub, leaf *NATS) {
 	t.Helper()
 

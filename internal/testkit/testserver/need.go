@@ -13,7 +13,8 @@ var extraDirs = []string{"/usr/sbin", "/usr/local/sbin", "/usr/local/bin",
 	"/usr/lib/galera", "/usr/lib64/galera-4", "/usr/lib/x86_64-linux-gnu/faketime", "/usr/lib/aarch64-linux-gnu/faketime", "/usr/lib/faketime", "/usr/share/java",
 	"/usr/lib/google-cloud-sdk/platform/cloud-firestore-emulator"}
 
-// Need calls [Missing] if one of the programs is not installed. Under -short, it always skips the test.
+// Need calls [Missing] if one of the programs is not installed. Under -short, it always skips the
+// test.
 func Need(t TB, programs ...string) {
 	t.Helper()
 	notShort(t, strings.Join(programs, ", "))
@@ -24,8 +25,8 @@ func Need(t TB, programs ...string) {
 	}
 }
 
-// Missing skips a test that cannot run here. If CI=true it fails the test instead, because nobody notices skips there. The
-// Firestore emulator is exempt, since no distribution packages it.
+// Missing skips a test that cannot run here. If CI=true it fails the test instead, because nobody
+// notices skips there. The Firestore emulator is exempt, since no distribution packages it.
 func Missing(t TB, why string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" && !strings.HasPrefix(why, "cloud-firestore-emulator.jar") {

@@ -110,7 +110,8 @@ func (p *Process) start() error {
 	return nil
 }
 
-// inUse matches start failures that are worth a retry. The children of a killed PostgreSQL take a moment to exit.
+// inUse matches start failures that are worth a retry. The children of a killed PostgreSQL take a
+// moment to exit.
 var inUse = regexp.MustCompile("(?i)address already in use|shared memory block .* is still in use")
 
 func (p *Process) awaitReady() {

@@ -10,12 +10,14 @@ import (
 
 // attributes gives a server its own process group, and makes it die with this process.
 //
-// The user is set here because a server that switches users itself (mariadbd --user) loses its Pdeathsig.
+// The user is set here because a server that switches users itself (mariadbd --user) loses its
+// Pdeathsig.
 func attributes(user *syscall.Credential) *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Credential: user}
 }
 
-// halted matches the stat file of a thread that is stopped or dead. The name before the state can contain parentheses.
+// halted matches the stat file of a thread that is stopped or dead. The name before the state can
+// contain parentheses.
 var halted = regexp.MustCompile(`\) [TZ] [^)]*$`)
 
 // stopped returns nil once all threads of a process have stopped.

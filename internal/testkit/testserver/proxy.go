@@ -12,8 +12,9 @@ import (
 //
 // toxiproxy cannot do what matters most here: drop the reply to one particular request.
 //
-// A request is whatever one read from the client returns. That works because our clients write small requests in one piece, and
-// then wait for the reply. Requests under TLS cannot be matched by content.
+// A request is whatever one read from the client returns. That works because our clients write
+// small requests in one piece, and then wait for the reply. Requests under TLS cannot be matched by
+// content.
 type Proxy struct {
 	t        TB
 	upstream string
@@ -56,7 +57,8 @@ const (
 	CloseIt
 )
 
-// StartProxy starts a proxy for upstream ("127.0.0.1:6379"), with no faults. It stops when the test ends.
+// StartProxy starts a proxy for upstream ("127.0.0.1:6379"), with no faults. It stops when the test
+// ends.
 func StartProxy(t TB, upstream string) *Proxy {
 	t.Helper()
 	p := &Proxy{t: t, upstream: upstream, port: freePort(t), links: map[*link]bool{}}
@@ -77,11 +79,12 @@ func (p *Proxy) Addr() string { return addr(p.port) }
 // Accepted counts the connections so far.
 func (p *Proxy) Accepted() (n int) { p.set(func() { n = p.accepted }); return n }
 
-// Requests counts the requests so far, including lost ones. A pipeline counts once, since it is one round trip.
+// Requests counts the requests so far, including lost ones. A pipeline counts once, since it is one
+// round trip.
 func (p *Proxy) Requests() (n int) { p.set(func() { n = p.requests }); return n }
 
-// LoseReply forwards the next request that contains match, and drops its reply. An empty match matches any request. The returned
-// function reports whether the reply has been dropped.
+// LoseReply forwards the next request that contains match, and drops its reply. An empty match
+// matches any request. The returned function reports whether the reply has been dropped.
 func (p *Proxy) LoseReply(match string, after After) func() bool {
 	return p.arm(&fault{match: []byte(match), reply: true, after: after})
 }
@@ -100,8 +103,8 @@ func (p *Proxy) arm(f *fault) func() bool {
 // BlackHole discards all traffic on current and new connections, until Heal.
 func (p *Proxy) BlackHole() { p.set(func() { p.mute = true }) }
 
-// DropExisting permanently discards all traffic on the current connections, like a firewall that has lost its state. New
-// connections work.
+// DropExisting permanently discards all traffic on the current connections, like a firewall that
+// has lost its state. New connections work.
 func (p *Proxy) DropExisting() {
 	p.set(func() {
 		for l := range p.links {
@@ -127,7 +130,8 @@ func (p *Proxy) Reset() {
 	p.HangUp()
 }
 
-// HangUp closes all connections cleanly, like a server's idle timeout. Clients notice at their next request.
+// HangUp closes all connections cleanly, like a server's idle timeout. Clients notice at their next
+// request.
 func (p *Proxy) HangUp() {
 	p.set(func() {
 		for l := range p.links {
@@ -167,10 +171,12 @@ func (p *Proxy) Heal() {
 	}()
 }
 
-// Redirect sends new connections to another server and leaves open connections alone, as a load balancer does after a failover.
+// Redirect sends new connections to another server and leaves open connections alone, as a load
+// balancer does after a failover.
 func (p *Proxy) Redirect(upstream string) { p.set(func() { p.upstream = upstream }) }
 
-// connect links a client to the server. If the server is unreachable, it closes the client's connection.
+// connect links a client to the server. If the server is unreachable, it closes the client's
+// connection.
 func (p *Proxy) connect(client *net.TCPConn) {
 	var full bool
 	var upstream string

@@ -66,7 +66,8 @@ func redisURL(scheme, path string, servers ...*Redis) string {
 	return u.String()
 }
 
-// Do sends one command, bypassing any Proxy, with a timeout of 5 s. The reply is a string, an int64, nil or a []any of these.
+// Do sends one command, bypassing any Proxy, with a timeout of 5 s. The reply is a string, an
+// int64, nil or a []any of these.
 func (r *Redis) Do(args ...string) (any, error) {
 	words := make([]any, len(args))
 	for i, a := range args {

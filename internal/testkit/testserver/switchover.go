@@ -10,7 +10,8 @@ type Pair struct {
 	URL              string // the backend URL of the initial primary
 	Primary, Replica string // the addresses of the servers, by their initial roles
 
-	// Switch performs a planned switchover, which loses no data. The old primary keeps running and rejects writes.
+	// Switch performs a planned switchover, which loses no data. The old primary keeps running and
+	// rejects writes.
 	Switch func()
 }
 
@@ -26,8 +27,8 @@ func StartRedisPair(t TB) Pair {
 	}}
 }
 
-// StartPostgresPair starts two PostgreSQL servers. The switchover closes all connections to the primary, because PostgreSQL
-// can only become a replica by restarting.
+// StartPostgresPair starts two PostgreSQL servers. The switchover closes all connections to the
+// primary, because PostgreSQL can only become a replica by restarting.
 func StartPostgresPair(t TB) Pair {
 	primary := StartPostgres(t, PostgresConfig{})
 	replica := StartPostgres(t, PostgresConfig{Of: primary})
@@ -45,7 +46,8 @@ func StartPostgresPair(t TB) Pair {
 	}}
 }
 
-// StartMariaDBPair starts two MariaDB servers. The URL names an unprivileged user, because root ignores read_only.
+// StartMariaDBPair starts two MariaDB servers. The URL names an unprivileged user, because root
+// ignores read_only.
 func StartMariaDBPair(t TB) Pair {
 	primary := StartMariaDB(t, MariaDBConfig{Args: []string{"--server-id=1", "--log-bin", "--log-slave-updates"}})
 	replica := StartMariaDB(t, MariaDBConfig{Args: []string{"--server-id=2", "--log-bin", "--log-slave-updates", "--read-only"}})

@@ -6,7 +6,8 @@ import (
 	"os"
 )
 
-// TB is the part of testing.TB that this package needs. Programs that are not tests get one from [Run].
+// TB is the part of testing.TB that this package needs. Programs that are not tests get one from
+// [Run].
 type TB interface {
 	Helper()
 	Logf(format string, args ...any)
@@ -19,7 +20,8 @@ type TB interface {
 // ErrSkipped is wrapped by the error that [Run] returns after a call to Skipf.
 var ErrSkipped = errors.New("skipped")
 
-// Run calls f like a test, and then its cleanups. It returns the message of Fatalf or Skipf as an error. Calls may be nested.
+// Run calls f like a test, and then its cleanups. It returns the message of Fatalf or Skipf as an
+// error. Calls may be nested.
 func Run(f func(TB)) (err error) {
 	s := &scope{}
 	defer s.cleanUp()

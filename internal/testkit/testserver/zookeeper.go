@@ -85,8 +85,8 @@ func (z *ZooKeeper) java() []string {
 		"-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(z.dir, "zoo.cfg"))
 }
 
-// configuration returns zoo.cfg. forceSync is off because no test cuts the power. syncLimit is four seconds, so that a busy
-// machine does not cause an election.
+// configuration returns zoo.cfg. forceSync is off because no test cuts the power. syncLimit is four
+// seconds, so that a busy machine does not cause an election.
 func (z *ZooKeeper) configuration() string {
 	text := fmt.Sprintf("tickTime=200\ndataDir=%s\nclientPort=%d\nclientPortAddress=127.0.0.1\nmaxClientCnxns=0\nminSessionTimeout=400\n"+
 		"maxSessionTimeout=600000\nforceSync=no\nsyncLimit=20\ninitLimit=100\n", z.data(), z.plain)

@@ -92,8 +92,8 @@ func (k *checker) lostSince(r *run, cleaning bool) bool {
 	})
 }
 
-// stillReporting reports whether stderr warns that lockrun is still trying to record the job's result.
-// Earlier releases, which also take part, use the second wording.
+// stillReporting reports whether stderr warns that lockrun is still trying to record the job's
+// result. Earlier releases, which also take part, use the second wording.
 func stillReporting(stderr string) bool {
 	return strings.Contains(stderr, "keeps trying to record its result") || strings.Contains(stderr, "goes on reporting")
 }

@@ -20,8 +20,9 @@ func Records(pages []backends.Item) (all []backends.Record) {
 	return all
 }
 
-// FindRecord searches d and then its history pages for the record with the given fencing token. The search goes back
-// only as far as the time when the token was granted, which the caller passes as at.
+// FindRecord searches d and then its history pages for the record with the given fencing token. The
+// search goes back only as far as the time when the token was granted, which the caller passes as
+// at.
 func FindRecord(ctx context.Context, store *storage.Client, d *state.Document, token int64, at time.Time) (*backends.Record, error) {
 	if r := d.Log.Find(token); r != nil {
 		return r, nil

@@ -14,8 +14,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RunStates copies the state of the given run ids from d to the archive. Ticks are stored together as ranges, and every
-// other run id gets its own document. Even after an error, it returns the ids that are known to be archived.
+// RunStates copies the state of the given run ids from d to the archive. Ticks are stored together
+// as ranges, and every other run id gets its own document. Even after an error, it returns the ids
+// that are known to be archived.
 func RunStates(ctx context.Context, store *storage.Client, d *state.Document, ids []string, at state.Moment) ([]string, error) {
 	ticks, schedules := map[string]state.RunState{}, d.Schedules()
 	var others []string
@@ -53,11 +54,12 @@ func RunStates(ctx context.Context, store *storage.Client, d *state.Document, id
 	}), err
 }
 
-// errTombstone means that a run id cannot be archived yet, because its archive document is being deleted; see
-// storage.IsTombstone.
+// errTombstone means that a run id cannot be archived yet, because its archive document is being
+// deleted; see storage.IsTombstone.
 var errTombstone = errors.New("the archive document is being deleted")
 
-// writeRunState writes r to the named archive document, unless that already has the same or a newer revision.
+// writeRunState writes r to the named archive document, unless that already has the same or a newer
+// revision.
 func writeRunState(ctx context.Context, store *storage.Client, name string, r state.RunState) error {
 	ctx, cancel := context.WithTimeout(ctx, store.Timeouts.Request)
 	defer cancel()
@@ -78,16 +80,16 @@ func writeRunState(ctx context.Context, store *storage.Client, name string, r st
 	return err
 }
 
-// ErrTicksFull means that the archive document shared by many ticks is full, so each new tick needs a document of its
-// own. This can happen if a job runs every few seconds and often fails.
+// ErrTicksFull means that the archive document shared by many ticks is full, so each new tick needs
+// a document of its own. This can happen if a job runs every few seconds and often fails.
 var ErrTicksFull = errors.New("the list of past scheduled runs is too large to store in one document")
 
-// Ticks archives the states of scheduled runs as compact ranges. Every key of runStates must be a tick (a scheduled
-// time).
+// Ticks archives the states of scheduled runs as compact ranges. Every key of runStates must be a
+// tick (a scheduled time).
 //
-// Ticks returns ErrTicksFull if an archive document is full, and the caller must then store the states elsewhere. It
-// also returns ErrTicksFull if an older version of lockrun is about to delete the document (see storage.IsTombstone),
-// because anything added would be lost.
+// Ticks returns ErrTicksFull if an archive document is full, and the caller must then store the
+// states elsewhere. It also returns ErrTicksFull if an older version of lockrun is about to delete
+// the document (see storage.IsTombstone), because anything added would be lost.
 func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runStates map[string]state.RunState) error {
 	byName := map[string][]time.Time{}
 	for id := range runStates {

@@ -9,8 +9,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// loadAuditedKeys initialises p.removed with the keys in the audit log, all marked as not yet removed. pruneKey marks
-// those that it removes, so that their audit log entries can be removed too.
+// loadAuditedKeys initialises p.removed with the keys in the audit log, all marked as not yet
+// removed. pruneKey marks those that it removes, so that their audit log entries can be removed
+// too.
 func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 	v, err := p.store.Timed().Load(ctx, storage.AuditLogName)
 	if err != nil {
@@ -24,7 +25,8 @@ func (p *pruner) loadAuditedKeys(ctx context.Context) error {
 	return nil
 }
 
-// pruneAuditLog removes expired audit log entries, and the entries of keys that were removed as idle.
+// pruneAuditLog removes expired audit log entries, and the entries of keys that were removed as
+// idle.
 func (p *pruner) pruneAuditLog(ctx context.Context) error {
 	if len(p.removed) == 0 { // p.removed has an entry for every key in the audit log, so the log is empty
 		return nil
@@ -50,8 +52,9 @@ func (p *pruner) pruneAuditLog(ctx context.Context) error {
 	return err
 }
 
-// prunes reports whether the audit log entry act should be removed. An entry that belongs to no single key, such as one
-// for "pause --all" or for a host, is removed only when the whole store is being pruned.
+// prunes reports whether the audit log entry act should be removed. An entry that belongs to no
+// single key, such as one for "pause --all" or for a host, is removed only when the whole store is
+// being pruned.
 func (p *pruner) prunes(act state.AuditEntry, at state.Moment) bool {
 	selected := p.Only == nil || (act.Key != "" && p.Only(act.Key))
 	if !strings.HasPrefix(act.Key, p.Prefix) || !selected {

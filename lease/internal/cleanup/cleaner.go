@@ -17,8 +17,9 @@ type Cleaner struct {
 	updateRoster RosterUpdater
 }
 
-// InUse checks whether a key is in use. It returns nil if the key is free and has no waiters. Otherwise it returns the
-// error that a new run would get if it requested an exclusive lease on the key.
+// InUse checks whether a key is in use. It returns nil if the key is free and has no waiters.
+// Otherwise it returns the error that a new run would get if it requested an exclusive lease on the
+// key.
 type InUse func(ctx context.Context, d *state.Document, at state.Moment) error
 
 // New returns a Cleaner for store. The Cleaner never removes a key that is in use.
@@ -26,9 +27,9 @@ func New(store *storage.Client, gate *legacy.Gate, inUse InUse, updateRoster Ros
 	return &Cleaner{store: store, legacy: gate, inUse: inUse, updateRoster: updateRoster}
 }
 
-// AfterRecord performs any cleanup that is due after a record or run state was added to d. It also writes an audit log
-// entry if the key was paused automatically by --pause-after. Usually nothing is due, and no request is sent. Errors
-// are ignored, because a later call repeats the work.
+// AfterRecord performs any cleanup that is due after a record or run state was added to d. It also
+// writes an audit log entry if the key was paused automatically by --pause-after. Usually nothing
+// is due, and no request is sent. Errors are ignored, because a later call repeats the work.
 func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.Moment) {
 	if act, found := d.AutoPauseRecord(at); found {
 		ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
@@ -50,8 +51,9 @@ func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.M
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
 
-	// Do a full cleanup if the last one, at d.Swept, was too long ago. Older versions of lockrun drop d.Swept when they
-	// rewrite the document, so overdue might never be true. To cover that case, also do one every 16 history pages.
+	// Do a full cleanup if the last one, at d.Swept, was too long ago. Older versions of lockrun
+	// drop d.Swept when they rewrite the document, so overdue might never be true. To cover that
+	// case, also do one every 16 history pages.
 	all := overdue || d.Log.Next%16 == 15
 	_ = s.compact(ctx, all)
 

@@ -9,16 +9,17 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// compact moves old records and run states from the key's document to the archive, and drops expired ones. Set swept
-// during a full cleanup, so that compact also saves the current time in Document.Swept.
+// compact moves old records and run states from the key's document to the archive, and drops
+// expired ones. Set swept during a full cleanup, so that compact also saves the current time in
+// Document.Swept.
 //
-// Two documents cannot be written atomically, so data is first copied and then removed from the key's document. Readers
-// read the key's document before the archive, so they miss nothing. If compact fails or runs twice, data is temporarily
-// duplicated, which is harmless.
+// Two documents cannot be written atomically, so data is first copied and then removed from the
+// key's document. Readers read the key's document before the archive, so they miss nothing. If
+// compact fails or runs twice, data is temporarily duplicated, which is harmless.
 //
-// Only data that is known to have been copied is removed. If archiving some run states fails, those states stay while
-// the rest of the compaction proceeds. A state that changed after it was copied also stays; see
-// state.Document.DropArchived.
+// Only data that is known to have been copied is removed. If archiving some run states fails, those
+// states stay while the rest of the compaction proceeds. A state that changed after it was copied
+// also stays; see state.Document.DropArchived.
 func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	old := s.d
 	first, err := s.expirePages(ctx)
@@ -66,8 +67,8 @@ func (s *sweeper) compact(ctx context.Context, swept bool) error {
 	return cmp.Or(s.delete(ctx, dropped), failure)
 }
 
-// expirePages finds the oldest history page that is still needed, removes the expired records from that page, and
-// returns its index.
+// expirePages finds the oldest history page that is still needed, removes the expired records from
+// that page, and returns its index.
 func (s *sweeper) expirePages(ctx context.Context) (first int, err error) {
 	g := &s.d.Log
 	first = g.FirstNeeded(s.retention.Runs)

@@ -11,20 +11,21 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// directory describes how to clean up a key's documents of one kind, such as its history pages. The documents share a
-// name prefix, like files in a directory.
+// directory describes how to clean up a key's documents of one kind, such as its history pages. The
+// documents share a name prefix, like files in a directory.
 type directory struct {
 	kind storage.Kind
 	due  due
 
 	// clean receives a sorted list of document names and deletes the documents that are obsolete.
 	//
-	// If the key no longer exists, clean may delete every listed document. The list was made before the key was found
-	// to be missing, so it cannot contain the documents of a run that has recreated the key since.
+	// If the key no longer exists, clean may delete every listed document. The list was made before
+	// the key was found to be missing, so it cannot contain the documents of a run that has
+	// recreated the key since.
 	clean func(s *sweeper, ctx context.Context, names []string) error
 
-	// step is set for a directory that can hold too many documents to list in full. Each call lists and cleans one
-	// batch of them.
+	// step is set for a directory that can hold too many documents to list in full. Each call lists
+	// and cleans one batch of them.
 	step func(s *sweeper, ctx context.Context) error
 }
 
@@ -40,7 +41,8 @@ const (
 
 var refusalDirectory = directory{kind: storage.Refusals, due: eachTime, clean: (*sweeper).cleanRefusals}
 
-// directories lists the directories that hold a key's documents, in the order in which they are cleaned.
+// directories lists the directories that hold a key's documents, in the order in which they are
+// cleaned.
 var directories = []directory{
 	refusalDirectory,
 	{kind: storage.Ticks, due: ifArchived, clean: (*sweeper).cleanTicks},
@@ -69,8 +71,8 @@ func (s *sweeper) sweep(ctx context.Context, f directory) error {
 	return f.clean(s, ctx, names)
 }
 
-// deleteUnless returns a cleanup function that keeps a document only if its key still exists and the callback `needs`
-// returns true. The function deletes all other documents that it is given.
+// deleteUnless returns a cleanup function that keeps a document only if its key still exists and
+// the callback `needs` returns true. The function deletes all other documents that it is given.
 func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, context.Context, []string) error {
 	return func(s *sweeper, ctx context.Context, names []string) error {
 		needed := func(name string) bool { return !s.d.Gone() && needs(s, name) }
@@ -80,17 +82,17 @@ func deleteUnless(needs func(s *sweeper, name string) bool) func(*sweeper, conte
 
 func (s *sweeper) needsPage(name string) bool { return numberIn(name) >= int64(s.d.Log.First) }
 
-// needsStop reports whether cleanup must keep the named stop request, because the lease that it targets may still be
-// live. A lease with a fencing token above s.d.Token is assumed to be live, because it was granted after cleanup read
-// the key's document.
+// needsStop reports whether cleanup must keep the named stop request, because the lease that it
+// targets may still be live. A lease with a fencing token above s.d.Token is assumed to be live,
+// because it was granted after cleanup read the key's document.
 func (s *sweeper) needsStop(name string) bool {
 	token := numberIn(name)
 	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil
 }
 
-// needsOutput reports whether the named saved output must be kept because its run ended within the retention period.
-// The name contains only the run's start time. If the run started before that period, needsOutput looks for an
-// unexpired record that refers to the output.
+// needsOutput reports whether the named saved output must be kept because its run ended within the
+// retention period. The name contains only the run's start time. If the run started before that
+// period, needsOutput looks for an unexpired record that refers to the output.
 func (s *sweeper) needsOutput(name string) bool {
 	refers := func(r backends.Record) bool { return r.Output == name && !state.Expired(r, s.retention, s.at) }
 	return path.Base(name) >= storage.TimeName(s.recordsSince()) || s.d.Log.Newest(refers) != nil

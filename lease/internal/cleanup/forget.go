@@ -19,7 +19,8 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	}
 
 	known, err := c.invalidate(ctx, key)
-	// Clean up even if the key is unknown, because an interrupted Forget may have left documents behind.
+	// Clean up even if the key is unknown, because an interrupted Forget may have left documents
+	// behind.
 	if err == nil {
 		p := &pruner{Cleaner: c, PruneOptions: backends.PruneOptions{Progress: progress}}
 		err = p.cleanDirectories(ctx, func(kind storage.Kind) string { return kind.Dir(key) })
@@ -34,8 +35,8 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	return c.store.Explain("forget a key", err)
 }
 
-// invalidate is the first step of Forget. It replaces the key's document with a minimal one that marks all of the key's
-// existing data as obsolete, and reports whether the key existed.
+// invalidate is the first step of Forget. It replaces the key's document with a minimal one that
+// marks all of the key's existing data as obsolete, and reports whether the key existed.
 func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
@@ -59,8 +60,9 @@ func (c *Cleaner) invalidate(ctx context.Context, key string) (known bool, err e
 
 // removeForgotten deletes each of the named documents whose key is marked as forgotten.
 //
-// If a deleted key is used again, its fencing tokens restart from a value based on the current time. Tokens must never
-// decrease, so a document is kept if its token is still well above that value.
+// If a deleted key is used again, its fencing tokens restart from a value based on the current
+// time. Tokens must never decrease, so a document is kept if its token is still well above that
+// value.
 func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	if c.store.Can.Remover == nil {
 		return nil
@@ -101,9 +103,9 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	})
 }
 
-// retire raises the store-wide minimum for fencing tokens, so that any key created later starts above the given token.
-// Call it before deleting a key's document. Runs read the key before they read the minimum, so a run that finds the key
-// missing always sees the new minimum.
+// retire raises the store-wide minimum for fencing tokens, so that any key created later starts
+// above the given token. Call it before deleting a key's document. Runs read the key before they
+// read the minimum, so a run that finds the key missing always sees the new minimum.
 func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	if token == 0 {
 		return nil
@@ -122,8 +124,8 @@ func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	})
 }
 
-// ForgetRun implements backends.Cleaner. It clears the run id's state first in the archive and then in the key's
-// document, and starts again on a write conflict.
+// ForgetRun implements backends.Cleaner. It clears the run id's state first in the archive and then
+// in the key's document, and starts again on a write conflict.
 func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
 	if err := backends.CheckKey(key); err != nil {
 		return err

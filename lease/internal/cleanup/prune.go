@@ -17,9 +17,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// pruner holds the state of one Prune call. It scans the key documents first and the remaining directories afterwards.
-// Because it reads in batches, memory use is independent of the store's size, and keys with nothing to prune need no
-// individual requests.
+// pruner holds the state of one Prune call. It scans the key documents first and the remaining
+// directories afterwards. Because it reads in batches, memory use is independent of the store's
+// size, and keys with nothing to prune need no individual requests.
 type pruner struct {
 	*Cleaner
 	backends.PruneOptions
@@ -55,9 +55,9 @@ func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.
 	return p.sum, c.store.Explain("prune", err)
 }
 
-// eachBatch lists the documents under prefix, groups them by key, and calls f with one batch of keys at a time. Each
-// element k of keys is a document name as returned by storage.KeyName, and listed[k] holds the names of the documents
-// found for that key.
+// eachBatch lists the documents under prefix, groups them by key, and calls f with one batch of
+// keys at a time. Each element k of keys is a document name as returned by storage.KeyName, and
+// listed[k] holds the names of the documents found for that key.
 func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []string, listed map[string][]string) error) error {
 	for names, err := range p.store.Scan(ctx, prefix, storage.ListSize) {
 		if err != nil {
@@ -83,11 +83,13 @@ func (p *pruner) eachBatch(ctx context.Context, prefix string, f func(keys []str
 	return nil
 }
 
-// pruneWorkers is the number of keys pruned concurrently. Each worker may itself send concurrent requests.
+// pruneWorkers is the number of keys pruned concurrently. Each worker may itself send concurrent
+// requests.
 const pruneWorkers = 8
 
-// eachKey lists the documents under prefix, groups them by the key that they belong to, and calls f for each group. The
-// function f receives a sweeper for the key, the key's main document, and the names of the documents in the group.
+// eachKey lists the documents under prefix, groups them by the key that they belong to, and calls f
+// for each group. The function f receives a sweeper for the key, the key's main document, and the
+// names of the documents in the group.
 func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, backends.Item, []string) error) error {
 	return p.eachBatch(ctx, prefix, func(keys []string, listed map[string][]string) error {
 		v, rules, err := p.store.Timed().LoadKeys(ctx, keys...)
@@ -169,9 +171,9 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 	return nil
 }
 
-// removeKey removes an idle key. If the key has no archived data and is already safe to delete (see UntilRemovable),
-// removeKey deletes its document. Otherwise it only marks the key as removed, and leaves the deletion to later steps of
-// Prune.
+// removeKey removes an idle key. If the key has no archived data and is already safe to delete (see
+// UntilRemovable), removeKey deletes its document. Otherwise it only marks the key as removed, and
+// leaves the deletion to later steps of Prune.
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
 		if d.Token > p.retired.Load() {
@@ -193,13 +195,14 @@ func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.I
 	return p.store.Replace(ctx, it, d.Encode(at))
 }
 
-// cleanDirectories cleans every kind of per-key document. It scans only the documents whose names start with
-// prefix(kind).
+// cleanDirectories cleans every kind of per-key document. It scans only the documents whose names
+// start with prefix(kind).
 func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind) string) error {
 	for _, directory := range directories {
 		err := p.eachKey(ctx, prefix(directory.kind), func(s *sweeper, _ backends.Item, names []string) error {
-			// A real prune has removed the idle keys by this point, but a dry run has not. Mark an idle key as removed
-			// in memory, so that the dry run counts the same documents that a real prune would delete.
+			// A real prune has removed the idle keys by this point, but a dry run has not. Mark an
+			// idle key as removed in memory, so that the dry run counts the same documents that a
+			// real prune would delete.
 			if p.DryRun && !s.d.Gone() {
 				idle, err := s.idle(ctx, p.Idle)
 				if err != nil {
@@ -220,9 +223,9 @@ func (p *pruner) cleanDirectories(ctx context.Context, prefix func(storage.Kind)
 	return nil
 }
 
-// idle reports whether the key has been unused for the given duration and can be removed. A key is never idle while it
-// is held, is paused or has waiters. Nor is it idle while the store must still remember that one of the key's run ids
-// was attempted or completed.
+// idle reports whether the key has been unused for the given duration and can be removed. A key is
+// never idle while it is held, is paused or has waiters. Nor is it idle while the store must still
+// remember that one of the key's run ids was attempted or completed.
 func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) {
 	d := s.d
 	if unused == 0 || d.LastUse().After(s.at.Early.Add(-unused)) {

@@ -13,15 +13,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Each refusal is written as a separate document, so that concurrently refused runs do not conflict with each other or
-// with the holder. Refusals are later combined into packs. A pack has one record per line, and is named after its
-// newest refusal.
+// Each refusal is written as a separate document, so that concurrently refused runs do not conflict
+// with each other or with the holder. Refusals are later combined into packs. A pack has one record
+// per line, and is named after its newest refusal.
 
 // packSize is the number of refusal records that are combined into one document.
 const packSize = 32
 
-// RecordRefusal adds a refused run to the key's history, and occasionally cleans up old refusal records. It cannot rely
-// on the usual cleanup after a lease is released, because a paused key grants no leases.
+// RecordRefusal adds a refused run to the key's history, and occasionally cleans up old refusal
+// records. It cannot rely on the usual cleanup after a lease is released, because a paused key
+// grants no leases.
 func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner string, rec backends.Record) error {
 	v, err := c.writeRefusal(ctx, d, owner, rec)
 	if err != nil || jitter.N(packSize) != 0 || d.Gone() {
@@ -29,8 +30,8 @@ func (c *Cleaner) RecordRefusal(ctx context.Context, d *state.Document, owner st
 	}
 
 	s := c.sweeper(d, c.store.Moment(v))
-	// The sweep below compacts refusal records into one document. Exclude records less than a minute old, or runs that
-	// are refused at the same time would all compete to compact them.
+	// The sweep below compacts refusal records into one document. Exclude records less than a
+	// minute old, or runs that are refused at the same time would all compete to compact them.
 	s.settle = time.Minute
 	if rec.Schedule != "" && s.takeRosterTurn(ctx, rec.RunID) {
 		_ = s.saveRoster(ctx)
@@ -64,8 +65,9 @@ func (c *Cleaner) writeRefusal(ctx context.Context, d *state.Document, owner str
 	return v, nil
 }
 
-// enterRefusal notes in the key's document that a scheduled run was refused, so that its tick is not reported as
-// missed. The refusal also has a record in the history, but that record is deleted too soon to serve this purpose.
+// enterRefusal notes in the key's document that a scheduled run was refused, so that its tick is
+// not reported as missed. The refusal also has a record in the history, but that record is deleted
+// too soon to serve this purpose.
 func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	return c.store.Change(ctx, rec.Key, "", func(d *state.Document, _ state.Moment) error {
 		if !d.EnterRefusal(rec) {
@@ -77,8 +79,8 @@ func (c *Cleaner) enterRefusal(ctx context.Context, rec backends.Record) error {
 	})
 }
 
-// makeKnown creates the key's document if it is missing. Without that document, reports would ignore the key's refusal
-// records and Prune would delete them.
+// makeKnown creates the key's document if it is missing. Without that document, reports would
+// ignore the key's refusal records and Prune would delete them.
 func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	return c.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if !d.Gone() {
@@ -91,8 +93,8 @@ func (c *Cleaner) makeKnown(ctx context.Context, key string) error {
 	})
 }
 
-// cleanRefusals deletes refusal records that exceed the retention limits, and combines the rest into documents of
-// packSize records each.
+// cleanRefusals deletes refusal records that exceed the retention limits, and combines the rest
+// into documents of packSize records each.
 func (s *sweeper) cleanRefusals(ctx context.Context, names []string) error {
 	if s.d.Gone() {
 		return s.delete(ctx, names)
@@ -136,8 +138,8 @@ func (s *sweeper) cleanRefusals(ctx context.Context, names []string) error {
 	return nil
 }
 
-// pack combines the named refusal records into one document. The document is named after the newest record, so cleaners
-// that pack the same records concurrently do not create duplicates.
+// pack combines the named refusal records into one document. The document is named after the newest
+// record, so cleaners that pack the same records concurrently do not create duplicates.
 func (s *sweeper) pack(ctx context.Context, names []string) error {
 	if s.dry {
 		return s.delete(ctx, names)
@@ -163,9 +165,9 @@ func (s *sweeper) pack(ctx context.Context, names []string) error {
 	return s.delete(ctx, contained(singles.Items, pack))
 }
 
-// deletePacked deletes individual refusal records that have already been copied into the newest pack (a document that
-// combines many refusals). An interrupted cleanup can leave such duplicates behind. deletePacked returns the remaining
-// names.
+// deletePacked deletes individual refusal records that have already been copied into the newest
+// pack (a document that combines many refusals). An interrupted cleanup can leave such duplicates
+// behind. deletePacked returns the remaining names.
 func (s *sweeper) deletePacked(ctx context.Context, names []string) ([]string, error) {
 	var suspects []string // the newest pack, followed by the individual refusals that precede it
 	for _, name := range slices.Backward(names) {
@@ -191,7 +193,8 @@ func (s *sweeper) deletePacked(ctx context.Context, names []string) ([]string, e
 	return left, s.delete(ctx, packed)
 }
 
-// contained returns the names of the single-record documents that have been copied into the combined document `pack`.
+// contained returns the names of the single-record documents that have been copied into the
+// combined document `pack`.
 func contained(singles []backends.Item, pack []byte) (names []string) {
 	for _, it := range singles {
 		if bytes.Contains(pack, it.Data) {

@@ -14,8 +14,9 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// stepThroughRunStates calls cleanRunStates on the next batch of the key's archived run ids. A key may have millions,
-// so the position is saved in Document.Cursor and the next cleanup continues from there.
+// stepThroughRunStates calls cleanRunStates on the next batch of the key's archived run ids. A key
+// may have millions, so the position is saved in Document.Cursor and the next cleanup continues
+// from there.
 func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 	prefix := storage.RunStates.Dir(s.d.Key)
 	after := ""
@@ -28,9 +29,10 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 		return err
 	}
 
-	// Avoid reading documents that are too recent to have expired. There are two exceptions. If the key has a schedule,
-	// recent documents may hold ticks that can be stored more compactly. If the key was ever removed with "lockrun
-	// forget", they may hold data from before the removal, which must be deleted.
+	// Avoid reading documents that are too recent to have expired. There are two exceptions. If the
+	// key has a schedule, recent documents may hold ticks that can be stored more compactly. If the
+	// key was ever removed with "lockrun forget", they may hold data from before the removal, which
+	// must be deleted.
 	if !s.d.Scheduled() && s.d.Forgot.Rev == 0 {
 		names = slices.DeleteFunc(names, func(name string) bool { return storage.PeriodOf(name).After(s.runStatesSince()) })
 	}
@@ -48,8 +50,9 @@ func (s *sweeper) stepThroughRunStates(ctx context.Context) error {
 	return s.change(ctx, func(d *state.Document) { d.Cursor = cursor })
 }
 
-// cleanRunStates cleans up the named archive documents, each of which holds one run id. It deletes those that have
-// expired or been forgotten, and moves old ticks to the more compact format of state.TickLines.
+// cleanRunStates cleans up the named archive documents, each of which holds one run id. It deletes
+// those that have expired or been forgotten, and moves old ticks to the more compact format of
+// state.TickLines.
 func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	v, err := s.store.Timed().Load(ctx, names...)
 	if err != nil {
@@ -84,21 +87,22 @@ func (s *sweeper) cleanRunStates(ctx context.Context, names []string) error {
 	return s.remove(ctx, append(expired, folded...))
 }
 
-// closed reports whether all hosts have stopped writing to the named document, which archives a run id's state. Hosts
-// write to it only during the time period given in its name. closed allows one extra day, in case a host's clock is
-// behind.
+// closed reports whether all hosts have stopped writing to the named document, which archives a run
+// id's state. Hosts write to it only during the time period given in its name. closed allows one
+// extra day, in case a host's clock is behind.
 func (s *sweeper) closed(name string) bool {
 	return s.at.Early.Sub(storage.PeriodOf(name)) > storage.Period+24*time.Hour
 }
 
-// fold compacts archived ticks. It copies each tick from its individual document into a shared document that stores
-// many ticks as ranges. The caller then deletes the individual documents.
+// fold compacts archived ticks. It copies each tick from its individual document into a shared
+// document that stores many ticks as ranges. The caller then deletes the individual documents.
 //
-// A store may read the two documents in either order, so a concurrent run could read the shared one before the copy and
-// the individual one after its deletion. The run would find the tick in neither, and repeat a completed tick.
+// A store may read the two documents in either order, so a concurrent run could read the shared one
+// before the copy and the individual one after its deletion. The run would find the tick in
+// neither, and repeat a completed tick.
 //
-// To prevent this, fold rewrites the key's document after the copy. The run read that document first, so its
-// compare-and-swap now fails and it reads everything again.
+// To prevent this, fold rewrites the key's document after the copy. The run read that document
+// first, so its compare-and-swap now fails and it reads everything again.
 func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) error {
 	if len(ticks) == 0 || s.dry {
 		return nil
@@ -110,8 +114,8 @@ func (s *sweeper) fold(ctx context.Context, ticks map[string]state.RunState) err
 	return s.change(ctx, func(*state.Document) {})
 }
 
-// cleanTicks removes obsolete ticks from the named archive documents. A tick is obsolete if it has expired or was
-// recorded before the key was removed with "lockrun forget".
+// cleanTicks removes obsolete ticks from the named archive documents. A tick is obsolete if it has
+// expired or was recorded before the key was removed with "lockrun forget".
 func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		return s.d.Forgot.Rev == 0 && name > storage.TicksName(s.d.Key, s.runStatesSince())
@@ -135,7 +139,8 @@ func (s *sweeper) cleanTicks(ctx context.Context, names []string) error {
 	return nil
 }
 
-// anyArchivedStarted reports whether the archive retains any run id that is done or has at least one attempt.
+// anyArchivedStarted reports whether the archive retains any run id that is done or has at least
+// one attempt.
 func (s *sweeper) anyArchivedStarted(ctx context.Context) (bool, error) {
 	for _, kind := range []storage.Kind{storage.Ticks, storage.RunStates} {
 		for names, err := range s.store.Scan(ctx, kind.Dir(s.d.Key), storage.MaxLoad) {

@@ -11,15 +11,16 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// TrimSnapshots deletes a key's obsolete snapshots of job output. It is separate from AfterRecord to save a request for
-// jobs that take no snapshots.
+// TrimSnapshots deletes a key's obsolete snapshots of job output. It is separate from AfterRecord
+// to save a request for jobs that take no snapshots.
 //
-// How long a snapshot is kept depends on how its run ended. If the run's record is no longer in the key's document,
-// TrimSnapshots infers the outcome from the snapshot. Only Prune searches the archived history for the record, because
-// that can take 100 requests.
+// How long a snapshot is kept depends on how its run ended. If the run's record is no longer in the
+// key's document, TrimSnapshots infers the outcome from the snapshot. Only Prune searches the
+// archived history for the record, because that can take 100 requests.
 func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
-	// List the output snapshots before reading the key's document. Otherwise a run that started between the two
-	// requests would be missing from the document, and its snapshot could be deleted while the job is still running.
+	// List the output snapshots before reading the key's document. Otherwise a run that started
+	// between the two requests would be missing from the document, and its snapshot could be
+	// deleted while the job is still running.
 	names, err := c.store.List(ctx, storage.Snapshots.Dir(key))
 	if err != nil || len(names) == 0 {
 		return err
@@ -42,8 +43,8 @@ func (c *Cleaner) TrimSnapshots(ctx context.Context, key string) error {
 	return c.sweeper(d, c.store.Moment(v)).cleanSnapshots(ctx, names, presume)
 }
 
-// SnapshotExpired reports whether a stored snapshot of a job's output is too old or belongs to a removed key. Readers
-// should ignore such a snapshot even if cleanup has not deleted it yet.
+// SnapshotExpired reports whether a stored snapshot of a job's output is too old or belongs to a
+// removed key. Readers should ignore such a snapshot even if cleanup has not deleted it yet.
 func (c *Cleaner) SnapshotExpired(stored snapshot.Snapshot, d *state.Document, at state.Moment) bool {
 	if d.RunsJob(stored.Token, at) {
 		return false
@@ -56,16 +57,17 @@ func (c *Cleaner) SnapshotExpired(stored snapshot.Snapshot, d *state.Document, a
 	return d.Gone() || run.Expired(at.Early, c.sweeper(d, at).recordsSince())
 }
 
-// runFinder looks up the run that wrote a snapshot. It is used when the run's record is not in the key's document.
+// runFinder looks up the run that wrote a snapshot. It is used when the run's record is not in the
+// key's document.
 type runFinder func(context.Context, snapshot.Snapshot) (snapshot.Run, error)
 
 func (s *sweeper) pruneSnapshots(ctx context.Context, names []string) error {
 	return s.cleanSnapshots(ctx, names, s.findArchivedRun)
 }
 
-// findArchivedRun finds out how the run that wrote an output snapshot ended, which determines how long the snapshot is
-// kept. Unless the snapshot is the run's final one, it does not show whether the run crashed, so the archived history
-// is searched for the run's record.
+// findArchivedRun finds out how the run that wrote an output snapshot ended, which determines how
+// long the snapshot is kept. Unless the snapshot is the run's final one, it does not show whether
+// the run crashed, so the archived history is searched for the run's record.
 func (s *sweeper) findArchivedRun(ctx context.Context, stored snapshot.Snapshot) (snapshot.Run, error) {
 	if stored.Final {
 		return stored.PresumedRun(), nil

@@ -17,8 +17,8 @@ import (
 // sweepStep is the maximum number of documents of each kind that one run cleans.
 const sweepStep = 64
 
-// sweeper removes the obsolete data of one key. It handles a limited number of documents when cleaning up after a run,
-// and all of them during Prune.
+// sweeper removes the obsolete data of one key. It handles a limited number of documents when
+// cleaning up after a run, and all of them during Prune.
 type sweeper struct {
 	*Cleaner
 	d         *state.Document
@@ -47,7 +47,8 @@ func (s *sweeper) unexpired(data []byte) []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// change applies edit to the key's document and writes it. It does nothing if the key has been removed in the meantime.
+// change applies edit to the key's document and writes it. It does nothing if the key has been
+// removed in the meantime.
 func (s *sweeper) change(ctx context.Context, edit func(*state.Document)) error {
 	ctx, cancel := context.WithTimeout(ctx, s.store.Timeouts.Request)
 	defer cancel()
@@ -68,8 +69,8 @@ func (s *sweeper) change(ctx context.Context, edit func(*state.Document)) error 
 	return err
 }
 
-// shorten replaces a document's contents with the shorter data, or deletes the document if data is empty. A document
-// that was modified concurrently is left unchanged.
+// shorten replaces a document's contents with the shorter data, or deletes the document if data is
+// empty. A document that was modified concurrently is left unchanged.
 func (s *sweeper) shorten(ctx context.Context, it backends.Item, data []byte) error {
 	switch {
 	case it.Version == "":
@@ -101,17 +102,20 @@ func (s *sweeper) delete(ctx context.Context, names []string) error {
 	return s.store.DeleteAll(ctx, names...)
 }
 
-// remove deletes each document unless it has changed since it was read. Use it for names that can be reused, where a
-// delayed unconditional delete could destroy newer data.
+// remove deletes each document unless it has changed since it was read. Use it for names that can
+// be reused, where a delayed unconditional delete could destroy newer data.
 //
-// If the store has no conditional delete, remove clears the document with a conditional write instead:
-//   - A document of archived ticks is overwritten with a newline and kept. Each covers 100 days, so there are few.
-//   - Documents of archived run ids are too numerous to keep. Each is overwritten with an empty tombstone and, if that
-//     succeeds, deleted unconditionally.
+// If the store has no conditional delete, remove clears the document with a conditional write
+// instead:
+//   - A document of archived ticks is overwritten with a newline and kept. Each covers 100 days, so
+//     there are few.
+//   - Documents of archived run ids are too numerous to keep. Each is overwritten with an empty
+//     tombstone and, if that succeeds, deleted unconditionally.
 //
-// The unconditional delete is safe even if it is delayed, because the tombstone prevents reuse of the name. Other
-// processes never overwrite a tombstone, and delete it only when no host can write to that name any more (see closed).
-// If the delete request is lost, cleanRunStates removes the tombstone at that point.
+// The unconditional delete is safe even if it is delayed, because the tombstone prevents reuse of
+// the name. Other processes never overwrite a tombstone, and delete it only when no host can write
+// to that name any more (see closed). If the delete request is lost, cleanRunStates removes the
+// tombstone at that point.
 func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 	s.changed += len(items)
 	if s.dry {

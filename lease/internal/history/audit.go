@@ -13,8 +13,8 @@ import (
 
 var errLimit = errors.New("record limit reached")
 
-// historyWithAuditLog emits the run records and audit log entries that match q, merged by time. If q selects only
-// operator actions, no keys are read.
+// historyWithAuditLog emits the run records and audit log entries that match q, merged by time. If
+// q selects only operator actions, no keys are read.
 func (r *reporter) historyWithAuditLog(ctx context.Context, q backends.Query, emit func(backends.Record) error) error {
 	if !slices.ContainsFunc(backends.Acts, q.AsksFor) {
 		return r.history(ctx, q, emit)
@@ -79,9 +79,9 @@ func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.R
 
 // keyOfAction returns the key to display for the audit log entry act in the results of q.
 //
-// An action can apply to a key prefix, such as a pause of all keys under "db/". A query for the single key "db/backup"
-// shows that action under "db/backup", and a query that names no key shows it under "db/*". For an action on a host,
-// the result is empty.
+// An action can apply to a key prefix, such as a pause of all keys under "db/". A query for the
+// single key "db/backup" shows that action under "db/backup", and a query that names no key shows
+// it under "db/*". For an action on a host, the result is empty.
 func keyOfAction(act backends.Record, q backends.Query) string {
 	prefix, ofKeys := act.Scope.Prefix()
 

@@ -26,13 +26,15 @@ type cursor struct {
 
 // source provides the documents that a cursor has not loaded yet.
 type source interface {
-	// newest returns an upper bound on the times of the remaining records. ok is false if no documents remain.
+	// newest returns an upper bound on the times of the remaining records. ok is false if no
+	// documents remain.
 	newest() (at time.Time, ok bool)
 
 	// take removes the newest n documents from the source and returns their names.
 	take(n int) []string
 
-	// open parses items and returns their records, newest first, omitting duplicates of records already returned.
+	// open parses items and returns their records, newest first, omitting duplicates of records
+	// already returned.
 	open(items []backends.Item) []backends.Record
 }
 
@@ -72,8 +74,8 @@ func (c *cursor) skipTo(until time.Time) {
 	}
 }
 
-// retained filters out the records that exceed the retention limits on age and count. For each record that it keeps, it
-// decrements c.left, the number of records still allowed.
+// retained filters out the records that exceed the retention limits on age and count. For each
+// record that it keeps, it decrements c.left, the number of records still allowed.
 func (c *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	for _, rec := range records {
 		if c.left > 0 && !rec.EndedAt.Before(c.oldest) {
@@ -85,8 +87,8 @@ func (c *cursor) retained(records []backends.Record) (kept []backends.Record) {
 	return kept
 }
 
-// unread returns an upper bound on the times of the records not yet loaded. ok is false if nothing more needs to be
-// loaded.
+// unread returns an upper bound on the times of the records not yet loaded. ok is false if nothing
+// more needs to be loaded.
 func (c *cursor) unread() (at time.Time, ok bool) {
 	at, ok = c.source.newest()
 	return at, ok && c.left > 0 && !at.Before(c.oldest)
@@ -98,8 +100,8 @@ func (c *cursor) blocked() bool {
 	return ok && (len(c.ready) == 0 || at.After(c.ready[0].EndedAt))
 }
 
-// next returns the end time of the cursor's next record, or an upper bound on that time if more documents must be
-// loaded first. ok is false if no records remain.
+// next returns the end time of the cursor's next record, or an upper bound on that time if more
+// documents must be loaded first. ok is false if no records remain.
 func (c *cursor) next() (at time.Time, ok bool) {
 	if c.blocked() || len(c.ready) == 0 {
 		return c.unread()
@@ -154,7 +156,8 @@ func (r *reporter) drain(ctx context.Context, t *cursor) (all []backends.Record,
 	return all, err
 }
 
-// runsOf returns a cursor over a key's runs. The last success is always included, regardless of its age.
+// runsOf returns a cursor over a key's runs. The last success is always included, regardless of its
+// age.
 func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	pages := &pageSource{key: s.Key, first: s.Log.First, next: s.Log.Next, before: s.at.Late, seen: map[int64]bool{}}
 	t := r.newCursor(s, q, pages)
@@ -175,8 +178,9 @@ func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// pageSource reads a key's history pages, the documents to which cleanup moves older run records. The caller reads the
-// key's main document before the pages, so a record that is moved in between is not missed.
+// pageSource reads a key's history pages, the documents to which cleanup moves older run records.
+// The caller reads the key's main document before the pages, so a record that is moved in between
+// is not missed.
 type pageSource struct {
 	key         string
 	first, next int
@@ -210,9 +214,10 @@ func (p *pageSource) open(items []backends.Item) (all []backends.Record) {
 
 // unseen returns the records in page that have not been returned before.
 //
-// It also updates p.before, the time by which all runs in the unread, older pages are assumed to have ended. The oldest
-// record of this page would be a poor estimate, because a record can be written long after its run ended. unseen uses
-// the latest end time in the older half of the page instead.
+// It also updates p.before, the time by which all runs in the unread, older pages are assumed to
+// have ended. The oldest record of this page would be a poor estimate, because a record can be
+// written long after its run ended. unseen uses the latest end time in the older half of the page
+// instead.
 func (p *pageSource) unseen(page []backends.Record) (all []backends.Record) {
 	if len(page) > 0 {
 		p.before = slices.MinFunc(page[len(page)/2:], backends.NewestFirst).EndedAt

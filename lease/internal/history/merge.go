@@ -44,8 +44,9 @@ func (r *reporter) history(ctx context.Context, q backends.Query, emit func(back
 	}
 }
 
-// historyMerge merges the cursors of all keys by time. To save memory when there are many keys, it closes cursors and
-// keeps only their positions, reopening each cursor when the merge reaches its position.
+// historyMerge merges the cursors of all keys by time. To save memory when there are many keys, it
+// closes cursors and keeps only their positions, reopening each cursor when the merge reaches its
+// position.
 type historyMerge struct {
 	*reporter
 	query        backends.Query
@@ -53,11 +54,12 @@ type historyMerge struct {
 	emitted      int
 }
 
-// maxOpen is a soft limit on the number of open cursors while the histories of many keys are merged. Above the limit,
-// cursors are closed to save memory and reopened when needed.
+// maxOpen is a soft limit on the number of open cursors while the histories of many keys are
+// merged. Above the limit, cursors are closed to save memory and reopened when needed.
 const maxOpen = 16 * keyBatchSize
 
-// bookmark tracks how far the merge has read one key's runs or refusals, so that the cursor can be closed and reopened.
+// bookmark tracks how far the merge has read one key's runs or refusals, so that the cursor can be
+// closed and reopened.
 type bookmark struct {
 	key      string
 	refusals bool
@@ -99,7 +101,8 @@ func (m *historyMerge) asksFor(kind []backends.Outcome) bool {
 	return m.query.Outcomes == nil || slices.ContainsFunc(m.query.Outcomes, ofKind)
 }
 
-// openCursors opens a history cursor at each saved position in marks, skipping keys that no longer exist.
+// openCursors opens a history cursor at each saved position in marks, skipping keys that no longer
+// exist.
 func (m *historyMerge) openCursors(ctx context.Context, marks []bookmark) (all []*cursor, err error) {
 	byKey := map[string][]*bookmark{}
 	for i := range marks {
@@ -129,8 +132,8 @@ func (m *historyMerge) openCursors(ctx context.Context, marks []bookmark) (all [
 	return all, m.listRefusals(ctx, all)
 }
 
-// runsAndGapsOf returns a cursor over a key's runs and missed ticks. No history pages are loaded if the query selects
-// only missed ticks.
+// runsAndGapsOf returns a cursor over a key's runs and missed ticks. No history pages are loaded if
+// the query selects only missed ticks.
 func (m *historyMerge) runsAndGapsOf(s *snapshot, q backends.Query) *cursor {
 	t := m.runsOf(s, q)
 	t.offer(m.gaps(s, q)...)
@@ -141,8 +144,9 @@ func (m *historyMerge) runsAndGapsOf(s *snapshot, q backends.Query) *cursor {
 	return t
 }
 
-// put adds a bookmark to the merge, unless its cursor has no more records. If `open` is true, the bookmark goes onto
-// the heap m.open. Otherwise its cursor is closed, and the bookmark goes onto m.closed.
+// put adds a bookmark to the merge, unless its cursor has no more records. If `open` is true, the
+// bookmark goes onto the heap m.open. Otherwise its cursor is closed, and the bookmark goes onto
+// m.closed.
 func (m *historyMerge) put(mark bookmark, open bool) {
 	more := false
 	if mark.cursor != nil {
@@ -158,8 +162,8 @@ func (m *historyMerge) put(mark bookmark, open bool) {
 	}
 }
 
-// reopen reopens a batch of the cursors that were closed to save memory. It picks those with the newest remaining
-// records, because the merge needs them next.
+// reopen reopens a batch of the cursors that were closed to save memory. It picks those with the
+// newest remaining records, because the merge needs them next.
 func (m *historyMerge) reopen(ctx context.Context) error {
 	marks := make([]bookmark, min(len(m.closed), keyBatchSize, cmp.Or(m.query.Limit, keyBatchSize)))
 	for i := range marks {
@@ -205,8 +209,9 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark.begun = true
 
 		following, _ := t.next()
-		// Keep the cursor open, even above the maxOpen limit, if its next record has the same timestamp as the one just
-		// emitted. A reopened cursor finds its position by timestamp, so it could not resume between the two.
+		// Keep the cursor open, even above the maxOpen limit, if its next record has the same
+		// timestamp as the one just emitted. A reopened cursor finds its position by timestamp, so
+		// it could not resume between the two.
 		m.put(mark, len(m.open) < maxOpen || !following.Before(mark.at))
 	}
 	m.emitted += len(all)
@@ -214,11 +219,12 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 	return all, err
 }
 
-// closedComesFirst reports whether a closed cursor may have a newer record than all open cursors, and so must be
-// reopened.
+// closedComesFirst reports whether a closed cursor may have a newer record than all open cursors,
+// and so must be reopened.
 //
-// If too many cursors are already open, that record must be newer by more than a millisecond. A smaller difference may
-// be a rounding error, because some timestamps come from document names, which have only millisecond precision.
+// If too many cursors are already open, that record must be newer by more than a millisecond. A
+// smaller difference may be a rounding error, because some timestamps come from document names,
+// which have only millisecond precision.
 func (m *historyMerge) closedComesFirst() bool {
 	if len(m.open) == 0 || len(m.closed) == 0 {
 		return len(m.open) == 0

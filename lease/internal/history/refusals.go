@@ -13,8 +13,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// refusalSource reads the records of a key's refused runs. Each document holds one or more records, and its name
-// contains the time of the newest.
+// refusalSource reads the records of a key's refused runs. Each document holds one or more records,
+// and its name contains the time of the newest.
 type refusalSource struct {
 	prefix, after string
 	listed        bool
@@ -23,15 +23,16 @@ type refusalSource struct {
 	seen          map[uint64]copies
 }
 
-// copies counts how often a reader has seen the record of a refused run, so that duplicates can be skipped. Cleanup
-// moves each record from a document of its own into a document that holds many, and during the move the reader can see
-// both copies. single counts copies in the first kind of document, and packed those in the second.
+// copies counts how often a reader has seen the record of a refused run, so that duplicates can be
+// skipped. Cleanup moves each record from a document of its own into a document that holds many,
+// and during the move the reader can see both copies. single counts copies in the first kind of
+// document, and packed those in the second.
 type copies struct{ single, packed int32 }
 
 var refusalSeed = maphash.MakeSeed()
 
-// refusalsOf returns a cursor over the records of a key's refused runs. The caller must pass the cursor to listRefusals
-// before reading, or it yields no records.
+// refusalsOf returns a cursor over the records of a key's refused runs. The caller must pass the
+// cursor to listRefusals before reading, or it yields no records.
 func (r *reporter) refusalsOf(s *snapshot, q backends.Query) *cursor {
 	refusals := &refusalSource{prefix: storage.Refusals.Dir(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
 	t := r.newCursor(s, q, refusals)
@@ -101,7 +102,8 @@ func (s *refusalSource) unseen(lines []string) (all []backends.Record) {
 // end returns a string that sorts after all of the source's document names.
 func (s *refusalSource) end() string { return s.prefix + "~" }
 
-// fill takes a sorted listing of documents, and saves in s.names those that are in s's range and have not been read.
+// fill takes a sorted listing of documents, and saves in s.names those that are in s's range and
+// have not been read.
 func (s *refusalSource) fill(names []string) {
 	from, _ := slices.BinarySearch(names, s.after)
 	to, _ := slices.BinarySearch(names, s.end())
@@ -110,11 +112,12 @@ func (s *refusalSource) fill(names []string) {
 	s.listed = true
 }
 
-// fewSources is the largest number of keys whose refusal records are listed one key at a time. With more keys, each
-// list request covers many keys.
+// fewSources is the largest number of keys whose refusal records are listed one key at a time. With
+// more keys, each list request covers many keys.
 const fewSources = 32
 
-// listRefusals fetches the names of the documents that record refused runs, for each cursor that still needs them.
+// listRefusals fetches the names of the documents that record refused runs, for each cursor that
+// still needs them.
 func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	var sources []*refusalSource
 	for _, t := range cursors {
@@ -137,9 +140,9 @@ func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 	})
 }
 
-// listTogether lists the refusal documents of many keys in one request instead of one request per key, because in a
-// large store most keys have few refusals or none. The response may be truncated, so a key's entry in sources is filled
-// in only if all of that key's documents were listed.
+// listTogether lists the refusal documents of many keys in one request instead of one request per
+// key, because in a large store most keys have few refusals or none. The response may be truncated,
+// so a key's entry in sources is filled in only if all of that key's documents were listed.
 func (r *reporter) listTogether(ctx context.Context, sources []*refusalSource) (err error) {
 	prefix := storage.Refusals.Prefix(r.Prefix)
 	names, more := r.refusals, false

@@ -14,7 +14,8 @@ import (
 // keyBatchSize is the number of documents that a report loads per request.
 const keyBatchSize = 128
 
-// reporter reads the store for one report. It keeps all key names in memory, but loads their documents in batches.
+// reporter reads the store for one report. It keeps all key names in memory, but loads their
+// documents in batches.
 type reporter struct {
 	backends.Selection
 	*Reports
@@ -49,8 +50,8 @@ func (r *reporter) keys(ctx context.Context) (keys []string, err error) {
 	return keys, err
 }
 
-// requireMigrated returns an error if the store has only unmigrated 0.1.0 data, which would otherwise make it appear
-// empty.
+// requireMigrated returns an error if the store has only unmigrated 0.1.0 data, which would
+// otherwise make it appear empty.
 func (r *reporter) requireMigrated(ctx context.Context, d *state.Document) error {
 	ctx, cancel := r.reader.Bound(ctx)
 	defer cancel()
@@ -66,7 +67,8 @@ type snapshot struct {
 	crashes []backends.Record // crashes that have not been recorded yet
 }
 
-// olderSuccess returns the key's last successful run if it is not among the recent runs in s.runs, and nil otherwise.
+// olderSuccess returns the key's last successful run if it is not among the recent runs in s.runs,
+// and nil otherwise.
 func (s *snapshot) olderSuccess() *backends.Record {
 	lastSuccess := s.Log.LastSuccess
 	if lastSuccess == nil || slices.ContainsFunc(s.runs, func(r backends.Record) bool { return sameRecord(&r, lastSuccess) }) {
@@ -81,9 +83,9 @@ func sameRecord(a, b *backends.Record) bool {
 
 // snapshots reads the documents of the given keys.
 //
-// A lease whose holder has exited usually indicates a crash, but the holder may instead have released the lease just
-// after the read. If any holder has exited, snapshots therefore reads the documents again, and counts only the leases
-// that are still present as crashes.
+// A lease whose holder has exited usually indicates a crash, but the holder may instead have
+// released the lease just after the read. If any holder has exited, snapshots therefore reads the
+// documents again, and counts only the leases that are still present as crashes.
 func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, error) {
 	all, err := r.documents(ctx, keys)
 	if len(r.Keys) > 0 {
@@ -121,8 +123,9 @@ func (r *reporter) snapshots(ctx context.Context, keys []string) ([]*snapshot, e
 	return all, err
 }
 
-// documents loads and decodes the documents of the given keys. If the user did not name specific keys, it skips any key
-// that no longer exists or whose format is too new for this version of lockrun.
+// documents loads and decodes the documents of the given keys. If the user did not name specific
+// keys, it skips any key that no longer exists or whose format is too new for this version of
+// lockrun.
 func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapshot, err error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {
@@ -157,8 +160,8 @@ func (r *reporter) documents(ctx context.Context, keys []string) (all []*snapsho
 	return all, nil
 }
 
-// listQueues returns the waiting runs of each key, in queue order. For each kind of queue entry, it lists the documents
-// whose names start with prefix(kind).
+// listQueues returns the waiting runs of each key, in queue order. For each kind of queue entry, it
+// lists the documents whose names start with prefix(kind).
 func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) string) (map[string][]backends.Queued, error) {
 	if err := r.store.Ready(ctx); err != nil {
 		return nil, err
@@ -188,8 +191,9 @@ func (r *reporter) listQueues(ctx context.Context, prefix func(storage.Kind) str
 	return all, nil
 }
 
-// readOutputs loads the job output for each record. On entry, the Output field names the document that stores the
-// output. On return, it holds the output itself, or is empty if the output was deleted or not requested.
+// readOutputs loads the job output for each record. On entry, the Output field names the document
+// that stores the output. On return, it holds the output itself, or is empty if the output was
+// deleted or not requested.
 func (r *reporter) readOutputs(ctx context.Context, all []backends.Record) error {
 	var names []string
 	var of []*backends.Record

@@ -24,7 +24,8 @@ func New(store *storage.Client, gate *legacy.Gate) *Reports {
 	return &Reports{store: store, legacy: gate}
 }
 
-// begin starts a report. timeout limits each request; if it is 0, only the caller's deadline applies.
+// begin starts a report. timeout limits each request; if it is 0, only the caller's deadline
+// applies.
 func (rs *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
 	return &reporter{Selection: s, Reports: rs, reader: rs.store.Reader(keyBatchSize, timeout)}
 }

@@ -9,10 +9,11 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// readRosters loads each key's roster (its summary of runs per host) into entries, if the report needs rosters.
+// readRosters loads each key's roster (its summary of runs per host) into entries, if the report
+// needs rosters.
 //
-// Call it before reading the run records, because r.History may use the roster to select them. A concurrent cleanup
-// may move some records into the roster between the two reads.
+// Call it before reading the run records, because r.History may use the roster to select them. A
+// concurrent cleanup may move some records into the roster between the two reads.
 func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if r.Roster == nil || len(snapshots) == 0 {
 		return nil
@@ -25,8 +26,9 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	for i, s := range snapshots {
 		entries[i].Drains = drains
 
-		// A roster lists the hosts that run a scheduled job, so skip the read for a key without a schedule. A key with
-		// no runs may still have a schedule, for example if it was paused before its first run.
+		// A roster lists the hosts that run a scheduled job, so skip the read for a key without a
+		// schedule. A key with no runs may still have a schedule, for example if it was paused
+		// before its first run.
 		mayHaveTicks := len(s.runs) == 0 || s.Scheduled()
 		if s.known && mayHaveTicks && r.Roster(entries[i]) {
 			names, wanted = append(names, storage.RosterName(s.Key)), append(wanted, i)
@@ -44,9 +46,9 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 	return nil
 }
 
-// CurrentRoster returns a key's roster (its summary of runs per host) updated with the latest records, or nil if the
-// key has no roster. Expired records are counted too, because this is the last chance to do so before cleanup deletes
-// them.
+// CurrentRoster returns a key's roster (its summary of runs per host) updated with the latest
+// records, or nil if the key has no roster. Expired records are counted too, because this is the
+// last chance to do so before cleanup deletes them.
 func (rs *Reports) CurrentRoster(ctx context.Context, key string) (current *backends.Roster, err error) {
 	r := rs.begin(backends.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
 	r.expiredToo = true

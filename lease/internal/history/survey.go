@@ -62,13 +62,13 @@ func (r *reporter) survey(ctx context.Context, emit func(*backends.Entry) error)
 	return nil
 }
 
-// maxCachedKeys bounds the memory used to cache documents between polls. With more keys than this, the cache is
-// disabled. Stores with so many keys, for example one per customer order, typically have small documents that are cheap
-// to read again.
+// maxCachedKeys bounds the memory used to cache documents between polls. With more keys than this,
+// the cache is disabled. Stores with so many keys, for example one per customer order, typically
+// have small documents that are cheap to read again.
 const maxCachedKeys = 20_000
 
-// limitCopies shrinks the document cache r.copies to the documents of the given keys. If there are more than
-// maxCachedKeys keys, it disables the cache.
+// limitCopies shrinks the document cache r.copies to the documents of the given keys. If there are
+// more than maxCachedKeys keys, it disables the cache.
 func (r *reporter) limitCopies(keys []string) {
 	switch {
 	case r.copies == nil:
@@ -134,8 +134,8 @@ func (r *reporter) entry(s *snapshot, queue []backends.Queued) *backends.Entry {
 	return e
 }
 
-// cursorsTo returns up to two cursors over the key's history: one for runs and one for refused lease requests. depth
-// sets which of them are needed, and how far back each reads.
+// cursorsTo returns up to two cursors over the key's history: one for runs and one for refused
+// lease requests. depth sets which of them are needed, and how far back each reads.
 func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) {
 	query := func(since *time.Time) backends.Query { return backends.Query{Since: *since, Limit: depth.Limit} }
 
@@ -149,8 +149,9 @@ func (r *reporter) cursorsTo(s *snapshot, depth backends.Depth) (all []*cursor) 
 	return all
 }
 
-// emitWithRecords reads the records of entries[i] from cursors[i], and then emits the entry. In a large store, most
-// keys need only one read, so it begins by advancing all the cursors once, in one batch.
+// emitWithRecords reads the records of entries[i] from cursors[i], and then emits the entry. In a
+// large store, most keys need only one read, so it begins by advancing all the cursors once, in one
+// batch.
 func (r *reporter) emitWithRecords(ctx context.Context, entries []*backends.Entry, cursors [][]*cursor,
 	emit func(*backends.Entry) error) error {
 	if err := r.listRefusals(ctx, slices.Concat(cursors...)); err != nil {

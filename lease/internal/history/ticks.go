@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// gaps returns history records for a key's missed ticks, if q asks for them. Missed ticks have the same retention
-// period as completed run ids.
+// gaps returns history records for a key's missed ticks, if q asks for them. Missed ticks have the
+// same retention period as completed run ids.
 func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 	if !q.AsksFor(backends.Missed) {
 		return nil
@@ -21,7 +21,8 @@ func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 	return e.Missed()
 }
 
-// started returns the scheduled times for which a run was started. It searches only the intervals in r.Within.
+// started returns the scheduled times for which a run was started. It searches only the intervals
+// in r.Within.
 func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error) {
 	if len(r.Within) == 0 {
 		return nil, nil

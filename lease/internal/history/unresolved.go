@@ -13,8 +13,9 @@ import (
 // readUnresolved adds each key's unresolved runs to entries, if r.withUnresolved is set. A run is
 // unresolved if its last permitted attempt was interrupted.
 //
-// An older version of lockrun may have resolved a run and archived its state without removing it from FinalAttempts in
-// the key's document. readUnresolved therefore looks up the run ids in that list in the archive too.
+// An older version of lockrun may have resolved a run and archived its state without removing it
+// from FinalAttempts in the key's document. readUnresolved therefore looks up the run ids in that
+// list in the archive too.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
 	if !r.withUnresolved {
 		return nil
@@ -29,8 +30,8 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 	return nil
 }
 
-// restoreFinalRunStates loads archived run states back into each snapshot. It loads only the missing states of run ids
-// in FinalAttempts, which have reached the --attempts limit.
+// restoreFinalRunStates loads archived run states back into each snapshot. It loads only the
+// missing states of run ids in FinalAttempts, which have reached the --attempts limit.
 func (r *reporter) restoreFinalRunStates(ctx context.Context, snapshots []*snapshot) error {
 	type lookup struct {
 		*snapshot

@@ -1,4 +1,5 @@
-// Package leasetest provides test helpers for package lease and its internal packages. The helpers use the key "k".
+// Package leasetest provides test helpers for package lease and its internal packages. The helpers
+// use the key "k".
 package leasetest
 
 import (

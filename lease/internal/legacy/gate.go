@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// migratedName is the name of a marker document that is written once this store's data has been migrated from version
-// 0.1.0.
+// migratedName is the name of a marker document that is written once this store's data has been
+// migrated from version 0.1.0.
 const migratedName = string(storage.Migrations) + "layout"
 
 // Gate checks one store for data from older versions, and caches the result.
@@ -33,14 +33,17 @@ type Gate struct {
 // NewGate returns the gate of a store. It does not use the network.
 func NewGate(store *storage.Client) *Gate { return &Gate{store: store} }
 
-// source returns a reader for the store's 0.1.0 data, or nil if that version did not support this kind of store.
+// source returns a reader for the store's 0.1.0 data, or nil if that version did not support this
+// kind of store.
 func (g *Gate) source() layout0.Source { return layout0.Of(g.store.Raw, g.store.Timeouts.Request) }
 
-// Admit checks whether data from version 0.1.0 prevents granting the lease request r, and returns an error if so. If
-// nothing is left to migrate, Admit sets d.Layout.Checked so that later runs can skip the check.
+// Admit checks whether data from version 0.1.0 prevents granting the lease request r, and returns
+// an error if so. If nothing is left to migrate, Admit sets d.Layout.Checked so that later runs can
+// skip the check.
 //
-// Unmigrated data is normally an error. However, version 0.2.0 may have ignored that data and granted leases on the
-// key. Admit then returns only a warning, because an error would break a job that has been working.
+// Unmigrated data is normally an error. However, version 0.2.0 may have ignored that data and
+// granted leases on the key. Admit then returns only a warning, because an error would break a job
+// that has been working.
 func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request) (warning string, err error) {
 	if err := doneEarly(d.Layout, r); err != nil {
 		return "", err
@@ -65,8 +68,9 @@ func (g *Gate) Admit(ctx context.Context, d *state.Document, r backends.Request)
 	return "", err
 }
 
-// Preview is like Admit, but writes nothing to the store. It is for callers that only check whether the lease request r
-// would be granted. It can still modify d in memory, because RestoreCopied may mark r.RunID as done.
+// Preview is like Admit, but writes nothing to the store. It is for callers that only check whether
+// the lease request r would be granted. It can still modify d in memory, because RestoreCopied may
+// mark r.RunID as done.
 func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if err := cmp.Or(g.RequireMigrated(ctx, d), doneEarly(d.Layout, r)); err != nil {
 		return err
@@ -74,9 +78,10 @@ func (g *Gate) Preview(ctx context.Context, d *state.Document, r backends.Reques
 	return g.RestoreCopied(ctx, d, r, at)
 }
 
-// doneEarly returns a DoneError if version 0.1.0 has already run r's tick under a different run id. That version
-// rounded the start time to the nearest tick, whereas later versions round down. For example, if an hourly job started
-// at 10:40, version 0.1.0 recorded the run id 11:00, but later versions look for 10:00.
+// doneEarly returns a DoneError if version 0.1.0 has already run r's tick under a different run id.
+// That version rounded the start time to the nearest tick, whereas later versions round down. For
+// example, if an hourly job started at 10:40, version 0.1.0 recorded the run id 11:00, but later
+// versions look for 10:00.
 func doneEarly(n state.LayoutNote, r backends.Request) error {
 	if n.Early.IsZero() || r.Schedule == "" || r.Rerun {
 		return nil
@@ -99,12 +104,12 @@ func (g *Gate) heldByOldJob(key string) error {
 	return nil
 }
 
-// RequireMigrated returns an error if the store still needs to be migrated from version 0.1.0. Without this check,
-// operator commands would show a key as free while a 0.1.0 job holds it.
+// RequireMigrated returns an error if the store still needs to be migrated from version 0.1.0.
+// Without this check, operator commands would show a key as free while a 0.1.0 job holds it.
 func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
-	// A key that has a fencing token is already in use in the current layout, so it needs no migration check. Look for
-	// a token in the run records too, because d.Token stays 0 in a store that only receives copies of records
-	// (--record).
+	// A key that has a fencing token is already in use in the current layout, so it needs no
+	// migration check. Look for a token in the run records too, because d.Token stays 0 in a store
+	// that only receives copies of records (--record).
 	hadLease := func(r backends.Record) bool { return r.Token > 0 }
 	if d.Layout.Checked || d.Token > 0 || d.Log.Newest(hadLease) != nil {
 		return nil
@@ -112,8 +117,9 @@ func (g *Gate) RequireMigrated(ctx context.Context, d *state.Document) error {
 	return g.checkLayout(ctx, "")
 }
 
-// RequireMigratedOrUsed is like RequireMigrated, for commands that affect many keys. It accepts an unmigrated store
-// that has at least one key in the current layout, because a version later than 0.1.0 is then already using the store.
+// RequireMigratedOrUsed is like RequireMigrated, for commands that affect many keys. It accepts an
+// unmigrated store that has at least one key in the current layout, because a version later than
+// 0.1.0 is then already using the store.
 func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 	unmigrated := g.checkLayout(ctx, "")
 	if !errors.Is(unmigrated, layout0.ErrUnmigrated) {
@@ -127,7 +133,8 @@ func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 	return unmigrated
 }
 
-// Operate calls storage.Client.Change for an operator command, after checking that the store has been migrated.
+// Operate calls storage.Client.Change for an operator command, after checking that the store has
+// been migrated.
 func (g *Gate) Operate(ctx context.Context, key string, decide storage.Decision) error {
 	err := g.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if err := g.RequireMigrated(ctx, d); err != nil {
@@ -151,11 +158,12 @@ func (g *Gate) expire() {
 	g.next = time.Time{}
 }
 
-// checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires "lockrun migrate".
+// checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires
+// "lockrun migrate".
 //
-// In some stores, the migration blocks version 0.1.0 only from the keys that existed at the time (see
-// layout0.KeyFencer). Before granting a lease, pass its key, so that 0.1.0 is blocked from that key too. Otherwise pass
-// "".
+// In some stores, the migration blocks version 0.1.0 only from the keys that existed at the time
+// (see layout0.KeyFencer). Before granting a lease, pass its key, so that 0.1.0 is blocked from
+// that key too. Otherwise pass "".
 func (g *Gate) checkLayout(ctx context.Context, key string) error {
 	source := g.source()
 	switch source.(type) {
@@ -197,8 +205,8 @@ func requireNote(ctx context.Context, store *storage.Client, name string) error 
 	return err
 }
 
-// Checks returns a failed check for "lockrun doctor" if the store needs "lockrun migrate". If the store cannot be read,
-// Checks returns nothing, and leaves that error to the store's own checks.
+// Checks returns a failed check for "lockrun doctor" if the store needs "lockrun migrate". If the
+// store cannot be read, Checks returns nothing, and leaves that error to the store's own checks.
 func (g *Gate) Checks(ctx context.Context) []backends.Check {
 	err := g.checkLayout(ctx, "")
 	if !errors.Is(err, backends.ErrVersion) {
@@ -207,8 +215,8 @@ func (g *Gate) Checks(ctx context.Context) []backends.Check {
 	return []backends.Check{backends.Checked(g.store.Raw, "layout", "", err)}
 }
 
-// UpgradeNow calls Upgrade if an embedded (SQLite) store has 0.1.0 data. Errors are ignored, because later operations
-// report them.
+// UpgradeNow calls Upgrade if an embedded (SQLite) store has 0.1.0 data. Errors are ignored,
+// because later operations report them.
 func (g *Gate) UpgradeNow(ctx context.Context) {
 	source := layout0.Of(g.store.Raw, g.store.Timeouts.OldLayout)
 	if _, embedded := source.(layout0.Embedded); !embedded {
@@ -220,8 +228,9 @@ func (g *Gate) UpgradeNow(ctx context.Context) {
 	}
 }
 
-// Upgrade migrates an embedded (SQLite) store from version 0.1.0. If the store is read-only, or if 0.1.0 jobs still
-// hold keys, the migration cannot complete. Later calls then retry it, at most once per second.
+// Upgrade migrates an embedded (SQLite) store from version 0.1.0. If the store is read-only, or if
+// 0.1.0 jobs still hold keys, the migration cannot complete. Later calls then retry it, at most
+// once per second.
 func (g *Gate) Upgrade(ctx context.Context) error {
 	if g.upgraded.Load() {
 		return nil
@@ -256,9 +265,9 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 	return nil
 }
 
-// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error so that it cannot be
-// mistaken for a store outage. In an outage the caller might run the job anyway, even though a job started by lockrun
-// 0.1.0 may still hold the key.
+// unfinished wraps err, the cause of a failed migration, in a permanent backends.ErrVersion error
+// so that it cannot be mistaken for a store outage. In an outage the caller might run the job
+// anyway, even though a job started by lockrun 0.1.0 may still hold the key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
 	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}

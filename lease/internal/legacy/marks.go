@@ -15,10 +15,12 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// RestoreCopied marks r.RunID as done in d if the history contains a success record for it that was copied from another
-// store. Older versions of lockrun copied such records without marking the run id as done.
+// RestoreCopied marks r.RunID as done in d if the history contains a success record for it that was
+// copied from another store. Older versions of lockrun copied such records without marking the run
+// id as done.
 //
-// For a scheduled run, RestoreCopied skips the older history pages, because any record of the current tick is recent.
+// For a scheduled run, RestoreCopied skips the older history pages, because any record of the
+// current tick is recent.
 func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.Request, at state.Moment) error {
 	if _, known := d.Runs[r.RunID]; known || r.RunID == "" {
 		return nil
@@ -53,11 +55,12 @@ func (g *Gate) RestoreCopied(ctx context.Context, d *state.Document, r backends.
 	return nil
 }
 
-// InferTick returns the run id of the tick that an archived run state belongs to. Older versions of lockrun stored only
-// a hash of the tick, as the last element of the document's name.
+// InferTick returns the run id of the tick that an archived run state belongs to. Older versions of
+// lockrun stored only a hash of the tick, as the last element of the document's name.
 //
-// Most runs end soon after their tick, so InferTick hashes each whole minute, going backwards from runState.At. If no
-// hash matches, found is false. The state then cannot be compacted with other ticks, and is kept until it expires.
+// Most runs end soon after their tick, so InferTick hashes each whole minute, going backwards from
+// runState.At. If no hash matches, found is false. The state then cannot be compacted with other
+// ticks, and is kept until it expires.
 func InferTick(name string, runState state.RunState) (id string, found bool) {
 	want, _ := hex.DecodeString(path.Base(name))
 	tick := runState.At.UTC().Truncate(time.Minute).Add(time.Minute)
@@ -73,8 +76,8 @@ func InferTick(name string, runState state.RunState) (id string, found bool) {
 	return "", false
 }
 
-// HasCopiedSuccess reports whether the key's last success record was copied from another store, has a run id, and is
-// newer than since. RestoreCopied treats such a run id as done.
+// HasCopiedSuccess reports whether the key's last success record was copied from another store, has
+// a run id, and is newer than since. RestoreCopied treats such a run id as done.
 func HasCopiedSuccess(d *state.Document, since time.Time) bool {
 	lastSuccess := d.Log.LastSuccess
 	return lastSuccess != nil && lastSuccess.Backend != "" && lastSuccess.RunID != "" && lastSuccess.EndedAt.After(since)

@@ -23,7 +23,8 @@ type Options struct {
 	Progress  func(Counts)
 }
 
-// Counts summarises a migration. It has the same fields as lease.Migrated, where they are documented.
+// Counts summarises a migration. It has the same fields as lease.Migrated, where they are
+// documented.
 type Counts struct {
 	Found   bool
 	Total   int
@@ -72,8 +73,8 @@ func (m *migration) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// List the keys before blocking the 0.1.0 hosts, so that a user without read permission fails without disrupting
-	// them.
+	// List the keys before blocking the 0.1.0 hosts, so that a user without read permission fails
+	// without disrupting them.
 	keys, err := m.source.Keys(ctx)
 	if err != nil || (!found && len(keys) == 0) {
 		return err
@@ -87,8 +88,8 @@ func (m *migration) run(ctx context.Context) error {
 		}
 	}
 
-	// Shuffle the keys, so that migrations running concurrently work on different keys instead of duplicating each
-	// other's work.
+	// Shuffle the keys, so that migrations running concurrently work on different keys instead of
+	// duplicating each other's work.
 	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	m.count.Total, m.busy = len(keys), map[string]*backends.HeldError{}
 	for _, k := range keys {
@@ -104,8 +105,8 @@ func (m *migration) run(ctx context.Context) error {
 	return m.finish(ctx)
 }
 
-// fence locks lockrun 0.1.0 out of the source store, and then returns the keys to migrate. It first checks that the
-// target store is writable.
+// fence locks lockrun 0.1.0 out of the source store, and then returns the keys to migrate. It first
+// checks that the target store is writable.
 func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
 	if staged, ok := m.source.(layout0.Staged); ok && m.origin == "" {
 		stage, err := staged.Stage(ctx)
@@ -115,8 +116,8 @@ func (m *migration) fence(ctx context.Context) ([]layout0.Key, error) {
 		m.target = timedStore{Store: stage, timeout: m.into.Timeouts.Request}
 	}
 
-	// Write a marker to check that the target is writable. Skip this for an embedded (SQLite) store, whose table does
-	// not exist until Fence is called below.
+	// Write a marker to check that the target is writable. Skip this for an embedded (SQLite)
+	// store, whose table does not exist until Fence is called below.
 	if !m.embedded() {
 		if err := m.note(ctx, string(storage.Migrations)+"begun"); err != nil {
 			return nil, err
@@ -144,8 +145,9 @@ func (m *migration) finish(ctx context.Context) error {
 	return nil
 }
 
-// migrateKey migrates one key, unless a version 0.1.0 job still holds it. In an embedded (SQLite) store, held keys are
-// migrated too, because that store must remain usable while such jobs are running.
+// migrateKey migrates one key, unless a version 0.1.0 job still holds it. In an embedded (SQLite)
+// store, held keys are migrated too, because that store must remain usable while such jobs are
+// running.
 func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
 	if m.embedded() && !m.DryRun {
 		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {
@@ -208,11 +210,12 @@ func (m *migration) countKey(ctx context.Context, k layout0.Key) error {
 	return err
 }
 
-// mergedName returns the name of the marker document that is written once k has been migrated. The name includes a hash
-// of k's state, so the key is migrated again if a host that still runs version 0.1.0 changes that state.
+// mergedName returns the name of the marker document that is written once k has been migrated. The
+// name includes a hash of k's state, so the key is migrated again if a host that still runs version
+// 0.1.0 changes that state.
 //
-// A repeated migration skips keys that have a marker. It therefore resumes where it stopped, and does not bring back
-// pauses, leases or records that have been removed since the first migration.
+// A repeated migration skips keys that have a marker. It therefore resumes where it stopped, and
+// does not bring back pauses, leases or records that have been removed since the first migration.
 func mergedName(origin string, k layout0.Key) string {
 	var paused time.Time
 	if k.Pause != nil {

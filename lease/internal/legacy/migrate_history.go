@@ -82,8 +82,8 @@ func (m *merger) history(ctx context.Context) error {
 		}
 	}
 
-	// Version 0.1.0 did not store its retention settings, so set the limit high enough to keep every migrated record.
-	// This limit applies until a run supplies its own retention settings.
+	// Version 0.1.0 did not store its retention settings, so set the limit high enough to keep
+	// every migrated record. This limit applies until a run supplies its own retention settings.
 	err = m.change(ctx, func(d *state.Document, _ state.Moment) error {
 		keep := d.Retention(m.store.Settings)
 		d.Log.Runs = max(keep.Runs, len(runs), len(refusals))
@@ -105,8 +105,8 @@ func (m *merger) history(ctx context.Context) error {
 	}
 }
 
-// refusals migrates refusal records. Each document is named by a hash of its content, so repeating the migration
-// creates no duplicates.
+// refusals migrates refusal records. Each document is named by a hash of its content, so repeating
+// the migration creates no duplicates.
 func (m *merger) refusals(ctx context.Context, all []entry) error {
 	for some := range slices.Chunk(all, layout0.Batch) {
 		err := backends.Each(len(some), func(i int) error {
@@ -125,9 +125,9 @@ func (m *merger) refusals(ctx context.Context, all []entry) error {
 
 var errLogMoved = errors.New("another process wrote a history page during the migration")
 
-// runs merges the old run records into the key's history. The history is stored as numbered pages in time order, so old
-// records cannot simply be appended. Instead, runs rewrites all pages under unused numbers, and then points the key's
-// document at those pages in a single write.
+// runs merges the old run records into the key's history. The history is stored as numbered pages
+// in time order, so old records cannot simply be appended. Instead, runs rewrites all pages under
+// unused numbers, and then points the key's document at those pages in a single write.
 func (m *merger) runs(ctx context.Context, old []entry) error {
 	was, have, err := m.readLog(ctx)
 	if err != nil {
@@ -138,8 +138,8 @@ func (m *merger) runs(ctx context.Context, old []entry) error {
 		return nil
 	}
 
-	// List all existing history pages, including any left behind by an interrupted migration. They are deleted below,
-	// once the new pages have replaced them.
+	// List all existing history pages, including any left behind by an interrupted migration. They
+	// are deleted below, once the new pages have replaced them.
 	stale, err := m.target.List(ctx, storage.Pages.Dir(m.old.Name))
 	if err != nil {
 		return err
@@ -178,7 +178,8 @@ func (m *merger) readLog(ctx context.Context) (log *state.Log, all []entry, err 
 	return &d.Log, all, nil
 }
 
-// unite merges the entries of old into have by end time, skipping duplicates and preserving the order of have.
+// unite merges the entries of old into have by end time, skipping duplicates and preserving the
+// order of have.
 func unite(have, old []entry) (all []entry) {
 	known := map[string]bool{}
 	for _, e := range have {
@@ -197,8 +198,8 @@ func unite(have, old []entry) (all []entry) {
 	return append(all, have...)
 }
 
-// unusedPage returns a page number far above all existing ones, leaving room for pages that runs write concurrently. A
-// random offset avoids collisions with other migrations.
+// unusedPage returns a page number far above all existing ones, leaving room for pages that runs
+// write concurrently. A random offset avoids collisions with other migrations.
 func unusedPage(log *state.Log, names []string) int {
 	last := log.Next
 	for _, name := range names {
@@ -228,10 +229,12 @@ func (m *merger) writePages(ctx context.Context, first int, entries []entry) err
 	return nil
 }
 
-// switchLog replaces the contents of the key's log g with the merged history `all`. The caller has already written the
-// older entries to history pages, starting at page number `first`, so only the rest go into g.Recent.
+// switchLog replaces the contents of the key's log g with the merged history `all`. The caller has
+// already written the older entries to history pages, starting at page number `first`, so only the
+// rest go into g.Recent.
 //
-// Runs may have added records to g during the merge. To keep them, switchLog compares g with its earlier copy, `was`.
+// Runs may have added records to g during the merge. To keep them, switchLog compares g with its
+// earlier copy, `was`.
 func switchLog(g *state.Log, was *state.Log, all []entry, first, pages int) error {
 	if g.Next != was.Next {
 		return errLogMoved

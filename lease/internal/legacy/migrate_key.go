@@ -16,8 +16,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// merger merges one 0.1.0 key into the current documents, which other hosts may be using concurrently. Every step is
-// idempotent.
+// merger merges one 0.1.0 key into the current documents, which other hosts may be using
+// concurrently. Every step is idempotent.
 type merger struct {
 	*migration
 	store *storage.Client // client for the target store
@@ -32,8 +32,8 @@ func (m *migration) merger(k layout0.Key) *merger {
 	return &merger{migration: m, store: store, old: k}
 }
 
-// all migrates the key's run ids, history and lease state. The lease state comes last, because migrating it allows runs
-// to start.
+// all migrates the key's run ids, history and lease state. The lease state comes last, because
+// migrating it allows runs to start.
 func (m *merger) all(ctx context.Context) error {
 	err := m.source.Marks(ctx, m.old.Name, func(marks []layout0.Mark) error { return m.marks(ctx, marks) })
 	if err != nil || m.MarksOnly {
@@ -73,11 +73,12 @@ func (m *merger) current(ctx context.Context) (d *state.Document, err error) {
 	return d, err
 }
 
-// marks migrates what version 0.1.0 recorded about each run id (its attempt count and whether it succeeded) into the
-// archive.
+// marks migrates what version 0.1.0 recorded about each run id (its attempt count and whether it
+// succeeded) into the archive.
 //
-// If a run id also appears in the key's document, that copy must be updated too. marks updates the document both before
-// and after writing the archive, because a concurrent run may move a run id from one place to the other.
+// If a run id also appears in the key's document, that copy must be updated too. marks updates the
+// document both before and after writing the archive, because a concurrent run may move a run id
+// from one place to the other.
 func (m *merger) marks(ctx context.Context, marks []layout0.Mark) error {
 	if len(marks) == 0 {
 		return nil
@@ -121,8 +122,8 @@ func mergeMarks(d *state.Document, marks []layout0.Mark, at state.Moment) {
 	}
 }
 
-// mergeMark merges a run id's state from version 0.1.0 (old) into its current state r. The result has the higher
-// attempt count, and is marked as done if either state is.
+// mergeMark merges a run id's state from version 0.1.0 (old) into its current state r. The result
+// has the higher attempt count, and is marked as done if either state is.
 func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	merged := r
 	merged.Attempts, merged.At, merged.Done = max(r.Attempts, old.Attempts), schedule.Latest(r.At, old.At), cmp.Or(r.Done, old.Done)
@@ -132,8 +133,9 @@ func mergeMark(r state.RunState, old layout0.Mark) state.RunState {
 	return merged
 }
 
-// archiveMarks archives each run id as a separate document, a format that all lockrun versions can read. If the key has
-// very many run ids, ticks older than two days use the more compact format of state.TickLines instead.
+// archiveMarks archives each run id as a separate document, a format that all lockrun versions can
+// read. If the key has very many run ids, ticks older than two days use the more compact format of
+// state.TickLines instead.
 func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []layout0.Mark, at state.Moment) error {
 	const busySchedule, past = 1024, 48 * time.Hour
 
@@ -210,8 +212,8 @@ func (m *merger) state(ctx context.Context) error {
 	})
 }
 
-// mergePause copies a pause set by lockrun 0.1.0 into d. It does nothing if that pause has expired, or if the key was
-// paused or resumed at a later time.
+// mergePause copies a pause set by lockrun 0.1.0 into d. It does nothing if that pause has expired,
+// or if the key was paused or resumed at a later time.
 func mergePause(d *state.Document, old *layout0.Pause, at state.Moment) {
 	lasts := old != nil && (old.Until.IsZero() || at.Now.Before(old.Until))
 	if !lasts {

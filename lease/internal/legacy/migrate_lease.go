@@ -12,12 +12,13 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// An embedded (SQLite) store remains usable while jobs and scripts of version 0.1.0 still hold keys in it. Each of
-// their leases is mirrored by a copy (a state.Slot) in the key's document, so that the current version's unlock, renew
-// and release commands can operate on the lease.
+// An embedded (SQLite) store remains usable while jobs and scripts of version 0.1.0 still hold keys
+// in it. Each of their leases is mirrored by a copy (a state.Slot) in the key's document, so that
+// the current version's unlock, renew and release commands can operate on the lease.
 
-// mergeLease copies a lease granted by lockrun 0.1.0 into d, so that waiting runs and reports see it. The lease is
-// copied only if it still blocks the key, which means that it is live or within its minimum hold time.
+// mergeLease copies a lease granted by lockrun 0.1.0 into d, so that waiting runs and reports see
+// it. The lease is copied only if it still blocks the key, which means that it is live or within
+// its minimum hold time.
 func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 	owner := fmt.Sprint(state.OldOwner, old.Token)
 	have := d.FindSlot(func(l *state.Slot) bool { return l.Owner == owner })
@@ -46,14 +47,16 @@ func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 	slices.SortFunc(d.Slots, func(a, b state.Slot) int { return a.N - b.N })
 }
 
-// mirrorsOldLease reports whether l is merely the copy that the migration made of a version 0.1.0 lease. Once the
-// current version of lockrun has renewed the copy, it counts as a lease in its own right and the result is false.
+// mirrorsOldLease reports whether l is merely the copy that the migration made of a version 0.1.0
+// lease. Once the current version of lockrun has renewed the copy, it counts as a lease in its own
+// right and the result is false.
 func mirrorsOldLease(l *state.Slot) bool {
 	return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released && l.Renewed.Equal(l.At)
 }
 
-// settle brings the version 0.1.0 leases in k up to date. The migration copies each of them into the key's new
-// document, where the lease may since have been renewed, released or forcibly unlocked.
+// settle brings the version 0.1.0 leases in k up to date. The migration copies each of them into
+// the key's new document, where the lease may since have been renewed, released or forcibly
+// unlocked.
 func (m *migration) settle(ctx context.Context, source layout0.Embedded, k *layout0.Key) error {
 	open := func(l layout0.Lease) bool { return l.Live || !l.Recorded }
 	if !slices.ContainsFunc(k.Leases, open) {

@@ -10,19 +10,22 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// An attempt is counted when its lease is granted, before the command starts, so that a crash cannot hide the attempt.
-// The count is decremented only if the command is known not to have started.
+// An attempt is counted when its lease is granted, before the command starts, so that a crash
+// cannot hide the attempt. The count is decremented only if the command is known not to have
+// started.
 
-// maxAttemptsInRanges is the highest attempt count that fits in the compact archive format for ticks, which stores the
-// count as one letter. A tick with more attempts is archived in a separate document.
+// maxAttemptsInRanges is the highest attempt count that fits in the compact archive format for
+// ticks, which stores the count as one letter. A tick with more attempts is archived in a separate
+// document.
 const maxAttemptsInRanges = 'z' - 'a'
 
-// countStart increments the attempt counter for the new lease l, and returns the attempt number. A run id has one
-// counter across all slots. Runs without a run id are counted per slot, because concurrent runs are not retries of each
-// other.
+// countStart increments the attempt counter for the new lease l, and returns the attempt number. A
+// run id has one counter across all slots. Runs without a run id are counted per slot, because
+// concurrent runs are not retries of each other.
 func (d *Document) countStart(l *Slot, at Moment) int {
 	if l.Job != "" {
-		// The lease is on an additional key (--with). Attempts are counted only under the job's main key, l.Job.
+		// The lease is on an additional key (--with). Attempts are counted only under the job's
+		// main key, l.Job.
 		return 0
 	}
 	if l.RunID == "" {
@@ -31,8 +34,8 @@ func (d *Document) countStart(l *Slot, at Moment) int {
 	return d.countAttempts(l.RunID, 1, time.Time{}, at)
 }
 
-// countOutcome updates the attempt counters for a run that ended with outcome o, and marks its run id as done if it
-// succeeded.
+// countOutcome updates the attempt counters for a run that ended with outcome o, and marks its run
+// id as done if it succeeded.
 func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	if l.Job != "" {
 		return
@@ -59,8 +62,8 @@ func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	}
 }
 
-// countInSlot adds n to the slot's count of attempts since the key's last success, and returns the new count. Attempts
-// are counted per slot only for runs that have no run id.
+// countInSlot adds n to the slot's count of attempts since the key's last success, and returns the
+// new count. Attempts are counted per slot only for runs that have no run id.
 func (d *Document) countInSlot(slot, n int) int {
 	if slot == 0 {
 		d.Starts = max(0, d.Starts+n)
@@ -78,12 +81,15 @@ func (d *Document) countInSlot(slot, n int) int {
 	return d.SlotStarts[slot]
 }
 
-// unused reports whether lease s expired without ever starting its command. That is certain in two cases.
+// unused reports whether lease s expired without ever starting its command. That is certain in two
+// cases.
 //
-// First, s is still provisional (unconfirmed), and a command starts only after its lease is confirmed.
+// First, s is still provisional (unconfirmed), and a command starts only after its lease is
+// confirmed.
 //
-// Second, s was granted to the run that is now sending request r. That run cannot have received the grant, or it would
-// not still be requesting a lease. This case is checked only if r limits the number of attempts.
+// Second, s was granted to the run that is now sending request r. That run cannot have received the
+// grant, or it would not still be requesting a lease. This case is checked only if r limits the
+// number of attempts.
 func (s *Slot) unused(r backends.Request, at Moment) bool {
 	grantLost := r.Attempts > 0 && s.Owner == r.Owner
 	return !s.Released && !s.Live(at) && (s.Provisional || grantLost)
@@ -105,7 +111,8 @@ func (d *Document) attemptsOf(r backends.Request, at Moment) int {
 	return max(n, 0)
 }
 
-// attemptsRefusal returns a non-retryable error if r.RunID has reached the --attempts limit, and nil otherwise.
+// attemptsRefusal returns a non-retryable error if r.RunID has reached the --attempts limit, and
+// nil otherwise.
 func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.HeldError {
 	n := d.attemptsOf(r, at)
 	if r.Attempts == 0 || r.Rerun || n < r.Attempts {
@@ -130,7 +137,8 @@ func (d *Document) attemptsRefusal(r backends.Request, at Moment) *backends.Held
 	return held
 }
 
-// halfDone extends the refusal with a warning that the last attempt was interrupted, so its work may be incomplete.
+// halfDone extends the refusal with a warning that the last attempt was interrupted, so its work
+// may be incomplete.
 func halfDone(held *backends.HeldError, last *backends.Record) *backends.HeldError {
 	how := string(last.Outcome)
 	if last.Outcome == backends.Failed {
@@ -141,17 +149,18 @@ func halfDone(held *backends.HeldError, last *backends.Record) *backends.HeldErr
 	return refusal.With(held, refusal.Cause{Kind: refusal.HalfDone})
 }
 
-// InterruptedBefore checks whether the attempt before the new lease l was interrupted, for example by a host crash. If
-// so, it returns that attempt's record, and otherwise nil.
+// InterruptedBefore checks whether the attempt before the new lease l was interrupted, for example
+// by a host crash. If so, it returns that attempt's record, and otherwise nil.
 func (d *Document) InterruptedBefore(l *Slot, r backends.Request, at Moment) *backends.Record {
 	return d.interruptedAttempt(r, l.Attempt-1, at)
 }
 
-// interruptedAttempt returns the record of r.RunID's latest attempt if that attempt was interrupted, and nil otherwise.
-// It ignores attempts numbered above n, and attempts that never started the job.
+// interruptedAttempt returns the record of r.RunID's latest attempt if that attempt was
+// interrupted, and nil otherwise. It ignores attempts numbered above n, and attempts that never
+// started the job.
 //
-// An interruption is a problem with the host, such as a crash, after which a standby host would run the job again. A
-// failure of the job itself does not count.
+// An interruption is a problem with the host, such as a crash, after which a standby host would run
+// the job again. A failure of the job itself does not count.
 func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	if r.RunID == "" || !d.Runs[r.RunID].Done.IsZero() {
 		return nil
@@ -164,19 +173,20 @@ func (d *Document) interruptedAttempt(r backends.Request, n int, at Moment) *bac
 	return last
 }
 
-// startedAttempt returns the record of the latest attempt of r.RunID up to attempt n, or nil. It skips attempts that
-// were granted a lease but are known not to have started the job.
+// startedAttempt returns the record of the latest attempt of r.RunID up to attempt n, or nil. It
+// skips attempts that were granted a lease but are known not to have started the job.
 func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backends.Record {
 	for ; n > 0; n-- {
 		rec := d.attempt(r, n, at)
 
 		switch {
 		case rec == nil:
-			// The attempt's record has been archived. Without it, there is no way to tell whether the attempt was
-			// interrupted or simply failed.
+			// The attempt's record has been archived. Without it, there is no way to tell whether
+			// the attempt was interrupted or simply failed.
 			return nil
 		case rec.Owner == r.Owner && r.Owner != "":
-			// Skip an earlier lease of this same run. The response that granted it was lost, so no job was started.
+			// Skip an earlier lease of this same run. The response that granted it was lost, so no
+			// job was started.
 		case rec.Outcome == backends.Lost && rec.Tries == 0:
 			// Skip a lease that was lost before the command could start.
 		default:
@@ -186,8 +196,9 @@ func (d *Document) startedAttempt(r backends.Request, n int, at Moment) *backend
 	return nil
 }
 
-// attempt returns the record of attempt n of r.RunID, or nil if the document no longer contains it. Do not call it
-// while that attempt is running, because it treats a lease that has no record yet as a crash.
+// attempt returns the record of attempt n of r.RunID, or nil if the document no longer contains it.
+// Do not call it while that attempt is running, because it treats a lease that has no record yet as
+// a crash.
 func (d *Document) attempt(r backends.Request, n int, at Moment) *backends.Record {
 	crashed := func(l *Slot) bool { return l.RunID == r.RunID && l.Attempt == n && !l.Recorded && !l.unused(r, at) }
 	if l := d.FindSlot(crashed); l != nil {

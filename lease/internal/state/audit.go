@@ -8,9 +8,10 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// The audit log records operator actions in one document for the whole store, one record per line, oldest first. It is
-// separate from the keys' documents, so that it can still show who deleted a key with "lockrun forget", and so that
-// older versions of lockrun never mistake an entry for a run.
+// The audit log records operator actions in one document for the whole store, one record per line,
+// oldest first. It is separate from the keys' documents, so that it can still show who deleted a
+// key with "lockrun forget", and so that older versions of lockrun never mistake an entry for a
+// run.
 
 // maxAuditLogSize is the audit log's size limit in bytes, enough for several hundred entries.
 const maxAuditLogSize = 128 << 10
@@ -18,8 +19,8 @@ const maxAuditLogSize = 128 << 10
 // AuditLog is the list of recorded operator actions, oldest first.
 type AuditLog []AuditEntry
 
-// AuditEntry is one line of the audit log. It keeps the original text so that fields added by newer versions are
-// preserved.
+// AuditEntry is one line of the audit log. It keeps the original text so that fields added by newer
+// versions are preserved.
 type AuditEntry struct {
 	backends.Record
 	text string
@@ -35,7 +36,8 @@ func ParseAuditLog(data []byte) (entries AuditLog) {
 	return entries
 }
 
-// Encode serialises the audit log. The result is never empty, because an empty document marks a pending deletion.
+// Encode serialises the audit log. The result is never empty, because an empty document marks a
+// pending deletion.
 func (l AuditLog) Encode() (text []byte) {
 	for _, e := range l {
 		text = append(append(text, e.text...), '\n')
@@ -46,8 +48,8 @@ func (l AuditLog) Encode() (text []byte) {
 	return text
 }
 
-// Add appends r unless the log already contains it. If r records that "lockrun forget" deleted a key and its history,
-// Add also removes that key's earlier entries from the log.
+// Add appends r unless the log already contains it. If r records that "lockrun forget" deleted a
+// key and its history, Add also removes that key's earlier entries from the log.
 func (l AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
 	if r.Owner != "" && slices.ContainsFunc(l, func(e AuditEntry) bool { return e.Owner == r.Owner && e.Key == r.Key }) {
 		return l
@@ -63,7 +65,8 @@ func (l AuditLog) Add(r backends.Record, k backends.Keep, at Moment) AuditLog {
 	return l
 }
 
-// RemovesKey reports whether r records that an operator forgot a whole key rather than a single run id.
+// RemovesKey reports whether r records that an operator forgot a whole key rather than a single run
+// id.
 func RemovesKey(r backends.Record) bool {
 	return r.Outcome == backends.Forgotten && r.Key != "" && r.RunID == ""
 }
@@ -75,9 +78,10 @@ func (l AuditLog) size() (n int) {
 	return n
 }
 
-// withoutOne evicts one entry from the log. It groups the entries by key or pause scope, with all key removals in a
-// single group, and drops the oldest entry of the largest group. A script that pauses a key at every deployment, or
-// forgets a thousand keys, therefore cannot evict all other entries.
+// withoutOne evicts one entry from the log. It groups the entries by key or pause scope, with all
+// key removals in a single group, and drops the oldest entry of the largest group. A script that
+// pauses a key at every deployment, or forgets a thousand keys, therefore cannot evict all other
+// entries.
 func (l AuditLog) withoutOne() AuditLog {
 	subject := func(e AuditEntry) [2]string {
 		if RemovesKey(e.Record) {

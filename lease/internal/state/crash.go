@@ -6,23 +6,25 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A crash is reported by the job's next lease request, whether or not that request is granted. The request flags the
-// slot so that the crash is reported only once.
+// A crash is reported by the job's next lease request, whether or not that request is granted. The
+// request flags the slot so that the crash is reported only once.
 //
-// A different job may acquire the key first, through --with. That job lacks the crashed job's notification hooks, so it
-// saves the crashed run's token in Document.PendingCrashes, to be reported later.
+// A different job may acquire the key first, through --with. That job lacks the crashed job's
+// notification hooks, so it saves the crashed run's token in Document.PendingCrashes, to be
+// reported later.
 
-// crashed reports whether the holder of lease s is presumed to have crashed: the job may have started, and the lease
-// ended without being released. It returns false if request r comes from that holder, which is evidently still alive.
+// crashed reports whether the holder of lease s is presumed to have crashed: the job may have
+// started, and the lease ended without being released. It returns false if request r comes from
+// that holder, which is evidently still alive.
 func (s *Slot) crashed(r backends.Request, at Moment) bool {
 	return !s.Released && !s.Live(at) && !s.unused(r, at) && s.Owner != r.Owner
 }
 
-// UnreceivedToken finds a lease that expired unused because the response that granted it never reached the run
-// identified by owner. It returns the lease's fencing token, or 0 if there is none.
+// UnreceivedToken finds a lease that expired unused because the response that granted it never
+// reached the run identified by owner. It returns the lease's fencing token, or 0 if there is none.
 //
-// Call it only while that run is still trying to acquire the key, because it assumes that the run has not received any
-// of its leases.
+// Call it only while that run is still trying to acquire the key, because it assumes that the run
+// has not received any of its leases.
 func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Live(at) }); l != nil {
 		return l.Token
@@ -33,16 +35,18 @@ func (d *Document) UnreceivedToken(owner string, at Moment) int64 {
 	return 0
 }
 
-// mustIgnoreCrashes reports whether request r must neither record nor report the crashes of other runs.
+// mustIgnoreCrashes reports whether request r must neither record nor report the crashes of other
+// runs.
 //
-// This applies if an operator has drained r's host (taken it out of service), because such a host must not modify keys.
-// It also applies just after a store outage, when a holder that seems to have crashed may still report its result.
+// This applies if an operator has drained r's host (taken it out of service), because such a host
+// must not modify keys. It also applies just after a store outage, when a holder that seems to have
+// crashed may still report its result.
 func (d *Document) mustIgnoreCrashes(r backends.Request, at Moment) bool {
 	return d.Rules.drainRefusal(r, at) != nil || d.cautionRefusal(r, at) != nil
 }
 
-// CollectCrashes returns the key's unreported crashes, and flags them as reported. If another job locked this key using
-// --with and then crashed, that crash is not included.
+// CollectCrashes returns the key's unreported crashes, and flags them as reported. If another job
+// locked this key using --with and then crashed, that crash is not included.
 func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	for i := range d.Slots {
 		l := &d.Slots[i]
@@ -55,8 +59,9 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 			rec = new(l.CrashRecord(d.Key, at))
 		}
 
-		// A lease that was never released usually means a crash, but older versions of lockrun also leave one behind
-		// after recording the outcome "lost". Report a crash only if the run's record agrees.
+		// A lease that was never released usually means a crash, but older versions of lockrun also
+		// leave one behind after recording the outcome "lost". Report a crash only if the run's
+		// record agrees.
 		if rec.Outcome == backends.Crashed {
 			l.CrashReported = true
 			d.Did = "found crashed by " + r.Holder
@@ -70,19 +75,21 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 // maxPendingCrashes limits how many unreported crashes are remembered in Document.PendingCrashes.
 const maxPendingCrashes = 16
 
-// deferCrash keeps a crash from going unreported when request r removes the crashed lease l. Call it before the
-// removal.
+// deferCrash keeps a crash from going unreported when request r removes the crashed lease l. Call
+// it before the removal.
 //
-// If r comes from a different job, which locks this key through --with, r cannot report the crash. deferCrash then
-// saves l's token in d.PendingCrashes, so that the crashed job's next run can report it.
+// If r comes from a different job, which locks this key through --with, r cannot report the crash.
+// deferCrash then saves l's token in d.PendingCrashes, so that the crashed job's next run can
+// report it.
 func (d *Document) deferCrash(l *Slot, r backends.Request, at Moment) {
 	if r.Job != "" && l.Job == "" && !l.CrashReported && l.crashed(r, at) {
 		d.PendingCrashes = append(d.PendingCrashes[max(0, len(d.PendingCrashes)-maxPendingCrashes+1):], l.Token)
 	}
 }
 
-// collectPendingCrashes returns the records of the unreported crashes listed in d.PendingCrashes, and clears the list.
-// It omits any run that only seemed to have crashed and has since reported its result.
+// collectPendingCrashes returns the records of the unreported crashes listed in d.PendingCrashes,
+// and clears the list. It omits any run that only seemed to have crashed and has since reported its
+// result.
 func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	if len(d.PendingCrashes) == 0 || d.mustIgnoreCrashes(r, at) {
 		return nil
@@ -99,8 +106,9 @@ func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes
 	return crashes
 }
 
-// HasReportedCrash reports whether the run with this token crashed and CollectCrashes has already flagged the crash as
-// reported. If the store's response to a write is lost, the caller uses HasReportedCrash to check whether the flag was saved.
+// HasReportedCrash reports whether the run with this token crashed and CollectCrashes has already
+// flagged the crash as reported. If the store's response to a write is lost, the caller uses
+// HasReportedCrash to check whether the flag was saved.
 func (d *Document) HasReportedCrash(token int64) bool {
 	l, rec := d.FindSlot(func(l *Slot) bool { return l.Token == token }), d.Log.Find(token)
 

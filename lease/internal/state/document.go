@@ -12,11 +12,11 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// format is the version of the document format. It must not change, because older versions of lockrun reject any other
-// value.
+// format is the version of the document format. It must not change, because older versions of
+// lockrun reject any other value.
 //
-// New fields may be added, but must be safe to lose, because version 0.2.0 drops unknown fields. By convention, each
-// stored struct declares the fields known to 0.2.0 first.
+// New fields may be added, but must be safe to lose, because version 0.2.0 drops unknown fields. By
+// convention, each stored struct declares the fields known to 0.2.0 first.
 const format = 1
 
 // Document is the stored state of one key, excluding archived data.
@@ -72,8 +72,8 @@ var errNewer = &backends.Error{
 	Permanent: true,
 }
 
-// Decode parses a key's document. If data is nil, it returns an empty document. If key is empty, the stored key is not
-// checked.
+// Decode parses a key's document. If data is nil, it returns an empty document. If key is empty,
+// the stored key is not checked.
 func Decode(key string, data []byte) (*Document, error) {
 	if data == nil {
 		return &Document{Format: format, Key: key}, nil
@@ -97,7 +97,8 @@ func Decode(key string, data []byte) (*Document, error) {
 	return d, nil
 }
 
-// formatOf parses only the format version, so it works even if the types of other fields have changed.
+// formatOf parses only the format version, so it works even if the types of other fields have
+// changed.
 func formatOf(data []byte) int {
 	var head struct {
 		Format int `json:"lockrun"`
@@ -106,16 +107,17 @@ func formatOf(data []byte) int {
 	return head.Format
 }
 
-// sound reports whether the numbers in d are within range. A forged document could otherwise make lockrun loop
-// endlessly. The fencing token must be below 2^53, so that a float64 can hold it exactly; see backends.Grant.
+// sound reports whether the numbers in d are within range. A forged document could otherwise make
+// lockrun loop endlessly. The fencing token must be below 2^53, so that a float64 can hold it
+// exactly; see backends.Grant.
 func (d *Document) sound() bool {
 	g := &d.Log
 	return d.Token>>53 == 0 && g.First >= 0 && g.Next >= g.First && g.Next-g.First < 1<<20 && g.Runs >= 0 &&
 		d.Age >= 0 && d.DoneAge >= 0
 }
 
-// Encode advances the revision and serialises the document. The first line is a JSON object. Each following line is a
-// run record, which most operations do not need to parse.
+// Encode advances the revision and serialises the document. The first line is a JSON object. Each
+// following line is a run record, which most operations do not need to parse.
 func (d *Document) Encode(at Moment) []byte {
 	if d.Rev == 0 {
 		d.Born = d.NextRev(at)
@@ -141,22 +143,24 @@ func (d *Document) Encode(at Moment) []byte {
 	return text
 }
 
-// NextRev returns the next revision. It is based on the clock, so revisions increase even if the store loses the
-// document.
+// NextRev returns the next revision. It is based on the clock, so revisions increase even if the
+// store loses the document.
 func (d *Document) NextRev(at Moment) int64 { return max(d.Rev+1, at.Now.UnixMicro()) }
 
-// LayoutNote records the status of a key's migration from version 0.1.0. A host with version 0.2.0 discards this field
-// when it rewrites the document. That is harmless, because the next run then checks for old data again.
+// LayoutNote records the status of a key's migration from version 0.1.0. A host with version 0.2.0
+// discards this field when it rewrites the document. That is harmless, because the next run then
+// checks for old data again.
 type LayoutNote struct {
-	// Checked is true once the key is known to have no data left to migrate from version 0.1.0, so that later runs need
-	// not look for any.
+	// Checked is true once the key is known to have no data left to migrate from version 0.1.0, so
+	// that later runs need not look for any.
 	Checked bool `json:"checked,omitempty"`
 
 	// Early is a cut-off time: all ticks up to it count as done.
 	//
-	// Version 0.1.0 recorded a run under the nearest tick, so an hourly job that ran at 10:40 was recorded under 11:00.
-	// After an upgrade at 10:50, the 10:00 tick would run again. To prevent that, the migration finds the runs recorded
-	// under ticks that are still in the future, and sets Early to the time of the latest success, here 10:40.
+	// Version 0.1.0 recorded a run under the nearest tick, so an hourly job that ran at 10:40 was
+	// recorded under 11:00. After an upgrade at 10:50, the 10:00 tick would run again. To prevent
+	// that, the migration finds the runs recorded under ticks that are still in the future, and
+	// sets Early to the time of the latest success, here 10:40.
 	Early time.Time `json:"early,omitzero"`
 
 	unknown unknown
@@ -189,9 +193,10 @@ func (d *Document) visit(tree object, f visitor) {
 	}
 }
 
-// Claim returns the main store for which this key is reserved. It applies only in a fallback store, where keys are
-// reserved because several main stores may share the fallback. If the claim is erased, no harm is done: the key is
-// unclaimed, as in older versions, until the next main store that needs the key claims it.
+// Claim returns the main store for which this key is reserved. It applies only in a fallback store,
+// where keys are reserved because several main stores may share the fallback. If the claim is
+// erased, no harm is done: the key is unclaimed, as in older versions, until the next main store
+// that needs the key claims it.
 func (d *Document) Claim() backends.Claim { return backends.Claim{Main: d.Main, Key: d.MainKey} }
 
 // SetClaim reserves this key for the main store named in c.

@@ -10,14 +10,16 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// With "lockrun done", an operator can declare that a run id has succeeded. The declaration is stored like a real
-// success: RunState.Done is set, and a success record is added, although without a fencing token. Older versions of
-// lockrun therefore also treat the run id as done and the job as healthy.
+// With "lockrun done", an operator can declare that a run id has succeeded. The declaration is
+// stored like a real success: RunState.Done is set, and a success record is added, although without
+// a fencing token. Older versions of lockrun therefore also treat the run id as done and the job as
+// healthy.
 
-// MarkDone marks rec.RunID as done and adds rec to the log, without counting an attempt. Any archived state of the run
-// id must already have been restored into the document.
+// MarkDone marks rec.RunID as done and adds rec to the log, without counting an attempt. Any
+// archived state of the run id must already have been restored into the document.
 //
-// MarkDone fails while a run with that id occupies a slot, because its work may still be in progress.
+// MarkDone fails while a run with that id occupies a slot, because its work may still be in
+// progress.
 func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) error {
 	id := rec.RunID
 
@@ -50,8 +52,8 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 	return nil
 }
 
-// recordCrashesOf records a crash for each expired lease of the run id. Call it before marking the run id as done,
-// because crashes recorded afterwards would count as new failures.
+// recordCrashesOf records a crash for each expired lease of the run id. Call it before marking the
+// run id as done, because crashes recorded afterwards would count as new failures.
 func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 	for i := range d.Slots {
 		if l := &d.Slots[i]; l.RunID == id && !l.Recorded && !l.Released && !l.Provisional {
@@ -61,12 +63,13 @@ func (d *Document) recordCrashesOf(id string, k backends.Keep, at Moment) {
 	}
 }
 
-// ForgetDone allows a run id that is marked as done to run again. It returns a blank RunState, which the caller must
-// write over the archived copies of the run id's state.
+// ForgetDone allows a run id that is marked as done to run again. It returns a blank RunState,
+// which the caller must write over the archived copies of the run id's state.
 //
-// If the job really succeeded, its attempt count is reset. If an operator only declared it successful with "lockrun
-// done", the earlier state is restored, including the attempt count. A job that had used all its attempts therefore
-// does not restart automatically, and is again reported as needing attention.
+// If the job really succeeded, its attempt count is reset. If an operator only declared it
+// successful with "lockrun done", the earlier state is restored, including the attempt count. A job
+// that had used all its attempts therefore does not restart automatically, and is again reported as
+// needing attention.
 func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	blank = RunState{Rev: d.NextRev(at), At: at.Now}
 
@@ -75,8 +78,8 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	if hadRecord || d.Runs[id].isDeclared() {
 		runState = d.Runs[id]
 		runState.Declared = time.Time{}
-		// The caller overwrites the archived state with the empty state in blank. The higher revision wins, so give the
-		// restored state a revision above blank.Rev.
+		// The caller overwrites the archived state with the empty state in blank. The higher
+		// revision wins, so give the restored state a revision above blank.Rev.
 		runState.Rev, runState.At, runState.Done = blank.Rev+1, blank.At, time.Time{}
 	}
 
@@ -85,8 +88,9 @@ func (d *Document) ForgetDone(id string, at Moment) (blank RunState) {
 	return blank
 }
 
-// undoManualSuccess undoes the success record that "lockrun done" wrote for the run id, in l.Recent, l.Pinned and
-// l.LastSuccess. It returns false if the run id's last success was a real run, or is no longer in l.Recent.
+// undoManualSuccess undoes the success record that "lockrun done" wrote for the run id, in
+// l.Recent, l.Pinned and l.LastSuccess. It returns false if the run id's last success was a real
+// run, or is no longer in l.Recent.
 func (l *Log) undoManualSuccess(id string) bool {
 	isSuccess := func(r backends.Record) bool { return r.RunID == id && r.Outcome == backends.Succeeded }
 

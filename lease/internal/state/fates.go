@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Fates returns the ranges of past ticks (scheduled times) that have not run to completion, oldest first. It first
-// brings d.Ledger, which tracks those ticks, up to date.
+// Fates returns the ranges of past ticks (scheduled times) that have not run to completion, oldest
+// first. It first brings d.Ledger, which tracks those ticks, up to date.
 func (d *Document) Fates(at Moment) (all []backends.Stretch) {
 	d.Settle(at)
 
@@ -48,8 +48,8 @@ func (b *bookkeeper) fates(c *Calendar) (all []backends.Stretch) {
 	return all
 }
 
-// dueTick returns the most recent tick as of now. isDue is true if the tick has not started but is still within its
-// grace period.
+// dueTick returns the most recent tick as of now. isDue is true if the tick has not started but is
+// still within its grace period.
 func (b *bookkeeper) dueTick(c *Calendar, now time.Time) (tick time.Time, isDue bool) {
 	tick = c.cron().Before(now)
 	unstarted := !c.Over && c.Open.at(tick.Unix()) == missed
@@ -57,8 +57,8 @@ func (b *bookkeeper) dueTick(c *Calendar, now time.Time) (tick time.Time, isDue 
 	return tick, unstarted && now.Sub(tick) < b.gracePeriod(c.cron(), tick)
 }
 
-// gracePeriod returns how long the latest tick may remain unstarted before it counts as missed. The period is longer
-// for a job that usually starts late.
+// gracePeriod returns how long the latest tick may remain unstarted before it counts as missed. The
+// period is longer for a job that usually starts late.
 func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.Duration {
 	var delay time.Duration
 	for _, r := range b.records() {
@@ -79,11 +79,12 @@ func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
 	return all
 }
 
-// Uncounted returns the first tick that may have been missed while r's schedule was not being tracked, or the zero time
-// if there is none. Call Settle first.
+// Uncounted returns the first tick that may have been missed while r's schedule was not being
+// tracked, or the zero time if there is none. Call Settle first.
 //
-// lockrun stops tracking a schedule that appears to be out of use, for example after the key has run with a different
-// schedule. Only the request that puts the schedule back into use gets a non-zero result, so each gap is reported once.
+// lockrun stops tracking a schedule that appears to be out of use, for example after the key has
+// run with a different schedule. Only the request that puts the schedule back into use gets a
+// non-zero result, so each gap is reported once.
 func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	c := d.Ledger.find(r.Schedule, r.Zone)
 	own, isTick := TickOf(r.RunID)
@@ -97,9 +98,10 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 		return time.Time{}
 	}
 
-	// A tick that did not run counts as skipped if the key was held at the scheduled time, and as missed if it was
-	// free. But if two jobs share a key and are both due at 03:00:00, one may acquire it at 03:00:01 and still block
-	// the other. Backdate each lease slightly, so that the blocked job's tick counts as skipped.
+	// A tick that did not run counts as skipped if the key was held at the scheduled time, and as
+	// missed if it was free. But if two jobs share a key and are both due at 03:00:00, one may
+	// acquire it at 03:00:01 and still block the other. Backdate each lease slightly, so that the
+	// blocked job's tick counts as skipped.
 	past := d.obstacles(newBookkeeper(d, at).records(), at)
 	race := min(time.Minute, cron.After(own).Sub(own)/4)
 	for i := range past.leases {
@@ -122,8 +124,8 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	return time.Time{}
 }
 
-// Ended returns, in order, the ticks in `within` that have either succeeded or permanently failed. The caller must pass
-// the archived state of those ticks in `ranges`.
+// Ended returns, in order, the ticks in `within` that have either succeeded or permanently failed.
+// The caller must pass the archived state of those ticks in `ranges`.
 func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.Time {
 	over := func(runState RunState) bool {
 		return !runState.Done.IsZero() || (runState.Failed > 0 && runState.Failed == runState.Attempts)
@@ -141,8 +143,9 @@ func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.T
 	})
 }
 
-// Started returns the ticks for which a run was started, in order, limited to the time intervals in `within`. The
-// caller must load the tick archives that cover those intervals and pass them as `ranges`.
+// Started returns the ticks for which a run was started, in order, limited to the time intervals in
+// `within`. The caller must load the tick archives that cover those intervals and pass them as
+// `ranges`.
 func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks []time.Time) {
 	add := func(tick time.Time) {
 		if slices.ContainsFunc(within, func(s backends.Stretch) bool { return s.Has(tick) }) {
@@ -159,8 +162,8 @@ func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks
 			add(tick)
 		}
 	}
-	// Check the run records too. A store that only receives copies of records (--record) has no entry in d.Runs for an
-	// unsuccessful run.
+	// Check the run records too. A store that only receives copies of records (--record) has no
+	// entry in d.Runs for an unsuccessful run.
 	for _, line := range d.Log.Recent {
 		r := ParseRecord(line)
 		if tick, isTick := TickOf(r.RunID); isTick && r.Outcome.Started() {

@@ -11,15 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// The ledger tracks ticks (scheduled times) whose runs have not completed. A tick is removed when its run completes, so
-// a healthy job's ledger is empty. Consecutive missed ticks are stored as a single range, however many there are.
+// The ledger tracks ticks (scheduled times) whose runs have not completed. A tick is removed when
+// its run completes, so a healthy job's ledger is empty. Consecutive missed ticks are stored as a
+// single range, however many there are.
 //
-// When a tick is missed, no process is running that could record it. Instead, the next process that writes the key's
-// document classifies the ticks that have passed, according to whether the key was held or paused at the time. Readers
-// do the same in memory (settle.go).
+// When a tick is missed, no process is running that could record it. Instead, the next process that
+// writes the key's document classifies the ticks that have passed, according to whether the key was
+// held or paused at the time. Readers do the same in memory (settle.go).
 //
-// If the ledger is lost, it is rebuilt from the records in the document. This can lose missed ticks, but never reports
-// false ones.
+// If the ledger is lost, it is rebuilt from the records in the document. This can lose missed
+// ticks, but never reports false ones.
 
 // Ledger tracks a key's ticks (scheduled times) whose runs have not completed.
 type Ledger struct {
@@ -28,7 +29,8 @@ type Ledger struct {
 	unknown   unknown
 }
 
-// Calendar tracks a key's incomplete ticks for one schedule in one time zone. Its times are Unix seconds.
+// Calendar tracks a key's incomplete ticks for one schedule in one time zone. Its times are Unix
+// seconds.
 type Calendar struct {
 	Schedule    string    `json:"schedule"`
 	Zone        string    `json:"zone"`
@@ -38,14 +40,15 @@ type Calendar struct {
 	ManualTicks []int64   `json:"by_hand,omitempty"` // ticks after Latest that were followed by a manual (unscheduled) run
 	Open        stretches `json:"open,omitempty"`
 
-	// Since is when the store first saw the schedule. Only later ticks are eligible for catch-up. Zero means no
-	// restriction.
+	// Since is when the store first saw the schedule. Only later ticks are eligible for catch-up.
+	// Zero means no restriction.
 	Since   int64 `json:"since,omitempty"`
 	unknown unknown
 }
 
-// These constants limit the size of a Ledger, the list of a key's ticks that have not run to completion. When a limit
-// is exceeded, the oldest entries are dropped even if they have not expired.
+// These constants limit the size of a Ledger, the list of a key's ticks that have not run to
+// completion. When a limit is exceeded, the oldest entries are dropped even if they have not
+// expired.
 const (
 	maxGaps      = 200                 // ranges of missed ticks
 	maxOthers    = health.MaxStretches // ranges per status, for statuses other than missed
@@ -65,7 +68,8 @@ func (l *Ledger) readable() bool {
 	return !slices.ContainsFunc(l.Calendars, func(c Calendar) bool { return c.cron() == nil })
 }
 
-// find returns the calendar for the given schedule, even if it is inactive. It returns nil if there is none.
+// find returns the calendar for the given schedule, even if it is inactive. It returns nil if there
+// is none.
 func (l *Ledger) find(expr, zone string) *Calendar {
 	if i := slices.IndexFunc(l.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
 		return &l.Calendars[i]
@@ -73,8 +77,8 @@ func (l *Ledger) find(expr, zone string) *Calendar {
 	return nil
 }
 
-// begin makes expr the active schedule, and tracks its ticks that are later than the Unix time `after`. No other
-// schedule may be active.
+// begin makes expr the active schedule, and tracks its ticks that are later than the Unix time
+// `after`. No other schedule may be active.
 func (l *Ledger) begin(expr, zone string, after int64) *Calendar {
 	c := Calendar{Schedule: expr, Zone: zone, Since: after}
 	if i := slices.IndexFunc(l.Calendars, func(c Calendar) bool { return c.is(expr, zone) }); i >= 0 {
@@ -88,7 +92,8 @@ func (l *Ledger) begin(expr, zone string, after int64) *Calendar {
 	return l.current()
 }
 
-// trim drops ranges of ticks that ended before the given Unix time, and enforces the ledger's size limits.
+// trim drops ranges of ticks that ended before the given Unix time, and enforces the ledger's size
+// limits.
 func (l *Ledger) trim(before int64) {
 	kept := map[entry]int{}
 
@@ -102,9 +107,9 @@ func (l *Ledger) trim(before int64) {
 				most = maxGaps
 			}
 			expired, tooMany := s.last < before, kept[s.entry] > most
-			// A run that starts early can finish before its scheduled time. Its tick is stored as `ended` so that it is
-			// not later classified as missed. Ticks up to c.Until are already classified, and no longer need that
-			// entry.
+			// A run that starts early can finish before its scheduled time. Its tick is stored as
+			// `ended` so that it is not later classified as missed. Ticks up to c.Until are already
+			// classified, and no longer need that entry.
 			settled := s.entry == ended && s.last <= c.Until
 			if expired || tooMany || settled {
 				c.Open = slices.Delete(c.Open, j, j+1)
@@ -112,8 +117,9 @@ func (l *Ledger) trim(before int64) {
 		}
 	}
 
-	// A calendar is spare if the key no longer uses its schedule and c.Open is empty. Keep it until it expires, because
-	// the schedule may be used again. If there are too many calendars, evict the spare ones first.
+	// A calendar is spare if the key no longer uses its schedule and c.Open is empty. Keep it until
+	// it expires, because the schedule may be used again. If there are too many calendars, evict
+	// the spare ones first.
 	spare := func(c Calendar) bool { return c.Over && len(c.Open) == 0 }
 	l.Calendars = slices.DeleteFunc(l.Calendars, func(c Calendar) bool { return spare(c) && c.Until < before })
 
@@ -131,8 +137,8 @@ func (l *Ledger) visit(tree object, f visitor) {
 	}
 }
 
-// is reports whether expr and zone produce the same ticks as c. An empty zone matches, because version 0.2.0 did not
-// record zones.
+// is reports whether expr and zone produce the same ticks as c. An empty zone matches, because
+// version 0.2.0 did not record zones.
 func (c *Calendar) is(expr, zone string) bool {
 	if zone == "" {
 		zone = c.Zone
@@ -143,15 +149,16 @@ func (c *Calendar) is(expr, zone string) bool {
 // cron returns the parsed schedule, or nil if this host cannot parse it.
 func (c *Calendar) cron() *schedule.Schedule { return schedule.Recorded(c.Schedule, c.Zone) }
 
-// ahead reports whether c is active and tick is one of its scheduled times after c.Until (not yet classified). A run
-// can request such a tick if its host starts the job early, or if the run names a future tick explicitly.
+// ahead reports whether c is active and tick is one of its scheduled times after c.Until (not yet
+// classified). A run can request such a tick if its host starts the job early, or if the run names
+// a future tick explicitly.
 func (c *Calendar) ahead(tick int64) bool {
 	return !c.Over && tick > c.Until && c.cron().Has(time.Unix(tick, 0))
 }
 
-// entry is the status of a tick, stored as a letter, such as 'm' for missed. When a run for the tick starts, the letter
-// becomes upper case ('M') until the run completes. If the run releases its lease without starting the job, changing
-// back to lower case restores the previous status.
+// entry is the status of a tick, stored as a letter, such as 'm' for missed. When a run for the
+// tick starts, the letter becomes upper case ('M') until the run completes. If the run releases its
+// lease without starting the job, changing back to lower case restores the previous status.
 type entry rune
 
 const (
@@ -161,8 +168,8 @@ const (
 	paused  entry = 'p'
 	ended   entry = 'e' // the tick's run completed before the scheduled time
 
-	// Whether a tick is running or due depends on the current time, so these two statuses are computed on each read and
-	// never stored.
+	// Whether a tick is running or due depends on the current time, so these two statuses are
+	// computed on each read and never stored.
 	running entry = -1
 	due     entry = -2
 )
@@ -170,7 +177,8 @@ const (
 func (e entry) started() entry   { return entry(unicode.ToUpper(rune(e))) }
 func (e entry) unstarted() entry { return entry(unicode.ToLower(rune(e))) }
 
-// fate converts a tick's stored status to the status shown in reports. It returns "" if reports omit the tick.
+// fate converts a tick's stored status to the status shown in reports. It returns "" if reports
+// omit the tick.
 func (e entry) fate() backends.Fate {
 	switch e {
 	case missed:

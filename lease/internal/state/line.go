@@ -8,14 +8,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// EncodeRecord serialises r as one line of JSON. It omits null fields, and omits "failures" if the run succeeded. The
-// field order must be stable, because lines are compared as strings.
+// EncodeRecord serialises r as one line of JSON. It omits null fields, and omits "failures" if the
+// run succeeded. The field order must be stable, because lines are compared as strings.
 func EncodeRecord(r backends.Record) string {
 	text, _ := r.MarshalJSON() // cannot fail: a record contains only strings and finite numbers
 
-	// Split the JSON object into its members at each `,"`. Because quotes inside strings are escaped, the only false
-	// match is a string that ends with a comma, such as "a,". That is harmless, because the pieces are joined with the
-	// same separator below.
+	// Split the JSON object into its members at each `,"`. Because quotes inside strings are
+	// escaped, the only false match is a string that ends with a comma, such as "a,". That is
+	// harmless, because the pieces are joined with the same separator below.
 	members := slices.DeleteFunc(strings.Split(string(text[1:len(text)-1]), `,"`), func(member string) bool {
 		name, value, _ := strings.Cut(member, `"`)
 		return value == ":null" || (name == "failures" && r.Outcome == backends.Succeeded)
@@ -58,8 +58,8 @@ func rewrite(old string, r backends.Record) string {
 	return strings.TrimSuffix(EncodeRecord(r), "}") + "," + string(Marshal(rest)[1:])
 }
 
-// storedRecord is a record embedded in the document's JSON header. Its original encoding is preserved until the record
-// is replaced.
+// storedRecord is a record embedded in the document's JSON header. Its original encoding is
+// preserved until the record is replaced.
 type storedRecord struct {
 	json.RawMessage
 	parsed *backends.Record

@@ -8,49 +8,52 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Log holds the records of finished runs. The newest are stored in the key's document, and older ones in separate
-// documents called pages.
+// Log holds the records of finished runs. The newest are stored in the key's document, and older
+// ones in separate documents called pages.
 type Log struct {
 	Recent []string `json:"-"`               // JSON-encoded records, oldest first
 	First  int      `json:"first,omitempty"` // pages First to Next-1 exist
 	Next   int      `json:"next,omitempty"`
 	Runs   int      `json:"keep,omitempty"` // number of run records to retain; the same limit applies to refusals
 
-	// LastSuccess is kept regardless of how many failures follow it, so that reports can always show when the job last
-	// succeeded.
+	// LastSuccess is kept regardless of how many failures follow it, so that reports can always
+	// show when the job last succeeded.
 	LastSuccess     *backends.Record `json:"-"`
 	LastSuccessLine storedRecord     `json:"good,omitzero"`
 
-	// LastUnavailable is the last run that could not reach its main store. It is set only in a secondary store that
-	// receives copies of run records (--record).
+	// LastUnavailable is the last run that could not reach its main store. It is set only in a
+	// secondary store that receives copies of run records (--record).
 	LastUnavailable     *backends.Record `json:"-"`
 	LastUnavailableLine storedRecord     `json:"unanswered,omitzero"`
 
-	// Traces lets health checks report a job as overdue even if it stopped running so long ago that its records have
-	// expired. It holds the times and outcomes of those records until the next run is recorded.
+	// Traces lets health checks report a job as overdue even if it stopped running so long ago that
+	// its records have expired. It holds the times and outcomes of those records until the next run
+	// is recorded.
 	Traces []string `json:"traces,omitempty"`
 
-	// Pinned holds copies of the records that health checks need. Recent has a limited size, so a series of other runs,
-	// such as backfills of past ticks, could evict the originals. See log_pinned.go.
+	// Pinned holds copies of the records that health checks need. Recent has a limited size, so a
+	// series of other runs, such as backfills of past ticks, could evict the originals. See
+	// log_pinned.go.
 	Pinned []string `json:"pinned,omitempty"`
 
-	// Older versions of lockrun copied success records from other stores without marking their run ids as done, so the
-	// history must be searched for such records. Only the pages numbered below Unmarked need to be searched. If
-	// Unmarked is nil, any page may contain such a record.
+	// Older versions of lockrun copied success records from other stores without marking their run
+	// ids as done, so the history must be searched for such records. Only the pages numbered below
+	// Unmarked need to be searched. If Unmarked is nil, any page may contain such a record.
 	Unmarked *int `json:"unmarked,omitempty"`
 
 	added   []addedRecord // records added since the document was read; see streak.go
 	unknown unknown
 }
 
-// A history page holds 10 records, and the key's document keeps the latest 5 to 14. This keeps the document small,
-// since every renewal rewrites it, while only one run in 10 has to write a page.
+// A history page holds 10 records, and the key's document keeps the latest 5 to 14. This keeps the
+// document small, since every renewal rewrites it, while only one run in 10 has to write a page.
 const (
 	PageSize  = 10
 	MinRecent = 5
 )
 
-// add appends r, or merges it into an existing record with the same token, and then drops expired records.
+// add appends r, or merges it into an existing record with the same token, and then drops expired
+// records.
 func (l *Log) add(r backends.Record, k backends.Keep, at Moment) {
 	i := l.indexOf(r.Token)
 	corrects := i >= 0
@@ -74,8 +77,8 @@ func (l *Log) add(r backends.Record, k backends.Keep, at Moment) {
 	l.Traces = nil
 }
 
-// Counted returns r with Failures set to the number of consecutive failures. A record copied from another store keeps
-// its existing count.
+// Counted returns r with Failures set to the number of consecutive failures. A record copied from
+// another store keeps its existing count.
 func (l *Log) Counted(r backends.Record) backends.Record {
 	if r.Failures == 0 && r.Outcome != backends.Succeeded && !r.Outcome.Note() {
 		r.Failures = l.Failures() + 1
@@ -83,8 +86,9 @@ func (l *Log) Counted(r backends.Record) backends.Record {
 	return r
 }
 
-// Failures returns the number of consecutive unsuccessful runs. Normally the latest record has this number in its
-// Failures field. Older versions of lockrun do not set the field, so their records are counted one by one.
+// Failures returns the number of consecutive unsuccessful runs. Normally the latest record has this
+// number in its Failures field. Older versions of lockrun do not set the field, so their records
+// are counted one by one.
 func (l *Log) Failures() (n int) {
 	for _, line := range slices.Backward(l.Recent) {
 		switch r := ParseRecord(line); {
@@ -97,8 +101,8 @@ func (l *Log) Failures() (n int) {
 	return n
 }
 
-// about returns the most recent job description in the log. It searches backwards because manual runs often have no
-// description.
+// about returns the most recent job description in the log. It searches backwards because manual
+// runs often have no description.
 func (l *Log) about() string {
 	for _, line := range slices.Backward(l.Recent) {
 		if strings.Contains(line, `"about":"`) {
@@ -108,8 +112,8 @@ func (l *Log) about() string {
 	return ""
 }
 
-// expire drops records that exceed the retention limits. The newest record is always kept, so that a job that failed
-// and never ran again does not appear healthy.
+// expire drops records that exceed the retention limits. The newest record is always kept, so that
+// a job that failed and never ran again does not appear healthy.
 func (l *Log) expire(k backends.Keep, at Moment) {
 	for len(l.Recent) > 1 && (len(l.Recent) > k.Runs || Expired(ParseRecord(l.Recent[0]), k, at)) {
 		l.Traces = append(l.Traces, EncodeRecord(trace(ParseRecord(l.Recent[0]))))
@@ -133,7 +137,8 @@ func (l *Log) Newest(match func(backends.Record) bool) *backends.Record {
 	return nil
 }
 
-// Records returns the records in the key's document, most recently written first. The last success is always included.
+// Records returns the records in the key's document, most recently written first. The last success
+// is always included.
 func (l *Log) Records() (all []backends.Record) {
 	for _, line := range slices.Backward(l.Recent) {
 		all = append(all, ParseRecord(line))
@@ -148,8 +153,9 @@ func (l *Log) Records() (all []backends.Record) {
 
 // recordDeaths adds a crash record to the log for each lease holder that is known to be dead.
 //
-// The record fixes the time of the crash. Without a record, reports use the current time until the lease expires, so
-// the crash would look like the key's latest result even after later runs had finished.
+// The record fixes the time of the crash. Without a record, reports use the current time until the
+// lease expires, so the crash would look like the key's latest result even after later runs had
+// finished.
 func (l *Log) recordDeaths(key string, slots []Slot, k backends.Keep, at Moment) {
 	for i := range slots {
 		if slot := &slots[i]; !slot.Recorded && !slot.Released && !slot.Provisional && slot.Died(at) {
@@ -164,7 +170,8 @@ func Expired(r backends.Record, k backends.Keep, at Moment) bool {
 	return r.EndedAt.Before(at.Early.Add(-k.Age))
 }
 
-// indexOf returns the index in Recent of the record with this token, or -1. Token 0 means "no token" and never matches.
+// indexOf returns the index in Recent of the record with this token, or -1. Token 0 means "no
+// token" and never matches.
 func (l *Log) indexOf(token int64) int {
 	if token == 0 {
 		return -1
@@ -188,11 +195,11 @@ func (l *Log) Find(token int64) *backends.Record {
 	return nil
 }
 
-// NoteUnmarked sets l.Unmarked, if it is unset, to the first history page that will contain only records added from now
-// on.
+// NoteUnmarked sets l.Unmarked, if it is unset, to the first history page that will contain only
+// records added from now on.
 //
-// Older versions of lockrun recorded some successes without marking the run id as done. Such records can only be on the
-// pages before l.Unmarked, so a search for them can skip the rest.
+// Older versions of lockrun recorded some successes without marking the run id as done. Such
+// records can only be on the pages before l.Unmarked, so a search for them can skip the rest.
 func (l *Log) NoteUnmarked() {
 	if l.Unmarked == nil {
 		l.Unmarked = new(l.Next + (len(l.Recent)+PageSize-1)/PageSize)
@@ -210,7 +217,8 @@ func Dated(r backends.Record, at Moment) backends.Record {
 	return r
 }
 
-// FullPage returns the contents of the next history page, or nil if there are too few records to fill it.
+// FullPage returns the contents of the next history page, or nil if there are too few records to
+// fill it.
 func (l *Log) FullPage() []byte {
 	if len(l.Recent) < PageSize+MinRecent {
 		return nil
@@ -218,8 +226,9 @@ func (l *Log) FullPage() []byte {
 	return []byte(strings.Join(l.Recent[:PageSize], "\n"))
 }
 
-// DropPaged removes records from l.Recent once they have been archived in history page n, whose stored content is page.
-// A record stays unless the page has an identical copy, because another host may have archived an outdated version.
+// DropPaged removes records from l.Recent once they have been archived in history page n, whose
+// stored content is page. A record stays unless the page has an identical copy, because another
+// host may have archived an outdated version.
 func (l *Log) DropPaged(n int, page []byte) {
 	if n != l.Next {
 		return // another process has already handled this page

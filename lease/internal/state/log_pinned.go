@@ -7,15 +7,16 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
-// Health checks see only the last few records of a key. If a job fails and several old ticks are then backfilled, the
-// failure is no longer among those records, and the job would look healthy. "lockrun done" commands and runs that never
-// started have the same effect. While the newest records are of these kinds, Log.Pinned keeps copies of the earlier
-// records that health checks need.
+// Health checks see only the last few records of a key. If a job fails and several old ticks are
+// then backfilled, the failure is no longer among those records, and the job would look healthy.
+// "lockrun done" commands and runs that never started have the same effect. While the newest
+// records are of these kinds, Log.Pinned keeps copies of the earlier records that health checks
+// need.
 //
 // If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
 
-// pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records that health checks
-// need, in case newer records push them out of l.Recent.
+// pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records
+// that health checks need, in case newer records push them out of l.Recent.
 func (l *Log) pin(r backends.Record) {
 	if len(l.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) {
 		return
@@ -32,15 +33,16 @@ func (l *Log) pin(r backends.Record) {
 	l.Pinned = nil
 	for _, needed := range health.Decisive(runs) {
 		line := EncodeRecord(needed)
-		// l.Pinned preserves records that may drop out of l.Recent. The new record r cannot drop out before the next
-		// call, so it does not need to be pinned yet.
+		// l.Pinned preserves records that may drop out of l.Recent. The new record r cannot drop
+		// out before the next call, so it does not need to be pinned yet.
 		if !sameRecord(needed, r) && !slices.Contains(l.Pinned, line) {
 			l.Pinned = append(l.Pinned, line)
 		}
 	}
 }
 
-// PinnedOnly returns the records that are in l.Pinned but no longer in l.Recent. Health checks still need them.
+// PinnedOnly returns the records that are in l.Pinned but no longer in l.Recent. Health checks
+// still need them.
 func (l *Log) PinnedOnly() (all []backends.Record) {
 	for _, line := range l.Pinned {
 		r := ParseRecord(line)
@@ -52,8 +54,8 @@ func (l *Log) PinnedOnly() (all []backends.Record) {
 	return all
 }
 
-// sameRecord reports whether a and b describe the same event. Records written by "lockrun done" have no token, so they
-// are compared by owner and time.
+// sameRecord reports whether a and b describe the same event. Records written by "lockrun done"
+// have no token, so they are compared by owner and time.
 func sameRecord(a, b backends.Record) bool {
 	return a.Token == b.Token && (a.Token != 0 || (a.Owner == b.Owner && a.EndedAt.Equal(b.EndedAt)))
 }

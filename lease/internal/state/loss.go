@@ -7,11 +7,13 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// LostIn reports whether the store has lost lease s, for example in a failover. It compares d, the key's current
-// document, with an earlier read in which s was live. born is the value of Document.Born in that earlier read.
+// LostIn reports whether the store has lost lease s, for example in a failover. It compares d, the
+// key's current document, with an earlier read in which s was live. born is the value of
+// Document.Born in that earlier read.
 //
-// A lease can also vanish normally, when it is released unused or its record is archived. LostIn therefore requires
-// proof of data loss: a renewal was undone, the fencing token decreased, or the document was recreated.
+// A lease can also vanish normally, when it is released unused or its record is archived. LostIn
+// therefore requires proof of data loss: a renewal was undone, the fencing token decreased, or the
+// document was recreated.
 func (s *Slot) LostIn(d *Document, born int64) bool {
 	if s.KnownTo(d) {
 		return false
@@ -23,9 +25,9 @@ func (s *Slot) LostIn(d *Document, born int64) bool {
 	return renewalUndone || tokenFell || bornAgain
 }
 
-// KnownTo checks for a lost write by comparing s, a lease from an earlier read, with the key's current document d. It
-// returns true if d shows that the lease has ended, or has a renewal at least as recent as that of s. Otherwise the store may
-// have lost a write.
+// KnownTo checks for a lost write by comparing s, a lease from an earlier read, with the key's
+// current document d. It returns true if d shows that the lease has ended, or has a renewal at
+// least as recent as that of s. Otherwise the store may have lost a write.
 func (s *Slot) KnownTo(d *Document) bool {
 	if later := s.copyIn(d); later != nil {
 		ended := later.Recorded && (later.Job == "" || later.Released)
@@ -38,9 +40,9 @@ func (s *Slot) copyIn(d *Document) *Slot {
 	return d.FindSlot(func(other *Slot) bool { return other.Token == s.Token })
 }
 
-// RememberedError handles data loss in the store: a run saw lease s in an earlier read, but s has since vanished. The
-// holder may still be running the job, so the returned error reports the key as held and makes the run wait. `left` is
-// the maximum time until s expires.
+// RememberedError handles data loss in the store: a run saw lease s in an earlier read, but s has
+// since vanished. The holder may still be running the job, so the returned error reports the key as
+// held and makes the run wait. `left` is the maximum time until s expires.
 func (s *Slot) RememberedError(r backends.Request, left time.Duration, at Moment) *backends.HeldError {
 	held := s.heldError(r.Key, backends.Remembered, at.Now.Add(left), at)
 	held.Left = left
@@ -49,8 +51,9 @@ func (s *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	return refusal.With(held, refusal.Cause{Kind: refusal.Remembered})
 }
 
-// renewalTime returns the timestamp for a renewal of s, which never decreases even if the store's clock is set back. A
-// waiting run that saw the timestamp decrease would conclude that the store had lost writes, and wait for a full TTL.
+// renewalTime returns the timestamp for a renewal of s, which never decreases even if the store's
+// clock is set back. A waiting run that saw the timestamp decrease would conclude that the store
+// had lost writes, and wait for a full TTL.
 func (s *Slot) renewalTime(at Moment) time.Time {
 	if s.Renewed.After(at.Now) {
 		return s.Renewed.Add(time.Microsecond)

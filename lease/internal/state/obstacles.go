@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// obstacles lists the periods during which a key was paused or held, as far as its document still shows them.
+// obstacles lists the periods during which a key was paused or held, as far as its document still
+// shows them.
 type obstacles struct{ pauses, leases []period }
 
 // period is the interval (from, to] in Unix seconds.
@@ -18,7 +19,8 @@ type period struct {
 	limit    int // for a lease, the maximum number of concurrent holders
 }
 
-// periodOf returns the period that contains the whole seconds in [from, to). If `to` is zero, the period never ends.
+// periodOf returns the period that contains the whole seconds in [from, to). If `to` is zero, the
+// period never ends.
 func periodOf(from, to time.Time, limit int) period {
 	p := period{from: from.Add(-1).Unix(), to: math.MaxInt64, limit: max(limit, 1)}
 	if !to.IsZero() {
@@ -32,8 +34,8 @@ func (p period) has(second int64) bool { return p.from < second && second <= p.t
 func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles) {
 	pauses, _ := d.ownPauses()
 	pauses = append(pauses, d.rulesInForce(at)...)
-	// Past pauses count too. Once a store-wide pause (such as "pause --all") has expired, it may have been deleted, so
-	// include the key's own copy of it in d.Pause.
+	// Past pauses count too. Once a store-wide pause (such as "pause --all") has expired, it may
+	// have been deleted, so include the key's own copy of it in d.Pause.
 	if d.hasCopy() && !d.Pause.Until.IsZero() {
 		pauses = append(pauses, *d.Pause)
 	}
@@ -46,9 +48,9 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	}
 
 	for i := range d.Slots {
-		// Ignore provisional leases: the run still needs other stores or keys, so its job has not started. If one of
-		// those stores is down, the ticks that pass in the meantime must be reported as missed. Counting the lease
-		// would report them as skipped.
+		// Ignore provisional leases: the run still needs other stores or keys, so its job has not
+		// started. If one of those stores is down, the ticks that pass in the meantime must be
+		// reported as missed. Counting the lease would report them as skipped.
 		if l := &d.Slots[i]; !l.Provisional {
 			o.leases = append(o.leases, periodOf(l.At, occupiedUntil(l, at), l.Limit))
 		}
@@ -60,10 +62,11 @@ func (d *Document) obstacles(records []backends.Record, at Moment) (o obstacles)
 	return o
 }
 
-// occupiedUntil returns when lease l stopped blocking other runs, or when it will stop unless it is renewed.
+// occupiedUntil returns when lease l stopped blocking other runs, or when it will stop unless it is
+// renewed.
 //
-// For a released lease, the history already shows how long the job ran, so only its minimum hold time matters here. The
-// result is l.Hold, or the start of the lease if l.Hold is not set.
+// For a released lease, the history already shows how long the job ran, so only its minimum hold
+// time matters here. The result is l.Hold, or the start of the lease if l.Hold is not set.
 func occupiedUntil(l *Slot, at Moment) time.Time {
 	end := l.Expires
 	switch {
@@ -76,8 +79,9 @@ func occupiedUntil(l *Slot, at Moment) time.Time {
 	return schedule.Latest(end, l.Hold)
 }
 
-// changes returns the times in (from, to] at which a pause or lease begins or ends, in order. The last element is
-// always `to`, so the result divides the range into intervals within which nothing changes.
+// changes returns the times in (from, to] at which a pause or lease begins or ends, in order. The
+// last element is always `to`, so the result divides the range into intervals within which nothing
+// changes.
 func (o obstacles) changes(from, to int64) []int64 {
 	ends := []int64{to}
 	for _, p := range slices.Concat(o.pauses, o.leases) {
@@ -89,7 +93,8 @@ func (o obstacles) changes(from, to int64) []int64 {
 	return slices.Compact(ends)
 }
 
-// entryAt classifies a tick that did not run as paused, skipped or missed. `second` is the tick's Unix time.
+// entryAt classifies a tick that did not run as paused, skipped or missed. `second` is the tick's
+// Unix time.
 func (o obstacles) entryAt(second int64) entry {
 	if slices.ContainsFunc(o.pauses, func(p period) bool { return p.has(second) }) {
 		return paused

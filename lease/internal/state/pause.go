@@ -8,9 +8,9 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key is paused while at least one pause applies to it, either its own or one of the store-wide PauseRules. Each
-// pause ends independently. Older versions support only one pause per key; pause_stored.go explains how compatibility
-// is maintained.
+// A key is paused while at least one pause applies to it, either its own or one of the store-wide
+// PauseRules. Each pause ends independently. Older versions support only one pause per key;
+// pause_stored.go explains how compatibility is maintained.
 
 // Pause prevents new leases on one key, or on all keys in Scope.
 type Pause struct {
@@ -38,18 +38,21 @@ func newPause(p backends.Pause, at Moment) Pause {
 	return pause
 }
 
-// lasts reports whether the pause is active. If the clock is imprecise, it errs on the side of staying paused.
+// lasts reports whether the pause is active. If the clock is imprecise, it errs on the side of
+// staying paused.
 func (p Pause) lasts(at Moment) bool { return p.Until.IsZero() || at.Early.Before(p.Until) }
 
-// mayLast reports whether any host could still consider the pause active. Because of clock error, hosts can disagree on
-// whether a pause has just expired. Resuming a key uses this check so that the pause ends on every host.
+// mayLast reports whether any host could still consider the pause active. Because of clock error,
+// hosts can disagree on whether a pause has just expired. Resuming a key uses this check so that
+// the pause ends on every host.
 func (p Pause) mayLast(at Moment) bool { return p.lasts(Moment{Early: at.Early.Add(-at.spread())}) }
 
 func (p Pause) outlasts(o Pause) bool {
 	return !o.Until.IsZero() && (p.Until.IsZero() || p.Until.After(o.Until))
 }
 
-// longest returns the index of the active pause that ends last (the first in a tie), or -1 if none is active.
+// longest returns the index of the active pause that ends last (the first in a tie), or -1 if none
+// is active.
 func longest(all []Pause, at Moment) int {
 	best := -1
 	for i, p := range all {
@@ -60,8 +63,8 @@ func longest(all []Pause, at Moment) int {
 	return best
 }
 
-// endPauses ends the pauses in `all` that have expired or satisfy match. It returns the pauses that remain active
-// (left), and the list `ended` with the newly ended pauses appended (past).
+// endPauses ends the pauses in `all` that have expired or satisfy match. It returns the pauses that
+// remain active (left), and the list `ended` with the newly ended pauses appended (past).
 func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, past []Pause) {
 	past = slices.Clone(ended)
 	for _, p := range all {
@@ -81,8 +84,9 @@ func endPauses(all, ended []Pause, match func(Pause) bool, at Moment) (left, pas
 // pause returns the key's active pause that ends last, or nil.
 func (d *Document) pause(at Moment) *Pause { return d.pauseFor(backends.Request{}, at) }
 
-// pauseFor returns the pause that blocks r, or nil. If several do, it returns the one that ends last. If r was started
-// by another running job, any pause that applies to both is ignored, so that the outer job can finish.
+// pauseFor returns the pause that blocks r, or nil. If several do, it returns the one that ends
+// last. If r was started by another running job, any pause that applies to both is ignored, so that
+// the outer job can finish.
 func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 	own, _ := d.ownPauses()
 	all := append(own, d.rulesInForce(at)...)
@@ -101,14 +105,16 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 // Paused reports whether any pause covers the key.
 func (d *Document) Paused(at Moment) bool { return d.pause(at) != nil }
 
-// passesPause reports whether the key is paused but request r is exempt. A job that was running when it was paused is
-// allowed to finish, so if that job invokes lockrun itself, the same pause does not block the nested run. The nested
-// run may also skip the queue, because the runs ahead of it are still paused.
+// passesPause reports whether the key is paused but request r is exempt. A job that was running
+// when it was paused is allowed to finish, so if that job invokes lockrun itself, the same pause
+// does not block the nested run. The nested run may also skip the queue, because the runs ahead of
+// it are still paused.
 func (d *Document) passesPause(r backends.Request, at Moment) bool {
 	return r.Enclosing != nil && d.Paused(at) && d.pauseFor(r, at) == nil
 }
 
-// PauseRefusal returns an error that describes the pause that blocks request r, or nil if no pause blocks it.
+// PauseRefusal returns an error that describes the pause that blocks request r, or nil if no pause
+// blocks it.
 func (d *Document) PauseRefusal(r backends.Request, at Moment) *backends.HeldError {
 	p := d.pauseFor(r, at)
 	if p == nil {
@@ -128,7 +134,8 @@ func (d *Document) SetPause(p backends.Pause, at Moment) {
 	d.Did = "paused by " + p.By
 }
 
-// AdoptPause imports a pause from version 0.1.0, unless the key has been paused or resumed since that pause began.
+// AdoptPause imports a pause from version 0.1.0, unless the key has been paused or resumed since
+// that pause began.
 func (d *Document) AdoptPause(p Pause, at Moment) {
 	own, ended := d.ownPauses()
 	pausedSince := slices.ContainsFunc(own, func(o Pause) bool { return !o.At.Before(Micros(p.At)) })
@@ -146,9 +153,9 @@ func (d *Document) addPause(p Pause, at Moment) {
 	d.storePauses(append(own, p), ended, at)
 }
 
-// Resume ends a pause that was set on this key individually. If there is none, it releases this key from a
-// "pause --all" or "pause --prefix" set by an older version of lockrun, as that version would. If neither kind of pause
-// exists, it returns backends.ErrNotHeld.
+// Resume ends a pause that was set on this key individually. If there is none, it releases this key
+// from a "pause --all" or "pause --prefix" set by an older version of lockrun, as that version
+// would. If neither kind of pause exists, it returns backends.ErrNotHeld.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0
@@ -157,8 +164,8 @@ func (d *Document) Resume(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeBulk ends the bulk pauses (--all or --prefix) stored in the key's document, or returns backends.ErrNotHeld if
-// there are none.
+// ResumeBulk ends the bulk pauses (--all or --prefix) stored in the key's document, or returns
+// backends.ErrNotHeld if there are none.
 func (d *Document) ResumeBulk(at Moment) error {
 	if d.endOwn(Pause.bulk, at) {
 		return nil
@@ -166,18 +173,19 @@ func (d *Document) ResumeBulk(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeScope applies "resume --all" or "resume --prefix" to this key, and reports whether a pause ended.
+// ResumeScope applies "resume --all" or "resume --prefix" to this key, and reports whether a pause
+// ended.
 //
-// It ends the pauses that the matching "pause --all" or "pause --prefix" set on this key. Older versions did not record
-// the scope of such a pause, so their pauses match any scope.
+// It ends the pauses that the matching "pause --all" or "pause --prefix" set on this key. Older
+// versions did not record the scope of such a pause, so their pauses match any scope.
 //
-// It also copies the current store-wide pauses from d.Rules into the key's document. The caller must have read d.Rules
-// after reading that document.
+// It also copies the current store-wide pauses from d.Rules into the key's document. The caller
+// must have read d.Rules after reading that document.
 func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	wasCopied := d.hasCopy() && d.Pause.lasts(at)
-	// The key's copy of a store-wide pause (d.Pause) stays in force as long as it is newer than d.Rules.Changed. After
-	// data loss in the store, that could keep the key paused indefinitely. Advance d.Rules.Changed to the time of the
-	// copy, so that the copy can be removed.
+	// The key's copy of a store-wide pause (d.Pause) stays in force as long as it is newer than
+	// d.Rules.Changed. After data loss in the store, that could keep the key paused indefinitely.
+	// Advance d.Rules.Changed to the time of the copy, so that the copy can be removed.
 	if d.hasCopy() {
 		d.Rules.Changed = schedule.Latest(d.Rules.Changed, Micros(d.Pause.At))
 	}
@@ -187,16 +195,17 @@ func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 	return ended || (wasCopied && !d.hasCopy())
 }
 
-// CopyRules copies the store-wide pauses (such as "pause --all") from d.Rules into the key's document, where older
-// versions of lockrun can see them. endOwn ends no pause here; it is called only to rebuild the stored pauses.
+// CopyRules copies the store-wide pauses (such as "pause --all") from d.Rules into the key's
+// document, where older versions of lockrun can see them. endOwn ends no pause here; it is called
+// only to rebuild the stored pauses.
 func (d *Document) CopyRules(at Moment) {
 	d.noteLastUse()
 	d.endOwn(func(Pause) bool { return false }, at)
 	d.Did = "the pauses of many keys changed"
 }
 
-// endOwn ends the pauses of this key for which match returns true, and reports whether any of them was active.
-// Store-wide pauses are not affected.
+// endOwn ends the pauses of this key for which match returns true, and reports whether any of them
+// was active. Store-wide pauses are not affected.
 func (d *Document) endOwn(match func(Pause) bool, at Moment) bool {
 	own, ended := d.ownPauses()
 	found := slices.ContainsFunc(own, func(p Pause) bool { return p.mayLast(at) && match(p) })

@@ -8,26 +8,28 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A drain takes a host out of service: it is a pause that applies to one host rather than to keys. Older versions of
-// lockrun ignore drains, because they look for pauses only in a key's document, where drains are never stored.
+// A drain takes a host out of service: it is a pause that applies to one host rather than to keys.
+// Older versions of lockrun ignore drains, because they look for pauses only in a key's document,
+// where drains are never stored.
 
-// The store keeps a list of past periods in which an operator had paused a host, so that reports do not count the ticks
-// in those periods as missed by that host. These constants limit the number and age of the entries, because every run
-// reads the list.
+// The store keeps a list of past periods in which an operator had paused a host, so that reports do
+// not count the ticks in those periods as missed by that host. These constants limit the number and
+// age of the entries, because every run reads the list.
 const (
 	maxUndrained = 32
 	undrainedAge = 100 * 24 * time.Hour
 )
 
-// isDrain reports whether p pauses a host (a drain) rather than a set of keys. It tests for the absence of a key prefix
-// instead of for a host name, because in a fallback store a drain's scope can also name the main store.
+// isDrain reports whether p pauses a host (a drain) rather than a set of keys. It tests for the
+// absence of a key prefix instead of for a host name, because in a fallback store a drain's scope
+// can also name the main store.
 func (p Pause) isDrain() bool {
 	_, ofKeys := p.Scope.Prefix()
 	return !ofKeys
 }
 
-// endDrains ends the drain (pause of a host) identified by scope, and any drains that have expired. It moves them from
-// pr.Rules to pr.Undrained, the list of past drains.
+// endDrains ends the drain (pause of a host) identified by scope, and any drains that have expired.
+// It moves them from pr.Rules to pr.Undrained, the list of past drains.
 func (pr *PauseRules) endDrains(scope backends.PauseScope, at Moment) {
 	var left []Pause
 	for _, p := range pr.Rules {
@@ -52,8 +54,8 @@ type endedDrain struct {
 	Until time.Time           `json:"until"`
 }
 
-// Drains returns the pauses that apply to hosts rather than keys: first those that ended recently, then the current
-// ones.
+// Drains returns the pauses that apply to hosts rather than keys: first those that ended recently,
+// then the current ones.
 func (pr *PauseRules) Drains() (all []backends.PauseRule) {
 	for _, d := range pr.Undrained {
 		all = append(all, backends.PauseRule{Scope: d.Scope, Since: d.At, Until: d.Until})
@@ -66,13 +68,14 @@ func (pr *PauseRules) Drains() (all []backends.PauseRule) {
 	return all
 }
 
-// drainRefusal returns an error if an operator has drained the requesting host (taken it out of service). The error
-// makes the run give up rather than wait, because other hosts are expected to do the work.
+// drainRefusal returns an error if an operator has drained the requesting host (taken it out of
+// service). The error makes the run give up rather than wait, because other hosts are expected to
+// do the work.
 func (pr *PauseRules) drainRefusal(r backends.Request, at Moment) error {
 	for outer := r.Enclosing; outer != nil; outer = outer.Next {
 		if outer.Holder == r.Holder {
-			// r was started from inside a job that is already running on this host. Allow it, because draining a host
-			// lets running jobs finish.
+			// r was started from inside a job that is already running on this host. Allow it,
+			// because draining a host lets running jobs finish.
 			return nil
 		}
 	}

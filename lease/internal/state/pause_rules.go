@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// PauseRules is the store-wide document that holds the pauses set by --all, --prefix and --host. Versions of lockrun
-// that predate this document never modify it.
+// PauseRules is the store-wide document that holds the pauses set by --all, --prefix and --host.
+// Versions of lockrun that predate this document never modify it.
 type PauseRules struct {
 	Format  int       `json:"lockrun"`
 	Did     string    `json:"did"`
@@ -21,8 +21,9 @@ type PauseRules struct {
 
 	Undrained []endedDrain `json:"undrained,omitempty"` // recently ended pauses of hosts; has its own size limit
 
-	// Token is at least as high as the last fencing token of every deleted key, so that a recreated key can start above
-	// it. It is unrelated to pauses, and is stored here only because every run already reads this document.
+	// Token is at least as high as the last fencing token of every deleted key, so that a recreated
+	// key can start above it. It is unrelated to pauses, and is stored here only because every run
+	// already reads this document.
 	Token   int64 `json:"token,omitempty"`
 	unknown unknown
 }
@@ -55,7 +56,8 @@ func DecodePauseRules(data []byte) (PauseRules, error) {
 	return s, errForeignRules
 }
 
-// Set pauses the keys or the host that scope selects, replacing any existing pause with the same scope.
+// Set pauses the keys or the host that scope selects, replacing any existing pause with the same
+// scope.
 func (pr *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment) {
 	pr.retire(scope, at)
 
@@ -65,8 +67,8 @@ func (pr *PauseRules) Set(scope backends.PauseScope, p backends.Pause, at Moment
 	pr.Did = "paused by " + p.By
 }
 
-// End ends the pause that was set with the given scope (all keys, a key prefix or a host). It returns
-// backends.ErrNotHeld if no such pause is active.
+// End ends the pause that was set with the given scope (all keys, a key prefix or a host). It
+// returns backends.ErrNotHeld if no such pause is active.
 func (pr *PauseRules) End(scope backends.PauseScope, at Moment) error {
 	if !slices.ContainsFunc(pr.Rules, func(p Pause) bool { return p.Scope == scope && p.mayLast(at) }) {
 		return backends.ErrNotHeld
@@ -77,8 +79,8 @@ func (pr *PauseRules) End(scope backends.PauseScope, at Moment) error {
 	return nil
 }
 
-// retire ends the pause with the given scope, along with any pauses that have expired. It also advances pr.Changed, the
-// time of the last modification.
+// retire ends the pause with the given scope, along with any pauses that have expired. It also
+// advances pr.Changed, the time of the last modification.
 func (pr *PauseRules) retire(scope backends.PauseScope, at Moment) {
 	pr.Changed = schedule.Latest(at.Now, pr.Changed.Add(time.Microsecond))
 	pr.endDrains(scope, at)

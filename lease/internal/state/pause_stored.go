@@ -7,15 +7,17 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// role distinguishes the three kinds of pause in a key's document, listed below. It exists for compatibility with older
-// versions of lockrun, which support only one pause per key.
+// role distinguishes the three kinds of pause in a key's document, listed below. It exists for
+// compatibility with older versions of lockrun, which support only one pause per key.
 //
-// Older versions honour only Document.Pause, so that field holds the active pause that ends last. Other active pauses
-// go at the end of Document.Pauses, which older versions treat as history. They stay active only while no history entry
-// follows them. An older version appends such an entry when it pauses or resumes the key, which cancels them.
+// Older versions honour only Document.Pause, so that field holds the active pause that ends last.
+// Other active pauses go at the end of Document.Pauses, which older versions treat as history. They
+// stay active only while no history entry follows them. An older version appends such an entry when
+// it pauses or resumes the key, which cancels them.
 //
-// The role has no field of its own, because version 0.2.0 drops unknown fields. Instead, the role and a copy of
-// Pause.Bulk are encoded in the nanosecond digits of Pause.At, which that version preserves and never sets.
+// The role has no field of its own, because version 0.2.0 drops unknown fields. Instead, the role
+// and a copy of Pause.Bulk are encoded in the nanosecond digits of Pause.At, which that version
+// preserves and never sets.
 type role int
 
 const (
@@ -24,9 +26,9 @@ const (
 	covered             // an active pause, kept in Document.Pauses because another pause ends later
 )
 
-// bulkBit stores a copy of the Pause.Bulk flag inside the timestamp Pause.At, because version 0.2.0 drops unknown
-// fields when it rewrites a document. The timestamp's last three digits hold the pause's role (0 to 2), plus bulkBit if
-// Bulk is true.
+// bulkBit stores a copy of the Pause.Bulk flag inside the timestamp Pause.At, because version 0.2.0
+// drops unknown fields when it rewrites a document. The timestamp's last three digits hold the
+// pause's role (0 to 2), plus bulkBit if Bulk is true.
 const bulkBit = 4
 
 func (p Pause) nanos() int   { return p.At.Nanosecond() % 1000 }
@@ -45,8 +47,8 @@ func (p Pause) as(r role) Pause {
 
 func (d *Document) hasCopy() bool { return d.Pause != nil && d.Pause.role() == copied }
 
-// ownPauses returns the key's current pauses (own) and its past pauses (ended). own does not include store-wide pauses,
-// even if the key's document holds a copy of one.
+// ownPauses returns the key's current pauses (own) and its past pauses (ended). own does not
+// include store-wide pauses, even if the key's document holds a copy of one.
 func (d *Document) ownPauses() (own, ended []Pause) {
 	if d.Pause == nil {
 		return nil, d.Pauses
@@ -62,11 +64,12 @@ func (d *Document) ownPauses() (own, ended []Pause) {
 	return own, d.Pauses[:end]
 }
 
-// storePauses is the inverse of ownPauses: it stores the key's active pauses (own) and past pauses (ended) in d.Pause
-// and d.Pauses. It also updates the document's copy of any store-wide pause. own must not contain expired pauses.
+// storePauses is the inverse of ownPauses: it stores the key's active pauses (own) and past pauses
+// (ended) in d.Pause and d.Pauses. It also updates the document's copy of any store-wide pause. own
+// must not contain expired pauses.
 func (d *Document) storePauses(own, ended []Pause, at Moment) {
-	// If several pauses end at the same time, the first in the list takes precedence. Put the pause that was set on
-	// this key by name ahead of those set with --all or --prefix.
+	// If several pauses end at the same time, the first in the list takes precedence. Put the pause
+	// that was set on this key by name ahead of those set with --all or --prefix.
 	if i := slices.IndexFunc(own, Pause.byName); i > 0 {
 		own[0], own[i] = own[i], own[0]
 	}
@@ -75,8 +78,9 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
 		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
-		// If the key was also paused individually, it must stay paused after "resume --all". Leave Bulk unset in that
-		// case, because on a host with lockrun 0.3.0 that command fully resumes any key whose pause has the flag.
+		// If the key was also paused individually, it must stay paused after "resume --all". Leave
+		// Bulk unset in that case, because on a host with lockrun 0.3.0 that command fully resumes
+		// any key whose pause has the flag.
 		union.Bulk = !slices.ContainsFunc(own, Pause.byName)
 		all = append(all, union.as(copied))
 	}
@@ -95,9 +99,10 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	}
 }
 
-// rulesInForce returns the store-wide pauses in d.Rules, such as "pause --all", that currently apply to the key, oldest
-// first. d.Pause may hold a copy of such a pause for older lockrun versions. If the copy is newer than d.Rules, for
-// example because the store has lost the original, the copy is returned too.
+// rulesInForce returns the store-wide pauses in d.Rules, such as "pause --all", that currently
+// apply to the key, oldest first. d.Pause may hold a copy of such a pause for older lockrun
+// versions. If the copy is newer than d.Rules, for example because the store has lost the original,
+// the copy is returned too.
 func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	for _, rule := range d.Rules.Rules {
 		lifted := func(p Pause) bool { return !p.At.Before(rule.At) && d.liftedCopy(p) }
@@ -112,28 +117,29 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	return all
 }
 
-// liftedCopy reports whether an older version of lockrun resumed this key during a store-wide pause, judging by the
-// past pause p. If so, all hosts exempt the key from the store-wide pause.
+// liftedCopy reports whether an older version of lockrun resumed this key during a store-wide
+// pause, judging by the past pause p. If so, all hosts exempt the key from the store-wide pause.
 //
-// Older versions cannot see a store-wide pause, so it is copied into the key's document, and they resume the key by
-// ending that copy. They also end the copy when they replace it with a new pause, so p does not count if another pause
-// began exactly when p ended.
+// Older versions cannot see a store-wide pause, so it is copied into the key's document, and they
+// resume the key by ending that copy. They also end the copy when they replace it with a new pause,
+// so p does not count if another pause began exactly when p ended.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))
 }
 
-// NeedsCurrentRules reports whether d.Rules, a copy of the store-wide pause rules that was read before the key's
-// document, must be read again. That is necessary in two cases:
-//   - The copy is older than d.RulesSeen, a timestamp that every rule change writes to the affected keys.
+// NeedsCurrentRules reports whether d.Rules, a copy of the store-wide pause rules that was read
+// before the key's document, must be read again. That is necessary in two cases:
+//   - The copy is older than d.RulesSeen, a timestamp that every rule change writes to the affected
+//     keys.
 //   - The copy says that this key is paused. The pause may since have been lifted.
 func (d *Document) NeedsCurrentRules(at Moment) bool {
 	return d.RulesSeen.After(d.Rules.Changed) || len(d.rulesInForce(at)) > 0
 }
 
-// expirePauses drops pauses that ended before the given time, with one exception. If an older version of lockrun
-// resumed this key during a store-wide pause, the ended pause records that fact (see liftedCopy). Dropping it would
-// pause the key again.
+// expirePauses drops pauses that ended before the given time, with one exception. If an older
+// version of lockrun resumed this key during a store-wide pause, the ended pause records that fact
+// (see liftedCopy). Dropping it would pause the key again.
 func (d *Document) expirePauses(before time.Time) {
 	_, ended := d.ownPauses()
 	kept := slices.DeleteFunc(slices.Clone(ended), func(p Pause) bool { return p.Until.Before(before) && !d.liftedCopy(p) })

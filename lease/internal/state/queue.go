@@ -13,15 +13,15 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Waiting runs are served in FIFO order. Each waiter has a queue entry, a document named after its ticket, which it
-// refreshes every few seconds to show that it is alive. The key's document indicates whether any entries may exist, so
-// an uncontended run does not have to list the queue.
+// Waiting runs are served in FIFO order. Each waiter has a queue entry, a document named after its
+// ticket, which it refreshes every few seconds to show that it is alive. The key's document
+// indicates whether any entries may exist, so an uncontended run does not have to list the queue.
 //
-// The queue only determines order. Mutual exclusion depends on the key's document alone, so it is safe for an older
-// version to bypass the queue.
+// The queue only determines order. Mutual exclusion depends on the key's document alone, so it is
+// safe for an older version to bypass the queue.
 
-// QueueNote summarises a key's queue of waiting runs. It is stored in the key's document. If the summary is lost, the
-// waiting runs write it again.
+// QueueNote summarises a key's queue of waiting runs. It is stored in the key's document. If the
+// summary is lost, the waiting runs write it again.
 type QueueNote struct {
 	Until    time.Time       `json:"until,omitzero"`     // all queue entries expire by this time
 	Served   string          `json:"served,omitempty"`   // ticket (queue position) of the last waiter that got a lease
@@ -30,7 +30,8 @@ type QueueNote struct {
 	unknown  unknown
 }
 
-// MayHaveQueue reports whether any run may be waiting. If not, the queue does not need to be listed.
+// MayHaveQueue reports whether any run may be waiting. If not, the queue does not need to be
+// listed.
 func (d *Document) MayHaveQueue(at Moment) bool { return at.Now.Before(d.Queue.Until) }
 
 // QueueEntry is the stored description of a waiting run.
@@ -53,8 +54,8 @@ type QueueEntry struct {
 	Item   backends.Item `json:"-"` // the document as last read or written
 }
 
-// Ticket returns the name of a queue entry. The queue is sorted by these names. number is the run's arrival time in
-// Unix microseconds, which NextTicket increases if necessary to put the run last.
+// Ticket returns the name of a queue entry. The queue is sorted by these names. number is the run's
+// arrival time in Unix microseconds, which NextTicket increases if necessary to put the run last.
 func Ticket(number int64, owner string) string { return fmt.Sprintf("%016d-%s", number, owner) }
 
 func splitTicket(ticket string) (number int64, owner string) {
@@ -63,7 +64,8 @@ func splitTicket(ticket string) (number int64, owner string) {
 	return number, owner
 }
 
-// ParseQueueEntries parses items, skipping deleted documents. An invalid entry is treated as expired.
+// ParseQueueEntries parses items, skipping deleted documents. An invalid entry is treated as
+// expired.
 func ParseQueueEntries(items []backends.Item) (all []QueueEntry) {
 	for _, it := range items {
 		if it.Version == "" {
@@ -103,22 +105,23 @@ func Abandoned(entries []QueueEntry, now time.Time) (names []string) {
 	return names
 }
 
-// Served reports whether waiter p has already been granted its lease, although its queue entry still exists.
+// Served reports whether waiter p has already been granted its lease, although its queue entry
+// still exists.
 func (d *Document) Served(p *QueueEntry, at Moment) bool {
 	_, owner := splitTicket(p.Ticket)
 	return p.Ticket == d.Queue.Served || d.LeaseOf(owner, at) != nil
 }
 
-// ServedInTurn reports whether the waiter with this ticket now holds the key exclusively, and did not jump the queue to
-// get it. In that case all earlier waiters are gone, so the next waiter is at the front and need not read the queue
-// again.
+// ServedInTurn reports whether the waiter with this ticket now holds the key exclusively, and did
+// not jump the queue to get it. In that case all earlier waiters are gone, so the next waiter is at
+// the front and need not read the queue again.
 func (d *Document) ServedInTurn(ticket string, at Moment) bool {
 	_, owner := splitTicket(ticket)
 	l := d.LeaseOf(owner, at)
 
 	hasWholeKey := l != nil && l.Limit == 1 && !l.Provisional && ticket == d.Queue.Served
-	// Earlier waiters may remain if the holder jumped the queue. A run with --replace can always jump it, and a run
-	// nested inside another run can do so while the key is paused.
+	// Earlier waiters may remain if the holder jumped the queue. A run with --replace can always
+	// jump it, and a run nested inside another run can do so while the key is paused.
 	return hasWholeKey && ticket > d.Queue.Replacer && !d.Paused(at)
 }
 
@@ -128,19 +131,20 @@ func (d *Document) wants(p *QueueEntry, at Moment) bool {
 	return !d.Served(p, at) && !d.overtaken(p) && d.RunRefusal(r, at) == nil
 }
 
-// Obstacle describes how earlier waiters block a run. The zero value means that the run is not blocked.
+// Obstacle describes how earlier waiters block a run. The zero value means that the run is not
+// blocked.
 type Obstacle struct {
 	*QueueEntry // one of the blocking waiters
-	// Sufficient is true if the waiters ahead would block this run even if the key were free. There is then no point in
-	// watching for the key's release, so the run watches QueueEntry instead.
+	// Sufficient is true if the waiters ahead would block this run even if the key were free. There
+	// is then no point in watching for the key's release, so the run watches QueueEntry instead.
 	Sufficient bool
 }
 
-// ObstacleTo checks whether a slot would be left for request r after the earlier waiters have taken theirs. If not, it
-// returns one of the waiters that block r.
+// ObstacleTo checks whether a slot would be left for request r after the earlier waiters have taken
+// theirs. If not, it returns one of the waiters that block r.
 //
-// The parameter ahead lists the earlier waiters, starting with the one directly in front of r. Waiters whose queue
-// entries had expired by asOf are ignored.
+// The parameter ahead lists the earlier waiters, starting with the one directly in front of r.
+// Waiters whose queue entries had expired by asOf are ignored.
 func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.Time, at Moment) Obstacle {
 	if r.Replace || d.passesPause(r, at) {
 		return Obstacle{}
@@ -175,9 +179,10 @@ func (d *Document) ObstacleTo(r backends.Request, ahead []QueueEntry, asOf time.
 //
 // In two cases the error is marked as transient, so that the request is retried:
 //
-//   - The request has a run id. The waiter may be dead, so giving up could leave the work undone. Retries continue
-//     until the waiter starts or its queue entry expires.
-//   - The waiter needs several keys, and will leave this queue if it has to wait for another of them.
+//   - The request has a run id. The waiter may be dead, so giving up could leave the work undone.
+//     Retries continue until the waiter starts or its queue entry expires.
+//   - The waiter needs several keys, and will leave this queue if it has to wait for another of
+//     them.
 func (e *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldError {
 	held := &backends.HeldError{Key: r.Key, Holder: e.Holder, Host: e.Host, PID: e.PID, Since: e.Since, Until: e.Until,
 		Left: max(0, e.Until.Sub(at.Now)), Reason: backends.Waiting, Transient: r.RunID != "" || e.SeveralKeys}
@@ -185,9 +190,9 @@ func (e *QueueEntry) HeldError(r backends.Request, at Moment) *backends.HeldErro
 	return refusal.With(held, refusal.Cause{Kind: refusal.Waiter})
 }
 
-// RefusalInQueue returns an error if r cannot be granted now, either because of the key's state or because a run with
-// --replace takes priority. It does not check for ordinary waiters ahead of r. `own` is the run's queue entry, or nil
-// if the run is not queued.
+// RefusalInQueue returns an error if r cannot be granted now, either because of the key's state or
+// because a run with --replace takes priority. It does not check for ordinary waiters ahead of r.
+// `own` is the run's queue entry, or nil if the run is not queued.
 func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment) error {
 	err := d.refusal(r, at)
 
@@ -208,21 +213,22 @@ func (d *Document) RefusalInQueue(r backends.Request, own *QueueEntry, at Moment
 	return err
 }
 
-// NextTicket returns a ticket (queue position) that puts owner at the back of the queue. The parameter newest is the
-// last ticket in the queue, or "".
+// NextTicket returns a ticket (queue position) that puts owner at the back of the queue. The
+// parameter newest is the last ticket in the queue, or "".
 //
-// Tickets are based on the store's clock, which may advance only once per second, so the new ticket is raised above
-// every known ticket if necessary.
+// Tickets are based on the store's clock, which may advance only once per second, so the new ticket
+// is raised above every known ticket if necessary.
 func (d *Document) NextTicket(owner, newest string, at Moment) string {
 	number, _ := splitTicket(max(d.Queue.Served, d.Queue.Replacer, newest))
 	return Ticket(max(number+1, at.Now.UnixMicro()), owner)
 }
 
-// Unannounced reports whether waiter p must call Announce to update d.Queue, the summary of the key's queue. It must if
-// the summary expires before p's entry does, or fails to show that p is the newest --replace run.
+// Unannounced reports whether waiter p must call Announce to update d.Queue, the summary of the
+// key's queue. It must if the summary expires before p's entry does, or fails to show that p is the
+// newest --replace run.
 //
-// New runs rely on the summary to see that a run is waiting. Runs with --replace also rely on it to see that a newer
-// --replace run has superseded them.
+// New runs rely on the summary to see that a run is waiting. Runs with --replace also rely on it to
+// see that a newer --replace run has superseded them.
 func (d *Document) Unannounced(p *QueueEntry) bool {
 	newest := p.Replace && !d.overtaken(p)
 	notedAsFirst := d.Queue.Replacer == p.Ticket && !d.Queue.First.Until.Before(p.Until)
@@ -231,9 +237,9 @@ func (d *Document) Unannounced(p *QueueEntry) bool {
 	return noteEndsEarly || (newest && !notedAsFirst)
 }
 
-// Announce records in the key's document that p is waiting. The announcement outlasts p's queue entry by `margin`, so
-// that it rarely needs renewing. Each change to the document costs the lease holder a round trip, because the holder's
-// next compare-and-swap fails.
+// Announce records in the key's document that p is waiting. The announcement outlasts p's queue
+// entry by `margin`, so that it rarely needs renewing. Each change to the document costs the lease
+// holder a round trip, because the holder's next compare-and-swap fails.
 func (d *Document) Announce(p *QueueEntry, margin time.Duration) {
 	d.Did = "awaited by " + p.Holder
 	d.Queue.Until = schedule.Latest(d.Queue.Until, p.Until.Add(margin))

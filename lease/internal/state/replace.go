@@ -10,16 +10,20 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// overtaken reports whether waiter p is a --replace run that must give up because a newer --replace run has arrived.
+// overtaken reports whether waiter p is a --replace run that must give up because a newer --replace
+// run has arrived.
 //
-// A run with --replace stops the current holders and then starts its own job. Only the newest such run may proceed.
-// d.Queue.Replacer stores that run's ticket (queue position), even if the run never had to wait.
+// A run with --replace stops the current holders and then starts its own job. Only the newest such
+// run may proceed. d.Queue.Replacer stores that run's ticket (queue position), even if the run
+// never had to wait.
 func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
 
-// replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil otherwise.
+// replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil
+// otherwise.
 //
-// The newest --replace run goes before ordinary waiters, because it would stop them as soon as they started. Waiters
-// watch only the queue entries ahead of their own, so they learn of that run from d.Queue.First.
+// The newest --replace run goes before ordinary waiters, because it would stop them as soon as they
+// started. Waiters watch only the queue entries ahead of their own, so they learn of that run from
+// d.Queue.First.
 func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldError {
 	first := d.Queue.First
 	if r.Replace || !at.Now.Before(first.Until) || d.passesPause(r, at) {
@@ -29,11 +33,12 @@ func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldEr
 	return (&QueueEntry{Holder: first.Holder, Since: first.Since, Until: first.Until}).HeldError(r, at)
 }
 
-// ReplacerTicket returns the ticket (queue position) for a run with --replace. The ticket is based on when the run
-// began waiting, even if it waited in another store.
+// ReplacerTicket returns the ticket (queue position) for a run with --replace. The ticket is based
+// on when the run began waiting, even if it waited in another store.
 //
-// If d.Queue.Replacer already holds this run's ticket, that ticket is reused. This happens, for example, when a run
-// that uses several stores releases its lease and retries because one of the stores is down.
+// If d.Queue.Replacer already holds this run's ticket, that ticket is reused. This happens, for
+// example, when a run that uses several stores releases its lease and retries because one of the
+// stores is down.
 func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	if _, newest := splitTicket(d.Queue.Replacer); newest == r.Owner {
 		return d.Queue.Replacer
@@ -44,14 +49,16 @@ func (d *Document) ReplacerTicket(r backends.Request, at Moment) string {
 	return d.NextTicket(r.Owner, "", at)
 }
 
-// ServeReplacer records that a run with --replace has been granted its lease. ticket is the run's queue position.
+// ServeReplacer records that a run with --replace has been granted its lease. ticket is the run's
+// queue position.
 func (d *Document) ServeReplacer(ticket string) {
 	d.Queue.Replacer = max(d.Queue.Replacer, ticket)
 	d.Queue.First = waitingReplacer{}
 }
 
-// WithdrawReplacer records that the --replace run with this ticket has stopped waiting, and reports whether the
-// document changed. The other waiters, over which that run had priority, can now proceed.
+// WithdrawReplacer records that the --replace run with this ticket has stopped waiting, and reports
+// whether the document changed. The other waiters, over which that run had priority, can now
+// proceed.
 func (d *Document) WithdrawReplacer(ticket string) bool {
 	if d.Queue.Replacer != ticket || d.Queue.First.Until.IsZero() {
 		return false
@@ -78,11 +85,13 @@ const (
 	ignores
 )
 
-// stopSupportOf determines whether the holder of l honours stop requests. The answer can be unknown (mayStop).
+// stopSupportOf determines whether the holder of l honours stop requests. The answer can be unknown
+// (mayStop).
 //
-// A holder that runs lockrun 0.2.0 ignores stop requests, and its lease has neither l.Stoppable nor l.Limit. However, a
-// newer holder's lease also loses both fields when any 0.2.0 host writes the document. The missing fields therefore
-// identify a 0.2.0 holder only if the holder itself made the last write.
+// A holder that runs lockrun 0.2.0 ignores stop requests, and its lease has neither l.Stoppable nor
+// l.Limit. However, a newer holder's lease also loses both fields when any 0.2.0 host writes the
+// document. The missing fields therefore identify a 0.2.0 holder only if the holder itself made the
+// last write.
 func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	switch {
 	case l.Stoppable:
@@ -93,17 +102,19 @@ func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	return ignores
 }
 
-// ToReplace returns the leases whose holders must stop before the --replace request r can be granted.
+// ToReplace returns the leases whose holders must stop before the --replace request r can be
+// granted.
 //
-// If a holder has the same run id as r, it is chosen first. Others are chosen only until r could acquire a slot.
-// Holders that honour stop requests are preferred, oldest first.
+// If a holder has the same run id as r, it is chosen first. Others are chosen only until r could
+// acquire a slot. Holders that honour stop requests are preferred, oldest first.
 func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	if d.pauseFor(r, at) != nil {
 		return nil
 	}
 
-	// The loop below selects holders until r would be granted. Just after a store outage, r.Caution can cause a refusal
-	// even if there is room for r. Clear it, or the loop would select holders that do not need to stop.
+	// The loop below selects holders until r would be granted. Just after a store outage, r.Caution
+	// can cause a refusal even if there is room for r. Clear it, or the loop would select holders
+	// that do not need to stop.
 	r.Caution = backends.Caution{}
 
 	rest := *d
@@ -128,8 +139,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	return all
 }
 
-// unstoppable returns a refusal if r must replace a holder that may ignore stop requests, and nil otherwise. The
-// refusal names the holder that is least likely to stop.
+// unstoppable returns a refusal if r must replace a holder that may ignore stop requests, and nil
+// otherwise. The refusal names the holder that is least likely to stop.
 func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldError {
 	holders := d.ToReplace(r, at)
 	if len(holders) == 0 {

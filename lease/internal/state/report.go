@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Report describes the result of a job. The result is accepted even if the lease has expired, because the job's work
-// has already been done.
+// Report describes the result of a job. The result is accepted even if the lease has expired,
+// because the job's work has already been done.
 type Report struct {
 	Lease Slot // the lease as originally granted
 	End   backends.End
@@ -17,11 +17,12 @@ type Report struct {
 	Known *backends.Record // the existing record for the lease's token, possibly archived; nil if there is none
 }
 
-// Report records a job's result, marks the run id as done if the job succeeded, and frees the slot. Any archived state
-// of the run id must already have been restored into the document.
+// Report records a job's result, marks the run id as done if the job succeeded, and frees the slot.
+// Any archived state of the run id must already have been restored into the document.
 //
-// The lease may be live, expired, taken over by another run, or lost by the store. The caller must have checked that no
-// operator unlocked the lease and that the result has not already been recorded.
+// The lease may be live, expired, taken over by another run, or lost by the store. The caller must
+// have checked that no operator unlocked the lease and that the result has not already been
+// recorded.
 func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(backends.Record) string) {
 	l := &r.Lease
 	own := d.FindSlot(func(s *Slot) bool { return s.Token == l.Token })
@@ -44,16 +45,17 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 	}
 
 	if r.Ago > 0 {
-		// The result arrived late, so the lease outlived the job. Ticks in that gap may have been recorded as skipped
-		// although the job was no longer running, and may now count as missed. Renewals stopped when the job ended, so
-		// the gap ends at leaseOver at the latest.
+		// The result arrived late, so the lease outlived the job. Ticks in that gap may have been
+		// recorded as skipped although the job was no longer running, and may now count as missed.
+		// Renewals stopped when the job ended, so the gap ends at leaseOver at the latest.
 		leaseOver := ended.Add(l.TTL + at.Late.Sub(at.Early))
 		d.uncoverTicks(periodOf(schedule.Latest(ended, l.Hold), leaseOver, 0), at)
 	}
 }
 
-// recordEnd adds rec, the record of a finished run, to the key's history. It also updates the attempt counters and the
-// state of the run id. The parameter live is true if the run still holds its lease.
+// recordEnd adds rec, the record of a finished run, to the key's history. It also updates the
+// attempt counters and the state of the run id. The parameter live is true if the run still holds
+// its lease.
 func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backends.Keep, at Moment) {
 	l := &r.Lease
 	isLastAttempt := live || !d.RepeatedAfter(l)
@@ -74,7 +76,8 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 	}
 
 	d.noteSchedule(l.RunID, l.Schedule, l.Zone)
-	// A result can arrive after the next attempt has already started. Count such a late result only if it is a success.
+	// A result can arrive after the next attempt has already started. Count such a late result only
+	// if it is a success.
 	if isLastAttempt || rec.Outcome == backends.Succeeded {
 		d.countOutcome(l, rec.Outcome, at)
 	}
@@ -83,15 +86,17 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 	}
 }
 
-// CompleteUnlocked handles the result of a job whose lease an operator has already unlocked. It adds details such as
-// the exit code and output to the run's record, but leaves the recorded outcome unchanged.
+// CompleteUnlocked handles the result of a job whose lease an operator has already unlocked. It
+// adds details such as the exit code and output to the run's record, but leaves the recorded
+// outcome unchanged.
 func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, outputName func(backends.Record) string) {
 	rec := r.Lease.endRecord(d.Key, r.End, at.Now.Add(-r.Ago), outputName)
 	d.Log.add(d.Log.completed(r.Known, rec), d.Retention(k), at)
 }
 
-// completed returns rec merged with `known`, an earlier record of the same run, if that record has been archived. It
-// returns rec unchanged if `known` is nil, or if it is still in l.Recent, where Log.add does the merge.
+// completed returns rec merged with `known`, an earlier record of the same run, if that record has
+// been archived. It returns rec unchanged if `known` is nil, or if it is still in l.Recent, where
+// Log.add does the merge.
 func (l *Log) completed(known *backends.Record, rec backends.Record) backends.Record {
 	if known != nil && l.indexOf(rec.Token) < 0 {
 		return backends.Complete(*known, rec)
@@ -99,12 +104,14 @@ func (l *Log) completed(known *backends.Record, rec backends.Record) backends.Re
 	return rec
 }
 
-// uncoverTicks corrects the status of ticks that were wrongly recorded as skipped because a job appeared to be running.
-// It examines the given period, which runs from the job's real end to the expiry of its lease.
+// uncoverTicks corrects the status of ticks that were wrongly recorded as skipped because a job
+// appeared to be running. It examines the given period, which runs from the job's real end to the
+// expiry of its lease.
 //
-// For example, a job ends at 03:00:50 but cannot reach the store, so its lease stays live and the 03:01 tick is
-// recorded as skipped. When the job's result finally arrives, it shows that the job did not block that tick. The tick
-// then becomes "missed", unless a pause or another lease explains it.
+// For example, a job ends at 03:00:50 but cannot reach the store, so its lease stays live and the
+// 03:01 tick is recorded as skipped. When the job's result finally arrives, it shows that the job
+// did not block that tick. The tick then becomes "missed", unless a pause or another lease explains
+// it.
 func (d *Document) uncoverTicks(after period, at Moment) {
 	c := d.Ledger.current()
 	if c == nil || !d.Ledger.readable() {
@@ -137,8 +144,8 @@ func (d *Document) RepeatedAfter(l *Slot) bool {
 	return d.Runs[l.RunID].Attempts > l.Attempt || laterLease != nil || laterRun != nil
 }
 
-// addLate is like add, for a result that was reported late. It leaves l.LastSuccess unchanged if that success is more
-// recent than r.
+// addLate is like add, for a result that was reported late. It leaves l.LastSuccess unchanged if
+// that success is more recent than r.
 func (l *Log) addLate(r backends.Record, k backends.Keep, at Moment) {
 	lastSuccess, line := l.LastSuccess, l.LastSuccessLine
 

@@ -10,11 +10,12 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// A key's document stores the retention settings of its runs, so that a host or command without those settings does not
-// delete data early.
+// A key's document stores the retention settings of its runs, so that a host or command without
+// those settings does not delete data early.
 
-// AdoptRetention stores a run's retention settings in the document, and returns the effective retention. For any
-// setting that the run leaves at zero, it uses the stored value or the default, whichever is larger.
+// AdoptRetention stores a run's retention settings in the document, and returns the effective
+// retention. For any setting that the run leaves at zero, it uses the stored value or the default,
+// whichever is larger.
 func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	usual := backends.DefaultKeep
 	k := backends.Keep{
@@ -29,10 +30,12 @@ func (d *Document) AdoptRetention(set backends.Keep, at Moment) backends.Keep {
 	return k
 }
 
-// Retention returns how much history to keep for the key. A run that is starting uses AdoptRetention instead.
+// Retention returns how much history to keep for the key. A run that is starting uses
+// AdoptRetention instead.
 //
-// The caller's settings, own, normally override those stored with the key. If a stored setting is above the default,
-// however, the larger of the two applies, so that a caller with a lower setting does not delete data early.
+// The caller's settings, own, normally override those stored with the key. If a stored setting is
+// above the default, however, the larger of the two applies, so that a caller with a lower setting
+// does not delete data early.
 func (d *Document) Retention(own backends.Keep) backends.Keep {
 	usual := backends.DefaultKeep
 	return backends.Keep{
@@ -49,7 +52,8 @@ func retained[T int | time.Duration](own, stored, usual T) T {
 	return cmp.Or(unless(own, usual), stored, usual)
 }
 
-// unless returns 0, which stands for "use the default", if v equals the default value `usual`. Otherwise it returns v.
+// unless returns 0, which stands for "use the default", if v equals the default value `usual`.
+// Otherwise it returns v.
 func unless[T int | time.Duration](v, usual T) T {
 	if v == usual {
 		return 0
@@ -57,8 +61,8 @@ func unless[T int | time.Duration](v, usual T) T {
 	return v
 }
 
-// Retains reports whether runState is still valid. It becomes invalid when it is older than k.DoneAge, or when the
-// key's data is erased, as by "lockrun forget".
+// Retains reports whether runState is still valid. It becomes invalid when it is older than
+// k.DoneAge, or when the key's data is erased, as by "lockrun forget".
 func (d *Document) Retains(runState RunState, k backends.Keep, at Moment) bool {
 	return !d.Forgot.covers(runState) && !runState.At.Before(at.Early.Add(-k.DoneAge))
 }
@@ -67,7 +71,8 @@ func (d *Document) expireRunStates(k backends.Keep, at Moment) {
 	maps.DeleteFunc(d.Runs, func(id string, runState RunState) bool { return !d.Retains(runState, k, at) && !d.running(id) })
 }
 
-// Expire removes expired records, run states and pauses from the document, and reports whether it removed anything.
+// Expire removes expired records, run states and pauses from the document, and reports whether it
+// removed anything.
 func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	size := func() int { return len(d.Log.Recent) + len(d.Runs) + len(d.Pauses) }
 	before := size()
@@ -78,8 +83,8 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	return size() < before
 }
 
-// LastUse returns when the key last had a run or was paused individually. Cleanup, and pauses set by --all or --prefix,
-// do not count as use.
+// LastUse returns when the key last had a run or was paused individually. Cleanup, and pauses set
+// by --all or --prefix, do not count as use.
 func (d *Document) LastUse() time.Time {
 	times := d.uses()
 	if len(times) == 0 && d.Used.IsZero() {
@@ -88,8 +93,9 @@ func (d *Document) LastUse() time.Time {
 	return schedule.Latest(append(times, d.Used)...)
 }
 
-// noteLastUse saves the time of the key's last use in d.Used, and must be called before a maintenance write. For a key
-// with no runs or pauses, LastUse would otherwise return the time of that write, making an idle key look recently used.
+// noteLastUse saves the time of the key's last use in d.Used, and must be called before a
+// maintenance write. For a key with no runs or pauses, LastUse would otherwise return the time of
+// that write, making an idle key look recently used.
 func (d *Document) noteLastUse() {
 	if len(d.uses()) == 0 {
 		d.Used = d.LastUse().UTC()

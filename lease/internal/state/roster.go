@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// DecodeRoster parses the key's roster, the summary of its runs per host. It returns an empty roster if data is invalid
-// or belongs to a deleted key of the same name. Older versions of lockrun leave the roster behind when they delete a
-// key.
+// DecodeRoster parses the key's roster, the summary of its runs per host. It returns an empty
+// roster if data is invalid or belongs to a deleted key of the same name. Older versions of lockrun
+// leave the roster behind when they delete a key.
 func (d *Document) DecodeRoster(data []byte) *backends.Roster {
 	r := &backends.Roster{}
 	if json.Unmarshal(data, r) != nil || r.Noted.Before(d.Beginning()) {
@@ -18,8 +18,9 @@ func (d *Document) DecodeRoster(data []byte) *backends.Roster {
 	return r
 }
 
-// Beginning returns when the key was created, or when its data was last erased, whichever is later. It returns the zero
-// time if both times are missing because an older version of lockrun rewrote the document.
+// Beginning returns when the key was created, or when its data was last erased, whichever is later.
+// It returns the zero time if both times are missing because an older version of lockrun rewrote
+// the document.
 func (d *Document) Beginning() time.Time {
 	if rev := max(d.Born, d.Forgot.Rev); rev > 0 {
 		return time.UnixMicro(rev).UTC()

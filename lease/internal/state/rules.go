@@ -23,8 +23,9 @@ func (d *Document) LeaseOf(owner string, at Moment) *Slot {
 	return d.FindSlot(func(l *Slot) bool { return l.Owner == owner && l.Live(at) })
 }
 
-// RunsJob reports whether a job may be running under the lease with this token. The lease must be live. It must also
-// not be provisional (awaiting confirmation), because the job starts only after confirmation.
+// RunsJob reports whether a job may be running under the lease with this token. The lease must be
+// live. It must also not be provisional (awaiting confirmation), because the job starts only after
+// confirmation.
 func (d *Document) RunsJob(token int64, at Moment) bool {
 	return d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) && !l.Provisional }) != nil
 }
@@ -33,11 +34,13 @@ func (d *Document) free(n int) {
 	d.Slots = slices.DeleteFunc(d.Slots, func(l Slot) bool { return l.N == n })
 }
 
-// Acquire grants a slot to r or returns a refusal. k holds the run's retention settings; see AdoptRetention.
+// Acquire grants a slot to r or returns a refusal. k holds the run's retention settings; see
+// AdoptRetention.
 //
-// Acquire is idempotent, because a request is retried if its response is lost. r.Owner is a random ID unique to the
-// run, so a live lease with that owner is renewed and returned with the same token and attempt number. If that lease
-// has expired, another run may have held the key in the meantime, so the request is treated as new.
+// Acquire is idempotent, because a request is retried if its response is lost. r.Owner is a random
+// ID unique to the run, so a live lease with that owner is renewed and returned with the same token
+// and attempt number. If that lease has expired, another run may have held the key in the meantime,
+// so the request is treated as new.
 func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slot, error) {
 	if l := d.LeaseOf(r.Owner, at); l != nil && l.RunID != r.RunID { // the run has switched to another tick since its last request
 		d.Abandon(r.Owner, at)
@@ -61,7 +64,8 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 	l.begin(r, at)
 
 	l.Takeover = d.evict(l.N, r, k, at)
-	// Remove earlier leases for this run id that expired before their job could start. They must not count as attempts.
+	// Remove earlier leases for this run id that expired before their job could start. They must
+	// not count as attempts.
 	for old := d.findUnused(r, at); old != nil; old = d.findUnused(r, at) {
 		d.evict(old.N, r, k, at)
 	}
@@ -80,12 +84,12 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 
 // NextToken returns a fencing token higher than all earlier tokens of the key.
 //
-// Incrementing is not enough, because a store can lose recent writes in a failover and a key can be removed. The token
-// is therefore also at least the store's time in microseconds. A key is granted far less than a million times per
-// second, so tokens do not run ahead of the clock.
+// Incrementing is not enough, because a store can lose recent writes in a failover and a key can be
+// removed. The token is therefore also at least the store's time in microseconds. A key is granted
+// far less than a million times per second, so tokens do not run ahead of the clock.
 //
-// Because the clock may be set back after a key is removed, a key's first token also exceeds the tokens of all removed
-// keys.
+// Because the clock may be set back after a key is removed, a key's first token also exceeds the
+// tokens of all removed keys.
 func (d *Document) NextToken(wanted int64, at Moment) int64 {
 	if wanted <= 0 || wanted >= 1<<52 {
 		wanted = at.Now.UnixMicro()
@@ -105,7 +109,8 @@ func (d *Document) lowestFree(n int, at Moment) int {
 	return n
 }
 
-// evict clears slot n, whose lease has ended. If the lease was never released, evict records a crash and returns true.
+// evict clears slot n, whose lease has ended. If the lease was never released, evict records a
+// crash and returns true.
 func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) (crashed bool) {
 	old := d.FindSlot(func(l *Slot) bool { return l.N == n })
 	if old == nil {
@@ -125,8 +130,9 @@ func (d *Document) evict(n int, r backends.Request, k backends.Keep, at Moment) 
 	return crashed
 }
 
-// refusal returns an error if request r cannot be granted now. It does not check the queue. If the run id is already
-// done and the key is also held, the error is "already done", so that the run does not wait needlessly.
+// refusal returns an error if request r cannot be granted now. It does not check the queue. If the
+// run id is already done and the key is also held, the error is "already done", so that the run
+// does not wait needlessly.
 func (d *Document) refusal(r backends.Request, at Moment) error {
 	if err := d.Rules.drainRefusal(r, at); err != nil {
 		return err
@@ -154,8 +160,8 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 	return d.cautionRefusal(r, at)
 }
 
-// fullError returns the error that refuses r because the key already has its maximum number of holders. The parameter
-// first is the slot that will become free soonest.
+// fullError returns the error that refuses r because the key already has its maximum number of
+// holders. The parameter first is the slot that will become free soonest.
 func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
 	held := refusal.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
 
@@ -168,10 +174,12 @@ func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backen
 	return held
 }
 
-// occupancy returns the number of occupied slots, the concurrency limit, and the slot that will become free first.
+// occupancy returns the number of occupied slots, the concurrency limit, and the slot that will
+// become free first.
 //
-// The new request has a limit (the slots parameter), and so does each current holder. The smallest of these is
-// returned. For example, a holder with a limit of 1 has exclusive access even if the request allows 3 holders.
+// The new request has a limit (the slots parameter), and so does each current holder. The smallest
+// of these is returned. For example, a holder with a limit of 1 has exclusive access even if the
+// request allows 3 holders.
 func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slot) {
 	limit = slots
 	for i := range d.Slots {
@@ -191,8 +199,8 @@ func (d *Document) occupancy(slots int, at Moment) (taken, limit int, first *Slo
 	return taken, limit, first
 }
 
-// Abandon undoes any lease that was granted to owner in a response that never arrived. The lease's fencing token is not
-// reused.
+// Abandon undoes any lease that was granted to owner in a response that never arrived. The lease's
+// fencing token is not reused.
 func (d *Document) Abandon(owner string, at Moment) {
 	for {
 		l := d.FindSlot(func(l *Slot) bool { return l.Owner == owner && !l.Released })
@@ -205,11 +213,12 @@ func (d *Document) Abandon(owner string, at Moment) {
 	}
 }
 
-// AbandonIfDone cancels the lease granted to r if r.RunID has already succeeded, and reports whether a lease was
-// cancelled.
+// AbandonIfDone cancels the lease granted to r if r.RunID has already succeeded, and reports
+// whether a lease was cancelled.
 //
-// Suppose that r was granted a lease, but the response was lost. Before r is resent, an earlier attempt of the same run
-// id reports success. Returning the existing lease to r would now run the job a second time.
+// Suppose that r was granted a lease, but the response was lost. Before r is resent, an earlier
+// attempt of the same run id reports success. Returning the existing lease to r would now run the
+// job a second time.
 func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
 	if !isDone || d.LeaseOf(r.Owner, at) == nil {
@@ -220,7 +229,8 @@ func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	return true
 }
 
-// Attach returns the live lease with this token, provided that other processes are allowed to renew and release it.
+// Attach returns the live lease with this token, provided that other processes are allowed to renew
+// and release it.
 func (d *Document) Attach(token int64, at Moment) (*Slot, error) {
 	l := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) })
 	switch {
@@ -248,8 +258,8 @@ func (d *Document) Renew(owner string, token int64, ttl time.Duration, at Moment
 	return nil
 }
 
-// Release ends a live lease and records the run's result; see Document.Report. outputName returns the name of the
-// document that holds the run's output.
+// Release ends a live lease and records the run's result; see Document.Report. outputName returns
+// the name of the document that holds the run's output.
 func (d *Document) Release(owner string, token int64, end backends.End, k backends.Keep, at Moment,
 	outputName func(backends.Record) string) error {
 	l := d.LeaseOf(owner, at)
@@ -261,8 +271,8 @@ func (d *Document) Release(owner string, token int64, end backends.End, k backen
 	return nil
 }
 
-// vacate marks lease l as released and its run as recorded, and frees the slot. If the job was started, however, the
-// slot stays occupied until l.Hold, for example to honour --hold-at-least.
+// vacate marks lease l as released and its run as recorded, and frees the slot. If the job was
+// started, however, the slot stays occupied until l.Hold, for example to honour --hold-at-least.
 func (d *Document) vacate(l *Slot, end backends.End, at Moment) {
 	l.Released, l.Recorded = true, true
 	if end.Outcome == backends.NotStarted || !at.Now.Before(l.Hold) {
@@ -275,10 +285,11 @@ const maxBroken = 16
 
 // Unlock forcibly ends the lease with this token, or all leases if token is 0.
 //
-// Unlock records the run as "unlocked". That outcome stands even if the holder later reports a success.
+// Unlock records the run as "unlocked". That outcome stands even if the holder later reports a
+// success.
 //
-// A lease acquired through --with has no run record to show its holder that it was unlocked. Unlock adds the token of
-// such a lease to d.Broken, which the holder checks when it releases the lease.
+// A lease acquired through --with has no run record to show its holder that it was unlocked. Unlock
+// adds the token of such a lease to d.Broken, which the holder checks when it releases the lease.
 func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (broken []backends.State, err error) {
 	for _, s := range d.States(at) {
 		named := token == 0 || s.Token == token
@@ -304,11 +315,12 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 	return broken, nil
 }
 
-// ExpireLease ends the lease of an owner whose processes are all known to be dead, and records the crash. It reports
-// whether the owner had a live lease.
+// ExpireLease ends the lease of an owner whose processes are all known to be dead, and records the
+// crash. It reports whether the owner had a live lease.
 //
-// The lease is marked as expired rather than removed, so that every version of lockrun treats it as an ordinary crash:
-// --hold-at-least still applies, the next run sees that it is taking over, and standby runs may retry the job.
+// The lease is marked as expired rather than removed, so that every version of lockrun treats it as
+// an ordinary crash: --hold-at-least still applies, the next run sees that it is taking over, and
+// standby runs may retry the job.
 func (d *Document) ExpireLease(owner string, k backends.Keep, at Moment) bool {
 	l := d.LeaseOf(owner, at)
 	if l == nil {
@@ -335,8 +347,8 @@ func IsFinal(err error) bool {
 	return isDone || (isHeld && held.Final)
 }
 
-// AddRecord adds r to the key's history without releasing a lease. If the same run already has an archived record, the
-// caller passes it as old, and the two are merged.
+// AddRecord adds r to the key's history without releasing a lease. If the same run already has an
+// archived record, the caller passes it as old, and the two are merged.
 func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends.Keep, at Moment) {
 	k = d.AdoptRetention(k, at)
 	d.Log.NoteUnmarked()

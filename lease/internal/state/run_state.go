@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// RunState is the stored state of a run id: how often it was attempted, and whether it has succeeded. Other comments
-// refer to a non-zero Done field as a "done-mark".
+// RunState is the stored state of a run id: how often it was attempted, and whether it has
+// succeeded. Other comments refer to a non-zero Done field as a "done-mark".
 type RunState struct {
 	Rev      int64     `json:"rev"`
 	Attempts int       `json:"n"`
@@ -23,11 +23,11 @@ type RunState struct {
 	Zone     string `json:"zone,omitempty"`
 	Failed   int    `json:"failed,omitempty"` // number of the last attempt that failed and must not be retried by a standby
 
-	// Declared is set to the same time as Done when an operator marks the run id as done with "lockrun done". It stays
-	// zero if the run id had never been attempted.
+	// Declared is set to the same time as Done when an operator marks the run id as done with
+	// "lockrun done". It stays zero if the run id had never been attempted.
 	//
-	// Declared is not a boolean because older versions of lockrun change Done without updating it. A stale boolean
-	// would attribute a later successful run to the operator.
+	// Declared is not a boolean because older versions of lockrun change Done without updating it.
+	// A stale boolean would attribute a later successful run to the operator.
 	Declared time.Time `json:"declared,omitzero"`
 
 	unknown unknown
@@ -35,11 +35,12 @@ type RunState struct {
 
 func (r RunState) isDeclared() bool { return !r.Done.IsZero() && r.Declared.Equal(r.Done) }
 
-// Started reports whether the run id has been attempted or marked as done. If so, r is worth keeping, because a later
-// run with the same id may have to be refused.
+// Started reports whether the run id has been attempted or marked as done. If so, r is worth
+// keeping, because a later run with the same id may have to be refused.
 func (r RunState) Started() bool { return r.Attempts > 0 || !r.Done.IsZero() }
 
-// RunRefusal returns an error if the state of r.RunID prevents granting a lease, regardless of free slots.
+// RunRefusal returns an error if the state of r.RunID prevents granting a lease, regardless of free
+// slots.
 func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 	if r.RunID == "" {
 		return nil
@@ -55,17 +56,19 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		held := l.heldError(d.Key, backends.SameRun, l.Expires, at)
 		held.SameRun = true
 
-		// Another run holds a lease for the same run id. --replace normally stops that run, but gives up in two cases:
+		// Another run holds a lease for the same run id. --replace normally stops that run, but
+		// gives up in two cases:
 		//
-		//   - The job is scheduled. All hosts request the same tick, so they would keep stopping each other.
+		//   - The job is scheduled. All hosts request the same tick, so they would keep stopping
+		//     each other.
 		//   - The run id has no attempts left, so the replacement could not start.
 		mustNotReplace := r.Schedule != "" || spent != nil
 		held.Final = r.Replace && mustNotReplace && !r.Rerun && !l.Provisional
 		return held
 	}
 
-	// No attempts are left. Just after a store outage, return a temporary refusal instead of the final one, because the
-	// last attempt may still report a success.
+	// No attempts are left. Just after a store outage, return a temporary refusal instead of the
+	// final one, because the last attempt may still report a success.
 	if spent != nil {
 		return cmp.Or[error](d.unreportedRefusal(r, at), spent)
 	}
@@ -75,15 +78,15 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 	return d.lockDelayRefusal(r.RunID, at)
 }
 
-// standbyRefusal returns an error if a standby must not retry this run id. A standby takes over after a host failure,
-// but not, for example, after the job itself has failed. Older versions of lockrun do not set RunState.Failed, so the
-// run history is checked as well.
+// standbyRefusal returns an error if a standby must not retry this run id. A standby takes over
+// after a host failure, but not, for example, after the job itself has failed. Older versions of
+// lockrun do not set RunState.Failed, so the run history is checked as well.
 func (d *Document) standbyRefusal(id string) error {
 	runState := d.Runs[id]
 	markedFailed := runState.Failed == runState.Attempts
 	if runState.Attempts == 0 || (d.running(id) && !markedFailed) {
-		// The run id has not started, or its lease has not been released, so there is no reported failure to look up.
-		// Returning here avoids parsing the run history on every lease renewal.
+		// The run id has not started, or its lease has not been released, so there is no reported
+		// failure to look up. Returning here avoids parsing the run history on every lease renewal.
 		return nil
 	}
 
@@ -103,8 +106,9 @@ func (d *Document) standbyRefusal(id string) error {
 	return held
 }
 
-// newerTickRefusal refuses a request with LatestTick set if a later tick of the same schedule has started. Otherwise a
-// standby could run an old tick after a newer one and overwrite the newer result.
+// newerTickRefusal refuses a request with LatestTick set if a later tick of the same schedule has
+// started. Otherwise a standby could run an old tick after a newer one and overwrite the newer
+// result.
 func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	own, isTick := TickOf(r.RunID)
 	if !r.LatestTick || !isTick {
@@ -123,9 +127,11 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 			continue
 		}
 
-		// If no schedule is stored, assume that it is the same, because version 0.2.0 drops the field.
+		// If no schedule is stored, assume that it is the same, because version 0.2.0 drops the
+		// field.
 		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule)
-		// A user can run a future tick early by passing its time to --run-id. Such a run must not block earlier ticks.
+		// A user can run a future tick early by passing its time to --run-id. Such a run must not
+		// block earlier ticks.
 		ranAhead := tick.After(cron.Tick(runState.At.Add(at.spread())))
 		if !sameSchedule || ranAhead || !d.hasStarted(id) {
 			continue
@@ -143,8 +149,9 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	return nil
 }
 
-// hasStarted reports whether a job with this run id may have started. It ignores an attempt whose lease is still
-// provisional, because a run starts its job only after confirming its leases on all of its stores and keys.
+// hasStarted reports whether a job with this run id may have started. It ignores an attempt whose
+// lease is still provisional, because a run starts its job only after confirming its leases on all
+// of its stores and keys.
 func (d *Document) hasStarted(id string) bool {
 	runState := d.Runs[id]
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
@@ -153,22 +160,24 @@ func (d *Document) hasStarted(id string) bool {
 	return runState.Started()
 }
 
-// conclusive reports whether a run's failure is final, so that a standby must not retry it. That is the case if the job
-// itself failed or an operator ended it, but not after a host problem such as a crash or a shutdown.
+// conclusive reports whether a run's failure is final, so that a standby must not retry it. That is
+// the case if the job itself failed or an operator ended it, but not after a host problem such as a
+// crash or a shutdown.
 func conclusive(r backends.Record) bool {
 	shutDown := r.Outcome == backends.Failed && r.Signal != ""
 	return r.Outcome.Traits().Conclusive && !shutDown
 }
 
-// mayBeShutdown reports whether the job died from SIGHUP, SIGINT or SIGTERM, which may indicate a host shutdown.
-// This guess from the exit code is needed because version 0.2.0 does not record whether lockrun itself was signalled.
+// mayBeShutdown reports whether the job died from SIGHUP, SIGINT or SIGTERM, which may indicate a
+// host shutdown. This guess from the exit code is needed because version 0.2.0 does not record
+// whether lockrun itself was signalled.
 func mayBeShutdown(r backends.Record) bool {
 	return r.Outcome == backends.Failed && r.ExitCode != nil && slices.Contains([]int{129, 130, 143}, *r.ExitCode)
 }
 
-// countAttempts adds n to the attempt count of a run id and returns the new count. If `done` is not zero, it is
-// recorded as the run id's completion time. An existing completion time is never changed, even by a rerun or by a run
-// that lost its lease.
+// countAttempts adds n to the attempt count of a run id and returns the new count. If `done` is not
+// zero, it is recorded as the run id's completion time. An existing completion time is never
+// changed, even by a rerun or by a run that lost its lease.
 func (d *Document) countAttempts(id string, n int, done time.Time, at Moment) int {
 	runState := d.Runs[id]
 	runState.Rev, runState.At = d.NextRev(at), at.Now
@@ -262,15 +271,17 @@ func (d *Document) newestRunIDs() []string {
 }
 
 const (
-	// RecentRunStates is the number of run ids that stay in the key's document when the rest are archived.
+	// RecentRunStates is the number of run ids that stay in the key's document when the rest are
+	// archived.
 	RecentRunStates = 8
-	// The latest tick of each schedule stays in the key's document, because older versions of lockrun cannot read the
-	// compact format of archived ticks. recentSchedules limits this to the key's most recently used schedules.
+	// The latest tick of each schedule stays in the key's document, because older versions of
+	// lockrun cannot read the compact format of archived ticks. recentSchedules limits this to the
+	// key's most recently used schedules.
 	recentSchedules = 4
 )
 
-// RunIDsToArchive returns the run ids whose state can be moved from the key's document to the archive. A run id is
-// never archived while its job is running.
+// RunIDsToArchive returns the run ids whose state can be moved from the key's document to the
+// archive. A run id is never archived while its job is running.
 func (d *Document) RunIDsToArchive() []string {
 	ids := d.newestRunIDs()
 
@@ -288,11 +299,11 @@ func (d *Document) RunIDsToArchive() []string {
 	})
 }
 
-// DropArchived removes ids from d.Runs after the caller has copied their state to the archive. The parameter old is the
-// version of the document that the caller copied from.
+// DropArchived removes ids from d.Runs after the caller has copied their state to the archive. The
+// parameter old is the version of the document that the caller copied from.
 //
-// A run id may have run again, and even succeeded, since then. If its state has changed, it stays in d.Runs until a
-// later compaction.
+// A run id may have run again, and even succeeded, since then. If its state has changed, it stays
+// in d.Runs until a later compaction.
 func (d *Document) DropArchived(old *Document, ids []string) {
 	for _, id := range ids {
 		d.Archived = true
@@ -302,16 +313,17 @@ func (d *Document) DropArchived(old *Document, ids []string) {
 	}
 }
 
-// RestoreRunState copies a run id's state from the archive into the document. If the document already has a state for
-// that id, a state marked as done wins over an unfinished one. Otherwise the newer state wins.
+// RestoreRunState copies a run id's state from the archive into the document. If the document
+// already has a state for that id, a state marked as done wins over an unfinished one. Otherwise
+// the newer state wins.
 func (d *Document) RestoreRunState(id string, runState RunState) {
 	have, known := d.Runs[id]
 	better := runState.Rev > have.Rev
 	if runState.Done.IsZero() != have.Done.IsZero() {
 		better = have.Done.IsZero()
 	} else if runState.Done.IsZero() && max(runState.Attempts, have.Attempts) > maxAttemptsInRanges {
-		// Compare attempt counts to find the newer state. Revisions are unreliable here, because the archive stores a
-		// single revision for all ticks of a day.
+		// Compare attempt counts to find the newer state. Revisions are unreliable here, because
+		// the archive stores a single revision for all ticks of a day.
 		better = runState.Attempts > have.Attempts
 	}
 
@@ -323,8 +335,9 @@ func (d *Document) RestoreRunState(id string, runState RunState) {
 // Schedules lists the schedules of a key's recent runs.
 type Schedules []*schedule.Schedule
 
-// LatestEnd is the assumed maximum time from a run's scheduled time to its end. If a run's schedule was not stored,
-// lockrun searches this far back from the end of the run to find the scheduled time.
+// LatestEnd is the assumed maximum time from a run's scheduled time to its end. If a run's schedule
+// was not stored, lockrun searches this far back from the end of the run to find the scheduled
+// time.
 const LatestEnd = 25 * time.Hour
 
 // Schedules returns the schedules that occur in d.Runs and in the recent records.
@@ -351,12 +364,12 @@ func (d *Document) Schedules() (all Schedules) {
 	return all
 }
 
-// Foldable reports whether a run id's state may be archived in the compact format for ticks (see ticks.go). Older
-// versions of lockrun cannot read that format.
+// Foldable reports whether a run id's state may be archived in the compact format for ticks (see
+// ticks.go). Older versions of lockrun cannot read that format.
 //
-// The run id must be a timestamp. If runState has no schedule, that timestamp is ambiguous: the user may have chosen
-// it, or it may be a tick whose schedule field was dropped by an older version. It is then treated as a tick only if
-// all of these are true:
+// The run id must be a timestamp. If runState has no schedule, that timestamp is ambiguous: the
+// user may have chosen it, or it may be a tick whose schedule field was dropped by an older
+// version. It is then treated as a tick only if all of these are true:
 //
 //   - It is a tick of a known schedule.
 //   - It ran within LatestEnd of that tick.

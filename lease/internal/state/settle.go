@@ -10,18 +10,19 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle updates d.Ledger and d.FinalAttempts. d.Ledger lists the ticks that have no completed run, and d.FinalAttempts
-// lists the runs that used the last attempt allowed by --attempts.
+// Settle updates d.Ledger and d.FinalAttempts. d.Ledger lists the ticks that have no completed run,
+// and d.FinalAttempts lists the runs that used the last attempt allowed by --attempts.
 //
-// Call it both before and after each change to the document. The first call is needed because the change may remove a
-// lease or pause that explains why a tick did not run.
+// Call it both before and after each change to the document. The first call is needed because the
+// change may remove a lease or pause that explains why a tick did not run.
 //
-// Older versions of lockrun do not update d.Ledger, so Settle adds their runs from the document's recent records.
+// Older versions of lockrun do not update d.Ledger, so Settle adds their runs from the document's
+// recent records.
 func (d *Document) Settle(at Moment) {
 	d.updateFinalAttempts(at)
 
-	// Do not start tracking ticks if the key has no schedule, or if the store-wide pause rules have not been loaded.
-	// Without the rules, a paused tick would look like a missed one.
+	// Do not start tracking ticks if the key has no schedule, or if the store-wide pause rules have
+	// not been loaded. Without the rules, a paused tick would look like a missed one.
 	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) {
 		d.Ledger = Ledger{}
 		return
@@ -52,8 +53,8 @@ func (d *Document) Settle(at Moment) {
 	b.trim(at.Early.Add(-max(k.Age, k.DoneAge)).Unix())
 }
 
-// namesSchedule reports whether any lease or recent record has a schedule. It avoids parsing the records, because most
-// keys have no schedule.
+// namesSchedule reports whether any lease or recent record has a schedule. It avoids parsing the
+// records, because most keys have no schedule.
 func (d *Document) namesSchedule() bool {
 	scheduled := func(line string) bool { return strings.Contains(line, `"schedule":"`) }
 	return d.Token > 0 && (slices.ContainsFunc(d.Log.Recent, scheduled) || d.FindSlot(func(l *Slot) bool { return l.Schedule != "" }) != nil)
@@ -71,8 +72,8 @@ func newBookkeeper(d *Document, at Moment) *bookkeeper {
 	return &bookkeeper{Ledger: &d.Ledger, d: d, at: at}
 }
 
-// records returns the recent records of runs that held a lease in this store, in the order written. They are parsed
-// lazily, because most renewals do not need them.
+// records returns the recent records of runs that held a lease in this store, in the order written.
+// They are parsed lazily, because most renewals do not need them.
 func (b *bookkeeper) records() []backends.Record {
 	if b.parsed != nil {
 		return b.parsed
@@ -86,8 +87,8 @@ func (b *bookkeeper) records() []backends.Record {
 	return b.parsed
 }
 
-// newRuns returns the finished and running runs that may not yet be reflected in b.Ledger, the list of incomplete
-// ticks. They are sorted in the order in which they started.
+// newRuns returns the finished and running runs that may not yet be reflected in b.Ledger, the list
+// of incomplete ticks. They are sorted in the order in which they started.
 func (b *bookkeeper) newRuns() []backends.Record {
 	runs := b.newRecords()
 	for i := range b.d.Slots {
@@ -100,11 +101,12 @@ func (b *bookkeeper) newRuns() []backends.Record {
 	return runs
 }
 
-// newRecords returns the run records that were added since b.Ledger, the list of incomplete ticks, was last updated.
+// newRecords returns the run records that were added since b.Ledger, the list of incomplete ticks,
+// was last updated.
 //
-// The document holds only the most recent records. If even the oldest of them is new to the ledger, earlier records may
-// have been archived before the ledger saw them. newRecords then advances the ledger to that oldest record, so that the
-// ticks of the archived runs are not reported as missed.
+// The document holds only the most recent records. If even the oldest of them is new to the ledger,
+// earlier records may have been archived before the ledger saw them. newRecords then advances the
+// ledger to that oldest record, so that the ticks of the archived runs are not reported as missed.
 func (b *bookkeeper) newRecords() []backends.Record {
 	if b.Token == b.d.Token {
 		return nil
@@ -118,11 +120,13 @@ func (b *bookkeeper) newRecords() []backends.Record {
 	return slices.DeleteFunc(slices.Clone(records), func(r backends.Record) bool { return r.Token <= b.Token })
 }
 
-// needsProcessing reports whether the run that holds lease l still has to be applied to the ledger of incomplete ticks.
-// A scheduled run is applied only once. An unscheduled run is applied on every update, which is harmless.
+// needsProcessing reports whether the run that holds lease l still has to be applied to the ledger
+// of incomplete ticks. A scheduled run is applied only once. An unscheduled run is applied on every
+// update, which is harmless.
 //
-// An unscheduled run is ignored until it holds its leases in all of its stores and on all of its keys. While one store
-// is down, the run can acquire many provisional leases in the others, and each would look like a separate run.
+// An unscheduled run is ignored until it holds its leases in all of its stores and on all of its
+// keys. While one store is down, the run can acquire many provisional leases in the others, and
+// each would look like a separate run.
 func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	switch {
 	case l.Recorded:
@@ -133,8 +137,9 @@ func (b *bookkeeper) needsProcessing(l *Slot) bool {
 	return l.Token > b.Token
 }
 
-// follow keeps the ledger's copy of the job's schedule up to date, so that missed ticks are detected correctly. It
-// infers from the run record r whether the schedule has been changed or removed.
+// follow keeps the ledger's copy of the job's schedule up to date, so that missed ticks are
+// detected correctly. It infers from the run record r whether the schedule has been changed or
+// removed.
 func (b *bookkeeper) follow(r backends.Record) {
 	tick, isTick := TickOf(r.RunID)
 	c := b.current()
@@ -155,9 +160,9 @@ func (b *bookkeeper) follow(r backends.Record) {
 	}
 }
 
-// A run without --schedule may be a one-off manual run, or may mean that the job's schedule has been removed. lockrun
-// assumes removal once more than maxManualTicks of the schedule's intervals have had such a run, with no scheduled run
-// in between.
+// A run without --schedule may be a one-off manual run, or may mean that the job's schedule has
+// been removed. lockrun assumes removal once more than maxManualTicks of the schedule's intervals
+// have had such a run, with no scheduled run in between.
 const maxManualTicks = 3
 
 func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
@@ -171,16 +176,17 @@ func (b *bookkeeper) followManualRun(c *Calendar, start time.Time) {
 	}
 }
 
-// change switches missed-tick detection to the schedule of run r, starting at r's tick. It returns the schedule's
-// Calendar, or nil if it did not switch.
+// change switches missed-tick detection to the schedule of run r, starting at r's tick. It returns
+// the schedule's Calendar, or nil if it did not switch.
 //
-// If r is a backfill of a past tick, the schedule may not have been in use since that tick. Detection then starts at
-// r.StartedAt instead, and only if no other schedule is being tracked.
+// If r is a backfill of a past tick, the schedule may not have been in use since that tick.
+// Detection then starts at r.StartedAt instead, and only if no other schedule is being tracked.
 func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	cron := schedule.Recorded(r.Schedule, r.Zone)
 	if cron == nil || !cron.Has(tick) {
-		// The schedule cannot be parsed or does not contain the tick, so stop tracking ticks. For example, a record
-		// from an older version has no time zone, so this host may evaluate the schedule in the wrong zone.
+		// The schedule cannot be parsed or does not contain the tick, so stop tracking ticks. For
+		// example, a record from an older version has no time zone, so this host may evaluate the
+		// schedule in the wrong zone.
 		b.endCurrent(r.StartedAt)
 		return nil
 	}
@@ -197,18 +203,18 @@ func (b *bookkeeper) change(r backends.Record, tick time.Time) *Calendar {
 	return b.begin(r.Schedule, cmp.Or(r.Zone, cron.Zone()), after)
 }
 
-// punctual reports whether tick was the current tick when r started, meaning that r is neither a backfill nor a
-// catch-up run.
+// punctual reports whether tick was the current tick when r started, meaning that r is neither a
+// backfill nor a catch-up run.
 func punctual(cron *schedule.Schedule, r backends.Record, tick time.Time) bool {
 	return cron.OnTime(tick, r.StartedAt, r.Waited)
 }
 
-// endCurrent stops expecting ticks of the current schedule after the given time. It is called when the job's schedule
-// appears to have been changed or removed.
+// endCurrent stops expecting ticks of the current schedule after the given time. It is called when
+// the job's schedule appears to have been changed or removed.
 //
-// Earlier ticks that did not run still count as missed, because the schedule may have been in use until now: lockrun
-// cannot know when the crontab changed, or whether two jobs share the key. The latest tick does not count if it is
-// still within its grace period.
+// Earlier ticks that did not run still count as missed, because the schedule may have been in use
+// until now: lockrun cannot know when the crontab changed, or whether two jobs share the key. The
+// latest tick does not count if it is still within its grace period.
 func (b *bookkeeper) endCurrent(when time.Time) {
 	c := b.current()
 	if c == nil {
@@ -225,8 +231,8 @@ func (b *bookkeeper) endCurrent(when time.Time) {
 	c.Over, c.Until, c.ManualTicks = true, until, nil
 }
 
-// enterUntil records the ticks that have passed since the last update, up to now (in Unix seconds). For each tick, it
-// notes whether the key was paused, held or free at the time.
+// enterUntil records the ticks that have passed since the last update, up to now (in Unix seconds).
+// For each tick, it notes whether the key was paused, held or free at the time.
 func (b *bookkeeper) enterUntil(now int64) {
 	c := b.current()
 	if c == nil || now <= c.Until {
@@ -251,8 +257,8 @@ func (b *bookkeeper) enterUntil(now int64) {
 	}
 }
 
-// enterRun records in the ledger whether the tick with this run id has started or completed, as reported by `started`
-// and `over` respectively. It does nothing if id is not a tick.
+// enterRun records in the ledger whether the tick with this run id has started or completed, as
+// reported by `started` and `over` respectively. It does nothing if id is not a tick.
 func (b *bookkeeper) enterRun(id string, started bool, over func() bool) {
 	t, isTick := TickOf(id)
 	if !isTick {

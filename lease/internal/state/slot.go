@@ -41,11 +41,13 @@ type Slot struct {
 	unknown unknown
 }
 
-// Terms holds the lease settings that older versions of lockrun do not know about. Those versions drop the settings
-// when they rewrite the key's document, so the lease holder restores them on each write.
+// Terms holds the lease settings that older versions of lockrun do not know about. Those versions
+// drop the settings when they rewrite the key's document, so the lease holder restores them on each
+// write.
 type Terms struct {
-	// Limit is this run's --slots value: how many runs may hold the key concurrently. It is 0 if an older version of
-	// lockrun dropped the field. 0 is treated as no limit, because assuming 1 would wrongly skip runs.
+	// Limit is this run's --slots value: how many runs may hold the key concurrently. It is 0 if an
+	// older version of lockrun dropped the field. 0 is treated as no limit, because assuming 1
+	// would wrongly skip runs.
 	Limit     int    `json:"limit,omitempty"`
 	Zone      string `json:"zone,omitempty"`
 	Stoppable bool   `json:"stoppable,omitempty"`
@@ -54,18 +56,20 @@ type Terms struct {
 
 	MaxAttempts int `json:"max_attempts,omitempty"` // copied from backends.Request.Attempts
 
-	// LockDelay is how long the slot stays occupied after the job is killed or crashes. HoldAtLeast is how long it
-	// stays occupied after being acquired, even if the job ends sooner.
+	// LockDelay is how long the slot stays occupied after the job is killed or crashes. HoldAtLeast
+	// is how long it stays occupied after being acquired, even if the job ends sooner.
 	//
-	// Both are enforced through one deadline, Slot.Hold. HoldAtLeast is stored only if LockDelay is set, so that a
-	// normal release can recompute the deadline without the delay.
+	// Both are enforced through one deadline, Slot.Hold. HoldAtLeast is stored only if LockDelay is
+	// set, so that a normal release can recompute the deadline without the delay.
 	LockDelay   time.Duration `json:"lock_delay,omitempty"`
 	HoldAtLeast time.Duration `json:"hold_at_least,omitempty"`
 
-	// A run that uses --with holds one lease on its main key and one on each additional key. With lists the additional
-	// keys, one per line. In the lease on an additional key, Job names the main key.
+	// A run that uses --with holds one lease on its main key and one on each additional key. With
+	// lists the additional keys, one per line. In the lease on an additional key, Job names the
+	// main key.
 	//
-	// A lease on an additional key must not produce a run record, so it is created with Slot.Recorded already set.
+	// A lease on an additional key must not produce a run record, so it is created with
+	// Slot.Recorded already set.
 	With string `json:"with,omitempty"`
 	Job  string `json:"job,omitempty"`
 }
@@ -91,19 +95,19 @@ func (s *Slot) begin(r backends.Request, at Moment) {
 	s.startLockDelay(0, at)
 }
 
-// Live reports whether the lease is still valid: it has not been released or expired, and its holder is not known to be
-// dead.
+// Live reports whether the lease is still valid: it has not been released or expired, and its
+// holder is not known to be dead.
 func (s *Slot) Live(at Moment) bool {
 	return !s.Released && at.Early.Before(s.Expires) && !s.Died(at)
 }
 
-// Died reports whether the store has detected that the process holding the lease has exited. Only stores that implement
-// backends.Witness can detect this.
+// Died reports whether the store has detected that the process holding the lease has exited. Only
+// stores that implement backends.Witness can detect this.
 func (s *Slot) Died(at Moment) bool { return s.Proof != "" && at.Died != nil && at.Died(s.Proof) }
 
-// occupied reports whether the slot is unavailable to other runs. Even after the lease ends, --hold-at-least or
-// --lock-delay can keep the slot occupied until s.Hold. That does not apply to a provisional lease, whose job never
-// started.
+// occupied reports whether the slot is unavailable to other runs. Even after the lease ends,
+// --hold-at-least or --lock-delay can keep the slot occupied until s.Hold. That does not apply to a
+// provisional lease, whose job never started.
 func (s *Slot) occupied(at Moment) bool {
 	onHold := !s.Provisional && at.Now.Before(s.Hold)
 	return s.Live(at) || onHold
@@ -117,8 +121,8 @@ func (s *Slot) until(at Moment) time.Time {
 	return s.Hold
 }
 
-// left returns the time from now to `until`. If `until` is s.Expires, the result is capped at the requested TTL,
-// because s.Expires includes a margin for clock error.
+// left returns the time from now to `until`. If `until` is s.Expires, the result is capped at the
+// requested TTL, because s.Expires includes a margin for clock error.
 func (s *Slot) left(until time.Time, at Moment) time.Duration {
 	if until.Equal(s.Expires) {
 		return min(until.Sub(at.Now), s.For)
@@ -126,8 +130,8 @@ func (s *Slot) left(until time.Time, at Moment) time.Duration {
 	return until.Sub(at.Now)
 }
 
-// reason explains why the slot is occupied if its lease has already ended, or if another job locked the key with
-// --with. Otherwise it returns "".
+// reason explains why the slot is occupied if its lease has already ended, or if another job locked
+// the key with --with. Otherwise it returns "".
 func (s *Slot) reason(at Moment) string {
 	var parts []string
 	if !s.Live(at) {
@@ -170,8 +174,8 @@ func (s Slot) Record(key string) backends.Record {
 		About: s.About, TraceID: s.TraceID}
 }
 
-// endRecord builds the history record for a run that ended with the result end. If the run has output, endRecord calls
-// outputName to get the name under which the output is saved.
+// endRecord builds the history record for a run that ended with the result end. If the run has
+// output, endRecord calls outputName to get the name under which the output is saved.
 func (s *Slot) endRecord(key string, end backends.End, ended time.Time, outputName func(backends.Record) string) backends.Record {
 	rec := s.Record(key)
 	rec.Outcome, rec.Reason, rec.ExitCode, rec.Signal = end.Outcome, end.Reason, end.ExitCode, end.Signal
@@ -186,8 +190,8 @@ func (s *Slot) endRecord(key string, end backends.End, ended time.Time, outputNa
 // OldOwner is the prefix of Slot.Owner for leases migrated from version 0.1.0.
 const OldOwner = "layout0-"
 
-// runOwner returns the owner ID that identifies the run across stores, or "" for a lease from version 0.1.0, which has
-// no such ID.
+// runOwner returns the owner ID that identifies the run across stores, or "" for a lease from
+// version 0.1.0, which has no such ID.
 func (s Slot) runOwner() string {
 	if strings.HasPrefix(s.Owner, OldOwner) {
 		return ""
@@ -195,8 +199,8 @@ func (s Slot) runOwner() string {
 	return s.Owner
 }
 
-// CrashRecord returns the record of a lease that ended without being released. The exact time of the crash is unknown,
-// so EndedAt is the lease's expiry or the current time, whichever is earlier.
+// CrashRecord returns the record of a lease that ended without being released. The exact time of
+// the crash is unknown, so EndedAt is the lease's expiry or the current time, whichever is earlier.
 func (s *Slot) CrashRecord(key string, at Moment) backends.Record {
 	rec := s.Record(key)
 	rec.Outcome, rec.EndedAt, rec.LastSeen = backends.Crashed, s.Expires, s.Renewed

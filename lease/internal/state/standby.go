@@ -1,7 +1,7 @@
 package state
 
-// StandingBy finds the standby runs that are still waiting to take over runID, and returns the names of their queue
-// entries.
+// StandingBy finds the standby runs that are still waiting to take over runID, and returns the
+// names of their queue entries.
 func (d *Document) StandingBy(runID string, entries []QueueEntry, at Moment) (names []string) {
 	for i := range entries {
 		p := &entries[i]
@@ -13,7 +13,8 @@ func (d *Document) StandingBy(runID string, entries []QueueEntry, at Moment) (na
 	return names
 }
 
-// TicketNumber returns the numeric prefix of a queue ticket, roughly the run's arrival time in Unix microseconds.
+// TicketNumber returns the numeric prefix of a queue ticket, roughly the run's arrival time in Unix
+// microseconds.
 func TicketNumber(ticket string) int64 {
 	number, _ := splitTicket(ticket)
 	return number

@@ -11,12 +11,13 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// With --pause-after, a key is paused automatically after a number of consecutive unsuccessful runs. The pause is set
-// in the same write that records the last failure, so no waiter can acquire the key in between. It is an ordinary
-// pause, so older versions of lockrun also honour it and can resume the key.
+// With --pause-after, a key is paused automatically after a number of consecutive unsuccessful
+// runs. The pause is set in the same write that records the last failure, so no waiter can acquire
+// the key in between. It is an ordinary pause, so older versions of lockrun also honour it and can
+// resume the key.
 
-// Streak counts a key's consecutive unsuccessful runs. Older versions do not update it and may drop it, which only
-// delays the automatic pause.
+// Streak counts a key's consecutive unsuccessful runs. Older versions do not update it and may drop
+// it, which only delays the automatic pause.
 type Streak struct {
 	Count int   `json:"n,omitempty"`
 	Limit int   `json:"limit,omitempty"` // the latest run's backends.Request.PauseAfter
@@ -27,19 +28,20 @@ type Streak struct {
 
 func (s *Streak) visit(tree object, f visitor) { f(reflect.TypeFor[Streak](), &s.unknown, tree) }
 
-// addedRecord is a record that has been added to the log in memory since the document was read. corrects is true if it
-// updates an existing record of the same run.
+// addedRecord is a record that has been added to the log in memory since the document was read.
+// corrects is true if it updates an existing record of the same run.
 type addedRecord struct {
 	backends.Record
 	corrects bool
 }
 
-// countsAsFailure reports whether r counts towards --pause-after. Runs that were stopped or never started do not count,
-// so that a host on which the program is missing cannot pause the job for all hosts.
+// countsAsFailure reports whether r counts towards --pause-after. Runs that were stopped or never
+// started do not count, so that a host on which the program is missing cannot pause the job for all
+// hosts.
 func countsAsFailure(r backends.Record) bool { return r.Outcome.Bad() && r.Outcome.Started() }
 
-// limitOf returns r's --pause-after limit. It returns 0 (no limit) in a fallback store, which sees only some of a job's
-// runs.
+// limitOf returns r's --pause-after limit. It returns 0 (no limit) in a fallback store, which sees
+// only some of a job's runs.
 func limitOf(r backends.Request) int {
 	if r.Main != "" {
 		return 0
@@ -47,9 +49,9 @@ func limitOf(r backends.Request) int {
 	return r.PauseAfter
 }
 
-// AdoptLimit is called when r is granted a lease. It saves r's --pause-after limit, the number of consecutive failures
-// after which the key is paused. A run without that option clears the saved limit, unless other runs also hold the key
-// or r holds it only as an additional key (--with).
+// AdoptLimit is called when r is granted a lease. It saves r's --pause-after limit, the number of
+// consecutive failures after which the key is paused. A run without that option clears the saved
+// limit, unless other runs also hold the key or r holds it only as an additional key (--with).
 func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 	hasOtherHolders := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && l.Live(at) }) != nil
 	onlyHolds := r.Job != "" // this is an additional key (--with) of another job
@@ -57,18 +59,19 @@ func (d *Document) AdoptLimit(r backends.Request, at Moment) {
 		d.Streak.Limit = limitOf(r)
 	}
 
-	// This run may have had an earlier lease that expired because the response granting it was lost. No job started
-	// under that lease, so do not count it as a failure.
+	// This run may have had an earlier lease that expired because the response granting it was
+	// lost. No job started under that lease, so do not count it as a failure.
 	d.Log.added = slices.DeleteFunc(d.Log.added, func(a addedRecord) bool { return a.Owner == r.Owner })
 }
 
-// discount excludes the record with this token from the failure count. It is used for leases that never started a job.
+// discount excludes the record with this token from the failure count. It is used for leases that
+// never started a job.
 func (l *Log) discount(token int64) {
 	l.added = slices.DeleteFunc(l.added, func(a addedRecord) bool { return a.Token == token })
 }
 
-// countStreak updates the count of consecutive failures from the newly added records, and pauses the key if the count
-// reaches the limit.
+// countStreak updates the count of consecutive failures from the newly added records, and pauses
+// the key if the count reaches the limit.
 func (d *Document) countStreak(at Moment) {
 	added := d.Log.added
 	d.Log.added = nil
@@ -103,8 +106,8 @@ func (d *Document) countStreak(at Moment) {
 	}
 }
 
-// failuresInARow returns d.Streak.Count, or 0 if an older version has since recorded a success without resetting the
-// count.
+// failuresInARow returns d.Streak.Count, or 0 if an older version has since recorded a success
+// without resetting the count.
 func (d *Document) failuresInARow() int {
 	if d.Streak.After != d.Log.lastSuccessToken() {
 		return 0
@@ -121,9 +124,9 @@ func (l *Log) lastSuccessToken() int64 {
 
 // restartStreak resets the count of consecutive failures after a successful run.
 //
-// A success can arrive late, for example after a store outage, and correct a run that was recorded as crashed. Only the
-// failures after that run then count. If --pause-after has paused the key and the corrected count is below the limit,
-// the key is resumed.
+// A success can arrive late, for example after a store outage, and correct a run that was recorded
+// as crashed. Only the failures after that run then count. If --pause-after has paused the key and
+// the corrected count is below the limit, the key is resumed.
 func (d *Document) restartStreak(success addedRecord, at Moment) {
 	if !success.corrects {
 		d.Streak.Count = 0
@@ -147,8 +150,9 @@ func (d *Document) restartStreak(success addedRecord, at Moment) {
 	}
 }
 
-// pauseSelf pauses the key indefinitely because too many runs in a row have failed. The failure count is reset now
-// rather than on resume, because the key may be resumed by an older version of lockrun, which would not reset it.
+// pauseSelf pauses the key indefinitely because too many runs in a row have failed. The failure
+// count is reset now rather than on resume, because the key may be resumed by an older version of
+// lockrun, which would not reset it.
 func (d *Document) pauseSelf(at Moment) {
 	why := fmt.Sprintf("%d runs in a row have not succeeded", d.Streak.Count)
 	if d.Streak.Count == 1 {
@@ -157,7 +161,8 @@ func (d *Document) pauseSelf(at Moment) {
 	d.Streak.Count = 0
 
 	own, _ := d.ownPauses()
-	// If an operator has already paused this key indefinitely, keep that pause instead of overwriting it.
+	// If an operator has already paused this key indefinitely, keep that pause instead of
+	// overwriting it.
 	if !slices.ContainsFunc(own, func(p Pause) bool { return p.byName() && p.Until.IsZero() }) {
 		d.addPause(Pause{By: reason.PauseAfter, Reason: why, At: at.Now}, at)
 	}
@@ -172,9 +177,9 @@ func (d *Document) selfPause(at Moment) *Pause {
 	return nil
 }
 
-// AutoPauseRecord returns an audit log entry if the key is paused by --pause-after or has just been resumed
-// automatically. Repeated calls for the same pause return the same Owner, an ID derived from the time of the event, so
-// that the audit log can detect duplicates.
+// AutoPauseRecord returns an audit log entry if the key is paused by --pause-after or has just been
+// resumed automatically. Repeated calls for the same pause return the same Owner, an ID derived
+// from the time of the event, so that the audit log can detect duplicates.
 func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	act := backends.Record{Key: d.Key, Holder: reason.PauseAfter}
 
@@ -194,12 +199,12 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 	return act, true
 }
 
-// CountCrashes makes crashed runs count towards --pause-after, which pauses a key after a number of consecutive
-// failures. It reports whether the document changed.
+// CountCrashes makes crashed runs count towards --pause-after, which pauses a key after a number of
+// consecutive failures. It reports whether the document changed.
 //
-// Normally a crash is recorded when the next run acquires the lease. That cannot happen if --pause-after has already
-// paused the key, or is about to because these crashes reach its limit. In those two cases, CountCrashes records the
-// crashes instead.
+// Normally a crash is recorded when the next run acquires the lease. That cannot happen if
+// --pause-after has already paused the key, or is about to because these crashes reach its limit.
+// In those two cases, CountCrashes records the crashes instead.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
 	count := d.failuresInARow()

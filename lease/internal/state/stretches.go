@@ -11,15 +11,16 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// stretch is a range of consecutive ticks with the same status. first and last are inclusive, in Unix seconds.
+// stretch is a range of consecutive ticks with the same status. first and last are inclusive, in
+// Unix seconds.
 type stretch struct {
 	entry       entry
 	first, last int64
 }
 
-// stretches is a sorted list of non-overlapping ranges of ticks. A range is encoded as a status letter, a Unix time and
-// a length in seconds. For example, "m1772409540+600 s1772410200+0" is ten minutes of missed ticks followed by one
-// skipped tick.
+// stretches is a sorted list of non-overlapping ranges of ticks. A range is encoded as a status
+// letter, a Unix time and a length in seconds. For example, "m1772409540+600 s1772410200+0" is ten
+// minutes of missed ticks followed by one skipped tick.
 type stretches []stretch
 
 // MarshalText implements encoding.TextMarshaler.

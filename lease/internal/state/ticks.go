@@ -10,22 +10,24 @@ import (
 	"time"
 )
 
-// Old ticks of a schedule are archived with run-length encoding. Each document covers 100 days, with one line per day:
+// Old ticks of a schedule are archived with run-length encoding. Each document covers 100 days,
+// with one line per day:
 //
 //	DATE REVISION TIME STEP TICKS
 //	2026-03-01 1772409540000000 1772409540 60 600Bb2.837B
 //
-// REVISION and TIME are those of the newest RunState. TICKS has one character for every STEP seconds since midnight:
+// REVISION and TIME are those of the newest RunState. TICKS has one character for every STEP
+// seconds since midnight:
 //
 //	B, C, ...  a tick that is done, after 1, 2, ... attempts
 //	b, c, ...  a tick that is not done, after 1, 2, ... attempts
 //	.          no tick
 //
-// A number repeats the next character, so the example has 600 ticks that are done, one that is not, two minutes without
-// a tick, and 837 more that are done.
+// A number repeats the next character, so the example has 600 ticks that are done, one that is not,
+// two minutes without a tick, and 837 more that are done.
 //
-// If a tick failed permanently, its day has a second line with failedSuffix after the date, whose letters encode
-// RunState.Failed. Older versions preserve that line but ignore it.
+// If a tick failed permanently, its day has a second line with failedSuffix after the date, whose
+// letters encode RunState.Failed. Older versions preserve that line but ignore it.
 
 const (
 	daySeconds = 24 * 60 * 60
@@ -36,14 +38,15 @@ const (
 	failedSuffix = "-failed"
 )
 
-// TickOf parses a run id as a tick, which is an RFC 3339 time in UTC, and reports whether it is one.
+// TickOf parses a run id as a tick, which is an RFC 3339 time in UTC, and reports whether it is
+// one.
 func TickOf(id string) (time.Time, bool) {
 	t, err := time.Parse(time.RFC3339, id)
 	return t, err == nil && t.Unix() >= 0 && t.UTC().Format(time.RFC3339) == id
 }
 
-// TickLines is a parsed document of archived ticks, which has one line per day in the format described above. It maps
-// the date at the start of each line to the remaining fields.
+// TickLines is a parsed document of archived ticks, which has one line per day in the format
+// described above. It maps the date at the start of each line to the remaining fields.
 type TickLines map[string]string
 
 // ParseTicks parses a document of archived ticks. Empty data yields an empty map.
@@ -82,8 +85,9 @@ func (lines TickLines) RunState(tick time.Time) (runState RunState, found bool) 
 
 // Add merges the state of tick into the line for its day.
 //
-// If the line was written before the key's data was last erased, as recorded in forgot, Add deletes the line first. All
-// ticks on a line share one revision, so updating the line would bring the erased ticks back.
+// If the line was written before the key's data was last erased, as recorded in forgot, Add deletes
+// the line first. All ticks on a line share one revision, so updating the line would bring the
+// erased ticks back.
 func (lines TickLines) Add(tick time.Time, runState RunState, forgot Forgetting) {
 	date := tick.Format(time.DateOnly)
 	for _, name := range []string{date, date + failedSuffix} {
@@ -117,8 +121,8 @@ func (lines TickLines) Erase(tick time.Time) {
 	}
 }
 
-// Retain deletes archived ticks a whole day at a time. A day is kept if the callback returns true for that day's newest
-// RunState.
+// Retain deletes archived ticks a whole day at a time. A day is kept if the callback returns true
+// for that day's newest RunState.
 func (lines TickLines) Retain(retains func(newest RunState) bool) {
 	maps.DeleteFunc(lines, func(_, text string) bool { return !retains(parseDay(text).newest) })
 }
@@ -199,8 +203,9 @@ func (day *tickDay) encode() string {
 	return string(text)
 }
 
-// position returns a pointer to the byte that holds tick's state. day.states has one byte for every day.step seconds
-// since midnight UTC. If tick is not a multiple of that step, position first rebuilds the slice with a smaller step.
+// position returns a pointer to the byte that holds tick's state. day.states has one byte for every
+// day.step seconds since midnight UTC. If tick is not a multiple of that step, position first
+// rebuilds the slice with a smaller step.
 func (day *tickDay) position(tick time.Time) *byte {
 	second := int(tick.Unix() % daySeconds)
 
@@ -233,8 +238,8 @@ func (day *tickDay) runState(tick time.Time) (runState RunState, found bool) {
 	return runState, true
 }
 
-// add merges runState into the stored state of tick. The higher attempt count wins, and a tick that is done stays done,
-// so the order in which hosts add states does not matter.
+// add merges runState into the stored state of tick. The higher attempt count wins, and a tick that
+// is done stays done, so the order in which hosts add states does not matter.
 func (day *tickDay) add(tick time.Time, runState RunState) {
 	old, _ := day.runState(tick)
 	letter := byte('A')

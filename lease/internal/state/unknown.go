@@ -7,10 +7,11 @@ import (
 	"strings"
 )
 
-// Newer versions may add fields to stored documents. Unknown fields are preserved when a document is rewritten, which
-// allows rolling upgrades.
+// Newer versions may add fields to stored documents. Unknown fields are preserved when a document
+// is rewritten, which allows rolling upgrades.
 
-// unknown holds the JSON fields that this version does not recognise, encoded as one object, or "" if there are none.
+// unknown holds the JSON fields that this version does not recognise, encoded as one object, or ""
+// if there are none.
 type unknown string
 
 // object is parsed JSON.
@@ -18,8 +19,9 @@ type object = map[string]any
 
 // extensible is a stored struct that keeps unknown fields.
 type extensible interface {
-	// visit walks this struct together with tree, the struct's parsed JSON. It calls f for the struct and for each
-	// nested struct, passing the corresponding part of tree, or nil if that part is missing.
+	// visit walks this struct together with tree, the struct's parsed JSON. It calls f for the
+	// struct and for each nested struct, passing the corresponding part of tree, or nil if that
+	// part is missing.
 	visit(tree object, f visitor)
 }
 
@@ -42,8 +44,8 @@ func element(tree object, name string, i int) object {
 	return part
 }
 
-// UnmarshalPreserving is like json.Unmarshal, but saves unknown fields in v. Input without unknown fields is parsed
-// only once.
+// UnmarshalPreserving is like json.Unmarshal, but saves unknown fields in v. Input without unknown
+// fields is parsed only once.
 func UnmarshalPreserving(text string, v extensible) error {
 	strict := json.NewDecoder(strings.NewReader(text))
 	strict.DisallowUnknownFields()
@@ -69,7 +71,8 @@ func UnmarshalPreserving(text string, v extensible) error {
 	return nil
 }
 
-// MarshalPreserving is like json.Marshal, but includes the unknown fields saved by UnmarshalPreserving.
+// MarshalPreserving is like json.Marshal, but includes the unknown fields saved by
+// UnmarshalPreserving.
 func MarshalPreserving(v extensible) []byte {
 	text := Marshal(v)
 
@@ -84,7 +87,8 @@ func MarshalPreserving(v extensible) []byte {
 	return Marshal(tree)
 }
 
-// parseObject parses a JSON object without losing numeric precision. It returns nil if text is not an object.
+// parseObject parses a JSON object without losing numeric precision. It returns nil if text is not
+// an object.
 func parseObject(text string) (tree object) {
 	in := json.NewDecoder(strings.NewReader(text))
 	in.UseNumber()
@@ -92,7 +96,8 @@ func parseObject(text string) (tree object) {
 	return tree
 }
 
-// Marshal is like json.Marshal, but panics on error. Use it only for stored types, which can always be encoded.
+// Marshal is like json.Marshal, but panics on error. Use it only for stored types, which can always
+// be encoded.
 func Marshal(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -10,28 +10,31 @@ import (
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
-// Document.FinalAttempts is used to report runs that were interrupted and cannot be retried because they reached the
-// --attempts limit.
+// Document.FinalAttempts is used to report runs that were interrupted and cannot be retried because
+// they reached the --attempts limit.
 //
-// An entry is added when the last permitted attempt gets its lease, in the same write that grants or confirms the
-// lease. The entry is removed by the write that reports a normal exit. If the entry outlives the lease, the attempt
-// must have been interrupted, even if an older version of lockrun has since cleaned up the expired lease.
+// An entry is added when the last permitted attempt gets its lease, in the same write that grants
+// or confirms the lease. The entry is removed by the write that reports a normal exit. If the entry
+// outlives the lease, the attempt must have been interrupted, even if an older version of lockrun
+// has since cleaned up the expired lease.
 //
-// Older versions do not update the list, so each entry is checked against its RunState, which they do update. Version
-// 0.2.0 drops the list altogether. The runs then disappear from reports, but still cannot be retried.
+// Older versions do not update the list, so each entry is checked against its RunState, which they
+// do update. Version 0.2.0 drops the list altogether. The runs then disappear from reports, but
+// still cannot be retried.
 
 const (
 	maxUnresolved    = 20 // maximum number of interrupted run ids remembered per key
 	maxUnresolvedAge = 30 * 24 * time.Hour
 
-	// maxEntriesPerRunID is how many interrupted attempts of one run id are remembered. One is not enough, because an
-	// attempt also looks interrupted while its host cannot reach the store. If the newest attempt turns out to have
-	// exited normally, reports must show the previous interrupted attempt again.
+	// maxEntriesPerRunID is how many interrupted attempts of one run id are remembered. One is not
+	// enough, because an attempt also looks interrupted while its host cannot reach the store. If
+	// the newest attempt turns out to have exited normally, reports must show the previous
+	// interrupted attempt again.
 	maxEntriesPerRunID = 2
 )
 
-// FinalAttempt tracks the last attempt that --attempts allows for a run id. If that attempt is interrupted, it cannot
-// be retried, so the entry is kept in order to report the unfinished run.
+// FinalAttempt tracks the last attempt that --attempts allows for a run id. If that attempt is
+// interrupted, it cannot be retried, so the entry is kept in order to report the unfinished run.
 type FinalAttempt struct {
 	RunID     string    `json:"run_id"`
 	Attempt   int       `json:"attempt"`
@@ -45,23 +48,24 @@ type FinalAttempt struct {
 	Signal  string           `json:"signal,omitempty"`
 	EndedAt time.Time        `json:"ended,omitzero"`
 
-	// Done is true while the run id is marked as done, which hides this attempt from reports. The entry is kept unless
-	// the list is full, so that the attempt can be reported again if an operator removes the mark.
+	// Done is true while the run id is marked as done, which hides this attempt from reports. The
+	// entry is kept unless the list is full, so that the attempt can be reported again if an
+	// operator removes the mark.
 	Done bool `json:"done,omitempty"`
 
 	unknown unknown
 }
 
-// hasSlot reports whether l is the lease of this attempt. It does not compare fencing tokens, because a lease's token
-// can change after the lease is granted; see CreationTooSlow.
+// hasSlot reports whether l is the lease of this attempt. It does not compare fencing tokens,
+// because a lease's token can change after the lease is granted; see CreationTooSlow.
 func (a *FinalAttempt) hasSlot(l *Slot) bool {
 	return l.RunID == a.RunID && l.Attempt == a.Attempt && l.At.Equal(a.StartedAt)
 }
 
 func (a *FinalAttempt) outcome() backends.Outcome { return cmp.Or(a.Outcome, backends.Crashed) }
 
-// voidedBy reports whether the attempt should no longer be listed as interrupted, given the current state of its run id.
-// There are two cases:
+// voidedBy reports whether the attempt should no longer be listed as interrupted, given the current
+// state of its run id. There are two cases:
 //
 //   - The attempt seemed to have crashed, but has since reported an ordinary failure.
 //   - The attempt no longer counts, for example because the attempt counter was reset.
@@ -108,9 +112,9 @@ func (d *Document) enterFinalAttempt(l *Slot) {
 	slices.SortStableFunc(d.FinalAttempts, func(a, b FinalAttempt) int { return cmp.Compare(a.Token, b.Token) })
 }
 
-// updateEnded fills in the outcome of a run id's last permitted attempt, once its lease has ended. It reports whether
-// to keep the attempt in d.FinalAttempts. Only interrupted attempts, such as crashes, are kept, and for no longer than
-// maxUnresolvedAge.
+// updateEnded fills in the outcome of a run id's last permitted attempt, once its lease has ended.
+// It reports whether to keep the attempt in d.FinalAttempts. Only interrupted attempts, such as
+// crashes, are kept, and for no longer than maxUnresolvedAge.
 func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	rec := d.Log.Find(a.Token)
 	if l := d.FindSlot(a.hasSlot); l != nil && !l.Recorded {
@@ -135,8 +139,9 @@ func (d *Document) updateEnded(a *FinalAttempt, at Moment) (keep bool) {
 	return at.Now.Sub(cmp.Or(a.EndedAt, a.StartedAt)) <= maxUnresolvedAge
 }
 
-// trimFinalAttempts enforces the size limits of d.FinalAttempts. Entries whose run id is marked as done are the first
-// to be dropped, followed by the oldest entries. A running attempt is never dropped.
+// trimFinalAttempts enforces the size limits of d.FinalAttempts. Entries whose run id is marked as
+// done are the first to be dropped, followed by the oldest entries. A running attempt is never
+// dropped.
 func (d *Document) trimFinalAttempts(at Moment) {
 	entries := map[string]int{} // number of entries per run id
 
@@ -153,16 +158,18 @@ func (d *Document) trimFinalAttempts(at Moment) {
 	}
 }
 
-// removeFinalAttempts updates d.FinalAttempts after lease l has ended with outcome o. If the job never started, it
-// removes only that lease's attempt. If the job succeeded, it removes all attempts with the same run id.
+// removeFinalAttempts updates d.FinalAttempts after lease l has ended with outcome o. If the job
+// never started, it removes only that lease's attempt. If the job succeeded, it removes all
+// attempts with the same run id.
 func (d *Document) removeFinalAttempts(l *Slot, o backends.Outcome) {
 	d.FinalAttempts = slices.DeleteFunc(d.FinalAttempts, func(a FinalAttempt) bool {
 		return (o == backends.NotStarted && a.hasSlot(l)) || (o == backends.Succeeded && a.RunID == l.RunID)
 	})
 }
 
-// finalAttemptRecord builds a run record for attempt n of a run id from d.FinalAttempts, or returns nil if it is not
-// listed. An attempt is listed only if it is the last one that --attempts allows, and is running or was interrupted.
+// finalAttemptRecord builds a run record for attempt n of a run id from d.FinalAttempts, or returns
+// nil if it is not listed. An attempt is listed only if it is the last one that --attempts allows,
+// and is running or was interrupted.
 func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	for _, a := range slices.Backward(d.FinalAttempts) {
 		if a.RunID == id && a.Attempt == n {
@@ -173,8 +180,9 @@ func (d *Document) finalAttemptRecord(id string, n int) *backends.Record {
 	return nil
 }
 
-// Unresolved returns the runs whose last permitted attempt was interrupted, newest first. It skips any entry of
-// d.FinalAttempts that has no state in d.Runs, so the caller must first load the missing states from the archive.
+// Unresolved returns the runs whose last permitted attempt was interrupted, newest first. It skips
+// any entry of d.FinalAttempts that has no state in d.Runs, so the caller must first load the
+// missing states from the archive.
 func (d *Document) Unresolved(at Moment) (runs []unresolved.Run) {
 	d.updateFinalAttempts(at)
 

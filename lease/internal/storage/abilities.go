@@ -7,9 +7,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Abilities holds the optional interfaces of a store. A field is nil if the store does not implement the interface.
-// Abilities keeps the interfaces rather than the values that they return, because those can change with each server
-// response.
+// Abilities holds the optional interfaces of a store. A field is nil if the store does not
+// implement the interface. Abilities keeps the interfaces rather than the values that they return,
+// because those can change with each server response.
 type Abilities struct {
 	Watcher  backends.Watcher  // if nil, waiters poll
 	Notifier backends.Notifier // if nil, waiters read the document after each change
@@ -31,21 +31,23 @@ type Abilities struct {
 	warner    warner
 }
 
-// expiring is implemented by stores such as Kafka, whose server deletes old documents automatically.
+// expiring is implemented by stores such as Kafka, whose server deletes old documents
+// automatically.
 type expiring interface {
-	// Retention returns how long the server keeps a document after it is written, or 0 if that is unlimited or unknown.
-	// bySize is true if a size limit can delete documents sooner. The values come from the last response; no request is
-	// sent.
+	// Retention returns how long the server keeps a document after it is written, or 0 if that is
+	// unlimited or unknown. bySize is true if a size limit can delete documents sooner. The values
+	// come from the last response; no request is sent.
 	Retention() (age time.Duration, bySize bool)
 
-	// RetentionRemedy returns instructions for configuring the server to keep documents for the given duration.
+	// RetentionRemedy returns instructions for configuring the server to keep documents for the
+	// given duration.
 	RetentionRemedy(age time.Duration) string
 }
 
 // versioner is implemented by stores that can return document versions without the contents.
 type versioner interface {
-	// Versions returns the current versions of the named documents, and the store's time. It returns
-	// errors.ErrUnsupported if the server lacks this feature or the user lacks permission.
+	// Versions returns the current versions of the named documents, and the store's time. It
+	// returns errors.ErrUnsupported if the server lacks this feature or the user lacks permission.
 	Versions(ctx context.Context, names ...string) (versions []string, now time.Time, err error)
 }
 
@@ -84,8 +86,8 @@ func (c *Client) ClockUncertainty() time.Duration {
 	return c.Can.uncertain.Blur()
 }
 
-// Warning returns a warning that accompanies each lease from this store, or "". For example, the Kubernetes store warns
-// if the user may have meant another cluster.
+// Warning returns a warning that accompanies each lease from this store, or "". For example, the
+// Kubernetes store warns if the user may have meant another cluster.
 func (c *Client) Warning() string {
 	if c.Can.warner == nil {
 		return ""

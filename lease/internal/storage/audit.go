@@ -12,8 +12,8 @@ import (
 // AuditLogName is the name of the document that records operator actions; see state.AuditLog.
 const AuditLogName = "p/acts"
 
-// AddAuditEntry appends the record `act` to the audit log. Entries are kept for at least the default retention period,
-// even if this job sets a shorter one, because all jobs share the log.
+// AddAuditEntry appends the record `act` to the audit log. Entries are kept for at least the
+// default retention period, even if this job sets a shorter one, because all jobs share the log.
 func (c *Client) AddAuditEntry(ctx context.Context, act backends.Record) error {
 	keep := backends.Keep{Age: max(c.Retention.Age, backends.DefaultKeep.Age)}
 	return c.ChangeAuditLog(ctx, func(acts state.AuditLog, at state.Moment) state.AuditLog { return acts.Add(act, keep, at) })

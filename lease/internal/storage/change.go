@@ -21,10 +21,11 @@ var errReadAgain = errors.New("the document must be read from the store again")
 // Decision modifies a key's document in memory, or returns an error to prevent the write.
 type Decision func(d *state.Document, at state.Moment) error
 
-// Change reads a key's document, applies decide, and writes the result with compare-and-swap. On a conflict it calls
-// decide again with the newer document, so only the last call takes effect.
+// Change reads a key's document, applies decide, and writes the result with compare-and-swap. On a
+// conflict it calls decide again with the newer document, so only the last call takes effect.
 //
-// If runID is set, the document passed to decide includes that run id's state, even if it was archived.
+// If runID is set, the document passed to decide includes that run id's state, even if it was
+// archived.
 func (c *Client) Change(ctx context.Context, key, runID string, decide Decision) error {
 	v, err := c.Read(ctx, key, runID)
 	if err != nil {
@@ -33,8 +34,9 @@ func (c *Client) Change(ctx context.Context, key, runID string, decide Decision)
 	return c.ChangeFrom(ctx, key, runID, v, decide)
 }
 
-// ChangeCached is like Change, but starts from the document that this process last wrote, so a renewal takes one round
-// trip. It is intended for leases that are already granted, and does not read the store-wide pause rules.
+// ChangeCached is like Change, but starts from the document that this process last wrote, so a
+// renewal takes one round trip. It is intended for leases that are already granted, and does not
+// read the store-wide pause rules.
 func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) error {
 	v, ok := c.useCached(key)
 	err := c.usable(ctx)
@@ -47,8 +49,9 @@ func (c *Client) ChangeCached(ctx context.Context, key string, decide Decision) 
 	return c.ChangeFrom(ctx, key, "", v, decide)
 }
 
-// ChangeNew is like Change, but skips the read if the key is predicted to be new. The prediction can be wrong, so
-// decide must tolerate being called with an empty document and then again with the real one.
+// ChangeNew is like Change, but skips the read if the key is predicted to be new. The prediction
+// can be wrong, so decide must tolerate being called with an empty document and then again with the
+// real one.
 func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decision) error {
 	v, likely := c.newKeys.predict(key)
 	if !likely || c.Can.creator == nil {
@@ -61,19 +64,22 @@ func (c *Client) ChangeNew(ctx context.Context, key, runID string, decide Decisi
 	return c.ChangeFrom(ctx, key, runID, v, decide)
 }
 
-// ChangeFrom is like Change, but starts from v, the result of an earlier read, which may be out of date.
+// ChangeFrom is like Change, but starts from v, the result of an earlier read, which may be out of
+// date.
 //
-// Writing is still safe, because the store rejects the write if the document has changed. ChangeFrom then retries with
-// the newer document that the store returns. It reads the store again in these cases:
+// Writing is still safe, because the store rejects the write if the document has changed.
+// ChangeFrom then retries with the newer document that the store returns. It reads the store again
+// in these cases:
 //
-//   - decide refused the request based on an old read. The blocking lease may since have been released, or a script may
-//     have renewed the caller's own lease.
-//   - The write conflicted and runID is set. The other writer may have moved that run id's state to the archive.
+//   - decide refused the request based on an old read. The blocking lease may since have been
+//     released, or a script may have renewed the caller's own lease.
+//   - The write conflicted and runID is set. The other writer may have moved that run id's state to
+//     the archive.
 //   - The write conflicted and v only assumed that the key was new; see ChangeNew.
 //
-// The store-wide pause rules in v may be out of date too. They are a separate document, but every change to them is
-// then also written to the documents of the affected keys. A write based on old rules therefore conflicts, and
-// ChangeFrom rereads the rules; see NeedsCurrentRules.
+// The store-wide pause rules in v may be out of date too. They are a separate document, but every
+// change to them is then also written to the documents of the affected keys. A write based on old
+// rules therefore conflicts, and ChangeFrom rereads the rules; see NeedsCurrentRules.
 func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, decide Decision) (err error) {
 	for try := 0; err == nil; try++ {
 		is, answer := c.attempt(ctx, key, runID, v, decide)
@@ -94,8 +100,8 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 	return err
 }
 
-// attempt calls decide once and tries to write the result. If another process wrote first, it returns ErrConflict and
-// the newer document.
+// attempt calls decide once and tries to write the result. If another process wrote first, it
+// returns ErrConflict and the newer document.
 func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide Decision) (is View, err error) {
 	began := v.sent // host time at or before the moment when the store's clock was read
 	if v.Stale {
@@ -127,9 +133,9 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 	is, err = c.writeKey(ctx, v, d, at)
 	c.updateCache(d, is, err == nil)
 
-	// The checks below can make the caller repeat a successful write, which is safe only when acquiring or renewing a
-	// lease. Skip them if this process holds no lease in d: a repeated release, for example, would fail because the
-	// lease no longer exists.
+	// The checks below can make the caller repeat a successful write, which is safe only when
+	// acquiring or renewing a lease. Skip them if this process holds no lease in d: a repeated
+	// release, for example, would fail because the lease no longer exists.
 	if err != nil || !c.hasLeaseIn(d) {
 		return is, err
 	}
@@ -138,8 +144,8 @@ func (c *Client) attempt(ctx context.Context, key, runID string, v View, decide 
 		return is, backends.ErrConflict // retry to give the lease a newer token
 	}
 	if c.Moment(is).Early.After(at.Late.Add(is.received - began + 100*time.Millisecond)) {
-		// The store's clock jumped forward after the lease's expiry was computed, so the lease would expire too early.
-		// Return ErrConflict to make the caller retry with the new time.
+		// The store's clock jumped forward after the lease's expiry was computed, so the lease
+		// would expire too early. Return ErrConflict to make the caller retry with the new time.
 		return is, backends.ErrConflict
 	}
 	return is, nil
@@ -161,8 +167,8 @@ func (c *Client) hasLeaseIn(d *state.Document) bool {
 	return c.Owns != nil && d.FindSlot(func(l *state.Slot) bool { return !l.Released && c.Owns(l.Owner) }) != nil
 }
 
-// updateCache caches the key's document if the write succeeded and this process holds a lease on the key, so that the
-// next change needs no read. Otherwise it removes the document from the cache.
+// updateCache caches the key's document if the write succeeded and this process holds a lease on
+// the key, so that the next change needs no read. Otherwise it removes the document from the cache.
 func (c *Client) updateCache(d *state.Document, v View, written bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -183,8 +189,8 @@ func (c *Client) Cached(key string) (v View, ok bool) {
 	return v, ok
 }
 
-// useCached returns the key's cached view to a caller that will modify the decoded document. The cache therefore drops
-// its reference to that document, and keeps the rest of the view.
+// useCached returns the key's cached view to a caller that will modify the decoded document. The
+// cache therefore drops its reference to that document, and keeps the rest of the view.
 func (c *Client) useCached(key string) (v View, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

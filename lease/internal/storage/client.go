@@ -19,12 +19,13 @@ type Client struct {
 	Settings  backends.Keep // the configured retention; a zero field means "not set"
 	Retention backends.Keep // Settings with the defaults applied
 
-	// BeforeRead is an optional hook that Ready calls before a read, to upgrade data left by an older version. It must
-	// be set before the first request.
+	// BeforeRead is an optional hook that Ready calls before a read, to upgrade data left by an
+	// older version. It must be set before the first request.
 	BeforeRead func(context.Context) error
 
-	// Owns reports whether owner is a run in this process. The Client caches a key only while such a run holds it. If
-	// Owns is nil, nothing is cached. Owns must be set before the first request, and must not call the Client.
+	// Owns reports whether owner is a run in this process. The Client caches a key only while such
+	// a run holds it. If Owns is nil, nothing is cached. Owns must be set before the first request,
+	// and must not call the Client.
 	Owns func(owner string) bool
 
 	closed atomic.Bool
@@ -43,15 +44,16 @@ func New(s backends.Store, o backends.Options) *Client {
 		cache: map[string]View{}}
 }
 
-// Shut makes all further reads fail, and reports whether this was the first call. It does not close c.Raw, because the
-// caller must first delete this process's queue entries.
+// Shut makes all further reads fail, and reports whether this was the first call. It does not close
+// c.Raw, because the caller must first delete this process's queue entries.
 func (c *Client) Shut() bool { return !c.closed.Swap(true) }
 
 // Name is the name of the store, for messages.
 func (c *Client) Name() string { return c.Raw.Name() }
 
-// Explain adds the operation and the store's name to err. It returns err unchanged if err is nil or is a refusal rather
-// than a store failure, for example because the key is held; see backends.Positive.
+// Explain adds the operation and the store's name to err. It returns err unchanged if err is nil or
+// is a refusal rather than a store failure, for example because the key is held; see
+// backends.Positive.
 func (c *Client) Explain(op string, err error) error {
 	if err == nil || backends.Positive(err) {
 		return err

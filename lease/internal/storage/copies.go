@@ -11,19 +11,20 @@ import (
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
-// minCopies is how many of the requested documents must be in the cache for the cache to be used. Validating cached
-// documents takes an extra request for their versions, so with fewer it is cheaper to fetch all the documents.
+// minCopies is how many of the requested documents must be in the cache for the cache to be used.
+// Validating cached documents takes an extra request for their versions, so with fewer it is
+// cheaper to fetch all the documents.
 const minCopies = 8
 
-// Copies is a document cache for readers that poll the same names. Versions are never reused, so a cached document is
-// current if its version matches the store's. The zero value is an empty cache.
+// Copies is a document cache for readers that poll the same names. Versions are never reused, so a
+// cached document is current if its version matches the store's. The zero value is an empty cache.
 type Copies struct {
 	mu     sync.Mutex
 	byName map[string]backends.Item
 }
 
-// KeepOnly evicts everything from the cache except the pause rules and the documents of the given keys. The keys must
-// be sorted.
+// KeepOnly evicts everything from the cache except the pause rules and the documents of the given
+// keys. The keys must be sorted.
 func (c *Copies) KeepOnly(keys []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +62,8 @@ func (c *Copies) put(items []backends.Item) {
 	}
 }
 
-// loadChanged is like Load, but fetches only the documents whose versions differ from the cached copies.
+// loadChanged is like Load, but fetches only the documents whose versions differ from the cached
+// copies.
 func (c *Client) loadChanged(ctx context.Context, copies *Copies, names []string) (View, error) {
 	items, found := copies.get(names)
 	if found < minCopies {

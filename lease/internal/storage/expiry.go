@@ -7,13 +7,14 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// minLifetime is how long a server must keep a document after its last write. Some servers, such as Kafka, delete old
-// documents, and could thereby lose completed run ids and indefinite pauses. On those servers, each run rewrites the
-// documents that it reads, so a week is enough for a daily job.
+// minLifetime is how long a server must keep a document after its last write. Some servers, such as
+// Kafka, delete old documents, and could thereby lose completed run ids and indefinite pauses. On
+// those servers, each run rewrites the documents that it reads, so a week is enough for a daily
+// job.
 const minLifetime = 7 * 24 * time.Hour
 
-// CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns a warning if the
-// server may delete the record of a completed run id too early.
+// CheckLeaseLasts returns an error if the server's retention is too short for the lease. It returns
+// a warning if the server may delete the record of a completed run id too early.
 func (c *Client) CheckLeaseLasts(r backends.Request) (warning string, err error) {
 	store := c.Can.expiring
 	if store == nil {
@@ -42,8 +43,8 @@ func (c *Client) CheckLeaseLasts(r backends.Request) (warning string, err error)
 	return fmt.Sprintf("%s %s %s", c.Name(), warning, store.RetentionRemedy(c.Retention.DoneAge)), nil
 }
 
-// CheckPauseLasts returns an error if the server deletes old documents too soon for pause p. The server must keep them
-// for the length of the pause or for minLifetime, whichever is shorter.
+// CheckPauseLasts returns an error if the server deletes old documents too soon for pause p. The
+// server must keep them for the length of the pause or for minLifetime, whichever is shorter.
 func (c *Client) CheckPauseLasts(p backends.Pause) error {
 	if p.For == 0 {
 		return c.requireLifetime("a pause without --for", minLifetime)

@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// List returns the names in a directory, in any order, using the caller's deadline. Use it only for small directories.
+// List returns the names in a directory, in any order, using the caller's deadline. Use it only for
+// small directories.
 func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 	if err := c.Ready(ctx); err != nil {
 		return nil, err
@@ -17,8 +18,9 @@ func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 	return c.Raw.List(ctx, directory)
 }
 
-// ListFrom returns, in sorted order, up to limit names in directory that come after the given name. It adds no timeout
-// to ctx. Unlike List, it does not call c.Ready, because the caller's preceding read has already done so.
+// ListFrom returns, in sorted order, up to limit names in directory that come after the given name.
+// It adds no timeout to ctx. Unlike List, it does not call c.Ready, because the caller's preceding
+// read has already done so.
 func (c *Client) ListFrom(ctx context.Context, directory, after string, limit int) ([]string, error) {
 	return backends.ListFrom(ctx, c.Raw, directory, after, limit)
 }
@@ -26,15 +28,15 @@ func (c *Client) ListFrom(ctx context.Context, directory, after string, limit in
 // ListSize is the number of names to request per batch when listing.
 const ListSize = 4096
 
-// Batches yields the names under prefix in sorted batches of at most size names. Each request must finish within
-// Timeouts.Request. If the store cannot paginate, the whole listing must finish in that time, so use Batches only for
-// small directories such as queues.
+// Batches yields the names under prefix in sorted batches of at most size names. Each request must
+// finish within Timeouts.Request. If the store cannot paginate, the whole listing must finish in
+// that time, so use Batches only for small directories such as queues.
 func (c *Client) Batches(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
 	return backends.Batches(ctx, c.Raw, prefix, size, c.Timeouts.Request)
 }
 
-// Scan is like Batches, for directories of any size. On a store without pagination, the listing may continue for up to
-// Timeouts.Listing while the store stays responsive.
+// Scan is like Batches, for directories of any size. On a store without pagination, the listing may
+// continue for up to Timeouts.Listing while the store stays responsive.
 func (c *Client) Scan(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
 	if c.Can.Pager != nil {
 		return c.Batches(ctx, prefix, size)
@@ -55,8 +57,9 @@ func (c *Client) Scan(ctx context.Context, prefix string, size int) iter.Seq2[[]
 	}
 }
 
-// listWhole returns the sorted names under prefix from a store without pagination. Such a listing can take many
-// requests, so it gets a long timeout, and is cancelled early if the store stops responding.
+// listWhole returns the sorted names under prefix from a store without pagination. Such a listing
+// can take many requests, so it gets a long timeout, and is cancelled early if the store stops
+// responding.
 func (c *Client) listWhole(ctx context.Context, prefix string) ([]string, error) {
 	listing, cancel := context.WithTimeout(ctx, c.Timeouts.Listing)
 	silence := make(chan error, 1)
@@ -77,8 +80,8 @@ func (c *Client) listWhole(ctx context.Context, prefix string) ([]string, error)
 	return names, err
 }
 
-// awaitSilence blocks until a periodic probe of the store fails, and returns that error. It returns nil if ctx ends
-// first.
+// awaitSilence blocks until a periodic probe of the store fails, and returns that error. It returns
+// nil if ctx ends first.
 func (c *Client) awaitSilence(ctx context.Context) error {
 	for backends.Sleep(ctx, c.Timeouts.Liveness) {
 		_, err := backends.Within(ctx, c.Timeouts.Request, c.Now)

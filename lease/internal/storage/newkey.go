@@ -11,20 +11,22 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// A program that uses a new key for every lock, such as one per order, gains nothing from reading each key first. After
-// consecutive new keys, the client assumes that the next key is also new, and writes without reading.
+// A program that uses a new key for every lock, such as one per order, gains nothing from reading
+// each key first. After consecutive new keys, the client assumes that the next key is also new, and
+// writes without reading.
 //
-// The read would also have returned the store's time, the store-wide pause rules and the minimum for new fencing
-// tokens. The client estimates the time from a recent response, and reuses the rules and the minimum, which share one
-// document.
+// The read would also have returned the store's time, the store-wide pause rules and the minimum
+// for new fencing tokens. The client estimates the time from a recent response, and reuses the
+// rules and the minimum, which share one document.
 //
-// The write succeeds only if that document is unchanged and the key does not exist. If either condition fails, or the
-// lease would be refused, the client falls back to a normal read.
+// The write succeeds only if that document is unchanged and the key does not exist. If either
+// condition fails, or the lease would be refused, the client falls back to a normal read.
 
 // clockFreshFor is how long the store's time may be extrapolated from one response.
 const clockFreshFor = time.Second
 
-// newKeyPredictor uses recent reads to predict whether the next key will be new, so that reading it can be skipped.
+// newKeyPredictor uses recent reads to predict whether the next key will be new, so that reading it
+// can be skipped.
 type newKeyPredictor struct {
 	mu     sync.Mutex
 	key    string // the last key read, if it was new
@@ -33,8 +35,9 @@ type newKeyPredictor struct {
 	unable bool   // true if the store does not support the conditional create
 }
 
-// note records whether a read found that key does not exist yet, in order to predict whether the next key will be new.
-// v must contain the result of reading the key's document and the pause rules.
+// note records whether a read found that key does not exist yet, in order to predict whether the
+// next key will be new. v must contain the result of reading the key's document and the pause
+// rules.
 func (p *newKeyPredictor) note(key string, v View) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,8 +51,8 @@ func (p *newKeyPredictor) note(key string, v View) {
 	p.key, p.last = key, v
 }
 
-// predict reports whether key is likely to be new, so that reading it can be skipped. It also returns a View that
-// simulates a read in which the key was not found.
+// predict reports whether key is likely to be new, so that reading it can be skipped. It also
+// returns a View that simulates a read in which the key was not found.
 func (p *newKeyPredictor) predict(key string) (View, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,8 +64,9 @@ func (p *newKeyPredictor) predict(key string) (View, bool) {
 	return v, p.streak && !p.unable && boottime.Now()-v.sent < clockFreshFor
 }
 
-// learn records the store's response (`is` and err) to a write that assumed a key was new instead of reading it first.
-// The predictor uses the response to decide whether to skip the read for the next key.
+// learn records the store's response (`is` and err) to a write that assumed a key was new instead
+// of reading it first. The predictor uses the response to decide whether to skip the read for the
+// next key.
 func (p *newKeyPredictor) learn(is View, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -75,8 +79,9 @@ func (p *newKeyPredictor) learn(is View, err error) {
 
 // write stores d as the document of a key that is assumed to be new. v must come from predict.
 //
-// The returned View keeps a pointer to d, which saves decoding the document when the lease is released. No copy is
-// needed, because the caller's only remaining use of d is cleanup, which does nothing for a new key.
+// The returned View keeps a pointer to d, which saves decoding the document when the lease is
+// released. No copy is needed, because the caller's only remaining use of d is cleanup, which does
+// nothing for a new key.
 func (p *newKeyPredictor) write(ctx context.Context, store backends.Creator, v View, d *state.Document, at state.Moment) (View, error) {
 	data := d.Encode(at)
 

@@ -8,14 +8,15 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// A run's output is stored in a separate document, because in the key's document it would be rewritten at every lease
-// renewal. The run's record contains only the output document's name.
+// A run's output is stored in a separate document, because in the key's document it would be
+// rewritten at every lease renewal. The run's record contains only the output document's name.
 
 // MaxOutputs is the number of saved outputs kept per key. Outputs are by far the largest documents.
 const MaxOutputs = 20
 
-// SaveOutput stores a run's output, ignoring errors. It is called after the lease is released, so that it does not
-// delay the next run. The output is quoted so that arbitrary bytes are valid text in every store.
+// SaveOutput stores a run's output, ignoring errors. It is called after the lease is released, so
+// that it does not delay the next run. The output is quoted so that arbitrary bytes are valid text
+// in every store.
 func (c *Client) SaveOutput(ctx context.Context, r backends.Record, output string) {
 	if output == "" {
 		return

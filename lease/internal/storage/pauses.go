@@ -9,7 +9,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
-// ChangePauseRules applies decide to the store-wide pause rules and writes the result, retrying on conflict.
+// ChangePauseRules applies decide to the store-wide pause rules and writes the result, retrying on
+// conflict.
 func (c *Client) ChangePauseRules(ctx context.Context, decide func(*state.PauseRules, state.Moment) error) error {
 	v, err := c.Load(ctx, PauseRulesName)
 	if err != nil {

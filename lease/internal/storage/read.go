@@ -23,8 +23,9 @@ type View struct {
 	Stale          bool            // true if the view is reused from an earlier operation and may be out of date
 }
 
-// Moment returns the store's time for v. If v is reused from an earlier operation, Moment adds the time that has passed
-// since then, counting from the response for the lower bound and from the request for the upper bound.
+// Moment returns the store's time for v. If v is reused from an earlier operation, Moment adds the
+// time that has passed since then, counting from the response for the lower bound and from the
+// request for the upper bound.
 func (c *Client) Moment(v View) state.Moment {
 	early, late := v.Now, v.Now
 	if v.Stale {
@@ -52,7 +53,8 @@ func (c *Client) Now(ctx context.Context) (time.Time, error) {
 // MaxLoad is the maximum number of documents loaded in one request.
 const MaxLoad = 256
 
-// Load reads the named documents, using the caller's deadline. The view's time comes from the first response.
+// Load reads the named documents, using the caller's deadline. The view's time comes from the first
+// response.
 func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) {
 	if err := c.Ready(ctx); err != nil {
 		return v, err
@@ -74,22 +76,22 @@ func (c *Client) Load(ctx context.Context, names ...string) (v View, err error) 
 // Timed returns a Reader that applies Timeouts.Request to each request.
 func (c *Client) Timed() Reader { return c.Reader(MaxLoad, c.Timeouts.Request) }
 
-// Reader returns a Reader that loads up to batch documents per request. If timeout is 0, only the caller's deadline
-// applies.
+// Reader returns a Reader that loads up to batch documents per request. If timeout is 0, only the
+// caller's deadline applies.
 func (c *Client) Reader(batch int, timeout time.Duration) Reader {
 	return Reader{c: c, batch: batch, timeout: timeout}
 }
 
-// Read loads a key's document, the archive documents for runID if it is set, any extra documents, and the store-wide
-// pause rules.
+// Read loads a key's document, the archive documents for runID if it is set, any extra documents,
+// and the store-wide pause rules.
 //
-// The key's document must be read before the archive, so it is requested first. Cleanup copies a run id's state to the
-// archive and then removes it from the key's document. If the archive were read first, both steps could happen between
-// the two reads, and neither read would find the state.
+// The key's document must be read before the archive, so it is requested first. Cleanup copies a
+// run id's state to the archive and then removes it from the key's document. If the archive were
+// read first, both steps could happen between the two reads, and neither read would find the state.
 //
-// Which archive documents are needed depends on the store's time and the key's retention, which are known only from the
-// response. To save a round trip, Read guesses from the host's clock, and repeats the whole request if the guess left
-// out a document.
+// Which archive documents are needed depends on the store's time and the key's retention, which are
+// known only from the response. To save a round trip, Read guesses from the host's clock, and
+// repeats the whole request if the guess left out a document.
 func (c *Client) Read(ctx context.Context, key, runID string, extra ...string) (View, error) {
 	v, err := c.read(ctx, key, runID, append(slices.Clip(extra), PauseRulesName)...)
 	if err == nil {
@@ -136,8 +138,8 @@ func (c *Client) read(ctx context.Context, key, runID string, extra ...string) (
 	}
 }
 
-// doneAgeOf returns the retention period of run ids (DoneAge) from an encoded document. If the document is invalid,
-// doneAgeOf returns 0 and leaves the error to a later call of Decode.
+// doneAgeOf returns the retention period of run ids (DoneAge) from an encoded document. If the
+// document is invalid, doneAgeOf returns 0 and leaves the error to a later call of Decode.
 func doneAgeOf(data []byte) time.Duration {
 	d, err := state.Decode("", data)
 	if err != nil {
@@ -146,7 +148,8 @@ func doneAgeOf(data []byte) time.Duration {
 	return d.DoneAge
 }
 
-// Decode parses the key's document in v, and adds the store-wide pause rules and any archived state of runID.
+// Decode parses the key's document in v, and adds the store-wide pause rules and any archived state
+// of runID.
 func (c *Client) Decode(key, runID string, v View, at state.Moment) (*state.Document, error) {
 	if v.decoded != nil {
 		return v.decoded, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
-// Reader loads and lists documents with a timeout per request. It is for work that has no overall deadline, such as
-// reports and pruning.
+// Reader loads and lists documents with a timeout per request. It is for work that has no overall
+// deadline, such as reports and pruning.
 type Reader struct {
 	c       *Client
 	batch   int           // maximum number of documents per request
@@ -17,8 +17,8 @@ type Reader struct {
 	copies  *Copies       // document cache; nil disables caching
 }
 
-// WithCopies returns a Reader that uses the given cache, and fetches only the documents that have changed. Nothing is
-// cached if `copies` is nil or the store does not support version checks.
+// WithCopies returns a Reader that uses the given cache, and fetches only the documents that have
+// changed. Nothing is cached if `copies` is nil or the store does not support version checks.
 func (r Reader) WithCopies(copies *Copies) Reader {
 	if r.c.Can.versioner != nil {
 		r.copies = copies
@@ -60,8 +60,8 @@ func (r Reader) loadBatch(ctx context.Context, names []string) (View, error) {
 	return r.c.loadChanged(ctx, r.copies, names)
 }
 
-// Page returns up to limit names under prefix that sort after the given name, in order, and reports whether more may
-// follow. A store without pagination returns all such names.
+// Page returns up to limit names under prefix that sort after the given name, in order, and reports
+// whether more may follow. A store without pagination returns all such names.
 func (r Reader) Page(ctx context.Context, prefix, after string, limit int) (names []string, more bool, err error) {
 	if err := r.c.Ready(ctx); err != nil {
 		return nil, false, err
@@ -79,8 +79,8 @@ func (r Reader) Page(ctx context.Context, prefix, after string, limit int) (name
 	return names, len(names) == limit, err
 }
 
-// AllPages follows a paginated listing to its end. It returns, in order, all names under prefix that sort later than
-// `after`.
+// AllPages follows a paginated listing to its end. It returns, in order, all names under prefix
+// that sort later than `after`.
 func (r Reader) AllPages(ctx context.Context, prefix, after string) (all []string, err error) {
 	const pageSize = 1000
 

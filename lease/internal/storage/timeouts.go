@@ -7,11 +7,12 @@ import (
 
 // Timeouts holds the time limits for store requests.
 //
-// Long operations, such as waiting, reporting, cleanup and migration, have no overall limit. Instead, Request limits
-// each of their requests. Optional work, mostly done while a run exits, has its own short limits.
+// Long operations, such as waiting, reporting, cleanup and migration, have no overall limit.
+// Instead, Request limits each of their requests. Optional work, mostly done while a run exits, has
+// its own short limits.
 //
-// These limits do not apply to acquiring, renewing or releasing a lease. The holder derives those deadlines from the
-// lease.
+// These limits do not apply to acquiring, renewing or releasing a lease. The holder derives those
+// deadlines from the lease.
 type Timeouts struct {
 	Request   time.Duration // one request or document update; set by --backend-timeout
 	Listing   time.Duration // a full, unpaginated directory listing, which could hang if a response is lost
@@ -47,9 +48,9 @@ func timeoutsFor(request time.Duration) Timeouts {
 // lingerTime is how long a request may continue after cancellation: about one slow round trip.
 const lingerTime = 300 * time.Millisecond
 
-// Lingering returns a context that lets a write continue for lingerTime after ctx is cancelled, but not past ctx's
-// deadline. Interrupting the write would break the connection. The store might still apply the write, and after SIGTERM
-// there is no time to reconnect and undo it.
+// Lingering returns a context that lets a write continue for lingerTime after ctx is cancelled, but
+// not past ctx's deadline. Interrupting the write would break the connection. The store might still
+// apply the write, and after SIGTERM there is no time to reconnect and undo it.
 func Lingering(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx.Err() != nil {
 		return ctx, func() {}

@@ -17,8 +17,8 @@ var errNoWrites = &backends.Error{
 	Remedy: "check whether a policy, lock or quota on the store blocks writes",
 }
 
-// Write performs a compare-and-swap. If the store repeatedly reports a conflict although the version is unchanged, it
-// is rejecting writes, and Write returns errNoWrites.
+// Write performs a compare-and-swap. If the store repeatedly reports a conflict although the
+// version is unchanged, it is rejecting writes, and Write returns errNoWrites.
 func (c *Client) Write(ctx context.Context, name, version string, data []byte) (View, error) {
 	back := backends.Backoff{First: 20 * time.Millisecond, Most: time.Second}
 
@@ -36,7 +36,8 @@ func (c *Client) Write(ctx context.Context, name, version string, data []byte) (
 	}
 }
 
-// Create writes a document unless it already exists, and returns the stored contents in either case.
+// Create writes a document unless it already exists, and returns the stored contents in either
+// case.
 func (c *Client) Create(ctx context.Context, name string, data []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Request)
 	defer cancel()
@@ -48,7 +49,8 @@ func (c *Client) Create(ctx context.Context, name string, data []byte) ([]byte, 
 	return data, err
 }
 
-// Replace overwrites a document, or returns ErrConflict if the document has changed since it was read.
+// Replace overwrites a document, or returns ErrConflict if the document has changed since it was
+// read.
 func (c *Client) Replace(ctx context.Context, it backends.Item, data []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Request)
 	defer cancel()
@@ -57,7 +59,8 @@ func (c *Client) Replace(ctx context.Context, it backends.Item, data []byte) err
 	return err
 }
 
-// Edit applies f to the named document and writes the result, retrying on conflict. For a key's document, use Change.
+// Edit applies f to the named document and writes the result, retrying on conflict. For a key's
+// document, use Change.
 func (c *Client) Edit(ctx context.Context, name string, f func(backends.Item) ([]byte, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Request)
 	defer cancel()
@@ -96,8 +99,8 @@ func (c *Client) DeleteAll(ctx context.Context, names ...string) error {
 	return nil
 }
 
-// Remove deletes a document, or returns ErrConflict if the document has changed since it was read. It returns
-// errors.ErrUnsupported if the store has no conditional delete.
+// Remove deletes a document, or returns ErrConflict if the document has changed since it was read.
+// It returns errors.ErrUnsupported if the store has no conditional delete.
 func (c *Client) Remove(ctx context.Context, it backends.Item) error {
 	if c.Can.Remover == nil {
 		return errors.ErrUnsupported
@@ -108,8 +111,8 @@ func (c *Client) Remove(ctx context.Context, it backends.Item) error {
 	return c.Can.Remover.Remove(ctx, it.Name, it.Version)
 }
 
-// DeleteSome deletes at most MaxDelete of the named documents, to limit the work done by one run. It chooses them at
-// random, so that concurrent runs do not all delete the same ones.
+// DeleteSome deletes at most MaxDelete of the named documents, to limit the work done by one run.
+// It chooses them at random, so that concurrent runs do not all delete the same ones.
 func (c *Client) DeleteSome(ctx context.Context, names []string) {
 	jitter.Shuffle(names)
 	if names = names[:min(len(names), MaxDelete)]; len(names) > 0 {
@@ -117,12 +120,12 @@ func (c *Client) DeleteSome(ctx context.Context, names []string) {
 	}
 }
 
-// IsTombstone reports whether a document was emptied in preparation for deletion. A tombstone must not be overwritten,
-// because an unconditional delete may already be in flight.
+// IsTombstone reports whether a document was emptied in preparation for deletion. A tombstone must
+// not be overwritten, because an unconditional delete may already be in flight.
 func IsTombstone(it backends.Item) bool { return it.Version != "" && len(it.Data) == 0 }
 
-// IgnoreConflict returns nil if err is ErrConflict, and err otherwise. Use it for writes that a concurrent change makes
-// unnecessary.
+// IgnoreConflict returns nil if err is ErrConflict, and err otherwise. Use it for writes that a
+// concurrent change makes unnecessary.
 func IgnoreConflict(err error) error {
 	if errors.Is(err, backends.ErrConflict) {
 		return nil

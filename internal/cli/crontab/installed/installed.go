@@ -1,4 +1,5 @@
-// Package installed reads and replaces the crontabs of this host, and starts a command as cron would.
+// Package installed reads and replaces the crontabs of this host, and starts a command as cron
+// would.
 package installed
 
 import (

@@ -166,7 +166,8 @@ func (c Cron) trusts(etc, link, file os.FileInfo) bool {
 	return ownerOf(file) == ownerOf(etc) && ownerOf(link) == ownerOf(etc) && file.Mode()&forbidden == 0
 }
 
-// rejectsHardLinks reports whether the file has several hard links and this is Debian's cron, which ignores such a file.
+// rejectsHardLinks reports whether the file has several hard links and this is Debian's cron, which
+// ignores such a file.
 func (c Cron) rejectsHardLinks(file os.FileInfo) bool {
 	return c.Kind == crontab.Vixie && c.OS == "linux" && file.Sys().(*syscall.Stat_t).Nlink > 1
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// startNameServer serves the A records of testserver.HostName on UDP port 53 of ip. It calls drop for each query, and sends
-// no response if drop returns true.
+// startNameServer serves the A records of testserver.HostName on UDP port 53 of ip. It calls drop
+// for each query, and sends no response if drop returns true.
 func startNameServer(t testserver.TB, ip netip.Addr, records func() []netip.Addr, drop func(dnsmessage.Type) bool) {
 	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 53)))
 	if err != nil {

@@ -29,7 +29,8 @@ var networkFaults = []fault{
 	}, withRecipe(plainStart, plainEnd)},
 
 	{"unreachable first address", func(s *scenario) event {
-		// Connections that precede the fault must use address 1, even if the client shuffles addresses.
+		// Connections that precede the fault must use address 1, even if the client shuffles
+		// addresses.
 		s.faulty.resolveTo(1)
 		return event{begin: func() {
 			s.dependsOnAddressOrder = s.faulty.nameServers == 0 // no process has connected yet
@@ -89,7 +90,8 @@ func initThrough(r *route) {
 	r.host.await("lockrun init succeeds", func() bool { return r.spawn("init", "lockrun init --backend-timeout 30s").wait() == 0 })
 }
 
-// playScenarios runs each fault at each of its moments, concurrently, and then calls verify for the scenario.
+// playScenarios runs each fault at each of its moments, concurrently, and then calls verify for the
+// scenario.
 func playScenarios(parent *host, faults []fault, verify func(*scenario)) {
 	wanted, err := regexp.Compile(*scenarios)
 	parent.must(err)

@@ -15,10 +15,12 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// route is a network path from some lockrun processes to the store. Each route has its own name servers, firewall table and
-// /24 subnet of loopback, so that a fault on one route affects no other.
+// route is a network path from some lockrun processes to the store. Each route has its own name
+// servers, firewall table and /24 subnet of loopback, so that a fault on one route affects no
+// other.
 //
-// The store's name resolves to addresses 1 to 3 of the subnet, which the firewall forwards to 127.0.0.1.
+// The store's name resolves to addresses 1 to 3 of the subnet, which the firewall forwards to
+// 127.0.0.1.
 type route struct {
 	host        *host
 	id          int32
@@ -32,8 +34,8 @@ type route struct {
 
 var routes atomic.Int32
 
-// firewall serialises the calls of nft. nft rereads the rule set whenever another process changes it, so dozens of concurrent
-// calls would keep restarting each other for minutes.
+// firewall serialises the calls of nft. nft rereads the rule set whenever another process changes
+// it, so dozens of concurrent calls would keep restarting each other for minutes.
 var firewall sync.Mutex
 
 // routeRules marks each new connection, so that dropConnections can match it.
@@ -102,12 +104,14 @@ func (r *route) resolveTo(numbers ...byte) {
 	r.records.Store(&addresses)
 }
 
-// dropAddress discards all packets from and to one address of the store, as if its machine had lost power.
+// dropAddress discards all packets from and to one address of the store, as if its machine had lost
+// power.
 func (r *route) dropAddress(n byte) {
 	r.nft(fmt.Sprintf("add rule TABLE faults ct original ip daddr %s counter drop", r.address(n)))
 }
 
-// dropConnections discards all packets after the TCP handshake. This includes new connections, until spareNewConnections.
+// dropConnections discards all packets after the TCP handshake. This includes new connections,
+// until spareNewConnections.
 func (r *route) dropConnections() {
 	r.nft("add rule TABLE faults ct mark MARK tcp flags & syn == 0 counter drop")
 }

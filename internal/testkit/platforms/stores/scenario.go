@@ -66,7 +66,8 @@ func (s *scenario) prepare(t testserver.TB, parent *host) {
 	s.write(s.key, jobScript)
 }
 
-// recipe converts a daily job that is due now, using the README's command, and returns what cron would run.
+// recipe converts a daily job that is due now, using the README's command, and returns what cron
+// would run.
 func (s *scenario) recipe() string {
 	readme, err := os.ReadFile("README.md")
 	s.must(err)
@@ -106,7 +107,8 @@ func (s *scenario) atTick() {
 	s.wantTickDone(line, finished)
 }
 
-// whileWaiting interrupts the holder after the fault, so the job only completes if the standby still reaches the store.
+// whileWaiting interrupts the holder after the fault, so the job only completes if the standby
+// still reaches the store.
 func (s *scenario) whileWaiting() {
 	line := s.recipe()
 	holder := s.startJob(s.healthy, line)

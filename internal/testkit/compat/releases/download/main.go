@@ -1,4 +1,5 @@
-// Download fetches the modules of lockrun's releases and builds them, so that the tests need no network.
+// Download fetches the modules of lockrun's releases and builds them, so that the tests need no
+// network.
 package main
 
 import (

@@ -44,6 +44,10 @@ const nowAnAlias = "- ./backends/objects.Store: changed from Store to " + module
 // type is internal, so no other module could name or construct it.
 var takesAnInternalType = regexp.MustCompile(`^- \./backends/backendtest\.(Reconnects|RunNetwork|NoticeSuffices|SparesConnections): changed from .*/internal/testserver\.Proxy`)
 
+// inLockSettings matches the fields of the unexported parameter of lock.Option. No other module can
+// name that type, and therefore none can write an Option that uses the fields.
+var inLockSettings = regexp.MustCompile(`^- \./lock\.settings\.`)
+
 func TestAMovedType(t *testing.T) {
 	t.Parallel()
 	_ = objects.Store{HTTP: backends.HTTP{}}
@@ -104,7 +108,8 @@ func TestGoAPI(t *testing.T) {
 
 		changes := output(t, "../../..", apidiff, "-m", "-incompatible", released, today)
 		for change := range strings.Lines(changes) {
-			unusable := inPrograms.MatchString(change) || inHarness.MatchString(change) || takesAnInternalType.MatchString(change)
+			unusable := inPrograms.MatchString(change) || inHarness.MatchString(change) ||
+				takesAnInternalType.MatchString(change) || inLockSettings.MatchString(change)
 			listed := r == oldest && lostSinceOldest.MatchString(change)
 			if !unusable && !listed && strings.TrimSpace(change) != nowAnAlias {
 				t.Errorf("since %s: %s", r.Commit, change)

@@ -12,8 +12,8 @@ const ttl = 10 * time.Second
 
 // tool is a locking program whose server, if any, is running.
 type tool struct {
-	wrap   wrapper // waits for the lock, then runs a job
-	server server  // nil if the tool has no server
+	wrap   wrapper           // waits for the lock, then runs a job
+	server testserver.Server // nil if the tool has no server
 }
 
 type peer struct {

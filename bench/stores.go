@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/etcd"
@@ -36,75 +35,36 @@ func flock(t tb) wrapper {
 	return wrapper{"flock", filepath.Join(tempDir(t), key)}
 }
 
-type server interface {
-	Freeze()
-	Thaw()
+// storeKinds maps the names in the printed tables to the kinds of testserver.StartStore.
+var storeKinds = map[string]string{
+	"Redis":                "redis",
+	"Redis Sentinel":       "redis-sentinel",
+	"Redis Cluster":        "redis-cluster",
+	"Redis quorum":         "redis-quorum",
+	"PostgreSQL":           "postgres",
+	"MariaDB":              "mariadb",
+	"MySQL":                "mysql",
+	"etcd":                 "etcd",
+	"ZooKeeper":            "zookeeper",
+	"Kafka":                "kafka",
+	"NATS":                 "nats",
+	"Kubernetes":           "kubernetes",
+	"Firestore":            "firestore",
+	"DynamoDB":             "dynamodb",
+	"S3":                   "s3",
+	"Google Cloud Storage": "gs",
+	"Azure Blob Storage":   "azblob",
 }
 
 // startStore starts an empty store. s is nil unless the store consists of exactly one server.
-func startStore(t tb, name string) (url string, s server) {
-	switch name {
-	case "SQLite":
+func startStore(t tb, name string) (url string, s testserver.Server) {
+	if name == "SQLite" {
 		return "sqlite://" + filepath.Join(tempDir(t), "lockrun.db"), nil
-	case "Redis":
-		s := testserver.StartRedis(t, testserver.RedisConfig{})
-		return s.URL(), s
-	case "Redis Sentinel":
-		return testserver.StartSentinels(t, testserver.SentinelConfig{}).URL(), nil
-	case "Redis Cluster":
-		return testserver.StartCluster(t, testserver.RedisConfig{}).URL(), nil
-	case "Redis quorum":
-		return testserver.StartQuorum(t, 3, testserver.RedisConfig{}).URL(), nil
-	case "PostgreSQL":
-		s := testserver.StartPostgres(t, testserver.PostgresConfig{})
-		return s.URL(), s
-	case "MariaDB":
-		s := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
-		return s.URL(), s
-	case "MySQL":
-		s := testserver.StartMySQL(t, testserver.MariaDBConfig{})
-		return s.URL(), s
-	case "etcd":
-		s := testserver.StartEtcd(t)
-		return etcdURL(s), s
-	case "ZooKeeper":
-		s := testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{})
-		return s.URL("/bench"), s
-	case "Kafka":
-		s := testserver.StartKafka(t, testserver.KafkaConfig{})
-		return s.URL("bench"), s
-	case "NATS":
-		s := testserver.StartNATS(t)
-		return "nats://" + s.Addr() + "/bench", s
-	case "Kubernetes":
-		s := testserver.StartKubernetes(t)
-		os.Setenv("KUBECONFIG", s.Admin())
-		return "kubernetes://default", s
-	case "Firestore":
-		s := testserver.StartFirestore(t)
-		return s.URL("bench"), s
 	}
 
-	return startEmulator(t, emulated[name])
-}
-
-// emulated holds the URL templates of the cloud stores that startEmulator supports.
-var emulated = map[string]string{
-	"DynamoDB":             "dynamodb://bench?endpoint=http://$ADDR",
-	"S3":                   "s3://bench?endpoint=http://$ADDR",
-	"Google Cloud Storage": "gs://bench?endpoint=http://$ADDR",
-	"Azure Blob Storage":   "azblob://devstoreaccount1/bench?endpoint=http://$ADDR/devstoreaccount1",
-}
-
-func startEmulator(t tb, url string) (string, server) {
-	os.Setenv("AWS_ACCESS_KEY_ID", "id")
-	os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-	os.Setenv("AZURE_STORAGE_KEY", testserver.AzureKey)
-
-	scheme, _, _ := strings.Cut(url, ":")
-	s := testserver.StartCloud(t, scheme)
-
-	return strings.Replace(url, "$ADDR", s.Addr(), 1), s
+	store := testserver.StartStore(t, storeKinds[name], "bench")
+	store.Setenv()
+	return store.URL, store.Server
 }
 
 var credentialPattern = regexp.MustCompile(`^(AWS_|AZURE_|IDENTITY_|GCE_|CLOUDSDK_|KUBECONFIG=)`)

@@ -287,8 +287,16 @@ func (d *document) password() string {
 	return file
 }
 
+// startStore starts a store with the default configuration, and adds the variables that it needs to
+// the document's environment.
+func (d *document) startStore(kind string) testserver.Store {
+	s := testserver.StartStore(d.t, kind, "lockrun")
+	d.env = append(d.env, s.Env...)
+	return s
+}
+
 func (d *document) readme() {
-	redis := testserver.StartRedis(d.t, testserver.RedisConfig{}).URL()
+	redis := d.startStore("redis").URL
 	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
 	write(d.t, d.home("installed"), []byte("0 2 * * * ./job\n"), 0o600)
 
@@ -317,7 +325,7 @@ func (d *document) failures() {
 func (d *document) sqlite() { d.runReplacing("/srv/jobs/", d.dir+"/") }
 
 func (d *document) redis() {
-	d.runReplacing("redis://redis.example:6379", testserver.StartRedis(d.t, testserver.RedisConfig{}).URL())
+	d.runReplacing("redis://redis.example:6379", d.startStore("redis").URL)
 }
 
 func (d *document) severalStores() {
@@ -350,31 +358,29 @@ func (d *document) stores() {
 }
 
 func (d *document) etcd() {
-	d.runReplacing("etcd://e1:2379,e2:2379,e3:2379/", "etcd://"+testserver.StartEtcd(d.t).Addr()+"/")
+	d.runReplacing("etcd://e1:2379,e2:2379,e3:2379/", "etcd://"+d.startStore("etcd").Server.Addr()+"/")
 }
 
 func (d *document) kubernetes() {
-	k := testserver.StartKubernetes(d.t)
-	d.env = append(d.env, "KUBERNETES_SERVICE_HOST=", "KUBECONFIG="+k.Admin())
+	d.startStore("kubernetes")
 	d.runReplacing("examples/kubernetes/", filepath.Join(repo, "examples/kubernetes")+"/")
 }
 
 func (d *document) nats() {
-	d.runReplacing("nats://n1:4222,n2:4222,n3:4222/", "nats://"+testserver.StartNATS(d.t).Addr()+"/")
+	d.runReplacing("nats://n1:4222,n2:4222,n3:4222/", "nats://"+d.startStore("nats").Server.Addr()+"/")
 }
 
 func (d *document) zookeeper() {
-	z := testserver.StartZooKeeper(d.t, testserver.ZooKeeperConfig{})
-	d.runReplacing("zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun", z.URL("/lockrun"))
+	d.runReplacing("zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun", d.startStore("zookeeper").URL)
 }
 
 func (d *document) kafka() {
-	k := testserver.StartKafka(d.t, testserver.KafkaConfig{})
-	d.runReplacing("kafka://kafka1:9092,kafka2:9092,kafka3:9092/lockrun", k.URL("lockrun"))
+	d.runReplacing("kafka://kafka1:9092,kafka2:9092,kafka3:9092/lockrun", d.startStore("kafka").URL)
 }
 
 func (d *document) firestore() {
-	d.env = append(d.env, "FIRESTORE_EMULATOR_HOST="+testserver.StartFirestore(d.t).Addr())
+	emulator := d.startStore("firestore").Server
+	d.env = append(d.env, "FIRESTORE_EMULATOR_HOST="+emulator.Addr())
 	d.run()
 }
 
@@ -382,8 +388,7 @@ func (d *document) objects() { d.aws("s3", "eu-west-1") }
 func (d *document) dynamo()  { d.aws("dynamodb", "eu-west-1") }
 
 func (d *document) aws(scheme, region string) {
-	server := testserver.StartCloud(d.t, scheme)
-	d.env = append(d.env, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret")
+	server := d.startStore(scheme).Server
 	d.runReplacing("?region="+region, "?region="+region+"&endpoint=http://"+server.Addr())
 }
 

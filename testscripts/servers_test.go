@@ -13,58 +13,57 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// server is a real store server into which a test can inject faults.
-type server interface {
-	Addr() string
-	Restart()
-	RestartEmpty()
-	Freeze()
-	Thaw()
-	Kill()
-}
-
 // password is the password of every server that requires one. No output may contain it.
 const password = "hunter2horse"
 
 // store is a server behind a proxy, with the URL and environment that lockrun needs to use it.
 type store struct {
-	server
+	testserver.Server
 	proxy    *testserver.Proxy
 	url      string
 	env      []string
 	volatile bool // an emulator that loses its data on restart
 }
 
-func behindProxy(t *testing.T, url string, s server) *store {
+func behindProxy(t *testing.T, url string, s testserver.Server) *store {
 	p := testserver.StartProxy(t, s.Addr())
-	return &store{server: s, proxy: p, url: strings.Replace(url, "ADDR", p.Addr(), 1)}
+	return &store{Server: s, proxy: p, url: strings.Replace(url, "ADDR", p.Addr(), 1)}
 }
 
-func cloud(url string) func(t *testing.T) *store {
+// defaultStore returns a function that starts a store with the default configuration behind a
+// proxy.
+func defaultStore(kind, name string) func(t *testing.T) *store {
 	return func(t *testing.T) *store {
-		scheme, _, _ := strings.Cut(url, ":")
-		s := behindProxy(t, url, testserver.StartCloud(t, scheme))
-		s.env = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=" + password, "AZURE_STORAGE_KEY=" + testserver.AzureKey}
+		direct := testserver.StartStore(t, kind, name)
+		s := behindProxy(t, strings.Replace(direct.URL, direct.Server.Addr(), "ADDR", 1), direct.Server)
+		s.env = direct.Env
+		return s
+	}
+}
+
+func cloud(kind string) func(t *testing.T) *store {
+	return func(t *testing.T) *store {
+		s := defaultStore(kind, "locks")(t)
+		s.env = append(s.env, "AWS_SECRET_ACCESS_KEY="+password) // overrides the default secret
 		s.volatile = true
 		return s
 	}
 }
 
 var stores = map[string]func(t *testing.T) *store{
-	"azblob":   cloud("azblob://devstoreaccount1/locks?endpoint=http://ADDR/devstoreaccount1"),
-	"dynamodb": cloud("dynamodb://locks?endpoint=http://ADDR"),
-	"gs":       cloud("gs://locks?endpoint=http://ADDR"),
-	"s3":       cloud("s3://locks?endpoint=http://ADDR"),
-	"etcd":     func(t *testing.T) *store { return behindProxy(t, "etcd://ADDR", testserver.StartEtcd(t)) },
-	"nats":     func(t *testing.T) *store { return behindProxy(t, "nats://ADDR/locks", testserver.StartNATS(t)) },
-	"firestore": func(t *testing.T) *store {
-		s := behindProxy(t, "firestore://project/locks?endpoint=http://ADDR", testserver.StartFirestore(t))
-		s.volatile = true
-		return s
-	},
+	"azblob":    cloud("azblob"),
+	"dynamodb":  cloud("dynamodb"),
+	"firestore": cloud("firestore"),
+	"gs":        cloud("gs"),
+	"s3":        cloud("s3"),
+	"etcd":      defaultStore("etcd", ""),
+	"mysql":     defaultStore("mariadb", ""),
+	"nats":      defaultStore("nats", "locks"),
+	"postgres":  defaultStore("postgres", ""),
+	"zookeeper": defaultStore("zookeeper", "locks"),
 	"kafka": func(t *testing.T) *store {
 		k := testserver.StartKafka(t, testserver.KafkaConfig{Proxied: true})
-		return &store{server: k, proxy: k.Proxy, url: k.URL("locks")}
+		return &store{Server: k, proxy: k.Proxy, url: k.URL("locks")}
 	},
 	"kubernetes": func(t *testing.T) *store {
 		k := testserver.StartKubernetes(t)
@@ -72,17 +71,8 @@ var stores = map[string]func(t *testing.T) *store{
 		s.env = []string{"KUBECONFIG=" + k.Config("https://"+s.proxy.Addr(), testserver.AdminUser)}
 		return s
 	},
-	"mysql": func(t *testing.T) *store {
-		return behindProxy(t, "mysql://root@ADDR/lockrun", testserver.StartMariaDB(t, testserver.MariaDBConfig{}))
-	},
-	"postgres": func(t *testing.T) *store {
-		return behindProxy(t, "postgres://postgres@ADDR/lockrun", testserver.StartPostgres(t, testserver.PostgresConfig{}))
-	},
 	"redis": func(t *testing.T) *store {
 		return behindProxy(t, "redis://:"+password+"@ADDR", testserver.StartRedis(t, testserver.RedisConfig{Password: password, Persist: true}))
-	},
-	"zookeeper": func(t *testing.T) *store {
-		return behindProxy(t, "zookeeper://ADDR/locks", testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{}))
 	},
 }
 
@@ -166,7 +156,7 @@ func (h *host) checkSlowNetwork(p *testserver.Proxy) {
 
 // checkLostData restarts the server without its data. The holder must be stopped long before its
 // lease would expire, and the next fencing token must be higher.
-func (h *host) checkLostData(s server) {
+func (h *host) checkLostData(s testserver.Server) {
 	s.Thaw()
 	c := h.hold("forgotten", 0, "--ttl", "1h", "--heartbeat", "200ms")
 	earlier, _ := h.status("forgotten")["token"].(float64)
@@ -182,7 +172,7 @@ func (h *host) checkLostData(s server) {
 // checkFrozen freezes the server, so that it accepts connections but never responds. That must not
 // change a job's exit code or make lockrun hang, and a job that ignores SIGTERM must be dead before
 // its lease can expire.
-func (h *host) checkFrozen(s server) {
+func (h *host) checkFrozen(s testserver.Server) {
 	const ttl = 8 * time.Second
 	ending := h.hold("ending", 6, "--backend-timeout", "5s")
 	hurried := h.hold("hurried", 7, "--backend-timeout", "5m")

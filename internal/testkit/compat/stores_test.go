@@ -24,40 +24,22 @@ var stores = []struct {
 	start func(t *testing.T) store
 }{
 	{name: "sqlite", start: func(t *testing.T) store { return store{pattern: "sqlite://" + t.TempDir() + "/SPACE.db"} }},
-	{name: "redis", start: func(t *testing.T) store {
-		return store{pattern: testserver.StartRedis(t, testserver.RedisConfig{}).URL() + "?prefix=SPACE:"}
-	}},
-	{name: "sentinel", start: func(t *testing.T) store {
-		return store{pattern: testserver.StartSentinels(t, testserver.SentinelConfig{}).URL() + "?prefix=SPACE:"}
-	}},
-	{name: "cluster", start: func(t *testing.T) store {
-		return store{pattern: testserver.StartCluster(t, testserver.RedisConfig{}).URL() + "?prefix=SPACE:"}
-	}},
-	{name: "quorum", start: func(t *testing.T) store {
-		return store{pattern: testserver.StartQuorum(t, 3, testserver.RedisConfig{}).URL() + "?prefix=SPACE:"}
-	}},
-	{name: "mysql", start: func(t *testing.T) store {
-		return store{pattern: testserver.StartMariaDB(t, testserver.MariaDBConfig{}).URL() + "?table=SPACE"}
-	}},
+	{name: "redis", start: defaultStore("redis", "?prefix=SPACE:")},
+	{name: "sentinel", start: defaultStore("redis-sentinel", "?prefix=SPACE:")},
+	{name: "cluster", start: defaultStore("redis-cluster", "?prefix=SPACE:")},
+	{name: "quorum", start: defaultStore("redis-quorum", "?prefix=SPACE:")},
+	{name: "mysql", start: defaultStore("mariadb", "?table=SPACE")},
 	{name: "zookeeper", start: func(t *testing.T) store {
 		return store{pattern: "zookeeper://ops:secret@" + testserver.StartZooKeeper(t, testserver.ZooKeeperConfig{}).Addr() + "/SPACE"}
 	}},
-	{name: "kafka", start: func(t *testing.T) store {
-		return store{pattern: testserver.StartKafka(t, testserver.KafkaConfig{}).URL("SPACE")}
-	}},
+	{name: "kafka", start: defaultStore("kafka", "")},
 	{name: "firestore", start: func(t *testing.T) store {
 		emulator := "FIRESTORE_EMULATOR_HOST=" + testserver.StartFirestore(t).Addr()
 		return store{pattern: "firestore://project/SPACE", env: []string{emulator}}
 	}},
-	{name: "postgres", since: 1, start: func(t *testing.T) store {
-		return store{pattern: testserver.StartPostgres(t, testserver.PostgresConfig{}).URL() + "?table=SPACE"}
-	}},
-	{name: "etcd", since: 1, start: func(t *testing.T) store {
-		return store{pattern: "etcd://" + testserver.StartEtcd(t).Addr() + "/SPACE"}
-	}},
-	{name: "nats", since: 1, start: func(t *testing.T) store {
-		return store{pattern: "nats://" + testserver.StartNATS(t).Addr() + "/SPACE"}
-	}},
+	{name: "postgres", since: 1, start: defaultStore("postgres", "?table=SPACE")},
+	{name: "etcd", since: 1, start: defaultStore("etcd", "")},
+	{name: "nats", since: 1, start: defaultStore("nats", "")},
 	{name: "kubernetes", since: 1, start: func(t *testing.T) store {
 		k := testserver.StartKubernetes(t)
 		for _, r := range releases.Sharing() {
@@ -65,21 +47,28 @@ var stores = []struct {
 		}
 		return store{pattern: "kubernetes://SPACE", env: []string{"KUBECONFIG=" + k.Admin()}}
 	}},
-	{name: "s3", since: 1, start: cloud("s3://SPACE?endpoint=http://ADDR")},
-	{name: "gs", since: 1, start: cloud("gs://SPACE?endpoint=http://ADDR")},
-	{name: "azblob", since: 1, start: cloud("azblob://devstoreaccount1/SPACE?endpoint=http://ADDR/devstoreaccount1")},
-	{name: "dynamodb", since: 1, start: cloud("dynamodb://SPACE?endpoint=http://ADDR")},
+	{name: "s3", since: 1, start: cloud("s3")},
+	{name: "gs", since: 1, start: cloud("gs")},
+	{name: "azblob", since: 1, start: cloud("azblob")},
+	{name: "dynamodb", since: 1, start: cloud("dynamodb")},
+}
+
+// defaultStore returns a function that starts a store of this kind, and appends query to its URL.
+func defaultStore(kind, query string) func(t *testing.T) store {
+	return func(t *testing.T) store {
+		s := testserver.StartStore(t, kind, "SPACE")
+		return store{pattern: s.URL + query, env: s.Env}
+	}
 }
 
 // cloudCredentials are fake credentials that stop the clients from searching for real ones.
 var cloudCredentials = []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=secret", "AWS_REGION=us-east-1",
 	"AWS_EC2_METADATA_DISABLED=true", "AZURE_STORAGE_KEY=" + testserver.AzureKey}
 
-func cloud(url string) func(t *testing.T) store {
+func cloud(kind string) func(t *testing.T) store {
 	return func(t *testing.T) store {
-		scheme, _, _ := strings.Cut(url, ":")
-		addr := testserver.StartCloud(t, scheme).Addr()
-		return store{pattern: strings.Replace(url, "ADDR", addr, 1), env: append([]string{"GCE_METADATA_HOST=" + addr}, cloudCredentials...)}
+		s := testserver.StartStore(t, kind, "SPACE")
+		return store{pattern: s.URL, env: append([]string{"GCE_METADATA_HOST=" + s.Server.Addr()}, cloudCredentials...)}
 	}
 }
 

@@ -6,6 +6,9 @@
 //	r.Freeze(); r.Thaw()    // accepts connections, but does not respond
 //	r.Kill(); r.Restart()   // kill -9, then start at the same address
 //
+// [StartStore] starts a store by name with the default configuration, and returns the URL and
+// environment that a client needs.
+//
 // A [Proxy] in front of a server drops, delays, resets or refuses traffic.
 //
 // Each server gets its own loopback port and directory, and is ready when its start function

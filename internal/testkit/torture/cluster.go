@@ -34,19 +34,9 @@ type injection struct {
 	wait   func()        // sleeps for length, or until the trial ends
 }
 
-// server is a server process that can be frozen, killed and restarted.
-type server interface {
-	Addr() string
-	Freeze()
-	Thaw()
-	Kill()
-	Restart()
-	Running() bool
-}
-
 // addProxies puts a proxy in front of each server, and adds the faults of each server and its
 // proxy. losesData indicates that killing a server can lose acknowledged writes.
-func addProxies[S server](cl *cluster, t testserver.TB, losesData bool, servers ...S) *cluster {
+func addProxies[S testserver.Server](cl *cluster, t testserver.TB, losesData bool, servers ...S) *cluster {
 	t.Helper()
 	for _, s := range servers {
 		p := testserver.StartProxy(t, s.Addr())
@@ -57,7 +47,7 @@ func addProxies[S server](cl *cluster, t testserver.TB, losesData bool, servers 
 }
 
 // addFaults adds the faults of s, which is one of n servers, and of its proxy p.
-func (cl *cluster) addFaults(p *testserver.Proxy, s server, losesData bool, n int) {
+func (cl *cluster) addFaults(p *testserver.Proxy, s testserver.Server, losesData bool, n int) {
 	cl.heals = append(cl.heals, func() { p.Heal(); revive(s) })
 	cl.cuts = append(cl.cuts, func() func() {
 		p.Refuse()
@@ -108,7 +98,7 @@ func lose(inj *injection, drop func(string, testserver.After) func() bool) {
 }
 
 // revive restarts s if it was killed, and otherwise thaws it.
-func revive(s server) {
+func revive(s testserver.Server) {
 	if s.Running() {
 		s.Thaw()
 	} else {

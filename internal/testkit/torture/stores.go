@@ -44,14 +44,8 @@ var stores = []store{
 	}},
 	{"redis-sentinel", redis.Open, sentinelCluster},
 	{"redis-cluster", redis.Open, redisCluster},
-	{"mariadb", sqldb.Open, func(t testserver.TB, tr *trial) *cluster {
-		m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
-		return addProxies(&cluster{url: m.URL()}, t, false, m)
-	}},
-	{"postgres", sqldb.Open, func(t testserver.TB, tr *trial) *cluster {
-		p := testserver.StartPostgres(t, testserver.PostgresConfig{})
-		return addProxies(&cluster{url: p.URL()}, t, false, p)
-	}},
+	{"mariadb", sqldb.Open, defaultServer("mariadb", false)},
+	{"postgres", sqldb.Open, defaultServer("postgres", false)},
 	{"kafka", kafka.Open, kafkaCluster},
 	{"zookeeper", zookeeper.Open, func(t testserver.TB, tr *trial) *cluster {
 		e := testserver.StartEnsemble(t, voters, testserver.ZooKeeperConfig{})
@@ -68,14 +62,11 @@ var stores = []store{
 		servers := testserver.StartEtcds(t, voters, nil)
 		return addProxies(&cluster{url: "etcd://" + addrs(servers) + "/torture"}, t, false, servers...)
 	}},
-	{"firestore", firestore.Open, func(t testserver.TB, tr *trial) *cluster {
-		f := testserver.StartFirestore(t)
-		return addProxies(&cluster{url: f.URL("torture")}, t, true, f)
-	}},
-	{"s3", objects.Open, cloudEmulator("s3://torture?endpoint=http://$ADDR")},
-	{"gs", objects.Open, cloudEmulator("gs://torture?endpoint=http://$ADDR")},
-	{"azblob", objects.Open, cloudEmulator("azblob://devstoreaccount1/torture?endpoint=http://$ADDR/devstoreaccount1")},
-	{"dynamodb", dynamo.Open, cloudEmulator("dynamodb://torture?endpoint=http://$ADDR")},
+	{"firestore", firestore.Open, defaultServer("firestore", true)},
+	{"s3", objects.Open, cloudEmulator("s3")},
+	{"gs", objects.Open, cloudEmulator("gs")},
+	{"azblob", objects.Open, cloudEmulator("azblob")},
+	{"dynamodb", dynamo.Open, cloudEmulator("dynamodb")},
 	{"kubernetes", kubernetes.Open, kubernetesCluster},
 	{"nats", nats.Open, func(t testserver.TB, tr *trial) *cluster {
 		tr.ttls = []time.Duration{5 * time.Second, 12 * time.Second} // an election takes up to 9 s
@@ -90,7 +81,7 @@ const voters = 3
 // wholeSeconds selects longer TTLs, for a store whose clock has a resolution of one second.
 func (tr *trial) wholeSeconds() { tr.ttls = []time.Duration{5 * time.Second, 8 * time.Second} }
 
-func addrs[S server](servers []S) string {
+func addrs[S testserver.Server](servers []S) string {
 	var all []string
 	for _, s := range servers {
 		all = append(all, s.Addr())
@@ -98,16 +89,21 @@ func addrs[S server](servers []S) string {
 	return strings.Join(all, ",")
 }
 
-// cloudEmulator returns a build function that starts the emulator for url's scheme.
-func cloudEmulator(url string) func(t testserver.TB, tr *trial) *cluster {
+// defaultServer returns a build function that starts one server with the default configuration.
+// losesData indicates that killing the server can lose acknowledged writes.
+func defaultServer(kind string, losesData bool) func(t testserver.TB, tr *trial) *cluster {
+	return func(t testserver.TB, _ *trial) *cluster {
+		s := testserver.StartStore(t, kind, "torture")
+		s.Setenv()
+		return addProxies(&cluster{url: s.URL}, t, losesData, s.Server)
+	}
+}
+
+// cloudEmulator returns a build function that starts the emulator of a cloud store.
+func cloudEmulator(kind string) func(t testserver.TB, tr *trial) *cluster {
 	return func(t testserver.TB, tr *trial) *cluster {
 		tr.wholeSeconds()
-		os.Setenv("AWS_ACCESS_KEY_ID", "id")
-		os.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
-		os.Setenv("AZURE_STORAGE_KEY", testserver.AzureKey)
-		scheme, _, _ := strings.Cut(url, ":")
-		s := testserver.StartCloud(t, scheme)
-		return addProxies(&cluster{url: strings.Replace(url, "$ADDR", s.Addr(), 1)}, t, true, s)
+		return defaultServer(kind, true)(t, tr)
 	}
 }
 

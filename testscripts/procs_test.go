@@ -68,8 +68,8 @@ func (p *proc) kill() {
 }
 
 // killAllIn kills the processes whose working directory is in or below dir, and waits until they
-// are gone. The background process of --while-pid changes to /, so it is identified by a HOME below
-// dir.
+// are gone. The background process of --while-pid changes to /, so it is identified by a HOME in or
+// below dir.
 func killAllIn(dir string) {
 	eventually(waitLimit, func() bool {
 		none := true
@@ -77,13 +77,20 @@ func killAllIn(dir string) {
 		for _, link := range links {
 			pid, _ := strconv.Atoi(strings.Split(link, "/")[2])
 			cwd, _ := os.Readlink(link)
-			if strings.HasPrefix(cwd+"/", dir+"/") || cwd == "/" && strings.Contains(procFile(pid, "environ"), "HOME="+dir+"/") {
+			if strings.HasPrefix(cwd+"/", dir+"/") || cwd == "/" && hasHomeIn(pid, dir) {
 				_ = syscall.Kill(pid, syscall.SIGKILL)
 				none = false
 			}
 		}
 		return none
 	})
+}
+
+// hasHomeIn reports whether a process's HOME, or a variable such as XDG_STATE_HOME, is in or below
+// dir.
+func hasHomeIn(pid int, dir string) bool {
+	env := procFile(pid, "environ")
+	return strings.Contains(env, "HOME="+dir+"\x00") || strings.Contains(env, "HOME="+dir+"/")
 }
 
 func procs(ts *testscript.TestScript) map[string]*proc {

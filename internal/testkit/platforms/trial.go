@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -64,8 +65,12 @@ func runCases(p platform) (passed bool, err error) {
 		trials[id] = &trial{id: id, witness: newWitness()}
 	}
 
+	var sawStray atomic.Bool
 	err = catchFailure(func() {
-		listenForJobs(trials)
+		listenForJobs(trials, func(err error) {
+			sawStray.Store(true)
+			fmt.Printf("FAIL %-12s %v\n", p.name, err)
+		})
 		startRedis()
 		p.start()
 	})
@@ -83,7 +88,7 @@ func runCases(p platform) (passed bool, err error) {
 	if p.summary != nil {
 		fmt.Print(p.summary())
 	}
-	return errors.Join(failures...) == nil, nil
+	return errors.Join(failures...) == nil && !sawStray.Load(), nil
 }
 
 func (t *trial) run(platform string, c testCase) error {

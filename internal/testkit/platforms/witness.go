@@ -32,8 +32,9 @@ type job struct {
 
 func newWitness() *witness { return &witness{started: make(chan *job, 100)} }
 
-// listenForJobs accepts connections from jobs, and passes each job to the witness of its trial.
-func listenForJobs(trials map[string]*trial) {
+// listenForJobs accepts connections from jobs, and passes each job to the witness of its trial. It
+// calls reportStray for a job that belongs to no trial.
+func listenForJobs(trials map[string]*trial, reportStray func(error)) {
 	listener, err := net.Listen("tcp", witnessAddress)
 	check(err)
 
@@ -45,8 +46,9 @@ func listenForJobs(trials map[string]*trial) {
 		}
 		go j.listen(lines)
 
-		id, _, _ := strings.Cut(j.Place, "-")
-		trials[id].add(j)
+		if err := assign(j, trials); err != nil {
+			reportStray(err)
+		}
 	}
 
 	go func() {
@@ -58,6 +60,18 @@ func listenForJobs(trials map[string]*trial) {
 			go greet(conn)
 		}
 	}()
+}
+
+// assign passes j to the witness of the trial whose id begins j.Place.
+func assign(j *job, trials map[string]*trial) error {
+	id, _, _ := strings.Cut(j.Place, "-")
+	t, ok := trials[id]
+	if !ok {
+		return fmt.Errorf("a job started in %q, which belongs to no trial: %+v", j.Place, j.greeting)
+	}
+
+	t.add(j)
+	return nil
 }
 
 // add registers j, and records an overlap if an earlier job with the same key is still alive.

@@ -34,17 +34,17 @@ func (s *Store) misplaced(ctx context.Context, prefix, after, last string) ([]st
 	prefixes := listing.Siblings(prefix, after, "/", digits)
 
 	next := last
-	for _, folder := range slices.Backward(listing.Siblings(prefix, last, digits, "/")) {
-		if s.id(next) < s.id(folder) {
-			names, err := s.namesAfter(ctx, prefix, folder, 1)
+	for _, dir := range slices.Backward(listing.Siblings(prefix, last, digits, "/")) {
+		if s.id(next) < s.id(dir) {
+			names, err := s.namesAfter(ctx, prefix, dir, 1)
 			if len(names) == 0 {
 				return prefixes, err
 			}
 			next = names[0]
 		}
 
-		if strings.HasPrefix(next, folder) {
-			prefixes = append(prefixes, folder)
+		if strings.HasPrefix(next, dir) {
+			prefixes = append(prefixes, dir)
 		}
 	}
 

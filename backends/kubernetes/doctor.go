@@ -32,7 +32,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 
 	checks := []backends.Check{
 		backends.Checked(s, "write", "leases can be acquired", err),
-		backends.Checked(s, "rights", "the account has all required permissions", s.checkRights(ctx)),
+		backends.Checked(s, "rights", "the account has all required permissions", s.checkPermissions(ctx)),
 		s.checkQuota(ctx),
 		s.checkSize(ctx),
 	}
@@ -52,7 +52,7 @@ func (s *Store) passed(what, cause, remedy string) backends.Check {
 	return backends.Check{Backend: s.name, Check: what, OK: true, Cause: cause, Remedy: remedy}
 }
 
-func (s *Store) checkRights(ctx context.Context) error {
+func (s *Store) checkPermissions(ctx context.Context) error {
 	reviews := s.cluster.Server + "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
 	return backends.Each(len(verbs), func(i int) error {

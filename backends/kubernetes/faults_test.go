@@ -38,7 +38,7 @@ func testNetwork(t *testing.T, server *testserver.Kubernetes) {
 // The example Role grants enough permissions, and kubectl shows a key's holder.
 func testRole(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("apply", "-f", "../../examples/kubernetes/role.yaml", "-f", "../../examples/kubernetes/cronjob.yaml")
-	server.AwaitRights("system:serviceaccount:default:order-reconcile")
+	server.AwaitPermissions("system:serviceaccount:default:order-reconcile")
 	useKubeconfig(t, server.Config(server.URL(), server.Account("order-reconcile")))
 	s := driver.Open(t, "kubernetes://default")
 	l := backendtest.Acquire(t, s, "k.1")
@@ -70,8 +70,8 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	server.Kubectl("create", "role", "reader", "--verb=get,list", "--resource=leases")
 	server.Kubectl("create", "rolebinding", "reader", "--role=reader", "--user=reader")
 	server.Kubectl("create", "rolebinding", "client", "--role=lockrun", "--user=client")
-	server.AwaitRights("reader")
-	server.AwaitRights("client")
+	server.AwaitPermissions("reader")
+	server.AwaitPermissions("client")
 	useKubeconfig(t, server.Config(server.URL(), fmt.Sprintf(`{"client-certificate": %q, "client-key": %q}`, server.Certs.File, server.Certs.KeyFile)))
 	backendtest.Acquire(t, driver.Open(t, "kubernetes://default"), "k")
 

@@ -71,7 +71,7 @@ func (s siblingOnly) Swap(ctx context.Context, name, version string, data []byte
 		first = create(at, false)
 	}
 
-	if _, err := s.roundTrip(ctx, s.folders(name)...); err != nil {
+	if _, err := s.roundTrip(ctx, s.createParents(name)...); err != nil {
 		s.t.Fatal(err)
 	}
 

@@ -222,13 +222,13 @@ func (o *oldNodes) Records(ctx context.Context, key string) (all []layout0.Recor
 }
 
 func (o *oldNodes) Marks(ctx context.Context, key string, each func([]layout0.Mark) error) error {
-	folders, err := o.below(ctx, o.paths[key]+"/ids")
+	dirs, err := o.below(ctx, o.paths[key]+"/ids")
 	if err != nil {
 		return err
 	}
 
-	for _, folder := range folders {
-		paths, err := o.below(ctx, folder)
+	for _, dir := range dirs {
+		paths, err := o.below(ctx, dir)
 		if err != nil {
 			return err
 		}

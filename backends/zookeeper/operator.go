@@ -92,9 +92,9 @@ func (s *Store) Init(ctx context.Context) error {
 
 // InitPlan implements backends.Initer. It returns commands for zkCli.sh.
 func (s *Store) InitPlan() string {
-	plan, rights := "", ""
+	plan, acl := "", ""
 	if s.login {
-		plan, rights = "addauth digest USER:PASSWORD\n", " auth::cdrwa"
+		plan, acl = "addauth digest USER:PASSWORD\n", " auth::cdrwa"
 	}
 
 	for _, parent := range s.parents() {
@@ -102,7 +102,7 @@ func (s *Store) InitPlan() string {
 	}
 
 	for _, node := range []string{s.root, s.path("clock")} {
-		plan += "create " + node + ` ""` + rights + "\n"
+		plan += "create " + node + ` ""` + acl + "\n"
 	}
 	return plan
 }

@@ -130,26 +130,26 @@ func (s *Store) replacement(old node, next backends.Item) request {
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
 	word, old := rand.Text(), s.expected(name, version)
 
-	var folders []request
+	var dirs []request
 	for range maxTries {
 		next := backends.Item{Name: name, Version: fmt.Sprintf("%s-%d", word, uint32(old.writes+1)), Data: data}
-		answers, err := s.roundTrip(ctx, append(folders, s.replacement(old, next))...)
+		answers, err := s.roundTrip(ctx, append(dirs, s.replacement(old, next))...)
 		if err != nil {
 			return backends.Item{}, time.Time{}, err
 		}
 
-		errCode, body := result(answers[len(folders)])
+		errCode, body := result(answers[len(dirs)])
 		switch {
 		case errCode == 0:
 			return next, mtime(body), nil
-		case errCode == codeNoNode && version == "" && folders == nil:
-			folders = s.folders(name)
+		case errCode == codeNoNode && version == "" && dirs == nil:
+			dirs = s.createParents(name)
 			continue
 		case !errCode.isConflict():
 			return backends.Item{}, time.Time{}, s.refused(errCode)
 		}
 
-		if err := s.firstRefusal(answers[:len(folders)]); err != nil {
+		if err := s.firstRefusal(answers[:len(dirs)]); err != nil {
 			return backends.Item{}, time.Time{}, err
 		}
 
@@ -167,8 +167,8 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	return backends.Item{}, time.Time{}, s.stuck(name)
 }
 
-// folders returns the requests that create a document's parents, which may already exist.
-func (s *Store) folders(name string) (all []request) {
+// createParents returns the requests that create a document's parents, which may already exist.
+func (s *Store) createParents(name string) (all []request) {
 	for i, c := range name {
 		if c == '/' {
 			all = append(all, create(s.path(name[:i]), s.login))
@@ -182,10 +182,10 @@ func (s *Store) removal(n node) request {
 	return multi(append(n.removeMarkers(), removeAt(s.path(n.Name), n.writes))...)
 }
 
-// emptyFolders returns the requests that remove the directory nodes that deleting name may leave
+// removeEmptyParents returns the requests that remove the directory nodes that deleting name may leave
 // empty. A key's queue node is removed only with the key, because an older release stops waiting if
 // that node vanishes at the wrong moment.
-func (s *Store) emptyFolders(name string) (all []request) {
+func (s *Store) removeEmptyParents(name string) (all []request) {
 	kind, rest, _ := strings.Cut(name, "/")
 	switch kind {
 	case "k":
@@ -194,8 +194,8 @@ func (s *Store) emptyFolders(name string) (all []request) {
 		return nil
 	}
 
-	for folder := path.Dir(name); strings.Contains(folder, "/"); folder = path.Dir(folder) {
-		all = append(all, removeAt(s.path(folder), 0)) // a directory's write count is always 0, unlike a document's
+	for dir := path.Dir(name); strings.Contains(dir, "/"); dir = path.Dir(dir) {
+		all = append(all, removeAt(s.path(dir), 0)) // a directory's write count is always 0, unlike a document's
 	}
 
 	return all
@@ -212,7 +212,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 			return backends.ErrConflict
 		}
 
-		answers, err := s.roundTrip(ctx, append([]request{s.removal(n)}, s.emptyFolders(name)...)...)
+		answers, err := s.roundTrip(ctx, append([]request{s.removal(n)}, s.removeEmptyParents(name)...)...)
 		if err != nil {
 			return err
 		}
@@ -236,7 +236,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 	}
 
 	var nodes []node
-	var removals, folders []request
+	var removals, dirs []request
 	for i, a := range found {
 		n := s.expected(names[i], itemOf(names[i], a).Version)
 		if !isVersion(n.Version) {
@@ -246,14 +246,14 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 		n.writes = writesOf(a.body)
 		nodes = append(nodes, n)
 		removals = append(removals, s.removal(n))
-		folders = append(folders, s.emptyFolders(n.Name)...)
+		dirs = append(dirs, s.removeEmptyParents(n.Name)...)
 	}
 
 	if nodes == nil {
 		return nil
 	}
 
-	answers, err := s.roundTrip(ctx, append(removals, folders...)...)
+	answers, err := s.roundTrip(ctx, append(removals, dirs...)...)
 	if err != nil {
 		return err
 	}

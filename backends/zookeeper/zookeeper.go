@@ -173,9 +173,9 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 	return names, nil
 }
 
-// splitByMarker splits the children of folder into those that have a sibling marker, which are
+// splitByMarker splits the children of dir into those that have a sibling marker, which are
 // documents, and the others. It omits the markers themselves.
-func splitByMarker(folder string, nodes []string) (marked, others []string) {
+func splitByMarker(dir string, nodes []string) (marked, others []string) {
 	hasMarker := map[string]bool{}
 	for _, child := range nodes {
 		if name, _, isMarker := strings.Cut(child, "."); isMarker {
@@ -186,9 +186,9 @@ func splitByMarker(folder string, nodes []string) (marked, others []string) {
 	for _, child := range nodes {
 		switch {
 		case hasMarker[child]:
-			marked = append(marked, folder+"/"+child)
+			marked = append(marked, dir+"/"+child)
 		case !strings.Contains(child, "."):
-			others = append(others, folder+"/"+child)
+			others = append(others, dir+"/"+child)
 		}
 	}
 

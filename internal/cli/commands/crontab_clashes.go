@@ -106,7 +106,7 @@ func descriptionsIn(ctx context.Context, inv *invocation.Invocation, st config.S
 		if err != nil {
 			return nil
 		}
-		abouts[e.Key] = health.Judge(e).About
+		abouts[e.Key] = health.Evaluate(e).About
 	}
 	return abouts
 }

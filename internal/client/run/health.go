@@ -58,7 +58,7 @@ func (r *Run) recovered(e Ending) bool {
 	}
 
 	key, err := queryAfterRun(r, r.readKey)
-	return err != nil || health.Judge(key).Health != health.Failed // if the read fails, assume a recovery so that the alert is closed
+	return err != nil || health.Evaluate(key).Health != health.Failed // if the read fails, assume a recovery so that the alert is closed
 }
 
 // followsBadRun reports whether any run between the previous success and this run went wrong (see
@@ -100,7 +100,7 @@ func (r *Run) pausedItself(e Ending) (why string) {
 	}
 
 	key, err := queryAfterRun(r, r.readKey)
-	if err != nil || !health.Judge(key).PausedItself {
+	if err != nil || !health.Evaluate(key).PausedItself {
 		return ""
 	}
 	return health.PauseOf(key).Reason

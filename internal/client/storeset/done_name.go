@@ -44,7 +44,7 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 	}
 
 	for _, e := range entries {
-		v := health.Judge(e)
+		v := health.Evaluate(e)
 		if cron := schedule.Recorded(v.Schedule, v.Zone); cron != nil {
 			return s.nameInHistory(ctx, e.Key, id, noSuchTick(e, v, cron, id, at))
 		}

@@ -89,7 +89,7 @@ func failedBackfills(runs, running []backends.Record) (failed []backends.Record)
 // document, which every renewal rewrites.
 const maxFailedBackfills = 4
 
-// Decisive returns the few runs that [Judge] still needs after any number of later backfills or
+// Decisive returns the few runs that [Evaluate] still needs after any number of later backfills or
 // manual done-marks. The result may contain duplicates.
 func Decisive(runs []backends.Record) []backends.Record {
 	needed := failedBackfills(runs, nil)

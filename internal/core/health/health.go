@@ -53,8 +53,8 @@ type Verdict struct {
 // jobs are expected to.
 func (v Verdict) Unreliable() bool { return v.Bad >= 3 && 2*v.Bad >= v.Of }
 
-// Judge evaluates the health of a key as of the time when e was read.
-func Judge(e *backends.Entry) Verdict {
+// Evaluate determines the health of a key as of the time when e was read.
+func Evaluate(e *backends.Entry) Verdict {
 	b := baselineOf(e)
 	running, pause := OwnRuns(e), PauseOf(e)
 

@@ -74,7 +74,7 @@ func terminated(e *backends.Entry) {
 	}
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluate(t *testing.T) {
 	const ok, failed = backends.Succeeded, backends.Failed
 	nightly := scheduled("0 3 * * *", "UTC")
 
@@ -85,7 +85,7 @@ func TestJudge(t *testing.T) {
 			add(e)
 		}
 
-		v := Judge(e)
+		v := Evaluate(e)
 		if v.Health != health || max(0, v.Next.Sub(noon)) != next {
 			t.Errorf("%s: %s, next at %v; want %s, next in %v", name, v.Health, v.Next, health, next)
 		}
@@ -192,7 +192,7 @@ func TestAJobThatOftenFailsIsUnreliable(t *testing.T) {
 			ran(map[rune]backends.Outcome{'+': backends.Succeeded, '-': backends.Failed}[sign], time.Duration(i)*minute)(e)
 		}
 
-		if v := Judge(e); v.Unreliable() != want || v.Health != OK {
+		if v := Evaluate(e); v.Unreliable() != want || v.Health != OK {
 			t.Errorf("%s: %+v", runs, v)
 		}
 	}

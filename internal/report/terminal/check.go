@@ -48,7 +48,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 			fleet.AddJob(e.Key, roster.Hosts(e))
 		}
 
-		v := health.Judge(e)
+		v := health.Evaluate(e)
 		if v.Last != nil || v.Health == health.Late || len(health.OwnRuns(e)) > 0 {
 			found.Jobs++
 		}
@@ -105,7 +105,7 @@ func KnownByAbout(key, about string) bool { return about != "" && config.IsDefau
 func checkDepth(e *backends.Entry, keys int) backends.Depth {
 	depth := roster.Unsummed(e, keys)
 
-	switch v := health.Judge(e); v.Health {
+	switch v := health.Evaluate(e); v.Health {
 	case health.Failed:
 		depth.Runs = extendDepth(v.Last.EndedAt, depth.Runs)
 		depth.Refusals = extendDepth(v.Last.StartedAt, depth.Refusals)

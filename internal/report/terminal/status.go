@@ -28,7 +28,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 		}
 		allHeld = allHeld && slices.ContainsFunc(e.States, match)
 
-		lines := StatusLines(e.States, health.Judge(e))
+		lines := StatusLines(e.States, health.Evaluate(e))
 		if p.asJSON {
 			JSONLines(p, lines)
 			continue

@@ -24,7 +24,7 @@ func jobWithLease(runs []*backends.Record, lease backends.State, age time.Durati
 		e.Recent = append(e.Recent, *r)
 	}
 
-	j := newJob(e, health.Judge(e))
+	j := newJob(e, health.Evaluate(e))
 	j.addRecords(runs)
 	j.describe(morning)
 	return j

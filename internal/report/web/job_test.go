@@ -75,7 +75,7 @@ func jobWithRecords(records ...[]*backends.Record) *Job {
 		e.Recent = append(e.Recent, *r)
 	}
 
-	j := newJob(e, health.Judge(e))
+	j := newJob(e, health.Evaluate(e))
 	j.addRecords(slices.Concat(records...))
 	j.describe(morning)
 	return j

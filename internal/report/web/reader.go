@@ -184,7 +184,7 @@ func (r *reader) readAudit(ctx context.Context) ([]backends.Record, error) {
 // add adds one polled key to the metrics, the cache, jobs and fleet.
 func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *backends.Entry, news []survey.News) {
 	name, grouped := groups(r.o.Groups).jobOf(e.Key)
-	verdict, hosts := health.Judge(e), roster.Hosts(e)
+	verdict, hosts := health.Evaluate(e), roster.Hosts(e)
 
 	r.metrics.Add(name, e, news, verdict.Health.Good(), hosts)
 	if r.o.MetricsOnly {
@@ -235,7 +235,7 @@ func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 		}
 
 		name, _ := groups(o.Groups).jobOf(e.Key)
-		set.Add(name, e, survey.AllNew(e), health.Judge(e).Health.Good(), roster.Hosts(e))
+		set.Add(name, e, survey.AllNew(e), health.Evaluate(e).Health.Good(), roster.Hosts(e))
 	}
 	set.Print(w)
 

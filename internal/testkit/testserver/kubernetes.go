@@ -74,9 +74,9 @@ func (k *Kubernetes) Account(name string) (user string) {
 	return string(r.Status) // its "token" field makes it a valid user entry
 }
 
-// AwaitRights waits until user has permission to read leases, because role bindings take effect
+// AwaitPermissions waits until user has permission to read leases, because role bindings take effect
 // asynchronously.
-func (k *Kubernetes) AwaitRights(user string) {
+func (k *Kubernetes) AwaitPermissions(user string) {
 	k.t.Helper()
 	await(k.t, "the permissions of "+user, func() error { _, err := k.kubectl("get", "leases", "--as", user); return err })
 }

@@ -32,7 +32,7 @@ func TestADeadJobStaysLateWhenItsRecordsExpire(t *testing.T) {
 
 		for e, err := range b.Survey(t.Context(), backends.Selection{Keys: []string{"k"}}) {
 			Must(t, err)
-			if got := health.Judge(e).Health; got != health.Late {
+			if got := health.Evaluate(e).Health; got != health.Late {
 				t.Fatalf("on %v the job is %s, want late", now, got)
 			}
 		}

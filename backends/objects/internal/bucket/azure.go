@@ -12,17 +12,17 @@ import (
 const azureExample = "azblob://account/container/prefix"
 
 var azure = dialect{
-	example: azureExample,
-	rights:  "read and write blobs (Storage Blob Data Contributor)",
-	never:   `"0x1"`,
-	open:    openAzure,
-	get:     getObject,
-	put:     putAzure,
-	remove:  removeObject,
-	list:    listAzure,
-	version: etag,
-	create:  createAzure,
-	plan:    planAzure,
+	example:     azureExample,
+	permissions: "read and write blobs (Storage Blob Data Contributor)",
+	never:       `"0x1"`,
+	open:        openAzure,
+	get:         getObject,
+	put:         putAzure,
+	remove:      removeObject,
+	list:        listAzure,
+	version:     etag,
+	create:      createAzure,
+	plan:        planAzure,
 }
 
 func openAzure(s *Store, u *backends.URL, logins Logins) error {

@@ -119,7 +119,7 @@ func (s *Store) help(status int, code string) string {
 	case code == "ExpiredToken":
 		return "log in again; temporary credentials in the environment must stay valid for --wait plus the job's run time"
 	case status == 401 || status == 403:
-		return "check the credentials, and that they have permission to " + s.rights
+		return "check the credentials, and that they have permission to " + s.permissions
 	case status == 404:
 		return "check the URL, or run lockrun init to create the bucket"
 	case status == 409 || status == 412:

@@ -11,18 +11,18 @@ import (
 // names, which include the store's prefix. For put, the version "" means that the object must not
 // exist.
 type dialect struct {
-	example    string
-	parameters []string // additional URL parameters
-	rights     string
-	never      string // a version that no object has
-	open       func(s *Store, u *backends.URL, logins Logins) error
-	get        func(s *Store, name string) request
-	put        func(s *Store, name, version string, body []byte) request
-	remove     func(s *Store, name, version string) request // unconditional if version is ""
-	list       func(s *Store, p page) request
-	version    func(a *backends.Answer) string
-	create     func(s *Store) request // creates the bucket
-	plan       func(s *Store) string  // the CLI command that creates the bucket
+	example     string
+	parameters  []string // additional URL parameters
+	permissions string
+	never       string // a version that no object has
+	open        func(s *Store, u *backends.URL, logins Logins) error
+	get         func(s *Store, name string) request
+	put         func(s *Store, name, version string, body []byte) request
+	remove      func(s *Store, name, version string) request // unconditional if version is ""
+	list        func(s *Store, p page) request
+	version     func(a *backends.Answer) string
+	create      func(s *Store) request // creates the bucket
+	plan        func(s *Store) string  // the CLI command that creates the bucket
 }
 
 var dialects = map[string]*dialect{"s3": &s3, "gs": &gcs, "azblob": &azure}

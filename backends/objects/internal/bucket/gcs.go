@@ -12,18 +12,18 @@ import (
 )
 
 var gcs = dialect{
-	example:    "gs://bucket/prefix",
-	parameters: []string{"credentials", "location"},
-	rights:     "read and write objects (roles/storage.objectUser, and on a VM the scope storage-rw or cloud-platform)",
-	never:      "1",
-	open:       openGCS,
-	get:        getGCS,
-	put:        putGCS,
-	remove:     removeGCS,
-	list:       listGCS,
-	version:    generation,
-	create:     createGCS,
-	plan:       planGCS,
+	example:     "gs://bucket/prefix",
+	parameters:  []string{"credentials", "location"},
+	permissions: "read and write objects (roles/storage.objectUser, and on a VM the scope storage-rw or cloud-platform)",
+	never:       "1",
+	open:        openGCS,
+	get:         getGCS,
+	put:         putGCS,
+	remove:      removeGCS,
+	list:        listGCS,
+	version:     generation,
+	create:      createGCS,
+	plan:        planGCS,
 }
 
 func openGCS(s *Store, u *backends.URL, logins Logins) error {

@@ -53,12 +53,12 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 
 	// SeaweedFS omits names if a listing with the prefix s/a resumes inside the directory s/a/, so
 	// widen the prefix to s/ on S3-compatible servers.
-	folder := prefix[:strings.LastIndex(prefix, "/")+1]
-	widen := s.dialect == &s3 && !s.vendor && folder != prefix
+	dir := prefix[:strings.LastIndex(prefix, "/")+1]
+	widen := s.dialect == &s3 && !s.vendor && dir != prefix
 
 	for {
 		if widen && p.start != "" {
-			p.prefix = s.prefix + folder
+			p.prefix = s.prefix + dir
 		}
 
 		a, err := s.send(ctx, s.list(s, p), 400)

@@ -14,18 +14,18 @@ import (
 )
 
 var s3 = dialect{
-	example:    "s3://bucket/prefix?region=eu-west-1",
-	parameters: []string{"region", "sse", "sse_kms_key_id"},
-	rights:     "get, put, delete and list objects",
-	never:      `"00000000000000000000000000000001"`,
-	open:       openS3,
-	get:        getObject,
-	put:        putS3,
-	remove:     removeObject,
-	list:       listS3,
-	version:    etag,
-	create:     createS3,
-	plan:       planS3,
+	example:     "s3://bucket/prefix?region=eu-west-1",
+	parameters:  []string{"region", "sse", "sse_kms_key_id"},
+	permissions: "get, put, delete and list objects",
+	never:       `"00000000000000000000000000000001"`,
+	open:        openS3,
+	get:         getObject,
+	put:         putS3,
+	remove:      removeObject,
+	list:        listS3,
+	version:     etag,
+	create:      createS3,
+	plan:        planS3,
 }
 
 func openS3(s *Store, u *backends.URL, logins Logins) error {

@@ -90,7 +90,7 @@ func stageKubernetes(h *host, k kind) event {
 	api.Kubectl("create", "serviceaccount", "job")
 	api.Kubectl("create", "role", "job", "--verb=get,list,watch,create,update,delete", "--resource=leases")
 	api.Kubectl("create", "rolebinding", "job", "--role=job", "--serviceaccount=default:job", "--user=client")
-	api.AwaitRights("client")
+	api.AwaitPermissions("client")
 
 	h.served, h.trusted = api.Certs, testserver.NewCerts(h)
 	h.trusted.ReplaceWith(h, h.served)

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -294,32 +295,22 @@ func TestUnresolvedRunSuppressesTheAdviceToForget(t *testing.T) {
 	c.at("13 09:00:00").lockrun("check").omits(t, "forget").wantStdout(t, 1, "is late")
 }
 
-// requestCounter is a store that counts reads and writes.
-type requestCounter struct {
-	backends.Store
-	requests atomic.Int64
-}
-
-func (s *requestCounter) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	s.requests.Add(1)
-	return s.Store.Load(ctx, names...)
-}
-
-func (s *requestCounter) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	s.requests.Add(1)
-	return s.Store.Swap(ctx, name, version, data)
-}
-
 func TestUnresolvedRunsAddNoRequestToAHealthyRun(t *testing.T) {
 	requests := func(attempts int, options string) int64 {
 		c := newCalendar(t).at("10 02:00:00")
 		c.interrupt("may", attempts)
 		c.manyRuns("may", backends.Succeeded)
 
-		store := &requestCounter{Store: c.store.Store}
+		var n atomic.Int64
+		store := &hookstore.Store{Store: c.store.Store, Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Load || r.Op == hookstore.Swap {
+				n.Add(1)
+			}
+			return nil
+		}}
 		c.open = func(*config.Config) (core.Backend, error) { return core.Of(lease.New(store, backends.Options{})), nil }
 		c.lockrun("--key k --run-id june --hook recovered=true "+options+" -- true").want(t, 0)
-		return store.requests.Load()
+		return n.Load()
 	}
 
 	if plain, tracked := requests(0, ""), requests(1, "--attempts 1 --hook slow=true"); plain == 0 || tracked != plain {

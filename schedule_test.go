@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -443,19 +444,6 @@ func TestOneStandbyWarnsOfAHalfDoneJob(t *testing.T) {
 		want(t, codeSkipped, "may be half done")
 }
 
-// racingStore calls meanwhile before each write that records a slow holder.
-type racingStore struct {
-	backends.Store
-	meanwhile func()
-}
-
-func (s racingStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if strings.Contains(string(data), backends.SlowHolder) {
-		s.meanwhile()
-	}
-	return s.Store.Swap(ctx, name, version, data)
-}
-
 func TestConcurrentlyRefusedRunsWarnOnce(t *testing.T) {
 	var seconds atomic.Int64
 	store, open := withClock(func() time.Time { return time.Unix(1_790_000_000+seconds.Load(), 0) })
@@ -469,10 +457,17 @@ func TestConcurrentlyRefusedRunsWarnOnce(t *testing.T) {
 	seconds.Add(600)
 
 	var second cliResult
-	slow := racingStore{store.Store, sync.OnceFunc(func() {
+	runSecond := sync.OnceFunc(func() {
 		seconds.Add(1)
 		second = invoke(t, open, nil, line...)
-	})}
+	})
+	// The second run starts just before the first records the slow holder.
+	slow := &hookstore.Store{Store: store.Store, Before: func(_ context.Context, r hookstore.Request) error {
+		if r.Op == hookstore.Swap && strings.Contains(string(r.Data), backends.SlowHolder) {
+			runSecond()
+		}
+		return nil
+	}}
 	first := invoke(t, func(*config.Config) (core.Backend, error) { return core.Of(lease.New(slow, backends.Options{})), nil }, nil, line...)
 
 	if stderr := first.err + second.err; strings.Count(stderr, "too long") != 1 || second.code != codeSkipped {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -148,18 +149,18 @@ func TestTTLTooShortForClockUncertaintyIsRejected(t *testing.T) {
 	}
 }
 
-// distant is a store whose reads have slow responses.
-type distant struct{ backends.Store }
-
-func (s distant) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	defer time.Sleep(150 * time.Millisecond)
-	return s.Store.Load(ctx, names...)
+// distant wraps s in a store whose reads have slow responses.
+func distant(s backends.Store) backends.Store {
+	return &hookstore.Store{Store: s, OnLoad: func(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+		defer time.Sleep(150 * time.Millisecond)
+		return s.Load(ctx, names...)
+	}}
 }
 
 // Mistaking a slow response for a clock jump would repeat the unlock, which would then find no
 // lease to break.
 func TestSlowResponseIsNotMistakenForClockJump(t *testing.T) {
-	b := host(distant{memory.New(nil)})
+	b := host(distant(memory.New(nil)))
 	Acquired(t, b, Request(""))
 	if broken, err := b.Break(t.Context(), "k", 0, "ann"); err != nil || len(broken) != 1 {
 		t.Errorf("unlock: %+v, %v", broken, err)
@@ -259,12 +260,12 @@ func TestFiftyHoldersRenewTogether(t *testing.T) {
 	})
 }
 
-// mute is a store whose reads hang, as on a connection that a firewall has dropped.
-type mute struct{ backends.Store }
-
-func (mute) Load(ctx context.Context, _ ...string) ([]backends.Item, time.Time, error) {
-	<-ctx.Done()
-	return nil, time.Time{}, ctx.Err()
+// mute wraps s in a store whose reads hang, as on a connection that a firewall has dropped.
+func mute(s backends.Store) backends.Store {
+	return &hookstore.Store{Store: s, OnLoad: func(ctx context.Context, _ ...string) ([]backends.Item, time.Time, error) {
+		<-ctx.Done()
+		return nil, time.Time{}, ctx.Err()
+	}}
 }
 
 func TestWaitTimesOutOnUnresponsiveConnection(t *testing.T) {
@@ -272,7 +273,7 @@ func TestWaitTimesOutOnUnresponsiveConnection(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		began := time.Now()
-		err := New(mute{memory.New(nil)}, backends.Options{Timeout: time.Second}).Wait(ctx, Request(""))
+		err := New(mute(memory.New(nil)), backends.Options{Timeout: time.Second}).Wait(ctx, Request(""))
 		if err == nil || time.Since(began) != time.Second {
 			t.Errorf("Wait = %v after %v", err, time.Since(began))
 		}

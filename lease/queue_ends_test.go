@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,15 +11,6 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
-
-// pageCounter counts all names that are listed.
-type pageCounter struct{ nameCounter }
-
-func (s *pageCounter) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
-	names, err := s.Store.ListFrom(ctx, prefix, after, limit)
-	s.names.Add(int32(len(names)))
-	return names, err
-}
 
 // paged hides every optional interface except backends.Pager.
 type paged struct {
@@ -39,12 +31,19 @@ func TestARunThatJoinsALongQueueListsOnlyItsEnds(t *testing.T) {
 			served := queueUp(t, wrap(s), waiters, time.Millisecond)
 			time.Sleep(time.Second)
 
-			counter := &pageCounter{nameCounter{Store: s}}
+			var listed atomic.Int32
+			counter := countNames(s, &listed)
+			counter.OnListFrom = func(ctx context.Context, prefix, after string, limit int) ([]string, error) {
+				names, err := s.ListFrom(ctx, prefix, after, limit)
+				listed.Add(int32(len(names)))
+				return names, err
+			}
+
 			last := make(chan backends.Lease)
-			go func() { last <- await(t.Context(), host(counter), Request("")) }()
+			go func() { last <- await(t.Context(), host(counter.WithOptional()), Request("")) }()
 
 			synctest.Wait()
-			if n := counter.names.Load(); n > 60 {
+			if n := listed.Load(); n > 60 {
 				t.Errorf("a run that came after %d others has listed %d names", waiters, n)
 			}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -84,30 +85,28 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 	}
 }
 
-// nameCounter counts the names that List returns.
-type nameCounter struct {
-	*memory.Store
-	names atomic.Int32
-}
-
-func (s *nameCounter) List(ctx context.Context, prefix string) ([]string, error) {
-	names, err := s.Store.List(ctx, prefix)
-	s.names.Add(int32(len(names)))
-	return names, err
+// countNames wraps s in a store that adds the number of names that List returns to n.
+func countNames(s backends.Store, n *atomic.Int32) *hookstore.Store {
+	return &hookstore.Store{Store: s, OnList: func(ctx context.Context, prefix string) ([]string, error) {
+		names, err := s.List(ctx, prefix)
+		n.Add(int32(len(names)))
+		return names, err
+	}}
 }
 
 func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const waiters = 50
-		s := &nameCounter{Store: memory.New(nil)}
+		var names atomic.Int32
+		s := countNames(memory.New(nil), &names).WithOptional()
 		l := Acquired(t, host(s), Request(""))
 		served := queueUp(t, s, waiters, time.Millisecond)
 
-		s.names.Store(0)
+		names.Store(0)
 		Must(t, l.Release(t.Context(), Success))
 		served()
 
-		if n := s.names.Load(); n > waiters {
+		if n := names.Load(); n > waiters {
 			t.Errorf("%d handovers listed %d names", waiters, n)
 		}
 	})
@@ -117,7 +116,8 @@ func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
 // waiter's write then conflicts and must be retried.
 func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &nameCounter{Store: memory.New(nil)}
+		var names atomic.Int32
+		s := countNames(memory.New(nil), &names).WithOptional()
 		l := Acquired(t, host(s), Request(""))
 
 		first, r := host(s), Request("")
@@ -134,9 +134,9 @@ func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 		_, _, err = s.Swap(t.Context(), items[0].Name, items[0].Version, items[0].Data)
 		Must(t, err)
 
-		s.names.Store(0)
+		names.Store(0)
 		l = Acquired(t, first, r)
-		if n := s.names.Load(); n > 0 {
+		if n := names.Load(); n > 0 {
 			t.Errorf("Acquire listed %d names, want 0", n)
 		}
 
@@ -147,31 +147,24 @@ func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 
 func TestAWaiterThatMovesUpListsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &listCounter{Store: memory.New(nil)}
+		var lists atomic.Int32
+		s := (&hookstore.Store{Store: memory.New(nil), Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.ListFrom && r.Names[0] == "q/k/" {
+				lists.Add(1)
+			}
+			return nil
+		}}).WithOptional()
 		l := Acquired(t, host(s), Request(""))
 		served := queueUp(t, s, 5, time.Millisecond)
 
-		s.lists.Store(0)
+		lists.Store(0)
 		Must(t, l.Release(t.Context(), Success))
 		served()
 
-		if n := s.lists.Load(); n > 0 {
+		if n := lists.Load(); n > 0 {
 			t.Errorf("the queue was listed %d times", n)
 		}
 	})
-}
-
-// listCounter counts the ListFrom calls for the queue.
-type listCounter struct {
-	*memory.Store
-	lists atomic.Int32
-}
-
-func (s *listCounter) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
-	if prefix == "q/k/" {
-		s.lists.Add(1)
-	}
-	return s.Store.ListFrom(ctx, prefix, after, limit)
 }
 
 // notifying is a store whose change notifications include the document.
@@ -245,28 +238,21 @@ func TestDeadWaitersDelayQueueOnlyBriefly(t *testing.T) {
 	}
 }
 
-// outage is a store whose reads fail while down is set.
-type outage struct {
-	backends.Store
-	down *atomic.Bool
-}
-
-func (s outage) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	if s.down.Load() {
-		return nil, time.Time{}, errors.New("it is down")
-	}
-	return s.Store.Load(ctx, names...)
-}
-
 func TestQueueOrderSurvivesOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := outage{Store: memory.New(nil), down: &atomic.Bool{}}
+		var down atomic.Bool
+		s := &hookstore.Store{Store: memory.New(nil), Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Load && down.Load() {
+				return errors.New("it is down")
+			}
+			return nil
+		}}
 		Acquired(t, host(s), Request(""))
 		served := queueUp(t, s, 10, 370*time.Millisecond)
 
-		s.down.Store(true)
+		down.Store(true)
 		time.Sleep(5 * time.Minute)
-		s.down.Store(false)
+		down.Store(false)
 
 		served()
 	})

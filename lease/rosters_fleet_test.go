@@ -6,36 +6,28 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core/roster"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// rosterCounter is a store that counts how often the roster of "k" is written.
-type rosterCounter struct {
-	*memory.Store
-	writes int
-}
-
-func (s *rosterCounter) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if name == storage.RosterName("k") {
-		s.writes++
-	}
-	return s.Store.Swap(ctx, name, version, data)
-}
-
 func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 	const hosts, ticks = 500, 4
 
 	withFleet(t, 0, func(f *cronFleet) {
-		counter := &rosterCounter{Store: f.store}
-		f.b = lease.New(counter, backends.Options{}).(fleetBackend)
+		writes := 0
+		counter := &hookstore.Store{Store: f.store, Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Swap && r.Names[0] == storage.RosterName("k") {
+				writes++
+			}
+			return nil
+		}}
+		f.b = lease.New(counter.WithOptional(), backends.Options{}).(fleetBackend)
 
 		order := rand.New(rand.NewPCG(1, 1))
 		for range ticks {
@@ -45,8 +37,8 @@ func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 			}
 			f.ticks(1, strings.Join(holders, " "))
 		}
-		if counter.writes > ticks+1 { // the lease holder may write the roster too
-			f.Errorf("the roster was written %d times in %d ticks", counter.writes, ticks)
+		if writes > ticks+1 { // the lease holder may write the roster too
+			f.Errorf("the roster was written %d times in %d ticks", writes, ticks)
 		}
 
 		f.ticks(3, "host-0")

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/backends/quorum"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 )
 
 // openQuorum returns an Opener for a quorum of the stores named a, b and c.
@@ -19,18 +20,21 @@ func openQuorum(t *testing.T, stores map[string]backends.Store) backendtest.Open
 	return backendtest.Driver[backends.Store](open).Opener(t, "mem+quorum://a,b,c")
 }
 
-// delayedStore delays each Load so that the simulated clock advances.
-type delayedStore struct{ *memory.Store }
-
-func (s delayedStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	time.Sleep(time.Millisecond)
-	return s.Store.Load(ctx, names...)
+// delayedStore returns a store that delays each Load so that the simulated clock advances.
+func delayedStore() backends.Store {
+	s := &hookstore.Store{Store: memory.New(nil), Before: func(_ context.Context, r hookstore.Request) error {
+		if r.Op == hookstore.Load {
+			time.Sleep(time.Millisecond)
+		}
+		return nil
+	}}
+	return s.WithOptional()
 }
 
 // The test uses simulated time, because on a busy machine Delete could miss the slowest store.
 func TestQuorum(t *testing.T) {
 	backendtest.RunSimulated(t, func(t *testing.T) backendtest.Opener {
-		stores := map[string]backends.Store{"a": delayedStore{memory.New(nil)}, "b": delayedStore{memory.New(nil)}, "c": delayedStore{memory.New(nil)}}
+		stores := map[string]backends.Store{"a": delayedStore(), "b": delayedStore(), "c": delayedStore()}
 		return openQuorum(t, stores)
 	})
 }
@@ -38,17 +42,21 @@ func TestQuorum(t *testing.T) {
 // ahead returns a clock that is ahead by d.
 func ahead(d time.Duration) func() time.Time { return func() time.Time { return time.Now().Add(d) } }
 
-// flakyStore fails or delays Load at random.
-type flakyStore struct{ *memory.Store }
-
-func (s flakyStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	switch rand.N(6) {
-	case 0:
-		return nil, time.Time{}, errors.New("it is down")
-	case 1:
-		time.Sleep(rand.N(40 * time.Millisecond))
-	}
-	return s.Store.Load(ctx, names...)
+// flakyStore returns a store with the given clock that fails or delays Load at random.
+func flakyStore(now func() time.Time) backends.Store {
+	s := &hookstore.Store{Store: memory.New(now), Before: func(_ context.Context, r hookstore.Request) error {
+		if r.Op != hookstore.Load {
+			return nil
+		}
+		switch rand.N(6) {
+		case 0:
+			return errors.New("it is down")
+		case 1:
+			time.Sleep(rand.N(40 * time.Millisecond))
+		}
+		return nil
+	}}
+	return s.WithOptional()
 }
 
 // Two hosts never hold the lease concurrently, however wrong the clocks are and whichever stores
@@ -61,7 +69,7 @@ func TestClocksDiffer(t *testing.T) {
 			t.Parallel()
 			stores := map[string]backends.Store{}
 			for i, host := range []string{"a", "b", "c"} {
-				stores[host] = flakyStore{memory.New(ahead(offsets[i]))}
+				stores[host] = flakyStore(ahead(offsets[i]))
 			}
 			backendtest.Contend(t, openQuorum(t, stores), backendtest.Fight{Hosts: 6, TTL: 400 * time.Millisecond, MayStarve: true})
 		})

@@ -10,14 +10,15 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 )
 
-// slowToClose is a store whose client library hangs in Close.
-type slowToClose struct{ backends.Store }
-
-func (slowToClose) Close() error {
-	time.Sleep(10 * time.Second)
-	return nil
+// slowToClose returns a store whose client library hangs in Close.
+func slowToClose() backends.Store {
+	return &hookstore.Store{Store: memory.New(nil), OnClose: func() error {
+		time.Sleep(10 * time.Second)
+		return nil
+	}}
 }
 
 func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
@@ -53,14 +54,15 @@ func TestARunThatMayNotWaitHasOneDeadline(t *testing.T) {
 		"--schedule":  {Spec{Schedule: "CRON_TZ=UTC @daily"}, oneLateAnswer},
 	} {
 		inBubble(t, name, func(t *testing.T) {
-			store := newFlakyStore(slowToClose{memory.New(nil)}, c.fault)
+			created := time.Now()
+			store := newFlakyStore(slowToClose(), c.fault)
 			c.spec.BackendTimeout = timeout
 
 			r := newRun(t, store, c.spec)
 			e := r.Do(jobReturning(Result{}))
 			r.Close()
 
-			if took := time.Since(store.created); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
+			if took := time.Since(created); e.Exit != Unavailable || took < timeout || took > timeout+time.Second {
 				t.Errorf("the run ends after %s with %+v", took, e)
 			}
 			time.Sleep(time.Minute) // let the store finish closing

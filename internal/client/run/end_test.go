@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -165,30 +166,24 @@ func TestLosingAnyKeyWarnsOfAPossibleOverlap(t *testing.T) {
 	}
 }
 
-// resending is a store that sends each release's write twice, like a driver that retries after a
-// lost response.
-type resending struct {
-	backends.Store
-	resent atomic.Int32
-}
-
-func (s *resending) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	found, now, err := s.Store.Swap(ctx, name, version, data)
-	if err != nil || !strings.Contains(string(data), "released by") {
-		return found, now, err
-	}
-
-	s.resent.Add(1)
-	return s.Store.Swap(ctx, name, version, data)
-}
-
 func TestAReleaseThatWasSentTwiceIsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &resending{Store: memory.New(nil)}
+		// Send each release's write twice, like a driver that retries after a lost response.
+		var resent atomic.Int32
+		s := memory.New(nil)
+		store := &hookstore.Store{Store: s, OnSwap: func(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+			found, now, err := s.Swap(ctx, name, version, data)
+			if err != nil || !strings.Contains(string(data), "released by") {
+				return found, now, err
+			}
+
+			resent.Add(1)
+			return s.Swap(ctx, name, version, data)
+		}}
 
 		e := newRun(t, store, Spec{With: []holder.Key{{Name: "db", Slots: 1}}}).Do(jobReturning(Result{}))
-		if e.Outcome != backends.Succeeded || e.Reason != "" || store.resent.Load() != 2 {
-			t.Errorf("after %d repeated writes: %+v", store.resent.Load(), e)
+		if e.Outcome != backends.Succeeded || e.Reason != "" || resent.Load() != 2 {
+			t.Errorf("after %d repeated writes: %+v", resent.Load(), e)
 		}
 	})
 }

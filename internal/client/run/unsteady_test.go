@@ -13,60 +13,26 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 )
 
-// errHang makes a flakyStore block the request until its context ends.
+// errHang makes a flaky store block the request until its context ends.
 var errHang = errors.New("hang")
 
-// flakyStore is a store whose requests fail with the error that fault returns for the store's
-// current age.
-type flakyStore struct {
-	backends.Store
-	created time.Time
-	fault   func(age time.Duration) error
-}
+// newFlakyStore returns a store whose requests fail with the error that fault returns for the
+// store's current age.
+func newFlakyStore(store backends.Store, fault func(age time.Duration) error) backends.Store {
+	created := time.Now()
+	return &hookstore.Store{Store: store, Before: func(ctx context.Context, _ hookstore.Request) error {
+		time.Sleep(5 * time.Millisecond)
 
-func newFlakyStore(store backends.Store, fault func(time.Duration) error) flakyStore {
-	return flakyStore{Store: store, created: time.Now(), fault: fault}
-}
-
-func (s flakyStore) reach(ctx context.Context) error {
-	time.Sleep(5 * time.Millisecond)
-
-	err := s.fault(time.Since(s.created))
-	if err == errHang {
-		<-ctx.Done()
-		return ctx.Err()
-	}
-	return err
-}
-
-func (s flakyStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	if err := s.reach(ctx); err != nil {
-		return nil, time.Time{}, err
-	}
-	return s.Store.Load(ctx, names...)
-}
-
-func (s flakyStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if err := s.reach(ctx); err != nil {
-		return backends.Item{}, time.Time{}, err
-	}
-	return s.Store.Swap(ctx, name, version, data)
-}
-
-func (s flakyStore) List(ctx context.Context, prefix string) ([]string, error) {
-	if err := s.reach(ctx); err != nil {
-		return nil, err
-	}
-	return s.Store.List(ctx, prefix)
-}
-
-func (s flakyStore) Delete(ctx context.Context, names ...string) error {
-	if err := s.reach(ctx); err != nil {
+		err := fault(time.Since(created))
+		if err == errHang {
+			<-ctx.Done()
+			return ctx.Err()
+		}
 		return err
-	}
-	return s.Store.Delete(ctx, names...)
+	}}
 }
 
 // flappingFaults returns a fault function for a store that alternates between outages of up to
@@ -181,6 +147,7 @@ func TestRejectedPasswordAtStartup(t *testing.T) {
 		"--wait alone does not retry": {Spec{RunID: "r", Wait: time.Hour}, time.Minute, Unavailable, time.Second},
 	} {
 		inBubble(t, name, func(t *testing.T) {
+			created := time.Now()
 			store := newFlakyStore(memory.New(nil), func(age time.Duration) error {
 				if age < c.lag {
 					return &backends.Error{Err: backends.ErrLogin, Permanent: true}
@@ -191,10 +158,10 @@ func TestRejectedPasswordAtStartup(t *testing.T) {
 			r, listener := newRun(t, store, c.spec), &outageListener{}
 			r.Listener = listener
 
-			if e := r.Do(jobReturning(Result{})); e.Exit != c.exit || time.Since(store.created) > c.by {
-				t.Errorf("the run ends after %s with %+v", time.Since(store.created), e)
+			if e := r.Do(jobReturning(Result{})); e.Exit != c.exit || time.Since(created) > c.by {
+				t.Errorf("the run ends after %s with %+v", time.Since(created), e)
 			}
-			if notifiedPromptly := !listener.notifiedAt.IsZero() && listener.notifiedAt.Sub(store.created) < time.Second; c.spec.Wait == 0 && !notifiedPromptly {
+			if notifiedPromptly := !listener.notifiedAt.IsZero() && listener.notifiedAt.Sub(created) < time.Second; c.spec.Wait == 0 && !notifiedPromptly {
 				t.Errorf("StoreDown was called at %v, want immediately", listener.notifiedAt)
 			}
 		})

@@ -12,71 +12,37 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// failing is a store whose nth request fails.
-type failing struct {
-	*memory.Store
-	n atomic.Int64
-}
-
 var errDown = errors.New("it is down")
-
-func (s *failing) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	if s.n.Add(-1) == 0 {
-		return nil, time.Time{}, errDown
-	}
-	return s.Store.Load(ctx, names...)
-}
-
-func (s *failing) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if s.n.Add(-1) == 0 {
-		return backends.Item{}, time.Time{}, errDown
-	}
-	return s.Store.Swap(ctx, name, version, data)
-}
-
-func (s *failing) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
-	if s.n.Add(-1) == 0 {
-		return nil, errDown
-	}
-	return s.Store.ListFrom(ctx, prefix, after, limit)
-}
-
-func (s *failing) Delete(ctx context.Context, names ...string) error {
-	if s.n.Add(-1) == 0 {
-		return errDown
-	}
-	return s.Store.Delete(ctx, names...)
-}
-
-func (s *failing) Remove(ctx context.Context, name, version string) error {
-	if s.n.Add(-1) == 0 {
-		return errDown
-	}
-	return s.Store.Remove(ctx, name, version)
-}
 
 // failEach runs clean repeatedly on copies of documents, failing each of its requests in turn.
 // clean must report the failure, and a retry must finish the work.
 func failEach(t *testing.T, documents map[string]string, clean func(Backend) error, check func(backends.Store)) {
 	for n := int64(1); ; n++ {
-		s := &failing{Store: copyOf(t, documents)}
-		s.n.Store(n)
+		s := copyOf(t, documents)
+		var requests atomic.Int64
+		failing := &hookstore.Store{Store: s, Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op != hookstore.List && requests.Add(1) == n {
+				return errDown
+			}
+			return nil
+		}}
 
-		err := clean(host(s))
-		failed := s.n.Load() <= 0
+		err := clean(host(failing.WithOptional()))
+		failed := requests.Load() >= n
 		if failed != errors.Is(err, errDown) {
 			t.Fatalf("request %d failed: %v; the result is %v", n, failed, err)
 		}
 
-		if err := clean(host(s.Store)); !errors.Is(err, backends.ErrNotHeld) {
+		if err := clean(host(s)); !errors.Is(err, backends.ErrNotHeld) {
 			Must(t, err)
 		}
-		check(s.Store)
+		check(s)
 		if !failed {
 			return
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -168,27 +169,6 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 	})
 }
 
-// delayed is a store without conditional deletes. Deletes of one kind of document time out, and
-// their names are saved so that the test can apply them later.
-type delayed struct {
-	backends.Store
-	kind storage.Kind
-
-	mu    sync.Mutex
-	names []string
-}
-
-func (s *delayed) Delete(ctx context.Context, names ...string) error {
-	if !s.kind.Has(names[0]) {
-		return s.Store.Delete(ctx, names...)
-	}
-
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.names = append(s.names, names...)
-	return context.DeadlineExceeded
-}
-
 func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 	named := func(n int) backends.Request { return Request(fmt.Sprint(n)) }
 
@@ -204,20 +184,31 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 			runAll()
 
 			// An operator forgets the key. Because the deletes time out, the operator runs prune to
-			// finish the cleanup.
-			slow := &delayed{Store: s, kind: kind}
+			// finish the cleanup. The slow store has no conditional deletes.
+			var mu sync.Mutex
+			var delayed []string
+			slow := &hookstore.Store{Store: s, Before: func(_ context.Context, r hookstore.Request) error {
+				if r.Op != hookstore.Delete || !kind.Has(r.Names[0]) {
+					return nil
+				}
+
+				mu.Lock()
+				defer mu.Unlock()
+				delayed = append(delayed, r.Names...)
+				return context.DeadlineExceeded
+			}}
 			_ = host(slow).Forget(t.Context(), "k", nil)
 			Pruned(t, host(s), backends.PruneOptions{})
 
-			if kind == storage.Ticks && len(slow.names) > 0 {
-				t.Errorf("an unconditional delete of %v was sent, which the network could delay or repeat", slow.names)
+			if kind == storage.Ticks && len(delayed) > 0 {
+				t.Errorf("an unconditional delete of %v was sent, which the network could delay or repeat", delayed)
 			}
 
 			// The same run ids succeed again and are archived. Only then do the delayed deletes
 			// arrive.
 			runAll()
 			WantSmallDocument(t, s)
-			Must(t, s.Delete(t.Context(), slow.names...))
+			Must(t, s.Delete(t.Context(), delayed...))
 
 			for n := range 30 {
 				wantDone(t, host(s), run(n))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -131,31 +132,22 @@ func TestStoreWrittenByOlderVersionIsCompacted(t *testing.T) {
 	}
 }
 
-// stalled is a store that calls meanwhile before its first write.
-type stalled struct {
-	backends.Store
-	meanwhile func()
-}
-
-func (s *stalled) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if f := s.meanwhile; f != nil {
-		s.meanwhile = nil
-		f()
-	}
-	return s.Store.Swap(ctx, name, version, data)
-}
-
 // The key's document exists neither before the other run nor after Forget, so the store accepts the
 // delayed write that creates it.
 func TestASlowFirstRunGetsNoOldToken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		var other backends.Lease
-		slow := &stalled{Store: s, meanwhile: func() {
+		slow := &hookstore.Store{Store: s, Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op != hookstore.Swap || other != nil {
+				return nil
+			}
+
 			time.Sleep(time.Millisecond)
 			other = Acquired(t, host(s), Request(""))
 			Must(t, other.Release(t.Context(), Success))
 			Must(t, host(s).Forget(t.Context(), "k", nil))
+			return nil
 		}}
 
 		if token := Acquired(t, host(slow), Request("")).Grant().Token; token <= other.Grant().Token {

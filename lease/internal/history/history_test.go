@@ -10,28 +10,24 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
-
-// pageCounter counts loaded documents by the first letter of their names.
-type pageCounter struct {
-	backends.Store
-	loads map[string]int
-}
-
-func (c *pageCounter) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	for _, name := range names {
-		c.loads[name[:1]]++
-	}
-	return c.Store.Load(ctx, names...)
-}
 
 // A client that polls the history must pay only for new records.
 func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now().Truncate(time.Second).Add(-400 * time.Minute)
-		s := &pageCounter{memory.New(func() time.Time { return now }), map[string]int{}}
+		loads := map[string]int{} // by the first letter of the document's name
+		s := &hookstore.Store{Store: memory.New(func() time.Time { return now }), Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Load {
+				for _, name := range r.Names {
+					loads[name[:1]]++
+				}
+			}
+			return nil
+		}}
 		b := host(s)
 		for range 400 {
 			now = now.Add(time.Minute)
@@ -52,10 +48,10 @@ func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
 			{backends.Query{Key: "k", Limit: 20}, 20, 20, 4},
 			{backends.Query{Outcomes: []backends.Outcome{backends.Succeeded}}, 400, 0, 40},
 		} {
-			clear(s.loads)
+			clear(loads)
 			records := WantHistory(t, b, c.q, cmp.Or(c.q.Limit, c.runs+c.skips))
-			if s.loads["h"] > c.pages || s.loads["s"] > c.skips || records[0].EndedAt.Before(now) {
-				t.Errorf("%+v: loaded %v, and the newest record is %+v", c.q, s.loads, records[0])
+			if loads["h"] > c.pages || loads["s"] > c.skips || records[0].EndedAt.Before(now) {
+				t.Errorf("%+v: loaded %v, and the newest record is %+v", c.q, loads, records[0])
 			}
 			if slices.ContainsFunc(records, func(r backends.Record) bool { return r.Schedule != "@daily" }) {
 				t.Errorf("%+v: a record lacks its schedule", c.q)

@@ -10,37 +10,37 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// unpaged is a store that needs 60 one-second requests to list a non-empty directory. After the
-// time in freezes, its requests hang.
-type unpaged struct {
-	backends.Store
-	freezes time.Time
-}
-
-func (s unpaged) request(ctx context.Context) error {
-	time.Sleep(time.Second)
-	if time.Now().After(s.freezes) {
-		<-ctx.Done()
+// unpaged wraps s in a store that needs 60 one-second requests to list a non-empty directory. After
+// the time in freezes, its requests hang.
+func unpaged(s backends.Store, freezes time.Time) backends.Store {
+	request := func(ctx context.Context) error {
+		time.Sleep(time.Second)
+		if time.Now().After(freezes) {
+			<-ctx.Done()
+		}
+		return ctx.Err()
 	}
-	return ctx.Err()
-}
 
-func (s unpaged) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	if err := s.request(ctx); err != nil {
-		return nil, time.Time{}, err
+	return &hookstore.Store{
+		Store: s,
+		Before: func(ctx context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Load {
+				return request(ctx)
+			}
+			return nil
+		},
+		OnList: func(ctx context.Context, prefix string) ([]string, error) {
+			names, err := s.List(ctx, prefix)
+			for i := 0; i < 60 && len(names) > 0 && err == nil; i++ {
+				err = request(ctx)
+			}
+			return names, err
+		},
 	}
-	return s.Store.Load(ctx, names...)
-}
-
-func (s unpaged) List(ctx context.Context, prefix string) ([]string, error) {
-	names, err := s.Store.List(ctx, prefix)
-	for i := 0; i < 60 && len(names) > 0 && err == nil; i++ {
-		err = s.request(ctx)
-	}
-	return names, err
 }
 
 func TestLongListingTimesOutOnlyIfStoreHangs(t *testing.T) {
@@ -64,13 +64,13 @@ func TestLongListingTimesOutOnlyIfStoreHangs(t *testing.T) {
 			s := memory.New(nil)
 			contested(t, s, "k", 1)
 
-			err := command(t.Context(), host(unpaged{Store: s, freezes: time.Now().Add(time.Hour)}))
+			err := command(t.Context(), host(unpaged(s, time.Now().Add(time.Hour))))
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
 
 			freezes := time.Now().Add(30 * time.Second)
-			err = command(t.Context(), host(unpaged{Store: s, freezes: freezes}))
+			err = command(t.Context(), host(unpaged(s, freezes)))
 			if took := time.Since(freezes); !errors.Is(err, context.DeadlineExceeded) || took > 2*backends.DefaultTimeout {
 				t.Errorf("%s, %v after the store froze: %v", name, took, err)
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -38,7 +39,7 @@ func TestHistory(t *testing.T) {
 	for i := range 25 {
 		addRuns(t, store, "k", backends.End{Outcome: backends.Failed, ExitCode: &i, Duration: 90 * time.Second})
 	}
-	last := must(store.Open().Status(t.Context(), "k"))[0].Token
+	last := testutil.Must(store.Open().Status(t.Context(), "k"))[0].Token
 	got := invoke(t, open, nil, "history")
 	lines := strings.Split(strings.TrimSpace(got.out), "\n")
 	if got.code != 0 || len(lines) != 21 || !slices.Equal(strings.Fields(lines[1])[1:8], []string{"k", "failed", "24", "1m30s", "25", "somebody", fmt.Sprint(last)}) {
@@ -342,7 +343,7 @@ func (c *calendar) acquire(runID string, attempts int) backends.Lease {
 	if strings.HasSuffix(runID, "Z") {
 		r.Schedule, r.Zone = atTwo, "UTC"
 	}
-	return must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
+	return testutil.Must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
 }
 
 func (c *calendar) finish(runID string, attempts int, outcome backends.Outcome) {
@@ -447,7 +448,7 @@ func TestOldFailureIsFollowedByTheRecoveredHook(t *testing.T) {
 	c.manyMarks("may")
 
 	invoke(t, c.open, nil, "--key", "k", "--hook", "recovered=echo recovered >"+events, "--", "true").want(t, 0)
-	if len(must(os.ReadFile(events))) == 0 {
+	if len(testutil.Must(os.ReadFile(events))) == 0 {
 		t.Error("the recovered hook did not run")
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // TestOptionsAreDocumented compares the tables in docs/options.md with the help. Each table follows
@@ -126,7 +127,7 @@ func codeTable() string {
 	return b.String()
 }
 
-func readFile(file string) string { return string(must(os.ReadFile(file))) }
+func readFile(file string) string { return string(testutil.Must(os.ReadFile(file))) }
 
 // tableRows returns the cells of the nth table in file that has the header line heading, counting
 // from 0.
@@ -183,7 +184,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 	index := readFile("docs/README.md")
 
 	for pattern, text := range map[string]string{"docs/*.md": index, "docs/backends/*.md": index + readFile("docs/stores.md")} {
-		for _, page := range must(filepath.Glob(pattern)) {
+		for _, page := range testutil.Must(filepath.Glob(pattern)) {
 			if name := strings.TrimPrefix(page, "docs/"); name != "README.md" && !strings.Contains(text, "("+name+")") {
 				t.Errorf("docs/README.md does not list %s", page)
 			}
@@ -196,7 +197,7 @@ func TestOldReleasesStayOutOfTheManual(t *testing.T) {
 	releases := regexp.MustCompile(`(?m)^## \[(\d.*?)\]`).FindAllStringSubmatch(readFile("CHANGELOG.md"), -1)
 	mayName := []string{"docs/upgrading.md", "docs/internals.md"}
 
-	for _, page := range slices.Concat(must(filepath.Glob("docs/*.md")), must(filepath.Glob("docs/*/*.md"))) {
+	for _, page := range slices.Concat(testutil.Must(filepath.Glob("docs/*.md")), testutil.Must(filepath.Glob("docs/*/*.md"))) {
 		for _, release := range releases[1:] {
 			named := regexp.MustCompile(`(^|[^\d.])` + regexp.QuoteMeta(release[1]) + `\b`).MatchString(readFile(page))
 			if named && !slices.Contains(mayName, page) {
@@ -211,7 +212,7 @@ func TestOldReleasesStayOutOfTheManual(t *testing.T) {
 func TestLinksResolve(t *testing.T) {
 	var files []string
 	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
-		files = append(files, must(filepath.Glob(pattern))...)
+		files = append(files, testutil.Must(filepath.Glob(pattern))...)
 	}
 	for _, file := range files {
 		prose := regexp.MustCompile("(?ms)^```go\n.*?^```$").ReplaceAllString(readFile(file), "") // a generic call looks like a link
@@ -243,7 +244,7 @@ func headings(text string) (names []string) {
 // page.
 func TestDocsNameEveryStore(t *testing.T) {
 	text := readFile("docs/stores.md")
-	for _, page := range must(filepath.Glob("docs/backends/*.md")) {
+	for _, page := range testutil.Must(filepath.Glob("docs/backends/*.md")) {
 		text += readFile(page)
 	}
 
@@ -277,7 +278,7 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 func fieldsOf(t *testing.T, v any) (names []string) {
 	t.Helper()
 	var fields map[string]any
-	if err := json.Unmarshal(must(json.Marshal(v)), &fields); err != nil {
+	if err := json.Unmarshal(testutil.Must(json.Marshal(v)), &fields); err != nil {
 		t.Fatal(err)
 	}
 	return slices.Collect(maps.Keys(fields))

@@ -16,13 +16,14 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
 // crash simulates a crashed run by acquiring a lease and letting it expire.
 func (c *calendar) crash(pauseAfter int) backends.Lease {
 	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "dead", Slots: 1, TTL: time.Minute, PauseAfter: pauseAfter}
-	l := must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
+	l := testutil.Must(c.store.Open().Acquire(c.t.Context(), core.Plain(r)))
 	c.offset.Add(int64(time.Hour))
 	return l
 }
@@ -73,7 +74,7 @@ func TestALateSuccessEndsThePauseThatItsCrashCaused(t *testing.T) {
 	cutOff := c.crash(1)
 	c.lockrun("--key k -- /bin/true").want(t, codeSkipped, "is now paused")
 
-	must(core.LeaseOf(cutOff).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 59*time.Minute))
+	testutil.Must(core.LeaseOf(cutOff).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 59*time.Minute))
 	c.lockrun("history k --json --outcome resumed").wantStdout(t, 0, "had succeeded")
 	c.lockrun("--key k -- /bin/true").want(t, 0)
 }
@@ -86,7 +87,7 @@ func TestHooksForProblemsAndRecoveries(t *testing.T) {
 		note := `read -r record; holder=${record#*'"holder":"'}; echo "$LOCKRUN_EVENT $LOCKRUN_OUTCOME ${holder%%'"'*}" >>` + log
 		invoke(t, c.open, nil, append([]string{"--key", "k", "--holder", "me", "--hook", "problem=" + note, "--hook", "recovered=" + note},
 			strings.Fields(line)...)...)
-		return strings.ReplaceAll(strings.TrimSpace(string(must(os.ReadFile(log)))), "\n", ", ")
+		return strings.ReplaceAll(strings.TrimSpace(string(testutil.Must(os.ReadFile(log)))), "\n", ", ")
 	}
 	want := func(line, want string) {
 		t.Helper()
@@ -145,7 +146,7 @@ func TestRecoveredHookFiresWhenJobBecomesHealthy(t *testing.T) {
 	withHook := "--hook recovered=" + hook + " "
 	wantRecoveries := func(want ...string) {
 		t.Helper()
-		if got := strings.Fields(string(must(os.ReadFile(log)))); !slices.Equal(got, want) {
+		if got := strings.Fields(string(testutil.Must(os.ReadFile(log)))); !slices.Equal(got, want) {
 			t.Errorf("the hook ran for %q, want %q", got, want)
 		}
 	}
@@ -243,13 +244,13 @@ func TestUnresolvedDependsOnHowTheLastAttemptEnded(t *testing.T) {
 			prompt := newCalendar(t)
 			l := prompt.acquire("may", test.attempts)
 			prompt.wantUnresolved(0)
-			must(core.LeaseOf(l).Report(t.Context(), test.end, 0))
+			testutil.Must(core.LeaseOf(l).Report(t.Context(), test.end, 0))
 			prompt.wantUnresolved(test.want)
 
 			late := newCalendar(t)
 			l = late.interrupt("may", test.attempts)
 			late.manyRuns("may", backends.Succeeded)
-			must(core.LeaseOf(l).Report(t.Context(), test.end, time.Minute))
+			testutil.Must(core.LeaseOf(l).Report(t.Context(), test.end, time.Minute))
 			late.wantUnresolved(test.want)
 		})
 	}
@@ -267,7 +268,7 @@ func TestUnresolvedRunNeedsASuccessfulRetry(t *testing.T) {
 	l := c.acquire("may", 4)
 	c.lockrun("check").omits(t, "--attempts").wantStdout(t, 0, "running again on web-1")
 
-	must(core.LeaseOf(l).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 0))
+	testutil.Must(core.LeaseOf(l).Report(t.Context(), backends.End{Outcome: backends.Succeeded}, 0))
 	c.wantUnresolved(0)
 }
 
@@ -328,7 +329,7 @@ func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
 
 	hang := func(runID string) int64 {
 		r := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-1", RunID: runID, Slots: 1, TTL: time.Hour}
-		return must(store.Open().Acquire(t.Context(), core.Plain(r))).Grant().Token
+		return testutil.Must(store.Open().Acquire(t.Context(), core.Plain(r))).Grant().Token
 	}
 
 	// alert starts a run that will be skipped, and returns the record that its hooks received, if
@@ -364,10 +365,10 @@ func TestSlowHookFiresOncePerHolderAndCause(t *testing.T) {
 			}
 
 			for i := range 50 {
-				must(store.Open().FirstToWarn(t.Context(), "k", fmt.Sprint("ended ", i), "another run"))
+				testutil.Must(store.Open().FirstToWarn(t.Context(), "k", fmt.Sprint("ended ", i), "another run"))
 			}
 			wantNone()
 		}
-		must(store.Open().Break(t.Context(), "k", token, "anna"))
+		testutil.Must(store.Open().Break(t.Context(), "k", token, "anna"))
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/report/observe"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -49,11 +50,11 @@ type cliResult struct {
 // file $SAID.
 func invoke(t testing.TB, open opener, env []string, argv ...string) cliResult {
 	dir := t.TempDir()
-	std := invocation.IO{Out: must(os.Create(dir + "/out")), Err: must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
+	std := invocation.IO{Out: testutil.Must(os.Create(dir + "/out")), Err: testutil.Must(os.Create(dir + "/err")), Env: append(env, "SAID="+dir+"/err")}
 	defer std.Out.Close()
 	defer std.Err.Close()
 	code := dispatch(argv, std, open)
-	return cliResult{code, string(must(os.ReadFile(dir + "/out"))), string(must(os.ReadFile(dir + "/err")))}
+	return cliResult{code, string(testutil.Must(os.ReadFile(dir + "/out"))), string(testutil.Must(os.ReadFile(dir + "/err")))}
 }
 
 // want checks the exit code, and that stderr has exactly one line for each pattern.
@@ -68,19 +69,11 @@ func (got cliResult) want(t testing.TB, code int, lines ...string) {
 	}
 }
 
-// must panics if err is not nil. Use it for setup that is not expected to fail.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
-
 // tempFile returns the path of a new file that contains text.
 func tempFile(t *testing.T, text string) string {
-	f := must(os.CreateTemp(t.TempDir(), ""))
+	f := testutil.Must(os.CreateTemp(t.TempDir(), ""))
 	defer f.Close()
-	must(f.WriteString(text))
+	testutil.Must(f.WriteString(text))
 	return f.Name()
 }
 
@@ -114,7 +107,7 @@ func mustNotOpen(t testing.TB) opener {
 // holdElsewhere acquires a lease on behalf of another host.
 func holdElsewhere(t testing.TB, s *sharedMemory, r backends.Request) backends.Lease {
 	r.Owner, r.Holder, r.TTL, r.Slots = backends.NewOwner(), cmp.Or(r.Holder, "somebody"), time.Hour, max(r.Slots, 1)
-	return must(s.Open().Acquire(t.Context(), core.Plain(r)))
+	return testutil.Must(s.Open().Acquire(t.Context(), core.Plain(r)))
 }
 
 // addRuns adds finished runs to key. It releases each lease through another connection, so that the
@@ -122,7 +115,7 @@ func holdElsewhere(t testing.TB, s *sharedMemory, r backends.Request) backends.L
 func addRuns(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
 	for _, end := range ends {
 		token := holdElsewhere(t, s, backends.Request{Key: key, Loose: true}).Grant().Token
-		if err := must(s.Open().Attach(t.Context(), key, token)).Release(t.Context(), end); err != nil {
+		if err := testutil.Must(s.Open().Attach(t.Context(), key, token)).Release(t.Context(), end); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // faults maps an operation's name to a function that runs before the operation. If the function
@@ -151,7 +152,7 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			shared, _ := inMemory()
 			store = shared.Open()
 			holdElsewhere(t, shared, backends.Request{Key: "k"})
-			must(store.Break(t.Context(), "k", 0, "an earlier run, which must not be blamed"))
+			testutil.Must(store.Break(t.Context(), "k", 0, "an earlier run, which must not be blamed"))
 			dir := t.TempDir()
 			if renew := c.faults["renew"]; renew != nil { // inject the fault only after the command has started
 				c.faults["renew"] = func(ctx context.Context) error {
@@ -223,7 +224,7 @@ func TestManualRerunUsesPreviousTick(t *testing.T) {
 		{"2026-12-01T00:59:50Z", "2026-12-01T01:00:00Z", 0}, // the next night, with cron firing early
 		{"2026-12-01T01:00:01Z", "", codeDone},
 	} {
-		now = must(time.Parse(time.RFC3339, c.at))
+		now = testutil.Must(time.Parse(time.RFC3339, c.at))
 		got := invoke(t, open, nil, "--key", "nightly", "--schedule", "CRON_TZ=UTC 0 1 * * *", "--", "sh", "-c", fmt.Sprintf("test $LOCKRUN_RUN_ID = %s && exit %d; exit 9", c.tick, c.code))
 		if got.code != c.code || got.err != "" {
 			t.Errorf("at %s: %+v", c.at, got)
@@ -262,7 +263,7 @@ func TestStartAfterDeadlineCountsAsLostLease(t *testing.T) {
 	_, open := inMemory()
 	cmd, _ := holding(t, open, "")
 	cmd.deadline.Set(0, 0)
-	must(0, cmd.Check())
+	testutil.Must(0, cmd.Check())
 
 	cmd.Work(func() { t.Error("the command started after its deadline") }, func(result run.Result) {
 		if result != (run.Result{Cause: run.LeaseLost}) {
@@ -337,7 +338,7 @@ type resultFile struct {
 }
 
 func resultOf(t *testing.T, path string) (r resultFile) {
-	if err := json.Unmarshal(must(os.ReadFile(path)), &r); err != nil {
+	if err := json.Unmarshal(testutil.Must(os.ReadFile(path)), &r); err != nil {
 		t.Fatal(err)
 	}
 	return r
@@ -350,13 +351,13 @@ func insideJob(t *testing.T, s *sharedMemory, outer []string, key, holder string
 	open := func(*config.Config) (core.Backend, error) { return s.Open(), nil }
 	invoke(t, open, outer, "--key", key, "--holder", holder, "--", "/bin/sh", "-c", `env >"$0"`, dump).want(t, 0)
 
-	for line := range strings.Lines(string(must(os.ReadFile(dump)))) {
+	for line := range strings.Lines(string(testutil.Must(os.ReadFile(dump)))) {
 		if strings.HasPrefix(line, "LOCKRUN_") && !strings.HasPrefix(line, "LOCKRUN_STORE=") { // a test's store has no URL
 			env = append(env, strings.TrimSpace(line))
 		}
 	}
 
-	return env, holdElsewhere(t, s, backends.Request{Key: key, Holder: holder, Host: must(os.Hostname()), PID: os.Getpid()})
+	return env, holdElsewhere(t, s, backends.Request{Key: key, Holder: holder, Host: testutil.Must(os.Hostname()), PID: os.Getpid()})
 }
 
 func TestPauseOfEnclosingJobExemptsNestedRun(t *testing.T) {
@@ -389,7 +390,7 @@ func TestPauseOfEnclosingJobExemptsNestedRun(t *testing.T) {
 			// A process that outlives the job keeps the job's environment, but is no longer exempt
 			// from the pause.
 			for _, l := range []backends.Lease{middle, outer} {
-				must(0, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
+				testutil.Must(0, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
 			}
 			invoke(t, open, env, inner...).want(t, codeSkipped)
 		})
@@ -408,7 +409,7 @@ func TestNestedRunOvertakesPausedWaiters(t *testing.T) {
 	}()
 
 	announced := func(st backends.State) bool { return st.Key == "step" && len(st.Queue) > 0 }
-	for !slices.ContainsFunc(must(s.Open().Status(t.Context())), announced) {
+	for !slices.ContainsFunc(testutil.Must(s.Open().Status(t.Context())), announced) {
 		time.Sleep(time.Millisecond)
 	}
 

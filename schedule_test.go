@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -37,7 +38,7 @@ func (c *calendar) now() time.Time { return time.Now().Add(time.Duration(c.offse
 
 // at sets the clock to a day and a time in UTC, like "10 02:00:00".
 func (c *calendar) at(when string) *calendar {
-	c.offset.Store(int64(time.Until(must(time.Parse(time.DateTime, "2026-10-"+when)))))
+	c.offset.Store(int64(time.Until(testutil.Must(time.Parse(time.DateTime, "2026-10-"+when)))))
 	return c
 }
 
@@ -53,7 +54,7 @@ func (c *calendar) start(expr, options string, more ...string) cliResult {
 	argv := append(strings.Fields(options), "--key", "k", "--schedule", expr, "--", "/bin/sh", "-c", job)
 
 	got := invoke(c.t, c.open, []string{"DAYS=" + days}, argv...)
-	got.out = string(must(os.ReadFile(days)))
+	got.out = string(testutil.Must(os.ReadFile(days)))
 	return got
 }
 
@@ -91,7 +92,7 @@ func TestCatchUpRunsNoTickBeforeItIsDue(t *testing.T) {
 	c := newCalendar(t)
 	c.at("10 01:59:59.7").start(eachNight, "--catch-up 1d").wantDays(t, "10 ").want(t, 0)
 
-	run := must(c.store.Open().History(t.Context(), backends.Query{Key: "k"}))[0]
+	run := testutil.Must(c.store.Open().History(t.Context(), backends.Query{Key: "k"}))[0]
 	if run.StartedAt.Hour() != 2 {
 		t.Errorf("the tick %s started at %v", run.RunID, run.StartedAt)
 	}
@@ -101,7 +102,7 @@ func TestCatchUpChoosesItsTickAgainAfterAWait(t *testing.T) {
 	c := newCalendar(t).at("10 02:00:00")
 	dying := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "ann", Slots: 1, TTL: 24*time.Hour + time.Second,
 		RunID: "2026-10-10T02:00:00Z", Schedule: eachNight, Zone: "UTC"}
-	must(c.store.Open().Acquire(t.Context(), core.Plain(dying)))
+	testutil.Must(c.store.Open().Acquire(t.Context(), core.Plain(dying)))
 
 	c.at("11 02:00:00.5").start(eachNight, "--catch-up 7d --wait 1m").wantDays(t, "10 11 ").want(t, 0, "is starting again, because attempt 1 on ann was interrupted")
 }
@@ -216,9 +217,9 @@ func TestATickThatRanInTheOldStoreIsNotOwedInTheNewOne(t *testing.T) {
 	_, openNew := withClock(c.now)
 	c.open = func(cfg *config.Config) (core.Backend, error) {
 		if strings.Contains(cfg.Backends[0].Shown(), "old") {
-			return named{must(openOld(cfg)), "old"}, nil
+			return named{testutil.Must(openOld(cfg)), "old"}, nil
 		}
-		return named{must(openNew(cfg)), "new"}, nil
+		return named{testutil.Must(openNew(cfg)), "new"}, nil
 	}
 	const onlyOld, onlyNew = "-b redis://old ", "-b redis://new "
 
@@ -315,7 +316,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 			_, open := withClock(func() time.Time { return now })
 
 			for _, s := range scenario {
-				now = must(time.Parse(time.DateTime, "2026-11-30 "+s.at))
+				now = testutil.Must(time.Parse(time.DateTime, "2026-11-30 "+s.at))
 				got := invoke(t, open, nil, "--key", "k", "--holder", s.host, "--schedule", s.schedule, "--", "true")
 
 				if s.warning == "" {
@@ -389,7 +390,7 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 	}
 	// Release through another connection, so that the end time depends only on the store's clock.
 	end := func(token int64, o backends.Outcome) {
-		if err := must(s.Open().Attach(t.Context(), "k", token)).Release(t.Context(), backends.End{Outcome: o}); err != nil {
+		if err := testutil.Must(s.Open().Attach(t.Context(), "k", token)).Release(t.Context(), backends.End{Outcome: o}); err != nil {
 			t.Fatal(err)
 		}
 		seconds.Add(1)

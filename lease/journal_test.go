@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -20,7 +21,7 @@ func recordAuditEntry(t *testing.T, b backends.Backend, entry backends.Record) {
 
 	entry.Owner = backends.NewOwner()
 	for range 2 { // the second call simulates a retry after a lost response
-		Must(t, b.(backends.Journal).RecordAct(t.Context(), entry))
+		testutil.Check(t, b.(backends.Journal).RecordAct(t.Context(), entry))
 	}
 }
 
@@ -28,7 +29,7 @@ func wantRows(t *testing.T, b backends.Backend, q backends.Query, want string) {
 	t.Helper()
 
 	records, err := b.History(t.Context(), q)
-	Must(t, err)
+	testutil.Check(t, err)
 
 	var rows []string
 	for _, r := range records {
@@ -55,7 +56,7 @@ func TestAuditEntriesAppearInHistory(t *testing.T) {
 		wantRows(t, b, backends.Query{Notes: true, Prefix: "d"}, "paused:db/* resumed:d*")
 		wantRows(t, b, backends.Query{Outcomes: []backends.Outcome{backends.WasPaused}, Key: "db/x"}, "paused:db/x")
 
-		Must(t, b.(backends.Cleaner).Forget(t.Context(), "k", nil))
+		testutil.Check(t, b.(backends.Cleaner).Forget(t.Context(), "k", nil))
 		recordAuditEntry(t, b, backends.Record{Outcome: backends.Forgotten, Key: "k"})
 		wantRows(t, b, backends.Query{Notes: true, Key: "k"}, "forgotten:k resumed:k")
 		if states, err := b.Status(t.Context()); err != nil || len(states) > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -61,17 +62,17 @@ func TestRequestsPerOperation(t *testing.T) {
 	}
 	l := Acquired(t, host(s), Request(""))
 	took("acquire", 2, 0)
-	Must(t, l.Renew(t.Context(), time.Minute))
+	testutil.Check(t, l.Renew(t.Context(), time.Minute))
 	took("renew", 1, 0)
 	wantHeld(t, s)
 	took("skip", 1, 0)
-	Must(t, l.Release(t.Context(), Success))
+	testutil.Check(t, l.Release(t.Context(), Success))
 	took("release", 1, 0)
 	Ran(t, host(s), Request("tick"), backends.End{Outcome: backends.Failed})
 	took("a failure with a run id", 3, 0)
 	Ran(t, host(s), Request("tick"), Success)
 	took("a success with a run id", 3, 1)
-	Must(t, host(s).MarkDone(t.Context(), backends.Record{Key: "k", RunID: "manual", Owner: backends.NewOwner()}))
+	testutil.Check(t, host(s).MarkDone(t.Context(), backends.Record{Key: "k", RunID: "manual", Owner: backends.NewOwner()}))
 	took("a manual done-mark", 2, 1)
 }
 
@@ -93,7 +94,7 @@ func TestLeaseSurvivesClockSkewAndJumps(t *testing.T) {
 		l := Acquired(t, host(s), Request(""))
 		wantHeld(t, s)
 		off += 35 * time.Second
-		Must(t, l.Renew(t.Context(), time.Minute))
+		testutil.Check(t, l.Renew(t.Context(), time.Minute))
 		off += 35 * time.Second
 		wantHeld(t, s)
 	}
@@ -126,7 +127,7 @@ func TestWaitersAreWokenInOrder(t *testing.T) {
 		}
 		for i := range waiting {
 			time.Sleep(time.Second)
-			Must(t, l.Release(t.Context(), Success))
+			testutil.Check(t, l.Release(t.Context(), Success))
 			l = <-leases
 			if synctest.Wait(); len(woken) != 1 {
 				t.Errorf("%d runs were woken for release %d", len(woken), i)
@@ -194,9 +195,9 @@ func TestUnknownResultsAreNotReportedAsRefusals(t *testing.T) {
 	s := memory.New(nil)
 	b, closed := host(s), host(s)
 	l := Acquired(t, b, Request(""))
-	Must(t, closed.Close())
+	testutil.Check(t, closed.Close())
 	foreign, _, err := s.Swap(t.Context(), storage.KeyName("foreign"), "", []byte("not ours"))
-	Must(t, err)
+	testutil.Check(t, err)
 	r := Request("")
 	r.Key = "foreign"
 	ended, cancel := context.WithCancel(t.Context())

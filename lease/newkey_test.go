@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -61,9 +62,9 @@ func TestCreateWithoutReadGetsTokenAboveRemovedKeys(t *testing.T) {
 		// key at a later store time.
 		ahead = time.Hour
 		l := Acquired(t, host(s), order(3))
-		Must(t, l.Release(t.Context(), Success))
+		testutil.Check(t, l.Release(t.Context(), Success))
 		ahead += time.Minute
-		Must(t, host(s).Forget(t.Context(), "order3", nil))
+		testutil.Check(t, host(s).Forget(t.Context(), "order3", nil))
 		ahead = 0
 
 		if token := Acquired(t, b, order(3)).Grant().Token; token <= l.Grant().Token {
@@ -80,7 +81,7 @@ func TestCreateWithoutReadHonoursNewPauseRule(t *testing.T) {
 			Ran(t, b, order(n), Success)
 		}
 
-		Must(t, host(s).SetPauseRule(t.Context(), scope, backends.Pause{By: "ops"}))
+		testutil.Check(t, host(s).SetPauseRule(t.Context(), scope, backends.Pause{By: "ops"}))
 		if _, err := b.Acquire(t.Context(), order(3)); !strings.Contains(DescribeError(err), "paused by ops") {
 			t.Errorf("%s: got %v", scope, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -59,7 +60,7 @@ func TestAPollFetchesOnlyTheKeysThatHaveChanged(t *testing.T) {
 
 		keys, held, news := 0, 0, 0
 		s.sent = 0
-		Must(t, feed.Poll(t.Context(), reader, func(e *backends.Entry, fresh []survey.News) {
+		testutil.Check(t, feed.Poll(t.Context(), reader, func(e *backends.Entry, fresh []survey.News) {
 			keys++
 			news += len(fresh)
 			if e.States[0].State == backends.Held {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -48,7 +49,7 @@ func TestARunThatJoinsALongQueueListsOnlyItsEnds(t *testing.T) {
 			}
 
 			began := time.Now()
-			Must(t, l.Release(t.Context(), Success))
+			testutil.Check(t, l.Release(t.Context(), Success))
 			served() // also checks their order
 			<-last
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -67,7 +68,7 @@ func TestRequestsPerHandoverDoNotGrow(t *testing.T) {
 			served := queueUp(t, wrap(s), n, time.Millisecond)
 
 			s.n.Store(0)
-			Must(t, l.Release(t.Context(), Success))
+			testutil.Check(t, l.Release(t.Context(), Success))
 			began := time.Now()
 			served()
 			t.Log(n, "waiters took", time.Since(began))
@@ -103,7 +104,7 @@ func TestAHandoverDoesNotListTheWholeQueue(t *testing.T) {
 		served := queueUp(t, s, waiters, time.Millisecond)
 
 		names.Store(0)
-		Must(t, l.Release(t.Context(), Success))
+		testutil.Check(t, l.Release(t.Context(), Success))
 		served()
 
 		if n := names.Load(); n > waiters {
@@ -126,13 +127,13 @@ func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 		time.Sleep(time.Millisecond)
 		served := queueUp(t, s, 20, time.Millisecond)
 
-		Must(t, l.Release(t.Context(), Success))
-		Must(t, <-waited)
+		testutil.Check(t, l.Release(t.Context(), Success))
+		testutil.Check(t, <-waited)
 
 		items, _, err := s.Load(t.Context(), KeyName(r.Key))
-		Must(t, err)
+		testutil.Check(t, err)
 		_, _, err = s.Swap(t.Context(), items[0].Name, items[0].Version, items[0].Data)
-		Must(t, err)
+		testutil.Check(t, err)
 
 		names.Store(0)
 		l = Acquired(t, first, r)
@@ -140,7 +141,7 @@ func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 			t.Errorf("Acquire listed %d names, want 0", n)
 		}
 
-		Must(t, l.Release(t.Context(), Success))
+		testutil.Check(t, l.Release(t.Context(), Success))
 		served()
 	})
 }
@@ -158,7 +159,7 @@ func TestAWaiterThatMovesUpListsNothing(t *testing.T) {
 		served := queueUp(t, s, 5, time.Millisecond)
 
 		lists.Store(0)
-		Must(t, l.Release(t.Context(), Success))
+		testutil.Check(t, l.Release(t.Context(), Success))
 		served()
 
 		if n := lists.Load(); n > 0 {
@@ -189,7 +190,7 @@ func TestRequestsFromReleaseToGrant(t *testing.T) {
 			synctest.Wait()
 
 			c.n.Store(0)
-			Must(t, l.Release(t.Context(), Success))
+			testutil.Check(t, l.Release(t.Context(), Success))
 			synctest.Wait()
 
 			wantHeld(t, c.Store)
@@ -222,7 +223,7 @@ func TestDeadWaitersDelayQueueOnlyBriefly(t *testing.T) {
 			kill()
 			killed := time.Now()
 			synctest.Wait()
-			Must(t, l.Release(t.Context(), Success))
+			testutil.Check(t, l.Release(t.Context(), Success))
 			served()
 
 			if took := time.Since(killed); took > c.most {
@@ -265,13 +266,13 @@ func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 
 	abandoned := Request("")
 	Acquired(t, b, abandoned)
-	Must(t, b.Abandon(t.Context(), abandoned))
+	testutil.Check(t, b.Abandon(t.Context(), abandoned))
 
 	lost := Acquired(t, b, Request(""))
 	_, err := b.Break(t.Context(), "k", 0, "ops")
-	Must(t, err)
+	testutil.Check(t, err)
 	_ = lost.Renew(t.Context(), time.Minute)
-	Must(t, b.Pause(t.Context(), "other", backends.Pause{}))
+	testutil.Check(t, b.Pause(t.Context(), "other", backends.Pause{}))
 
 	for _, key := range []string{"k", "other"} {
 		if _, cached := b.store.Cached(key); cached {
@@ -304,8 +305,8 @@ func TestProbeDuringWaitReportsQueuePosition(t *testing.T) {
 			}
 		}
 
-		Must(t, l.Release(t.Context(), Success))
+		testutil.Check(t, l.Release(t.Context(), Success))
 		served()
-		Must(t, (<-granted).Release(t.Context(), Success))
+		testutil.Check(t, (<-granted).Release(t.Context(), Success))
 	})
 }

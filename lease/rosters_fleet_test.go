@@ -11,8 +11,8 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
-	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
@@ -43,7 +43,7 @@ func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 
 		f.ticks(3, "host-0")
 		entries, err := survey.Collect(f.b.Survey(f.Context(), backends.Selection{Roster: roster.Always, History: roster.Unsummed}))
-		Must(f.T, err)
+		testutil.Check(f.T, err)
 
 		if silent := strings.Count(describeHosts(entries[0]), "silent"); silent != hosts-1 {
 			f.Errorf("%d hosts are reported as silent, want %d", silent, hosts-1)

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -39,7 +40,7 @@ func (f *cronFleet) request(holder string, tick time.Time) {
 
 	l, err := f.b.Acquire(f.Context(), r)
 	if err == nil {
-		Must(f.T, l.Release(f.Context(), Success))
+		testutil.Check(f.T, l.Release(f.Context(), Success))
 	}
 	time.Sleep(time.Millisecond)
 }
@@ -73,7 +74,7 @@ func (f *cronFleet) want(hosts string) *backends.Entry {
 	f.Helper()
 
 	entries, err := survey.Collect(f.b.Survey(f.Context(), backends.Selection{Roster: roster.Always, History: roster.Unsummed}))
-	Must(f.T, err)
+	testutil.Check(f.T, err)
 	if got := describeHosts(entries[0]); got != hosts {
 		f.Fatalf("the hosts are %q, want %q", got, hosts)
 	}
@@ -129,7 +130,7 @@ func TestPruneWithShortRetentionKeepsSilentHost(t *testing.T) {
 		Pruned(f.T, f.b, backends.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 1} }})
 		f.want("a active, b silent, c active")
 
-		Must(f.T, f.b.Forget(f.Context(), "k", nil))
+		testutil.Check(f.T, f.b.Forget(f.Context(), "k", nil))
 		if left := Listed(f.T, f.store, string(storage.Rosters)); len(left) > 0 {
 			f.Errorf("forget leaves %v", left)
 		}
@@ -140,7 +141,7 @@ func TestRetiredHostRejoinsAsNewHost(t *testing.T) {
 	withFleet(t, 0, func(f *cronFleet) {
 		f.ticks(3, "b a")
 		f.ticks(3, "a")
-		Must(f.T, f.b.Retire(f.Context(), "k", "b"))
+		testutil.Check(f.T, f.b.Retire(f.Context(), "k", "b"))
 		f.want("a active")
 
 		if err := f.b.Retire(f.Context(), "k", "b"); err != backends.ErrNotHeld {
@@ -159,7 +160,7 @@ func TestTicksDuringADrainAreNotMissed(t *testing.T) {
 		f.ticks(3, "a b c")
 		f.ticks(4, "a b")
 		for _, holder := range []string{"b", "c"} {
-			Must(f.T, f.b.SetPauseRule(f.Context(), backends.HostScope(holder), backends.Pause{For: 10 * time.Minute}))
+			testutil.Check(f.T, f.b.SetPauseRule(f.Context(), backends.HostScope(holder), backends.Pause{For: 10 * time.Minute}))
 		}
 
 		before := Stored(f.T, f.store, storage.KeyName("k"))
@@ -183,7 +184,7 @@ func TestFeedTracksHostsAndForgottenRecords(t *testing.T) {
 		feed := survey.Feed{First: survey.Everything, Hosts: true}
 		poll := func(want string) (records []backends.Record) {
 			f.Helper()
-			Must(f.T, feed.Poll(f.Context(), core.Of(f.b), func(e *backends.Entry, _ []survey.News) {
+			testutil.Check(f.T, feed.Poll(f.Context(), core.Of(f.b), func(e *backends.Entry, _ []survey.News) {
 				if records = e.Records; describeHosts(e) != want {
 					f.Errorf("the hosts are %q, want %q", describeHosts(e), want)
 				}
@@ -197,10 +198,10 @@ func TestFeedTracksHostsAndForgottenRecords(t *testing.T) {
 		poll("a active, b active, c active")
 		f.ticks(3, "a c")
 		poll("a active, b silent, c active")
-		Must(f.T, f.b.Retire(f.Context(), "k", "b"))
+		testutil.Check(f.T, f.b.Retire(f.Context(), "k", "b"))
 		old := poll("a active, c active")
 
-		Must(f.T, f.b.Forget(f.Context(), "k", nil))
+		testutil.Check(f.T, f.b.Forget(f.Context(), "k", nil))
 		f.ticks(6, "a b")
 		fresh := poll("a active, b active")
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -145,9 +146,9 @@ func (sr *scenarioRunner) manyKeys(action string, options map[string]string) str
 	states, err := sr.b.Status(ctx)
 	for _, s := range states {
 		if action == "pause" {
-			Must(sr.T, sr.b.CopyPauseRules(ctx, s.Key))
+			testutil.Check(sr.T, sr.b.CopyPauseRules(ctx, s.Key))
 		} else if err := sr.b.ResumeScope(ctx, s.Key, scope); !errors.Is(err, backends.ErrNotHeld) {
-			Must(sr.T, err)
+			testutil.Check(sr.T, err)
 		}
 	}
 	return DescribeError(err)
@@ -159,7 +160,7 @@ func (sr *scenarioRunner) oldHost(key, action string, length time.Duration) (res
 		return state.Pause{By: p.By, Reason: p.Reason, At: p.At, Until: p.Until}
 	}
 
-	Must(sr.T, sr.b.store.Change(sr.Context(), key, "", func(d *state.Document, at state.Moment) error {
+	testutil.Check(sr.T, sr.b.store.Change(sr.Context(), key, "", func(d *state.Document, at state.Moment) error {
 		paused := d.Pause != nil && (d.Pause.Until.IsZero() || at.Now.Before(d.Pause.Until))
 		if action == "looks" {
 			result = map[bool]string{true: "paused", false: "free"}[paused]
@@ -200,7 +201,7 @@ func TestChangeNotificationDoesNotBypassPauseRule(t *testing.T) {
 		synctest.Wait()
 
 		do("pause all for=1h")
-		Must(t, sr.b.store.Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
+		testutil.Check(t, sr.b.store.Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
 			d.Pause = nil // a resume by an older version
 			return nil
 		}))
@@ -219,12 +220,12 @@ func TestRulesOfAnUnknownScopeStay(t *testing.T) {
 
 	s, ctx := memory.New(nil), context.Background()
 	_, _, err := s.Swap(ctx, storage.PauseRulesName, "", []byte(`{"lockrun":1,"rules":[`+rule+`]}`))
-	Must(t, err)
+	testutil.Check(t, err)
 
 	b := host(s)
-	Must(t, b.SetPauseRule(ctx, backends.PrefixScope(""), backends.Pause{}))
-	Must(t, b.EndPauseRule(ctx, backends.PrefixScope("")))
-	Must(t, b.Probe(ctx, Request("")))
+	testutil.Check(t, b.SetPauseRule(ctx, backends.PrefixScope(""), backends.Pause{}))
+	testutil.Check(t, b.EndPauseRule(ctx, backends.PrefixScope("")))
+	testutil.Check(t, b.Probe(ctx, Request("")))
 
 	items, _, err := s.Load(ctx, storage.PauseRulesName)
 	if err != nil || !strings.Contains(string(items[0].Data), rule) {

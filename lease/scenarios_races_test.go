@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -46,7 +47,7 @@ func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 		// The waiter's run id succeeds elsewhere, followed by enough other run ids that its
 		// done-mark is archived.
 		succeeded := func(id string) {
-			Must(t, host(s).Record(t.Context(), backends.Record{Key: "k", RunID: id, Outcome: backends.Succeeded}))
+			testutil.Check(t, host(s).Record(t.Context(), backends.Record{Key: "k", RunID: id, Outcome: backends.Succeeded}))
 		}
 		succeeded("r")
 		for i := range 30 {
@@ -55,9 +56,9 @@ func TestAWaiterFindsItsRunDoneInTheArchive(t *testing.T) {
 
 		// The waiter's first notification is a document in which the key is free and the waiter's
 		// run id is absent.
-		Must(t, holder.Release(t.Context(), Success))
+		testutil.Check(t, holder.Release(t.Context(), Success))
 		s.deliver <- struct{}{}
-		Must(t, <-woken)
+		testutil.Check(t, <-woken)
 
 		if _, err := b.Acquire(t.Context(), r); DescribeError(err) != "done" {
 			t.Errorf("the run id has already succeeded: got %v, want a DoneError", err)
@@ -80,7 +81,7 @@ func TestStaleCachedDocumentDoesNotFailRenewal(t *testing.T) {
 	// A script takes the other slot, and passes its token to that process.
 	token := Acquired(t, host(s), shared()).Grant().Token
 	handed, err := b.Attach(t.Context(), "k", token)
-	Must(t, err)
+	testutil.Check(t, err)
 
 	// The script's lease is in the stored document, but not in the cached copy.
 	if err := handed.Renew(t.Context(), time.Minute); err != nil {

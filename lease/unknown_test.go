@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -21,22 +22,22 @@ func TestUnknownFieldsAreKept(t *testing.T) {
 	Ran(t, b, Request("done"), Success)
 	broken := Acquired(t, b, Request(""))
 	_, err := b.Break(ctx, "k", 0, "ops")
-	Must(t, err)
+	testutil.Check(t, err)
 	l := Acquired(t, b, Request("running"))
-	Must(t, b.Pause(ctx, "k", backends.Pause{}))
-	Must(t, b.Pause(ctx, "k", backends.Pause{}))
+	testutil.Check(t, b.Pause(ctx, "k", backends.Pause{}))
+	testutil.Check(t, b.Pause(ctx, "k", backends.Pause{}))
 
 	Rewritten(t, s, strings.NewReplacer(`"runs":{`, `"runs":{`, "{", "{"+field+",").Replace)
 	want := strings.Count(Stored(t, s, storage.KeyName("k")), field)
 
-	Must(t, l.Renew(ctx, time.Minute))
-	Must(t, b.Resume(ctx, "k"))
-	Must(t, b.Record(ctx, backends.Record{Key: "k", Token: broken.Grant().Token, Outcome: backends.Lost}))
+	testutil.Check(t, l.Renew(ctx, time.Minute))
+	testutil.Check(t, b.Resume(ctx, "k"))
+	testutil.Check(t, b.Record(ctx, backends.Record{Key: "k", Token: broken.Grant().Token, Outcome: backends.Lost}))
 	if text := Stored(t, s, storage.KeyName("k")); strings.Count(text, field) != want {
 		t.Errorf("want the field %d times in %s", want, text)
 	}
 
-	Must(t, l.Release(ctx, Success))
+	testutil.Check(t, l.Release(ctx, Success))
 	for i := range 40 {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
@@ -63,7 +64,7 @@ func TestHolderRestoresFieldsDroppedByOlderVersion(t *testing.T) {
 	l := Acquired(t, host(s), Request(""))
 	Rewritten(t, s, strings.NewReplacer(`,"limit":1`, "").Replace)
 
-	Must(t, l.Renew(t.Context(), time.Minute))
+	testutil.Check(t, l.Renew(t.Context(), time.Minute))
 
 	shared := Request("")
 	shared.Slots = 2

@@ -11,19 +11,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func testLongList(t *testing.T) {
 	const n = 260
 	s := fresh(t)()
-	check(t, backends.Each(n, func(i int) error {
+	testutil.Check(t, backends.Each(n, func(i int) error {
 		_, _, err := s.Swap(t.Context(), fmt.Sprint("s/k/", i), "", nil)
 		return err
 	}))
@@ -58,12 +52,12 @@ func testQuota(t *testing.T, server *testserver.Kubernetes) {
 	hard := object{resource: "1000"}
 	quota := object{"metadata": object{"name": "few"}, "spec": object{"hard": hard}}
 	_, err := s.Ask(t.Context(), "POST", quotas, nil, quota, new(any))
-	check(t, err)
+	testutil.Check(t, err)
 
 	use := func(n string, finding string) {
 		quota["status"] = object{"hard": hard, "used": object{resource: n}}
 		_, err := s.Ask(t.Context(), "PUT", quotas+"/few/status", nil, quota, new(any))
-		check(t, err)
+		testutil.Check(t, err)
 
 		backendtest.Await(t, finding, func() bool { return strings.Contains(s.Doctor(t.Context())[0].Cause, finding) })
 	}
@@ -81,13 +75,13 @@ func testLogins(t *testing.T, server *testserver.Kubernetes) {
 	open := func(t *testing.T, cluster, user string) *Store {
 		text := `{current-context: it, contexts: [{name: it, context: {cluster: it, user: it}}],
   clusters: [{name: it, cluster: {` + cluster + `}}], users: [{name: it, user: {` + user + `}}]}`
-		check(t, os.WriteFile(filepath.Join(dir, "config"), []byte(text), 0o600))
+		testutil.Check(t, os.WriteFile(filepath.Join(dir, "config"), []byte(text), 0o600))
 		useKubeconfig(t, filepath.Join(dir, "config"))
 
 		return driver.Open(t, "kubernetes://kube-public")
 	}
 	plugin := func(t *testing.T, script string) string {
-		check(t, os.WriteFile(filepath.Join(dir, "plugin"), []byte("#!/bin/sh\n"+script), 0o700))
+		testutil.Check(t, os.WriteFile(filepath.Join(dir, "plugin"), []byte("#!/bin/sh\n"+script), 0o700))
 		return "exec: {command: ./plugin}"
 	}
 	address := "server: '" + server.URL() + "', "
@@ -95,7 +89,7 @@ func testLogins(t *testing.T, server *testserver.Kubernetes) {
 
 	t.Run("a revoked token is fetched again", func(t *testing.T) {
 		user := plugin(t, `token=admin; mkdir "$0.ran" && token=revoked; echo '{"status":{"token":"'$token'"}}'`)
-		check(t, backendtest.Try(t.Context(), open(t, trusted, user), "k"))
+		testutil.Check(t, backendtest.Try(t.Context(), open(t, trusted, user), "k"))
 	})
 
 	t.Run("a plugin's certificate", func(t *testing.T) {

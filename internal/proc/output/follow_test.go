@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -34,7 +35,7 @@ func TestCaptureOfALog(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")
-			must(open(t, path, appends|os.O_CREATE).WriteString("earlier runs\n"))
+			testutil.Must(open(t, path, appends|os.O_CREATE).WriteString("earlier runs\n"))
 			out, errs := open(t, path+".mail", os.O_RDWR|os.O_CREATE), open(t, path, appends)
 
 			tail := Tail{Follow: c.follow}
@@ -49,11 +50,11 @@ func TestCaptureOfALog(t *testing.T) {
 			for step := range strings.FieldsSeq(c.steps) {
 				switch text := step[1:]; step[0] {
 				case '2':
-					must(errs.WriteString(text))
+					testutil.Must(errs.WriteString(text))
 				case '+':
-					must(open(t, path, appends).WriteString(text))
+					testutil.Must(open(t, path, appends).WriteString(text))
 				case '>':
-					must(open(t, path, os.O_WRONLY|os.O_TRUNC).WriteString(text))
+					testutil.Must(open(t, path, os.O_WRONLY|os.O_TRUNC).WriteString(text))
 				case '?':
 					if got := tail.SoFar(); got != text {
 						t.Errorf("SoFar = %q, want %q", got, text)
@@ -76,8 +77,8 @@ func TestOnlyTheJobsOwnLogIsFollowed(t *testing.T) {
 
 	tail := Tail{Follow: true, Log: own}
 	tail.Capture(100, open(t, own, appends), open(t, shared, appends), ui.New(nil, ui.Options{}))
-	must(open(t, own, appends).WriteString("ours"))
-	must(open(t, shared, appends).WriteString("theirs"))
+	testutil.Must(open(t, own, appends).WriteString("ours"))
+	testutil.Must(open(t, shared, appends).WriteString("theirs"))
 
 	tail.Collect()
 	if got := tail.String(); got != "ours" {

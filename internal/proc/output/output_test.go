@@ -11,18 +11,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/ui"
 )
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
 
 func needLinux(t *testing.T) {
 	if runtime.GOOS != "linux" {
@@ -31,19 +24,9 @@ func needLinux(t *testing.T) {
 }
 
 func open(t *testing.T, path string, flags int) *os.File {
-	f := must(os.OpenFile(path, flags, 0o600))
+	f := testutil.Must(os.OpenFile(path, flags, 0o600))
 	t.Cleanup(func() { f.Close() })
 	return f
-}
-
-func await(t *testing.T, what string, happened func() bool) {
-	t.Helper()
-
-	for began := time.Now(); !happened(); time.Sleep(5 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			t.Fatal("not within a minute:", what)
-		}
-	}
 }
 
 func TestWhatIsReadBackFromAFile(t *testing.T) {
@@ -69,7 +52,7 @@ func TestWhatIsReadBackFromAFile(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")
-			must(open(t, path, appends|os.O_CREATE).WriteString("the runs before this one\n"))
+			testutil.Must(open(t, path, appends|os.O_CREATE).WriteString("the runs before this one\n"))
 			out, errs := open(t, path, c.flags), open(t, path, c.flags)
 
 			var tail Tail
@@ -82,7 +65,7 @@ func TestWhatIsReadBackFromAFile(t *testing.T) {
 				if writer == nil {
 					writer = open(t, path, os.O_WRONLY|os.O_TRUNC)
 				}
-				must(writer.WriteString(step[1:]))
+				testutil.Must(writer.WriteString(step[1:]))
 			}
 
 			tail.Collect()
@@ -119,7 +102,7 @@ func TestClosedReaderIsDetectedWithoutAWrite(t *testing.T) {
 	defer finish()
 
 	reader.Close()
-	await(t, "the pipe is closed", outletOf(ui.FdOf(writer)).rejectsWrites)
+	testutil.Await(t, "the pipe is closed", outletOf(ui.FdOf(writer)).rejectsWrites)
 
 	if _, err := writer.WriteString("x"); !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("the write ends with %v", err)
@@ -144,7 +127,7 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 	}
 
 	dir := t.TempDir()
-	inherited := must(syscall.Open(dir, syscall.O_RDONLY, 0)) // simulates a lock file inherited from lockrun's caller
+	inherited := testutil.Must(syscall.Open(dir, syscall.O_RDONLY, 0)) // simulates a lock file inherited from lockrun's caller
 	defer syscall.Close(inherited)
 
 	reader, writer, finish := relayed(t)
@@ -152,20 +135,20 @@ func TestACopierLivesAsLongAsItsWriters(t *testing.T) {
 
 	pid := copiers()[0]
 	procDir := "/proc/" + strconv.Itoa(pid)
-	await(t, "the copier closes the caller's files", func() bool {
+	testutil.Await(t, "the copier closes the caller's files", func() bool {
 		held, _ := os.Readlink(procDir + "/fd/" + strconv.Itoa(inherited))
-		return held != dir && must(os.Readlink(procDir+"/cwd")) == "/"
+		return held != dir && testutil.Must(os.Readlink(procDir+"/cwd")) == "/"
 	})
 
 	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM} {
 		syscall.Kill(pid, sig)
 	}
 
-	must(writer.WriteString("still here\n"))
+	testutil.Must(writer.WriteString("still here\n"))
 	if line, err := bufio.NewReader(reader).ReadString('\n'); line != "still here\n" {
 		t.Errorf("read %q, %v", line, err)
 	}
 
 	writer.Close()
-	await(t, "the copier exits", func() bool { return len(copiers()) == 0 })
+	testutil.Await(t, "the copier exits", func() bool { return len(copiers()) == 0 })
 }

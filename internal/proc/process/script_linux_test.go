@@ -7,14 +7,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
-}
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
+)
 
 func TestWorkingTracksAKilledScriptsChildren(t *testing.T) {
 	const child = `sh -c 'echo $$; exec sleep 600'`
@@ -32,7 +27,7 @@ func TestWorkingTracksAKilledScriptsChildren(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "read cue; "+c.line+"; true")
 			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-			cue, out := must(cmd.StdinPipe()), must(cmd.StdoutPipe())
+			cue, out := testutil.Must(cmd.StdinPipe()), testutil.Must(cmd.StdoutPipe())
 			if err := cmd.Start(); err != nil {
 				t.Fatal(err)
 			}
@@ -40,8 +35,8 @@ func TestWorkingTracksAKilledScriptsChildren(t *testing.T) {
 
 			var pid int
 			cue.Close()
-			must(fmt.Fscan(out, &pid))
-			worker := must(os.FindProcess(pid))
+			testutil.Must(fmt.Fscan(out, &pid))
+			worker := testutil.Must(os.FindProcess(pid))
 			defer worker.Kill()
 
 			if c.polled && !script.Working() {

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // unshare returns a command prefix that runs a command in new namespaces. It skips the test if the
@@ -59,8 +61,8 @@ func TestPIDOneReaps(t *testing.T) {
 	signals, j := Listen(), shell(`for i in $(seq 30); do (sleep 0.0$((i % 9)) &); done; exit 5`)
 	j.Descendants = Wait
 	for range 4 {
-		wantExit(t, must(Start(j, signals, nil)), 5)
-		if all := must(filepath.Glob("/proc/[0-9]*")); len(all) != 1 {
+		wantExit(t, testutil.Must(Start(j, signals, nil)), 5)
+		if all := testutil.Must(filepath.Glob("/proc/[0-9]*")); len(all) != 1 {
 			t.Errorf("there are zombies among %v", all)
 		}
 	}

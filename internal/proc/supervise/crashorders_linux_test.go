@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/testkit/testserver/seccomp"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // followCrashOrders stands in for main in the guard process. It writes an environment variable to a
@@ -89,8 +90,8 @@ func roleDie(args []string) {
 
 	if args[0] == "after" {
 		signals := Listen()
-		must(s.Start(shell("exit 1"), signals, nil)).Wait()
-		must(s.Start(shell("exit 1"), signals, nil)).Wait()
+		testutil.Must(s.Start(shell("exit 1"), signals, nil)).Wait()
+		testutil.Must(s.Start(shell("exit 1"), signals, nil)).Wait()
 	}
 	unix.Kill(os.Getpid(), unix.SIGKILL)
 }

@@ -8,18 +8,20 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestCannotBeExecuted(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	elf := must(os.ReadFile("/bin/true"))
+	elf := testutil.Must(os.ReadFile("/bin/true"))
 	elf[18] ^= 0x55 // corrupt e_machine, so that the binary is for another CPU
 	fifo := filepath.Join(dir, "fifo")
 	if err := unix.Mkfifo(fifo, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	file := write(t, filepath.Join(dir, "plain"), "x", 0o644)
+	file := testutil.WriteFile(t, filepath.Join(dir, "plain"), "x", 0o644)
 	for name, c := range map[string]struct {
 		path   string
 		code   int
@@ -39,11 +41,11 @@ func TestCannotBeExecuted(t *testing.T) {
 		"no x bit":      {file, 126, true, "permission denied; make it executable"},
 		"directory":     {dir, 126, true, "is a directory; name a program in it"},
 		"pipe":          {fifo, 126, true, "permission denied"},
-		"interpreter":   {write(t, filepath.Join(dir, "s1"), "#!/no/such/thing -x\necho", 0o755), 127, true, "/no/such/thing: no such file or directory; install that"},
-		"deep":          {write(t, filepath.Join(dir, "s2"), "#! "+write(t, filepath.Join(dir, "s3"), "#!/no/such", 0o755)+"\n", 0o755), 127, false, "interpreter"},
-		"wrong CPU":     {write(t, filepath.Join(dir, "elf"), string(elf), 0o755), 126, false, "exec format error"},
-		"no shebang":    {write(t, filepath.Join(dir, "s4"), "echo hello\n", 0o755), 126, false, "#!/bin/sh"},
-		"empty file":    {write(t, filepath.Join(dir, "s5"), "", 0o755), 126, false, "exec format error"},
+		"interpreter":   {testutil.WriteFile(t, filepath.Join(dir, "s1"), "#!/no/such/thing -x\necho", 0o755), 127, true, "/no/such/thing: no such file or directory; install that"},
+		"deep":          {testutil.WriteFile(t, filepath.Join(dir, "s2"), "#! "+testutil.WriteFile(t, filepath.Join(dir, "s3"), "#!/no/such", 0o755)+"\n", 0o755), 127, false, "interpreter"},
+		"wrong CPU":     {testutil.WriteFile(t, filepath.Join(dir, "elf"), string(elf), 0o755), 126, false, "exec format error"},
+		"no shebang":    {testutil.WriteFile(t, filepath.Join(dir, "s4"), "echo hello\n", 0o755), 126, false, "#!/bin/sh"},
+		"empty file":    {testutil.WriteFile(t, filepath.Join(dir, "s5"), "", 0o755), 126, false, "exec format error"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Find(c.path, os.Environ())
@@ -75,9 +77,9 @@ func TestImpossibleArguments(t *testing.T) {
 
 func TestFindSearchesAsExecvpDoes(t *testing.T) {
 	a, b, c := t.TempDir(), t.TempDir(), t.TempDir()
-	write(t, filepath.Join(a, "tool"), "#!/bin/sh\n", 0o644) // not executable, so the search continues
-	want := write(t, filepath.Join(b, "tool"), "#!/bin/sh\n", 0o755)
-	write(t, filepath.Join(c, "here"), "#!/bin/sh\n", 0o755)
+	testutil.WriteFile(t, filepath.Join(a, "tool"), "#!/bin/sh\n", 0o644) // not executable, so the search continues
+	want := testutil.WriteFile(t, filepath.Join(b, "tool"), "#!/bin/sh\n", 0o755)
+	testutil.WriteFile(t, filepath.Join(c, "here"), "#!/bin/sh\n", 0o755)
 	t.Chdir(c)
 	for _, x := range []struct{ cmd, path, want string }{
 		{"tool", a + ":" + b, want},

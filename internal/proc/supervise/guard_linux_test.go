@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // family is a shell script that starts every kind of descendant that this build can find. members
@@ -192,8 +193,8 @@ func TestLateGuardReadsDeadlineExtensionsFirst(t *testing.T) {
 		return
 	}
 	d := new(Deadline)
-	tree := must(Start(shell("sleep 4; exit 4"), Listen(), d))
-	guard := must(os.FindProcess(tree.guard.pid))
+	tree := testutil.Must(Start(shell("sleep 4; exit 4"), Listen(), d))
+	guard := testutil.Must(os.FindProcess(tree.guard.pid))
 	guard.Signal(unix.SIGSTOP)
 	d.Set(never, boottime.Now()+3*time.Second)
 	d.Set(never, boottime.Now()+time.Hour)
@@ -215,7 +216,7 @@ func TestGuardIsolation(t *testing.T) {
 	s.eventually("the guard closes its inherited descriptors", func() bool {
 		return missing(procFile(guard, "fd/7")) && missing(procFile(guard, "fd/8"))
 	})
-	if group, session := must(unix.Getpgid(guard)), must(unix.Getsid(guard)); group != guard || session != must(unix.Getsid(s.pid("command"))) {
+	if group, session := testutil.Must(unix.Getpgid(guard)), testutil.Must(unix.Getsid(guard)); group != guard || session != testutil.Must(unix.Getsid(s.pid("command"))) {
 		t.Errorf("the guard is in group %d and session %d, want its own group in the command's session", group, session)
 	}
 	if line := contents(procFile(guard, "cmdline")); line != "job-guard\x00" {

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -17,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestMain(m *testing.M) {
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 	if p := flag.Lookup("test.parallel"); p.Value.String() == p.DefValue {
 		_ = p.Value.Set("8") // run more tests in parallel, because they mostly wait
 	}
-	os.Setenv("EXE", must(os.Executable()))
+	os.Setenv("EXE", testutil.Must(os.Executable()))
 	os.Setenv("GORACE", "atexit_sleep_ms=0") // the race detector would otherwise sleep for a second at each exit
 	if portable && flag.Arg(0) != "delegated" {
 		unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
@@ -75,7 +75,7 @@ type stage struct {
 func newStage(t *testing.T, line string, p plan) *stage {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	s := &stage{exec.CommandContext(ctx, "sh", "-c", line), t}
-	s.Dir = must(filepath.EvalSymlinks(t.TempDir()))
+	s.Dir = testutil.Must(filepath.EvalSymlinks(t.TempDir()))
 	s.write("plan", p.json())
 	t.Cleanup(func() {
 		cancel()
@@ -148,8 +148,10 @@ func (s *stage) eventually(what string, cond func() bool) {
 }
 
 func (s *stage) read(name string) string { return contents(filepath.Join(s.Dir, name)) }
-func (s *stage) write(name, text string) { write(s.t, filepath.Join(s.Dir, name), text, 0o600) }
-func (s *stage) cue()                    { s.write("cue", "\n") }
+func (s *stage) write(name, text string) {
+	testutil.WriteFile(s.t, filepath.Join(s.Dir, name), text, 0o600)
+}
+func (s *stage) cue() { s.write("cue", "\n") }
 
 func (s *stage) awaitFile(name, want string) {
 	s.t.Helper()
@@ -158,7 +160,7 @@ func (s *stage) awaitFile(name, want string) {
 
 // unlocked reports whether nobody holds a lock on the file "lock".
 func (s *stage) unlocked() bool {
-	f := must(os.Open(filepath.Join(s.Dir, "lock")))
+	f := testutil.Must(os.Open(filepath.Join(s.Dir, "lock")))
 	defer f.Close()
 	return unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB) == nil
 }
@@ -167,25 +169,6 @@ func (s *stage) unlocked() bool {
 func contents(path string) string {
 	text, _ := os.ReadFile(path)
 	return string(text)
-}
-
-// write creates a file while holding ForkLock. Otherwise a concurrently forked child could inherit
-// the open descriptor, and executing the file would fail with ETXTBSY.
-func write(t *testing.T, path, text string, mode os.FileMode) string {
-	t.Helper()
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	if err := os.WriteFile(path, []byte(text), mode); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 // lacking skips the test because a prerequisite is missing, or fails the test in CI. It duplicates

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func procFile(pid int, name string) string { return fmt.Sprintf("/proc/%d/%s", pid, name) }
@@ -51,7 +52,7 @@ func stateOf(pid int) string { return statusOf(pid, "State") }
 func (s *stage) pid(name string) int {
 	s.t.Helper()
 	s.awaitFile(name, "\n")
-	return must(strconv.Atoi(strings.TrimSpace(s.read(name))))
+	return testutil.Must(strconv.Atoi(strings.TrimSpace(s.read(name))))
 }
 
 func (s *stage) signal(name string, sig syscall.Signal) { syscall.Kill(s.pid(name), sig) }

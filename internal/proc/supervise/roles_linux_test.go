@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // roles lists the helper programs that the tests start as real processes, by re-executing this test
@@ -50,7 +51,7 @@ type plan struct {
 	During     bool          // apply Freeze while Wait runs, instead of before it starts
 }
 
-func (p plan) json() string { return string(must(json.Marshal(p))) }
+func (p plan) json() string { return string(testutil.Must(json.Marshal(p))) }
 
 type report struct {
 	Result
@@ -77,14 +78,14 @@ func roleRun(args []string) {
 		j.Argv = p.Argv
 	}
 	if p.Keep {
-		j.Keep = []*os.File{must(os.Create("lock"))}
+		j.Keep = []*os.File{testutil.Must(os.Create("lock"))}
 		unix.Flock(int(j.Keep[0].Fd()), unix.LOCK_EX)
 	}
 	var err error
 	if rep.Result, err = p.run(j); err != nil {
 		rep.Error, rep.Code = err.Error(), err.(*StartError).Code
 	}
-	os.WriteFile("report", must(json.Marshal(rep)), 0o600)
+	os.WriteFile("report", testutil.Must(json.Marshal(rep)), 0o600)
 }
 
 func shell(script string) Job {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // Each signal reaches the command exactly once, whether lockrun has its own session or shares its
@@ -53,7 +55,7 @@ func TestSignalBeforeTheStart(t *testing.T) {
 		for where == "in the channel" && len(signals.C()) == 0 {
 			time.Sleep(time.Millisecond)
 		}
-		wantExit(t, must(Start(shell("exec sleep 60"), signals, nil)), 128+int(unix.SIGUSR2))
+		wantExit(t, testutil.Must(Start(shell("exec sleep 60"), signals, nil)), 128+int(unix.SIGUSR2))
 		syscall.Kill(os.Getpid(), unix.SIGHUP)
 		if sig := <-signals.C(); sig != unix.SIGHUP {
 			t.Errorf("%s: the signal after Wait is %v", where, sig)

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func prepared(s *Starter) *helpers {
@@ -37,7 +38,7 @@ func TestPreparedGateBecomesTheCommand(t *testing.T) {
 	wantNoChildren(t)
 
 	gate := prepared(&s).gate.pid
-	tree := must(s.Start(shell("exit $(($$ % 100))"), Listen(), nil))
+	tree := testutil.Must(s.Start(shell("exit $(($$ % 100))"), Listen(), nil))
 	s.Prepare() // has no effect while a job is running
 	wantExit(t, tree, gate%100)
 	wantNoChildren(t)
@@ -62,7 +63,7 @@ func TestHelpersKilledDuringTheWaitAreReplaced(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 
-		wantExit(t, must(s.Start(j, signals, nil)), 5)
+		wantExit(t, testutil.Must(s.Start(j, signals, nil)), 5)
 		wantNoChildren(t)
 	}
 }
@@ -75,14 +76,14 @@ func TestCommandWaitsForASlowGuard(t *testing.T) {
 	// Replace the guard's socket, so that the test can act as the guard.
 	var s Starter
 	h := prepared(&s)
-	pair := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
+	pair := testutil.Must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
 	h.guard.Socket = guard.Socket(pair[0])
 	time.AfterFunc(soon, func() {
 		os.WriteFile("ready", nil, 0o600)
 		guard.Socket(pair[1]).Send(guard.Ready, guard.Version)
 	})
 
-	wantExit(t, must(s.Start(shell("test -e ready"), Listen(), nil)), 0)
+	wantExit(t, testutil.Must(s.Start(shell("test -e ready"), Listen(), nil)), 0)
 }
 
 // The gate process must check the deadline itself, because lockrun may be frozen between checking
@@ -92,7 +93,7 @@ func TestGateRefusesToStartAfterTheDeadline(t *testing.T) {
 		return
 	}
 
-	h := must(new(Starter).take())
+	h := testutil.Must(new(Starter).take())
 	defer h.discard()
 	h.gate.Open(guard.Command{Path: "/bin/true", Argv: []string{"true"}, Deadline: boottime.Now()})
 

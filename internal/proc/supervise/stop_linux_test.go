@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 const (
@@ -167,7 +168,7 @@ func TestZombieWithLivingThreads(t *testing.T) {
 	needsLinux(t)
 	t.Parallel()
 	const script = `setsid "$EXE" headless >zombie & until test -s zombie; do sleep 0.01; done; `
-	threads := func(s *stage) int { return len(must(filepath.Glob(procFile(s.pid("zombie"), "task/*")))) }
+	threads := func(s *stage) int { return len(testutil.Must(filepath.Glob(procFile(s.pid("zombie"), "task/*")))) }
 	s := begin(t, plan{Script: script + "exit 6", Descendants: Kill, Grace: soon})
 	s.want(6, CauseNone)
 	if n := threads(s); n > 1 {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/creack/pty"
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // session is a test process that runs on its own pseudo-terminal. All terminal output is recorded
@@ -36,7 +38,7 @@ func onTerminal(t *testing.T, line string, p plan) *session {
 	if s.tty, err = pty.Start(s.Cmd); err != nil {
 		t.Skipf("no terminal: %v", err)
 	}
-	screen := must(os.Create(filepath.Join(s.Dir, "screen")))
+	screen := testutil.Must(os.Create(filepath.Join(s.Dir, "screen")))
 	go io.Copy(screen, s.tty)
 	t.Cleanup(func() {
 		s.tty.Close()

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -30,30 +31,23 @@ func withLoggedJob(t *testing.T, test func(loggedJob)) {
 	})
 }
 
-func (j loggedJob) must(err error) {
-	j.t.Helper()
-	if err != nil {
-		j.t.Fatal(err)
-	}
-}
-
 // start begins a run, and stores a snapshot of liveOutput unless that is empty.
 func (j loggedJob) start(liveOutput string) backends.Lease {
 	time.Sleep(time.Second)
 	request := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-2", TTL: time.Hour, Slots: 2}
 	l, err := j.Acquire(j.t.Context(), core.Request{Request: request})
-	j.must(err)
+	testutil.Check(j.t, err)
 
 	if liveOutput != "" {
 		_, err = j.SaveSnapshot(j.t.Context(), snapshot.Snapshot{Key: "k", Token: l.Grant().Token, CapturedAt: time.Now(), Output: liveOutput}, "")
-		j.must(err)
+		testutil.Check(j.t, err)
 	}
 	return l
 }
 
 func (j loggedJob) end(l backends.Lease, outcome backends.Outcome, output string) (token int64) {
 	time.Sleep(time.Second)
-	j.must(l.Release(j.t.Context(), backends.End{Outcome: outcome, Output: output, Duration: time.Second}))
+	testutil.Check(j.t, l.Release(j.t.Context(), backends.End{Outcome: outcome, Output: output, Duration: time.Second}))
 	return l.Grant().Token
 }
 
@@ -63,7 +57,7 @@ func (j loggedJob) wantLog(q LogQuery, output, part string) {
 	j.t.Helper()
 	q.Key = "k"
 	log, err := FindLog(j.t.Context(), j, q)
-	j.must(err)
+	testutil.Check(j.t, err)
 
 	message := ""
 	if log.Output == "" {
@@ -136,7 +130,7 @@ func TestLogsPrintsAFailureIfSnapshotsAreUnreadable(t *testing.T) {
 		j.end(j.start(""), backends.Failed, "failure")
 
 		log, err := FindLog(j.t.Context(), unlistableSnapshots{j}, LogQuery{Key: "k"})
-		j.must(err)
+		testutil.Check(j.t, err)
 		if log.Output != "failure" || log.Incomplete == nil {
 			j.t.Errorf("got output %q and Incomplete %v, want the failure's output and an error", log.Output, log.Incomplete)
 		}
@@ -156,7 +150,7 @@ func TestCheckQuotesSnapshots(t *testing.T) {
 			var out strings.Builder
 			page := &Page{Writer: bufio.NewWriter(&out)}
 			_, err := Check(j.t.Context(), j, &config.Config{}, page)
-			j.must(errors.Join(err, page.Flush()))
+			testutil.Check(j.t, errors.Join(err, page.Flush()))
 
 			const quote = `output as of 2000-01-01T00:00:11Z: \xbc\x1b[2Jcard 2`
 			if got := out.String(); !strings.Contains(got, state) || !strings.Contains(got, quote) || strings.Contains(got, "no output") {
@@ -171,7 +165,7 @@ func (j loggedJob) check() string {
 	var out strings.Builder
 	page := &Page{Writer: bufio.NewWriter(&out)}
 	_, err := Check(j.t.Context(), j, &config.Config{Backends: []config.Store{{Name: "prod"}}, BackendsFlagged: true}, page)
-	j.must(errors.Join(err, page.Flush()))
+	testutil.Check(j.t, errors.Join(err, page.Flush()))
 	return out.String()
 }
 
@@ -189,15 +183,15 @@ func TestCheckSuggestsLogsForAnUnresolvedRun(t *testing.T) {
 		withLoggedJob(t, func(j loggedJob) {
 			l, err := j.Acquire(j.t.Context(), core.Plain(backends.Request{Key: "k", RunID: "may", Attempts: 1,
 				Owner: backends.NewOwner(), Holder: "web-1", TTL: time.Hour, Slots: 2}))
-			j.must(err)
+			testutil.Check(j.t, err)
 
 			token := l.Grant().Token
 			if test.snapshot != "" {
 				_, err = j.SaveSnapshot(j.t.Context(), snapshot.Snapshot{Key: "k", Token: token, CapturedAt: time.Now(), Output: test.snapshot}, "")
-				j.must(err)
+				testutil.Check(j.t, err)
 			}
 			if test.end != nil {
-				j.must(l.Release(j.t.Context(), *test.end))
+				testutil.Check(j.t, l.Release(j.t.Context(), *test.end))
 			}
 			time.Sleep(2 * time.Hour)
 
@@ -217,7 +211,7 @@ func TestLogsDoesNotAdviseLiveOutputToAJobThatHasIt(t *testing.T) {
 	withLoggedJob(t, func(j loggedJob) {
 		l := j.start("")
 		_, err := j.SaveSnapshot(j.t.Context(), snapshot.Snapshot{Key: "k", Token: l.Grant().Token, CapturedAt: time.Now(), Final: true}, "")
-		j.must(err)
+		testutil.Check(j.t, err)
 		j.end(l, backends.Succeeded, "")
 
 		j.wantLog(LogQuery{}, "", "had redirected its output")

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestUnresolvedRunStaysOnThePage(t *testing.T) {
@@ -47,13 +48,6 @@ type payments struct {
 	t *testing.T
 }
 
-func (p payments) must(err error) {
-	p.t.Helper()
-	if err != nil {
-		p.t.Fatal(err)
-	}
-}
-
 // start waits for the next tick and starts it. It stores a snapshot of output unless that is empty.
 func (p payments) start(output string) backends.Lease {
 	tick := time.Now().Truncate(time.Minute).Add(time.Minute)
@@ -61,11 +55,11 @@ func (p payments) start(output string) backends.Lease {
 
 	l, err := p.Acquire(p.t.Context(), core.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "web-1", Slots: 1,
 		TTL: time.Hour, Schedule: "* * * * *", Zone: "UTC", RunID: tick.UTC().Format(time.RFC3339), Attempts: 1}))
-	p.must(err)
+	testutil.Check(p.t, err)
 
 	if output != "" {
 		_, err = p.SaveSnapshot(p.t.Context(), snapshot.Snapshot{Key: "k", Token: l.Grant().Token, CapturedAt: time.Now(), Output: output}, "")
-		p.must(err)
+		testutil.Check(p.t, err)
 	}
 	return l
 }
@@ -75,7 +69,7 @@ func (p payments) start(output string) backends.Lease {
 func (p payments) end(l backends.Lease, after time.Duration, end backends.End) {
 	time.Sleep(after + time.Second)
 	_, err := core.LeaseOf(l).Report(p.t.Context(), end, time.Second)
-	p.must(err)
+	testutil.Check(p.t, err)
 }
 
 // crash starts a tick whose host dies, and waits for its lease to expire.

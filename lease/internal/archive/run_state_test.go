@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -23,7 +24,7 @@ func TestNewerRunStateWinsInEitherWriteOrder(t *testing.T) {
 		name := storage.RunStateNames("k", "id", open.At, open.At)[0]
 
 		for _, mark := range marks {
-			Must(t, writeRunState(t.Context(), client, name, mark))
+			testutil.Check(t, writeRunState(t.Context(), client, name, mark))
 		}
 
 		if got, want := Stored(t, store, name), string(state.MarshalPreserving(&done)); got != want {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -50,7 +51,7 @@ func TestOldRefusalsAreDeleted(t *testing.T) {
 		s := memory.New(nil)
 		b := host(s)
 		for range 5 {
-			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
+			testutil.Check(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
 		}
 		b = lease.New(s, backends.Options{Keep: backends.Keep{Runs: 3}}).(Backend)
 		for _, want := range []int{3, 0} { // pruned first by count, then by age
@@ -86,7 +87,7 @@ func TestAWrongClockDeletesNoRefusals(t *testing.T) {
 		b := host(s)
 		const n = 500 // one refusal in 32 triggers cleanup
 		for range n {
-			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
+			testutil.Check(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
 		}
 		if left := len(Listed(t, s, "s/")); left != n {
 			t.Errorf("%d of %d refusals remain", left, n)
@@ -103,7 +104,7 @@ func TestCopiedRecordsAreArchived(t *testing.T) {
 	s := memory.New(nil)
 	b := host(s)
 	for i := range int64(100) {
-		Must(t, b.Record(t.Context(), backends.Record{Key: "k", Token: i + 1, Outcome: backends.Succeeded}))
+		testutil.Check(t, b.Record(t.Context(), backends.Record{Key: "k", Token: i + 1, Outcome: backends.Succeeded}))
 	}
 	WantSmallDocument(t, s)
 	WantHistory(t, b, backends.Query{}, 100)
@@ -113,10 +114,10 @@ func TestCopiedRecordsAreArchived(t *testing.T) {
 // unlocked run has no lease left to release.
 func TestAKeyWithoutReleasesStaysSmall(t *testing.T) {
 	for name, end := range map[string]func(*testing.T, Backend, backends.Request){
-		"abandoned": func(t *testing.T, b Backend, r backends.Request) { Must(t, b.Abandon(t.Context(), r)) },
+		"abandoned": func(t *testing.T, b Backend, r backends.Request) { testutil.Check(t, b.Abandon(t.Context(), r)) },
 		"unlocked": func(t *testing.T, b Backend, _ backends.Request) {
 			_, err := b.Break(t.Context(), "k", 0, "operator")
-			Must(t, err)
+			testutil.Check(t, err)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -151,7 +152,7 @@ func TestForgetRunWhileTheKeyChanges(t *testing.T) {
 		did    string
 	}{
 		"a run":  {change: func(t *testing.T, b Backend) { Ran(t, b, Request(""), Success) }, did: "a done-mark was forgotten"},
-		"forget": {change: func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) }, want: backends.ErrNotHeld, did: "forgotten"},
+		"forget": {change: func(t *testing.T, b Backend) { testutil.Check(t, b.Forget(t.Context(), "k", nil)) }, want: backends.ErrNotHeld, did: "forgotten"},
 	} {
 		now := Clock(0).Now
 		s := newSpyStore(t, keyWith(archived, 1), runStateAt(0, "a", state.RunState{Rev: 1, At: now, Done: now}))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -37,7 +38,7 @@ func TestAForgottenKeyWithATokenFromTheFutureStays(t *testing.T) {
 func TestCleanupDoesNotRecreateForgottenKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
-		slow := beforeFirst(t, s, "swap", storage.Pages, func() { Must(t, host(s).Forget(t.Context(), "k", nil)) })
+		slow := beforeFirst(t, s, "swap", storage.Pages, func() { testutil.Check(t, host(s).Forget(t.Context(), "k", nil)) })
 		for range untilCompaction {
 			Ran(t, host(slow), Request(""), Success)
 		}
@@ -50,14 +51,14 @@ func TestCleanupDoesNotRecreateForgottenKey(t *testing.T) {
 
 func TestTokensIncreaseAfterKeyRemovalAndClockRollback(t *testing.T) {
 	for name, remove := range map[string]func(*testing.T, Backend){
-		"forget": func(t *testing.T, b Backend) { Must(t, b.Forget(t.Context(), "k", nil)) },
+		"forget": func(t *testing.T, b Backend) { testutil.Check(t, b.Forget(t.Context(), "k", nil)) },
 		"prune":  func(t *testing.T, b Backend) { Pruned(t, b, backends.PruneOptions{Idle: time.Second}) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var off time.Duration
 			s := memory.New(func() time.Time { return time.Now().Add(off) })
 			before := Acquired(t, host(s), Request(""))
-			Must(t, before.Release(t.Context(), Success))
+			testutil.Check(t, before.Release(t.Context(), Success))
 
 			time.Sleep(time.Minute)
 			remove(t, host(s))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/cleanup"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -152,7 +153,7 @@ func runStateAt(since time.Duration, id string, mark state.RunState) map[string]
 func document(t *testing.T, s *spyStore) *state.Document {
 	t.Helper()
 	d, err := state.Decode("k", []byte(Stored(t, s.Store, storage.KeyName("k"))))
-	Must(t, err)
+	testutil.Check(t, err)
 	return d
 }
 
@@ -290,7 +291,7 @@ func TestRefusalsTriggerCleanupRarelyAndNeverForNewKey(t *testing.T) {
 		s := newSpyStore(t, keyWith(inOrder, 1))
 		c, d := cleaner(s, nil), &state.Document{Key: "k", Rev: rev}
 		for range n {
-			Must(t, c.RecordRefusal(t.Context(), d, "a", backends.Record{Key: "k", EndedAt: Clock(0).Now}))
+			testutil.Check(t, c.RecordRefusal(t.Context(), d, "a", backends.Record{Key: "k", EndedAt: Clock(0).Now}))
 		}
 
 		if got := s.count("list"); got > most {

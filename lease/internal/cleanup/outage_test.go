@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -40,7 +41,7 @@ func failEach(t *testing.T, documents map[string]string, clean func(Backend) err
 		}
 
 		if err := clean(host(s)); !errors.Is(err, backends.ErrNotHeld) {
-			Must(t, err)
+			testutil.Check(t, err)
 		}
 		check(s)
 		if !failed {
@@ -66,7 +67,7 @@ func TestFailedCleanupReturnsErrorAndLosesNothing(t *testing.T) {
 			}
 			runs = append(runs, r)
 
-			Must(t, client.Change(t.Context(), "k", "", func(d *state.Document, at state.Moment) error {
+			testutil.Check(t, client.Change(t.Context(), "k", "", func(d *state.Document, at state.Moment) error {
 				rec := backends.Record{Key: "k", Token: int64(i + 1), RunID: r.RunID, Schedule: r.Schedule, Outcome: backends.Succeeded}
 				d.AddRecord(rec, nil, backends.Keep{}, at)
 				return nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -22,7 +23,7 @@ var failure = backends.End{Outcome: backends.Failed}
 func put(t *testing.T, s backends.Store, name, text string) {
 	t.Helper()
 	_, _, err := s.Swap(t.Context(), name, "", []byte(text))
-	Must(t, err)
+	testutil.Check(t, err)
 }
 
 // contents returns all documents that belong to keys.
@@ -174,8 +175,8 @@ func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
 		started := Acquired(t, host(s), r).Grant()
 		time.Sleep(backends.DefaultKeep.Age + Day)
 		long, err := host(s).Attach(t.Context(), "k", started.Token)
-		Must(t, err)
-		Must(t, long.Release(t.Context(), backends.End{Output: "of a long run", Outcome: backends.Failed}))
+		testutil.Check(t, err)
+		testutil.Check(t, long.Release(t.Context(), backends.End{Output: "of a long run", Outcome: backends.Failed}))
 
 		token := Acquired(t, host(s), Request("")).Grant().Token
 		put(t, s, storage.OutputName(backends.Record{Key: "k", StartedAt: time.Now()}), "of a run that is not recorded yet")
@@ -235,7 +236,7 @@ func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
 		b := lease.New(s, backends.Options{Keep: backends.Keep{Runs: 64}}).(Backend)
 		refuse := func() {
 			time.Sleep(time.Minute)
-			Must(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
+			testutil.Check(t, b.Record(t.Context(), backends.Record{Key: "k", Outcome: backends.Skipped}))
 		}
 
 		for n := 0; !slices.ContainsFunc(Listed(t, s, "s/"), storage.IsPack); n++ {
@@ -303,7 +304,7 @@ func TestRunRecordsTimeOfFullSweep(t *testing.T) {
 		}
 
 		d, err := state.Decode("k", []byte(Stored(t, s, storage.KeyName("k"))))
-		Must(t, err)
+		testutil.Check(t, err)
 		if want := Clock(c.swept).Now.Unix(); d.Swept != want {
 			t.Errorf("after %v, the last sweep was at %d, want %d", c.after, d.Swept, want)
 		}

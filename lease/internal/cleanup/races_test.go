@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -208,7 +209,7 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 			// arrive.
 			runAll()
 			WantSmallDocument(t, s)
-			Must(t, s.Delete(t.Context(), delayed...))
+			testutil.Check(t, s.Delete(t.Context(), delayed...))
 
 			for n := range 30 {
 				wantDone(t, host(s), run(n))
@@ -224,11 +225,11 @@ func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 		s := Basic(memory.New(nil))
 		tick, _ := state.TickOf(minute(0).RunID)
 		_, _, err := s.Swap(t.Context(), storage.TicksName("k", tick), "", []byte{})
-		Must(t, err)
+		testutil.Check(t, err)
 
 		runTicks(t, host(s), 0, 30)
 		Pruned(t, host(s), backends.PruneOptions{})
-		Must(t, s.Delete(t.Context(), storage.TicksName("k", tick)))
+		testutil.Check(t, s.Delete(t.Context(), storage.TicksName("k", tick)))
 
 		for n := range 30 {
 			wantDone(t, host(s), minute(n))
@@ -241,7 +242,7 @@ func TestLeftoverTombstoneIsDeletedAfterItsPeriod(t *testing.T) {
 	s := Basic(memory.New(func() time.Time { return now }))
 	name := storage.RunStateNames("k", "0", now, now)[0]
 	_, _, err := s.Swap(t.Context(), name, "", []byte{})
-	Must(t, err)
+	testutil.Check(t, err)
 
 	// The tombstone prevents only its own run id from being archived.
 	for i := range 60 {
@@ -275,9 +276,9 @@ func TestDoneMarkArchivedAgainDuringForgetIsKept(t *testing.T) {
 	// Leave only one run state in the archive, so that it is the only one that Forget has to
 	// remove.
 	first := storage.RunStateNames("k", "0", now, now)[0]
-	Must(t, s.Delete(t.Context(), slices.DeleteFunc(Listed(t, s, "r/"), func(name string) bool { return name == first })...))
+	testutil.Check(t, s.Delete(t.Context(), slices.DeleteFunc(Listed(t, s, "r/"), func(name string) bool { return name == first })...))
 
-	Must(t, host(beforeFirst(t, s, "swap", storage.RunStates, runAll)).Forget(t.Context(), "k", nil))
+	testutil.Check(t, host(beforeFirst(t, s, "swap", storage.RunStates, runAll)).Forget(t.Context(), "k", nil))
 	wantDone(t, host(s), Request("0"))
 }
 
@@ -292,5 +293,5 @@ func TestARunThatBeginsDuringAPruneKeepsItsKey(t *testing.T) {
 	if sum := Pruned(t, host(slow), backends.PruneOptions{Idle: time.Hour}); sum.Idle != 0 {
 		t.Errorf("got %+v, want no idle key", sum)
 	}
-	Must(t, l.Renew(t.Context(), time.Minute))
+	testutil.Check(t, l.Renew(t.Context(), time.Minute))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -31,7 +32,7 @@ func TestADeadJobStaysLateWhenItsRecordsExpire(t *testing.T) {
 		Pruned(t, b, backends.PruneOptions{})
 
 		for e, err := range b.Survey(t.Context(), backends.Selection{Keys: []string{"k"}}) {
-			Must(t, err)
+			testutil.Check(t, err)
 			if got := health.Evaluate(e).Health; got != health.Late {
 				t.Fatalf("on %v the job is %s, want late", now, got)
 			}
@@ -40,7 +41,7 @@ func TestADeadJobStaysLateWhenItsRecordsExpire(t *testing.T) {
 
 	WantHistory(t, b, backends.Query{}, 1)
 	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
-	Must(t, err)
+	testutil.Check(t, err)
 	if bytes.Contains(items[0].Data, []byte("holder-4")) {
 		t.Errorf("an old record is left: %s", items[0].Data)
 	}
@@ -82,7 +83,7 @@ func TestRunStatesNeededByOlderVersionsAreNotFolded(t *testing.T) {
 		hourly.Schedule = "TZ=UTC @hourly"
 		Ran(t, b, hourly, Success)
 
-		Must(t, storage.New(s, backends.Options{}).Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
+		testutil.Check(t, storage.New(s, backends.Options{}).Change(t.Context(), "k", "", func(d *state.Document, _ state.Moment) error {
 			for id, mark := range d.Runs {
 				mark.Schedule = ""
 				d.Runs[id] = mark
@@ -94,7 +95,7 @@ func TestRunStatesNeededByOlderVersionsAreNotFolded(t *testing.T) {
 
 	for what, r := range asked {
 		items, _, err := s.Load(t.Context(), storage.RunStateNames("k", r.RunID, now, now)...)
-		Must(t, err)
+		testutil.Check(t, err)
 		if mark, _ := storage.ArchivedRunState(items[0], r.RunID); mark.Done.IsZero() {
 			t.Errorf("%s has no document", what)
 		}
@@ -119,14 +120,14 @@ func TestUncertainClockEndsNoPauseAndDeletesNothing(t *testing.T) {
 	for i := range 40 {
 		Ran(t, b, Request(fmt.Sprint(i)), Success)
 	}
-	Must(t, b.Pause(t.Context(), "k", backends.Pause{For: time.Hour}))
+	testutil.Check(t, b.Pause(t.Context(), "k", backends.Pause{For: time.Hour}))
 
 	blur = 1000 * Day
 	if _, err := b.Acquire(t.Context(), Request("")); !strings.HasPrefix(DescribeError(err), "paused") {
 		t.Fatalf("the paused key: %v", err)
 	}
 
-	Must(t, b.Resume(t.Context(), "k"))
+	testutil.Check(t, b.Resume(t.Context(), "k"))
 	Ran(t, b, Request(""), Success)
 	for _, id := range []string{"0", "39"} {
 		if _, err := b.Acquire(t.Context(), Request(id)); DescribeError(err) != "done" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/cleanup"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -46,7 +47,7 @@ func TestWhichIdleKeysPruneRemoves(t *testing.T) {
 func TestForgettingAPausedKeyKeepsTheRulesAndTheHighestToken(t *testing.T) {
 	for token, want := range map[int64]int64{4: 5, 6: 6} {
 		s := newSpyStore(t, keyWith(fmt.Sprintf(`"token":%d,"pause":{}`, token), 0), rulesWith(`"token":5,"rules":[{"scope":"all"}]`))
-		Must(t, host(s).Forget(t.Context(), "k", nil))
+		testutil.Check(t, host(s).Forget(t.Context(), "k", nil))
 
 		rules, err := state.DecodePauseRules([]byte(Stored(t, s, storage.PauseRulesName)))
 		if err != nil || rules.Token != want || len(rules.Rules) != 1 {
@@ -61,13 +62,13 @@ func TestRefusalCreatesMissingKeyDocument(t *testing.T) {
 
 	s := newSpyStore(t)
 	client := storage.New(s, backends.Options{Keep: backends.Keep{Age: 1000 * Day}})
-	Must(t, cleanup.New(client, nil, nil, nil).RecordRefusal(t.Context(), stale, "a", rec))
+	testutil.Check(t, cleanup.New(client, nil, nil, nil).RecordRefusal(t.Context(), stale, "a", rec))
 	if d := document(t, s); d.Did != "refused" || d.Age != 1000*Day {
 		t.Errorf("the new key's document is %+v", d)
 	}
 
 	s = newSpyStore(t, keyWith(inOrder, 0))
-	Must(t, cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec))
+	testutil.Check(t, cleaner(s, nil).RecordRefusal(t.Context(), stale, "a", rec))
 	if s.count("swap k/") > 0 || s.count("swap s/") != 1 {
 		t.Errorf("for a key that was created concurrently, got requests %q", s.requests)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -47,7 +48,7 @@ func TestStorageOfScheduledJobIsBounded(t *testing.T) {
 		if failed(i) {
 			end.Outcome = backends.Failed
 		}
-		Must(t, l.Release(t.Context(), end))
+		testutil.Check(t, l.Release(t.Context(), end))
 	}
 
 	for directory, most := range map[string]int{"h/": 11, "s/": 60, "t/": 6, "r/": 0} {
@@ -66,7 +67,7 @@ func TestStorageOfScheduledJobIsBounded(t *testing.T) {
 	}
 
 	old := tickRequest(Clock(200 * Day).Now)
-	Must(t, b.ForgetRun(t.Context(), "k", old.RunID))
+	testutil.Check(t, b.ForgetRun(t.Context(), "k", old.RunID))
 	for range 30 {
 		now = now.Add(time.Minute)
 		Ran(t, b, tickRequest(now), Success)
@@ -87,7 +88,7 @@ func TestStorageOfScheduledJobIsBounded(t *testing.T) {
 func fillAsOlderVersion(t *testing.T, s backends.Store, n int) {
 	put := func(name, text string) {
 		_, _, err := s.Swap(t.Context(), name, "", []byte(text))
-		Must(t, err)
+		testutil.Check(t, err)
 	}
 
 	put(storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"token":1,"moved":true,"log":{"keep":1000}}`)
@@ -145,8 +146,8 @@ func TestASlowFirstRunGetsNoOldToken(t *testing.T) {
 
 			time.Sleep(time.Millisecond)
 			other = Acquired(t, host(s), Request(""))
-			Must(t, other.Release(t.Context(), Success))
-			Must(t, host(s).Forget(t.Context(), "k", nil))
+			testutil.Check(t, other.Release(t.Context(), Success))
+			testutil.Check(t, host(s).Forget(t.Context(), "k", nil))
 			return nil
 		}}
 

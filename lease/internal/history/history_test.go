@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
@@ -36,7 +37,7 @@ func TestHistorySinceReadsOnlyNewPages(t *testing.T) {
 			l := Acquired(t, b, r)
 			r.Owner, r.Last = backends.NewOwner(), true
 			_, _ = b.Acquire(t.Context(), r) // records a refusal
-			Must(t, l.Release(t.Context(), Success))
+			testutil.Check(t, l.Release(t.Context(), Success))
 		}
 		for _, c := range []struct {
 			q                  backends.Query

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/history"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -69,10 +70,10 @@ func contested(t *testing.T, s backends.Store, key string, refused int) (summari
 
 	time.Sleep(time.Second)
 	l, err := host(s).Attach(t.Context(), key, l.Grant().Token) // a new backend relies only on the store's clock
-	Must(t, err)
+	testutil.Check(t, err)
 
 	var ended time.Time
-	Must(t, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded, At: &ended}))
+	testutil.Check(t, l.Release(t.Context(), backends.End{Outcome: backends.Succeeded, At: &ended}))
 
 	return append(summaries, summarise(backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: ended}))
 }
@@ -84,16 +85,16 @@ func summarise(r backends.Record) string {
 // copyKey copies the documents of the key "original" to n new keys.
 func copyKey(t *testing.T, s *memory.Store, n int) {
 	names, err := s.List(t.Context(), "")
-	Must(t, err)
+	testutil.Check(t, err)
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.Contains(name, "original") })
 	items, _, err := s.Load(t.Context(), names...)
-	Must(t, err)
+	testutil.Check(t, err)
 
 	for i := range n {
 		rename := strings.NewReplacer("original", fmt.Sprint("copy-", i)).Replace
 		for _, item := range items {
 			_, _, err := s.Swap(t.Context(), rename(item.Name), "", []byte(rename(string(item.Data))))
-			Must(t, err)
+			testutil.Check(t, err)
 		}
 	}
 }
@@ -117,7 +118,7 @@ func TestFullHistoriesAreCheapToWatch(t *testing.T) {
 		for range 2 {
 			time.Sleep(time.Minute)
 			m.documents.Store(0)
-			Must(t, feed.Poll(t.Context(), core.Of(host(m)), func(*backends.Entry, []survey.News) {}))
+			testutil.Check(t, feed.Poll(t.Context(), core.Of(host(m)), func(*backends.Entry, []survey.News) {}))
 		}
 		if n := m.documents.Load(); n > 70 {
 			t.Errorf("a poll of an idle store read %d documents", n)
@@ -133,9 +134,9 @@ func TestManyKeysAreReadInBatchesWithATimeoutEach(t *testing.T) {
 		copyKey(t, m.Store, keys-1)
 
 		entries, err := survey.Collect(host(m).Survey(t.Context(), backends.Selection{History: survey.Everything}))
-		Must(t, err)
+		testutil.Check(t, err)
 		records, err := survey.Collect(host(m).Records(t.Context(), backends.Query{}, backends.Selection{}))
-		Must(t, err)
+		testutil.Check(t, err)
 		if len(entries) != keys || len(records) != 2*keys || m.calls.Load() > keys/10 {
 			t.Errorf("%d keys and %d records in %d requests", len(entries), len(records), m.calls.Load())
 		}
@@ -215,10 +216,10 @@ func TestRefusalsPackedDuringQueryAppearOnce(t *testing.T) {
 		contested(t, s.Store, "k", 5)
 
 		names, err := s.List(t.Context(), storage.Refusals.Dir("k"))
-		Must(t, err)
+		testutil.Check(t, err)
 		slices.Sort(names)
 		items, _, err := s.Load(t.Context(), names...)
-		Must(t, err)
+		testutil.Check(t, err)
 
 		pack := func() {
 			var lines []string
@@ -227,8 +228,8 @@ func TestRefusalsPackedDuringQueryAppearOnce(t *testing.T) {
 			}
 
 			_, _, err := s.Swap(t.Context(), names[4]+"-pack", "", []byte(strings.Join(lines, "\n")))
-			Must(t, err)
-			Must(t, s.Delete(t.Context(), names...))
+			testutil.Check(t, err)
+			testutil.Check(t, s.Delete(t.Context(), names...))
 		}
 		s.afterLoad = func() { s.afterLoad = pack } // after loading the key and the newest refusal
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -50,7 +51,7 @@ func TestReleaseDuringQueryIsNotReportedAsCrash(t *testing.T) {
 
 	l := Acquired(t, b, Request(""))
 	handOver := func() {
-		Must(t, l.Release(t.Context(), Success))
+		testutil.Check(t, l.Release(t.Context(), Success))
 		l = Acquired(t, b, Request(""))
 	}
 
@@ -74,7 +75,7 @@ func TestListingsSkipANewerFormat(t *testing.T) {
 
 	for name, data := range map[string]string{storage.KeyName("new"): `{"lockrun":2,"key":"new"}`, "k/": "a folder marker"} {
 		_, _, err := s.Swap(t.Context(), name, "", []byte(data))
-		Must(t, err)
+		testutil.Check(t, err)
 	}
 
 	states, err := b.Status(t.Context())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -31,26 +32,18 @@ func Request(id string) backends.Request {
 // Success is the result of a successful run.
 var Success = backends.End{Outcome: backends.Succeeded}
 
-// Must fails the test immediately if err is not nil.
-func Must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Acquired acquires a lease, failing the test on error.
 func Acquired(t *testing.T, b backends.Backend, r backends.Request) backends.Lease {
 	t.Helper()
 	l, err := b.Acquire(t.Context(), r)
-	Must(t, err)
+	testutil.Check(t, err)
 	return l
 }
 
 // Ran acquires a lease and releases it with the given result.
 func Ran(t *testing.T, b backends.Backend, r backends.Request, end backends.End) {
 	t.Helper()
-	Must(t, Acquired(t, b, r).Release(t.Context(), end))
+	testutil.Check(t, Acquired(t, b, r).Release(t.Context(), end))
 }
 
 // DescribeError summarises err in a few words, for comparison in tests.
@@ -112,9 +105,9 @@ func WantHistory(t *testing.T, b backends.Backend, q backends.Query, n int) []ba
 func WantSmallDocument(t *testing.T, s backends.Store) {
 	t.Helper()
 	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
-	Must(t, err)
+	testutil.Check(t, err)
 	d, err := state.Decode("k", items[0].Data)
-	Must(t, err)
+	testutil.Check(t, err)
 	if size := len(items[0].Data); size > 20_000 || len(d.Log.Recent) >= 2*state.PageSize || len(d.Runs) > 32 {
 		t.Errorf("the key's document has %d bytes, %d records and %d run ids", size, len(d.Log.Recent), len(d.Runs))
 	}
@@ -123,7 +116,7 @@ func WantSmallDocument(t *testing.T, s backends.Store) {
 // Listed returns the names of the documents under prefix.
 func Listed(t *testing.T, s backends.Store, prefix string) []string {
 	names, err := s.List(t.Context(), prefix)
-	Must(t, err)
+	testutil.Check(t, err)
 	return names
 }
 
@@ -131,7 +124,7 @@ func Listed(t *testing.T, s backends.Store, prefix string) []string {
 func Stored(t *testing.T, s backends.Store, name string) string {
 	t.Helper()
 	items, _, err := s.Load(t.Context(), name)
-	Must(t, err)
+	testutil.Check(t, err)
 	return string(items[0].Data)
 }
 
@@ -139,10 +132,10 @@ func Stored(t *testing.T, s backends.Store, name string) string {
 func Rewritten(t *testing.T, s backends.Store, change func(string) string) {
 	t.Helper()
 	items, _, err := s.Load(t.Context(), storage.KeyName("k"))
-	Must(t, err)
+	testutil.Check(t, err)
 
 	_, _, err = s.Swap(t.Context(), storage.KeyName("k"), items[0].Version, []byte(change(string(items[0].Data))))
-	Must(t, err)
+	testutil.Check(t, err)
 }
 
 // Full returns s with all of its optional interfaces, unlike Basic.
@@ -163,6 +156,6 @@ type Backend interface {
 func Pruned(t *testing.T, b backends.Cleaner, o backends.PruneOptions) backends.Pruned {
 	t.Helper()
 	sum, err := b.Prune(t.Context(), o)
-	Must(t, err)
+	testutil.Check(t, err)
 	return sum
 }

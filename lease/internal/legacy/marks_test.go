@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -15,7 +16,7 @@ func TestSuccessesCopiedByOlderVersionAreDone(t *testing.T) {
 	b := host(s)
 	for i := range 30 {
 		rec := backends.Record{Key: "k", RunID: fmt.Sprint(i), Outcome: backends.Succeeded, Backend: "redis://r"}
-		Must(t, b.Record(t.Context(), rec))
+		testutil.Check(t, b.Record(t.Context(), rec))
 		Rewritten(t, s, func(text string) string {
 			return regexp.MustCompile(`"runs":\{.*?\}\},|,"unmarked":\d+`).ReplaceAllString(text, "")
 		})

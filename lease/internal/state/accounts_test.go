@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // These tests cover what a key's document reports to users: why a run was refused, and what
@@ -34,7 +35,7 @@ func TestAStaleCopyOfAPauseHidesNoMissedTick(t *testing.T) {
 	d := blank()
 	d.Rules.Set(backends.PrefixScope(""), backends.Pause{By: "ann"}, clock(0))
 	d.storePauses(nil, nil, clock(0))
-	must(t, d.Rules.End(backends.PrefixScope(""), clock(2*hour)))
+	testutil.Check(t, d.Rules.End(backends.PrefixScope(""), clock(2*hour)))
 	want(t, "the key has a copy", d.hasCopy(), true)
 
 	past := d.obstacles(nil, clock(4*hour))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // Each test in this file covers the branches of one rule. "make mutate" lists the conditions that
@@ -23,7 +24,7 @@ func want[T comparable](t *testing.T, what string, got, want T) {
 
 func release(t *testing.T, d *Document, l *Slot, o backends.Outcome, at Moment) {
 	t.Helper()
-	must(t, d.Release(l.Owner, l.Token, backends.End{Outcome: o}, backends.Keep{}, at, func(backends.Record) string { return "output" }))
+	testutil.Check(t, d.Release(l.Owner, l.Token, backends.End{Outcome: o}, backends.Keep{}, at, func(backends.Record) string { return "output" }))
 }
 
 func heldError(t *testing.T, err error) *backends.HeldError {
@@ -66,7 +67,7 @@ func TestAScriptCannotShortenALeaseBelowItsHeartbeat(t *testing.T) {
 		r.Minded = minded
 		l := take(t, d, r, clock(0))
 
-		must(t, d.Renew(l.Owner, l.Token, time.Second, clock(0)))
+		testutil.Check(t, d.Renew(l.Owner, l.Token, time.Second, clock(0)))
 		want(t, "expiry", l.Expires, clock(lasts).Now)
 	}
 }
@@ -75,7 +76,7 @@ func TestDocumentRecordsLastAction(t *testing.T) {
 	d, at := blank(), clock(0)
 	l := take(t, d, request(""), at)
 	want(t, "did", d.Did, "acquired by host")
-	must(t, d.Renew(l.Owner, l.Token, time.Minute, at))
+	testutil.Check(t, d.Renew(l.Owner, l.Token, time.Minute, at))
 	want(t, "did", d.Did, "renewed by host")
 	release(t, d, l, backends.Failed, at)
 	want(t, "did", d.Did, "released by host")
@@ -87,7 +88,7 @@ func TestDocumentRecordsLastAction(t *testing.T) {
 
 	take(t, d, request(""), at)
 	_, err := d.Unlock(0, "ann", backends.Keep{}, at)
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "did", d.Did, "unlocked: ann")
 }
 
@@ -114,7 +115,7 @@ func TestAMinimumHold(t *testing.T) {
 	want(t, "holders to replace", len(d.ToReplace(r, clock(0))), 0)
 
 	_, err := d.Unlock(0, "ann", backends.Keep{}, clock(0))
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "outcome after an unlock", ParseRecord(d.Log.Recent[0]).Outcome, backends.Succeeded)
 	want(t, "reason after an unlock", ParseRecord(d.Log.Recent[0]).Reason, "")
 }
@@ -185,7 +186,7 @@ func TestALongerRetentionOfTheKeyWins(t *testing.T) {
 func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	const text = `{"lockrun":1,"key":"k","new":1,"log":{"new":2,"good":7},"queue":{"new":3},"forgot":{"new":4},"layout":{"new":5}}`
 	d, err := Decode("k", []byte(text))
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "records", len(d.Log.Recent), 0)
 	want(t, "a last success that is not a valid record", d.Log.LastSuccess, nil)
 
@@ -195,7 +196,7 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	want(t, "the damaged success", strings.Contains(string(data), `"good"`), false)
 
 	d, err = Decode("k", data)
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "served ticket of an expired queue", d.Queue.Served, "")
 	want(t, "outage", d.Log.LastUnavailable.Holder, "ann")
 
@@ -226,7 +227,7 @@ func TestAHeldOrPausedKeyIsRefused(t *testing.T) {
 	r.Replace = true
 	want(t, "final refusal for a replacer whose run id is done", IsFinal(d.refusal(r, at)), true)
 
-	must(t, d.Resume(at))
+	testutil.Check(t, d.Resume(at))
 	want(t, "past pauses of a held key", len(d.States(at)[0].Pauses), 1)
 }
 
@@ -241,7 +242,7 @@ func TestRefusalByProvisionalLeaseIsTransient(t *testing.T) {
 	replacer.Replace, replacer.Schedule = true, "@daily"
 	want(t, "final for a replacer", IsFinal(d.refusal(replacer, at)), false)
 
-	must(t, d.Renew(l.Owner, l.Token, time.Minute, at))
+	testutil.Check(t, d.Renew(l.Owner, l.Token, time.Minute, at))
 	want(t, "transient after a renewal", heldError(t, d.refusal(request("b"), at)).Transient, false)
 }
 

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // Any document that can be decoded must survive being encoded and decoded again.
@@ -20,7 +22,7 @@ func FuzzDocument(f *testing.F) {
 
 		written := d.Encode(clock(0))
 		again, err := Decode("k", written)
-		must(t, err)
+		testutil.Check(t, err)
 
 		same := again.Token == d.Token && len(again.Slots) == len(d.Slots) && len(again.Runs) == len(d.Runs)
 		if !same || !slices.Equal(again.Log.Recent, d.Log.Recent) {

@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/testkit/fuzztest"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // FuzzRecords checks the documents that have one record per line: history pages and the audit log.
@@ -88,7 +89,7 @@ func FuzzPauseRules(f *testing.F) {
 		written := MarshalPreserving(&rules)
 
 		again, err := DecodePauseRules(written)
-		must(t, err)
+		testutil.Check(t, err)
 		if again.Token != rules.Token || len(again.InForce(clock(0))) != len(rules.InForce(clock(0))) {
 			t.Errorf("%s became %+v after a round trip", written, again)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 const hour = time.Hour
@@ -27,7 +28,7 @@ type testJob struct {
 
 func (j *testJob) read() *Document {
 	d, err := Decode("k", j.data)
-	must(j.t, err)
+	testutil.Check(j.t, err)
 	d.Rules = j.rules
 	return d
 }
@@ -64,7 +65,7 @@ func provisional() backends.Request {
 func (j *testJob) start(r backends.Request, when time.Duration) (l Slot) {
 	j.write(when, func(d *Document, at Moment) {
 		got, err := d.Acquire(r, backends.Keep{Runs: j.keep}, at)
-		must(j.t, err)
+		testutil.Check(j.t, err)
 		l = *got
 	})
 	return l
@@ -73,7 +74,9 @@ func (j *testJob) start(r backends.Request, when time.Duration) (l Slot) {
 func (j *testJob) run(r backends.Request, from, to time.Duration, end backends.End) {
 	r.TTL = to - from + time.Minute
 	l := j.start(r, from)
-	j.write(to, func(d *Document, at Moment) { must(j.t, d.Release(l.Owner, l.Token, end, backends.Keep{}, at, nil)) })
+	j.write(to, func(d *Document, at Moment) {
+		testutil.Check(j.t, d.Release(l.Owner, l.Token, end, backends.Keep{}, at, nil))
+	})
 }
 
 var (
@@ -240,7 +243,7 @@ func TestTickStatuses(t *testing.T) {
 			j.ran(1)
 			for h := 2 * hour; h < 6*hour; h += hour {
 				l := j.start(provisional(), h+time.Second)
-				j.write(h+2*time.Second, func(d *Document, at Moment) { must(j.t, d.Renew(l.Owner, l.Token, l.TTL, at)) })
+				j.write(h+2*time.Second, func(d *Document, at Moment) { testutil.Check(j.t, d.Renew(l.Owner, l.Token, l.TTL, at)) })
 			}
 		}},
 		{"a forgotten key", "", func(j *testJob) { j.ran(1, 4); j.write(5*hour, (*Document).Forget); j.ran(9) }},
@@ -347,7 +350,7 @@ func TestTickRangesMatchPerTickModel(t *testing.T) {
 		to := from + random.Int64N(40)
 
 		text, _ := all.with(cron, e, from, to).MarshalText()
-		must(t, all.UnmarshalText(text))
+		testutil.Check(t, all.UnmarshalText(text))
 
 		for second := start; second < start+240; second++ {
 			if from <= second && second <= to {
@@ -364,6 +367,6 @@ func TestTickRangesMatchPerTickModel(t *testing.T) {
 		}
 	}
 
-	must(t, all.UnmarshalText([]byte("m5+1 junk m3+0 s9+-1 p9+9223372036854775807 x9+0")))
+	testutil.Check(t, all.UnmarshalText([]byte("m5+1 junk m3+0 s9+-1 p9+9223372036854775807 x9+0")))
 	want(t, "ranges parsed from corrupt text", fmt.Sprint(all), fmt.Sprint(stretches{{missed, 5, 6}, {'x', 9, 9}}))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestFailureCountOutlivesRetainedRecords(t *testing.T) {
@@ -44,7 +45,7 @@ func TestCrashIsRecordedBeforeLaterRunsInOtherSlots(t *testing.T) {
 		start(1, clock(0))
 		d.Slots[0].Proof = "a file"
 		l := start(0, map[bool]Moment{true: clock(0), false: later}[startsBefore])
-		must(t, d.Release(l.Owner, l.Token, backends.End{Outcome: backends.Succeeded}, backends.DefaultKeep, later, nil))
+		testutil.Check(t, d.Release(l.Owner, l.Token, backends.End{Outcome: backends.Succeeded}, backends.DefaultKeep, later, nil))
 
 		if runs := d.Log.Records(); len(runs) != 2 || runs[0].Outcome != backends.Succeeded || runs[1].Outcome != backends.Crashed {
 			t.Errorf("got %+v, want a success that is newer than a crash", runs)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 var (
@@ -204,12 +205,12 @@ func TestResumeEndsPauseForEveryClockReading(t *testing.T) {
 
 	d := blank()
 	d.SetPause(pause, clock(0))
-	must(t, d.Resume(fast))
+	testutil.Check(t, d.Resume(fast))
 	want(t, "paused by name", d.Paused(slow), false)
 
 	var rules PauseRules
 	rules.Set(everyKey, pause, clock(0))
-	must(t, rules.End(everyKey, fast))
+	testutil.Check(t, rules.End(everyKey, fast))
 	want(t, "rules in force", len(rules.InForce(slow)), 0)
 }
 
@@ -288,7 +289,7 @@ func TestPauseRulesSetAndEnd(t *testing.T) {
 	want(t, "in force", len(s.InForce(at)), 1)
 	want(t, "ending an expired rule", s.End(everyKey, at), backends.ErrNotHeld)
 	want(t, "ending a rule that was never set", s.End(otherKeys, at), backends.ErrNotHeld)
-	must(t, s.End(thisKey, at))
+	testutil.Check(t, s.End(thisKey, at))
 	want(t, "did", s.Did, "resumed")
 }
 
@@ -307,6 +308,6 @@ func TestDecodePauseRules(t *testing.T) {
 	}
 
 	s, err := DecodePauseRules([]byte(`{"lockrun":1,"new":1,"rules":[{"new":2}],"ended":[{"new":3}]}`))
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "unknown fields", strings.Count(string(MarshalPreserving(&s)), `"new"`), 3)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestASlotIsRecordedOnlyOnce(t *testing.T) {
@@ -16,7 +17,7 @@ func TestASlotIsRecordedOnlyOnce(t *testing.T) {
 
 	d = withSlots(live(Slot{Recorded: true}))
 	_, err := d.Unlock(0, "ann", backends.Keep{}, at)
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "unlocks of a run whose record is in a page", len(d.Log.Recent), 0)
 
 	d = withSlots(Slot{Recorded: true})
@@ -88,7 +89,7 @@ func TestAClaimIsStored(t *testing.T) {
 	d.SetClaim(claim)
 
 	d, err := Decode("k", d.Encode(clock(0)))
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "claim", d.Claim(), claim)
 	want(t, "did", d.Did, "claimed as a fallback")
 }
@@ -108,7 +109,7 @@ func TestRangesHaveNoNeedlessLines(t *testing.T) {
 
 func TestUnknownDocumentFieldDoesNotPreventFolding(t *testing.T) {
 	d, err := Decode("k", []byte(`{"lockrun":1,"key":"k","new":1,"runs":{"`+tickAt(0)+`":{"schedule":"@daily"}}}`))
-	must(t, err)
+	testutil.Check(t, err)
 	want(t, "foldable", d.Schedules().Foldable(tickAt(0), d.Runs[tickAt(0)], clock(time.Hour)), true)
 }
 

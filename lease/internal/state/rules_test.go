@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 const day = 24 * time.Hour
@@ -20,17 +21,10 @@ func request(id string) backends.Request {
 	return backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "host", TTL: time.Minute, Slots: 1, RunID: id}
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func take(t *testing.T, d *Document, r backends.Request, at Moment) *Slot {
 	t.Helper()
 	l, err := d.Acquire(r, backends.DefaultKeep, at)
-	must(t, err)
+	testutil.Check(t, err)
 	return l
 }
 

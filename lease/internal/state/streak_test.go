@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestWhatEndsAStreakOfFailures(t *testing.T) {
@@ -20,7 +21,7 @@ func TestWhatEndsAStreakOfFailures(t *testing.T) {
 		}, false},
 		"the end of an operator's pause": {func(j *testJob) {
 			j.pause(2*hour, hour)
-			j.write(2*hour+time.Minute, func(d *Document, at Moment) { must(t, d.Resume(at)) })
+			j.write(2*hour+time.Minute, func(d *Document, at Moment) { testutil.Check(t, d.Resume(at)) })
 		}, false},
 		"a lease that expired before all stores had granted it": {func(j *testJob) {
 			r := request("")
@@ -36,7 +37,9 @@ func TestWhatEndsAStreakOfFailures(t *testing.T) {
 			j.write(when, func(d *Document, at Moment) { d.AdoptLimit(r, at) })
 			l := j.start(r, when)
 			want(t, name+": paused at a start", j.read().Paused(clock(when)), false)
-			j.write(when, func(d *Document, at Moment) { must(t, d.Release(l.Owner, l.Token, failure, backends.Keep{}, at, nil)) })
+			j.write(when, func(d *Document, at Moment) {
+				testutil.Check(t, d.Release(l.Owner, l.Token, failure, backends.Keep{}, at, nil))
+			})
 		}
 
 		fail(hour)

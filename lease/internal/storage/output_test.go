@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -40,7 +41,7 @@ func TestALostRunKeepsItsOutput(t *testing.T) {
 	}
 	g := l.Grant()
 	r := backends.Record{Key: "k", Token: g.Token, StartedAt: g.AcquiredAt, Outcome: backends.Lost, Output: "last words"}
-	Must(t, b.Record(t.Context(), r))
+	testutil.Check(t, b.Record(t.Context(), r))
 	if all, err := b.History(t.Context(), backends.Query{}); err != nil || len(all) != 1 || all[0].Output != "last words" || all[0].Outcome != backends.Unlocked {
 		t.Errorf("%+v, %v", all, err)
 	}

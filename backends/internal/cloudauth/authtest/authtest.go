@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // ServerTime is a server time that differs greatly from the local time.
@@ -92,10 +92,7 @@ func Answering(t *testing.T, status int, text string) *httptest.Server {
 // Put writes an executable file and returns its path.
 func Put(t *testing.T, file, text string) string {
 	t.Helper()
-	if err := os.WriteFile(file, []byte(text), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	return file
+	return testutil.WriteFile(t, file, text, 0o700)
 }
 
 // SendNow signs a request within the default timeout, and returns its Authorization header or the

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends/objects"
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestMain(m *testing.M) { testserver.WithoutClouds(m.Run) }
@@ -64,7 +65,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	profile := filepath.Join(t.TempDir(), "credentials")
 	setSecret := func(secret string) {
-		check(t, os.WriteFile(profile, []byte("[default]\naws_access_key_id=id\naws_secret_access_key="+secret), 0o600))
+		testutil.Check(t, os.WriteFile(profile, []byte("[default]\naws_access_key_id=id\naws_secret_access_key="+secret), 0o600))
 	}
 	setSecret("secret")
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", profile)
@@ -81,7 +82,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 
 	t.Run("a directory marker is not listed", func(t *testing.T) {
 		s := driver.Open(t, at("marked"))
-		check(t, bucket.Put(t.Context(), s, "k/", ""))
+		testutil.Check(t, bucket.Put(t.Context(), s, "k/", ""))
 
 		if names, err := s.List(t.Context(), "k/"); err != nil || len(names) > 0 {
 			t.Errorf("List = %q, %v", names, err)
@@ -106,7 +107,7 @@ func testSeaweedFS(t *testing.T, server *testserver.Cloud) {
 func testDirectoryOrder(t *testing.T, s backends.Store) {
 	names := []string{"s/k-/1", "s/k-a", "s/k/1-2", "s/k/1/1", "s/k/10", "s/k2/1", "s/k2/2"}
 	for _, name := range append([]string{"s/j/1", "s/l/1"}, names...) {
-		check(t, bucket.Put(t.Context(), s, name, "x"))
+		testutil.Check(t, bucket.Put(t.Context(), s, name, "x"))
 	}
 
 	for i, after := range append([]string{""}, names...) {
@@ -123,7 +124,7 @@ func testDirectoryOrder(t *testing.T, s backends.Store) {
 
 func testConditions(t *testing.T, s backends.Store) {
 	first, _, err := s.Swap(t.Context(), "k/k", "", nil)
-	check(t, err)
+	testutil.Check(t, err)
 
 	winners := make(chan string, 3)
 	_ = backends.Each(cap(winners), func(int) error {
@@ -141,7 +142,7 @@ func testConditions(t *testing.T, s backends.Store) {
 	if err := remover.Remove(t.Context(), "k/k", first.Version); !errors.Is(err, backends.ErrConflict) {
 		t.Errorf("Remove of an old version = %v", err)
 	}
-	check(t, remover.Remove(t.Context(), "k/k", <-winners))
+	testutil.Check(t, remover.Remove(t.Context(), "k/k", <-winners))
 
 	if names, err := s.List(t.Context(), ""); err != nil || len(names) > 0 {
 		t.Errorf("List after Remove = %v, %v; want no names", names, err)
@@ -162,12 +163,5 @@ func TestScopeAndBilling(t *testing.T) {
 		if got := fmt.Sprint(scope, " ", s.(backends.Metered).Billed()); err != nil || got != want {
 			t.Errorf("%s: %s, %v", url, got, err)
 		}
-	}
-}
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // quirk makes the emulator behave like another server. It may modify the request or the response's
@@ -130,7 +131,7 @@ func testLaterVersioning(t *testing.T, with withQuirk) {
 		return 0, ""
 	}))
 	marker := "x\nThe server refuses a write whose condition does not hold.\n"
-	check(t, bucket.Put(t.Context(), open(), "conditions", marker))
+	testutil.Check(t, bucket.Put(t.Context(), open(), "conditions", marker))
 	backendtest.Release(t, backendtest.Acquire(t, open(), "old"))
 
 	versioned.Store(true)
@@ -276,7 +277,7 @@ func testNoStartAfter(t *testing.T, with withQuirk) {
 		return 0, ""
 	}))
 	for i := range 6 {
-		check(t, bucket.Put(t.Context(), s, fmt.Sprint("k/", i), "x"))
+		testutil.Check(t, bucket.Put(t.Context(), s, fmt.Sprint("k/", i), "x"))
 	}
 
 	names, err := backends.ListFrom(t.Context(), s, "k/", "k/3", 1)
@@ -335,7 +336,7 @@ func TestInitWithLimitedPermissions(t *testing.T) {
 
 		err := driver.Open(t, c.url+"?endpoint="+server.URL).(backends.Initer).Init(t.Context())
 		if c.want == "" {
-			check(t, err)
+			testutil.Check(t, err)
 			continue
 		}
 		backendtest.Fails(t, err, backendtest.Permanent, c.want)
@@ -348,8 +349,8 @@ func TestGoogleEmulatorNeedsNoCredentials(t *testing.T) {
 	t.Setenv("STORAGE_EMULATOR_HOST", server.URL+"/")
 
 	ca := filepath.Join(t.TempDir(), "ca.pem")
-	check(t, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	testutil.Check(t, os.WriteFile(ca, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
 
 	_, err := driver.Open(t, "gs://jobs?ca="+ca).List(t.Context(), "k/")
-	check(t, err)
+	testutil.Check(t, err)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // Debian's cron follows a symbolic link in cron.d only if root owns both the link and its target.
@@ -17,11 +18,11 @@ func TestSymlinkOwnedByAnotherUserIsIgnored(t *testing.T) {
 		cron := hostWith(t, crontab.Vixie, "linux", "etc/cron.d/other", "other")
 		target, link := cron.path("etc/shop.cron"), cron.path("etc/cron.d/shop")
 		write(t, target, "shop", 0o644)
-		check(t, os.Symlink(target, link))
-		check(t, os.Lchown(link, owner, owner))
+		testutil.Check(t, os.Symlink(target, link))
+		testutil.Check(t, os.Lchown(link, owner, owner))
 
 		in, err := cron.File(link, nil).Read()
-		check(t, err)
+		testutil.Check(t, err)
 		if in.Ignored != ignored {
 			t.Errorf("link owned by user %d: got %+v", owner, in)
 		}
@@ -30,15 +31,15 @@ func TestSymlinkOwnedByAnotherUserIsIgnored(t *testing.T) {
 
 func TestHardLinkedCrontabIsIgnoredUntilReplaced(t *testing.T) {
 	cron := hostWith(t, crontab.Vixie, "linux", "etc/cron.d/shop", "shop")
-	check(t, os.Link(cron.path("etc/cron.d/shop"), cron.path("etc/copy")))
+	testutil.Check(t, os.Link(cron.path("etc/cron.d/shop"), cron.path("etc/copy")))
 	file := cron.File(cron.path("etc/cron.d/shop"), []string{"HOME=" + t.TempDir()})
 
 	before, err := file.Read()
-	check(t, err)
+	testutil.Check(t, err)
 	_, err = file.Replace(before, before.Text)
-	check(t, err)
+	testutil.Check(t, err)
 	after, err := file.Read()
-	check(t, err)
+	testutil.Check(t, err)
 
 	if !before.Ignored || after.Ignored {
 		t.Errorf("before: %+v; after: %+v", before, after)

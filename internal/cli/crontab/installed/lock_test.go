@@ -4,13 +4,15 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestLockWaitsForALimitedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		env := []string{"HOME=" + t.TempDir()}
 		unlockFirst, err := Lock(env)
-		check(t, err)
+		testutil.Check(t, err)
 
 		if _, err := Lock(env); err == nil {
 			t.Fatal("the lock was granted twice")
@@ -18,7 +20,7 @@ func TestLockWaitsForALimitedTime(t *testing.T) {
 
 		time.AfterFunc(lockTimeout/2, unlockFirst)
 		unlockSecond, err := Lock(env)
-		check(t, err)
+		testutil.Check(t, err)
 		unlockSecond()
 	})
 }

@@ -10,20 +10,15 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
+// write creates a file and its directory, and sets mode regardless of the umask.
 func write(t *testing.T, path, text string, mode os.FileMode) {
 	t.Helper()
-	check(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	check(t, os.WriteFile(path, []byte(text), mode))
-	check(t, os.Chmod(path, mode))
+	testutil.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	testutil.WriteFile(t, path, text, mode)
+	testutil.Check(t, os.Chmod(path, mode))
 }
 
 // hostWith returns a Cron whose root directory contains files, given as alternating names and
@@ -40,7 +35,7 @@ func hostWith(t *testing.T, kind crontab.Cron, system string, files ...string) C
 // that output.
 func runAsDaemon(t *testing.T, c Cron, command string) (printed string, code int, _ error) {
 	account, err := AccountOf("daemon", nil)
-	check(t, err)
+	testutil.Check(t, err)
 	if os.Getuid() != 0 {
 		if account.Usable() {
 			t.Error("another user's account is usable without root")
@@ -49,7 +44,7 @@ func runAsDaemon(t *testing.T, c Cron, command string) (printed string, code int
 	}
 
 	out, err := os.Create(filepath.Join(t.TempDir(), "out"))
-	check(t, err)
+	testutil.Check(t, err)
 	defer out.Close()
 
 	vars := c.Variables(account, Crontab{}, map[string]string{"HOME": "/nonexistent"}, nil)
@@ -73,7 +68,7 @@ func TestRunAsAnotherUser(t *testing.T) {
 func TestAnotherUsersJobGetsOnlyPipes(t *testing.T) {
 	// Without O_CLOEXEC, child processes inherit the descriptor, as after a shell's 9<file.
 	private, err := syscall.Open(os.Args[0], syscall.O_RDONLY, 0)
-	check(t, err)
+	testutil.Check(t, err)
 	defer syscall.Close(private)
 
 	command := fmt.Sprintf(`test -p /dev/fd/1 && test -p /dev/fd/2 && ! test -e /dev/fd/%d && seq 100000`, private)
@@ -84,11 +79,11 @@ func TestAnotherUsersJobGetsOnlyPipes(t *testing.T) {
 
 func TestRunDoesNotWaitForBackgroundProcesses(t *testing.T) {
 	printed, _, err := runAsDaemon(t, hostWith(t, crontab.Vixie, "linux"), "sleep 3000 & echo $!")
-	check(t, err)
+	testutil.Check(t, err)
 
 	pid, err := strconv.Atoi(strings.TrimSpace(printed))
-	check(t, err)
-	check(t, syscall.Kill(pid, syscall.SIGKILL))
+	testutil.Check(t, err)
+	testutil.Check(t, syscall.Kill(pid, syscall.SIGKILL))
 }
 
 // The test has no directory service, so a fake id(1) reports a group that is not in /etc/group.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestSystemSkipsFilesThatCronIgnores(t *testing.T) {
@@ -27,7 +28,7 @@ func TestSystemSkipsFilesThatCronIgnores(t *testing.T) {
 		}
 		if os.Getuid() == 0 {
 			write(t, cron.path("etc/cron.d/theirs"), "theirs", 0o644)
-			check(t, os.Chown(cron.path("etc/cron.d/theirs"), 65534, 65534))
+			testutil.Check(t, os.Chown(cron.path("etc/cron.d/theirs"), 65534, 65534))
 		}
 
 		var texts []string
@@ -49,9 +50,9 @@ func TestReplaceSetsTrustedModeWithoutWideningAccess(t *testing.T) {
 
 		file := cron.File(path, []string{"XDG_STATE_HOME=" + t.TempDir()})
 		old, err := file.Read()
-		check(t, err)
+		testutil.Check(t, err)
 		_, err = file.Replace(old, "new")
-		check(t, err)
+		testutil.Check(t, err)
 
 		now, _ := file.Read()
 		if info, _ := os.Stat(path); info.Mode() != after || now.Text != "new" || now.Ignored || old.Ignored != (before == 0o775) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // "make platforms" checks the first three cases against the real cron implementations.
@@ -58,7 +59,7 @@ func TestOldBusyBoxIgnoresCrontabPath(t *testing.T) {
 
 func TestUmask(t *testing.T) {
 	daemon, err := AccountOf("daemon", nil)
-	check(t, err)
+	testutil.Check(t, err)
 
 	for _, c := range []struct {
 		pam, defs string

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestDoctorChecksTheKeyOfARestrictedRedisUser(t *testing.T) {
@@ -18,7 +19,7 @@ func TestDoctorChecksTheKeyOfARestrictedRedisUser(t *testing.T) {
 	redis := testserver.StartRedis(t, testserver.RedisConfig{})
 
 	manual, err := os.ReadFile(filepath.Join(repo, "docs/backends/redis.md"))
-	check(t, err)
+	testutil.Check(t, err)
 	for line := range strings.Lines(strings.ReplaceAll(string(manual), "\\\n", "")) {
 		if strings.HasPrefix(line, "    ACL SETUSER team-a ") {
 			redis.Must(strings.Fields(strings.Replace(line, "PASSWORD", password, 1))...)
@@ -53,8 +54,8 @@ func TestAMalformedProxyURLKeepsItsPasswordSecret(t *testing.T) {
 	_, secret, _ := net.SplitHostPort(server.Listener.Addr().String())
 
 	h := exampleHost(t).with("HTTPS_PROXY="+proxy, "AWS_EC2_METADATA_DISABLED=true")
-	write(t, h.file("token"), []byte("token"), 0o600)
-	write(t, h.file("kubeconfig"), fmt.Appendf(nil, `{"current-context": "c",
+	testutil.WriteFile(t, h.file("token"), "token", 0o600)
+	testutil.WriteFile(t, h.file("kubeconfig"), fmt.Sprintf(`{"current-context": "c",
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}], "users": [{"name": "u", "user": {"token": "t"}}],
 		"clusters": [{"name": "c", "cluster": {"server": "https://store.test", "proxy-url": %q}}]}`, proxy), 0o600)
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 var (
@@ -25,7 +27,7 @@ func TestNoReferencesToForeignGitHubAccount(t *testing.T) {
 	t.Parallel()
 	exempt := []string{".git", "dist", "dist-docs", "dist-tools", "lockrun", "CHANGELOG.md", "testscripts/account_test.go"}
 
-	check(t, fs.WalkDir(os.DirFS(repo), ".", func(file string, entry fs.DirEntry, err error) error {
+	testutil.Check(t, fs.WalkDir(os.DirFS(repo), ".", func(file string, entry fs.DirEntry, err error) error {
 		skipped := slices.Contains(exempt, file)
 		if skipped && entry.IsDir() {
 			return fs.SkipDir

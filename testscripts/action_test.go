@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -63,8 +64,8 @@ func TestGitHubActionDownloads(t *testing.T) {
 	release, server := h.serveRelease("1.2.3")
 	for _, name := range tools {
 		path, err := exec.LookPath(name)
-		check(t, err)
-		check(t, os.Symlink(path, h.file(name)))
+		testutil.Check(t, err)
+		testutil.Check(t, os.Symlink(path, h.file(name)))
 	}
 
 	local := h.with("PATH="+h.dir, "GITHUB_SERVER_URL="+server)
@@ -73,10 +74,10 @@ func TestGitHubActionDownloads(t *testing.T) {
 	bare := local.with("GITHUB_ACTION_REPOSITORY=Some-Fork/locks")
 	bare.action(h.file("action"), "exit 3").wants(3)
 	added := strings.TrimSpace(h.read(h.file("path")))
-	check(t, exec.Command(filepath.Join(added, "lockrun"), "version").Run())
+	testutil.Check(t, exec.Command(filepath.Join(added, "lockrun"), "version").Run())
 
 	sums := h.read(release + "/checksums.txt")
-	write(t, release+"/checksums.txt", []byte(strings.Repeat("0", 64)+sums[64:]), 0o644)
+	testutil.WriteFile(t, release+"/checksums.txt", strings.Repeat("0", 64)+sums[64:], 0o644)
 	if output := bare.action(h.file("action"), "exit 3").wants(1).stderr(); !strings.Contains(output, "is not the file that checksums.txt names") {
 		t.Errorf("stderr does not report the checksum mismatch: %s", output)
 	}
@@ -100,10 +101,10 @@ func (h *host) serveRelease(version string) (releaseDir, url string) {
 	releaseDir = h.file("www/Some-Fork/locks/releases/download/v" + version)
 	changelog := "# Changelog\n\n## [Unreleased]\n\n## [" + version + "] - 2027-01-02\n\n## [1.2.2] - 2027-01-01\n"
 	for _, dir := range []string{releaseDir, h.file("action")} {
-		check(h.t, os.MkdirAll(dir, 0o755))
+		testutil.Check(h.t, os.MkdirAll(dir, 0o755))
 	}
-	write(h.t, h.file("action/CHANGELOG.md"), []byte(changelog), 0o644)
-	check(h.t, os.CopyFS(h.file("action/packaging"), os.DirFS(filepath.Join(repo, "packaging"))))
+	testutil.WriteFile(h.t, h.file("action/CHANGELOG.md"), changelog, 0o644)
+	testutil.Check(h.t, os.CopyFS(h.file("action/packaging"), os.DirFS(filepath.Join(repo, "packaging"))))
 	var releaser struct {
 		Archives []struct {
 			Name string `yaml:"name_template"`
@@ -114,7 +115,7 @@ func (h *host) serveRelease(version string) (releaseDir, url string) {
 		"{{ .Arch }}", runtime.GOARCH).Replace(releaser.Archives[0].Name)
 
 	// Archive a symlink, because unpacking the real binary in every pipeline would be slow.
-	check(h.t, os.Symlink(h.binary, filepath.Join(releaseDir, "lockrun")))
+	testutil.Check(h.t, os.Symlink(h.binary, filepath.Join(releaseDir, "lockrun")))
 	pack := exec.Command("sh", "-c", `tar -czf "$1" lockrun && sha256sum "$1" >checksums.txt`, "sh", archive+".tar.gz")
 	pack.Dir = releaseDir
 	if out, err := pack.CombinedOutput(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -54,8 +55,8 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 		"interval": "1m", "input_series": seriesOf(printed, 15),
 		"promql_expr_test": []object{failed("2m", firing), failed("17m"), failed("32m"), failed("47m"), failed("62m", firing)},
 	}}})
-	check(t, err)
-	write(t, h.file("cases.yml"), cases, 0o644)
+	testutil.Check(t, err)
+	testutil.WriteFile(t, h.file("cases.yml"), string(cases), 0o644)
 
 	if out, err := exec.Command("promtool", "test", "rules", h.file("cases.yml")).CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)

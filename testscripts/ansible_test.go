@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -16,13 +17,13 @@ func TestAnsibleExample(t *testing.T) {
 	need(t, "ansible-playbook", "bash", "root", "unshare", "cron")
 	h := exampleHost(t)
 
-	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = '"+h.backend+"'\n"), 0o600)
+	testutil.WriteFile(t, h.file("config.toml"), "[backends.prod]\nurl = '"+h.backend+"'\n", 0o600)
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 	h.program("manage.py", `echo "$LOCKRUN_KEY $1" >>ran`)
 
 	// By default, Ansible polls a thousand times a second and writes to the user's real home
 	// directory.
-	write(t, h.file("ansible.cfg"), []byte("[defaults]\ninternal_poll_interval = 0.05\nremote_tmp = "+h.file("ansible")+"\n"), 0o644)
+	testutil.WriteFile(t, h.file("ansible.cfg"), "[defaults]\ninternal_poll_interval = 0.05\nremote_tmp = "+h.file("ansible")+"\n", 0o644)
 
 	// Mount the target directory on /etc/cron.d, because lockrun warns about a file that cron does
 	// not read, and the playbook fails on any warning.
@@ -38,7 +39,7 @@ func TestAnsibleExample(t *testing.T) {
 
 	played := regexp.MustCompile(`(?m)^0 2 \* \* \* \S+ (.*)\n`).FindStringSubmatch(h.read(h.file("cron.d/shop")))
 	edited := strings.NewReplacer("{{ app_user }}", "shop", "{{ app_folder }}", "/srv/old").Replace(readRepo(t, "examples/ansible/jobs.cron"))
-	write(t, h.file("edited"), []byte(edited), 0o644)
+	testutil.WriteFile(t, h.file("edited"), edited, 0o644)
 	older := regexp.MustCompile(`(?m)^0 2 \* \* \* shop (.*)\n`).FindStringSubmatch(h.lockrun(0, "crontab", "--system", "edited").stdout())
 	if played == nil || older == nil {
 		t.Fatalf("a crontab lacks the 02:00 job; the playbook wrote:\n%s", h.read(h.file("cron.d/shop")))

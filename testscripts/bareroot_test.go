@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -51,7 +52,7 @@ func TestBareRoot(t *testing.T) {
 	words := strings.NewReplacer("JOB", "-- /lockrun version", "REDIS", testserver.StartRedis(t, testserver.RedisConfig{}).URL())
 	for _, how := range []string{"static-pure", "build"} {
 		root := t.TempDir()
-		check(t, runMake(root+"/lockrun", how))
+		testutil.Check(t, runMake(root+"/lockrun", how))
 		for _, asPID1 := range []uintptr{0, syscall.CLONE_NEWPID} {
 			os.RemoveAll(root + "/var")
 			for _, s := range bareSteps {

@@ -3,6 +3,8 @@ package testscripts
 import (
 	"os/exec"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 func TestKillAllInFindsProcessesByTheirHome(t *testing.T) {
@@ -14,7 +16,7 @@ func TestKillAllInFindsProcessesByTheirHome(t *testing.T) {
 		cmd := exec.Command("sleep", "600")
 		cmd.Dir, cmd.Env = "/", []string{"HOME=" + home}
 		p, err := startProc(cmd)
-		check(t, err)
+		testutil.Check(t, err)
 		t.Cleanup(p.kill)
 		pids[home] = cmd.Process.Pid
 

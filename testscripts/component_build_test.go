@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -133,7 +134,7 @@ func TestComponentErrorsNameTheCronJob(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := withComponent(t)
-			write(t, h.file("wrapped/cronjob.yaml"), []byte(c.manifest), 0o644)
+			testutil.WriteFile(t, h.file("wrapped/cronjob.yaml"), c.manifest, 0o644)
 
 			output := h.bash("kubectl kustomize wrapped").slow().wants(1).stderr()
 			if !strings.Contains(output, "/sales-report.") || !strings.Contains(output, c.remedy) {
@@ -168,8 +169,8 @@ func TestComponentClassifiesSchedules(t *testing.T) {
 	}
 
 	h := withComponent(t)
-	write(t, h.file("component/all.yaml"), []byte(strings.Join(manifests, "\n---\n")), 0o644)
-	write(t, h.file("component/kustomization.yaml"), []byte("resources: [all.yaml]\ntransformers: [inspect.yaml, schedule.yaml]\n"), 0o644)
+	testutil.WriteFile(t, h.file("component/all.yaml"), strings.Join(manifests, "\n---\n"), 0o644)
+	testutil.WriteFile(t, h.file("component/kustomization.yaml"), "resources: [all.yaml]\ntransformers: [inspect.yaml, schedule.yaml]\n", 0o644)
 
 	built := readCronJobs(t, h.bash("kubectl kustomize component").slow().wants(0).stdout())
 	if len(built) != len(manifests) {
@@ -189,7 +190,7 @@ func TestComponentClassifiesSchedules(t *testing.T) {
 // withComponent returns a host with a copy of examples/kubernetes.
 func withComponent(t *testing.T) *host {
 	h := exampleHost(t)
-	check(t, os.CopyFS(h.dir, os.DirFS(filepath.Join(repo, "examples/kubernetes"))))
+	testutil.Check(t, os.CopyFS(h.dir, os.DirFS(filepath.Join(repo, "examples/kubernetes"))))
 
 	return h
 }
@@ -202,7 +203,7 @@ func readCronJobs(t *testing.T, manifests string) (all []builtCronJob) {
 		if err == io.EOF {
 			return all
 		}
-		check(t, err)
+		testutil.Check(t, err)
 
 		all = append(all, cronJob)
 	}

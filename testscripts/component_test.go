@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // podTemplate is the part of a CronJob's pod template that the tests inspect.
@@ -93,12 +94,12 @@ func followRecipe(h *host, name, store string) {
 func readWrapped(h *host, k *testserver.Kubernetes, namespace string) (p podTemplate, spec string, secret map[string]string) {
 	const path = `jsonpath={.items[0].spec.jobTemplate.spec.template}{"\n"}{.items[0].spec.jobTemplate.spec.template.spec}{"\n"}{.items[1].data}`
 	lines := strings.Split(k.Kubectl("get", "-n", namespace, "cronjob/sales-report", "secret/lockrun", "-o", path), "\n")
-	check(h.t, json.Unmarshal([]byte(lines[0]), &p))
-	check(h.t, json.Unmarshal([]byte(lines[2]), &secret))
+	testutil.Check(h.t, json.Unmarshal([]byte(lines[0]), &p))
+	testutil.Check(h.t, json.Unmarshal([]byte(lines[2]), &secret))
 
 	for key, encoded := range secret {
 		value, err := base64.StdEncoding.DecodeString(encoded)
-		check(h.t, err)
+		testutil.Check(h.t, err)
 		secret[key] = string(value)
 	}
 	return p, lines[1], secret
@@ -142,7 +143,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 	h.bash(`umask 022; mkdir -p installer/usr/bin job; mkdir -m 777 "$1"; cp "$2" installer/usr/bin`, from, releaseBinary(h.t)).wants(0)
 	argv, env := p.start(installer, secret)
 	runIn("installer", installer, argv, env)
-	check(h.t, os.Rename(h.file(from), h.file(to)))
+	testutil.Check(h.t, os.Rename(h.file(from), h.file(to)))
 
 	argv, env = p.start(job, secret)
 	argv = append(argv[:slices.Index(argv, "report")], argv[0], "version") // the chroot has no other program

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -98,7 +99,7 @@ func TestUnderCron(t *testing.T) {
 	originalBusyBox := add(1, "").withBusyBox()
 	convertedBusyBox := add(2, "").withBusyBox()
 
-	check(t, os.Remove(noConfig.hosts[2].file("etc/lockrun/config.toml")))
+	testutil.Check(t, os.Remove(noConfig.hosts[2].file("etc/lockrun/config.toml")))
 	otherZone.hosts[2].mustRun("ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime")
 	original.mustRun("echo SETTING=on >/etc/settings")
 	converted.mustRun("echo SETTING=on >/etc/settings")

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // cronHostFiles is a script that creates a host's private directories. Its etc and sbin contain
@@ -50,7 +52,7 @@ type cronHost struct {
 func newCronHost(t *testing.T, name, home, config string) *cronHost {
 	h := &cronHost{host: newHost(t, "", ""), name: name}
 	h.bash(cronHostFiles, home, releaseBinary(t)).wants(0)
-	write(t, h.file("etc/lockrun/config.toml"), []byte(config), 0o644)
+	testutil.WriteFile(t, h.file("etc/lockrun/config.toml"), config, 0o644)
 
 	h.program("sbin/sendmail", `sed '1,/^$/d' >>`+h.file("mail"))
 	for _, job := range []string{"nightly", "order-reconcile"} {
@@ -84,7 +86,7 @@ func (h *cronHost) boot(minute int) {
 
 	h.cron = h.inside(fmt.Sprintf(start, minute, h.file("fired")))
 	h.cron.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	check(h.t, h.cron.Start())
+	testutil.Check(h.t, h.cron.Start())
 	h.t.Cleanup(h.powerOff)
 }
 
@@ -145,7 +147,7 @@ func (f fleet) withBusyBox() fleet {
 // install writes root's crontab on each host.
 func (f fleet) install(crontab string) {
 	for _, h := range f.hosts {
-		write(h.t, h.file("spool/crontabs/root"), []byte(crontab), 0o600)
+		testutil.WriteFile(h.t, h.file("spool/crontabs/root"), crontab, 0o600)
 	}
 }
 

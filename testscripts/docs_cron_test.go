@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // crontabProgram is a fake crontab command that stores the crontab in ~/installed.
@@ -26,9 +28,9 @@ func (d *document) cron() {
 	d.withProd()
 
 	_, installed, _ := strings.Cut(d.block("console"), "$ crontab -l\n")
-	write(d.t, d.home("installed"), []byte(installed), 0o600)
+	testutil.WriteFile(d.t, d.home("installed"), installed, 0o600)
 
-	write(d.t, d.home("wiki"), []byte("0 4 * * * root /srv/wiki/bin/backup.sh\n"), 0o644)
+	testutil.WriteFile(d.t, d.home("wiki"), "0 4 * * * root /srv/wiki/bin/backup.sh\n", 0o644)
 
 	d.setups = map[string]func(){"run": func() {
 		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
@@ -56,7 +58,7 @@ func (d *document) crontabCommand() {
 // install writes source to jobs.cron and installs it. The jobs run in the test's home directory.
 func (d *document) install(source string) {
 	source = strings.Replace(source, "MAILTO=ops@example.org", "HOME="+d.home(""), 1)
-	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(source), 0o644)
+	testutil.WriteFile(d.t, filepath.Join(d.dir, "work", "jobs.cron"), source, 0o644)
 	d.shell("lockrun crontab jobs.cron >~/installed")
 }
 
@@ -91,7 +93,7 @@ func (d *document) edit(diff string) {
 	if edited == text {
 		d.t.Errorf("%s: the diff does not change jobs.cron:\n%s", d.name, diff)
 	}
-	write(d.t, filepath.Join(d.dir, "work", "jobs.cron"), []byte(edited), 0o644)
+	testutil.WriteFile(d.t, filepath.Join(d.dir, "work", "jobs.cron"), edited, 0o644)
 }
 
 // The crontabs in examples/ must cause no warnings, either with --check or with the README's
@@ -100,7 +102,7 @@ func TestExampleCrontabsHaveNoWarnings(t *testing.T) {
 	t.Parallel()
 	h := exampleHost(t).at("")
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
-	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = 'sqlite://"+h.file("prod.db")+"'\n"), 0o600)
+	testutil.WriteFile(t, h.file("config.toml"), "[backends.prod]\nurl = 'sqlite://"+h.file("prod.db")+"'\n", 0o600)
 
 	keys := map[string][]string{}
 	for _, name := range []string{"crontab", "jobs.cron", "catch-up/crontab", "primary/primary.cron", "primary/secondary.cron"} {

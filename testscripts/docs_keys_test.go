@@ -1,6 +1,10 @@
 package testscripts
 
-import "path/filepath"
+import (
+	"path/filepath"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
+)
 
 func (d *document) severalKeys() {
 	d.withProd()
@@ -9,7 +13,7 @@ func (d *document) severalKeys() {
 	for name, text := range map[string]string{
 		"purge.sh": busy, "deploy.sh": "echo deploying",
 	} {
-		write(d.t, filepath.Join(d.dir, "work", name), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
+		testutil.WriteFile(d.t, filepath.Join(d.dir, "work", name), "#!/bin/sh\n"+text+"\n", 0o755)
 	}
 
 	d.run()

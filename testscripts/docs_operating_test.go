@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // operatedJobs is the jobs.cron that docs/operating.md assumes.
@@ -24,8 +25,8 @@ const operatedJobs = recipeDefaults + `MAILTO=ops@example.org
 func (d *document) operating() {
 	d.withProd()
 	d.program("backup", "echo saved 214 tables")
-	write(d.t, d.home("backup"), []byte("#!/bin/sh\nif mkdir once 2>/dev/null; then "+failingBackup+"; fi\necho saved 214 tables\n"), 0o755)
-	write(d.t, d.home("manage.py"), []byte("#!/bin/sh\nif rm hang 2>/dev/null; then exec sleep 600; fi\necho charged 214 cards\n"), 0o755)
+	testutil.WriteFile(d.t, d.home("backup"), "#!/bin/sh\nif mkdir once 2>/dev/null; then "+failingBackup+"; fi\necho saved 214 tables\n", 0o755)
+	testutil.WriteFile(d.t, d.home("manage.py"), "#!/bin/sh\nif rm hang 2>/dev/null; then exec sleep 600; fi\necho charged 214 cards\n", 0o755)
 
 	d.install(operatedJobs)
 	d.shell("! lockrun retry shop/backup")
@@ -51,7 +52,7 @@ func (d *document) operating() {
 	}
 
 	nightly, err := schedule.Parse("0 2 * * *")
-	check(d.t, err)
+	testutil.Check(d.t, err)
 	tick := nightly.Before(time.Now()).UTC().Format(time.RFC3339)
 
 	d.runReplacing("6h12m ago", "1s ago", "2026-12-17T02:00:00Z", tick, "-o shop ", "", "/etc/lockrun/db.pass", d.password())

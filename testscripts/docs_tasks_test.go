@@ -11,11 +11,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // program writes a shell script to the document's working directory.
 func (d *document) program(name, text string) {
-	write(d.t, filepath.Join(d.dir, "work", name), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
+	testutil.WriteFile(d.t, filepath.Join(d.dir, "work", name), "#!/bin/sh\n"+text+"\n", 0o755)
 }
 
 func (d *document) choosing() {
@@ -67,7 +68,7 @@ func (d *document) troubleshooting() {
 	d.run()
 
 	program, err := os.ReadFile(filepath.Join(binDir, "lockrun"))
-	check(d.t, err)
+	testutil.Check(d.t, err)
 
 	rows := d.rowsThatQuote()
 	if len(rows) == 0 {
@@ -89,7 +90,7 @@ func (d *document) timeZones() {
 	d.run()
 
 	berlin, err := time.LoadLocation("Europe/Berlin")
-	check(d.t, err)
+	testutil.Check(d.t, err)
 	nights := []time.Time{time.Date(2026, 3, 29, 0, 59, 0, 0, berlin), time.Date(2026, 10, 25, 0, 59, 0, 0, berlin)}
 
 	rows := d.rowsThatQuote()
@@ -99,7 +100,7 @@ func (d *document) timeZones() {
 
 	for _, cells := range rows {
 		s, err := schedule.Parse("CRON_TZ=Europe/Berlin " + cells[0])
-		check(d.t, err)
+		testutil.Check(d.t, err)
 
 		for i, night := range nights {
 			var ticks []string

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -78,7 +79,7 @@ func TestReadmeAndDocs(t *testing.T) {
 	names := []string{"README.md", "CONTRIBUTING.md"}
 	for _, pattern := range []string{"docs/*.md", "docs/*/*.md"} {
 		found, err := filepath.Glob(filepath.Join(repo, pattern))
-		check(t, err)
+		testutil.Check(t, err)
 		for _, path := range found {
 			names = append(names, strings.TrimPrefix(path, repo+"/"))
 		}
@@ -212,7 +213,7 @@ func (d *document) console(block string) {
 		}
 	}
 	file := filepath.Join(d.dir, "commands")
-	write(d.t, file, []byte(commands.String()), 0o644)
+	testutil.WriteFile(d.t, file, commands.String(), 0o644)
 	cmd := exec.Command("script", "-qec", "bash "+file, os.DevNull)
 	cmd.Dir = filepath.Join(d.dir, "work")
 	cmd.Env = append(d.env, "LOCKRUN_HOLDER=web-1", "NO_COLOR=1")
@@ -243,8 +244,8 @@ func (d *document) crontab(block string) {
 // config installs block as the user's configuration file.
 func (d *document) config(block string) {
 	dir := filepath.Join(d.dir, "home", ".config", "lockrun")
-	check(d.t, os.MkdirAll(dir, 0o755))
-	write(d.t, filepath.Join(dir, "config.toml"), []byte(block), 0o600)
+	testutil.Check(d.t, os.MkdirAll(dir, 0o755))
+	testutil.WriteFile(d.t, filepath.Join(dir, "config.toml"), block, 0o600)
 	d.shell("lockrun status -b sqlite://" + filepath.Join(d.dir, "lockrun.db"))
 	if strings.Contains(block, "backend = ") {
 		d.env = append(d.env, "LOCKRUN_BACKEND=")
@@ -256,7 +257,7 @@ func (d *document) config(block string) {
 func readmeEnv(t *testing.T, dir string) []string {
 	shims := filepath.Join(dir, "shims")
 	for _, d := range []string{shims, filepath.Join(dir, "work"), filepath.Join(dir, "home")} {
-		check(t, os.Mkdir(d, 0o755))
+		testutil.Check(t, os.Mkdir(d, 0o755))
 	}
 	for file, text := range map[string]string{
 		"shims/make": "PATH=${PATH#*:}\nexec make -n \"$@\"", "shims/sudo": "exec \"$@\"",
@@ -265,7 +266,7 @@ func readmeEnv(t *testing.T, dir string) []string {
 		"shims/crontab": crontabProgram,
 		"work/job":      "echo the job ran", "work/backup.sh": "touch started; exec sleep 600",
 	} {
-		write(t, filepath.Join(dir, file), []byte("#!/bin/sh\n"+text+"\n"), 0o755)
+		testutil.WriteFile(t, filepath.Join(dir, file), "#!/bin/sh\n"+text+"\n", 0o755)
 	}
 	return append(os.Environ(), "PATH="+shims+":"+binDir+":"+sandbox.Path(), "HOME="+filepath.Join(dir, "home"),
 		"CI=", "GITHUB_ACTIONS=", "LOCKRUN_BACKEND=sqlite://"+filepath.Join(dir, "lockrun.db"),
@@ -283,7 +284,7 @@ func (d *document) runReplacing(replacements ...string) {
 // password writes the examples' password to a file, and returns the file's path.
 func (d *document) password() string {
 	file := filepath.Join(d.dir, "password")
-	write(d.t, file, []byte("a secret\n"), 0o600)
+	testutil.WriteFile(d.t, file, "a secret\n", 0o600)
 	return file
 }
 
@@ -298,7 +299,7 @@ func (d *document) startStore(kind string) testserver.Store {
 func (d *document) readme() {
 	redis := d.startStore("redis").URL
 	d.env = append(d.env, "LOCKRUN_BACKEND="+redis+"?prefix=transcript:")
-	write(d.t, d.home("installed"), []byte("0 2 * * * ./job\n"), 0o600)
+	testutil.WriteFile(d.t, d.home("installed"), "0 2 * * * ./job\n", 0o600)
 
 	d.runReplacing("redis://redis.example:6379", redis, "* /usr/local/bin/lockrun", "* lockrun", "./job.sh", "./job")
 
@@ -403,7 +404,7 @@ func (d *document) catchUp() {
 
 	latest := time.Now().UTC().Truncate(time.Hour).Add(-6 * time.Hour)
 	expr := fmt.Sprintf("0 %d * * *", latest.Hour())
-	check(d.t, ranAt(filepath.Join(d.dir, "prod.db"), "report", expr, latest.AddDate(0, 0, -4)))
+	testutil.Check(d.t, ranAt(filepath.Join(d.dir, "prod.db"), "report", expr, latest.AddDate(0, 0, -4)))
 
 	d.runReplacing("0 1 * * *", expr, "2026-12-22T01:00:00Z", latest.AddDate(0, 0, -2).Format(time.RFC3339))
 }
@@ -414,7 +415,7 @@ func (d *document) monitoring() {
 	d.program("backup", failingBackup)
 
 	mail, sendmail := filepath.Join(d.dir, "mail"), filepath.Join(d.dir, "sendmail")
-	write(d.t, sendmail, []byte("#!/bin/sh\ncat >"+mail+"\n"), 0o755)
+	testutil.WriteFile(d.t, sendmail, "#!/bin/sh\ncat >"+mail+"\n", 0o755)
 	d.env = append(d.env, "SENDMAIL="+sendmail)
 
 	var posts atomic.Int32
@@ -423,7 +424,7 @@ func (d *document) monitoring() {
 
 	need(d.t, "curl")
 	webhook := filepath.Join(d.dir, "slack.url")
-	write(d.t, webhook, []byte(chat.URL+"\n"), 0o600)
+	testutil.WriteFile(d.t, webhook, chat.URL+"\n", 0o600)
 
 	d.runReplacing("/usr/share/doc/lockrun/examples", filepath.Join(repo, "examples"),
 		"redis://redis.example:6379", "sqlite://"+filepath.Join(d.dir, "prod.db"), "/etc/lockrun/slack.url", webhook)

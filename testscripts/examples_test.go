@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -30,7 +31,7 @@ func (h *host) drill(parts ...string) (string, error) {
 	cmd.Stdout, cmd.Stderr = out, out
 
 	p, err := startAdopted(cmd)
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	<-p.done
 
 	if p.code != 0 {
@@ -44,7 +45,7 @@ func (h *host) drill(parts ...string) (string, error) {
 func (h *host) program(name, text string) string {
 	h.t.Helper()
 	path := h.file(name)
-	write(h.t, path, []byte("#!/bin/sh\n"+text+"\n"), 0o755)
+	testutil.WriteFile(h.t, path, "#!/bin/sh\n"+text+"\n", 0o755)
 	return path
 }
 
@@ -63,12 +64,12 @@ func TestHookExamples(t *testing.T) {
 		posted <- message.Text
 	}))
 	defer server.Close()
-	write(t, h.file("slack.url"), []byte(server.URL+"/secret\n"), 0o600)
-	write(t, h.file("refused.url"), []byte("http://127.0.0.1:1/secret\n"), 0o600)
+	testutil.WriteFile(t, h.file("slack.url"), server.URL+"/secret\n", 0o600)
+	testutil.WriteFile(t, h.file("refused.url"), "http://127.0.0.1:1/secret\n", 0o600)
 	sendmail := h.program("sendmail", "cat >"+h.file("mail"))
 	socket := filepath.Join(t.TempDir(), "log")
 	l, err := net.ListenPacket("unixgram", socket)
-	check(t, err)
+	testutil.Check(t, err)
 	defer l.Close()
 	hooks := "problem=" + filepath.Join(repo, "examples/hooks")
 	r := h.with("SENDMAIL="+sendmail).lockrun(3, "--key", "a\"b\\c\nTo: you@example.com <!channel> $(touch pwned) ü", "--holder", "web-1", "--hook-timeout", "50s",
@@ -90,7 +91,7 @@ func TestHookExamples(t *testing.T) {
 		t.Error("nothing was posted")
 	}
 	buf := make([]byte, 4096)
-	check(t, l.SetReadDeadline(time.Now().Add(waitLimit)))
+	testutil.Check(t, l.SetReadDeadline(time.Now().Add(waitLimit)))
 	// The syslog priority is 75: facility 9 (cron) * 8 + severity 3 (error).
 	if n, _, err := l.ReadFrom(buf); err != nil || !regexp.MustCompile(`^<75>.* lockrun: lockrun: a.* failed on web-1, exit code 3\s*$`).Match(buf[:n]) {
 		t.Errorf("logged %q, %v", buf[:n], err)

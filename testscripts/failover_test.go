@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // victim is a lockrun process that the test will kill. Its lease has a TTL of an hour.
@@ -38,7 +39,7 @@ func (v victim) pid() int {
 	return pid
 }
 
-func (v victim) kill() { check(v.h.t, syscall.Kill(v.pid(), syscall.SIGKILL)) }
+func (v victim) kill() { testutil.Check(v.h.t, syscall.Kill(v.pid(), syscall.SIGKILL)) }
 
 // wantCrash waits until the run is recorded as crashed. Only the guard can record that in time,
 // because the lease would take an hour to expire.
@@ -72,17 +73,17 @@ func TestGuardReleasesLease(t *testing.T) {
 
 	try("after the binary, config and password have changed", func(h *host) {
 		config := fmt.Sprintf("[backends.prod]\nurl = 'redis://%s'\npassword_file = '%s'\n", redis.Addr(), h.file("password"))
-		write(h.t, h.file("config.toml"), []byte(config), 0o600)
-		write(h.t, h.file("password"), []byte(password), 0o600)
-		check(h.t, exec.Command("cp", h.binary, h.file("copy")).Run())
+		testutil.WriteFile(h.t, h.file("config.toml"), config, 0o600)
+		testutil.WriteFile(h.t, h.file("password"), password, 0o600)
+		testutil.Check(h.t, exec.Command("cp", h.binary, h.file("copy")).Run())
 
 		old := h.at("")
 		old.binary = h.file("copy")
 		v := old.startVictim("files", "exec sleep 600", "--config", "config.toml", "-b", "prod")
 
-		check(h.t, os.Remove(h.file("config.toml")))
-		check(h.t, os.Remove(h.file("copy")))
-		write(h.t, h.file("password"), []byte("the next one"), 0o600)
+		testutil.Check(h.t, os.Remove(h.file("config.toml")))
+		testutil.Check(h.t, os.Remove(h.file("copy")))
+		testutil.WriteFile(h.t, h.file("password"), "the next one", 0o600)
 		v.kill()
 		h.wantCrash("files")
 	})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // slack is added to each time limit, because an overloaded machine can take over a second to start
@@ -74,7 +75,7 @@ func (h *host) file(name string) string { return filepath.Join(h.dir, name) }
 
 func (h *host) touch(name string) {
 	h.t.Helper()
-	write(h.t, h.file(name), nil, 0o644)
+	testutil.WriteFile(h.t, h.file(name), "", 0o644)
 }
 
 // await waits until cond is true, and ends the test after waitLimit. what describes cond.
@@ -105,7 +106,7 @@ func (h *host) startWith(start func(*exec.Cmd) (*proc, error), args ...string) *
 	cmd, out, errs := h.command(h.binary, args...), h.stream(), h.stream()
 	cmd.Stdout, cmd.Stderr = out, errs
 	p, err := start(cmd)
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	h.t.Cleanup(p.kill)
 	return &run{p, h, filepath.Base(h.binary) + " " + strings.Join(args[:min(len(args), 3)], " "), out, errs}
 }
@@ -122,7 +123,7 @@ func (h *host) command(name string, args ...string) *exec.Cmd {
 func (h *host) stream() *os.File {
 	h.t.Helper()
 	f, err := os.CreateTemp(h.dir, "stream")
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	h.t.Cleanup(func() { f.Close() })
 	return f
 }
@@ -162,9 +163,7 @@ func (r *run) stderr() string { return r.h.read(r.err.Name()) }
 
 func (h *host) read(name string) string {
 	h.t.Helper()
-	text, err := os.ReadFile(name)
-	check(h.t, err)
-	return string(text)
+	return testutil.ReadFile(h.t, name)
 }
 
 // silent checks that nothing was printed.
@@ -203,7 +202,7 @@ func (r *run) within(bound time.Duration, since time.Time) *run {
 
 func (r *run) signal(s syscall.Signal) {
 	r.h.t.Helper()
-	check(r.h.t, r.cmd.Process.Signal(s))
+	testutil.Check(r.h.t, r.cmd.Process.Signal(s))
 }
 
 // awaitConnection waits until the run has opened a socket, which indicates that it has started
@@ -282,7 +281,7 @@ func (c *holding) lastAlive() time.Time { return c.h.touched(c.key + ".tick") }
 func (h *host) touched(name string) time.Time {
 	h.t.Helper()
 	info, err := os.Stat(h.file(name))
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	return info.ModTime()
 }
 
@@ -312,13 +311,4 @@ func (c *holding) awaitRenewal() {
 		}
 		return now != nil && now != from
 	})
-}
-
-// write writes a file while blocking forks, because exec fails with ETXTBSY if a forked child still
-// has the file open for writing.
-func write(t *testing.T, name string, text []byte, mode os.FileMode) {
-	t.Helper()
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	check(t, os.WriteFile(name, text, mode))
 }

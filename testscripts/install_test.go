@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -16,9 +17,9 @@ func TestInstallNeedsNoGo(t *testing.T) {
 	t.Parallel()
 	need(t, "make")
 	root := filepath.Join(t.TempDir(), "a root")
-	check(t, runMake(filepath.Join(binDir, "lockrun"), "install", "GO=/no/go", "DESTDIR="+root, "PREFIX=/opt"))
+	testutil.Check(t, runMake(filepath.Join(binDir, "lockrun"), "install", "GO=/no/go", "DESTDIR="+root, "PREFIX=/opt"))
 
-	check(t, exec.Command(root+"/opt/bin/lockrun", "version").Run())
+	testutil.Check(t, exec.Command(root+"/opt/bin/lockrun", "version").Run())
 	for file, want := range map[string]string{
 		"man/man1/lockrun.1":                     ".TH",
 		"bash-completion/completions/lockrun":    "complete ",
@@ -41,10 +42,10 @@ func TestLicensesCoverWhatIsLinked(t *testing.T) {
 	cmd := exec.Command(filepath.Join(repo, "scripts", "licenses"))
 	cmd.Stderr = os.Stderr
 	text, err := cmd.Output()
-	check(t, err)
+	testutil.Check(t, err)
 
 	info, err := buildinfo.ReadFile(releaseBinary(t))
-	check(t, err)
+	testutil.Check(t, err)
 
 	titles := []string{"Go ", "musl", "modernc.org/sqlite@"}
 	for _, module := range info.Deps {

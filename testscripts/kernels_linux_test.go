@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver/seccomp"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // onKernel runs lockrun under a seccomp filter that rejects a system call. It requires exit code 0,
@@ -16,7 +17,7 @@ func onKernel(h *host, refusal seccomp.Refusal, args ...string) string {
 	h.t.Helper()
 	cmd, out := h.command(h.binary, args...), h.stream()
 	cmd.Stdout, cmd.Stderr = out, out
-	check(h.t, seccomp.Do([]seccomp.Refusal{refusal}, cmd.Start))
+	testutil.Check(h.t, seccomp.Do([]seccomp.Refusal{refusal}, cmd.Start))
 
 	err := cmd.Wait()
 	output := h.read(out.Name())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -121,7 +122,7 @@ func testServePod(h *host, k *testserver.Kubernetes) {
 
 	h.await("the page is ready", func() bool {
 		resp, err := http.Get("http://" + address + p.Containers[0].ReadinessProbe.HTTPGet.Path)
-		check(h.t, err)
+		testutil.Check(h.t, err)
 		defer resp.Body.Close()
 
 		return resp.StatusCode == http.StatusOK
@@ -164,7 +165,7 @@ func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
 	}
 
 	var p pod
-	check(h.t, json.Unmarshal([]byte(spec), &p))
+	testutil.Check(h.t, json.Unmarshal([]byte(spec), &p))
 	if command := p.Containers[0].Command; command[0] != "lockrun" {
 		h.t.Errorf("PID 1 is %q, want lockrun", command)
 	}
@@ -172,7 +173,7 @@ func readPod(h *host, k *testserver.Kubernetes, workload, path string) *pod {
 	var token struct{ Status json.RawMessage }
 	url := fmt.Sprintf("/api/v1/namespaces/shop/serviceaccounts/%s/token", p.ServiceAccountName)
 	response := h.bash(`echo {} | kubectl create --raw "$1" -f -`, url).wants(0).stdout()
-	check(h.t, json.Unmarshal([]byte(response), &token))
+	testutil.Check(h.t, json.Unmarshal([]byte(response), &token))
 
 	p.host = h.with("KUBECONFIG=" + k.Config(k.URL(), string(token.Status)))
 	return &p

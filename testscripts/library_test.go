@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // buildService builds the program in docs/go.md with that page's commands, which must work offline.
@@ -17,9 +18,9 @@ func buildService(t *testing.T) string {
 	page := &document{t: t, name: "docs/go.md"}
 
 	dir := filepath.Join(t.TempDir(), "service")
-	check(t, os.Mkdir(dir, 0o755))
-	check(t, os.Symlink(repo, filepath.Join(dir, "../lockrun")))
-	write(t, filepath.Join(dir, "main.go"), []byte(page.block("go")), 0o644)
+	testutil.Check(t, os.Mkdir(dir, 0o755))
+	testutil.Check(t, os.Symlink(repo, filepath.Join(dir, "../lockrun")))
+	testutil.WriteFile(t, filepath.Join(dir, "main.go"), page.block("go"), 0o644)
 
 	build := exec.Command("sh", "-ec", page.block("shell module"))
 	build.Dir, build.Env = dir, append(os.Environ(), "GOPROXY=off", "GOSUMDB=off")
@@ -48,7 +49,7 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 	cron.lockrun(75, "--key", key, "--", "true")
 
 	host, err := os.Hostname()
-	check(t, err)
+	testutil.Check(t, err)
 	shown := regexp.MustCompile(`(?m)^\$ .*\n`).ReplaceAllString((&document{t: t, name: "docs/go.md"}).block("text transcript"), "")
 	output := strings.Replace(working.stdout()+service.lockrun(0).stdout(), "held by "+host, "held by web-1", 1)
 	if variableText.ReplaceAllString(output, " ") != variableText.ReplaceAllString(shown, " ") {
@@ -60,7 +61,7 @@ func TestGoServiceAndCommandShareAKey(t *testing.T) {
 	cron.lockrun(0, "--key", key, "--", "true")
 
 	linked, err := buildinfo.ReadFile(service.binary)
-	check(t, err)
+	testutil.Check(t, err)
 	for _, other := range []string{"sqlite", "pgx", "kafka", "aws", "urfave", "toml"} {
 		for _, dep := range linked.Deps {
 			if strings.Contains(dep.Path, other) {

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // loggingJobs is a crontab whose jobs append to logs on their own host's disk.
@@ -18,7 +20,7 @@ func (f fleet) withLoggingJobs() fleet {
 		h.program("bin/report", "echo sent 214 reports")
 		h.program("bin/import", "echo waiting for the orders table >&2; exec sleep 600")
 		h.program("bin/pay", "hostname >>ran; echo charged card 7; exec sleep 600")
-		write(h.t, h.file("lib/report.log"), []byte("yesterday\n"), 0o644)
+		testutil.WriteFile(h.t, h.file("lib/report.log"), "yesterday\n", 0o644)
 	}
 	return f
 }

@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // subjectOfHookMail checks the recipient and the header encoding of a message from mail.sh, and
@@ -20,7 +21,7 @@ func subjectOfHookMail(t *testing.T, text string) string {
 	t.Helper()
 
 	message, err := mail.ReadMessage(strings.NewReader(text))
-	check(t, err)
+	testutil.Check(t, err)
 	if to := message.Header["To"]; !slices.Equal(to, []string{"ops@example.com"}) {
 		t.Errorf("the recipients are %q", to)
 	}
@@ -36,7 +37,7 @@ func subjectOfHookMail(t *testing.T, text string) string {
 	}
 
 	subject, err := decoder.DecodeHeader(message.Header.Get("Subject"))
-	check(t, err)
+	testutil.Check(t, err)
 	return subject
 }
 
@@ -44,7 +45,7 @@ func TestMailHookEncodesTheSubject(t *testing.T) {
 	t.Parallel()
 
 	sendmail := filepath.Join(t.TempDir(), "sendmail")
-	write(t, sendmail, []byte("cat\n"), 0o644)
+	testutil.WriteFile(t, sendmail, "cat\n", 0o644)
 
 	for _, key := range []string{"nightly", "übersicht", "=?UTF-8?Q?other?=", strings.Repeat("备份😀", 80)} {
 		hook := exec.Command(filepath.Join(repo, "examples/hooks/mail.sh"), "ops@example.com")
@@ -52,7 +53,7 @@ func TestMailHookEncodesTheSubject(t *testing.T) {
 		hook.Stdin = strings.NewReader(`{"key":"` + key + `","outcome":"failed","holder":"web-1"}`)
 
 		text, err := hook.Output()
-		check(t, err)
+		testutil.Check(t, err)
 		if got, want := subjectOfHookMail(t, string(text)), fmt.Sprintf("%.200s", "lockrun: "+key+" failed on web-1"); got != want {
 			t.Errorf("the subject is %q, want %q", got, want)
 		}

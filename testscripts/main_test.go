@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -91,14 +92,6 @@ var buildReleased = sync.OnceValue(func() error { return runMake(filepath.Join(b
 func releaseBinary(t *testing.T) string {
 	t.Helper()
 	need(t, "make", "musl-gcc")
-	check(t, buildReleased())
+	testutil.Check(t, buildReleased())
 	return filepath.Join(binDir, "released", "lockrun")
-}
-
-// check ends the test if err is not nil.
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }

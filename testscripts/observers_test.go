@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // pingRecorder is an HTTP server that records the pings that it receives.
@@ -116,7 +118,7 @@ func TestPingOverTLS(t *testing.T) {
 		t.Errorf("for an untrusted certificate, stderr is %q, want a certificate error without the URL's secret", output)
 	}
 	roots := filepath.Join(h.dir, "ca.pem")
-	write(t, roots, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Certificate().Raw}), 0o644)
+	testutil.WriteFile(t, roots, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: p.Certificate().Raw})), 0o644)
 	h.with("SSL_CERT_FILE="+roots).lockrun(0, "--key", "k", "--ping", p.URL+"/hunter2", "--", "true").silent()
 	if requests := p.takeRequests(); !slices.Equal(requests, []string{"POST /hunter2/start", "POST /hunter2"}) {
 		t.Errorf("pinged %q", requests)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // fastSchedule replaces "* * * * *" when a recipeFleet starts a crontab line, so that a test does
@@ -70,7 +71,7 @@ func newRecipeFleet(t *testing.T, binary, config string) *recipeFleet {
 		h.bash(`cp "$1" lockrun; mkdir -p .config/lockrun`, binary).wants(0)
 		f.run(h, "umask 077; echo 'a secret' >/etc/lockrun/db.pass")
 		f.configure(h, "holder = '"+name+"'\nbackend_timeout = '30s'\n"+config)
-		write(t, h.file("installed"), fmt.Appendf(nil, fleetCrontab, daily.Format("4 15")), 0o600)
+		testutil.WriteFile(t, h.file("installed"), fmt.Sprintf(fleetCrontab, daily.Format("4 15")), 0o600)
 		h.bash(`for job in sync close_books backup charge_cards; do ln -s "$1/$job" .; done`, f.shared.dir).wants(0)
 	}
 
@@ -85,7 +86,7 @@ func newRecipeFleet(t *testing.T, binary, config string) *recipeFleet {
 	source := first.read(first.file("jobs.cron"))
 	for _, h := range f.hosts {
 		// Without HOME=, retry would use the home directory of the user who runs the test.
-		write(t, h.file("jobs.cron"), []byte("HOME="+h.dir+"\n"+source), 0o644)
+		testutil.WriteFile(t, h.file("jobs.cron"), "HOME="+h.dir+"\n"+source, 0o644)
 		f.run(h, recipe[2])
 	}
 
@@ -141,7 +142,7 @@ func (f *recipeFleet) edit(h *host, diff string) {
 	if !found {
 		f.t.Fatalf("jobs.cron lacks %q:\n%s", removed, before)
 	}
-	write(f.t, h.file("jobs.cron"), []byte(before+added+after), 0o644)
+	testutil.WriteFile(f.t, h.file("jobs.cron"), before+added+after, 0o644)
 }
 
 // start starts the installed crontab line of a job on h.
@@ -183,7 +184,7 @@ func (f *recipeFleet) runEverywhere(jobs ...string) {
 func (f *recipeFleet) tick() {
 	f.t.Helper()
 	s, err := schedule.Parse(fastSchedule)
-	check(f.t, err)
+	testutil.Check(f.t, err)
 	due := s.After(s.Tick(time.Now())).UTC()
 	time.Sleep(time.Until(due))
 
@@ -217,7 +218,7 @@ func (f *recipeFleet) hold(h *host, job string) (finish func()) {
 
 	return func() {
 		f.t.Helper()
-		check(f.t, os.Remove(f.shared.file(job+".hold")))
+		testutil.Check(f.t, os.Remove(f.shared.file(job+".hold")))
 		r.wants(0)
 	}
 }
@@ -249,7 +250,7 @@ func (f *recipeFleet) verifyNoGaps() {
 	f.t.Helper()
 	ticks := f.ticks("close_books")
 	first, err := time.Parse(time.RFC3339, ticks[0])
-	check(f.t, err)
+	testutil.Check(f.t, err)
 	for i, tick := range ticks {
 		if want := first.Add(time.Duration(i) * fastInterval).Format(time.RFC3339); tick != want {
 			f.t.Fatalf("close_books lost tick %s: %v", want, ticks)

@@ -3,7 +3,6 @@ package testscripts
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/report/metrics"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -44,9 +44,7 @@ func TestPrometheusRules(t *testing.T) {
 
 func readRepo(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(repo, name))
-	check(t, err)
-	return string(text)
+	return testutil.ReadFile(t, repo, name)
 }
 
 // The example rules and dashboard must query only metrics that lockrun exports, so that renaming a
@@ -145,7 +143,7 @@ func dashboardQueries(t *testing.T) []string {
 			Targets []struct{ Expr string }
 		}
 	}
-	check(t, json.Unmarshal([]byte(readRepo(t, "examples/prometheus/grafana-dashboard.json")), &dashboard))
+	testutil.Check(t, json.Unmarshal([]byte(readRepo(t, "examples/prometheus/grafana-dashboard.json")), &dashboard))
 	all := strings.NewReplacer("$job", ".*", "$key", ".*", "$__rate_interval", "1m", "$__range", "5m")
 	var queries []string
 	for _, v := range dashboard.Templating.List {

@@ -11,14 +11,16 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // recipeHost returns a host with a store named prod.
 func recipeHost(t *testing.T) *host {
 	need(t, "bash")
 	h := newHost(t, "prod", "")
-	write(t, h.file("config.toml"), []byte("holder = 'web-1'\nbackend_timeout = '30s'\nhook_timeout = '50s'\n"+
-		"[backends.prod]\nurl = 'sqlite://"+h.file("prod.db")+"'\n"), 0o600)
+	testutil.WriteFile(t, h.file("config.toml"), "holder = 'web-1'\nbackend_timeout = '30s'\nhook_timeout = '50s'\n"+
+		"[backends.prod]\nurl = 'sqlite://"+h.file("prod.db")+"'\n", 0o600)
 	return h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 }
 
@@ -173,7 +175,7 @@ func TestRecipeGroupBot(t *testing.T) {
 		h := recipeHost(t)
 		h.secret = "s3cret"
 		fail := func(status string) *run {
-			write(t, h.file("bot.url"), []byte(bot.URL+"/s3cret?status="+status+"\n"), 0o600)
+			testutil.WriteFile(t, h.file("bot.url"), bot.URL+"/s3cret?status="+status+"\n", 0o600)
 			hook := "problem=" + strings.Replace(manualHook(t, "group-bot.sh"), "dingtalk", c.service, 1)
 			return h.lockrun(1, "--key", `对账 "%s" <at>`, "--run-id", "7", "--hook", hook, "--", "false")
 		}
@@ -210,7 +212,7 @@ func TestExamplesReportInterruptedPayment(t *testing.T) {
 	payment := &holding{key: "pay", run: h.startWith(startAdopted, "--key", "pay", "--run-id", "monday", "--attempts", "1",
 		"--", "sh", "-c", holdScript, "job", "pay", "0")}
 	payment.awaitJob()
-	check(t, syscall.Kill(int(h.status("pay")["pid"].(float64)), syscall.SIGKILL))
+	testutil.Check(t, syscall.Kill(int(h.status("pay")["pid"].(float64)), syscall.SIGKILL))
 	h.lockrun(0, "--key", "pay", "--run-id", "tuesday", "--attempts", "1", "--wait", "50s",
 		"--hook", "recovered="+repo+"/examples/hooks/mail.sh ops@example.com",
 		"--hook", "problem="+repo+"/examples/hooks/mail.sh ops@example.com", "--", "true")

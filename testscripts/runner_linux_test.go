@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -65,7 +66,7 @@ func (j *runnerJob) step(env []string, program string, args ...string) *run {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: j.group}
 
 	p, err := startProc(cmd)
-	check(j.t, err)
+	testutil.Check(j.t, err)
 	return &run{p, j.host, program + " " + strings.Join(args, " "), out, errs}
 }
 

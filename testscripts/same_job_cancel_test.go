@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // innermost stands in for a program such as Terraform. It logs each SIGTERM, cleans up after the
@@ -117,7 +119,7 @@ func (c cancellable) log() string {
 // cancel sends SIGTERM to the process group, as a CI runner does.
 func (c cancellable) cancel() {
 	c.h.t.Helper()
-	check(c.h.t, syscall.Kill(-c.cmd.Process.Pid, syscall.SIGTERM))
+	testutil.Check(c.h.t, syscall.Kill(-c.cmd.Process.Pid, syscall.SIGTERM))
 	c.h.await("the program receives SIGTERM", func() bool { return strings.Contains(c.log(), "SIGTERM") })
 }
 

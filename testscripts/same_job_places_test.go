@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // destination is where a job's stdout and stderr go.
@@ -38,7 +39,7 @@ var (
 	}}
 
 	inLog = &destination{name: "a log", open: func(t *testing.T, dir string) outlet {
-		write(t, dir+"/job.log", []byte("yesterday's run\n"), 0o644)
+		testutil.WriteFile(t, dir+"/job.log", "yesterday's run\n", 0o644)
 
 		f := openFile(t, dir+"/job.log", os.O_WRONLY|os.O_APPEND)
 		return oneStream(f, contentOf(openFile(t, f.Name(), os.O_RDONLY)))
@@ -52,7 +53,7 @@ var (
 	onFullDisk = &destination{name: "a full disk", open: func(t *testing.T, _ string) outlet {
 		disk := tinyDisk(t)
 		_, err := openFile(t, disk+"/filler", os.O_WRONLY|os.O_CREATE).Write(make([]byte, os.Getpagesize()))
-		check(t, err)
+		testutil.Check(t, err)
 
 		return oneStream(openFile(t, disk+"/mail", os.O_RDWR|os.O_CREATE), nothing)
 	}}
@@ -102,7 +103,7 @@ var (
 
 	inJournal = &destination{name: "the journal's socket", open: func(t *testing.T, _ string) outlet {
 		pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
-		check(t, err)
+		testutil.Check(t, err)
 
 		journal := os.NewFile(uintptr(pair[0]), "journal")
 		t.Cleanup(func() { journal.Close() })
@@ -111,7 +112,7 @@ var (
 
 	onTerminal = &destination{name: "a terminal", usual: true, open: func(t *testing.T, _ string) outlet {
 		screen, tty, err := pty.Open()
-		check(t, err)
+		testutil.Check(t, err)
 		t.Cleanup(func() { screen.Close() })
 
 		return oneStream(tty, inBackground(contentOf(screen)))
@@ -152,7 +153,7 @@ func inBackground(read func() string) func() string {
 
 func openFile(t *testing.T, name string, flags int) *os.File {
 	f, err := os.OpenFile(name, flags, 0o644)
-	check(t, err)
+	testutil.Check(t, err)
 	t.Cleanup(func() { f.Close() })
 
 	return f
@@ -160,7 +161,7 @@ func openFile(t *testing.T, name string, flags int) *os.File {
 
 func newPipe(t *testing.T) (r, w *os.File) {
 	r, w, err := os.Pipe()
-	check(t, err)
+	testutil.Check(t, err)
 	t.Cleanup(func() { r.Close() })
 
 	return r, w
@@ -175,10 +176,10 @@ func tinyDisk(t *testing.T) string {
 	}
 	defer unix.Close(context)
 
-	check(t, unix.FsconfigSetString(context, "nr_blocks", "1"))
-	check(t, unix.FsconfigCreate(context))
+	testutil.Check(t, unix.FsconfigSetString(context, "nr_blocks", "1"))
+	testutil.Check(t, unix.FsconfigCreate(context))
 	root, err := unix.Fsmount(context, unix.FSMOUNT_CLOEXEC, 0)
-	check(t, err)
+	testutil.Check(t, err)
 	t.Cleanup(func() { unix.Close(root) })
 
 	return "/proc/self/fd/" + strconv.Itoa(root)

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // These tests run a job with and without lockrun, and compare the effects. The only differences
@@ -199,7 +200,7 @@ func (j realJob) run(t *testing.T, p *destination, wrapper []string) effects {
 
 	dir := t.TempDir()
 	work := filepath.Join(dir, "work")
-	check(t, os.MkdirAll(filepath.Join(work, "later"), 0o755))
+	testutil.Check(t, os.MkdirAll(filepath.Join(work, "later"), 0o755))
 	defer killAllIn(dir)
 
 	argv := j.argv
@@ -217,7 +218,7 @@ func (j realJob) run(t *testing.T, p *destination, wrapper []string) effects {
 	caller.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: p == onTerminal, Ctty: 1}
 
 	started, err := startProc(caller)
-	check(t, err)
+	testutil.Check(t, err)
 	out.stdout.Close()
 	out.stderr.Close()
 
@@ -226,9 +227,9 @@ func (j realJob) run(t *testing.T, p *destination, wrapper []string) effects {
 	}
 
 	exit, err := os.ReadFile(filepath.Join(dir, "exit"))
-	check(t, err)
+	testutil.Check(t, err)
 	unread, err := io.ReadAll(in)
-	check(t, err)
+	testutil.Check(t, err)
 
 	got := effects{ofExit: string(exit), ofInput: string(unread), ofFiles: filesIn(t, work), ofLater: filesIn(t, work+"/later")}
 	got[ofStdout], got[ofStderr] = out.printed()
@@ -238,7 +239,7 @@ func (j realJob) run(t *testing.T, p *destination, wrapper []string) effects {
 // input returns the job's stdin. The default is an empty pipe, as under cron.
 func (j realJob) input(t *testing.T, dir string) *os.File {
 	if j.rowsFile != "" {
-		write(t, dir+"/rows", []byte(j.rowsFile), 0o644)
+		testutil.WriteFile(t, dir+"/rows", j.rowsFile, 0o644)
 		return openFile(t, dir+"/rows", os.O_RDONLY)
 	}
 
@@ -246,14 +247,14 @@ func (j realJob) input(t *testing.T, dir string) *os.File {
 	defer w.Close()
 
 	_, err := w.WriteString(j.rowsPipe)
-	check(t, err)
+	testutil.Check(t, err)
 	return r
 }
 
 // filesIn describes the name, mode, owner and contents of each regular file in dir.
 func filesIn(t *testing.T, dir string) string {
 	entries, err := os.ReadDir(dir)
-	check(t, err)
+	testutil.Check(t, err)
 
 	var all strings.Builder
 	for _, entry := range entries {
@@ -262,9 +263,9 @@ func filesIn(t *testing.T, dir string) string {
 		}
 
 		info, err := entry.Info()
-		check(t, err)
+		testutil.Check(t, err)
 		text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
-		check(t, err)
+		testutil.Check(t, err)
 
 		if len(text) > 1000 {
 			text = fmt.Appendf(nil, "%x", sha256.Sum256(text))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -43,7 +44,7 @@ import (
 // A script belongs to the base tier, unless its first line names others, as in "# tiers: tools".
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("scripts/*.txtar")
-	check(t, err)
+	testutil.Check(t, err)
 	files = slices.DeleteFunc(files, func(file string) bool { return !tier.Selected(scriptTiers(t, file)...) })
 	if len(files) == 0 {
 		t.Fatal("no script belongs to the selected tier")

@@ -19,6 +19,7 @@ import (
 	"unicode"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -43,7 +44,7 @@ type fakeRedis struct {
 
 func newFakeRedis(t *testing.T) *fakeRedis {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	check(t, err)
+	testutil.Check(t, err)
 	t.Cleanup(func() { l.Close() })
 	f := &fakeRedis{Listener: l}
 	go func() {

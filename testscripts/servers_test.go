@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // password is the password of every server that requires one. No output may contain it.
@@ -81,7 +82,7 @@ var stores = map[string]func(t *testing.T) *store{
 func TestServers(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "lockrun")
-	check(t, sandbox.Build(repo, program, sandbox.WrongClock))
+	testutil.Check(t, sandbox.Build(repo, program, sandbox.WrongClock))
 	t.Run("sqlite", func(t *testing.T) { newHost(t, "sqlite://"+t.TempDir()+"/db", "").checkTick("tick") })
 	for name, start := range stores {
 		t.Run(name, func(t *testing.T) {

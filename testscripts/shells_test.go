@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -73,7 +74,7 @@ func findLockScripts(t *testing.T) map[string]string {
 	isScript := func(text string) bool { return strings.HasPrefix(text, "#!") && locks(text) }
 
 	for _, top := range []string{"README.md", "docs", "examples"} {
-		check(t, fs.WalkDir(os.DirFS(repo), top, func(file string, entry fs.DirEntry, err error) error {
+		testutil.Check(t, fs.WalkDir(os.DirFS(repo), top, func(file string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || file == drillScript {
 				return err
 			}
@@ -190,11 +191,11 @@ func (e scriptResult) violation(baseline scriptResult) string {
 func (s lockScript) run(t *testing.T, shell, text string, c *cancel) scriptResult {
 	h := newHost(t, "prod", "").with(s.env...)
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
-	write(t, h.file("config.toml"), fmt.Appendf(nil, "backend_timeout = '1m'\n[backends.prod]\nurl = 'sqlite://%s'\n", h.file("prod.db")), 0o600)
+	testutil.WriteFile(t, h.file("config.toml"), fmt.Sprintf("backend_timeout = '1m'\n[backends.prod]\nurl = 'sqlite://%s'\n", h.file("prod.db")), 0o600)
 	if s.isPipeline {
 		text = "set -e\ntrap 'exit 130' INT\n" + text
 	}
-	write(t, h.file("script"), []byte(text), 0o644)
+	testutil.WriteFile(t, h.file("script"), text, 0o644)
 	h.touch("steps")
 	for name := range strings.FieldsSeq(stepNames) {
 		h.program(name, stepProgram)
@@ -217,7 +218,7 @@ func (s lockScript) run(t *testing.T, shell, text string, c *cancel) scriptResul
 		if c.group {
 			pid = -pid
 		}
-		check(t, syscall.Kill(pid, c.signal))
+		testutil.Check(t, syscall.Kill(pid, c.signal))
 
 		if s.stopsSteps {
 			h.await("the step gets a signal", func() bool { return steps("signalled") > 0 })

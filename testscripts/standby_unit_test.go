@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -28,7 +29,7 @@ func TestStandbyUnit(t *testing.T) {
 	}
 
 	h := exampleHost(t)
-	write(t, h.file("config.toml"), []byte("[backends.prod]\nurl = '"+h.backend+"'\n"), 0o644)
+	testutil.WriteFile(t, h.file("config.toml"), "[backends.prod]\nurl = '"+h.backend+"'\n", 0o644)
 
 	// The program uses the same test as sd_watchdog_enabled(3).
 	program := h.program("order-relay", `systemd-notify --no-block --ready
@@ -38,14 +39,14 @@ exec sleep 1000`)
 
 	start := func(name string) (*run, net.PacketConn) {
 		socket, err := net.ListenPacket("unixgram", h.file(name))
-		check(t, err)
+		testutil.Check(t, err)
 		t.Cleanup(func() { socket.Close() })
 
 		service := h.with("CI=true", "LOCKRUN_CONFIG=config.toml", "NOTIFY_SOCKET="+h.file(name), "WATCHDOG_USEC=30000000")
 		return service.bash("WATCHDOG_PID=$$ exec " + line), socket
 	}
 	becomesActive := func(socket net.PacketConn) {
-		check(t, socket.SetReadDeadline(time.Now().Add(waitLimit)))
+		testutil.Check(t, socket.SetReadDeadline(time.Now().Add(waitLimit)))
 		for _, want := range []string{"READY=1", "WATCHDOG=1"} {
 			message := make([]byte, 256)
 			n, _, err := socket.ReadFrom(message)

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strconv"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // A job that survives SIGKILL must keep the SQLite store's lock after lockrun has exited. A frozen
@@ -25,14 +27,14 @@ func TestSurvivorKeepsTheLock(t *testing.T) {
 	job.awaitJob()
 
 	state := cgroup + "/freezer.state"
-	write(t, cgroup+"/cgroup.procs", []byte(strconv.Itoa(job.pid)), 0o644)
-	write(t, state, []byte("FROZEN"), 0o644)
-	defer write(t, state, []byte("THAWED"), 0o644)
+	testutil.WriteFile(t, cgroup+"/cgroup.procs", strconv.Itoa(job.pid), 0o644)
+	testutil.WriteFile(t, state, "FROZEN", 0o644)
+	defer testutil.WriteFile(t, state, "THAWED", 0o644)
 	h.await("the process is frozen", func() bool { return h.read(state) == "FROZEN\n" })
 
 	job.release().wants(79)
 	h.lockrun(75, "--key", "k", "--", "true")
 
-	write(t, state, []byte("THAWED"), 0o644)
+	testutil.WriteFile(t, state, "THAWED", 0o644)
 	h.lockrun(0, "--key", "k", "--wait", "50s", "--", "true")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -38,12 +39,12 @@ func TestSystemCrontabWithoutTarget(t *testing.T) {
 	apply(lostKey, 1, "compared with /etc/cron.d/shop", "warning")
 
 	// Debian's cron ignores a file whose name contains a dot, but cronie does not.
-	check(t, os.Rename(h.file("etc/cron.d/shop"), h.file("etc/cron.d/shop.cron")))
+	testutil.Check(t, os.Rename(h.file("etc/cron.d/shop"), h.file("etc/cron.d/shop.cron")))
 	apply(lostKey, 0, "nothing to compare with", "warning")
-	check(t, os.Rename(h.file("sbin/cron"), h.file("sbin/crond")))
+	testutil.Check(t, os.Rename(h.file("sbin/cron"), h.file("sbin/crond")))
 	apply(lostKey, 1, "compared with /etc/cron.d/shop.cron", "warning")
 
-	check(t, os.Mkdir(h.file("etc/cron.d/directory"), 0o755))
+	testutil.Check(t, os.Mkdir(h.file("etc/cron.d/directory"), 0o755))
 	apply(lostKey, 1, "warning: cannot compare the new crontab with /etc/cron.d/directory", "nothing to compare with")
 }
 
@@ -53,8 +54,8 @@ func TestApplyQueriesPasswordProtectedStore(t *testing.T) {
 
 	h := exampleHost(t)
 	redis := testserver.StartRedis(t, testserver.RedisConfig{Password: "a secret"})
-	write(t, h.file("password"), []byte("a secret\n"), 0o600)
-	write(t, h.file("config.toml"), fmt.Appendf(nil, "[backends.prod]\nurl = 'redis://%s'\npassword_file = %q\n", redis.Addr(), h.file("password")), 0o600)
+	testutil.WriteFile(t, h.file("password"), "a secret\n", 0o600)
+	testutil.WriteFile(t, h.file("config.toml"), fmt.Sprintf("[backends.prod]\nurl = 'redis://%s'\npassword_file = %q\n", redis.Addr(), h.file("password")), 0o600)
 	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
 
 	h.lockrun(0, "-b", "prod", "--key", "backup", "--about", "pg_dump", "--", "true")

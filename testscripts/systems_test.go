@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // The GitHub workflow runs this script on macOS and FreeBSD.
@@ -31,7 +33,7 @@ func TestMacBuildsUseTheSystemsResolver(t *testing.T) {
 	var release struct {
 		Builds []struct{ Goos, Tags []string }
 	}
-	check(t, yaml.Unmarshal([]byte(readRepo(t, "goreleaser.yaml")), &release))
+	testutil.Check(t, yaml.Unmarshal([]byte(readRepo(t, "goreleaser.yaml")), &release))
 
 	tags := map[string]string{}
 	for _, b := range release.Builds {
@@ -41,7 +43,7 @@ func TestMacBuildsUseTheSystemsResolver(t *testing.T) {
 	}
 
 	output, err := exec.Command("make", "-s", "-C", repo, "static-pure", "GOOS=darwin", "GO=printenv GOFLAGS #").Output()
-	check(t, err)
+	testutil.Check(t, err)
 	tags["Makefile"] = regexp.MustCompile(`-tags=(\S+)`).FindStringSubmatch(string(output))[1]
 
 	for _, file := range []string{"goreleaser.yaml", "Makefile"} {

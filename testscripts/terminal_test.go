@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // terminal is a named terminal in a document. Its shell persists across code blocks.
@@ -27,18 +29,18 @@ func (d *document) terminal(name string) *terminal {
 	// Send commands through a FIFO, so that the terminal does not echo them. The terminal is
 	// narrow, so that a table's columns do not depend on how long a job took.
 	commands := filepath.Join(d.dir, "commands-"+name)
-	check(d.t, exec.Command("mkfifo", commands).Run())
+	testutil.Check(d.t, exec.Command("mkfifo", commands).Run())
 	input, err := os.OpenFile(commands, os.O_RDWR, 0)
-	check(d.t, err)
+	testutil.Check(d.t, err)
 
 	screen, err := os.Create(filepath.Join(d.dir, "screen-"+name))
-	check(d.t, err)
+	testutil.Check(d.t, err)
 	defer screen.Close()
 
 	cmd := exec.Command("script", "-qfc", "stty cols 66; bash "+commands, os.DevNull)
 	cmd.Dir, cmd.Env, cmd.Stdout = filepath.Join(d.dir, "work"), append(d.env, "NO_COLOR=1"), screen
 	p, err := startAdopted(cmd) // the tutorial kills lockrun
-	check(d.t, err)
+	testutil.Check(d.t, err)
 	d.t.Cleanup(func() {
 		input.Close()
 		p.kill()
@@ -80,7 +82,7 @@ func (t *terminal) await(want string) {
 
 	for end := time.Now().Add(waitLimit); ; time.Sleep(20 * time.Millisecond) {
 		text, err := os.ReadFile(t.screen)
-		check(t.t, err)
+		testutil.Check(t.t, err)
 
 		lines := strings.Split(string(text), "\n")
 		for t.seen < len(lines)-1 {

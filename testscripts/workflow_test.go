@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
@@ -70,8 +71,8 @@ func TestWorkflowHoldsTheLock(t *testing.T) {
 	t.Run("failure after a composite action", func(t *testing.T) {
 		t.Parallel()
 		h := exampleHost(t)
-		check(t, os.MkdirAll(h.file("app/composite"), 0o755))
-		write(t, h.file("app/composite/action.yml"), []byte(compositeAction), 0o644)
+		testutil.Check(t, os.MkdirAll(h.file("app/composite"), 0o755))
+		testutil.WriteFile(t, h.file("app/composite/action.yml"), compositeAction, 0o644)
 
 		log := h.workflow("exit 9", "uses: OWNER/lockrun@v1", "uses: ./composite").slow().wants(1).stdout()
 		h.lastRun(`"outcome":"failed"`)
@@ -106,11 +107,11 @@ runs:
 // the lock, and the final step also runs the shell command last. edits are pairs of old and new
 // text for the workflow file.
 func (h *host) workflow(last string, edits ...string) *run {
-	check(h.t, os.CopyFS(h.file("app/action/packaging"), os.DirFS(filepath.Join(repo, "packaging"))))
-	write(h.t, h.file("app/action/action.yml"), []byte(readRepo(h.t, "action.yml")), 0o644)
+	testutil.Check(h.t, os.CopyFS(h.file("app/action/packaging"), os.DirFS(filepath.Join(repo, "packaging"))))
+	testutil.WriteFile(h.t, h.file("app/action/action.yml"), readRepo(h.t, "action.yml"), 0o644)
 
 	local := strings.NewReplacer(append(edits, "OWNER/lockrun@v1", "./action")...)
-	write(h.t, h.file("app/workflow.yml"), []byte(local.Replace(readRepo(h.t, "examples/ci/github-actions-steps.yml"))), 0o644)
+	testutil.WriteFile(h.t, h.file("app/workflow.yml"), local.Replace(readRepo(h.t, "examples/ci/github-actions-steps.yml")), 0o644)
 
 	note := fmt.Sprintf(`lockrun status -b %s --mine --holder "$GITHUB_REPOSITORY#$GITHUB_RUN_ID" staging && echo "${0#./} $*: held" >>%s`,
 		h.backend, h.file("steps"))

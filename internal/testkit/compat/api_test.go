@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends/objects"
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 const module = "github.com/lockrun/lockrun"
@@ -67,9 +68,9 @@ func TestAMovedType(t *testing.T) {
 	} = new(objects.Store)
 
 	u, err := backends.ParseURL("s3://bucket?region=eu-west-1&endpoint=http://127.0.0.1:1")
-	check(t, err)
+	testutil.Check(t, err)
 	store, err := objects.Open(u, backends.Options{})
-	check(t, err)
+	testutil.Check(t, err)
 	defer store.Close()
 
 	if _, ok := store.(*objects.Store); !ok {
@@ -99,12 +100,12 @@ func TestGoAPI(t *testing.T) {
 
 	for _, r := range releases.All {
 		// The format of the cached file depends on the versions of Go and apidiff.
-		version := sha256.Sum256([]byte(runtime.Version() + read(t, "../../../tools/go.mod")))
+		version := sha256.Sum256([]byte(runtime.Version() + testutil.ReadFile(t, "../../../tools/go.mod")))
 		released, err := r.Cached(fmt.Sprintf("api-%.4x", version), func(file string) error {
 			output(t, source(t, r), apidiff, "-m", "-w", file, module)
 			return nil
 		})
-		check(t, err)
+		testutil.Check(t, err)
 
 		changes := output(t, "../../..", apidiff, "-m", "-incompatible", released, today)
 		for change := range strings.Lines(changes) {
@@ -128,7 +129,7 @@ func TestAProgramOfTheOldestRelease(t *testing.T) {
 	server.Exec("GRANT SELECT, INSERT, UPDATE, DELETE ON lockrun.* TO jobs")
 	old, today := hosts(t, oldest, server.URL())
 	program, err := filepath.Abs("testdata/program.go")
-	check(t, err)
+	testutil.Check(t, err)
 	prints := func(want, dir string, ids ...string) {
 		args := append([]string{"run", program, "mysql://jobs@" + server.Addr() + "/lockrun", "secret"}, ids...)
 		if got := output(t, dir, "go", args...); got != want {

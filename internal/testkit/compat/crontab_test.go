@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 var convertedKey = regexp.MustCompile(`--key[ =](\S+)`)
@@ -20,7 +21,7 @@ func withUsers(jobs string) string {
 // used an earlier release. It must also be able to undo their conversion.
 func TestKeysOfConvertedCrontabs(t *testing.T) {
 	t.Parallel()
-	jobs := read(t, "testdata/crontab")
+	jobs := testutil.ReadFile(t, "testdata/crontab")
 
 	for _, r := range releases.Fleets() {
 		old, today := hosts(t, r, sqliteURL(t))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // These tests cover the features added in 1.2.0: runs that were interrupted or ended without their
@@ -49,7 +50,7 @@ func TestASystemCrontabInAMixedFleet(t *testing.T) {
 
 		first.exits(0, apply)
 		second.exits(0, apply)
-		if keys := keysOfJobs(read(t, first.dir, "shop")); strings.Join(keys, " ") != "shop/report" {
+		if keys := keysOfJobs(testutil.ReadFile(t, first.dir, "shop")); strings.Join(keys, " ") != "shop/report" {
 			t.Errorf("got the keys %q, want only shop/report", keys)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // These tests cover the features added in 1.1.0: additional keys, lock delays, --pause-after, and
@@ -59,7 +60,7 @@ func TestSeveralKeysInAMixedFleet(t *testing.T) {
 // A job's key must not depend on which release adopts its crontab or converts the source file.
 func TestKeysOfAdoptedCrontabs(t *testing.T) {
 	t.Parallel()
-	jobs := read(t, "testdata/crontab")
+	jobs := testutil.ReadFile(t, "testdata/crontab")
 
 	for _, r := range releases.WithKeys() {
 		old, today := hosts(t, r, sqliteURL(t))

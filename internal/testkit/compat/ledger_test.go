@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/testkit/backdate"
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -36,17 +37,17 @@ func (d daily) args() []string {
 func (h host) ranDaysAgo(job daily, days int) {
 	h.t.Helper()
 	url, err := backends.ParseURL(h.store())
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	store, err := sqlite.Open(url, backends.Options{})
-	check(h.t, err)
+	testutil.Check(h.t, err)
 
 	b := lease.New(backdate.Store{Store: store, Behind: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
 	defer b.Close()
 
 	l, err := b.Acquire(h.t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "earlier",
 		TTL: time.Hour, Slots: 1, RunID: job.id(days), Schedule: job.schedule(), Zone: "UTC"})
-	check(h.t, err)
-	check(h.t, l.Release(h.t.Context(), backends.End{Outcome: backends.Succeeded}))
+	testutil.Check(h.t, err)
+	testutil.Check(h.t, l.Release(h.t.Context(), backends.End{Outcome: backends.Succeeded}))
 }
 
 // store returns the URL of the host's store.

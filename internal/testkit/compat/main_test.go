@@ -21,6 +21,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 var binDir string
@@ -47,13 +48,6 @@ var buildToday = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(binDir, "lockrun")
 	return path, sandbox.Build("../../..", path, "")
 })
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // built returns a release that make ci-needs has built. If the release is missing, the test fails
 // in CI and is skipped elsewhere.
@@ -90,7 +84,7 @@ func hosts(t *testing.T, r releases.Release, url string, env ...string) (old, to
 	t.Helper()
 	released := built(t, r).Program
 	program, err := buildToday()
-	check(t, err)
+	testutil.Check(t, err)
 
 	dir := t.TempDir()
 	env = append([]string{"PATH=" + sandbox.Path(), "HOME=" + dir, "LOCKRUN_BACKEND=" + url, "LOCKRUN_BACKEND_TIMEOUT=1m"}, env...)
@@ -174,7 +168,7 @@ func (r result) objects() (all []object) {
 	r.t.Helper()
 	for line := range strings.Lines(r.stdout) {
 		var o object
-		check(r.t, json.Unmarshal([]byte(line), &o))
+		testutil.Check(r.t, json.Unmarshal([]byte(line), &o))
 		all = append(all, o)
 	}
 	return all
@@ -192,11 +186,11 @@ func (h host) start(options string) job {
 	h.t.Helper()
 	cmd := h.command(options, "--", "sh", "-c", "echo started; exec cat")
 	stdin, err := cmd.StdinPipe()
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	stdout, err := cmd.StdoutPipe()
-	check(h.t, err)
+	testutil.Check(h.t, err)
 
-	check(h.t, cmd.Start())
+	testutil.Check(h.t, cmd.Start())
 	return job{host: h, cmd: cmd, stdin: stdin, stdout: stdout}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // oldest is 0.1.0, which uses layout 0. firstOfLayout1 is 0.2.0, which does not detect data in
@@ -165,7 +166,7 @@ func testBatches(t *testing.T, s store) {
 	if s.is("firestore") {
 		url += "?emulator=" + strings.TrimPrefix(s.env[0], "FIRESTORE_EMULATOR_HOST=")
 	}
-	check(t, releases.FillLayout0(url, 1, runs))
+	testutil.Check(t, releases.FillLayout0(url, 1, runs))
 	want := old.history()
 
 	if !s.is("sqlite") {

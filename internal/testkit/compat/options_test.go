@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // These patterns extract a release's subcommands and options from its completion script and its
@@ -119,7 +120,7 @@ func newTrial(t *testing.T, env ...string) trial {
 }
 
 func (h host) write(name, text string) {
-	check(h.t, os.WriteFile(filepath.Join(h.dir, name), []byte(text), 0o600))
+	testutil.WriteFile(h.t, filepath.Join(h.dir, name), text, 0o600)
 }
 
 // invocation is a command line, with an optional environment variable and configuration file.
@@ -138,7 +139,7 @@ func (tr trial) rejects(h host, u invocation) (bool, result) {
 	}
 
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
-	check(h.t, err)
+	testutil.Check(h.t, err)
 	defer full.Close()
 
 	cmd := h.command(fill(u.line))

@@ -1,13 +1,12 @@
 package compat
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 var (
@@ -17,12 +16,6 @@ var (
 	seriesNames   = regexp.MustCompile(`(?m)^(# TYPE .*|lockrun_\w+\{key=[^}]*\})`)
 	alertNames    = regexp.MustCompile(`alert: \w+`)
 )
-
-func read(t *testing.T, path ...string) string {
-	text, err := os.ReadFile(filepath.Join(path...))
-	check(t, err)
-	return string(text)
-}
 
 // keepsNames checks that every name that pattern matches in released also occurs in today.
 func keepsNames(t *testing.T, what string, pattern *regexp.Regexp, released, today string) {
@@ -58,7 +51,7 @@ func TestNamesInOutput(t *testing.T) {
 			written := func(pattern *regexp.Regexp, variable, file string) {
 				tr.olds[i].with(variable+file).exits(0, "-k k -- true")
 				tr.today.with(variable+file).exits(0, "-k k -- true")
-				keepsNames(t, variable, pattern, read(t, tr.olds[i].dir, file), read(t, tr.today.dir, file))
+				keepsNames(t, variable, pattern, testutil.ReadFile(t, tr.olds[i].dir, file), testutil.ReadFile(t, tr.today.dir, file))
 			}
 
 			printed(fieldNames, "status --json")
@@ -76,7 +69,7 @@ func TestNamesInOutput(t *testing.T) {
 			}
 
 			const rules = "examples/prometheus/lockrun.rules.yml"
-			keepsNames(t, rules, alertNames, read(t, source(t, r), rules), read(t, "../../..", rules))
+			keepsNames(t, rules, alertNames, testutil.ReadFile(t, source(t, r), rules), testutil.ReadFile(t, "../../..", rules))
 		})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // routes maps each path that a release serves to a pattern for the names in the response that other
@@ -24,9 +25,9 @@ func (h host) listen(subcommand string) string {
 	cmd := h.command(subcommand + " -v --listen 127.0.0.1:0")
 	cmd.Stderr = nil
 	stderr, err := cmd.StderrPipe()
-	check(h.t, err)
+	testutil.Check(h.t, err)
 
-	check(h.t, cmd.Start())
+	testutil.Check(h.t, cmd.Start())
 	h.t.Cleanup(func() { _ = cmd.Wait() })
 
 	line, _ := bufio.NewReader(stderr).ReadString('\n')
@@ -40,11 +41,11 @@ func (h host) listen(subcommand string) string {
 func get(t *testing.T, url string) (status int, kind, body string) {
 	t.Helper()
 	resp, err := http.Get(url)
-	check(t, err)
+	testutil.Check(t, err)
 	defer resp.Body.Close()
 
 	text, err := io.ReadAll(resp.Body)
-	check(t, err)
+	testutil.Check(t, err)
 	kind, _, _ = strings.Cut(resp.Header.Get("Content-Type"), ";")
 	return resp.StatusCode, kind, string(text)
 }

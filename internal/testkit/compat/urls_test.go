@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // urls covers every URL scheme and parameter that a release supported.
@@ -91,9 +92,9 @@ func TestURLs(t *testing.T) {
 	t.Parallel()
 	certs := testserver.NewCerts(t)
 	secret := filepath.Join(t.TempDir(), "secret")
-	check(t, os.WriteFile(secret, []byte("{}"), 0o600))
+	testutil.Check(t, os.WriteFile(secret, []byte("{}"), 0o600))
 	nats, err := filepath.Abs("../../../backends/nats/testdata/user.creds")
-	check(t, err)
+	testutil.Check(t, err)
 
 	files := strings.NewReplacer("SECRET", secret, "NATS", nats, "CRT", certs.File, "KEY", certs.KeyFile,
 		"CERTS", "server_name=store&ca="+certs.File+"&cert="+certs.File+"&key="+certs.KeyFile)

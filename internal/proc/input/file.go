@@ -52,19 +52,15 @@ func (f *file) replay() error {
 	return f.redirect(replacement)
 }
 
-// replayThroughPipe feeds the part that the first try used separately from the rest. A program such
-// as head(1) reads ahead and then seeks back, which a pipe does not allow, so it would otherwise
-// consume input that is meant for the caller.
-func (f *file) replayThroughPipe() error {
-	used, err := f.original.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return err
-	}
-	used = max(used, f.start)
+// replayThroughPipe withholds the file's last byte until the command has read the rest. A program
+// such as head(1) reads more than it uses, so it would otherwise appear to have read everything,
+// and the caller would silently skip the unused input.
+func (f *file) replayThroughPipe() (err error) {
+	last := max(f.size-1, f.start)
 
 	f.feed, err = startFeed(
-		io.NewSectionReader(f.original, f.start, used-f.start),
-		io.NewSectionReader(f.original, used, math.MaxInt64-used),
+		io.NewSectionReader(f.original, f.start, last-f.start),
+		io.NewSectionReader(f.original, last, math.MaxInt64-last),
 	)
 	if err != nil {
 		return err

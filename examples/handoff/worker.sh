@@ -39,9 +39,9 @@ stop_work() {
 # Exit code 79 means that the lease expired before the work began, so another request may have been accepted since.
 lockrun renew --key "$key" --token "$token" || exit
 
+trap : HUP INT PIPE TERM # a signal only interrupts the wait below, so the cleanup still runs
 setsid "$work" "$order" "$token" & # in a process group of its own, so that its children can be stopped too
 job=$!
-trap : HUP INT PIPE TERM # a signal only interrupts the wait below, so the cleanup still runs
 keep_lease &
 keeper=$!
 

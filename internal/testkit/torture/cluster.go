@@ -15,7 +15,7 @@ type cluster struct {
 	url    string // the backend URL that lockrun uses
 	faults []fault
 	heals  []func()               // each ends any fault in progress
-	cuts   []func() (mend func()) // calling all of them makes the store unavailable
+	cuts   []func() (restore func()) // calling all of them makes the store unavailable
 }
 
 // fault is one kind of store failure. do injects the fault and then ends it.
@@ -81,8 +81,8 @@ func (cl *cluster) addFaults(p *testserver.Proxy, s testserver.Server, losesData
 // outage makes the store unavailable to all clients for the given time.
 func (cl *cluster) outage(length time.Duration) {
 	for _, cut := range cl.cuts {
-		mend := cut()
-		defer mend()
+		restore := cut()
+		defer restore()
 	}
 
 	time.Sleep(length)

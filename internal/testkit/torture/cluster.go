@@ -14,7 +14,7 @@ type cluster struct {
 	trial  *trial
 	url    string // the backend URL that lockrun uses
 	faults []fault
-	heals  []func()               // each ends any fault in progress
+	heals  []func()                  // each ends any fault in progress
 	cuts   []func() (restore func()) // calling all of them makes the store unavailable
 }
 

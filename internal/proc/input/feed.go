@@ -5,11 +5,7 @@ import (
 	"io"
 	"os"
 	"sync"
-	"time"
 )
-
-// drainPoll is the interval for checking whether the command has emptied the pipe.
-const drainPoll = 50 * time.Millisecond
 
 // feed copies input into a pipe in the background.
 type feed struct {
@@ -18,12 +14,9 @@ type feed struct {
 
 	mu      sync.Mutex // held during each write
 	written int64
-	stopped bool
 }
 
-// startFeed copies first into a new pipe, waits until the command has read all of it, and then
-// copies rest. A single read by the command therefore never spans both parts.
-func startFeed(first, rest io.Reader) (*feed, error) {
+func startFeed(source io.Reader) (*feed, error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -33,14 +26,7 @@ func startFeed(first, rest io.Reader) (*feed, error) {
 	go func() {
 		defer w.Close()
 
-		_, err := io.Copy(f, first)
-		if err == nil {
-			for f.hasUnread() {
-				time.Sleep(drainPoll)
-			}
-			_, err = io.Copy(f, rest)
-		}
-		if err != nil && !errors.Is(err, os.ErrClosed) {
+		if _, err := io.Copy(f, source); err != nil && !errors.Is(err, os.ErrClosed) {
 			f.failed <- err
 		}
 	}()
@@ -57,13 +43,6 @@ func (f *feed) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func (f *feed) hasUnread() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-
-	return !f.stopped && pendingIn(int(f.r.Fd())) > 0
-}
-
 // stop closes the pipe, and returns the number of bytes that the command has read. It does not wait
 // for a read from the input, which may hang.
 func (f *feed) stop() (consumed int64) {
@@ -73,6 +52,5 @@ func (f *feed) stop() (consumed int64) {
 	defer f.mu.Unlock()
 	defer f.r.Close()
 
-	f.stopped = true
 	return f.written - int64(pendingIn(int(f.r.Fd())))
 }

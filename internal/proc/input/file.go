@@ -17,7 +17,6 @@ import (
 type file struct {
 	fds   []int // descriptors that share one open file description, as after 3<&0
 	start int64 // offset before the first try
-	size  int64 // size before the first try
 
 	original *os.File // duplicate of the inherited descriptor, which preserves any flock; nil until fds are replaced
 	feed     *feed    // non-nil while the input is replayed through a pipe
@@ -52,16 +51,8 @@ func (f *file) replay() error {
 	return f.redirect(replacement)
 }
 
-// replayThroughPipe withholds the file's last byte until the command has read the rest. A program
-// such as head(1) reads more than it uses, so it would otherwise appear to have read everything,
-// and the caller would silently skip the unused input.
 func (f *file) replayThroughPipe() (err error) {
-	last := max(f.size-1, f.start)
-
-	f.feed, err = startFeed(
-		io.NewSectionReader(f.original, f.start, last-f.start),
-		io.NewSectionReader(f.original, last, math.MaxInt64-last),
-	)
+	f.feed, err = startFeed(io.NewSectionReader(f.original, f.start, math.MaxInt64-f.start))
 	if err != nil {
 		return err
 	}
@@ -108,14 +99,12 @@ func (f *file) skipConsumed() (advanced bool) {
 }
 
 // position ends any feed, and returns the offset up to which the last retry read. The offset is not
-// exact if the retry read only part of a pipe: a program cannot return buffered input to a pipe, so
-// it may have used less.
+// exact for a pipe, even a drained one: a program such as head(1) reads more than it uses, and
+// cannot return the rest to a pipe. Advancing the caller to that offset would lose input.
 func (f *file) position() (offset int64, exact bool) {
 	if f.feed == nil {
 		offset, _ = unix.Seek(f.fds[0], 0, io.SeekCurrent)
 		return offset, true
 	}
-
-	offset = f.start + f.feed.stop()
-	return offset, offset >= f.size
+	return f.start + f.feed.stop(), false
 }

@@ -53,13 +53,13 @@ func (c *Checkpoint) add(fd int) {
 
 	switch stat.Mode & unix.S_IFMT {
 	case unix.S_IFREG, unix.S_IFBLK:
-		c.addFile(fd, stat.Size)
+		c.addFile(fd)
 	case unix.S_IFIFO, unix.S_IFSOCK:
 		c.pending[fd] = pendingIn(fd)
 	}
 }
 
-func (c *Checkpoint) addFile(fd int, size int64) {
+func (c *Checkpoint) addFile(fd int) {
 	for _, f := range c.files {
 		if shareOffset(f.fds[0], fd) {
 			f.fds = append(f.fds, fd)
@@ -68,7 +68,7 @@ func (c *Checkpoint) addFile(fd int, size int64) {
 	}
 
 	if offset, err := unix.Seek(fd, 0, io.SeekCurrent); err == nil {
-		c.files = append(c.files, &file{fds: []int{fd}, start: offset, size: size})
+		c.files = append(c.files, &file{fds: []int{fd}, start: offset})
 	}
 }
 
@@ -133,8 +133,8 @@ func replayError(f *file, err error) error {
 func (c Checkpoint) Close() (err error) {
 	for _, f := range c.files {
 		if !f.restore() {
-			err = fmt.Errorf("the retry read part of the file on %s through a pipe, because the file is locked or cannot be reopened; "+
-				"the calling script may read that part again", nameOf(f.fds[0]))
+			err = fmt.Errorf("the retry read the file on %s through a pipe, because the file is locked or cannot be reopened; "+
+				"the calling script may read the same input again", nameOf(f.fds[0]))
 		}
 	}
 	c.reads.close()

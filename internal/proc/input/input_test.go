@@ -14,7 +14,7 @@ import (
 // If reading the replayed file fails, the command only sees EOF on its pipe and could succeed with
 // truncated input, so lockrun must report the error.
 func TestReadErrorBehindAPipeIsReported(t *testing.T) {
-	feed, err := startFeed(strings.NewReader("ann\n"), iotest.ErrReader(syscall.EIO))
+	feed, err := startFeed(io.MultiReader(strings.NewReader("ann\n"), iotest.ErrReader(syscall.EIO)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,7 +48,7 @@ func TestCallerIsNeverRewound(t *testing.T) {
 		}
 	}
 
-	checkpoint := Checkpoint{files: []*file{{fds: []int{int(in.Fd())}, size: 10}}}
+	checkpoint := Checkpoint{files: []*file{{fds: []int{int(in.Fd())}}}}
 	read("01234") // the first try
 	if err := checkpoint.Replay(); err != nil {
 		t.Fatal(err)

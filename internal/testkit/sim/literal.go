@@ -11,7 +11,7 @@ import (
 
 // String returns the plan as Go code, with a line for each step.
 func (p Plan) String() string {
-	head := literal(Plan{Seed: p.Seed, Stores: p.Stores, Keep: p.Keep, Strict: p.Strict})
+	head := literal(p.withoutSteps())
 	text := strings.TrimSuffix(head, "}")
 	if head != "Plan{}" {
 		text += ", "
@@ -22,6 +22,11 @@ func (p Plan) String() string {
 		text += "\t" + literal(step) + ",\n"
 	}
 	return text + "}}"
+}
+
+func (p Plan) withoutSteps() Plan {
+	p.Steps = nil
+	return p
 }
 
 // literal formats part of a plan as Go code, omitting zero fields. Durations use the tests'

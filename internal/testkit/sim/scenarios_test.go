@@ -123,9 +123,9 @@ func TestArchiveScenarios(t *testing.T) {
 }
 
 func TestAPlanPrintsAsGoCode(t *testing.T) {
-	plan := Plan{Seed: 7, Stores: []Store{{Blur: s}}, Steps: []Step{Run{At: 5 * ms, Mishap: Mishap{Harm: Kill}}}}
+	plan := Plan{Seed: 7, Stores: []Store{{Blur: s}}, Sturdy: true, Steps: []Step{Run{At: 5 * ms, Mishap: Mishap{Harm: Kill}}}}
 
-	want := "Plan{Seed: 7, Stores: []Store{{Blur: 1 * s}}, Steps: []Step{\n\tRun{At: 5 * ms, Mishap: Mishap{Harm: \"kill\"}},\n}}"
+	want := "Plan{Seed: 7, Stores: []Store{{Blur: 1 * s}}, Sturdy: true, Steps: []Step{\n\tRun{At: 5 * ms, Mishap: Mishap{Harm: \"kill\"}},\n}}"
 	if got := plan.String(); got != want {
 		t.Errorf("got %s", got)
 	}

@@ -106,7 +106,7 @@ func (w *world) reach(what string) { w.reached[what]++ }
 
 // play executes the plan, waits for the faults to end, and checks the rules.
 func (w *world) play() {
-	w.log("plan", "%s", literal(Plan{Seed: w.plan.Seed, Stores: w.plan.Stores, Keep: w.plan.Keep, Strict: w.plan.Strict, Sturdy: w.plan.Sturdy}))
+	w.log("plan", "%s", literal(w.plan.withoutSteps()))
 	w.pass(w.calmAt)
 
 	w.log("judge", "the faults are over")

@@ -54,7 +54,7 @@ func Check(ctx context.Context, from survey.Source, cfg *config.Config, p *Page)
 		}
 
 		if cfg.Within == 0 && !cfg.Quiet {
-			unresolvedRuns = append(unresolvedRuns, unresolvedReport(ctx, e, v, outputs)...)
+			unresolvedRuns = append(unresolvedRuns, unresolvedReport(e, v, outputs.advise)...)
 		}
 
 		text := complaint(e, v)

@@ -195,16 +195,25 @@ func TestCheckSuggestsLogsForAnUnresolvedRun(t *testing.T) {
 			}
 			time.Sleep(2 * time.Hour)
 
-			asFailure := j.check()
-			j.end(j.start("card 40"), backends.Succeeded, "")
+			logs := fmt.Sprint("lockrun logs -b prod k --token ", token)
+			if report := j.check(); strings.Contains(report, logs) != test.want {
+				j.t.Errorf("%s: want logs command suggested = %t, got:\n%s", name, test.want, report)
+			}
 
-			for _, report := range []string{asFailure, j.check()} {
-				if strings.Contains(report, fmt.Sprint("lockrun logs -b prod k --token ", token)) != test.want {
-					j.t.Errorf("%s: want logs command suggested = %t, got:\n%s", name, test.want, report)
-				}
+			// Once the job is healthy again, check does not look for the run's output.
+			j.end(j.start("card 40"), backends.Succeeded, "")
+			j.Backend = unreadableSnapshots{j.Backend}
+			if report := j.check(); !strings.Contains(report, logs) {
+				j.t.Errorf("%s: no logs command after a later success:\n%s", name, report)
 			}
 		})
 	}
+}
+
+type unreadableSnapshots struct{ core.Backend }
+
+func (unreadableSnapshots) Snapshot(context.Context, string, int64) (*snapshot.Snapshot, error) {
+	return nil, errors.New("unexpected read of a snapshot")
 }
 
 func TestLogsDoesNotAdviseLiveOutputToAJobThatHasIt(t *testing.T) {

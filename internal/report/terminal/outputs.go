@@ -42,27 +42,9 @@ func (q *outputQuoter) quote(ctx context.Context, e *backends.Entry, v health.Ve
 
 	// One line is not enough to decide what to do about an unresolved run.
 	if len(lines) == 1 && slices.ContainsFunc(unresolved.Of(e), func(r unresolved.Run) bool { return r.Token == token }) {
-		lines = append(lines, q.toSeeOutput(e.Key, token)...)
+		lines = append(lines, choose("to see the run's output", "", q.advise.Logs(e.Key, token)).lines()...)
 	}
 	return lines
-}
-
-// refer returns the lines that lead to the output of r, or nil if r has no stored output.
-func (q *outputQuoter) refer(ctx context.Context, r unresolved.Run) []string {
-	s := q.snapshot(ctx, r.Key, r.Token)
-	isStored := (s != nil && s.Output != "") || (r.Reported && q.recordHasOutput(ctx, r))
-
-	switch {
-	case q.err != nil:
-		return wrapped(q.err.Error())
-	case isStored:
-		return q.toSeeOutput(r.Key, r.Token)
-	}
-	return nil
-}
-
-func (q *outputQuoter) toSeeOutput(key string, token int64) []string {
-	return choose("to see the run's output", "", q.advise.Logs(key, token)).lines()
 }
 
 func (q *outputQuoter) snapshot(ctx context.Context, key string, token int64) (s *snapshot.Snapshot) {
@@ -70,20 +52,6 @@ func (q *outputQuoter) snapshot(ctx context.Context, key string, token int64) (s
 		s, q.err = q.from.Snapshot(ctx, key, token)
 	}
 	return s
-}
-
-func (q *outputQuoter) recordHasOutput(ctx context.Context, r unresolved.Run) bool {
-	if q.err != nil {
-		return false
-	}
-
-	query := backends.Query{Key: r.Key, Since: r.StartedAt, Outcomes: backends.Runs}
-	for record, err := range q.from.Records(ctx, query, backends.Selection{Outputs: true}) {
-		if q.err = err; err != nil || record.Token == r.Token {
-			return record.Output != ""
-		}
-	}
-	return false
 }
 
 // unfinishedRun returns the token of the slow or crashed run that makes a job unhealthy, or 0.

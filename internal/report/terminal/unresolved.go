@@ -1,7 +1,6 @@
 package terminal
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,8 +27,9 @@ func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
 	return []Choice{a.toRun(ifSafeToRepeat, j, r.Schedule, r.RunID, r.Attempts+1), choose(ifWorkIsDone, "", a.MarkDone(j.Key, r.RunID))}
 }
 
-// unresolvedReport returns a paragraph for each unresolved run of a key.
-func unresolvedReport(ctx context.Context, e *backends.Entry, v health.Verdict, outputs *outputQuoter) (paragraphs []string) {
+// unresolvedReport returns a paragraph for each unresolved run of a key. It does not check whether
+// a run has output, because searching the history for each run could make a monitor time out.
+func unresolvedReport(e *backends.Entry, v health.Verdict, advise Adviser) (paragraphs []string) {
 	if len(unresolved.Of(e)) == 0 {
 		return nil
 	}
@@ -43,8 +43,8 @@ func unresolvedReport(ctx context.Context, e *backends.Entry, v health.Verdict, 
 		if r.RunningOn != "" {
 			lines = append(lines, "the job is running again on "+r.RunningOn)
 		}
-		lines = append(lines, outputs.refer(ctx, r)...)
-		for _, c := range outputs.advise.ChoicesToResolve(j, r) {
+		lines = append(lines, choose("to see any stored output of this run", "", advise.Logs(e.Key, r.Token)).lines()...)
+		for _, c := range advise.ChoicesToResolve(j, r) {
 			lines = append(lines, c.lines()...)
 		}
 		paragraphs = append(paragraphs, strings.Join(oneLineEach(lines), "\n"+indent))

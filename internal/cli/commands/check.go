@@ -27,7 +27,7 @@ func checkTimeLimit(in *config.Input) {
 	switch named := len(in.Keys) > 0; {
 	case named && !in.Given("succeeded-within"):
 		in.Reject("checking a key requires a maximum age for its last success; add e.g. --succeeded-within 26h, or check the job's health with %s",
-			terminal.AdviserFor(in.Config).Command("check", "--prefix", in.Keys[0]))
+			terminal.AdviserFor(in.Config).Unvalidated().Command("check", "--prefix", in.Keys[0]))
 	case named:
 	case !in.Flagged("succeeded-within"):
 		// A value from the environment or a configuration file applies only to checks of named

@@ -79,7 +79,7 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, inv, st, keys) })
 		if known == nil {
 			inv.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
-				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Doctor())
+				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Unvalidated().Doctor())
 		}
 
 		for _, key := range keys {

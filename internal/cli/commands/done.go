@@ -33,7 +33,7 @@ var doneRow = &config.Command{
 
 func checkDone(in *config.Input) {
 	if in.RunID == "" {
-		advise := terminal.AdviserFor(in.Config)
+		advise := terminal.AdviserFor(in.Config).Unvalidated()
 		in.Reject("no run given; add --run-id with the run id or the time of the tick, as shown by %s or %s",
 			advise.Command("check"), advise.Command("history"))
 	}

@@ -53,7 +53,7 @@ func checkHostAlone(in *config.Input) (ofHost bool) {
 	case !in.Flagged("host"):
 		return false
 	case in.Host == "":
-		in.Reject("--host is empty; pass a name listed by %s", terminal.AdviserFor(in.Config).Command("hosts"))
+		in.Reject("--host is empty; pass a name listed by %s", terminal.AdviserFor(in.Config).Unvalidated().Command("hosts"))
 	case len(in.Keys) > 0 || in.All || in.Prefix != "" || in.RunID != "":
 		in.Reject("--host applies to all jobs on a host, so it cannot be combined with a key, --all, --prefix or --run-id; remove either --host or those arguments")
 	}

@@ -29,7 +29,7 @@ func checkUnlock(in *config.Input) {
 	case in.Force:
 		in.Token = 0
 	case !in.Given("token"):
-		in.Reject("no token given; add --token N (see %s), or --force to break any lease", terminal.AdviserFor(in.Config).Command("status"))
+		in.Reject("no token given; add --token N (see %s), or --force to break any lease", terminal.AdviserFor(in.Config).Unvalidated().Command("status"))
 	}
 }
 

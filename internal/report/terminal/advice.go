@@ -54,6 +54,18 @@ func AdviserOf(namesOrURLs []string) (a Adviser) {
 	return a
 }
 
+// Unvalidated returns an Adviser for stores whose URLs no driver has accepted yet. It replaces each
+// URL that has parameters with a placeholder, because an unsupported parameter may hold a password.
+func (a Adviser) Unvalidated() Adviser {
+	a.stores = slices.Clone(a.stores)
+	for i, word := range a.stores {
+		if strings.Contains(word, "://") && strings.Contains(word, "=") {
+			a.stores[i] = "URL"
+		}
+	}
+	return a
+}
+
 // Retry returns the command that runs a tick of a crontab job. An empty tick means the latest one.
 func (a Adviser) Retry(key, tick string, attempts int) string {
 	return a.line("retry", key, runOptions(tick, attempts)...)

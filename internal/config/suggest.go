@@ -59,7 +59,7 @@ var synonyms = map[string]string{
 func closestName(word string, names []string) string {
 	var longer []string
 	for _, name := range names {
-		if lists(synonyms[name], strings.TrimLeft(word, "-")) {
+		if lists(synonyms[name], strings.TrimLeft(word, "-")) || isTransposition(word, name) {
 			return name
 		}
 		if strings.HasPrefix(name, word) {
@@ -80,6 +80,20 @@ func closestName(word string, names []string) string {
 		return dashes + near
 	}
 	return ""
+}
+
+// isTransposition reports whether swapping two adjacent bytes of a gives b.
+func isTransposition(a, b string) bool {
+	if len(a) != len(b) {
+		return false
+	}
+
+	for i := range len(a) - 1 {
+		if a[i] != b[i] {
+			return a[i] == b[i+1] && a[i+1] == b[i] && a[i+2:] == b[i+2:]
+		}
+	}
+	return false
 }
 
 // Suggest returns the name of the subcommand that the user probably meant by word, or "".

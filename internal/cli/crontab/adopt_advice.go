@@ -57,10 +57,10 @@ func warnUncapturedLogs(plans []*plan) (findings []Finding) {
 }
 
 // writesLog reports whether the job redirects its messages to a file. A file that receives only
-// stdout may be the job's result instead, so it must be appended to or be named like a log.
+// stdout may be the job's result instead, so it must be named like a log.
 func (p *plan) writesLog() bool {
 	s := &p.script
-	isLog := s.RedirectsErrors || len(s.Appends) > 0 || shellscript.IsLogName(s.Output)
+	isLog := s.RedirectsErrors || shellscript.IsLogName(s.Output)
 	_, redirected := shellscript.OutputFile(p.forShell(p.Host.Cron))
 	return isLog && redirected
 }

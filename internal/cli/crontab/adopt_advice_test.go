@@ -24,6 +24,7 @@ func TestAdoptAdvisesOnce(t *testing.T) {
 		"@daily a >>a.log # lockrun: --live-output":     `3: --live-output cannot [^-]* a single command.*`,
 		"@daily a >a.log 2>&1 # lockrun: --live-output": `3: --live-output cannot [^-]* a single command.*`,
 
+		"@daily a >>data.csv":                               "",
 		"@daily step-2 >dump.sql\n@daily b >/dev/null 2>&1": "",
 	} {
 		source, findings := Adopt(defaults+text, o)

@@ -9,7 +9,7 @@ import (
 
 // After a rejected password, the settling period is longer than a request timeout, so it does not
 // fit into the time by which a run may normally overrun its limit. This file decides whether the
-// run may complete the period anyway.
+// run may overrun its limit further, in which case it must also wait for the holder's next login.
 
 // lockout describes the latest period in which the store rejected the run's password.
 type lockout struct {
@@ -23,6 +23,7 @@ const (
 	neverRejected    lockoutState = iota
 	lockedOut                     // the store has not responded normally since the rejection
 	loggedIn                      // the password is accepted again, and no try has failed since
+	awaitingHolder                // like loggedIn, but the settling period has been extended to holderLoginTime
 	failedAfterLogin              // the password was accepted again, but a later try failed
 )
 
@@ -35,26 +36,26 @@ func (l *lockout) tried(err error, now time.Duration) {
 		*l = lockout{state: lockedOut, since: now}
 	case !failed && l.state == lockedOut:
 		l.state = loggedIn
-	case failed && l.state == loggedIn:
+	case failed && (l.state == loggedIn || l.state == awaitingHolder):
 		l.state = failedAfterLogin
 	}
 }
 
-// holderLoginTime is how long after a run's first rejection the holder may need to log in and
-// report its result. It exceeds errorTime because the holder may have been rejected slightly later.
-// The margin must stay below ReportTime, or it would also exclude a run that logs in on schedule.
-const holderLoginTime = errorTime + ReportTime - time.Second
+// holderLoginTime is how long after this run's login the holder may need to log in and report its
+// result. The holder may have been rejected until just before that login, and can wait errorTime
+// before it sends its password again.
+const holderLoginTime = errorTime + ReportTime
 
-// mayFinishSettling reports whether the run may complete its settling period past its time limit.
-//
-// The holder was probably locked out too, and may have finished its job. It can wait errorTime
-// before it sends its password again, whereas this run may have logged in early to meet its own
-// deadline. A period that ends sooner could therefore repeat a finished job.
+// shouldAwaitHolder reports whether a run that has no time to complete its settling period should
+// extend that period to holderLoginTime instead of giving up. That applies only if the lockout has
+// already used up errorTime; a run that logged in early to meet its own deadline still gives up.
 //
 // Any failure after the login ends the exception, so the run gains at most one period.
-func (m *moment) mayFinishSettling() bool {
-	settledAt := m.Store.firstUp + m.reportTime()
-	return m.Store.lockout.state == loggedIn && settledAt >= m.Store.lockout.since+holderLoginTime
+func (m *moment) shouldAwaitHolder() bool {
+	settledAt := max(m.Store.firstUp+m.reportTime(), m.now)
+	outOfTime := settledAt >= m.wokeAt+m.Timeout
+
+	return m.Store.lockout.state == loggedIn && outOfTime && settledAt >= m.Store.lockout.since+errorTime
 }
 
 // unsettledError returns the error of a run that has no time to complete its settling period.

@@ -52,10 +52,10 @@ func TestSettlingPastTheLimit(t *testing.T) {
 	}{
 		{"a standby logs in long after its limit", Run{Wait: 30 * s, Standby: 30 * s},
 			timeline{{4 * s, errPassword}, {114 * s, free}}, ""},
-		{"the period ends after the holder's login", Run{Wait: 112 * s},
-			timeline{{s, errPassword}, {110 * s, free}}, ""},
-		{"the period ends too soon for the holder", Run{Wait: 112 * s},
-			timeline{{s, errPassword}, {109 * s, free}}, unknown},
+		{"the period ends just after two minutes", Run{Wait: 110 * s},
+			timeline{{s, errPassword}, {108 * s, free}}, ""},
+		{"the period ends just before two minutes", Run{Wait: 110 * s},
+			timeline{{s, errPassword}, {106 * s, free}}, unknown},
 		{"the period outlasts a short timeout", Run{Standby: 30 * s, Timeout: s / 2},
 			timeline{{4 * s, errPassword}, {114 * s, free}}, ""},
 		{"an outage precedes the login", Run{Wait: 2 * m},
@@ -79,6 +79,9 @@ func TestSettlingPastTheLimit(t *testing.T) {
 			ended, err := takeOver(run, append(timeline{{0, ownTick}}, c.store...))
 			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("the run ends after %s with %v, want %q", ended, err, c.want)
+			}
+			if _, earlier := c.store.at(ended - 2*m); err == nil && earlier != free {
+				t.Errorf("the run takes over after %s, within two minutes of its login", ended)
 			}
 		})
 	}

@@ -77,8 +77,11 @@ func (m *moment) caution() (c backends.Caution, settledAt time.Duration) {
 // store was rejecting this run's password, it probably rejected the holder's too. Allow extra time
 // in that case, because the holder backs off before it tries again.
 func (m *moment) reportTime() time.Duration {
-	if m.Store.lockout.state == neverRejected {
+	switch m.Store.lockout.state {
+	case neverRejected:
 		return ReportTime
+	case awaitingHolder:
+		return holderLoginTime
 	}
 	return ReportTime + backoff.Postponement
 }
@@ -125,6 +128,7 @@ func (m *moment) afterSettlingRefusal() Step {
 		return m.queue(m.waitDeadline())
 	}
 
+	// A long settling period must not block other runs of the key, so leave the queue.
 	_, settledAt := m.cautionForQueue()
-	return Step{Do: Sleep, Until: settledAt}
+	return Step{Do: Sleep, Until: settledAt, Leave: m.Store.lockout.state == awaitingHolder}
 }

@@ -52,9 +52,9 @@
 //	a run that is already waiting    no longer than during an outage
 //	any other run                    no wait
 //
-// A run whose password is accepted again may complete one settling period (see settling.go) past
-// its limit, if that period ends at least holderLoginTime after the first rejection and no
-// request fails after the login.
+// A run whose password is accepted again after about two minutes may complete one settling period
+// past its limit, provided that no request fails after the login. That period lasts another two
+// minutes, so that the holder can log in too (see login.go).
 //
 // # Request timeouts
 //
@@ -405,8 +405,12 @@ func (m *moment) afterSleep() Step {
 	// failing and recovering could make the run wait forever.
 	flapping := m.latest == Settling && m.Store.failure != nil
 
+	if flapping && m.shouldAwaitHolder() {
+		m.Store.lockout.state = awaitingHolder
+	}
+
 	switch {
-	case !flapping, m.mayFinishSettling():
+	case !flapping, m.Store.lockout.state == awaitingHolder:
 		m.wokeAt = m.now
 	case m.now >= m.wokeAt+m.Timeout:
 		return m.afterFailure(m.unsettledError())

@@ -50,8 +50,8 @@ func (r *run) passwordHeldBack(granting span) exemption {
 }
 
 // cutLockoutShort reports whether r was locked out too, and overran its wait limit to get the lease
-// within two minutes of its first rejection. The holder has then had no chance to authenticate, so
-// the passwordHeldBack exemption must not be used.
+// within two minutes of the password becoming valid again. The holder may then have had no chance
+// to authenticate, so the passwordHeldBack exemption must not be used.
 func (w *world) cutLockoutShort(r *run, granting span) bool {
 	if len(r.rejectedAt) == 0 || len(r.mishaps) > 0 || r.Replace {
 		return false
@@ -63,5 +63,8 @@ func (w *world) cutLockoutShort(r *run, granting span) bool {
 	}
 
 	overran := granting.from-requestTimeout-w.reaction() > waitEnds
-	return overran && granting.to < r.rejectedAt[0]+passwordWindow
+	endedRecently := func(o Outage) bool {
+		return o.Says == Login && span{o.At, o.At + o.For + passwordWindow}.has(granting.to)
+	}
+	return overran && slices.ContainsFunc(w.outages, endedRecently)
 }

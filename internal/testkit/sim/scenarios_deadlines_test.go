@@ -55,11 +55,26 @@ func TestDeadlineScenarios(t *testing.T) {
 				Outage{At: 4 * s, For: 70 * s, Says: Login},
 			}}},
 
-		{"a run past its limit allows for a holder that was rejected a second later", "succeeded unavailable",
+		{"a run past its limit allows for a holder that was rejected a second later", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", TTL: 60 * s, Wait: 112 * s, Job: 5 * s},
 				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Wait: 112 * s},
 				Outage{At: 4 * s, For: 100 * s, Says: Login},
+			}}},
+
+		{"a standby past its limit allows for a holder that was rejected much later", "succeeded done",
+			Plan{Stores: []Store{{Billed: true}}, Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Wait: 30 * s, Standby: 30 * s, Job: 112 * s},
+				Run{At: 101 * s, RunID: "x", TTL: 60 * s, Wait: 30 * s, Standby: 30 * s},
+				Outage{At: 102 * s, For: 76 * s, Says: Login},
+			}}},
+
+		{"a run that waits for the holder to authenticate blocks no other run", "lost succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Wait: 120 * s, Job: 100 * s},
+				Run{At: 1 * s, RunID: "x", TTL: 60 * s, Wait: 120 * s},
+				Outage{At: 4 * s, For: 66 * s, Says: Login},
+				Run{At: 130 * s, RunID: "y"},
 			}}},
 
 		{"an unresponsive store recovers shortly before a waiting run gives up", "succeeded",

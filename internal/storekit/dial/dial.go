@@ -36,7 +36,7 @@ type Dialer struct {
 
 // Isolated returns a Dialer with its own resolver. Its lookups neither use the stores' [Allowance]
 // nor change which name server the stores prefer.
-func Isolated() Dialer { return Dialer{names: &resolver{query: querySystem}} }
+func Isolated() Dialer { return Dialer{names: newResolver()} }
 
 // DialContext connects to addr on the network "tcp" or "unix". A network failure is returned as an
 // [*Error].

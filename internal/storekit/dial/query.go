@@ -134,14 +134,20 @@ func (q *queries) unresponsive() (servers []string) {
 // untilFailover returns how much longer to wait before a name server can be considered down. Each
 // DNS request is timed separately, because a lookup with several search domains can be slow even
 // though the server responds to every request. A request that has timed out still counts, because
-// the timeout may be shorter than failoverDelay.
+// the timeout may be shorter than failoverDelay, unless the server has responded to a later one.
 func (q *queries) untilFailover() time.Duration {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 
 	wait := failoverDelay
-	for _, e := range q.exchanges {
-		if deadline, ok := e.ctx.Deadline(); ok && !e.responded.Load() {
+	responsive := map[string]bool{}
+	for _, e := range slices.Backward(q.exchanges) {
+		if e.responded.Load() {
+			responsive[e.server] = true
+		}
+
+		pending := e.ctx.Err() == nil
+		if deadline, ok := e.ctx.Deadline(); ok && (pending || !responsive[e.server]) {
 			wait = min(wait, max(failoverDelay-time.Since(e.sent), time.Until(deadline.Add(-failoverLead))))
 		}
 	}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -32,19 +34,22 @@ const (
 
 // names is shared by all stores and credential providers, because they depend on the same name
 // servers.
-var names = &resolver{query: querySystem}
+var names = newResolver()
 
 // resolver runs one lookup at a time for each host. A lookup outlives the request that started it,
 // so that a retry of that request continues to wait instead of starting again at the first name
 // server.
 type resolver struct {
-	query   queryFunc
-	waiting stopwatch // runs while any dial waits for a lookup
+	query      queryFunc
+	configFile string    // the resolv.conf that query follows
+	waiting    stopwatch // runs while any dial waits for a lookup
 
 	mu         sync.Mutex
 	lookups    map[string]*lookup // the latest for each host
 	failedOver bool               // the preferred name server missed failoverDelay, and has not answered since
 }
+
+func newResolver() *resolver { return &resolver{query: querySystem, configFile: "/etc/resolv.conf"} }
 
 type lookup struct {
 	done chan struct{}
@@ -126,7 +131,7 @@ func (r *resolver) complete(l *lookup, host string) {
 // release reconnect quickly.
 //
 // An unchanged query that overtakes the first one is discarded, because it too may have a later
-// name server's answer.
+// name server's answer, unless the name servers rotate.
 func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupLimit)
 	defer cancel()
@@ -148,7 +153,7 @@ func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, err
 		case a := <-repeated:
 			dns, ok := errors.AsType[*net.DNSError](a.err)
 			conclusive := a.err == nil || (ok && dns.IsNotFound)
-			if conclusive && !q.overtook(a) {
+			if conclusive && (!q.overtook(a) || r.rotates()) {
 				return r.accept(a)
 			}
 
@@ -181,6 +186,17 @@ func (r *resolver) search(host string, previous []net.IPAddr) ([]net.IPAddr, err
 			return fallback, nil
 		}
 	}
+}
+
+// rotates reports whether each query starts at another name server, so that none has priority.
+func (r *resolver) rotates() bool {
+	config, _ := os.ReadFile(r.configFile) // without the file, the default is not to rotate
+	for line := range strings.Lines(string(config)) {
+		if words := strings.Fields(line); slices.Contains(words, "rotate") && words[0] == "options" {
+			return true
+		}
+	}
+	return false
 }
 
 // accept returns the answer of a query that bypassed no name server.

@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // faults maps an operation's name to a function that runs before the operation. If the function
@@ -436,4 +438,18 @@ func TestShorteningAPauseWarns(t *testing.T) {
 			t.Errorf("%s: a longer pause printed %q, want no warning", what, stderr)
 		}
 	}
+}
+
+type failingSyncs struct{ *memory.Store }
+
+func (failingSyncs) Sync(context.Context) error { return errors.New("disk error") }
+
+func TestAFailedSyncOnlyWarnsUnlessQuiet(t *testing.T) {
+	open := func(*config.Config) (core.Backend, error) {
+		return core.Of(lease.New(failingSyncs{memory.New(nil)}, backends.Options{})), nil
+	}
+
+	const line = "acquire --key k --run-id 1 --attempts 1"
+	invoke(t, open, nil, strings.Fields(line)...).want(t, 0, "cannot sync the attempt to disk: .*disk error")
+	invoke(t, open, nil, strings.Fields(line+" --quiet")...).want(t, 0)
 }

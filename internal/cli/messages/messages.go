@@ -233,7 +233,7 @@ func (l *Listener) Missed(step run.Step, err error) {
 	case run.HoldFallback:
 		l.UI.Alarm("the fallback store is unavailable, so a run that falls back to that store on another host may overlap with this run: %v", err)
 	case run.SyncAttempt:
-		l.UI.Alarm("cannot sync the attempt to disk: %v; continuing, but after a power failure "+
+		l.UI.Warn("cannot sync the attempt to disk: %v; continuing, but after a power failure "+
 			"the job could start more often than --attempts allows (key %q)", err, l.Cfg.Key)
 	case run.Abandon:
 		l.UI.Warn("cannot release the lock, so %q may remain held for %s: %v", l.Cfg.Key, ui.Duration(l.run.Request.TTL), err)

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
@@ -21,6 +23,11 @@ func comparePrevious(b *bench) {
 			return wholeRun(t, lockrunOn(t, program, storeURL(t, store)))
 		})
 	}
+
+	// This row has no limit, because it mostly depends on how long the disk takes to sync.
+	b.row("a run with `--attempts` on SQLite", func(t tb) string {
+		return compareCells(b.runs, limitedRun(t, b.lockrun), limitedRun(t, programOf(t, releases.Latest())), noGoal)
+	})
 
 	b.againstPrevious("a skip on Redis", b.runs, func(t tb, program string) sampler {
 		wrap := lockrunOn(t, program, storeURL(t, "Redis"))
@@ -55,6 +62,20 @@ func (b *bench) againstPrevious(name string, samples int, prepare func(t tb, pro
 	b.row(name, func(t tb) string {
 		return compareCells(samples, prepare(t, b.lockrun), prepare(t, programOf(t, releases.Latest())), regressionLimit)
 	})
+}
+
+// limitedRun times a run with --attempts on SQLite. Each sample has a new run id, or it would be
+// skipped.
+func limitedRun(t tb, program string) sampler {
+	wrap := lockrunOn(t, program, storeURL(t, "SQLite"), "--attempts", "1", "--run-id", "")
+	runID := &wrap[slices.Index(wrap, "--run-id")+1]
+
+	samples := 0
+	return func() time.Duration {
+		samples++
+		*runID = fmt.Sprint("payment-", samples)
+		return wholeRun(t, wrap)()
+	}
 }
 
 // programOf returns the path of a release's binary. It installs a copy, because make bench also

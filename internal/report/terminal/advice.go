@@ -59,7 +59,7 @@ func AdviserOf(namesOrURLs []string) (a Adviser) {
 func (a Adviser) Unvalidated() Adviser {
 	a.stores = slices.Clone(a.stores)
 	for i, word := range a.stores {
-		if strings.Contains(word, "://") && strings.Contains(word, "=") {
+		if strings.Contains(word, "://") && strings.ContainsAny(word, "?=") {
 			a.stores[i] = "URL"
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -34,6 +35,9 @@ func (l *Listener) refusalWarning(e run.Ending) string {
 	case isHeld && refusal.Of(held).Kind == refusal.Remembered:
 		return fmt.Sprintf("nothing ran: the store lost data while %s held %q, and that job may still be running; "+
 			"use a --wait longer than that job's TTL", held.Holder, held.Key)
+	case isHeld && errors.As(err, new(waiting.DisplacedError)):
+		return fmt.Sprintf("run %q of %q may be unfinished: its previous attempt has not reported a result, and %v%s",
+			req.RunID, req.Key, held, l.nextStep(l.advise().History(req.Key)))
 	case l.run.Behind(): // another host caught up on this tick first
 		return ""
 	case isHeld && len(l.Cfg.With) > 0 && held.Key != req.Key: // ticks and --replace do not apply to additional keys

@@ -58,6 +58,17 @@ func (m *moment) shouldAwaitHolder() bool {
 	return m.Store.lockout.state == loggedIn && outOfTime && settledAt >= m.Store.lockout.since+errorTime
 }
 
+// DisplacedError wraps the refusal of a run that lost its key to a different run or a pause while
+// it waited for the holder to log in. Unlike an ordinary skip, it may leave the job unfinished.
+type DisplacedError struct{ error }
+
+func (e DisplacedError) Unwrap() error { return e.error }
+
+func (m *moment) displacedBy(err error) bool {
+	held, refused := errors.AsType[*backends.HeldError](err)
+	return m.Store.lockout.state == awaitingHolder && refused && !held.SameRun && !held.Final
+}
+
 // unsettledError returns the error of a run that has no time to complete its settling period.
 func (m *moment) unsettledError() error {
 	failure := m.Store.failure

@@ -86,3 +86,18 @@ func TestSettlingPastTheLimit(t *testing.T) {
 		})
 	}
 }
+
+func TestLosingTheKeyWhileAwaitingTheHolder(t *testing.T) {
+	for _, run := range []Run{{Wait: 2 * m}, {Wait: 30 * s, Standby: 30 * s, StandsBy: true}} {
+		run.Key, run.HasRunID, run.NextTick, run.Timeout = "k", true, Forever, 5*s
+
+		for _, sameRun := range []bool{false, true} {
+			held := &backends.HeldError{Key: "k", SameRun: sameRun}
+			_, err := takeOver(run, timeline{{0, ownTick}, {4 * s, errPassword}, {114 * s, free}, {160 * s, held}})
+
+			if displaced := errors.As(err, new(DisplacedError)); !errors.Is(err, held) || displaced == sameRun {
+				t.Errorf("standby %v, same run %t: got %v, displaced %t", run.Standby, sameRun, err, displaced)
+			}
+		}
+	}
+}

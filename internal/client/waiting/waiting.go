@@ -138,6 +138,10 @@ func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 		step = m.ask()
 	}
 
+	if m.displacedBy(step.Err) {
+		step.Err = DisplacedError{step.Err}
+	}
+
 	m.step = step
 	return m.Seen, step
 }

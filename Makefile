@@ -216,10 +216,12 @@ simulate: ## simulate SEEDS seeds twice each; SEED=7 prints one trace, and SHRIN
 	GOMAXPROCS=1 $$dir/sim -test.run TestSimulate $(if $(SEED),-seed $(SEED) $(if $(SHRINK),-shrink),-seeds $(SEEDS)) $(SIMFLAGS) 2>&1 | \
 		$(MUST_MATCH) | sed -E 's/^(--- FAIL: [A-Za-z]+) .*/\1/'
 
-mistakes: sim-mutants # an alias
+# The former names of sim-mutants and MUTANT.
+mistakes: sim-mutants
+sim-mutants: export MUTANT ?= $(MISTAKE)
 
-sim-mutants: ## check that the fixed seeds detect each mutant (MISTAKE='part of a name' selects some)
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsDetectMutants -mistakes | $(MUST_MATCH)
+sim-mutants: ## check that the fixed seeds detect each mutant (MUTANT='part of a name' selects some)
+	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsDetectMutants -mutants | $(MUST_MATCH)
 
 .PHONY: fuzz
 FUZZTIME ?= 1m

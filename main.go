@@ -122,7 +122,7 @@ func execute(inv *invocation.Invocation, argv []string) error {
 	for _, text := range cfg.Warnings {
 		inv.UI.Notice("%s", text)
 	}
-	for _, text := range cfg.Cautions {
+	for _, text := range cfg.SeriousWarnings {
 		// lockrun doctor reports these warnings as findings instead.
 		if commands.AllRows().Find(cfg.Subcommand).RunOptions != config.ExaminesRun {
 			inv.UI.Alarm("%s", text)

@@ -107,7 +107,7 @@ type Config struct {
 	Help, Quiet, Verbose bool
 	LogFormat            LogFormat
 	Warnings             []string // to be printed only on a terminal
-	Cautions             []string // serious warnings, to be printed even without a terminal
+	SeriousWarnings      []string // to be printed even without a terminal
 
 	backendNames             []string // URLs or names, as written
 	recordName, fallbackName string

@@ -50,7 +50,7 @@ func (s *resolver) userFile() string {
 
 	if _, err := os.Stat(named); err == nil {
 		s.ignoredFile = named
-		s.caution("%s is ignored because it is in another user's home directory; pass the file with --config, or correct HOME and XDG_CONFIG_HOME", named)
+		s.warnSerious("%s is ignored because it is in another user's home directory; pass the file with --config, or correct HOME and XDG_CONFIG_HOME", named)
 	}
 	return own
 }

@@ -34,7 +34,7 @@ func (s *resolver) checkForeignHome() {
 	own, ignored := home.StateDir(home.Own(s.getenv, uid)), home.StateDir(s.getenv)
 	database := filepath.Join(ignored, home.DatabaseName)
 	if own != "" && ignored != "" && own != ignored && unix.Access(database, unix.W_OK) == nil {
-		s.caution("using the default store in %s instead of %s, which is in another user's home directory; these stores do not share locks, so "+
+		s.warnSerious("using the default store in %s instead of %s, which is in another user's home directory; these stores do not share locks, so "+
 			"choose one with --backend sqlite:///PATH", own, database)
 	}
 }

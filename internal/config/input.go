@@ -23,6 +23,6 @@ func (in *Input) MissingArgument() {
 	in.Reject("an argument is missing; usage: %s", in.s.subcommand.Usage(""))
 }
 
-// Caution warns about a valid setting that may silently cause harm. The message must give the
+// WarnSerious warns about a valid setting that may silently cause harm. The message must give the
 // remedy after a semicolon.
-func (in *Input) Caution(format string, a ...any) { in.s.caution(format, a...) }
+func (in *Input) WarnSerious(format string, a ...any) { in.s.warnSerious(format, a...) }

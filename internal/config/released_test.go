@@ -85,7 +85,7 @@ func TestSettingsForRunsDoNotChangeOtherCommands(t *testing.T) {
 	}
 
 	conf := file(t, "c.toml", "record = 'audit'\n[backends.audit]\nurl = 'redis://h'\npassword_file = 'unreadable'")
-	if c := good(t, "status --config "+conf); c.Record != nil || len(c.Cautions) != 1 {
+	if c := good(t, "status --config "+conf); c.Record != nil || len(c.SeriousWarnings) != 1 {
 		t.Errorf("without the record store's password: got %+v", c)
 	}
 }

@@ -116,7 +116,7 @@ func (s *resolver) secondStore(option, raw string) *Store {
 		return nil
 	case s.flagged(option), lists(s.subcommand.RequiredStores, option):
 	case len(s.problems) > before:
-		s.caution("ignoring the %s store: %s", option, s.problems[before].Text)
+		s.warnSerious("ignoring the %s store: %s", option, s.problems[before].Text)
 		s.problems = s.problems[:before]
 		return nil
 	}
@@ -156,7 +156,7 @@ func (s *resolver) store(option, raw string) Store {
 	}
 
 	if s.subcommand.RunOptions == WrapsRuns && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
-		s.caution("no config file on this host defines [backends.%s]; define it on each host that gets this crontab", raw)
+		s.warnSerious("no config file on this host defines [backends.%s]; define it on each host that gets this crontab", raw)
 		return Store{URL: raw}
 	}
 

@@ -23,7 +23,7 @@ func (s *resolver) validateTicks() {
 	case bySchedule > byID:
 		c.RunID = ""
 	default:
-		s.cautionSpelling()
+		s.warnAboutSpelling()
 		c.Schedule = ""
 	}
 
@@ -60,9 +60,9 @@ func (s *resolver) validateBackfill() {
 	}
 }
 
-// cautionSpelling warns if the run id denotes a tick of the schedule that it overrides, but is
+// warnAboutSpelling warns if the run id denotes a tick of the schedule that it overrides, but is
 // spelled differently from the tick's id and therefore counts as a separate run.
-func (s *resolver) cautionSpelling() {
+func (s *resolver) warnAboutSpelling() {
 	c := s.cfg
 	t, isTime := TimeOfTick(c.RunID)
 	if !isTime || nameOfTick(t) == c.RunID {
@@ -70,7 +70,7 @@ func (s *resolver) cautionSpelling() {
 	}
 
 	if cron, err := schedule.Parse(c.Schedule); err == nil && cron.Has(t) {
-		s.caution("the run id %s overrides the schedule set by %s and spells a scheduled time differently, so the job could run twice for that time; "+
+		s.warnSerious("the run id %s overrides the schedule set by %s and spells a scheduled time differently, so the job could run twice for that time; "+
 			"write the run id as %s, or pass --schedule too",
 			c.RunID, s.chosen["schedule"].from, nameOfTick(t))
 	}

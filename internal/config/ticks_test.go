@@ -12,7 +12,7 @@ func TestWhichTicksARunIsFor(t *testing.T) {
 		args, env string
 		runID     string
 		backfill  bool
-		cautions  int
+		warnings  int
 	}{
 		{"--ttl 1m", "LOCKRUN_SCHEDULE=" + berlin + ";LOCKRUN_RUN_ID=2026-07-01T01:00:00+02:00", "2026-06-30T23:00:00Z", true, 0},
 		{"--catch-up 1d", "LOCKRUN_SCHEDULE=" + berlin + ";LOCKRUN_RUN_ID=2026-06-30t23:00:00.000z", "2026-06-30T23:00:00Z", true, 0},
@@ -25,9 +25,9 @@ func TestWhichTicksARunIsFor(t *testing.T) {
 		{"--ttl 1m", "LOCKRUN_CATCH_UP=1d", "", false, 0},
 	} {
 		cfg := good(t, "--key k "+c.args+" -- x", strings.Split(c.env, ";")...)
-		if cfg.RunID != c.runID || cfg.CatchUp != 0 || len(cfg.Cautions) != c.cautions ||
+		if cfg.RunID != c.runID || cfg.CatchUp != 0 || len(cfg.SeriousWarnings) != c.warnings ||
 			(cfg.Schedule == berlin && cfg.BackfillZone == "Europe/Berlin") != c.backfill {
-			t.Errorf("%s: run id %q, schedule %q in %q, catch-up %v, cautions %q", c.args, cfg.RunID, cfg.Schedule, cfg.BackfillZone, cfg.CatchUp, cfg.Cautions)
+			t.Errorf("%s: run id %q, schedule %q in %q, catch-up %v, warnings %q", c.args, cfg.RunID, cfg.Schedule, cfg.BackfillZone, cfg.CatchUp, cfg.SeriousWarnings)
 		}
 	}
 }

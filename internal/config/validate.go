@@ -35,8 +35,8 @@ func (s *resolver) validate() {
 
 	s.fillDefaults()
 	s.resolveLiveOutput()
-	s.cautionEmbedded()
-	s.cautionSchedule()
+	s.warnAboutEmbedded()
+	s.warnAboutSchedule()
 }
 
 func (s *resolver) given(option string) bool { return s.chosen[option].level > fromDefault }

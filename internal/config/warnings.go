@@ -12,21 +12,21 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// caution records a warning about a valid setting that may silently cause harm, such as running a
-// job twice or not at all. The message must give the remedy after a semicolon.
-func (s *resolver) caution(format string, a ...any) {
-	s.cfg.Cautions = append(s.cfg.Cautions, fmt.Sprintf(format, a...))
+// warnSerious records a warning about a valid setting that may silently cause harm, such as running
+// a job twice or not at all. The message must give the remedy after a semicolon.
+func (s *resolver) warnSerious(format string, a ...any) {
+	s.cfg.SeriousWarnings = append(s.cfg.SeriousWarnings, fmt.Sprintf(format, a...))
 }
 
-// cautionEmbedded warns if the embedded store is used by default although the user appears to have
-// intended a shared store.
-func (s *resolver) cautionEmbedded() {
+// warnAboutEmbedded warns if the embedded store is used by default although the user appears to
+// have intended a shared store.
+func (s *resolver) warnAboutEmbedded() {
 	if s.subcommand.Access == NoStore || s.subcommand.RunOptions == WrapsRuns || s.given("backend") {
 		return
 	}
 
 	if why, remedy := s.signOfSharedStore(); why != "" {
-		s.caution("using the embedded store (a local SQLite file) even though %s, so locks apply only to this host and user; %s", why, remedy)
+		s.warnSerious("using the embedded store (a local SQLite file) even though %s, so locks apply only to this host and user; %s", why, remedy)
 	}
 }
 
@@ -91,11 +91,11 @@ func danglingLink(path string) string {
 	return ""
 }
 
-// cautionSchedule warns if the scheduler may start the job at times that differ from --schedule.
-func (s *resolver) cautionSchedule() {
+// warnAboutSchedule warns if the scheduler may start the job at times that differ from --schedule.
+func (s *resolver) warnAboutSchedule() {
 	expr := s.cfg.Schedule
 	if len(s.options["schedule"]) > 1 {
-		s.caution("--schedule is given more than once, and only %s takes effect; use a single expression, or a separate key for each schedule",
+		s.warnSerious("--schedule is given more than once, and only %s takes effect; use a single expression, or a separate key for each schedule",
 			ui.Quoted(expr))
 	}
 
@@ -108,7 +108,7 @@ func (s *resolver) cautionSchedule() {
 
 	parsed, err := schedule.Parse(expr)
 	if err == nil && !schedule.SameZone(zone, parsed.Zone()) {
-		s.caution("the environment variable CRON_TZ is %s, but --schedule is evaluated in %s, so runs may be skipped; "+
+		s.warnSerious("the environment variable CRON_TZ is %s, but --schedule is evaluated in %s, so runs may be skipped; "+
 			"specify the time zone that your cron uses, like --schedule 'CRON_TZ=%[1]s %[3]s'", zone, parsed.Zone(), expr)
 	}
 }

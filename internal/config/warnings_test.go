@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestCautions(t *testing.T) {
+func TestSeriousWarnings(t *testing.T) {
 	const prod = "[backends.prod]\nurl = 'redis://h'\n"
 	conf := func(text string) string { return "LOCKRUN_CONFIG=" + file(t, "c.toml", text) }
 	dangling := func(link string) string {
@@ -42,7 +42,7 @@ func TestCautions(t *testing.T) {
 		{env: "CRON_TZ=Pacific/Chatham"},
 		{env: "CRON_TZ=Local", flags: "--schedule @daily"},
 	} {
-		got := good(t, "--key k "+c.flags+" -- x", strings.Fields(c.env)...).Cautions
+		got := good(t, "--key k "+c.flags+" -- x", strings.Fields(c.env)...).SeriousWarnings
 
 		if len(got) != min(len(c.want), 1) || !strings.Contains(strings.Join(got, ""), c.want) {
 			t.Errorf("%s %s: got %q, want %q", c.env, c.flags, got, c.want)
@@ -52,7 +52,7 @@ func TestCautions(t *testing.T) {
 
 func TestMetricsWarnsOfAnAddressThatMayBeMeantForServe(t *testing.T) {
 	for line, want := range map[string]int{"metrics": 1, "metrics --listen :9171": 0, "serve": 0} {
-		if got := good(t, line, "LOCKRUN_LISTEN=:9170").Cautions; len(got) != want {
+		if got := good(t, line, "LOCKRUN_LISTEN=:9170").SeriousWarnings; len(got) != want {
 			t.Errorf("%s: got %q", line, got)
 		}
 	}

@@ -84,7 +84,7 @@ func (s *resolver) resolveAdditionalKeys() {
 	}
 	// crontab has its own warning
 	if warning := SuspiciousAdditionalKey(all); warning != "" && s.subcommand.RunOptions != WrapsRuns {
-		s.caution("%s", warning)
+		s.warnSerious("%s", warning)
 	}
 }
 

@@ -44,7 +44,7 @@ func TestSuspiciousAdditionalKeyWarns(t *testing.T) {
 		"--with heavy=2":                  "--with-slot heavy=2",
 		"--with env=eu --with-slot a=1=2": "",
 	} {
-		got := good(t, "--key k "+flags+" -- true").Cautions
+		got := good(t, "--key k "+flags+" -- true").SeriousWarnings
 		if len(got) != min(len(want), 1) || !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("%s: got %q", flags, got)
 		}

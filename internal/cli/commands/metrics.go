@@ -24,7 +24,7 @@ var metricsRow = &config.Command{
 
 func checkMetrics(in *config.Input) {
 	if in.Listen != "" && !in.Flagged("listen") { // the setting may be meant for lockrun serve
-		in.Caution("%s sets a listen address, so lockrun metrics starts a server instead of printing the metrics once; "+
+		in.WarnSerious("%s sets a listen address, so lockrun metrics starts a server instead of printing the metrics once; "+
 			"remove that setting, and pass --listen when you want a server", in.Source("listen"))
 	}
 }

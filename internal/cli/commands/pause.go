@@ -34,7 +34,7 @@ func checkPause(in *config.Input) {
 	checkSelection(in)
 
 	if in.Flagged("holder") && len(in.Keys) == 0 && in.Host == "" {
-		in.Caution("this pauses the jobs on every host, because --holder only records who set the pause; to drain one host: %s",
+		in.WarnSerious("this pauses the jobs on every host, because --holder only records who set the pause; to drain one host: %s",
 			terminal.AdviserFor(in.Config).Unvalidated().Command("pause", "--host", in.Holder))
 	}
 }

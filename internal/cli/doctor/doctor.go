@@ -44,7 +44,7 @@ func (c *Checker) Checks() []backends.Check {
 	c.checkStores("record ", storeset.Record)
 	c.checkStores("fallback ", storeset.Fallback)
 
-	c.checkCautions()
+	c.checkSeriousWarnings()
 	c.checkHost()
 	c.checkHooks()
 	c.checkJob()

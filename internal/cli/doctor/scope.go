@@ -28,9 +28,9 @@ func (c *Checker) checkScope(b core.Backend, role string, store *storeset.Member
 	}
 }
 
-// checkCautions reports the configuration warnings that a run would print.
-func (c *Checker) checkCautions() {
-	for _, text := range c.Cfg.Cautions {
+// checkSeriousWarnings reports the configuration warnings that a run would print.
+func (c *Checker) checkSeriousWarnings() {
+	for _, text := range c.Cfg.SeriousWarnings {
 		cause, remedy, _ := strings.Cut(text, "; ")
 		c.pass("host", "settings", cause, remedy)
 	}

@@ -36,13 +36,13 @@ func tallyOf(jobs []*Job) (t tally) {
 	return t
 }
 
-// headline sets the overview's heading, subheading and mood from the health of all jobs and hosts.
+// headline sets the overview's heading, subheading and tone from the health of all jobs and hosts.
 func (p *Page) headline() {
 	t, unresolved := tallyOf(p.Jobs), p.countUnresolved()
 
 	switch {
 	case p.Err != nil:
-		p.Mood, p.Head, p.Sub = moodFailing, "The store is unavailable", "Every attempt to read the store has failed since lockrun serve started."
+		p.Tone, p.Head, p.Sub = toneFailing, "The store is unavailable", "Every attempt to read the store has failed since lockrun serve started."
 		if !p.At.IsZero() {
 			p.Sub = "This page shows the state as of " + p.At.Format("15:04:05") + ". Jobs may have run since."
 		}
@@ -51,18 +51,18 @@ func (p *Page) headline() {
 		p.Head, p.Sub = "Reading the store", "The initial load can take a moment if there are many runs."
 		return
 	case t.trouble > 0:
-		p.Mood, p.Head, p.Sub = p.Jobs[0].State.mood(), subject(t.trouble, p.Jobs[0], "needs", "need")+" attention", t.others()
+		p.Tone, p.Head, p.Sub = p.Jobs[0].State.tone(), subject(t.trouble, p.Jobs[0], "needs", "need")+" attention", t.others()
 	case unresolved > 0:
-		p.Mood, p.Head, p.Sub = moodLate, counted(unresolved, "run")+" unresolved", p.lastTrouble()
+		p.Tone, p.Head, p.Sub = toneLate, counted(unresolved, "run")+" unresolved", p.lastTrouble()
 	case t.fine == 0 && len(t.paused) == 0:
 		p.Head = "No runs yet"
 	case t.fine == 0:
-		p.Mood, p.Head = moodLate, allOf(len(t.paused), t.paused[0])+" paused"
+		p.Tone, p.Head = toneLate, allOf(len(t.paused), t.paused[0])+" paused"
 	case len(t.paused) > 0:
 		p.Head = counted(t.fine, "job") + " healthy"
 	default:
 		i := slices.IndexFunc(p.Jobs, func(j *Job) bool { return j.Health != health.Unknown })
-		p.Mood, p.Head, p.Sub = moodCalm, allOf(t.fine, p.Jobs[i])+" healthy", p.lastTrouble()
+		p.Tone, p.Head, p.Sub = toneCalm, allOf(t.fine, p.Jobs[i])+" healthy", p.lastTrouble()
 	}
 
 	if len(t.paused) > 0 && t.trouble+t.fine+unresolved > 0 {
@@ -79,7 +79,7 @@ func (p *Page) headline() {
 	if silent := p.fleet.In(roster.Silent); len(silent) > 0 {
 		p.Head += ", " + counted(len(silent), "host") + " silent"
 		if t.trouble == 0 {
-			p.Mood = moodLate
+			p.Tone = toneLate
 		}
 	}
 	p.Sub = strings.TrimSpace(p.Sub + describeAbsentHosts(p.fleet))

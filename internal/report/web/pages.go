@@ -23,7 +23,7 @@ type Page struct {
 	Title   string
 	Head    string
 	Sub     string
-	Mood    mood
+	Tone    tone
 	Trouble int // number of jobs that need attention
 
 	Look, Rest []*Job // rows that need attention, and the others

@@ -30,31 +30,31 @@ func (s state) String() string { return stateStyles[s].name }
 // Glyph returns the name of the state's symbol.
 func (s state) Glyph() string { return stateStyles[s].glyph }
 
-// mood selects the colour of the overview's headline.
-type mood int
+// tone selects the colour of the overview's headline.
+type tone int
 
 const (
-	moodNeutral mood = iota
-	moodCalm
-	moodSlow
-	moodLate
-	moodFailing
+	toneNeutral tone = iota
+	toneCalm
+	toneSlow
+	toneLate
+	toneFailing
 )
 
-// String returns the mood's CSS class.
-func (m mood) String() string {
-	return [...]string{moodCalm: "calm", moodSlow: "slow", moodLate: "late", moodFailing: "failing"}[m]
+// String returns the tone's CSS class.
+func (m tone) String() string {
+	return [...]string{toneCalm: "calm", toneSlow: "slow", toneLate: "late", toneFailing: "failing"}[m]
 }
 
-// mood returns the headline's mood if s is the state of the worst job that needs attention.
-func (s state) mood() mood {
+// tone returns the headline's tone if s is the state of the worst job that needs attention.
+func (s state) tone() tone {
 	switch s {
 	case stateFailing:
-		return moodFailing
+		return toneFailing
 	case stateLate:
-		return moodLate
+		return toneLate
 	case stateSlow:
-		return moodSlow
+		return toneSlow
 	}
-	return moodNeutral
+	return toneNeutral
 }

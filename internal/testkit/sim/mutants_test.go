@@ -19,7 +19,7 @@ const (
 //
 // If you edit code that a mutant quotes, update the mutant and run:
 //
-//	make sim-mutants MISTAKE='part of its name'
+//	make sim-mutants MUTANT='part of its name'
 var mutants = []mutant{
 	{"a lease ignores the clock's uncertainty", NoOverlap, inState, `at.Early.Before(s.Expires)`, `at.Now.Before(s.Expires)`},
 	{"a clock step is not detected", NoOverlap, inStorage, `100*time.Millisecond`, `time.Hour`},

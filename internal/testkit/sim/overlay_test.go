@@ -20,7 +20,7 @@ const (
 )
 
 var (
-	testMutants = flag.Bool("mistakes", false, "run the fixed seeds against each mutant")
+	testMutants = flag.Bool("mutants", false, "run the fixed seeds against each mutant")
 	until       = flag.String("until", "", "run the fixed seeds until one violates this rule, and print the violation")
 )
 
@@ -38,13 +38,13 @@ type mutant struct {
 }
 
 // switches is the source of a file that is added to each mutated package. All mutants are compiled
-// into one binary, and $MISTAKE names the active mutant. Both the original and the replacement
+// into one binary, and $MUTANT names the active mutant. Both the original and the replacement
 // expression are evaluated, so neither should have side effects.
 const switches = `package %s
 
 import "os"
 
-var activeMutant = os.Getenv("MISTAKE")
+var activeMutant = os.Getenv("MUTANT")
 
 func mutantOr[T any](name string, original, replacement T) T {
 	if name == activeMutant {
@@ -77,7 +77,7 @@ func mutatedSources(t *testing.T) sources {
 
 // load reads the package in dir and adds the switches file, unless the package is already loaded.
 func (all sources) load(t *testing.T, dir string) {
-	added := filepath.Join(dir, "mistakes.go")
+	added := filepath.Join(dir, "mutants.go")
 	if all[added] != "" {
 		return
 	}
@@ -164,14 +164,14 @@ func TestEachRuleHasAMutant(t *testing.T) {
 // TestSeedsDetectMutants implements make sim-mutants.
 func TestSeedsDetectMutants(t *testing.T) {
 	if !*testMutants {
-		t.Skip("requires -mistakes")
+		t.Skip("requires -mutants")
 	}
 
 	all := mutatedSources(t)
 	if t.Failed() {
 		return
 	}
-	program, chosen := all.build(t), regexp.MustCompile(os.Getenv("MISTAKE"))
+	program, chosen := all.build(t), regexp.MustCompile(os.Getenv("MUTANT"))
 
 	for _, m := range mutants {
 		if !chosen.MatchString(m.name) {
@@ -179,7 +179,7 @@ func TestSeedsDetectMutants(t *testing.T) {
 		}
 
 		cmd := exec.Command(program, "-test.run", "^TestUntilBroken$", "-until", string(m.rule))
-		cmd.Env = append(os.Environ(), "MISTAKE="+m.name, "GOMAXPROCS=1")
+		cmd.Env = append(os.Environ(), "MUTANT="+m.name, "GOMAXPROCS=1")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Errorf("mutant not detected: %s\n%s", m.name, out)

@@ -70,7 +70,7 @@ MUST_MATCH := awk '{ print; fflush() } /no tests to run/ { none = 1 } END { exit
 # make test and make check use no build flags, so that they share the build cache with go run. The
 # targets in RELEASED use the release flags, and test the binary that make build produces, as does
 # make test AS_RELEASED=true.
-RELEASED := build static-pure ci ci-needs race releases examples canary seeds purego cross bench dist package-test platforms torture mutants
+RELEASED := build static-pure ci ci-needs race sequential releases examples canary seeds purego cross bench dist package-test platforms torture mutants
 $(RELEASED) $(if $(AS_RELEASED),test): export GOFLAGS := $(RELEASE_FLAGS)
 $(RELEASED): export AS_RELEASED := true
 
@@ -111,8 +111,9 @@ WITH_RELEASES := internal/testkit/compat internal/testkit/torture
 SLOWEST := ./backends/sqldb ./backends/kafka ./backends/objects/... ./backends/redis ./internal/proc/supervise
 SLOWEST += ./backends/kubernetes ./backends/zookeeper ./backends/etcd ./backends/firestore ./backends/nats ./lock
 
-# With BEFORE_RACE=true, make test omits the packages that make race will test.
-TESTED = $(if $(BEFORE_RACE),$(addprefix ./,$(WITHOUT_RACE)),./testscripts $(SLOWEST) ./...)
+# With BEFORE_RACE=true, make test omits the packages of which make ci runs every tier. A test in
+# internal/testkit/tier checks that the two targets together run every tier of every package.
+TESTED = ./testscripts $(if $(BEFORE_RACE),,$(SLOWEST) ./...)
 
 test: needs ## install the servers, and run the base tier: the command and every store
 	TEST_TIER=base $(TEST) -count=1 -p 3 $(TESTFLAGS) \
@@ -124,7 +125,7 @@ test-%: needs ## test one store, as in make test-redis or make test-sqldb
 # Each parallel group combines targets that mostly wait with targets that mostly compute.
 ci: ci-needs ## run lint, race, releases, examples, the fixed seeds and the other builds
 	$(MAKE) lint
-	$(MAKE) -j2 -O -o ci-needs race seeds cross
+	$(MAKE) -j2 -O -o ci-needs race seeds sequential cross
 	$(MAKE) -j2 -O -o ci-needs releases examples purego canary
 
 lint: fmt vet staticcheck tidy actionlint ## run gofmt, vet, staticcheck, the go.mod check and actionlint
@@ -180,9 +181,13 @@ actionlint:
 vulncheck: ## check for known vulnerabilities (needs vuln.go.dev, so make ci omits it)
 	$(GO) tool -modfile=tools/go.mod govulncheck ./...
 
-# The race detector cannot find anything in these packages. The first three run lockrun as a
-# subprocess, and the others start no goroutine.
-WITHOUT_RACE := testscripts $(WITH_RELEASES) lease/internal/cleanup lease/internal/state internal/cli/crontab internal/testkit/sandbox
+# The race detector cannot find anything in these packages, because they either start no goroutine
+# (SEQUENTIAL) or test subprocesses.
+SEQUENTIAL := lease/internal/cleanup lease/internal/state internal/cli/crontab
+WITHOUT_RACE := $(SEQUENTIAL) testscripts $(WITH_RELEASES) internal/testkit/sandbox
+
+sequential: ci-needs # all tiers of the packages without concurrent code
+	$(TEST) -count=1 $(TESTFLAGS) $(addprefix ./,$(SEQUENTIAL))
 
 # The race detector needs its own build of SQLite, which compiles five times faster unoptimised.
 race: ci-needs ## run all tiers of the packages with concurrent code, under the race detector
@@ -203,8 +208,8 @@ examples: ci-needs ## run the end-to-end tests of the tools tier: cron, Ansible,
 
 # This test cannot run inside scripts/canary, because Linux nests at most two overlay file systems
 # and a container's root is already one.
-canary: # the canary's own test
-	TEST_TIER=tools scripts/loopback-only $(GO) test -vet=off -count=1 $(TESTFLAGS) ./internal/testkit/sandbox
+canary: # all tiers of the sandbox, including the canary's own test
+	scripts/loopback-only $(GO) test -vet=off -count=1 $(TESTFLAGS) ./internal/testkit/sandbox
 
 # The simulator is fastest on one processor, and ten times slower with the race detector.
 seeds: # the simulator's fixed seeds

@@ -7,6 +7,9 @@ import (
 
 // recordJSON defines the names and order of the fields in history output and result files, which
 // are a stable interface. A field that does not apply is a nil pointer, encoded as null.
+//
+// Package lease also stores records in this encoding, so a new field changes the stored format. To
+// add a field only to a report, see CONTRIBUTING.md.
 type recordJSON struct {
 	Key       string   `json:"key"`
 	RunID     *string  `json:"run_id"`

@@ -3,20 +3,13 @@ package main
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
 
-const (
-	gigabyte = 1_000_000_000
-
-	// copyingRelease is the baseline. Its --keep-output copied all output through a pipe, and had
-	// no support for processes that outlive the job.
-	copyingRelease = "1.2.0"
-)
+const gigabyte = 1_000_000_000
 
 // destinations lists the targets of a job's output, each with the shell command for newPrinter.
 var destinations = []struct{ name, line string }{
@@ -29,9 +22,10 @@ var destinations = []struct{ name, line string }{
 func measureOutput(b *bench) {
 	b.header("with `--keep-output 16KB`", "lockrun", "baseline", "ratio", "goal")
 
+	previous := releases.Latest()
 	for _, to := range destinations {
-		b.row("1 GB into "+to.name+", against "+copyingRelease, func(t tb) string {
-			ours, theirs := newPrinter(t, b.lockrun, to.line, gigabyte), newPrinter(t, earlierProgram(t), to.line, gigabyte)
+		b.row("1 GB into "+to.name+", against "+previous.Version, func(t tb) string {
+			ours, theirs := newPrinter(t, b.lockrun, to.line, gigabyte), newPrinter(t, programOf(t, previous), to.line, gigabyte)
 			return compareCells(b.handovers, ours.print, theirs.print, 1.2)
 		})
 	}
@@ -47,11 +41,6 @@ func (b *bench) peakMemoryRow(options ...string) {
 		little := newPrinter(t, b.lockrun, line, gigabyte/10, options...).peak()
 		return cells(megabytes(much), megabytes(little), atMost(much, little, 1.2))
 	})
-}
-
-func earlierProgram(t tb) string {
-	at := slices.IndexFunc(releases.All, func(r releases.Release) bool { return r.Version == copyingRelease })
-	return programOf(t, releases.All[at])
 }
 
 // printer is a job that prints a stream of NUL bytes, and then saves the /proc status file of its

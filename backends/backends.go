@@ -162,8 +162,8 @@ type Request struct {
 	Key    string
 	Owner  string        // identifies the run and its lease; see [NewOwner]
 	Holder string        // display name, also matched by drains; never proves ownership
-	Host   string        // the holder's host name, for display only
-	PID    int           // for display only, because PIDs are not unique across containers
+	Host   string        // the holder's host name; compared with that of earlier runs
+	PID    int           // not unique across containers; with Host, identifies a lease without an Owner
 	TTL    time.Duration // time to live; must be positive
 
 	// HoldAtLeast is the minimum hold: the slot stays occupied for this long after the grant, even

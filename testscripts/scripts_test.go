@@ -82,7 +82,8 @@ func scriptTiers(t *testing.T, file string) []tier.Tier {
 // setup gives each script its own store and home directory, isolated from the user's lockrun
 // configuration.
 func setup(env *testscript.Env) error {
-	// Wait for children that were forked while the script's files were open; see write.
+	// Wait for children that were forked while the script's files were open; see
+	// testutil.WriteFile.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	env.Defer(func() { killAllIn(env.WorkDir) })

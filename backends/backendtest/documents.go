@@ -1,6 +1,9 @@
 // Package backendtest is the conformance suite that every [backends.Store] must pass; start with
 // [RunStore]. It covers the document operations, contention for a lease, network faults and
 // regressions. The lease rules that do not depend on the store are tested in package lease.
+//
+// [RunNetwork], [Reconnects], [SparesConnections] and [NoticeSuffices] take a proxy from an
+// internal package, so only the stores in lockrun's own repository can call them.
 package backendtest
 
 import (

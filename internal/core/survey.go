@@ -21,6 +21,6 @@ type SurveyOptions struct {
 	Polling bool
 
 	// Unresolved also reads each key's unresolved runs, which unresolved.Of then returns. This can
-	// cost an additional request to the store.
+	// cost an additional request to the store, so a run's own surveys do not set it.
 	Unresolved bool
 }

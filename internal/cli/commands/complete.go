@@ -26,7 +26,8 @@ var completeRow = &config.Command{
 	Check:  (*config.Input).ResolveStoreNames,
 }
 
-// Completion is limited in time and size, because a user is waiting at the prompt.
+// Completion is limited in time, because a user is waiting at the prompt, and in size, because
+// nobody reads a longer list.
 const (
 	completionTimeout = 1500 * time.Millisecond
 	maxCandidates     = 1000

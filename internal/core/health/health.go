@@ -19,7 +19,7 @@ type Health string
 // An unhealthy job stays unhealthy until it runs, is paused or is forgotten.
 const (
 	OK      Health = "ok"
-	Failed  Health = "failed"  // the last run or a backfill failed
+	Failed  Health = "failed"  // the last run or a backfill had a bad outcome, such as a crash
 	Late    Health = "late"    // a start is overdue, or each run is replaced by the next
 	Slow    Health = "slow"    // running much longer than usual, or a heartbeat was missed
 	Paused  Health = "paused"  // paused by an operator

@@ -58,6 +58,9 @@ func newCommand(inv *invocation.Invocation, r *run.Run, signals *invocation.Sign
 // is acquired.
 func (c *command) Check() (err error) {
 	c.path, err = supervise.Find(c.Cfg.Command[0], c.Env)
+	if err != nil && c.Cfg.CommandBeforeDashes {
+		err = fmt.Errorf("%w; if the command is what follows --, remove this word, or quote the value that it belongs to", err)
+	}
 	if line := c.Cfg.ShellLine(); line != "" && err == nil {
 		err = shellline.Check(c.path, line, c.Env)
 	}

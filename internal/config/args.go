@@ -17,6 +17,8 @@ type commandLine struct {
 	args        []string            // positional arguments
 	unknown     string              // the job's program if there is no "--"; may be a mistyped subcommand
 	subcommands Commands            // all subcommands, for suggestions
+	lastOption  *Option             // the option that was parsed last, or nil
+	dashesLater bool                // the job's program comes before "--"
 }
 
 // parseArgs parses a command line without the program name. The default subcommand is run. Nothing
@@ -54,9 +56,27 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 		if end == len(argv) {
 			cl.unknown = rest[0]
 		}
-		cl.args = argv[end-len(rest):]
+		cl.args, cl.dashesLater = argv[end-len(rest):], end < len(argv)
+		if cl.lastOption != nil && cl.lastOption.Arg == "" {
+			return cl, checkWordAfterSwitch(argv[end-len(rest)-1], cl.args)
+		}
 	}
 	return cl, nil
+}
+
+// checkWordAfterSwitch rejects a line like "--verbose true -- job". Its command would be the
+// program true, so the run would succeed although the job never started.
+func checkWordAfterSwitch(flag string, command []string) error {
+	value := map[string]string{"true": "true", "yes": "true", "false": "false"}[command[0]]
+	jobFollows := slices.ContainsFunc(command, func(word string) bool {
+		name, _, _ := strings.Cut(word, "=")
+		return lists("-- -c --command", name)
+	})
+
+	if value == "" || !jobFollows || strings.Contains(flag, "=") {
+		return nil
+	}
+	return fmt.Errorf("%s takes no value, so %q would run as the command; remove the word, or write %[1]s=%[3]s", flag, command[0], value)
 }
 
 // reserved reports whether cmd has been a subcommand since the first release. After --key, any
@@ -92,7 +112,7 @@ func (cl *commandLine) parse(words []string) (rest []string, err error) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(word, "-"), "-"), "=")
 		if o := findOption(cl.subcommand, name); o != nil && !made[name] {
 			made[name] = true
-			app.Flags = append(app.Flags, &cli.GenericFlag{Name: name, Value: &collector{o, cl.options}})
+			app.Flags = append(app.Flags, &cli.GenericFlag{Name: name, Value: &collector{o, cl}})
 		}
 	}
 	err = app.Run(append([]string{"lockrun"}, words...))
@@ -121,12 +141,13 @@ func (cl *commandLine) reword(err error) error {
 // lists at commas.
 type collector struct {
 	option *Option
-	all    map[string][]string
+	line   *commandLine
 }
 
 // Set implements cli.Generic.
 func (c *collector) Set(v string) error {
-	c.all[c.option.Name] = append(c.all[c.option.Name], v)
+	c.line.options[c.option.Name] = append(c.line.options[c.option.Name], v)
+	c.line.lastOption = c.option
 	return nil
 }
 

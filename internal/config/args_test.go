@@ -23,6 +23,14 @@ func TestParseArgs(t *testing.T) {
 		// Nothing after the first word of COMMAND is parsed, a later -- included.
 		{"--key k printf --key other --help -- -v", "run", "--key=k", "printf --key other --help -- -v"},
 		{"run --key k run -- x", "run", "--key=k", "run -- x"},
+		{"-k k git log -- file", "run", "--key=k", "git log -- file"},
+		{"-k k -v git log -- file", "run", "--key=k --verbose=true", "git log -- file"},
+		{"-k k -v -- true -- x", "run", "--key=k --verbose=true", "true -- x"},
+		{"-k k -v true", "run", "--key=k --verbose=true", "true"},
+		{"-k k -v=true true -- x", "run", "--key=k --verbose=true", "true -- x"},
+		{"-v -k k true -- x", "run", "--key=k --verbose=true", "true -- x"},
+		{"-k -v true -- x", "run", "--key=-v", "true -- x"},
+		{"run true -- x", "run", "", "true -- x"},
 		{"--key -k -- x", "run", "--key=-k", "x"},
 		{"--exit-code a=1,b=2 --exit-code=c=3 -k a,b -- x", "run", "--exit-code=a=1,b=2 --exit-code=c=3 --key=a,b", "x"},
 		// Options of subcommands other than run may appear anywhere before --.
@@ -76,6 +84,10 @@ func TestParseArgsErrors(t *testing.T) {
 		{"--key -- x", "--key needs a value: --key KEY"},
 		{"-k", "-k needs a value: -k KEY"},
 		{"--key k status", `"status" is also a lockrun command; put -- before it if you meant your own program`},
+		{"-k k --verbose true -- x", `--verbose takes no value, so "true" would run as the command; remove the word, or write --verbose=true`},
+		{"--rerun yes -k k -- x", `"yes" would run as the command; remove the word, or write --rerun=true`},
+		{"run -k k -q false -- x", "write -q=false"},
+		{"-k k -q true --command=x", "-q takes no value"},
 		{"unlock k --token", "--token needs a value: --token N"},
 	} {
 		_, err := parseArgs(AllCommands, strings.Fields(c.line))

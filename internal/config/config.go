@@ -18,6 +18,8 @@ type Config struct {
 	Keys       []string // arguments of any subcommand except run
 	Command    []string // arguments of run, or the shell invocation for -c
 
+	CommandBeforeDashes bool // Command starts before "--", so its first word may be a stray one
+
 	Key              string
 	Backends         []Store // never empty
 	Record, Fallback *Store

@@ -52,7 +52,7 @@ type resolver struct {
 func (s *resolver) resolve() {
 	s.cfg.Subcommand = s.subcommand.Name
 	if s.subcommand == RunCommand {
-		s.cfg.Command = s.args
+		s.cfg.Command, s.cfg.CommandBeforeDashes = s.args, s.dashesLater
 	} else {
 		s.cfg.Keys = s.args
 	}

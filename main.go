@@ -33,10 +33,12 @@ import (
 	"github.com/redis/go-redis/v9/logging"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/cli/commands"
 	"github.com/lockrun/lockrun/internal/cli/crashrelease"
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/cli/script"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/drivers"
@@ -129,10 +131,37 @@ func execute(inv *invocation.Invocation, argv []string) error {
 		}
 	}
 
+	if cfg.Subcommand == "run" || cfg.Subcommand == "acquire" {
+		warnOfForgottenStore(inv)
+	}
 	if do, ok := leaseCommands[cfg.Subcommand]; ok {
 		return do(inv)
 	}
 	return commands.Do(inv)
+}
+
+// warnOfForgottenStore warns if a pod or CI runner is about to create the default store, whose
+// locks exclude no other pod or runner. An existing file shows that the store outlives a run, as on
+// a self-hosted runner, or that an earlier run has printed the warning.
+func warnOfForgottenStore(inv *invocation.Invocation) {
+	place := "runner"
+	switch {
+	case !inv.Cfg.BackendOmitted:
+		return
+	case pod.Inside(inv.Env):
+		place = "pod"
+	case config.Variable(inv.Env, "CI") == "":
+		return
+	}
+
+	path, err := sqlite.DefaultPath(os.Getenv, os.Geteuid())
+	if err != nil { // the run reports this error
+		return
+	}
+	if _, err := os.Stat(path); os.IsNotExist(err) {
+		inv.UI.Warn("no backend is set, so the lock is in a local SQLite file and covers only this %s; "+
+			"name a shared store with --backend URL or LOCKRUN_BACKEND", place)
+	}
 }
 
 // reject prints the problems with the options and returns the status with the lowest default exit

@@ -31,6 +31,8 @@ type Config struct {
 
 	JobKeep map[string]backends.Keep // prune: Keep for each key that has a [jobs.KEY] table
 
+	BackendOmitted bool // no setting selects a store, and SeriousWarnings does not mention that
+
 	ExplicitBackendTimeout bool // BackendTimeout was set by the user
 	BackendsFlagged        bool // Backends was set on the command line
 	ConfigFlagged          bool // ConfigFile was set on the command line

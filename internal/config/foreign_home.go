@@ -36,6 +36,7 @@ func (s *resolver) checkForeignHome() {
 	if own != "" && ignored != "" && own != ignored && unix.Access(database, unix.W_OK) == nil {
 		s.warnSerious("using the default store in %s instead of %s, which is in another user's home directory; these stores do not share locks, so "+
 			"choose one with --backend sqlite:///PATH", own, database)
+		s.cfg.BackendOmitted = false
 	}
 }
 

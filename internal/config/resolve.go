@@ -66,6 +66,7 @@ func (s *resolver) resolve() {
 	}
 	s.resolveStores()
 	if !s.given("backend") {
+		s.cfg.BackendOmitted = !slices.ContainsFunc(s.files, s.setsBackend)
 		s.checkForeignHome()
 	}
 

@@ -48,7 +48,7 @@ func TestDefaults(t *testing.T) {
 	c := good(t, "--key k -- true", "HOSTNAME=web-1")
 	want := &Config{Subcommand: "run", Key: "k", Command: []string{"true"}, TTL: time.Minute, Heartbeat: 20 * time.Second, Grace: 10 * time.Second,
 		Holder: "web-1", Slots: 1, BackendTimeout: 5 * time.Second, RetryDelay: time.Second, HookTimeout: 10 * time.Second, Interval: time.Second,
-		Backends: []Store{{}}, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
+		Backends: []Store{{}}, BackendOmitted: true, ExitCodes: map[string]int{}, Hooks: map[string][]string{}}
 	if !reflect.DeepEqual(c, want) {
 		t.Errorf("got  %+v\nwant %+v", c, want)
 	}

@@ -27,7 +27,13 @@ func (s *resolver) warnAboutEmbedded() {
 
 	if why, remedy := s.signOfSharedStore(); why != "" {
 		s.warnSerious("using the embedded store (a local SQLite file) even though %s, so locks apply only to this host and user; %s", why, remedy)
+		s.cfg.BackendOmitted = false
 	}
+}
+
+// setsBackend reports whether f has a backend setting for this job, which may be "".
+func (s *resolver) setsBackend(f *configFile) bool {
+	return f.top["backend"].values != nil || f.jobs[s.job]["backend"].values != nil
 }
 
 func (s *resolver) signOfSharedStore() (why, remedy string) {
@@ -39,7 +45,7 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 		if link := danglingLink(f.path); link != "" {
 			return link + " is a dangling symbolic link", "repair or remove it"
 		}
-		if f.top["backend"].values != nil || f.jobs[s.job]["backend"].values != nil {
+		if s.setsBackend(f) {
 			return "", "" // backend = "" explicitly selects the embedded store
 		}
 	}

@@ -224,6 +224,39 @@ func TestTimeoutEndsTheCleanup(t *testing.T) {
 	s.want(143, CauseTimeout)
 }
 
+// A command that exited 0 has done its work, so ending the wait for its leftovers must not make the
+// job run again.
+func TestEndingTheCleanupKeepsASuccess(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		plan plan
+		want Cause
+	}{
+		"stop":                       {plan{Stop: true, Cause: CauseStopped}, CauseSignal},
+		"timeout":                    {plan{Timeout: 5 * time.Second}, CauseSignal},
+		"descendants are killed":     {plan{Stop: true, Cause: CauseStopped, Descendants: Kill}, CauseSignal},
+		"descendants are waited for": {plan{Stop: true, Cause: CauseStopped, Descendants: Wait}, CauseStopped},
+		"lost lease":                 {plan{Stop: true}, CauseLost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c.plan.Script = "trap 'exit 0' TERM; " + worker + " & wait"
+			s := beginWorker(t, c.plan)
+			s.signal("lockrun", unix.SIGTERM)
+			if c.plan.Timeout > 0 { // supervision starts only at the cue
+				s.cue()
+			}
+			s.awaitFile("log", "SIGTERM\n")
+			s.awaitFile("log", "SIGCONT\n")
+
+			s.cue()
+			s.eventually("the worker gets a second SIGTERM", func() bool { return strings.Count(s.read("log"), "SIGTERM") == 2 })
+			s.signal("worker", unix.SIGKILL)
+			s.want(0, c.want)
+		})
+	}
+}
+
 // If the guard kills a cleanup while lockrun is frozen, the job has lost its lease, even though the
 // command exited 0.
 func TestCleanupKilledByTheGuard(t *testing.T) {

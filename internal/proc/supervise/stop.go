@@ -22,7 +22,9 @@ func (t *Tree) stopIfDue(now time.Duration) {
 		t.reapCommand() // check again, because the command may have exited while lockrun was frozen
 	}
 	if due != CauseNone && t.needsStop() {
-		t.recordCause(due)
+		if !t.keepsSuccess(due) {
+			t.recordCause(due)
+		}
 		t.stop(now)
 	}
 	if t.stopping && (now >= kill || now >= t.stopAt+t.job.Grace) {
@@ -51,6 +53,14 @@ func (t *Tree) needsStop() bool {
 		return true
 	}
 	return t.job.Descendants != Leave && t.countLeft() > 0
+}
+
+// keepsSuccess reports whether stopping the job for the given cause only shortens the cleanup after
+// a cancelled command that exited 0. Recording that cause would let the finished job run again.
+// With the Wait policy, the remaining processes are part of the job's work.
+func (t *Tree) keepsSuccess(cause Cause) bool {
+	holdsLease := cause != CauseDeadline && !t.lost.Load()
+	return t.cleaningUp && t.status == 0 && t.job.Descendants != Wait && holdsLease
 }
 
 // recordCause records why the job was stopped. It does not overwrite an earlier cause, unless that

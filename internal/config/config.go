@@ -35,6 +35,9 @@ type Config struct {
 
 	ExplicitBackendTimeout bool // BackendTimeout was set by the user
 	BackendsFlagged        bool // Backends was set on the command line
+	RecordFlagged          bool // Record was set on the command line
+	FallbackFlagged        bool // Fallback was set on the command line
+	OnUnavailableFlagged   bool // OnUnavailable was set on the command line
 	ConfigFlagged          bool // ConfigFile was set on the command line
 
 	TTL, Heartbeat, Grace time.Duration // for renew, a TTL of 0 keeps the granted length

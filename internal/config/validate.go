@@ -14,6 +14,7 @@ import (
 func (s *resolver) validate() {
 	c := s.cfg
 	c.BackendsFlagged, c.ConfigFlagged = s.flagged("backend"), s.flagged("config")
+	c.RecordFlagged, c.FallbackFlagged, c.OnUnavailableFlagged = s.flagged("record"), s.flagged("fallback"), s.flagged("on-unavailable")
 
 	s.validateArguments()
 	s.validateSelection()

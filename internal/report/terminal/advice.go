@@ -19,7 +19,8 @@ import (
 // command uses --rerun, and --attempts allows only one more attempt. Most methods return "" if the
 // command cannot be pasted safely.
 type Adviser struct {
-	stores []string // the options that select the stores
+	// The options that select each kind of store.
+	stores, record, fallback []string
 }
 
 // AdviserFor returns an Adviser whose commands select the stores with the same options as the
@@ -37,6 +38,16 @@ func AdviserFor(cfg *config.Config) Adviser {
 	if path, err := filepath.Abs(cfg.ConfigFile); cfg.ConfigFlagged && err == nil {
 		a.stores = append([]string{"--config", path}, a.stores...)
 	}
+
+	if st := cfg.Record; st != nil && cfg.RecordFlagged {
+		a.record = storeOption("--record", cmp.Or(st.Name, st.URL))
+	}
+	if cfg.Fallback != nil && (cfg.OnUnavailableFlagged || cfg.FallbackFlagged) {
+		a.fallback = []string{"--on-unavailable", "fallback"}
+	}
+	if st := cfg.Fallback; st != nil && cfg.FallbackFlagged {
+		a.fallback = append(a.fallback, storeOption("--fallback", cmp.Or(st.Name, st.URL))...)
+	}
 	return a
 }
 
@@ -44,23 +55,34 @@ func AdviserFor(cfg *config.Config) Adviser {
 // tokens from URLs.
 func AdviserOf(namesOrURLs []string) (a Adviser) {
 	for _, store := range namesOrURLs {
-		if strings.ContainsAny(store, ":/") {
-			store = backends.WithoutSecrets(store)
-		}
-		if store != "" {
-			a.stores = append(a.stores, "-b", store)
-		}
+		a.stores = append(a.stores, storeOption("-b", store)...)
 	}
 	return a
 }
 
+// storeOption returns flag and the store without its secrets, or nil if the store is an invalid
+// URL.
+func storeOption(flag, nameOrURL string) []string {
+	if strings.ContainsAny(nameOrURL, ":/") {
+		nameOrURL = backends.WithoutSecrets(nameOrURL)
+	}
+	if nameOrURL == "" {
+		return nil
+	}
+	return []string{flag, nameOrURL}
+}
+
+func (a Adviser) options() []string { return slices.Concat(a.stores, a.record, a.fallback) }
+
 // Unvalidated returns an Adviser for stores whose URLs no driver has accepted yet. It replaces each
 // URL that has parameters with a placeholder, because an unsupported parameter may hold a password.
 func (a Adviser) Unvalidated() Adviser {
-	a.stores = slices.Clone(a.stores)
-	for i, word := range a.stores {
-		if strings.Contains(word, "://") && strings.ContainsAny(word, "?=") {
-			a.stores[i] = "URL"
+	for _, words := range []*[]string{&a.stores, &a.record, &a.fallback} {
+		*words = slices.Clone(*words)
+		for i, word := range *words {
+			if strings.Contains(word, "://") && strings.ContainsAny(word, "?=") {
+				(*words)[i] = "URL"
+			}
 		}
 	}
 	return a
@@ -68,13 +90,17 @@ func (a Adviser) Unvalidated() Adviser {
 
 // Retry returns the command that runs a tick of a crontab job. An empty tick means the latest one.
 func (a Adviser) Retry(key, tick string, attempts int) string {
+	a.record, a.fallback = nil, nil // retry rejects these options, and uses those of the crontab line
 	return a.line("retry", key, runOptions(tick, attempts)...)
 }
 
 // Run returns the command that runs an unscheduled job. It has a placeholder for the job's own
 // command, which the store does not record.
 func (a Adviser) Run(key, runID string, attempts int) string {
-	return shellLine(slices.Concat([]string{"lockrun"}, a.stores, []string{"--key", key}, runOptions(runID, attempts), []string{"--", "COMMAND"}))
+	if attempts > 0 { // a run rejects --attempts with a fallback
+		a.fallback = nil
+	}
+	return shellLine(slices.Concat([]string{"lockrun"}, a.options(), []string{"--key", key}, runOptions(runID, attempts), []string{"--", "COMMAND"}))
 }
 
 // MarkDone returns the command that records a success for a tick or run id without starting the
@@ -114,7 +140,7 @@ func (a Adviser) Forget(key string) string { return a.line("forget", key) }
 
 // Check returns the command that diagnoses a job and suggests remedies.
 func (a Adviser) Check(key string) string {
-	return shellLine(slices.Concat([]string{"lockrun", "check"}, a.stores, []string{"--prefix", key}))
+	return shellLine(slices.Concat([]string{"lockrun", "check"}, a.options(), []string{"--prefix", key}))
 }
 
 // History returns the command that lists the runs of a job.
@@ -136,7 +162,7 @@ func (a Adviser) Doctor() string { return a.Command("doctor") }
 // Command returns the command line for the subcommand name, for use within a sentence. If the line
 // cannot be pasted safely, it omits the options and arguments.
 func (a Adviser) Command(name string, args ...string) string {
-	return cmp.Or(shellLine(slices.Concat([]string{"lockrun", name}, a.stores, args)), "lockrun "+name)
+	return cmp.Or(shellLine(slices.Concat([]string{"lockrun", name}, a.options(), args)), "lockrun "+name)
 }
 
 // InRemedy adds the store options to the commands that a store's remedy names. A store cannot add
@@ -152,7 +178,7 @@ func (a Adviser) InRemedy(remedy string) string {
 func (a Adviser) Resume(key string) string { return a.line("resume", key) }
 
 func (a Adviser) line(subcommand, key string, options ...string) string {
-	words := slices.Concat([]string{"lockrun", subcommand}, a.stores)
+	words := slices.Concat([]string{"lockrun", subcommand}, a.options())
 	if strings.HasPrefix(key, "-") {
 		return shellLine(slices.Concat(words, options, []string{"--", key}))
 	}
@@ -183,13 +209,16 @@ func Then(intro, line string) string {
 // WhereOutputIs suggests where to find the output of a run whose record has none.
 func WhereOutputIs(r *backends.Record) string {
 	_, file, silent := reason.CutNoOutput(r.Reason)
+	// A script that uses acquire reports no tries, and a Go function has no exit code. Neither has
+	// --keep-output.
+	isCommand := r.Tries > 0 && r.ExitCode != nil
 
 	switch {
 	case file != "":
 		return fmt.Sprintf("the job's output was redirected to %s on %s", file, r.Holder)
 	case silent:
 		return "the job printed nothing or redirected its output; check for a log file on " + r.Holder
-	case r.Outcome.Kind() != backends.KindFailure:
+	case r.Outcome.Kind() != backends.KindFailure, !isCommand:
 		return "check for a log file on " + r.Holder
 	}
 	return fmt.Sprintf("check for a log file on %s, or capture future output with --keep-output 16KB", r.Holder)

@@ -47,6 +47,8 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 		cl.args = tail
 	case cl.subcommand != RunCommand:
 		cl.args = append(rest, tail...)
+	case strings.IndexAny(rest[0], typographicDashes) == 0:
+		return cl, dashError(rest[0])
 	case !named && cl.options["key"] != nil && reserved(subcommands.Find(rest[0])):
 		return cl, fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", rest[0])
 	case !named && cl.options["key"] == nil && subcommands.Find(rest[0]) != nil:
@@ -131,10 +133,21 @@ func (cl *commandLine) reword(err error) error {
 	if o := findOption(cl.subcommand, name); o != nil {
 		return fmt.Errorf("%s needs a value: %s %s", flag, flag, o.Arg)
 	}
+	if strings.ContainsAny(name, typographicDashes) {
+		return dashError(name)
+	}
 	if name == "lockfile" {
 		return fmt.Errorf("%s is an option of an unrelated tool that is also called lockrun; name the lock with --key KEY", flag)
 	}
 	return fmt.Errorf("unknown option %s; %s", flag, optionAdvice(cl.subcommand, flag))
+}
+
+// typographicDashes are what web pages and word processors substitute for hyphens.
+const typographicDashes = "\u2010\u2011\u2012\u2013\u2014\u2212"
+
+func dashError(word string) error {
+	name, _, _ := strings.Cut(word, "=") // the value may be a secret
+	return fmt.Errorf("%q has a typographic dash, as in text pasted from a web page; retype the option with ASCII hyphens", name)
 }
 
 // collector records each value of an option verbatim, whereas urfave/cli's own flag types split

@@ -122,7 +122,7 @@ func parseConfig(path, text string) *configFile {
 	if _, err := toml.Decode(text, &top); err != nil {
 		line, why := 1, err.Error()
 		if syntax := (toml.ParseError{}); errors.As(err, &syntax) {
-			line, why = syntax.Position.Line, withoutValue(strings.TrimSuffix(syntax.Message, "."))
+			line, why = syntax.Position.Line, explainSyntax(strings.TrimSuffix(syntax.Message, "."))
 		}
 		if hasPastedCharacters(text, line) {
 			why = "the line has a no-break space or curly quotes; replace them with ASCII spaces and quotes"
@@ -149,35 +149,20 @@ func isUTF16(text string) bool {
 	return strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff")
 }
 
-// withoutValue replaces parser messages that quote the value, since it may be an unquoted password.
-func withoutValue(why string) string {
-	for _, shows := range []string{"expected value", "nvalid integer", "nvalid float", "nvalid datetime", "out of range", "number"} {
-		if strings.Contains(why, shows) {
-			return "invalid value; put strings in quotes"
-		}
-	}
-
-	switch {
-	case strings.Contains(why, "item to end with a newline"):
-		return `unexpected text after the value; write one setting per line, with strings in quotes like ttl = "45m"`
-	case strings.Contains(why, "invalid UTF-8"):
-		return "the file is not in UTF-8; save it as UTF-8"
-	case strings.Contains(why, "invalid escape"):
-		return "invalid escape sequence in a double-quoted string; double the backslash, or use single quotes"
-	}
-	return why
-}
-
 // tables calls read for each [kind.NAME] table, and removes them from top.
 func (f *configFile) tables(top map[string]any, kind string, read func(string, map[string]any)) {
 	all, ok := top[kind].(map[string]any)
-	if top[kind] != nil && !ok {
+	if kind == "backends" && listOf(top[kind]) != nil {
+		f.reject(kind, "unknown option backends; did you mean backend?")
+	} else if top[kind] != nil && !ok {
 		f.reject(kind, "%s is not a table; write [%s.NAME]", kind, kind)
 	}
 	delete(top, kind)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if table, ok := all[name].(map[string]any); ok {
 			read(name, table)
+		} else if optionByKey(name) != nil || lists("url password_file", name) {
+			f.reject(kind+"."+name, "%s is under [%s], which needs a name; write [%[2]s.NAME]", name, kind)
 		} else {
 			f.reject(kind+"."+name, "%s.%s is not a table; write [%s.%s]", kind, name, kind, name)
 		}
@@ -189,13 +174,13 @@ func (f *configFile) read(prefix string, table map[string]any) layer {
 	found := layer{}
 	for _, key := range slices.Sorted(maps.Keys(table)) {
 		o := optionByKey(key)
-		_, isTable := table[key].(map[string]any)
+		inner, isTable := table[key].(map[string]any)
 		switch {
-		case o == nil && isTable && prefix != "": // TOML parses [jobs.a.b] as table b inside [jobs.a]
-			f.reject(prefix+key, "a job name that contains a dot must be quoted: [jobs.%q]", strings.TrimPrefix(prefix, "jobs.")+key)
+		case isTable && !lists("hook exit_code with_slot", key): // with_slot = { db = 3 } is a wrong type
+			f.reject(prefix+key, "%s", explainTable(prefix, key, inner))
 			continue
 		case o == nil, o.notInFile, prefix != "" && key == "key":
-			f.reject(prefix+key, "unknown option %s; %s", key, fileAdvice(key))
+			f.reject(prefix+key, "%s", explainKey(key))
 			continue
 		}
 		values, want := o.texts(table[key])
@@ -213,8 +198,13 @@ func (f *configFile) readBackend(name string, table map[string]any) {
 	b := namedBackend{from: f.at(where + ".url")}
 	for _, key := range slices.Sorted(maps.Keys(table)) {
 		text, _ := table[key].(string)
-		switch {
-		case optionByKey(key) != nil:
+		inner, isTable := table[key].(map[string]any)
+		switch o := optionByKey(key); {
+		case isTable && o == nil:
+			f.reject(where+"."+key, "%s", explainTable(where+".", key, inner))
+		case key == "timeout": // at the top level, timeout would stop every job after this time
+			f.reject(where+"."+key, "timeout is not a valid option in [%s]; to limit each store request, set backend_timeout above the first [table] header", where)
+		case o != nil && !o.notInFile:
 			f.reject(where+"."+key, "%s is not a valid option in [%s]; move the line above the first [table] header", key, where)
 		case key != "url" && key != "password_file":
 			f.reject(where+"."+key, "unknown option %s in [%s]; the valid options are url and password_file", key, where)
@@ -242,7 +232,7 @@ func (o *Option) texts(v any) (all []string, want string) {
 	}
 	switch o.at(&Config{}).(type) {
 	case *bool:
-		return one[bool](v), "true or false"
+		return one[bool](v), "true or false, without quotes"
 	case *int, *int64, *days:
 		return one[int64](v), "a whole number, without quotes"
 	case *Size:
@@ -251,6 +241,7 @@ func (o *Option) texts(v any) (all []string, want string) {
 		if number := append(one[int64](v), one[float64](v)...); number != nil {
 			return nil, fmt.Sprintf(`a string in quotes with a unit, like "%ss"`, number[0])
 		}
+		return one[string](v), `a string in quotes with a unit, like "30s"`
 	case *[]string:
 		return listOf(v), `a string in quotes, or a list like ["a", "b"]`
 	case *map[string]int:

@@ -32,19 +32,19 @@ a = 1
 `
 	problems := parseConfig("f.toml", text).problems
 	wanted := []string{
-		"f.toml:2: unknown option ttk; for the list of options, see lockrun help run",
+		"f.toml:2: unknown option ttk; did you mean ttl?",
 		"f.toml:3: wait must be a string in quotes",
 		"f.toml:4: exit_code must be a table like { skipped = 0 }",
-		"f.toml:5: key must be a string",
+		"f.toml:5: unknown table [key]",
 		"f.toml:6: jobs.flat is not a table; write [jobs.flat]",
 		"f.toml:9: unknown option tttl; did you mean ttl?",
-		"f.toml:10: unknown option key",
+		"f.toml:10: key cannot be set in a job's table",
 		`f.toml:11: a job name that contains a dot must be quoted: [jobs."x.y"]`,
 		"f.toml:14: unknown option uri in [backends.one]; the valid options are url and password_file",
 		"f.toml:13: [backends.one] has no url",
 		"f.toml:16: url must be a non-empty string",
 		"f.toml:17: password_file must be a non-empty string",
-		"f.toml:18: unknown option other",
+		"f.toml:18: unknown table [other]",
 	}
 	for _, want := range wanted {
 		if !slices.ContainsFunc(problems, func(p Problem) bool { return p.Exit == exitConfig && strings.HasPrefix(p.Text, want) }) {
@@ -68,7 +68,7 @@ func TestConfigFileSyntax(t *testing.T) {
 		"slots = '2'":                   "f.toml:1: slots must be a whole number",
 		"quiet = 1":                     "f.toml:1: quiet must be true or false",
 		"hook = 1":                      "f.toml:1: hook must be a table like { failed =",
-		"token = 1":                     "f.toml:1: unknown option token",
+		"token = 1":                     "f.toml:1: token cannot be set in a config file",
 		"backend = []":                  "f.toml:1: backend must be a string in quotes, or a list",
 		"backend = [1]":                 "f.toml:1: backend must be a string in quotes, or a list",
 		"record = ['a']":                "f.toml:1: record must be a string in quotes",
@@ -89,7 +89,7 @@ func TestConfigFileSyntax(t *testing.T) {
 
 // The parser's own message would show an unquoted password.
 func TestConfigFileSyntaxHidesValues(t *testing.T) {
-	for _, secret := range []string{"correcthorse", "0815", "12__34", "0.5.6", "1979-99-99", "99999999999999999999", "1e5x", "+0x12", "-hunter"} {
+	for _, secret := range []string{"xylophone", "0815", "12__34", "0.5.6", "1979-99-99", "99999999999999999999", "1e5x", "+0x12", "-hunter"} {
 		problems := parseConfig("f.toml", "[backends.a]\nurl = 'redis://h'\npassword = "+secret).problems
 		if len(problems) == 0 || strings.Contains(problems[0].Text, secret[1:3]) {
 			t.Errorf("%s: %v", secret, problems)

@@ -46,6 +46,7 @@ type resolver struct {
 	cfg       *Config
 	codes     []ExitCode
 
+	userConfig  string // path of the user's own config file, which need not exist, or ""
 	ignoredFile string // an existing config file in another user's home directory, or ""
 }
 
@@ -84,8 +85,8 @@ func (s *resolver) readFiles() {
 	if path := s.rawValue("config"); path != "" {
 		s.files = append(s.files, readConfig(path, true))
 	}
-	if path := s.userFile(); path != "" {
-		s.files = append(s.files, readConfig(path, false))
+	if s.userConfig = s.userFile(); s.userConfig != "" {
+		s.files = append(s.files, readConfig(s.userConfig, false))
 	}
 	s.files = append(s.files, readConfig(SystemFile, false))
 	for _, f := range s.files {

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -131,7 +133,7 @@ func (s *resolver) store(option, raw string) Store {
 	}
 
 	if isURL(raw) {
-		if safe := backends.WithoutSecrets(raw); safe != "" && safe != raw && set.level == fromFlag && s.subcommand.RunOptions != WrapsRuns {
+		if showsPassword(raw) && set.level == fromFlag && s.subcommand.RunOptions != WrapsRuns {
 			s.cfg.Warnings = append(s.cfg.Warnings, "any user on this host can run ps to read the password in --"+option+"; use a password_file")
 		}
 		return Store{URL: raw, From: set.from}
@@ -160,7 +162,7 @@ func (s *resolver) store(option, raw string) Store {
 		return Store{URL: raw}
 	}
 
-	known := "no config file defines any backend"
+	known := "no config file defines any backend, so add that section to " + strings.TrimPrefix(s.userConfig+" or "+SystemFile, " or ")
 	if len(names) > 0 {
 		known = "choose from " + strings.Join(slices.Sorted(maps.Keys(names)), ", ")
 	}
@@ -173,6 +175,22 @@ func (s *resolver) store(option, raw string) Store {
 	}
 	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME] section in a config file; %s", set.from, shown, known)
 	return Store{URL: raw}
+}
+
+// showsPassword reports whether a URL contains a secret. [backends.WithoutSecrets] also hides a
+// lone user name if the scheme is misspelt, but only Redis and NATS take that word as a secret.
+func showsPassword(raw string) bool {
+	u, err := backends.ParseURL(raw)
+	if err != nil {
+		return false
+	}
+
+	safe := backends.WithoutSecrets(raw)
+	if family, _, _ := strings.Cut(u.Scheme, "+"); !u.HasPassword && !lists("redis rediss nats tls", family) {
+		_, raw, _ = strings.Cut(raw, "?")
+		_, safe, _ = strings.Cut(safe, "?")
+	}
+	return safe != raw
 }
 
 // ResolveStoreNames fills in StoreNames from all [backends.NAME] tables.
@@ -203,6 +221,8 @@ func (s *resolver) readPassword(b namedBackend) string {
 	text := backends.TrimPassword(string(data))
 
 	switch {
+	case errors.Is(err, os.ErrNotExist) && strings.ContainsAny(b.passwordFile, "~$"):
+		s.reject(exitConfig, "%s: cannot read the password_file %s: %v; write the full path, because ~ and variables are not expanded", b.from, b.passwordFile, ui.Cause(err))
 	case err != nil:
 		s.reject(exitConfig, "%s: cannot read the password_file %s: %v%s", b.from, b.passwordFile, ui.Cause(err), readHint(err))
 	case text == "":

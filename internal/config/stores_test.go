@@ -27,6 +27,23 @@ func TestSameStore(t *testing.T) {
 	}
 }
 
+func TestPasswordWarningNeedsAPassword(t *testing.T) {
+	for url, want := range map[string]bool{
+		"postgress://lockrun@db/jobs":         false,
+		"postgres://lockrun@db/jobs":          false,
+		"postgress://lockrun:hunter2@db/jobs": true,
+		"postgres://db/jobs?password=hunter2": true,
+		"redis://hunter2@cache":               true,
+		"rediss+cluster://hunter2@cache":      true,
+		"nats://hunter2@bus":                  true,
+		"tls://hunter2@bus":                   true,
+	} {
+		if got := good(t, "status -b "+url).Warnings; (len(got) > 0) != want {
+			t.Errorf("%s: got the warnings %q", url, got)
+		}
+	}
+}
+
 func TestStoresByFlagVariableAndFile(t *testing.T) {
 	conf := "LOCKRUN_CONFIG=" + file(t, "c.toml", "backend = ['one', 'sqlite:///b']\nrecord = 'two'\non_unavailable = 'fallback'\nfallback = 'three'\n"+
 		"[backends.one]\nurl = 'sqlite:///1'\n[backends.two]\nurl = 'sqlite:///2'\n[backends.three]\nurl = 'sqlite:///3'\n[jobs.k]\nbackend = 'one'\n")

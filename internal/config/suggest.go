@@ -79,7 +79,24 @@ func closestName(word string, names []string) string {
 	if near := ui.Nearest(word[len(dashes):], bare); near != "" {
 		return dashes + near
 	}
+
+	// ui.Nearest allows no wrong letter in a name as short as --ttl. A subcommand gets no such
+	// suggestion, because the word may be a program.
+	for _, name := range names {
+		if dashes == "--" && len(word) == len("--ttl") && differsInOneByte(word, name) {
+			return name
+		}
+	}
 	return ""
+}
+
+func differsInOneByte(a, b string) bool {
+	for i := range min(len(a), len(b)) {
+		if a[i] != b[i] {
+			return a[i+1:] == b[i+1:]
+		}
+	}
+	return false
 }
 
 // isTransposition reports whether swapping two adjacent bytes of a gives b.
@@ -178,19 +195,4 @@ func translationOf(flag string) *Translation {
 		}
 	}
 	return nil
-}
-
-// fileAdvice returns the advice for an unknown key in a config file.
-func fileAdvice(key string) string {
-	var keys []string
-	for _, o := range Options {
-		if !o.flagOnly && !o.notInFile && o.key() != key {
-			keys = append(keys, "--"+o.key())
-		}
-	}
-
-	if near := closestName("--"+key, keys); near != "" && optionByKey(key) == nil {
-		return "did you mean " + near[len("--"):] + "?"
-	}
-	return "for the list of options, see lockrun help run (in a config file, use _ instead of -)"
 }

@@ -86,6 +86,14 @@ func (p *Postgres) create() {
 // Socket is the path of the server's Unix socket.
 func (p *Postgres) Socket() string { return filepath.Join(p.dir, fmt.Sprint(".s.PGSQL.", p.port)) }
 
+// Client returns the shell command that runs one of PostgreSQL's client programs against this
+// server, as postgres.
+func (p *Postgres) Client(program string) string {
+	p.t.Helper()
+	Need(p.t, program)
+	return fmt.Sprintf("env PATH=/usr/bin:/bin %s -h %s -p %d -U postgres", find(program), p.dir, p.port)
+}
+
 // URL returns the backend URL of this server, as postgres.
 func (p *Postgres) URL() string { return p.URLFor("postgres", "") }
 

@@ -52,6 +52,13 @@ func StartRedis(t TB, config RedisConfig) *Redis {
 	return r
 }
 
+// RestartWith is Restart with additional options, as on redis-server's command line.
+func (r *Redis) RestartWith(args ...string) {
+	r.t.Helper()
+	r.argv = append(r.argv, args...)
+	r.Restart()
+}
+
 func (r *Redis) socket() string { return filepath.Join(r.dir, "socket") }
 
 // URL returns the backend URL with the password. It does not work with TLS.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/layout0"
 )
 
@@ -20,7 +21,8 @@ const (
 	codeCorrupt, codeFull, codeCantOpen, codeProtocol, codeNotADB      = 11, 13, 14, 15, 26
 )
 
-const restore = "restore the database from a backup, or move it and its -wal and -shm files to another directory while no jobs are running"
+const restore = "follow " + manual.Restore + "; without a backup, follow " + manual.Replace +
+	", and in its step 2 move the file and its -wal and -shm files to another directory"
 
 const checkDisk = "check the kernel log for disk errors"
 
@@ -56,7 +58,7 @@ func (s *Store) explain(err error) error {
 		e.Remedy = checkDisk
 	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // for example, remounted after a disk error
 		e.Err, e.Permanent = backends.InWords("the file system of "+dir+" is read-only", err), false
-		e.Remedy = "remount the file system read-write, or use another file"
+		e.Remedy = "remount the file system read-write"
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
 		if strings.Contains(err.Error(), "no such table") {
 			if version, _ := oldVersion(s.c); version == unmigrated {
@@ -64,18 +66,19 @@ func (s *Store) explain(err error) error {
 			}
 			e.Err = whyNoTable(s.c)
 		}
-		e.Remedy = "use another file; if this file was lockrun's database, " + restore
+		e.Remedy = "use another file if this file was never lockrun's database; otherwise " + restore
 		if errors.Is(e.Err, backends.ErrVersion) {
 			e.Remedy = "upgrade lockrun"
 		}
 	case errors.Is(err, fs.ErrNotExist):
 		e.Err = backends.InWords("the directory "+dir+" does not exist", err)
-		e.Remedy = "create the directory, for example with: install -d -m 2770 -g GROUP " + dir
+		e.Remedy = "check the path and its mount; for a new store, create the directory, for example with: install -d -m 2770 -g GROUP " + dir
 	default:
 		if why := s.denied(); why != nil {
 			e.Err = why
 		}
-		e.Remedy = "make the file and its directory writable by the group that runs the jobs (chgrp GROUP on both, chmod 660 on the file, chmod 2770 on the directory), or use another file"
+		e.Remedy = "make the file, its -wal and -shm files and its directory writable by the group that runs the jobs " +
+			"(chgrp GROUP on all, chmod g+rw on the files, chmod g+rwxs on the directory)"
 	}
 	return e
 }

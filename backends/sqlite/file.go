@@ -131,11 +131,17 @@ func (s *Store) connect() error {
 		mode = "mode=ro"
 	}
 	s.c, err = open(s.path, mode)
-	_, none := os.Stat(s.file() + "-wal")
-	if s.immutable = err != nil && none != nil && s.readOnly; s.immutable {
+	if s.immutable = err != nil && code(err) != codeBusy && s.readOnly && !s.hasLog(); s.immutable {
 		s.c, err = open(s.path, "mode=ro&immutable=1")
 	}
 	return err
+}
+
+// hasLog reports whether the write-ahead log exists, as it does while a database in WAL mode is
+// open.
+func (s *Store) hasLog() bool {
+	_, err := os.Stat(s.file() + "-wal")
+	return err == nil
 }
 
 // file returns the database path with symbolic links resolved, because SQLite creates the -wal and
@@ -162,9 +168,14 @@ func (s *Store) file() string {
 // checkLocation returns an error if runs that use the file at path might not see each other's
 // locks.
 func checkLocation(path string) error {
-	if name := network(filepath.Dir(path)); name != "" {
+	dir := filepath.Dir(path)
+	for errors.Is(unix.Access(dir, unix.F_OK), fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir) // the first run may create the directory
+	}
+
+	if name := network(dir); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
-			Remedy: "point --backend sqlite:///PATH or XDG_STATE_HOME at a local disk, or use a database server", Permanent: true}
+			Remedy: "if only this host runs the jobs, point --backend sqlite:///PATH or XDG_STATE_HOME at a local disk; otherwise use a database server", Permanent: true}
 	}
 	if mountedAlone(path) {
 		return backends.Permanent("the database file is mounted without its directory, so SQLite's write-ahead log is not shared with other containers",
@@ -183,7 +194,7 @@ func open(path, mode string) (*conn, error) {
 
 func (s *Store) disconnect() {
 	if s.c != nil {
-		if !s.readOnly {
+		if !s.readOnly && s.hasLog() { // without WAL, the read lock would block all writers
 			holdReadLock(s.path)
 		}
 		_ = s.c.Close()

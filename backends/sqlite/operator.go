@@ -30,7 +30,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	write := s.explain(s.tryWrite(ctx))
 	_, schemaErr := s.value(ctx, `SELECT name, version, data FROM `+table+` LIMIT 0`)
 
-	return []backends.Check{
+	return append([]backends.Check{
 		backends.Checked(s, "write", "this user has permission to run jobs", write),
 		backends.Checked(s, "space", "there is enough free disk space", s.explain(s.checkSpace())),
 		backends.Checked(s, "integrity", "the database is intact", s.checkIntegrity(ctx)),
@@ -40,7 +40,45 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		backends.Checked(s, "schema", "table "+table, schemaErr),
 		s.checkJournal(ctx),
 		s.checkDeadHolders(),
+	}, append(s.checkIndex(ctx), s.checkPrivacy(ctx)...)...)
+}
+
+// checkIndex fails if the table can hold two rows with the same name. The schema check reports
+// other problems with the table.
+func (s *Store) checkIndex(ctx context.Context) []backends.Check {
+	unindexed, _ := s.value(ctx, `SELECT name FROM sqlite_master WHERE type='table' AND name='`+table+`' AND NOT EXISTS
+		(SELECT 1 FROM pragma_index_list('`+table+`') i WHERE i."unique" AND NOT i.partial
+			AND (SELECT group_concat(c.name) FROM pragma_index_info(i.name) c)='name')`)
+	if unindexed == "" {
+		return nil
 	}
+
+	return []backends.Check{{Backend: s.Name(), Check: "index", Cause: "the name column has no unique index, so two runs can acquire the same lock",
+		Remedy: "run CREATE UNIQUE INDEX " + table + "_name ON " + table + " (name), and if that finds duplicates, " + restore}}
+}
+
+// checkPrivacy gives advice if all users can read the stored output or snapshots of a job.
+func (s *Store) checkPrivacy(ctx context.Context) []backends.Check {
+	file, err := filepath.EvalSymlinks(s.path)
+	public := err == nil && othersMay(file, unix.R_OK)
+	for dir := file; public && dir != "/"; {
+		dir = filepath.Dir(dir)
+		public = othersMay(dir, unix.X_OK)
+	}
+
+	output, _ := s.value(ctx, `SELECT name FROM `+table+` WHERE name GLOB 'o/*' OR name GLOB 'l/*' LIMIT 1`)
+	if !public || output == "" {
+		return nil
+	}
+
+	return []backends.Check{{Backend: s.Name(), Check: "privacy", OK: true, Cause: "all users can read the file, which holds stored output",
+		Remedy: "first give users who need to read it, for example to run lockrun check, access through the file's group; " +
+			"then run chmod o-r on the file and its -wal and -shm files"}}
+}
+
+func othersMay(path string, permission fs.FileMode) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode()&permission != 0
 }
 
 // value returns the first column of a statement's first row, or "".
@@ -85,8 +123,8 @@ func (s *Store) checkPath() error {
 	return unix.Access(filepath.Dir(s.file()), unix.W_OK|unix.X_OK)
 }
 
-// checkJournal only warns about a journal mode other than WAL, because runs without a run id work
-// in any mode.
+// checkJournal only warns about a journal mode other than WAL, because runs work in any mode.
+// lockrun never changes the mode, which also applies to any other program's tables in the file.
 func (s *Store) checkJournal(ctx context.Context) backends.Check {
 	a, err := s.do(ctx, func(c *conn, a *opResult) (err error) {
 		if !s.immutable { // an immutable connection uses no journal
@@ -98,7 +136,7 @@ func (s *Store) checkJournal(ctx context.Context) backends.Check {
 	check := backends.Checked(s, "journal", "WAL", err)
 	if len(a.items) > 0 && a.items[0].Name != "wal" {
 		check.Cause = "the journal mode is " + a.items[0].Name
-		check.Remedy = "run PRAGMA journal_mode=WAL on the database while no job runs"
+		check.Remedy = "if no other program uses the database, run PRAGMA journal_mode=WAL on it while no job runs, so that readers do not block renewals"
 	}
 	return check
 }

@@ -18,7 +18,7 @@ import (
 
 // helper is the environment variable that makes the test binary act as one run of lockrun, with the
 // arguments PATH KEY MODE. In mode "hold" it keeps the lease until it is killed, and in mode
-// "inspect" it only reads.
+// "inspect" it only reads. Mode "read" also opens the store read-only.
 const helper = "LOCKRUN_SQLITE_TEST"
 
 func TestMain(m *testing.M) {
@@ -28,16 +28,16 @@ func TestMain(m *testing.M) {
 	syscall.Umask(0o077) // denies access to all other users
 	fmt.Println("ready")
 	_, _ = io.Copy(io.Discard, os.Stdin)
-	if os.Args[3] == "inspect" {
-		fmt.Println(inspect(os.Args[1]))
+	if mode := os.Args[3]; mode == "inspect" || mode == "read" {
+		fmt.Println(inspect(os.Args[1], mode == "read"))
 		return
 	}
 	fmt.Println(runOnce(os.Args[1], os.Args[2], os.Args[3] == "hold"))
 }
 
 // inspect returns the error of a read, and Doctor's finding about dead holders.
-func inspect(path string) string {
-	s := &Store{path: path, turn: make(chan struct{}, 1)}
+func inspect(path string, readOnly bool) string {
+	s := &Store{path: path, readOnly: readOnly, turn: make(chan struct{}, 1)}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 

@@ -3,7 +3,10 @@ package sqlite
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/lockrun/lockrun/backends"
 )
@@ -38,12 +41,17 @@ func (s *Store) Sync(ctx context.Context) error {
 }
 
 // syncLog flushes the write-ahead log. That covers every commit, because SQLite syncs the database
-// file itself before it discards a part of the log.
+// file itself before it discards a part of the log. If there is no log, SQLite has synced the
+// database file, and syncLog flushes the directory, because a commit is then the deletion of the
+// rollback journal.
 //
 // Do not open the database or the -shm file here: closing any descriptor of a file drops the
 // process's POSIX locks on that file. SQLite holds no locks on the log.
 func (s *Store) syncLog() error {
 	f, err := os.Open(s.file() + "-wal")
+	if errors.Is(err, fs.ErrNotExist) {
+		f, err = os.Open(filepath.Dir(s.file()))
+	}
 	if err == nil {
 		err = cmp.Or(f.Sync(), f.Close())
 	}

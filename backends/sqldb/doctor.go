@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // setting is a Doctor check that consists of one query. The first column of the result is the
@@ -65,17 +66,20 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		return append(found, backends.Check{Backend: s.name, Check: "schema", Cause: "not checked", Remedy: "fix the problem with the table first"})
 	}
 
-	found = append(found, s.checkSchema(ctx))
+	found = append(found, s.checkSchema(ctx), s.checkIndex(ctx))
 	found = append(found, s.checkWrites(ctx)...)
 	for _, one := range s.settings {
 		found = append(found, s.checkSetting(ctx, one))
 	}
-	if !s.isPostgres() {
+	if s.isPostgres() {
+		found = append(found, s.checkTLS(ctx)...)
+	} else {
 		found = append(found, s.checkMySQLReplicas(ctx))
 	}
 
 	if s.portHint != "" {
-		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "lockrun is not using the port set in PGPORT", Remedy: s.portHint})
+		found = append(found, backends.Check{Backend: s.name, Check: "port", OK: true, Cause: "lockrun is not using the port set in PGPORT",
+			Remedy: "specify the port 5432 in the URL to keep this store; to change the port, follow " + manual.Move})
 	}
 
 	return found
@@ -94,10 +98,39 @@ func (s *Store) checkSchema(ctx context.Context) backends.Check {
 	check := backends.Checked(s, "schema", used, nil)
 	if len(others) > 0 {
 		check.Cause += "; a lock table also exists in " + strings.Join(others, ", ") + ", so other database users might not see this user's locks"
-		check.Remedy = "specify the same schema in the URL on all hosts, with table=SCHEMA." + s.tableName
+		check.Remedy = "specify the same schema in the URL on all hosts, with table=SCHEMA." + s.tableName +
+			"; if jobs use both tables, follow " + manual.Move
 	}
 
 	return check
+}
+
+// mysqlIndex counts the unique indexes on exactly the name column. It returns no row for a view.
+const mysqlIndex = `SELECT CAST((SELECT COUNT(*) FROM (SELECT 1 FROM information_schema.statistics
+	WHERE table_schema = DATABASE() AND table_name = '{table}' AND non_unique = 0
+	GROUP BY index_name HAVING COUNT(*) = 1 AND MAX(column_name) = 'name') found) AS CHAR)` + mysqlTable + " AND table_type = 'BASE TABLE'"
+
+// checkIndex fails if the table can hold two rows with the same name.
+func (s *Store) checkIndex(ctx context.Context) backends.Check {
+	query := strings.ReplaceAll(mysqlIndex, "{table}", s.tableName)
+	if s.isPostgres() { // the planner rejects this no-op unless it finds the index
+		query = "INSERT INTO " + s.table + " (name) SELECT NULL WHERE 1 = 0" + s.ifAbsent + "; SELECT 1"
+	}
+
+	rows, err := s.send(ctx, query)
+	switch {
+	case codeOf(err) == noUniqueIndex, len(rows) > 0 && string(rows[0][0]) == "0":
+		return backends.Checked(s, "index", "", backends.Permanent("the name column has no unique index, so two runs can acquire the same lock", s.indexRemedy()))
+	case err != nil || len(rows) == 0:
+		return s.notChecked("index", err)
+	}
+
+	return backends.Checked(s, "index", "the name column has a unique index", nil)
+}
+
+func (s *Store) indexRemedy() string {
+	return "if a restore is in progress, wait for it; otherwise run ALTER TABLE " + s.table + " ADD UNIQUE (name), " +
+		"and if that finds duplicates, follow " + manual.Restore
 }
 
 // checkWrites first tests the user's privileges with statements that match no rows, so that it

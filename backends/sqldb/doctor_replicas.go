@@ -19,7 +19,7 @@ var postgresReplicas = setting{
 			(SELECT active_pid FROM pg_replication_slots WHERE slot_type = 'logical' AND active)) replicas,
 		current_setting('synchronous_standby_names') names,
 		LATERAL (SELECT names <> '' AND current_setting('synchronous_commit') NOT IN ('off', 'local') AS waits) commits`,
-	remedy: "set synchronous_standby_names, and synchronous_commit=on" + lagging,
+	remedy: "set synchronous_standby_names, and synchronous_commit=on, which makes all commits on the server wait for a replica" + lagging,
 }
 
 const (

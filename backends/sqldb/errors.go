@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // code identifies an error: a four-digit MySQL error number, a five-character PostgreSQL SQLSTATE,
@@ -34,6 +35,9 @@ const (
 	isReadOnly = "1290 1792 1836 25006"
 	wrongLogin = "1045 1698 28P01"
 )
+
+// noUniqueIndex is PostgreSQL's error for an ON CONFLICT clause that matches no index.
+const noUniqueIndex code = "42P10"
 
 var errReadOnly = &refusal{code: "25006", text: "the server is read-only"}
 
@@ -98,7 +102,7 @@ var remedies = []struct {
 	codes, remedy string
 	permanent     bool
 }{
-	{"1146 42P01", "run lockrun init", true},
+	{"1146 42P01", manual.Init, true},
 	{"1044 1142 1143 42501", "grant the user SELECT, INSERT, UPDATE and DELETE on the table; " +
 		"for lockrun init, also grant CREATE or run the SQL from lockrun init --print", true},
 	{wrongLogin, "check the user name and password; if the account requires TLS, add tls=true", true},
@@ -111,11 +115,11 @@ var remedies = []struct {
 	{"3F000", "create the schema, or correct its name in the URL", true},
 	{"1049 3D000", "create the database, or correct its name in the URL", true},
 	{"1820 1862 3118 3955 4150 4151", "unlock the account, or change its password", true},
-	{isReadOnly, "point the URL at the primary server, or turn off read-only mode", false},
+	{isReadOnly, "point the URL at the primary server, or turn off read-only mode only if this server is the primary", false},
 	{"1047 08S01", "restart or reconnect the database cluster nodes that are down", false},
 	{"1040 1203 1226 53300", "allow more connections on the server", false},
 	{"1021 1030 1114 53100", "free some space on the server's disk", false},
-	{"1205 1213 55P03", "end the transaction that locks the table", false},
+	{"1205 1213 55P03", "wait for the dump or end the transaction that locks the table", false},
 	{"57P03", "wait until the server has started", false},
 }
 
@@ -148,7 +152,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or choose another store", true
 	} else if r.code.in(notOurs) {
 		e.Err = backends.InWords("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)
-		e.Remedy, e.Permanent = "lockrun left the existing table unchanged; choose another name with ?table=NAME and run lockrun init", true
+		e.Remedy, e.Permanent = "lockrun left the existing table unchanged; choose another name with ?table=NAME on all hosts, and run lockrun init", true
 	}
 	return e
 }

@@ -85,6 +85,7 @@ func (d *database) faults(t *testing.T) {
 	t.Run("read-only", d.testReadOnly)
 	t.Run("rotation", d.testRotation)
 	t.Run("doctor", d.testDoctor)
+	t.Run("index", d.testDoctorChecksTheIndex)
 	t.Run("frozen", d.testFrozen)
 }
 

@@ -26,7 +26,7 @@ var postgresDialect = dialect{
 	clock:      "(extract(epoch FROM clock_timestamp()) * 1000000)::bigint",
 	columns:    "encode(name, 'hex'), encode(version, 'hex')",
 	data:       "encode(%s, 'hex')",
-	ifAbsent:   " ON CONFLICT DO NOTHING",
+	ifAbsent:   " ON CONFLICT (name) DO NOTHING",
 	notify:     " RETURNING CASE WHEN NOT pg_try_advisory_xact_lock(" + lockID + ") THEN pg_notify('lockrun' || " + lockID + ", {notice}) END",
 	schema:     "(\n  name bytea PRIMARY KEY,\n  version bytea NOT NULL,\n  data bytea NOT NULL\n) WITH (fillfactor = 50)", // leave room for in-place updates
 	settings:   postgresSettings,

@@ -21,6 +21,12 @@ const (
 		"WHERE coalesce((SELECT version FROM {table} WHERE name = $6), '') = $5"
 )
 
+// insertWithoutIndex replaces insert on a PostgreSQL table that lacks a unique index on name. It
+// writes nothing to an empty table, because pg_restore adds the index last: a new row could repeat
+// a finished run, and its duplicate in the backup would prevent the creation of the index.
+const insertWithoutIndex = "INSERT INTO {table} (name, version, data) SELECT $1, $2, $3 " +
+	"WHERE EXISTS (SELECT 1 FROM {table}) AND NOT EXISTS (SELECT 1 FROM {table} WHERE name = $1) ON CONFLICT DO NOTHING"
+
 // noticeLimit is the payload length at which PostgreSQL rejects a notification. If a document does
 // not fit, watchers read it from the table instead.
 const noticeLimit = 8000
@@ -52,13 +58,14 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 // write executes text, a conditional write of one document, and returns ErrConflict if the write
 // did not take effect. extra holds the values of the parameters from $4 on.
 func (s *Store) write(ctx context.Context, text string, is backends.Item, extra ...string) (backends.Item, time.Time, error) {
+	notify := s.notifying("encode($4, 'escape')")
 	write := statement{
-		text:   text + s.notifying("encode($4, 'escape')"),
+		text:   text + notify,
 		values: append([]string{is.Name, is.Version, string(is.Data)}, extra...),
 	}
 	urgent := backends.IsRenewal(ctx) // a renewal must not spend time preparing a statement
 
-	rows, err := s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) {
+	send := func(ctx context.Context, c conn) ([][][]byte, error) {
 		if p, ok := c.(*postgresConn); ok && !urgent {
 			clock, err := p.writePrepared(ctx, s.table, write)
 			if err != nil || clock != nil {
@@ -67,6 +74,22 @@ func (s *Store) write(ctx context.Context, text string, is backends.Item, extra 
 		}
 
 		return c.query(ctx, s.withReadBack(write))
+	}
+
+	rows, err := s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) {
+		rows, err := send(ctx, c)
+		if codeOf(err) != noUniqueIndex {
+			return rows, err
+		}
+		if text != insert+s.ifAbsent { // CreateIf's caller falls back to Swap after a conflict
+			return c.query(ctx, "SELECT "+s.clock)
+		}
+
+		rows, err = c.query(ctx, s.withReadBack(statement{insertWithoutIndex + notify, write.values}))
+		if err == nil && len(rows) == 1 { // only the server's time, and no document
+			err = backends.Permanent("the table "+s.shownTable()+" is empty and has no unique index on its name column", s.indexRemedy())
+		}
+		return rows, err
 	})
 
 	found, now, err := parseDocuments(rows, s.fail(ctx, err))

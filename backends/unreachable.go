@@ -100,7 +100,8 @@ func whyTLSFailed(err error) (why, remedy string) {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return invalid.Error(), "check this host's clock, or renew the server's certificate"
 	case certificate != nil:
-		return certificate.Err.Error(), "use a host name that is in the certificate, or verify only its issuer with tls=verify-ca&ca=FILE"
+		return certificate.Err.Error(), "use a host name that is in the certificate, or specify that name with server_name=NAME; " +
+			"to verify only the issuer, use tls=verify-ca&ca=FILE"
 	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "the server does not speak TLS", "disable TLS in the URL, or correct the port"
 	case refusesTLS(err):

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // Scope implements [backends.Scoped].
@@ -76,6 +77,7 @@ func (c *checker) run(ctx context.Context) []backends.Check {
 		c.checkRole()
 		c.checkMemory()
 		c.checkPersistence()
+		c.checkDatabase()
 		c.checkReplicas()
 	}
 
@@ -180,7 +182,7 @@ func (c *checker) checkScheme(ctx context.Context) {
 	for _, answer := range answers {
 		if names, _ := answer.([]any); len(names) > 0 {
 			c.add("scheme", true, false, "the server also has locks created with the URL scheme "+c.store.otherScheme()+", which is incompatible with this URL's scheme",
-				"use the same URL scheme on all hosts")
+				"use the same URL scheme on all hosts; if some must change it, follow "+manual.Replace+", because past runs are not carried over")
 			return
 		}
 	}
@@ -244,7 +246,8 @@ func (c *checker) checkMemory() {
 		policy := c.info["maxmemory_policy"]
 		keeps := c.info["maxmemory"] == "0" || !strings.HasPrefix(policy, "allkeys-")
 		c.add("eviction", keeps, keeps, "maxmemory-policy is "+policy,
-			"set maxmemory-policy noeviction; otherwise a full server can evict the leases of running jobs")
+			"set maxmemory-policy noeviction, or a full server can evict the leases of running jobs; "+
+				"if the server is also a cache, which needs eviction, follow "+manual.Move+" instead")
 	}
 
 	limit := "maxmemory"
@@ -267,8 +270,28 @@ func (c *checker) checkPersistence() {
 	appendOnly, lastSave := c.info["aof_enabled"], c.info["rdb_last_bgsave_status"]
 	saved := lastSave != "err" && c.info["aof_last_write_status"] != "err"
 
-	c.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave,
-		"set appendonly yes so that leases and records of successful runs survive a restart; if a save failed, check the disk")
+	remedy := enableAppendOnly
+	if !saved {
+		remedy = "check the server's log and disk, and do not restart the server until it has saved its data"
+	}
+
+	c.add("persistence", saved, saved && appendOnly == "1", "appendonly is "+appendOnly+", and the status of the last save is "+lastSave, remedy)
+}
+
+// enableAppendOnly avoids a restart before the append-only file is complete, because a server that
+// starts with appendonly ignores its snapshot. A running snapshot postpones the file's creation.
+const enableAppendOnly = "to keep leases and records of successful runs across a restart, run CONFIG SET appendonly yes, " +
+	"wait until INFO shows aof_rewrite_in_progress:0, aof_rewrite_scheduled:0 and aof_last_bgrewrite_status:ok, " +
+	"and only then save the setting in the server's configuration file or command line; in any other order, a restart can erase all keys"
+
+// checkDatabase looks for another program's data. lockrun's keys never expire, and counting keys
+// instead would need more permissions and would include other teams' prefixes.
+func (c *checker) checkDatabase() {
+	db := strconv.Itoa(c.store.login.db)
+	if stats := c.info["db"+db]; strings.Contains(stats, ",expires=") && !strings.Contains(stats+",", ",expires=0,") {
+		c.add("database", true, false, "database "+db+" has expiring keys, so another program uses it and may erase all locks and records with FLUSHDB",
+			"give lockrun its own database number or server by following "+manual.Move+", because changing only the URL repeats finished runs")
+	}
 }
 
 func (c *checker) checkReplicas() {

@@ -8,6 +8,7 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
@@ -32,7 +33,7 @@ var advice = []struct {
 	{"not allowed in cluster mode", "use redis+cluster:// without a database number, since this is a cluster", true},
 	{slotIsMoving, "wait until the slot migration has finished, or complete it with redis-cli --cluster fix", false},
 	{"DB index", "correct the database number in the URL", true},
-	{"WRONGTYPE", "another program uses this Redis key: choose another lock key, or another prefix in the URL", true},
+	{"WRONGTYPE", "another program uses this Redis key: choose another lock key on all hosts, or change the prefix by following " + manual.Move, true},
 	{"MOVED", "use redis+cluster://, because the server is a cluster node", true},
 	{"unknown command", "check host and port, and that the server is Redis 6.2 or later", true},
 	{"READONLY", "this server is a replica: point the URL at the master, or use redis+sentinel://", false},

@@ -38,6 +38,7 @@ type Store struct {
 	seeds        []string  // the URL's addresses: a server, Sentinels or cluster nodes
 	watches      poll.Watches
 	noRanges     atomic.Bool // the server has rejected GETRANGE
+	noScriptTime atomic.Bool // the server has rejected TIME in a script
 
 	mu      sync.Mutex
 	masters map[string]master // by tag

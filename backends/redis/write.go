@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
@@ -20,9 +21,14 @@ import (
 //
 // The script is sent in full, because EVALSHA would save the server only 2% and would need a
 // fallback after a restart.
-const swap = `local version, name, value, twin, notice, other = unpack(ARGV)
+const swap = "local time = redis.call('TIME')\n" + swapBody
+
+// swapWithoutTime is swap for servers that forbid TIME in scripts.
+const swapWithoutTime = "local time = 0\n" + swapBody
+
+const swapBody = `local version, name, value, twin, notice, other = unpack(ARGV)
 local function differs(is, version) return (is and string.match(is, '^[^\n]*') or '') ~= version or is == '' end
-local time, is = redis.call('TIME'), redis.call('GET', KEYS[1])
+local is = redis.call('GET', KEYS[1])
 if differs(is, version) or other and differs(redis.call('GET', KEYS[3]), other) then
   redis.call('PERSIST', KEYS[1])
   return {time, is}
@@ -110,7 +116,8 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 	got, err := s.sendSwap(ctx, name, version, keys, args)
 	if refused(err, "TWIN exists") {
 		err = backends.Permanent("this key has already been used on this server with the incompatible URL scheme "+s.otherScheme(),
-			"use the same URL scheme on all hosts; if all hosts have already switched to this URL, delete the Redis key "+s.twin(name))
+			"use the same URL scheme on all hosts; if all hosts must keep this URL, follow "+manual.Replace+
+				", and in its step 2 delete the Redis key "+s.twin(name))
 	}
 	if err != nil {
 		return backends.Item{}, time.Time{}, err
@@ -157,12 +164,23 @@ func (s *Store) confirmed(answer any) error {
 func (s *Store) sendSwap(ctx context.Context, name, version string, keys, args []any) ([]any, error) {
 	tag := s.tag(name)
 	eval := func(keys ...any) ([]any, error) {
-		commands := [][]any{slices.Concat([]any{"EVAL", swap, len(keys)}, keys, args)}
-		if s.replicas > 0 && isKeyDocument(name) {
-			commands = append(commands, s.waitCommand())
+		script := func(text string) [][]any {
+			commands := [][]any{slices.Concat([]any{"EVAL", text, len(keys)}, keys, args)}
+			if s.replicas > 0 && isKeyDocument(name) {
+				commands = append(commands, s.waitCommand())
+			}
+			return commands
 		}
 
-		return s.do(ctx, tag, commands...)
+		if !s.noScriptTime.Load() {
+			got, err := s.do(ctx, tag, script(swap)...)
+			if !refused(err, "not allowed from script") {
+				return got, err
+			}
+			s.noScriptTime.Store(true)
+		}
+
+		return s.doWithTime(ctx, name, script(swapWithoutTime))
 	}
 
 	got, err := eval(keys...)
@@ -178,6 +196,21 @@ func (s *Store) sendSwap(ctx context.Context, name, version string, keys, args [
 	}
 
 	return eval(keys[0])
+}
+
+// doWithTime sends TIME and then commands, which begin with swapWithoutTime, in one round trip. It
+// returns the replies that swap would have given. PERSIST comes first for the same reason as in
+// Load.
+func (s *Store) doWithTime(ctx context.Context, name string, commands [][]any) ([]any, error) {
+	got, err := s.do(ctx, s.tag(name), append([][]any{{"PERSIST", s.at(name)}, {"TIME"}}, commands...)...)
+	if err != nil {
+		return nil, err
+	}
+
+	if answer, _ := got[2].([]any); len(answer) > 0 {
+		answer[0] = got[1]
+	}
+	return got[2:], nil
 }
 
 // Delete implements [backends.Store].

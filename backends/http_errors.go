@@ -98,7 +98,7 @@ func (c *HTTP) Fail(a *Answer) error {
 	case strings.Contains(text, "HTTP request to an HTTPS server"):
 		e.Remedy = "use TLS, or correct the port"
 	case a.refusesWrites() && !a.busy(): // Help would misread the status as a missing permission
-		e.Remedy = "raise the quota, or remove the policy or resource lock that blocks the write"
+		e.Remedy = "raise the quota, or exempt lockrun's data from the policy or resource lock that blocks the write"
 	case c.Help != nil:
 		e.Remedy = c.Help(a.Status, code)
 	}

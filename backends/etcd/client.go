@@ -142,7 +142,7 @@ func (s *Store) help(status int, _ string) string {
 	case http.StatusNotFound:
 		return "lockrun needs etcd 3.4 or later with the JSON gateway enabled; if etcd uses a config file, set enable-grpc-gateway: true there"
 	case http.StatusTooManyRequests:
-		return "if the etcd database is full, compact and defragment it, then run etcdctl alarm disarm"
+		return "if the etcd database is full, compact and defragment it, which discards all clients' old revisions, then run etcdctl alarm disarm"
 	}
 	return "check that a majority of the servers are running and can reach each other"
 }

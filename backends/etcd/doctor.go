@@ -57,7 +57,8 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	cause := fmt.Sprintf("the database uses %.0f%% of its quota of %.0f MiB", 100*size/quota, quota/(1<<20))
 	check := backends.Checked(s, "size", cause, nil)
 	if size >= 0.8*quota {
-		check.Remedy = "compact and defragment the database, or raise --quota-backend-bytes; etcd rejects all writes when it is full"
+		check.Remedy = "raise --quota-backend-bytes, or compact the database, which discards the old revisions of all clients' keys, " +
+			"and defragment one member at a time; etcd rejects all writes when it is full"
 	}
 
 	return check
@@ -80,6 +81,6 @@ func (s *Store) checkCompaction(ctx context.Context) backends.Check {
 		return backends.Checked(s, "compaction", "old revisions are compacted", nil)
 	}
 	c := backends.Checked(s, "compaction", "the database has never been compacted, and each heartbeat adds a revision", err)
-	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h; otherwise the database will fill up")
+	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h, or longer if other clients read old revisions; otherwise the database will fill up")
 	return c
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
@@ -33,6 +34,10 @@ const (
 
 const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
 
+// ifDedicated qualifies a change of the topic's settings, which could make Kafka delete another
+// program's records.
+const ifDedicated = "if only lockrun uses the topic, "
+
 // advice maps each error code to its cause and remedy. permanent marks an error that must be
 // corrected, as opposed to an outage.
 var advice = map[code]struct {
@@ -40,7 +45,7 @@ var advice = map[code]struct {
 	permanent     bool
 }{
 	outOfRange:    {"the topic has lost records", "", false},
-	noTopic:       {"the topic does not exist", "run lockrun init", true},
+	noTopic:       {"the topic does not exist", manual.Init, true},
 	noLeader:      {"the partition has no leader", "start the brokers that are down", false},
 	6:             {"the broker is no longer the partition's leader", "", false},
 	7:             {"the replicas did not respond in time", "", false},
@@ -59,11 +64,12 @@ var advice = map[code]struct {
 	56:          {"the broker cannot use its disk", "", false},
 	badLogin:    {"authentication failed", "check the user name, password and sasl=", true},
 	badCodec:    {"the broker rejected the compression type", "set compression.type=producer on the topic", false},
-	badRecord:   {"the broker rejected the record", "set cleanup.policy=delete on the topic, and disable schema validation", false},
+	badRecord:   {"the broker rejected the record", ifDedicated + "set cleanup.policy=delete, and disable schema validation", false},
 	errNotKafka: {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:    {"the response is incomplete", "", false},
-	errOwnTimes: {"the topic uses the producers' timestamps instead of the broker's", "set message.timestamp.type=LogAppendTime on the topic", true},
-	errForeign:  {"the topic was compacted, or is full of records that lockrun did not write", "switch to another topic, and use it only for lockrun", true},
+	errOwnTimes: {"the topic uses the producers' timestamps instead of the broker's", ifDedicated + "set message.timestamp.type=LogAppendTime", true},
+	errForeign: {"the topic was compacted, or is full of records that lockrun did not write",
+		"switch to another topic that only lockrun uses, by following " + manual.Replace, true},
 	errImpostor: {"the server could not prove its identity during SCRAM authentication, so it may be an impostor", "check host and port", true},
 }
 

@@ -42,8 +42,13 @@ func (s *Store) Retention() (age time.Duration, bySize bool) {
 	return 0, false
 }
 
-// RetentionRemedy returns instructions for making the topic keep records for at least age.
+// RetentionRemedy returns instructions for making the topic keep records for at least age. It
+// never shortens the retention, because other hosts may have a higher done_days.
 func (s *Store) RetentionRemedy(age time.Duration) string {
+	if r := s.retention.Load(); r != nil && (r.age == 0 || r.age >= age+day) {
+		return s.alter("retention.bytes=-1")
+	}
+
 	return s.alter(fmt.Sprintf("retention.ms=%d", (age+day).Milliseconds()), "retention.bytes=-1")
 }
 

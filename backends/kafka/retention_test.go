@@ -50,6 +50,10 @@ func testRetention(t *testing.T, k *testserver.Kafka) {
 		}
 	}
 
+	if remedy := sized.RetentionRemedy(time.Hour); strings.Contains(remedy, "retention.ms") {
+		t.Errorf("the remedy for a size limit shortens the retention: %s", remedy)
+	}
+
 	err := lease.New(hour, backends.Options{}).Pause(t.Context(), "k", backends.Pause{By: "ann"})
 	backendtest.Fails(t, err, backendtest.Permanent, "a pause without --for")
 	backendtest.Findings(t, week, "\nfailed retention.ms: .*604800000")

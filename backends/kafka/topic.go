@@ -53,7 +53,7 @@ func (l *link) checkSettings(settings [][2]string) error {
 	if wrong == nil {
 		return nil
 	}
-	return backends.Permanent("the topic has "+strings.Join(wrong, " and "), l.alter(right...))
+	return backends.Permanent("the topic has "+strings.Join(wrong, " and "), ifDedicated+l.alter(right...))
 }
 
 // alter returns a remedy with the command that applies the given settings.

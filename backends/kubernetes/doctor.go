@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 const (
@@ -115,7 +116,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	n := len(first.Items) + first.Metadata.RemainingItemCount
 	check := s.passed("size", fmt.Sprintf("Leases in the namespace: %d", n), "")
 	if n >= manyLeases {
-		check.Remedy = "run lockrun prune, or use another store; each Lease uses space in the cluster's etcd"
+		check.Remedy = "run lockrun prune, or follow " + manual.Move + "; each Lease uses space in the cluster's etcd"
 	}
 
 	return check

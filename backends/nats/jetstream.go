@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // JetStream error codes.
@@ -31,7 +32,7 @@ const (
 	codeWriteInFlight = 10164
 )
 
-var errNoBucket = backends.Permanent("the bucket does not exist", "run lockrun init")
+var errNoBucket = backends.Permanent("the bucket does not exist", manual.Init)
 
 // refusal is a JetStream error that every server would return, such as an exceeded limit.
 type refusal struct{ error }
@@ -127,9 +128,10 @@ func (l link) info() (reply, error) {
 	case r.TS.IsZero():
 		err = backends.Permanent("the server does not report its time", "use NATS 2.10 or later")
 	case r.Config.MaxAge > 0:
-		err = backends.Permanent(fmt.Sprintf("the bucket drops entries older than %v", r.Config.MaxAge), "use a bucket without a TTL")
+		err = backends.Permanent(fmt.Sprintf("the bucket drops entries older than %v", r.Config.MaxAge),
+			"remove the TTL if only lockrun uses the bucket; otherwise use a bucket without a TTL, by following "+manual.Replace)
 	case r.Config.Retention == nats.InterestPolicy:
-		err = backends.Permanent("the stream's retention policy drops entries that have no consumer", "choose a new bucket name in the URL, and run lockrun init")
+		err = backends.Permanent("the stream's retention policy drops entries that have no consumer", "choose a new bucket name, by following "+manual.Replace)
 	}
 
 	return r, err

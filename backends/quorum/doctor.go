@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // Scope implements [backends.Scoped].
@@ -56,7 +57,8 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 		if errors.Is(err, backends.ErrConflict) && is.Version != "" && string(is.Data) != own {
 			_, other, _ := strings.Cut(string(is.Data), " ")
 			found[i] = backends.Checked(q, "servers", "", backends.Permanent(
-				fmt.Sprintf("%s and %s are the same server", other, q.stores[i].Name()), "specify at least three different servers"))
+				fmt.Sprintf("%s and %s are the same server", other, q.stores[i].Name()),
+				"specify at least three different servers; if jobs already use this URL, move them to the new servers and another prefix by following "+manual.Move))
 		}
 		return nil
 	})

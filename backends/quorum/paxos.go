@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // cell is the Paxos acceptor state that a member stores for one document: the promised ballot, the
@@ -25,7 +26,8 @@ type cell struct {
 	version           string // the version of the cell in the member store
 }
 
-var errForeign = backends.Permanent("this prefix already holds data that was not written through a quorum URL", "use another prefix")
+var errForeign = backends.Permanent("this prefix already holds data that was not written through a quorum URL",
+	"use the same URL as the hosts that wrote the data, or move them all to another prefix by following "+manual.Move)
 
 func parseCell(it backends.Item) (cell, error) {
 	c := cell{Is: backends.Item{Name: it.Name}, version: it.Version}

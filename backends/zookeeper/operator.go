@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // refused returns the error for a server's error code.
@@ -20,7 +21,7 @@ func (s *Store) refused(c code) error {
 		e.Err, e.Remedy = errors.New("the ZooKeeper path has exceeded its quota"), "raise the quota with setquota, and run lockrun prune"
 		e.Permanent = false
 	case c == codeNoNode:
-		e.Err, e.Remedy = errors.New("the root znode does not exist"), "run lockrun init"
+		e.Err, e.Remedy = errors.New("the root znode does not exist"), manual.Init
 	case c == codeNoAuth && s.login:
 		e.Err = backends.InWords("access is denied to this user", backends.ErrLogin)
 		e.Remedy = "check the user name and password: the znodes belong to the user who ran lockrun init"

@@ -172,5 +172,6 @@ func (c *Checker) checkClock(store, role string, offset, margin time.Duration) {
 	c.pass(store, role+"clock", fmt.Sprintf("the store's clock is %s %s this host's", ui.Duration(offset.Abs()), direction),
 		when(offset.Abs() > margin+time.Second,
 			"run NTP on this host and the store's server, because --schedule and the history use the store's clock; "+
-				"the clock difference does not affect locking"))
+				"locking is unaffected only if the store's servers and proxies all have the same time; "+
+				"correct their clocks while no job runs, because a jump forward expires leases"))
 }

@@ -57,7 +57,7 @@ func Kubernetes(u *backends.URL) (c Cluster, err error) {
 		remedy = "set automountServiceAccountToken: true for the pod, or add ?context=NAME to use a kubeconfig"
 		if os.Getenv("KUBECONFIG") != "" {
 			c.Warning = "KUBECONFIG is set, but lockrun ignores it inside a pod and stores the lock in this pod's own cluster; " +
-				"add ?context=NAME to the URL to use the kubeconfig, or set KUBECONFIG only for the job's command"
+				"set KUBECONFIG only for the job's command, or add ?context=NAME to the URL to use the kubeconfig's cluster, which has separate locks"
 		}
 	} else {
 		home, _ := os.UserHomeDir()

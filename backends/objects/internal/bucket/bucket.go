@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 // Store is a [backends.Store] that uses an object storage bucket.
@@ -121,9 +122,9 @@ func (s *Store) help(status int, code string) string {
 	case status == 401 || status == 403:
 		return "check the credentials, and that they have permission to " + s.permissions
 	case status == 404:
-		return "check the URL, or run lockrun init to create the bucket"
+		return "check the URL, or " + manual.Init
 	case status == 409 || status == 412:
-		return "use a bucket that has no immutability policy or other rule against creating and replacing objects"
+		return "use a bucket that has no immutability policy or other rule against creating and replacing objects; if jobs have used this bucket, follow " + manual.Replace
 	case status == 429:
 		return "reduce the request rate: use fewer --slots, a longer --heartbeat, or --splay"
 	case status == 501:

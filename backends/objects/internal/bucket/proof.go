@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/internal/manual"
 )
 
 const (
@@ -22,7 +23,8 @@ const (
 	// only in versioned buckets.
 	versionedStamp = "versioned-"
 
-	needConditions = "use a server that supports If-Match and If-None-Match; on Ceph, use a bucket without versioning"
+	needConditions = "use a server that supports If-Match and If-None-Match; on Ceph, use a bucket without versioning; " +
+		"if jobs have used this bucket, follow " + manual.Replace
 )
 
 // proveOnce calls prove unless the server has already passed. It trusts proofMarker only on AWS,

@@ -223,7 +223,7 @@ func (s *State) AlsoPaused(p *HeldError) {
 // The new outcome replaces Crashed or Lost, because no release has confirmed those outcomes:
 // Crashed in particular is only inferred from the lease. An Unlocked record keeps its outcome and
 // reason, and only gains details. Any other record was written by a release and is final, so a late
-// or duplicate record does not change it.
+// or repeated record can only add that another run duplicated the job.
 func Complete(old, new Record) Record {
 	switch old.Outcome {
 	case Crashed, Lost:
@@ -233,6 +233,9 @@ func Complete(old, new Record) Record {
 		}
 	case Unlocked:
 	default:
+		if reason.IsDuplicate(new.Reason) {
+			old.Reason = reason.WithDuplicate(old.Reason)
+		}
 		return old
 	}
 	old.Signal = cmp.Or(new.Signal, old.Signal)

@@ -216,7 +216,7 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	}
 
 	a.lease = &held{b: b, key: r.Key, slot: *l, grant: l.Grant(), interrupted: d.InterruptedBefore(l, r, at)}
-	a.lease.repeats = d.FirstRepeat(r, at)
+	a.lease.repeats, a.lease.mayOverlap = d.FirstRepeat(r, at), a.r.MayOverlap
 	a.lease.grant.Failures = d.Log.Failures()
 	a.lease.grant.LastZone = lastZone
 	a.lease.grant.Uncounted = uncounted

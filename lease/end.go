@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -120,6 +121,8 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 		return c.decideGoneAdditionalKey(report)
 	}
 
+	duplicate := !c.mayOverlap && d.HasDuplicate(report, c.exclusiveUntil())
+
 	report.Known, err = archive.FindRecord(ctx, c.via.store, d, c.slot.Token, c.slot.At)
 	c.receipt.Repeated = c.end.Outcome != backends.NotStarted && d.RepeatedAfter(&c.slot)
 
@@ -127,13 +130,16 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	case err != nil:
 		return err
 	case known != nil && known.Outcome.Released(): // an earlier request succeeded, but its response was lost
-		c.ended = known.EndedAt
+		c.ended, c.receipt.Duplicate = known.EndedAt, reason.IsDuplicate(known.Reason)
 		return storage.ErrUnchanged
 	case known != nil && known.Outcome == backends.Unlocked:
 		c.broken = &core.BrokenError{By: known.Reason}
 		d.CompleteUnlocked(report, c.b.store.Settings, at, storage.OutputName)
 	default:
-		c.receipt.Gone = true
+		c.receipt.Gone, c.receipt.Duplicate = true, duplicate
+		if duplicate {
+			report.End.Reason = reason.WithDuplicate(report.End.Reason)
+		}
 		d.Report(report, c.b.store.Settings, at, storage.OutputName)
 	}
 	return nil

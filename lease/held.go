@@ -22,6 +22,9 @@ type held struct {
 	grant backends.Grant
 	asked atomic.Bool // true once a stop request has been seen
 
+	expires    atomic.Pointer[time.Time] // set by the last confirmed renewal; nil before the first
+	mayOverlap bool                      // see core.Request.MayOverlap
+
 	interrupted, repeats *backends.Record
 }
 
@@ -91,9 +94,16 @@ func (l *held) disown() {
 }
 
 func (l *held) Renew(ctx context.Context, ttl time.Duration) error {
-	return l.b.store.Explain("renew the lease", l.changeOrDisown(ctx, l.b.store, func(d *state.Document, at state.Moment) error {
+	var expires time.Time
+
+	err := l.changeOrDisown(ctx, l.b.store, func(d *state.Document, at state.Moment) error {
+		expires = at.Late.Add(ttl)
 		return d.Renew(l.slot.Owner, l.slot.Token, ttl, at)
-	}))
+	})
+	if err == nil {
+		l.expires.Store(&expires)
+	}
+	return l.b.store.Explain("renew the lease", err)
 }
 
 func (l *held) Release(ctx context.Context, end backends.End) error {

@@ -57,6 +57,7 @@ var cases = map[string]func(t *testing.T, open Opener){
 	"a long run is done":        testLongRun,
 	"an operator marks a run":   testOperatorsMark,
 	"a lost document":           testLostDocument,
+	"a rival after data loss":   testRival,
 	"an interrupted request":    testInterrupted,
 	"contenders":                func(t *testing.T, open Opener) { Contend(t, open, Fight{}) },
 }

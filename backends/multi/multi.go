@@ -111,6 +111,8 @@ func (foreignLease) Interrupted() *backends.Record { return nil }
 func (foreignLease) FirstRepeat() *backends.Record { return nil }
 func (foreignLease) Syncers() []backends.Syncer    { return nil }
 
+func (foreignLease) HasRival(context.Context) bool { return false }
+
 func (l foreignLease) AwaitStop(ctx context.Context) (string, error) {
 	if stoppable, ok := l.Lease.(backends.Stoppable); ok {
 		return stoppable.AwaitStop(ctx)

@@ -16,6 +16,9 @@ holder=$(text holder)
 run_id=$(text run_id)
 reason=$(text reason)
 code=$(number exit_code)
+case ${LOCKRUN_EVENT:-}:$reason in
+problem:*'duplicate: another run started'*) event='had a duplicate' ;; # even if the outcome is "succeeded"
+esac
 
 # sentence: prints a one-line summary of the event.
 sentence() {

@@ -101,6 +101,10 @@ type Lease interface {
 	// a power failure.
 	Syncers() []backends.Syncer
 
+	// HasRival reads the key, and reports whether a later run that this lease should have excluded
+	// holds it. It returns false if the read fails.
+	HasRival(ctx context.Context) bool
+
 	// Report records the result of a job and releases the lease. ago is the time since the job
 	// ended. Unlike Release, Report also works if the lease is no longer held. It returns
 	// backends.ErrLost, as a [*BrokenError], only if an operator has broken the lease.
@@ -111,6 +115,10 @@ type Lease interface {
 type Receipt struct {
 	Gone     bool // the lease had expired, or the store had lost it
 	Repeated bool // a later attempt of the same run id had started
+
+	// Duplicate means that another run overlapped the job or repeated its success. The stored
+	// reason then contains reason.Duplicate.
+	Duplicate bool
 }
 
 // NoPlaceError wraps the error of a wait whose queue entry was never written, so no other run knows

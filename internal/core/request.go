@@ -14,6 +14,10 @@ type Request struct {
 	// requires listing the whole queue.
 	ShowsPlace bool
 
+	// MayOverlap means that the job continues if its lease is lost, so an overlap is intended and
+	// is not recorded as a duplicate.
+	MayOverlap bool
+
 	// OnReserve, if set, allows a standby to wait in reserve, which means polling the key
 	// occasionally instead of watching it. The waiting goroutine calls OnReserve before each period
 	// in which it does not watch the store.

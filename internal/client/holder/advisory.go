@@ -146,7 +146,7 @@ func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Du
 		receipt, err = l.Lease.Report(ctx, l.store.noted(end), ago)
 		return err
 	})
-	return core.Receipt{Repeated: receipt.Repeated}, nil
+	return core.Receipt{Repeated: receipt.Repeated, Duplicate: receipt.Duplicate}, nil
 }
 
 // noted returns end with a.note prepended to its Reason. The note explains to readers of the

@@ -73,6 +73,8 @@ type Options struct {
 	// long, Acquire returns waiting.ErrLastSeen, and the job must not start.
 	Continues bool
 
+	MayOverlap bool // see core.Request.MayOverlap
+
 	// Others lists the job's stores except the first. Before every lease request, [Veto] checks
 	// them for a pause or an earlier success of the run id.
 	Others []core.Backend
@@ -101,9 +103,10 @@ func (o Options) Now() time.Duration {
 	return boottime.Now()
 }
 
-// request returns r extended with the callbacks from o.
+// request returns r extended with the internal fields from o.
 func (o Options) request(r backends.Request) core.Request {
-	return core.Request{Request: r, ShowsPlace: o.OnWait != nil, OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
+	return core.Request{Request: r, ShowsPlace: o.OnWait != nil, MayOverlap: o.MayOverlap,
+		OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
 }
 
 // ErrNoAnswer means that a call to a store did not return.

@@ -60,6 +60,11 @@ type Lease struct {
 	repeated atomic.Bool  // see Repeated
 	vanished atomic.Bool  // see Vanished
 
+	duplicated atomic.Bool // see Duplicated
+
+	wake      atomic.Pointer[context.CancelFunc] // ends the current sleep of renewLoop
+	stopWatch context.CancelFunc                 // ends watchRivals; nil if it was not started
+
 	mu     sync.Mutex
 	state  State
 	sentAt time.Duration // when the last successful request was sent

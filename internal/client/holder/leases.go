@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
@@ -193,6 +194,11 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 			return answers[i]
 		})
 		cancel()
+
+		// The job's health is read from the first store, which may not have seen the other run.
+		if slices.ContainsFunc(receipts, func(r core.Receipt) bool { return r.Duplicate }) {
+			receipt.Duplicate, end.Reason = true, reason.WithDuplicate(end.Reason)
+		}
 
 		switch err := lossOrFailure(errs); {
 		case panics.Is(err):

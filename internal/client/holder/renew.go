@@ -24,6 +24,12 @@ func (l *Lease) Keep(listener Listener) (cancel func()) {
 		}()
 	}
 
+	if l.Timing.Heartbeat > rivalInterval {
+		var watch context.Context
+		watch, l.stopWatch = context.WithCancel(ctx)
+		go l.watchRivals(watch)
+	}
+
 	return cancel
 }
 
@@ -33,6 +39,9 @@ func (l *Lease) StopRenewing() State {
 	was := l.State()
 	l.enter(Done, nil)
 
+	if l.stopWatch != nil {
+		l.stopWatch() // a read in flight must not delay the release
+	}
 	return was
 }
 
@@ -80,7 +89,7 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	delays := firstDelays
 
 	due := l.lastSent() + every
-	for l.sleepUntil(ctx, due, max(every/4, time.Second)) && l.State() < Lost {
+	for l.awaitRenewal(ctx, due) && l.State() < Lost {
 		ctx := l.withDeadlines(ctx)
 
 		// If this renewal fails, the retry must start by `latest`, to leave time before the lease's
@@ -98,6 +107,17 @@ func (l *Lease) renewLoop(ctx context.Context) {
 			due = min(l.options.Now()+delays.Next(), latest)
 		}
 	}
+}
+
+// awaitRenewal sleeps until due, or until watchRivals has found a rival. It returns false if ctx
+// ends first.
+func (l *Lease) awaitRenewal(ctx context.Context, due time.Duration) bool {
+	sleep, wake := context.WithCancel(ctx)
+	defer wake()
+	l.wake.Store(&wake)
+
+	l.sleepUntil(sleep, due, max(l.Timing.Heartbeat/4, time.Second))
+	return ctx.Err() == nil
 }
 
 // withDeadlines returns a context that shortens the backoff delays, so that a failed renewal is

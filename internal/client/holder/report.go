@@ -63,6 +63,7 @@ func newReport(l *Lease, end backends.End) *report {
 func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	if r.end.Outcome == backends.Lost { // a lost run may be repeated anyway, so try only briefly
 		result := r.try(ctx, min(r.options.timeout(), 2*time.Second))
+		r.duplicated.Store(result.Duplicate)
 		return result.at, result.err
 	}
 
@@ -72,6 +73,7 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	}
 
 	r.repeated.Store(result.Repeated)
+	r.duplicated.Store(result.Duplicate)
 	r.vanished.Store(result.Gone && !r.expired())
 	return result.at, result.err
 }
@@ -210,6 +212,10 @@ func (r *report) timeLeft() time.Duration {
 // Repeated reports whether the job was started again (with the same run id) before this run's
 // result reached the store.
 func (l *Lease) Repeated() bool { return l.repeated.Load() }
+
+// Duplicated reports whether the release found that another run had overlapped the job or repeated
+// its success.
+func (l *Lease) Duplicated() bool { return l.duplicated.Load() }
 
 // Vanished reports whether the release found the lease missing from the store even though it had
 // not expired.

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // Ending describes how a run ended.
@@ -23,6 +25,7 @@ type Ending struct {
 	ReleasedAt time.Time // when the lease was released, by the store's clock; zero if it was not released
 	ReleaseErr error
 
+	duplicated  bool // another run overlapped the job or repeated its success
 	unlocked    bool // an operator broke the lease
 	needsRecord bool // the run has no lease and no record yet, and the main store is available to record it
 }
@@ -126,6 +129,14 @@ func (r *Run) withoutLease(e Ending) Ending {
 	} else {
 		e.Reason += "; " + note
 	}
+	return e
+}
+
+// withDuplicate notes that another run overlapped the job or repeated its success. The outcome is
+// unchanged.
+func (r *Run) withDuplicate(e Ending) Ending {
+	e.duplicated = true
+	e.Reason = reason.WithDuplicate(cmp.Or(e.Reason, r.about(reason.Duplicate)))
 	return e
 }
 

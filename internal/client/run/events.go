@@ -18,7 +18,7 @@ const (
 	EventUnavailable Event = "unavailable"
 	EventLost        Event = "lost"
 	EventFailed      Event = "failed"
-	EventProblem     Event = "problem"   // accompanies every outcome that indicates a problem
+	EventProblem     Event = "problem"   // accompanies a duplicate, and every outcome that indicates a problem
 	EventRecovered   Event = "recovered" // the first success after a problem
 	EventSlow        Event = "slow"      // the run was skipped because of a holder that is slow or may be dead
 )
@@ -107,7 +107,7 @@ func eventsOf(e Ending) []Event {
 		event = EventFailed
 	}
 
-	if e.Outcome.Bad() {
+	if e.Outcome.Bad() || e.duplicated {
 		return []Event{event, EventProblem}
 	}
 	return []Event{event}

@@ -50,7 +50,7 @@ func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
 // run does not always make the job healthy: the run may have been for an old tick, while a newer
 // tick has failed.
 func (r *Run) recovered(e Ending) bool {
-	if e.Outcome != backends.Succeeded || r.wasFailed == nil {
+	if e.Outcome != backends.Succeeded || e.duplicated || r.wasFailed == nil {
 		return false
 	}
 	if !r.wasFailed() && !r.followsBadRun() {
@@ -58,7 +58,10 @@ func (r *Run) recovered(e Ending) bool {
 	}
 
 	key, err := queryAfterRun(r, r.readKey)
-	return err != nil || health.Evaluate(key).Health != health.Failed // if the read fails, assume a recovery so that the alert is closed
+	if err != nil {
+		return true // assume a recovery, so that the alert is closed
+	}
+	return health.Evaluate(key).Health != health.Failed && health.OpenDuplicate(key.Recent) == nil
 }
 
 // followsBadRun reports whether any run between the previous success and this run went wrong (see

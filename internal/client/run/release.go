@@ -11,7 +11,7 @@ import (
 )
 
 // release records the job's result in the stores and releases the lease. It returns e, updated if
-// the lease turns out to have been lost or broken by an operator.
+// the lease turns out to have been lost or broken by an operator, or the run had a duplicate.
 func (r *Run) release(e Ending) Ending {
 	if r.Lease == nil || e.Job.Survivors || r.Lease.Panicked() {
 		return e
@@ -36,6 +36,8 @@ func (r *Run) release(e Ending) Ending {
 	switch {
 	case isBroken && e.Job.Tries > 0:
 		e = r.unlocked(e, broken)
+	case r.Lease.Duplicated():
+		e = r.withDuplicate(e)
 	case endedByItself && r.Lease.Vanished() && r.Lease.State() != holder.Lost:
 		e = r.withoutLease(e)
 	}

@@ -117,5 +117,6 @@ func (s Spec) options() holder.Options {
 	return holder.Options{
 		With: s.With, Wait: s.Wait, Standby: s.Standby, CatchUp: s.CatchUp,
 		Heartbeat: s.Heartbeat, Grace: s.Grace, Timeout: s.BackendTimeout, OnTerminal: s.OnTerminal,
+		MayOverlap: s.ContinueIfLost,
 	}
 }

@@ -95,6 +95,9 @@ func Decisive(runs []backends.Record) []backends.Record {
 	needed := failedBackfills(runs, nil)
 	needed = needed[:min(len(needed), maxFailedBackfills)]
 
+	if r := OpenDuplicate(runs); r != nil {
+		needed = append(needed, *r)
+	}
 	if r := newestTick(runs); r != nil {
 		needed = append(needed, *r)
 	}

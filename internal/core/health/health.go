@@ -19,7 +19,7 @@ type Health string
 // An unhealthy job stays unhealthy until it runs, is paused or is forgotten.
 const (
 	OK      Health = "ok"
-	Failed  Health = "failed"  // the last run or a backfill had a bad outcome, such as a crash
+	Failed  Health = "failed"  // the last run or a backfill had a Bad outcome, or a run had a duplicate
 	Late    Health = "late"    // a start is overdue, or each run is replaced by the next
 	Slow    Health = "slow"    // running much longer than usual, or a heartbeat was missed
 	Paused  Health = "paused"  // paused by an operator
@@ -41,6 +41,10 @@ type Verdict struct {
 
 	// Overdue is a lease whose holder has missed a heartbeat and may be dead, or nil.
 	Overdue *backends.State
+
+	// Duplicated is a recent run that had a duplicate, or nil. It is also Last, unless the job is
+	// paused or a later run has failed.
+	Duplicated *backends.Record
 
 	About          string // the job's description; "" if no run set one
 	Schedule, Zone string // as recorded by its runs; "" if unscheduled
@@ -71,6 +75,11 @@ func Evaluate(e *backends.Entry) Verdict {
 	}
 
 	failure, since := failureOf(e)
+
+	v.Duplicated = recentDuplicate(e)
+	if d := v.Duplicated; d != nil && (failure == nil || !follows(failure, d)) {
+		failure, since = d, d.StartedAt
+	}
 
 	v.PausedItself = pause != nil && pause.Holder == reason.PauseAfter
 	// No operator knows about an automatic pause, so the job needs attention even if a later run
@@ -182,12 +191,12 @@ func AskedToEnd(r *backends.Record) bool { return r.Outcome == backends.Failed &
 
 // FailedUntilNow reports whether the job is failed according to its finished runs, ignoring any run
 // in progress. It also ignores manual done-marks, because they trigger no hook and so leave the
-// alert open.
+// alert open. For the same reason, a duplicate counts regardless of its age.
 func FailedUntilNow(e *backends.Entry) bool {
 	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return IsMark(&r) })
 
 	failure, _ := failureOf(&backends.Entry{At: e.At, Recent: runs, States: []backends.State{{State: backends.Free}}})
-	return failure != nil
+	return failure != nil || OpenDuplicate(runs) != nil
 }
 
 // failureOf returns the run that makes the job's health Failed, or nil, and the time when the

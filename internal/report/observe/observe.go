@@ -169,9 +169,11 @@ func (o *Observers) pingEnd(rec backends.Record, path string) {
 // exit code before --exit-code remaps it. If events is empty, the outcome has already been
 // reported.
 func (o *Observers) Ended(e run.Ending, code int, rec backends.Record, events []run.Event) {
+	newOutcome := len(events) > 0 && events[0] != run.EventProblem // a late report can add only a duplicate
+
 	// Leave the ping to the run that executes the tick, because a ping from every host would exceed
 	// the service's rate limit.
-	if !e.Taken() && len(events) > 0 {
+	if !e.Taken() && newOutcome {
 		o.pingEnd(rec, pingPath(e, code))
 	}
 

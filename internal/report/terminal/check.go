@@ -126,6 +126,8 @@ func extendDepth(since time.Time, depth *time.Time) *time.Time {
 // whyUnhealthy explains why a job needs attention, or returns "" if it does not.
 func whyUnhealthy(e *backends.Entry, v health.Verdict) string {
 	switch {
+	case v.FailedByDuplicate():
+		return "had a duplicate: " + howAndWhere(v.Last) + ", " + ago(v.Last.EndedAt, e.At)
 	case v.Health == health.Failed && EndIsUnknown(v.Last):
 		return "has failed: " + howAndWhere(v.Last) + ", started " + ago(v.Last.StartedAt, e.At)
 	case v.Health == health.Failed:

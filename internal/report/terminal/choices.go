@@ -91,8 +91,12 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 		return []Choice{a.toRun("to run the missed tick "+run.RunID, j, run.Schedule, run.RunID, 0)}
 	}
 
+	if health.HadDuplicate(run) {
+		return a.afterDuplicate(j, run.RunID)
+	}
+
 	rerun := RerunOf(j, run)
-	if rerun.RunningOn != "" || rerun.Done || (!run.Outcome.Bad() && run.Outcome != backends.Stopped) {
+	if rerun.RunningOn != "" || rerun.Done || j.FailedByDuplicate() || (!run.Outcome.Bad() && run.Outcome != backends.Stopped) {
 		return nil
 	}
 
@@ -107,6 +111,19 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 		return []Choice{again}
 	}
 	return []Choice{again, choose(ifWorkIsDone, "", a.MarkDone(j.Key, run.RunID))}
+}
+
+// afterDuplicate returns the actions for a run that had a duplicate. Running the job again is not
+// one of them, because it has already started twice.
+func (a Adviser) afterDuplicate(j Job, runID string) []Choice {
+	runs := choose("to see both runs", "", a.History(j.Key))
+	runs.Caution = "the job started twice, so check whether its work was done twice"
+
+	all := []Choice{runs, choose("to find out whether the store can lose data", "", a.Doctor())}
+	if slices.ContainsFunc(j.Unresolved, func(r unresolved.Run) bool { return r.RunID == runID && r.RunningOn == "" }) {
+		all = append(all, choose(ifWorkIsDone, "", a.MarkDone(j.Key, runID)))
+	}
+	return all
 }
 
 // toRun returns the choice that starts a job. It offers no command if the job is a Go function,

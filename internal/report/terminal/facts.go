@@ -25,6 +25,9 @@ func facts(e *backends.Entry, v health.Verdict, output []string, advise Adviser)
 	case v.Health == health.Failed:
 		all = failureFacts(withOutput(v.Last, e.Records), output)
 		all = append(all, leaseFacts(j, e.At)...)
+		if v.Duplicated != nil && !v.FailedByDuplicate() {
+			all = append(all, "an earlier run had a duplicate "+ago(v.Duplicated.EndedAt, e.At))
+		}
 	case v.Health == health.Slow && v.Overdue != nil:
 		all = []string{fmt.Sprintf("its last heartbeat was %s", ago(*v.Overdue.RenewedAt, e.At)), leaseEnd(*v.Overdue)}
 		all = append(all, output...)
@@ -114,7 +117,7 @@ func failureFacts(r *backends.Record, output []string) (all []string) {
 		all = append(all, wrapped("reason: "+why)...)
 	}
 
-	if output == nil && r.Outcome.Started() {
+	if output == nil && r.Outcome.Started() && r.Outcome != backends.Succeeded {
 		output = wrapped("no output was kept: " + WhereOutputIs(r))
 	}
 	return append(all, output...)

@@ -107,6 +107,7 @@ func (l StatusLine) cells(t *table, p *Page, now time.Time) []string {
 }
 
 // reason returns the REASON cell, which explains a lease or a pause, or else the last run's crash.
+// It also shows a duplicate, because the last run's outcome does not.
 func (l StatusLine) reason(t *table, p *Page, now time.Time) string {
 	s, last := l.state, l.verdict.Last
 
@@ -116,6 +117,8 @@ func (l StatusLine) reason(t *table, p *Page, now time.Time) string {
 		return joined("may be dead", s.Reason)
 	case s.Overdue:
 		return joined(s.Reason, l.advise.Overdue(s, now))
+	case l.verdict.FailedByDuplicate():
+		return joined(s.Reason, "duplicate")
 	case s.Reason != "" || l.verdict.Health != health.Failed || last.Outcome != backends.Crashed:
 		return s.Reason
 	case p.terminal:

@@ -21,8 +21,11 @@ func (j Job) OtherUnresolved() []unresolved.Run {
 // ChoicesToResolve returns the ways to resolve a run. There are none while another attempt is
 // running.
 func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
-	if r.RunningOn != "" {
+	switch {
+	case r.RunningOn != "":
 		return nil
+	case j.FailedByDuplicate() && j.Last.RunID == r.RunID:
+		return []Choice{choose(ifWorkIsDone, "", a.MarkDone(j.Key, r.RunID))}
 	}
 	return []Choice{a.toRun(ifSafeToRepeat, j, r.Schedule, r.RunID, r.Attempts+1), choose(ifWorkIsDone, "", a.MarkDone(j.Key, r.RunID))}
 }

@@ -71,6 +71,8 @@ func runSummary(r *backends.Record) string {
 // outcomePhrase returns the outcome as a phrase that follows the job's name.
 func outcomePhrase(r *backends.Record) string {
 	switch {
+	case health.HadDuplicate(r):
+		return "had a duplicate"
 	case health.AskedToEnd(r):
 		return "was terminated by " + r.Signal
 	case health.IsUndoneMark(r):
@@ -88,6 +90,8 @@ func outcomePhrase(r *backends.Record) string {
 // explain describes the outcome, and what lockrun did about it.
 func explain(r *backends.Record) string {
 	switch {
+	case health.HadDuplicate(r):
+		return "This run " + r.Outcome.Traits().Phrase + ". The store had lost its lease or had not received its result, so another run was granted the lock."
 	case health.AskedToEnd(r):
 		return "lockrun received a signal, for example during a shutdown or handover, and forwarded it to the job. The lease was released."
 	case health.IsUndoneMark(r):

@@ -198,6 +198,13 @@ func (j *Job) inferGaps() (all []inferredGap) {
 // failures returns the latest consecutive unsuccessful runs, newest first. It falls back to j.Last,
 // which may be older than the cached history.
 func (j *Job) failures() []*backends.Record {
+	if j.FailedByDuplicate() { // the duplicate may have ended later, with any outcome
+		if i := slices.IndexFunc(j.Runs, health.HadDuplicate); i >= 0 {
+			return j.Runs[i : i+1]
+		}
+		return []*backends.Record{j.Last}
+	}
+
 	n := 0
 	for n < len(j.Runs) && j.Runs[n].Outcome.Bad() {
 		n++
@@ -251,6 +258,9 @@ func (j *Job) failing(now time.Time) {
 		j.Detail += ". Its next run, on " + j.Overdue.Holder + ", may be dead: " + describeOverdue(j.Overdue, now)
 	case holder != "":
 		j.Detail += ". Running again on " + holder
+	}
+	if j.Duplicated != nil && !j.FailedByDuplicate() {
+		j.Detail += ". An earlier run had a duplicate " + moment(j.Duplicated.EndedAt, now)
 	}
 	if j.PausedItself {
 		j.Summary += ", and paused automatically until you resume it"

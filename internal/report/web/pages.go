@@ -214,6 +214,8 @@ func (p *Page) run() {
 // runGlyph returns the symbol and CSS class of a run.
 func runGlyph(r *backends.Record) string {
 	switch {
+	case health.HadDuplicate(r):
+		return "bad"
 	case isHandover(r):
 		return "stop"
 	case health.IsUndoneMark(r):
@@ -229,7 +231,9 @@ func runGlyph(r *backends.Record) string {
 func isHandover(r *backends.Record) bool { return health.AskedToEnd(r) && r.RunID == "" }
 
 // red reports whether r is highlighted as a problem.
-func red(r *backends.Record) bool { return r.Outcome.Bad() && !isHandover(r) }
+func red(r *backends.Record) bool {
+	return health.HadDuplicate(r) || (r.Outcome.Bad() && !isHandover(r))
+}
 
 // glyph returns the symbol and CSS class of an outcome.
 func glyph(outcome backends.Outcome) string {

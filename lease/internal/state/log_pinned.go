@@ -5,20 +5,22 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // Health checks see only the last few records of a key. If a job fails and several old ticks are
 // then backfilled, the failure is no longer among those records, and the job would look healthy.
 // "lockrun done" commands and runs that never started have the same effect. While the newest
 // records are of these kinds, Log.Pinned keeps copies of the earlier records that health checks
-// need.
+// need. It also keeps a run that had a duplicate, until a later run succeeds.
 //
 // If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
 
 // pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records
 // that health checks need, in case newer records push them out of l.Recent.
 func (l *Log) pin(r backends.Record) {
-	if len(l.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) {
+	hasDuplicate := slices.ContainsFunc(l.Recent, reason.IsDuplicate) // searches the encoded records
+	if len(l.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) && !hasDuplicate {
 		return
 	}
 

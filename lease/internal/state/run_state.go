@@ -149,15 +149,19 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 	return nil
 }
 
-// hasStarted reports whether a job with this run id may have started. It ignores an attempt whose
-// lease is still provisional, because a run starts its job only after confirming its leases on all
-// of its stores and keys.
+// hasStarted reports whether a job with this run id may have started.
 func (d *Document) hasStarted(id string) bool {
-	runState := d.Runs[id]
+	return d.startedAttempts(id) > 0 || !d.Runs[id].Done.IsZero()
+}
+
+// startedAttempts returns how many jobs with this run id may have started. It ignores an attempt
+// whose lease is still provisional, because a run starts its job only after confirming its leases
+// on all of its stores and keys.
+func (d *Document) startedAttempts(id string) int {
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
-		runState.Attempts--
+		return d.Runs[id].Attempts - 1
 	}
-	return runState.Started()
+	return d.Runs[id].Attempts
 }
 
 // conclusive reports whether a run's failure is final, so that a standby must not retry it. That is

@@ -66,6 +66,11 @@ func playRound(h *host, e event, k kind, n int) {
 		atTick.waitFlag = "--wait"
 	}
 
+	wantRivalFound := func() {}
+	if k == writes { // every store has this kind, and the round lasts long enough
+		wantRivalFound = h.startRival()
+	}
+
 	midJob.start()
 	atEnd.start()
 	h.await("two jobs have started", func() bool { return midJob.log() != "" && atEnd.log() != "" })
@@ -89,6 +94,30 @@ func playRound(h *host, e event, k kind, n int) {
 
 	for _, j := range []*job{atTick, midJob, atEnd} {
 		j.wantOnce()
+	}
+	wantRivalFound()
+}
+
+// startRival starts a job with a long TTL, and lets another run take its key. The returned function
+// checks that the first job is stopped long before its next heartbeat.
+func (h *host) startRival() (wantStopped func()) {
+	j := &job{host: h, key: "rival"}
+	line := []string{"--key", j.key, "--ttl", "45m", "--", "sh", "-c", script}
+
+	first := h.spawn("the first copy", line...)
+	h.await("the first copy has started", func() bool { return j.log() == started })
+	h.spawn("unlock", "unlock", "--force", j.key).wait()
+	second := h.spawn("the second copy", line...)
+	h.await("the second copy has started", func() bool { return j.log() == started+started })
+
+	return func() {
+		const lost = 79
+		code := first.wait()
+		j.finish()
+
+		if code != lost || second.wait() != 0 {
+			h.Fatalf("the first copy exited %d, and the second %d", code, second.wait())
+		}
 	}
 }
 

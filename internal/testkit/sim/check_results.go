@@ -31,6 +31,7 @@ func (w *world) checkResult(r *run, rivals []*run) {
 	w.checkExit(r)
 
 	if !r.Script && !r.killed() {
+		w.checkDuplicate(r, rivals)
 		w.checkProblem(r)
 		w.checkRecovery(r, rivals)
 	}
@@ -85,7 +86,7 @@ func (r *run) count(event string) (n int) {
 
 func (w *world) checkProblem(r *run) {
 	want := 0
-	if slices.Contains(problemsOfTheManual, r.outcome) {
+	if slices.Contains(problemsOfTheManual, r.outcome) || r.duplicate { // checkDuplicate verifies r.duplicate
 		want = 1
 	}
 

@@ -19,6 +19,7 @@ func (w *world) checkRuns() {
 		if r.started() {
 			w.checkOverlap(r, rivals)
 			w.checkLostLease(r)
+			w.checkRivals(r)
 			w.checkLockDelay(r, rivals)
 			w.checkRepeat(r, rivals)
 			w.checkOldTick(r, rivals)

@@ -111,6 +111,7 @@ func (w *world) checkRecords(r *run, records []backends.Record) {
 		switch {
 		case r.isRecord(rec):
 			own++
+			w.checkStoredDuplicate(r, rec)
 		case !w.isTrace(r, rec):
 			w.violate(TrueHistory, "%s ended as %q, but has a record %q with token %d", r.name, r.outcome, rec.Outcome, rec.Token)
 		}

@@ -52,6 +52,8 @@ func Generate(seed uint64) Plan {
 		d.crontab()
 	case 2:
 		d.crowdOrLockDelay()
+	case 0:
+		d.crowdOrLostLease()
 	default:
 		d.crowd()
 	}

@@ -27,6 +27,14 @@ var mutants = []mutant{
 	{"a holder keeps running after its lease is lost", NoOverlap, inLease, `return «d.Renew(l.slot.Owner, l.slot.Token, ttl, at)»`, `nil`},
 	{"a holder treats a lost lease as an outage", Notices, inHolder, "case «errors.Is(err, backends.ErrLost)»:\n\t\tl.enter(Lost", `false`},
 
+	{"rivals: a holder waits for its heartbeat", EndsOverlap, inHolder, `«found» && wake != nil`, `false`},
+	{"rivals: a missing lease stops the job early", UndisturbedRun, inState, `«d.FindSlot(func(s *Slot) bool { return s.isRivalOf(l) && s.Live(at) }) != nil»`,
+		`d.LeaseOf(l.Owner, at) == nil`},
+	{"rivals: a finished duplicate is missed", TellsDuplicates, inState, `«finished != nil» || attemptedAgain`, `finished != nil && false`},
+	{"rivals: a running duplicate is missed", TellsDuplicates, inState, `return «running != nil» ||`, `running != nil && false`},
+	{"rivals: a successor counts as a duplicate", TellsDuplicates, inState, `grantedAt.Before(exclusiveUntil)`, `true`},
+	{"rivals: a duplicate fires no problem event", TrueEvents, inRun, `Bad() || «e.duplicated»`, `false`},
+
 	{"a snapshot outlasts the gap between renewals", HarmlessSnapshots, inHolder, `min(«untilDue», l.options.timeout())`, `time.Hour`},
 
 	{"a last attempt is never unresolved", ListsUnresolved, inState, `l.Attempt >= l.MaxAttempts`, `l.Attempt > l.MaxAttempts`},

@@ -22,6 +22,8 @@ type Rule string
 const (
 	NoOverlap           Rule = "jobs do not overlap"
 	Notices             Rule = "a job whose lease is gone is stopped at the next heartbeat"
+	EndsOverlap         Rule = "a job whose key a rival holds is stopped within about a minute"
+	TellsDuplicates     Rule = "a run reports a duplicate exactly if it had one"
 	Delays              Rule = "a key stays held for the lock delay"
 	DoneOnce            Rule = "a done run is not repeated"
 	Reports             Rule = "a job's result is reported if the store is available"

@@ -50,6 +50,7 @@ type run struct {
 	exit       product.Exit
 	exitCode   *int // the job's exit code
 	events     []fired
+	duplicate  bool          // the reason that its hooks received mentions a duplicate
 	warnedOf   string        // the holder of the interrupted attempt that the run warned about
 	releasedAt time.Duration // when the store confirmed the release
 }

@@ -74,6 +74,8 @@ var rareCases = []string{
 	"excused: " + string(dataLoss),
 	"excused: " + string(frozenHost),
 	"excused: " + string(unlocked),
+	"a rival outlasts a minute",
+	"a duplicate is reported",
 }
 
 func TestFixedSeeds(t *testing.T) {

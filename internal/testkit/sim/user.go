@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -184,7 +185,11 @@ func (u *user) Crash(crash backends.Record) {
 	u.fire(fired{event: product.EventProblem, crash: crash.Holder})
 }
 
-func (u *user) Outcome(_ product.Ending, _ backends.Record, events []product.Event) {
+func (u *user) Outcome(_ product.Ending, rec backends.Record, events []product.Event) {
+	if strings.Contains(rec.Reason, "duplicate") {
+		u.r.post("duplicate", func() { u.r.duplicate = true })
+	}
+
 	for _, event := range events {
 		u.fire(fired{event: event})
 	}

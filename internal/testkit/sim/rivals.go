@@ -1,0 +1,203 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// This file checks what happens if another run is granted a key that a run still holds: the overlap
+// ends within about a minute, and the earlier run reports a duplicate.
+
+// overlapLimit is how long the manual allows a holder to overlook a rival.
+const overlapLimit = time.Minute
+
+func (g *generator) crowdOrLostLease() {
+	if g.plan.Seed/kindsOfPlans%3 == 1 {
+		g.lostLease()
+	} else {
+		g.crowd()
+	}
+}
+
+// lostLease adds a job with a long TTL whose lease the store loses or an operator unlocks, and runs
+// that may or may not be its rivals.
+func (g *generator) lostLease() {
+	run := func(at time.Duration) Run {
+		r := Run{At: at, Host: g.host(), TTL: pick(g.Rand, 4*time.Minute, 10*time.Minute), Job: g.upTo(pick(g.Rand, time.Second, 3*time.Minute)),
+			RunID: pick(g.Rand, "", "x", "x", "y"), Hooks: true, Fails: g.uses("fails"), Stubborn: g.uses("stubborn")}
+		if g.uses("slots") {
+			r.Slots = 3
+		}
+		if g.uses("with") {
+			r.With = pick(g.Rand, "web", "web=3")
+			r.Key = pick(g.Rand, "", "job")
+		}
+		return r
+	}
+
+	holder := run(g.moment())
+	holder.Job, holder.Continues = 30*time.Second+g.upTo(3*time.Minute), g.uses("continues")
+	g.add(holder)
+
+	lostAt := holder.At + time.Second + g.upTo(20*time.Second)
+	if g.IntN(5) == 0 {
+		g.add(Command{At: lostAt, Verb: Unlock, Key: holder.Key})
+	} else {
+		g.add(Outage{At: lostAt, For: time.Millisecond, Loses: lostAt})
+	}
+
+	for range g.IntN(4) {
+		g.add(run(lostAt + g.upTo(pick(g.Rand, 10*time.Second, holder.Job+time.Minute))))
+	}
+}
+
+// excludes reports whether r's lease should have kept the later run o from starting.
+func (r *run) excludes(o *run) bool { return r.Slots == 1 || r.sameRun(o) }
+
+// overlapsSurely reports whether o is a rival that was granted r's key in the main store while r's
+// job was running, and at a time that the store's clock can tell from r's grant.
+func (w *world) overlapsSurely(r, o *run) bool {
+	later := o.earliestGrant() > r.grantedAt+w.tolerance() && w.setBack() == 0
+	during := o.grantedAt + w.tolerance()
+
+	return later && r.excludes(o) && o.started() && !r.outage && !o.outage && r.job.ran.has(during) && r.outlives(during) == "" &&
+		w.oldWrote(r.Key, r.life) == ""
+}
+
+// checkRivals checks that a rival ends r's job promptly, and that nothing else ends it before its
+// first heartbeat.
+func (w *world) checkRivals(r *run) {
+	mayHaveRival := false
+
+	for _, part := range r.parts() {
+		for _, o := range w.rivalsOf(part) {
+			mayHaveRival = mayHaveRival || (w.mayBeRival(part, o) && o.life.from < r.job.ran.to)
+			if !r.Continues && w.overlapsSurely(part, o) {
+				w.checkOverlapEnds(r, o)
+			}
+		}
+	}
+
+	stoppedEarly := r.job.cause == backends.Lost && r.job.ran.to < r.askedAt+r.heartbeat() && r.heartbeat() > overlapLimit
+	if stoppedEarly && !mayHaveRival {
+		w.violate(UndisturbedRun, "%s has no rival, but is stopped before its first heartbeat", r.name)
+	}
+}
+
+func (w *world) checkOverlapEnds(r, o *run) {
+	due := o.grantedAt + overlapLimit + requestTimeout + w.reaction() + r.grace()
+	period := span{o.askedAt, due}
+
+	hindered := r.faultedDuring(period) || r.frozen.meets(period) || w.disturbed(period) || w.commandedAny(Unlock, o, period)
+	if hindered || !o.job.ran.has(due) || o.outlives(due) != "" {
+		return
+	}
+
+	if r.heartbeat() > overlapLimit {
+		w.reach("a rival outlasts a minute")
+	}
+	if r.job.ran.has(due) {
+		w.violate(EndsOverlap, "%s still runs at %v, but %s was granted its key at %v", r.name, due, o.name, o.grantedAt)
+	}
+}
+
+// mayBeRival reports whether the store may regard o as a rival of r. After a fault, a lease whose
+// job never started can look like any other.
+func (w *world) mayBeRival(r, o *run) bool {
+	unclear := o.faulted() || w.disturbed(o.life) || w.oldWrote(r.Key, o.life) != ""
+	unnamed := o.Schedule != "" && r.RunID != ""
+
+	return o.sentAcquire && (o.started() || unclear) && (r.excludes(o) || (unclear && unnamed)) && o.life.longer(longestDelay).to > r.life.from
+}
+
+// checkDuplicate checks that r reports a duplicate if it surely had one, and only if it may have
+// had one.
+func (w *world) checkDuplicate(r *run, rivals []*run) {
+	if r.duplicate {
+		w.reach("a duplicate is reported")
+		if r.Continues || !slices.ContainsFunc(rivals, func(o *run) bool { return w.mayDuplicate(r, o) }) {
+			w.violate(TellsDuplicates, "%s reports a duplicate, but had none", r.name)
+		}
+		return
+	}
+
+	if i := slices.IndexFunc(rivals, func(o *run) bool { return w.surelyDuplicates(r, o, rivals) }); i >= 0 {
+		w.violate(TellsDuplicates, "%s does not report that %s was its duplicate", r.name, rivals[i].name)
+	}
+}
+
+// checkStoredDuplicate checks that the history agrees with what r reported to its hooks, because
+// the job's health depends on the history.
+func (w *world) checkStoredDuplicate(r *run, rec backends.Record) {
+	stored := strings.Contains(rec.Reason, "duplicate")
+	if r.released() && !r.killed() && !r.Script && len(w.plan.Stores) == 1 && stored != r.duplicate {
+		w.violateUnless([]exemption{w.lostData(span{r.job.ran.to, never}, never)}, TellsDuplicates,
+			"%s reports a duplicate: %t, but its record has the reason %q", r.name, r.duplicate, rec.Reason)
+	}
+}
+
+func (w *world) mayDuplicate(r, o *run) bool {
+	if !w.mayBeRival(r, o) || (o.granted() && !o.faulted() && o.grantedAt < r.earliestGrant() && w.setBack() == 0 && w.blur() == 0) {
+		return false
+	}
+
+	ended := r.job.ran.to
+	if r.frozen.has(ended) { // lockrun cannot know when the job ended
+		ended = r.frozen.to
+	}
+
+	// Without its record, an unlock cannot be told from data loss.
+	unrecordedUnlock := w.maybeUnlocked(r, r.life.to) != "" && (w.plan.Keep != 0 || w.forgot(r.Key, "", r.life) != "" || w.pruned(r.life) != "")
+	endedEarly := w.lostData(r.life, r.life.to) != "" || w.jumped(r.life) != "" || unrecordedUnlock
+
+	overlaps := endedEarly && o.earliestGrant() < ended+w.tolerance()+w.setForward(r.life)
+	repeats := r.job.outcome == backends.Succeeded && r.RunID != "" && (r.sameRun(o) || !o.granted()) && o.earliestGrant() < r.life.to
+
+	return overlaps || repeats
+}
+
+func (w *world) surelyDuplicates(r, o *run, rivals []*run) bool {
+	if !r.released() || r.Continues || o.whole != nil || w.maybeUnlocked(r, r.life.to) != "" {
+		return false
+	}
+
+	// According to the manual, only the key's latest records are examined.
+	const examined = 5
+	meanwhile := slices.DeleteFunc(slices.Clone(rivals), func(other *run) bool { return !other.life.meets(span{o.life.from, r.life.to}) })
+	erased := cmp.Or(w.lostWrites(o.process, r.life.to), w.forgot(r.Key, "", r.life), w.forgot(r.Key, r.RunID, r.life), w.pruned(r.life))
+	if erased != "" || w.plan.Keep != 0 || len(meanwhile) > examined {
+		return false
+	}
+
+	overlaps := w.overlapsSurely(r, o) && w.jumped(r.life) == ""
+	repeats := r.job.outcome == backends.Succeeded && r.sameRun(o) && o.started() && !r.outage && !o.outage &&
+		o.earliestGrant() > r.grantedAt+w.tolerance() && o.grantedAt < w.earliestReport(r)
+
+	return overlaps || repeats
+}
+
+// earliestReport returns the time of r's first write to a key's document after its job ended, or 0.
+func (w *world) earliestReport(r *run) time.Duration {
+	var changes []change
+	for _, s := range w.servers {
+		changes = append(changes, s.journal...)
+	}
+	for _, u := range w.undone {
+		changes = append(changes, u.change)
+	}
+
+	first := never
+	for _, c := range changes {
+		if c.by == r.process && c.at >= r.job.ran.to && strings.HasPrefix(c.before.Name, ofKeys+"/") {
+			first = min(first, c.at)
+		}
+	}
+	if first == never {
+		return 0
+	}
+	return first
+}

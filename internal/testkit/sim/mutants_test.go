@@ -33,7 +33,7 @@ var mutants = []mutant{
 	{"rivals: a finished duplicate is missed", TellsDuplicates, inState, `«finished != nil» || attemptedAgain`, `finished != nil && false`},
 	{"rivals: a running duplicate is missed", TellsDuplicates, inState, `return «running != nil» ||`, `running != nil && false`},
 	{"rivals: a successor counts as a duplicate", TellsDuplicates, inState, `grantedAt.Before(exclusiveUntil)`, `true`},
-	{"rivals: a duplicate fires no problem event", TrueEvents, inRun, `Bad() || «e.duplicated»`, `false`},
+	{"rivals: a duplicate fires no problem event", TrueEvents, inRun, `|| «e.duplicated» {`, `false`},
 
 	{"a snapshot outlasts the gap between renewals", HarmlessSnapshots, inHolder, `min(«untilDue», l.options.timeout())`, `time.Hour`},
 
@@ -99,7 +99,7 @@ var mutants = []mutant{
 	{"a holder does not watch for stop requests", StopsWork, inHolder, `l.listener.Stop == nil`, `true`},
 
 	{"a stopped job exits with its own code", TrueResults, inRun, `backends.Stopped, «Stopped»,`, `JobsOwn`},
-	{"only a failed job fires the problem hook", TrueEvents, inRun, `if «e.Outcome.Bad()» {`, `e.Outcome == backends.Failed`},
+	{"only a failed job fires the problem hook", TrueEvents, inRun, `if «e.Outcome.Bad()» ||`, `e.Outcome == backends.Failed`},
 	{"only a granted run reports a crash", TrueEvents, inLease, `backends.Positive(err) && «len(a.crashes) > 0» {`, `false`},
 	{"hooks wait for a late report", TrueEvents, inRun, "func() {\n\t\t«r.emitOutcome(e)»", ``},
 	{"a repeated start prints no warning", WarnsOfInterruption, inLease, `interrupted: «d.InterruptedBefore(l, r, at)»`, `nil`},

@@ -44,10 +44,49 @@ func manualHook(t *testing.T, script string) string {
 	return strings.NewReplacer("/usr/share/doc/lockrun", repo, "/etc/lockrun/", "").Replace(found[1])
 }
 
-func TestRecipeMigration(t *testing.T) {
+// migrationBlocks returns the manual's entrypoint for a migration tool, its entrypoint for a plain
+// script, and its command to forget a version.
+func migrationBlocks(t *testing.T) (tool, script, forget string) {
+	blocks := manualBlocks(t, "docs/choosing.md", "A database migration at startup", 3)
+	entrypoint := func(block string) string { return "set +e\n" + block + "echo serving >>log" }
+
+	return entrypoint(blocks[0]), entrypoint(blocks[1]), blocks[2]
+}
+
+func TestRecipeMigrationTool(t *testing.T) {
 	t.Parallel()
-	blocks := manualBlocks(t, "docs/choosing.md", "A database migration at startup", 2)
-	entrypoint, forget := "set +e\n"+blocks[0]+"echo serving >>log", blocks[1]
+	entrypoint, _, _ := migrationBlocks(t)
+	h := recipeHost(t).with("VERSION=latest")
+	h.program("manage.py", `set -e
+mkdir running
+trap 'rmdir running' EXIT
+test ! -e database-down
+if test -e pending; then
+	until lockrun status --json migrate | grep -q '"waiters":2'; do sleep 0.05; done
+	rm pending
+	echo migrated >>log
+fi`)
+
+	// A failure starts no application, and does not block the next start.
+	h.touch("log")
+	h.touch("database-down")
+	h.bash(entrypoint).wants(1)
+	h.wantLog("")
+	h.bash("rm database-down").wants(0)
+
+	// Both deployments have the same version, and each brings a new migration.
+	for range 2 {
+		h.touch("pending")
+		for _, r := range []*run{h.bash(entrypoint), h.bash(entrypoint), h.bash(entrypoint)} {
+			r.wants(0).silent()
+		}
+		h.wantLog("migrated\nserving\nserving\nserving\n")
+	}
+}
+
+func TestRecipeMigrationScript(t *testing.T) {
+	t.Parallel()
+	_, entrypoint, forget := migrationBlocks(t)
 	h := recipeHost(t).with("VERSION=v1")
 	h.program("migrate", `until test "$ALONE" || lockrun status --json migrate | grep -q '"waiters":2'; do sleep 0.05; done
 echo migrated >>log; test -e fixed`)
@@ -63,8 +102,13 @@ echo migrated >>log; test -e fixed`)
 	h.wantLog("migrated\n")
 
 	h.touch("fixed")
-	h.with("ALONE=true").bash(strings.Replace(blocks[0], "--attempts 1", "--attempts 2", 1)).wants(0)
+	h.with("ALONE=true").bash(strings.Replace(entrypoint, "--attempts 1", "--attempts 2", 1)).wants(0)
+	h.wantLog("migrated\nserving\n")
+
+	// A repeated version skips the script, as the manual warns, and a new version runs it.
 	h.bash(entrypoint).wants(0).silent()
+	h.wantLog("serving\n")
+	h.with("ALONE=true", "VERSION=v2").bash(entrypoint).wants(0).silent()
 	h.wantLog("migrated\nserving\n")
 
 	h.bash(forget).wants(0)

@@ -21,11 +21,19 @@ func TestGitLabExample(t *testing.T) {
 type ciJob func(h *host, rollback string) (script string, env []string)
 
 func gitlabJob(h *host, rollback string) (script string, env []string) {
-	var file struct{ Deploy struct{ Script []string } }
-	readYAML(h.t, "examples/ci/gitlab-ci.yml", &file)
-
-	return strings.Join(file.Deploy.Script, "\n"), []string{"CI_DEFAULT_BRANCH=main", "ROLLBACK=" + rollback}
+	return withoutDelay(gitlabScript(h.t)), []string{"CI_DEFAULT_BRANCH=main", "ROLLBACK=" + rollback}
 }
+
+func gitlabScript(t *testing.T) string {
+	var file struct{ Deploy struct{ Script []string } }
+	readYAML(t, "examples/ci/gitlab-ci.yml", &file)
+
+	return strings.Join(file.Deploy.Script, "\n")
+}
+
+// withoutDelay removes the sleep before the deployment, which matters only to a job that is
+// cancelled in the queue.
+func withoutDelay(script string) string { return strings.Replace(script, "sleep 4 && ", "", 1) }
 
 // project is a Git repository that is deployed by one of the pipelines in examples/ci.
 type project struct {

@@ -10,9 +10,13 @@ deploy:
   timeout: 1h
   variables:
     LOCKRUN_HOLDER: $CI_PROJECT_PATH#$CI_JOB_ID
+    LOCKRUN_ABOUT: $CI_JOB_URL
   script:
+    # The packaged shell runner starts this script through su, so a cancellation kills only the outer shell ($$). This line then
+    # sends SIGTERM to the rest of the job. That takes up to three seconds, so the job sleeps for four before it deploys.
+    - sh -c '(while kill -0 $0 && ! grep -q zombie /proc/$0/status; do sleep 1; done; kill -0 $PPID && kill -TERM -$0) &' $$ >/dev/null 2>&1
     - test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}"
     - ./newest.sh "$CI_DEFAULT_BRANCH" # keeps an outdated commit out of the queue
-    - lockrun --key deploy-production --wait 20m --ttl 10m --grace 2m --timeout 30m -c './newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
+    - lockrun --key deploy-production --wait 20m --ttl 10m --grace 2m --timeout 30m -c 'sleep 4 && ./newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
   rules:
     - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH

@@ -33,7 +33,7 @@ const programs = `
 
 	bash busybox dash fish sh zsh
 
-	flock ionice mount nsenter pgrep prlimit ps script setpriv setsid strace umount unshare
+	flock ionice mount nsenter pgrep prlimit ps script setpriv setsid strace su umount unshare
 
 	act ansible-playbook curl git kubectl logger make node perl promtool python3 redis-cli redis-server socat sqlite3
 	systemd-analyze systemd-notify`

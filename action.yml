@@ -31,6 +31,12 @@ inputs:
   job-status:
     description: Internal; do not set. Passes the job's result to the post step.
     default: ${{ job.status }}
+  # Gitea evaluates a default only before the main step, so job-status is always "success" there.
+  # This default yields the text of the expression above, which Gitea evaluates again before the
+  # post step. GitHub's runner passes that text unchanged, and the post step ignores it.
+  final-job-status:
+    description: Internal; do not set. Passes the job's result to the post step on Gitea.
+    default: "${{ format('{0}{1}{1} job.status {2}{2}', '$', '{', '}') }}"
 outputs:
   token:
     description: The fencing token. Not set with the "run" input, whose command receives it in LOCKRUN_TOKEN.

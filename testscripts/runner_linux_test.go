@@ -91,8 +91,9 @@ func (j *runnerJob) main(env ...string) *run {
 	return j.step(slices.Concat(j.inputs, env), "node", filepath.Join(repo, "packaging/github-action/main.mjs"))
 }
 
-func (j *runnerJob) post(status string) *run {
-	env := append(slices.Clone(j.inputs), "INPUT_JOB-STATUS="+status)
+// post runs the post step. By default, final-job-status is the unevaluated text that GitHub passes.
+func (j *runnerJob) post(status string, extraEnv ...string) *run {
+	env := slices.Concat(j.inputs, []string{"INPUT_JOB-STATUS=" + status, "INPUT_FINAL-JOB-STATUS=${{ job.status }}"}, extraEnv)
 	for _, line := range j.lines("STATE") {
 		env = append(env, "STATE_"+line)
 	}
@@ -126,6 +127,15 @@ func (j *runnerJob) awaitDeploy() proctable.Process {
 		}
 		return len(all) > 0
 	})
+	return p
+}
+
+// renewer returns the process that holds the key "k", and requires the key to be held.
+func (j *runnerJob) renewer() proctable.Process {
+	pid, err := strconv.Atoi(firstMatch(j.t, j.outside(0, "status", "--json", "k"), `"pid":(\d+)`))
+	testutil.Check(j.t, err)
+
+	p, _ := proctable.Read(pid)
 	return p
 }
 
@@ -184,7 +194,11 @@ func TestActionKeepsLockForUntrackedProcess(t *testing.T) {
 	if !strings.Contains(output, "::warning::") || !strings.Contains(output, strings.TrimSpace(pidText(deploy))) || !deploy.Lives() {
 		t.Errorf("the post step printed %q; it must warn with the deploy's PID and leave the deploy running", output)
 	}
-	j.outside(0, "status", "k")
+
+	// The lease must outlast the job's remaining post steps, however long they take.
+	if !j.renewer().Lives() {
+		t.Error("the lease is no longer renewed")
+	}
 }
 
 // In a container job, the runner signals only its "docker exec" client, so the step is still
@@ -251,6 +265,55 @@ func TestActionRecordsFailureIfJobStatusIsUnknown(t *testing.T) {
 		t.Errorf("the post step printed %q, want a warning", output)
 	}
 	j.wantsRecord(`"outcome":"failed"`)
+}
+
+// On Gitea, job-status keeps the value that it had before the main step.
+func TestActionRecordsTheFinalStatusOnGitea(t *testing.T) {
+	tier.Only(t, tier.Tools)
+	t.Parallel()
+
+	for status, code := range map[string]string{"success": "0", "failure": "1", "cancelled": "130"} {
+		j := newRunnerJob(t)
+		j.main("GITEA_ACTIONS=true").wants(0)
+		j.post("success", "GITEA_ACTIONS=true", "INPUT_FINAL-JOB-STATUS="+status).wants(0).silent()
+		j.wantsRecord(`"exit_code":` + code + ",")
+	}
+}
+
+// The steps' parent is the test, which outlives the job as Gitea's runner does.
+func TestActionStopsRenewingAnUnreleasedLock(t *testing.T) {
+	tier.Only(t, tier.Tools)
+	t.Parallel()
+
+	start := func(t *testing.T) (*runnerJob, proctable.Process) {
+		j := newRunnerJob(t)
+		j.program("lockrun", `test "$1" != release || exit 69; exec `+j.binary+` "$@"`)
+		j.main().wants(0)
+
+		renewer := j.renewer()
+		if !renewer.Lives() {
+			t.Fatal("no process renews the lease")
+		}
+		return j, renewer
+	}
+
+	t.Run("the release fails", func(t *testing.T) {
+		t.Parallel()
+		j, renewer := start(t)
+
+		j.post("success").wants(69)
+		j.await("the renewer exits", func() bool { return !renewer.Lives() })
+	})
+
+	t.Run("a process remains on Gitea", func(t *testing.T) {
+		t.Parallel()
+		j, renewer := start(t)
+		j.script("env -i sleep 1000 & exit 1").wants(1)
+
+		j.post("failure", "GITEA_ACTIONS=true").wants(0)
+		j.await("the renewer exits", func() bool { return !renewer.Lives() })
+		j.outside(0, "status", "k") // until the TTL ends
+	})
 }
 
 func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {

@@ -5,8 +5,8 @@ import { accessSync, constants, mkdtempSync, readFileSync, statSync } from "node
 import { delimiter, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { describe } from "./processes.mjs";
-import { execute, fail, input, report, saveState, stepEnvironment } from "./runner.mjs";
+import { describe, startTime } from "./processes.mjs";
+import { execute, fail, input, onGitea, report, saveState, stepEnvironment } from "./runner.mjs";
 
 // Without a URL, lockrun would use a local file that no other runner can see.
 if (input("backend") === "") {
@@ -82,7 +82,8 @@ async function download() {
 async function hold() {
   // Tie the lease to the parent, the runner's process for this job, so that the lease ends even if
   // the post step never runs. In a container job, the parent is outside the container (ppid is 0),
-  // but process 1 lives as long as the job.
+  // but process 1 lives as long as the job. Gitea has no process per job, so the parent outlives
+  // the job there, and post.mjs must stop the renewals.
   const job = process.ppid || 1;
   const result = join(folder, "lease.json");
 
@@ -105,9 +106,9 @@ async function hold() {
   saveState("lease", {
     lockrun, key, token,
     mark: marks[0],
-    renewer: describe(pid) ?? { pid, start: 0 },
+    renewer: { pid, start: startTime(pid) ?? 0 },
     options: Object.fromEntries(Object.entries(env).filter(([name]) => name.startsWith("LOCKRUN_"))),
-    inCompositeUnderAct: Boolean(process.env.ACT && process.env.GITHUB_ACTION_PATH),
+    inCompositeUnderAct: Boolean((process.env.ACT || onGitea) && process.env.GITHUB_ACTION_PATH),
   });
 
   console.log(`lockrun: this job holds ${JSON.stringify(key)} until it ends (token ${token}, slot ${slot}). ` +

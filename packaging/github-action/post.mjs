@@ -1,12 +1,12 @@
 // The post step of action.yml. It releases the lease that main.mjs acquired, and records the job's
 // result.
 //
-// It reads no input except job-status, because the runner passes the wrong inputs to a post step
-// inside nested composite actions.
+// It reads no input except the job's status, because the runner passes the wrong inputs to a post
+// step inside nested composite actions.
 import { spawnSync } from "node:child_process";
 
-import { canSeeProcesses, describe, follow, isSame, stop, variable } from "./processes.mjs";
-import { execute, fail, input, state, stepEnvironment, warn } from "./runner.mjs";
+import { canSeeProcesses, describe, follow, isSame, send, startTime, stop, variable } from "./processes.mjs";
+import { execute, fail, input, onGitea, state, stepEnvironment, warn } from "./runner.mjs";
 
 const codeLost = 79;
 
@@ -17,6 +17,8 @@ await stopMainStep(state("program"));
 
 const lease = state("lease");
 if (lease) {
+  // Any failure of this step may leave the lease unreleased.
+  process.on("exit", (code) => code !== 0 && stopRenewer());
   await finish();
 }
 
@@ -38,15 +40,28 @@ async function finish() {
     await release(status);
   } else if (!wasReleased()) {
     warn(`the lock "${lease.key}" stays held until one TTL after this job, because ${obstacle}`);
+
+    // GitHub's runner ends the renewals itself, after the remaining post steps.
+    if (onGitea) {
+      stopRenewer();
+    }
+  }
+}
+
+// stopRenewer kills the process that renews the lease, so that the lease expires after its TTL. The
+// renewer ignores other signals.
+function stopRenewer() {
+  if (startTime(lease.renewer.pid) === lease.renewer.start) {
+    send(lease.renewer, "SIGKILL");
   }
 }
 
 // jobStatus returns the exit code to record. An uncertain result counts as a failure, because a
 // success marks the run id as done.
 function jobStatus() {
-  const status = statusOf[input("job-status")];
+  const status = statusOf[input("final-job-status")] || statusOf[input("job-status")];
 
-  // Inside a composite action, act reports that action's status instead of the job's.
+  // Inside a composite action, act and Gitea report that action's status instead of the job's.
   const unreliable = status === statusOf.success && lease.inCompositeUnderAct;
   if (status === undefined || unreliable) {
     warn(`the runner does not say how the job ended, so the run of "${lease.key}" is recorded as failed; ` +

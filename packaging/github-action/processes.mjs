@@ -1,5 +1,6 @@
-// Finds and stops the processes that a job's steps left running. It reads /proc, so it works only
-// on Linux.
+// Finds and stops the processes that a job's steps left running. It reads /proc, so finding them
+// works only on Linux.
+import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -21,6 +22,15 @@ export function describe(pid) {
 
   const name = stat.slice(stat.indexOf("(") + 1, end);
   return { pid: Number(pid), name, parent: Number(fields[1]), group: Number(fields[2]), start: Number(fields[19]) };
+}
+
+// startTime returns the start time of a live process, or undefined. It also works without /proc,
+// where the empty environment keeps the text independent of a step's locale and time zone.
+export function startTime(pid) {
+  if (canSeeProcesses) {
+    return describe(pid)?.start;
+  }
+  return spawnSync("/bin/ps", ["-o", "lstart=", "-p", `${pid}`], { env: {}, encoding: "utf8" }).stdout?.trim() || undefined;
 }
 
 export function isSame(a, b) {
@@ -85,7 +95,7 @@ export async function stop(list, maySignal) {
   return list();
 }
 
-function send(p, signal) {
+export function send(p, signal) {
   try {
     process.kill(p.pid, signal);
   } catch {

@@ -3,6 +3,8 @@ import { spawn } from "node:child_process";
 import { appendFileSync, writeSync } from "node:fs";
 import { constants } from "node:os";
 
+export const onGitea = process.env.GITEA_ACTIONS === "true";
+
 // input returns an action input, trimmed, because a folded YAML scalar ends with a newline that
 // would change the key.
 export function input(name) {
@@ -41,7 +43,7 @@ function annotate(level, message) {
 // stepEnvironment returns the environment that a "run:" step would have. It removes the variables
 // that the runner gives only to actions, because they contain secrets.
 export function stepEnvironment() {
-  const actionsOnly = /^(INPUT_(KEY|RUN|BACKEND|TTL|WAIT|SLOTS|TIMEOUT|WITH|JOB-STATUS)|STATE_(lease|program)|ACTIONS_(RUNTIME_TOKEN|(RUNTIME|CACHE|RESULTS)_URL))$/;
+  const actionsOnly = /^(INPUT_(KEY|RUN|BACKEND|TTL|WAIT|SLOTS|TIMEOUT|WITH|(FINAL-)?JOB-STATUS)|STATE_(lease|program)|ACTIONS_(RUNTIME_TOKEN|(RUNTIME|CACHE|RESULTS)_URL))$/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !actionsOnly.test(name)));
 }
 

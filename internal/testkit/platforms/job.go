@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -21,7 +22,7 @@ const witnessAddress = nodeAddress + ":7000"
 
 // greeting is the first message that a job sends to the witness.
 type greeting struct {
-	Place string // the Kubernetes namespace, or else the host name
+	Place string // the Kubernetes namespace, $PLACE or the host name
 	Host  string // in Kubernetes, the pod's name
 	Args  []string
 	UID   int
@@ -98,7 +99,7 @@ func jobMain() int {
 func ownGreeting() greeting {
 	host, _ := os.Hostname() // on error, the witness finds no trial and the test fails
 
-	place := host
+	place := cmp.Or(os.Getenv("PLACE"), host)
 	if namespace, err := os.ReadFile("/var/run/secrets/kubernetes.io/serviceaccount/namespace"); err == nil {
 		place = string(namespace)
 	}

@@ -52,6 +52,7 @@ var platforms = []platform{
 	{name: "busybox", start: hostsFrom("bookworm"), cases: busyBoxCases},
 	{name: "supercronic", parts: []string{supercronicPart}, start: hostsFrom("bookworm"), cases: cronCases(supercronic)},
 	{name: "events", start: hostsFrom("bookworm"), cases: eventCases(), summary: eventTable},
+	{name: "gitea", parts: []string{giteaPart, giteaRunnerPart}, start: startGitea, cases: giteaCases},
 	{name: "gvisor", parts: []string{"trixie"}, start: hostsFrom("trixie"), cases: gvisorCases},
 	{name: "arm64", parts: []string{"arm64"}, start: func() {}, cases: arm64Cases},
 }

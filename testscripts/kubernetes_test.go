@@ -118,15 +118,23 @@ exit 3`))
 
 func testServePod(h *host, k *testserver.Kubernetes) {
 	p := readPod(h, k, "deployment/lockrun", "{.spec.template.spec}")
-	address := p.named("page").with("LOCKRUN_VERBOSE=true").start(p.args("127.0.0.1:0")...).address()
+	if command := p.Containers[0].Command; !strings.HasPrefix(command[len(command)-1], "127.0.0.1:") {
+		h.t.Errorf("other pods can reach the dashboard: %q", command)
+	}
+	p.named("writer").lockrun(69, "--key", "written", "--", "true")
 
-	h.await("the page is ready", func() bool {
-		resp, err := http.Get("http://" + address + p.Containers[0].ReadinessProbe.HTTPGet.Path)
-		testutil.Check(h.t, err)
-		defer resp.Body.Close()
+	probe := p.Containers[1].ReadinessProbe.HTTPGet.Path
+	for ; len(p.Containers) > 0; p.Containers = p.Containers[1:] {
+		address := p.named("page").with("LOCKRUN_VERBOSE=true").start(p.args("127.0.0.1:0")...).address()
 
-		return resp.StatusCode == http.StatusOK
-	})
+		h.await("the server is ready", func() bool {
+			resp, err := http.Get("http://" + address + probe)
+			testutil.Check(h.t, err)
+			defer resp.Body.Close()
+
+			return resp.StatusCode == http.StatusOK
+		})
+	}
 }
 
 // pod is a pod's spec, and a host that authenticates as the pod's service account.

@@ -1,6 +1,35 @@
-# Serves lockrun's web page and Prometheus /metrics. There is no authentication, so use "kubectl port-forward service/lockrun
-# 9170" or an authenticating proxy. The server only reads from the store, using the service account from cronjob.yaml and the
-# permissions from role.yaml.
+# Serves lockrun's web dashboard and Prometheus metrics, with a service account that can only read Leases.
+#
+# The dashboard shows job output and has no authentication, so it listens on the pod's loopback address, which other pods
+# cannot reach. Open it with "kubectl port-forward deployment/lockrun 9170", or add an authenticating proxy to this pod.
+#
+# The Service exposes only the metrics, which include job and host names but no output.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: lockrun-reader
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: lockrun-reader
+rules:
+  - apiGroups: ["coordination.k8s.io"]
+    resources: ["leases"]
+    verbs: ["get", "list"]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: lockrun-reader
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: lockrun-reader
+subjects:
+  - kind: ServiceAccount
+    name: lockrun-reader
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -12,18 +41,37 @@ spec:
     metadata:
       labels: {app: lockrun}
     spec:
-      serviceAccountName: order-reconcile
+      serviceAccountName: lockrun-reader
       containers:
         - name: lockrun
           image: registry.example/order-reconcile:1.0 # any image that has lockrun
-          command: ["lockrun", "serve", "--listen", ":9170"]
+          command: ["lockrun", "serve", "--listen", "127.0.0.1:9170"]
           env:
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: LOCKRUN_BACKEND
               value: kubernetes://$(NAMESPACE)
-          ports: [{name: http, containerPort: 9170}]
+          resources:
+            requests: {cpu: 10m, memory: 32Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 65532
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: ["ALL"]}
+            seccompProfile: {type: RuntimeDefault}
+        - name: metrics
+          image: registry.example/order-reconcile:1.0
+          command: ["lockrun", "metrics", "--listen", ":9171"]
+          env:
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: LOCKRUN_BACKEND
+              value: kubernetes://$(NAMESPACE)
+          ports: [{name: http, containerPort: 9171}]
           readinessProbe:
             httpGet: {path: /healthz, port: http}
           resources:

@@ -163,10 +163,13 @@ func getObject[T any](format string, a ...any) (value T) {
 // object holds the fields of a node, Job or pod that the cases need.
 type object struct {
 	Metadata struct{ Name string }
-	Spec     struct{ Taints []struct{} }
-	Status   struct {
+	Spec     struct {
+		Taints             []struct{}
+		ServiceAccountName string
+	}
+	Status struct {
 		Conditions        []struct{ Type, Status string }
-		QOSClass          string
+		QOSClass, PodIP   string
 		ContainerStatuses []struct {
 			ContainerID  string
 			RestartCount int

@@ -31,7 +31,7 @@ func importImages() {
 		{name: "registry.example/platform/lockrun:1.0", files: map[string]string{"usr/bin/lockrun": lockrun}, User: installerUser()},
 
 		// A third-party image, which has no lockrun, time zone database or /etc/passwd.
-		{name: "vendor.example/reports:4.2", files: map[string]string{"app/report": job, "app/sleep": "/bin/busybox"},
+		{name: "vendor.example/reports:4.2", files: map[string]string{"app/report": job, "app/sleep": "/bin/busybox", "app/wget": "/bin/busybox"},
 			User: "1000", Env: []string{"PATH=/app"}},
 	}
 	for _, name := range []string{"order-reconcile", "order-relay"} { // as built by examples/kubernetes/Dockerfile

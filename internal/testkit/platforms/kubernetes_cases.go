@@ -3,13 +3,14 @@ package main
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 var kubernetesCases = []testCase{
 	{"cronjob.yaml: a deleted pod shuts down before its successor starts", deletedJobPod},
 	{"deployment.yaml: a deleted pod hands over", deletedServicePod},
 	{"deployment.yaml: a killed container is not Ready while it waits for its own lease", killedServiceContainer},
-	{"serve.yaml becomes Ready", servesThePage},
+	{"serve.yaml: other pods can read the metrics, but not job output", servesThePage},
 	{"component: the controller's ticks run once in two clusters", twoClusters},
 	{"component: the retry after a killed container does the work", killedJobContainer},
 	{"component: each shard of an indexed Job runs", shards},
@@ -111,13 +112,59 @@ func killedServiceContainer(t *trial) {
 	n.awaitOnlyReady(t.nextJob().Host)
 }
 
-func servesThePage(t *trial) {
-	n := t.newNamespace("shop")
-	n.apply(example("kubernetes/role.yaml"), example("kubernetes/cronjob.yaml"), example("kubernetes/serve.yaml"))
+const neighbourManifest = `apiVersion: v1
+kind: Pod
+metadata: {name: neighbour}
+spec:
+  terminationGracePeriodSeconds: 1
+  containers:
+    - name: neighbour
+      image: vendor.example/reports:4.2
+      command: [sleep, "3600"]
+      securityContext:
+        {runAsNonRoot: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault}}
+`
 
-	await("the page is Ready", func() bool {
-		return slices.ContainsFunc(n.pods("app=lockrun"), func(pod object) bool { return pod.is("Ready") })
+// servesThePage runs on a network plugin that does not enforce NetworkPolicy.
+func servesThePage(t *trial) {
+	const output, jobPage = "Ann earns 100", "/job?key=payroll"
+
+	n := t.newNamespace("shop")
+	try("lockrun", "-b", "kubernetes://"+n.name, "--backend-timeout", "1m", "--key", "payroll", "--live-output",
+		"--", "sh", "-c", "printf 'Ann earns %d' 100").must()
+	n.apply(example("kubernetes/serve.yaml"))
+
+	var dashboard object
+	await("the dashboard is Ready", func() bool {
+		for _, dashboard = range n.pods("app=lockrun") {
+			return dashboard.is("Ready")
+		}
+		return false
 	})
+
+	other := t.newNamespace("other")
+	await("the namespace has a service account", func() bool { return other.kubectl("get", "serviceaccount", "default").code == 0 })
+	other.apply(neighbourManifest)
+	await("the other pod is Ready", func() bool { return other.pod("neighbour").is("Ready") })
+
+	fetch := func(port, path string) string {
+		return other.kubectl("exec", "neighbour", "--", "wget", "-qO-", "http://"+dashboard.Status.PodIP+":"+port+path).output
+	}
+	wantText(fetch("9170", jobPage), "Connection refused")
+	wantText(fetch("9171", jobPage), "404")
+	wantText(fetch("9171", "/metrics"), "payroll")
+
+	startDaemon("kubectl", "-n", n.name, "port-forward", "deployment/lockrun", "9170")
+	awaitWithin(time.Minute, "a port-forward shows the output", func() bool {
+		return strings.Contains(try("busybox", "wget", "-qO-", "http://127.0.0.1:9170"+jobPage).output, output)
+	})
+
+	account := "--as=system:serviceaccount:" + n.name + ":" + dashboard.Spec.ServiceAccountName
+	for _, verb := range []string{"create", "update", "patch", "delete"} {
+		if n.kubectl("auth", "can-i", account, verb, "leases").output != "no\n" {
+			fail("the dashboard may %s Leases", verb)
+		}
+	}
 }
 
 // twoClusters simulates two clusters with two namespaces. It changes their CronJob to run every

@@ -27,6 +27,11 @@ const (
 	shortestReport = 2 * time.Minute
 	longestReport  = 24 * time.Hour
 
+	// afterRejection replaces shortestReport once the store has rejected the password. The backoff
+	// can delay the next login by two minutes, and a standby that has only just been rejected waits
+	// for that login before it takes over.
+	afterRejection = 2*shortestReport + backoff.Postponement
+
 	// quickTry is the request timeout in tryQuickly, which resends a job's result alongside the
 	// normal retries. After an outage, a standby host waits only a few seconds for the result
 	// before it reruns the job. With the normal timeout, a single hung request could use up that
@@ -67,7 +72,7 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 		return result.at, result.err
 	}
 
-	result := r.try(ctx, r.options.timeout())
+	result := r.try(ctx, r.firstTimeout())
 	if r.worthRepeating(ctx, result.err) {
 		result = r.repeat(ctx, result)
 	}
@@ -76,6 +81,18 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	r.duplicated.Store(result.Duplicate)
 	r.vanished.Store(result.Gone && !r.expired())
 	return result.at, result.err
+}
+
+// firstTimeout returns the timeout of the first try. It leaves time for a second try within the
+// lease, provided that a later try gets the whole timeout, which a slow store needs.
+func (r *report) firstTimeout() time.Duration {
+	whole := r.options.timeout()
+	early := max((r.Deadlines().Expiry-r.options.Now())/2, quickTry)
+
+	if r.decidesRepeat() && r.timeLeft() >= early+whole {
+		return min(early, whole)
+	}
+	return whole
 }
 
 // repeat keeps sending the job's result after the first try has failed, and returns the first
@@ -110,10 +127,10 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 }
 
 // tryQuickly keeps resending the job's result with a short timeout, in case the normal retry loop
-// is stuck in a request. It starts sending only when the lease expires, because from then on a
-// waiting host could run the job again.
+// is stuck in a request. It starts only two tries before the lease expires, because a waiting host
+// cannot run the job again until then.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
-	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry, time.Minute) {
+	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry-2*quickTry, time.Minute) {
 		return delivery{}, false
 	}
 
@@ -134,12 +151,11 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 
 		result.Receipt, err = r.granted.Report(ctx, end, r.options.Now()-r.endedAt)
 		result.at = *end.At
+		if errors.Is(err, backends.ErrLogin) {
+			r.passwordRejected.Store(true)
+		}
 		return result, err
 	})
-
-	if errors.Is(err, backends.ErrLogin) {
-		r.passwordRejected.Store(true)
-	}
 
 	result.err = err
 	return result
@@ -202,8 +218,8 @@ func (r *report) timeLeft() time.Duration {
 		limit = o.Timeout
 	case r.leaving() || !r.mayBeLate():
 		limit = min(shortestReport, r.Deadlines().Expiry-r.endedAt)
-	case r.passwordRejected.Load(): // the authentication backoff can postpone the next try beyond shortestReport
-		limit = max(limit, shortestReport+backoff.Postponement)
+	case r.passwordRejected.Load():
+		limit = max(limit, afterRejection)
 	}
 
 	return max(r.endedAt+limit-r.options.Now(), 0)

@@ -44,7 +44,7 @@ func (b *backend) Acquire(ctx context.Context, r core.Request) (backends.Lease, 
 		}
 	}
 
-	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.memoryOf(r.Owner)}
+	a := &acquireCall{b: b, r: r, waiter: b.queue.waiterOf(r.Owner), memory: b.queue.recall(r)}
 	err := a.sendAndReportCrashes(ctx)
 	for err == nil && a.lease == nil {
 		// The write succeeded but granted no lease. It either recorded other runs' crashes, or
@@ -128,7 +128,7 @@ func (a *acquireCall) send(ctx context.Context) error {
 // that lease. A run with --replace never guesses, because it computes its queue position only once,
 // from the first document that it sees.
 func (a *acquireCall) mayAssumeNewKey() bool {
-	firstRequest := a.waiter == nil && len(a.memory.leases) == 0 && !a.b.owners.has(a.r.Owner)
+	firstRequest := a.waiter == nil && !a.memory.seen.hasLeases() && !a.b.owners.has(a.r.Owner)
 	return firstRequest && !a.r.Replace
 }
 
@@ -230,6 +230,7 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 func (a *acquireCall) granted(ctx context.Context) {
 	a.b.owners.add(a.r.Owner).creating.Store(false)
 	a.b.queue.forget(a.r.Owner)
+	a.memory.seen.clear()
 
 	if a.waiter != nil {
 		// Delete the queue entry in the background while the job starts. Release and Close wait for
@@ -297,6 +298,10 @@ func (b *backend) Probe(ctx context.Context, request core.Request) error {
 
 		w := b.queue.waiterOf(r.Owner).snapshot(r, at)
 		err := b.queue.refusal(ctx, d, r, w, at)
+		if request.Sightings != nil && (err == nil || backends.Positive(err)) {
+			// Ignore the result: Acquire reports a lost lease, and then queues the run for it.
+			_ = b.queue.sightingIn(request, new(sighting)).update(d, r, err, w != nil, at)
+		}
 		if refused, isHeld := errors.AsType[*backends.HeldError](err); isHeld && w != nil && request.ShowsPlace {
 			refused.Place = b.queue.position(ctx, d, w, at)
 		}

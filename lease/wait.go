@@ -117,7 +117,7 @@ func (q *queue) check(ctx context.Context, request core.Request) (*wakeup, error
 	ctx, cancel := context.WithTimeout(ctx, q.store.Timeouts.Request)
 	defer cancel()
 
-	w, memory := q.waiterOf(r.Owner), q.memoryOf(r.Owner)
+	w, memory := q.waiterOf(r.Owner), q.recall(request)
 	nearest := memory.reserve.ready
 	if w != nil {
 		nearest = w.ahead[:min(len(w.ahead), r.Slots)]
@@ -408,16 +408,5 @@ func (q *queue) freed(r backends.Request, o *wakeup, next backends.Item) bool {
 
 // LastSeen implements backends.Rememberer.
 func (b *backend) LastSeen(r backends.Request) *backends.HeldError {
-	m := b.queue.memoryOf(r.Owner)
-	longest := m.pause
-	if longest != nil && longest.Until.IsZero() {
-		return longest
-	}
-
-	for _, l := range m.leases {
-		if longest == nil || l.For > longest.Left {
-			longest = l.RememberedError(r, l.For, state.Moment{Now: l.Renewed})
-		}
-	}
-	return longest
+	return b.queue.memoryOf(r.Owner).seen.Blocker()
 }

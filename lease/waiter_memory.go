@@ -1,11 +1,8 @@
 package lease
 
 import (
-	"slices"
-	"time"
-
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
@@ -20,9 +17,7 @@ import (
 //     position, or after a delay it would wrongly consider itself the newest.
 type waiterMemory struct {
 	ticket string // for a run with --replace, the ticket assigned at its first request
-	born   int64  // first revision of the key's document (Document.Born) when the leases below were seen
-	leases []seenLease
-	pause  *backends.HeldError
+	seen   *sighting
 
 	reserve reserve
 
@@ -30,12 +25,6 @@ type waiterMemory struct {
 	// that write is applied but its response is lost, the retry skips the crash. crashes keeps a
 	// copy, so that the crash is still reported.
 	crashes []backends.Record
-}
-
-// seenLease is another run's lease that this run has observed to be live.
-type seenLease struct {
-	state.Slot
-	expiryDeadline time.Duration // latest possible expiry, by boottime.Now; set only if the store has lost the lease
 }
 
 // see updates m with the leases and any pause in the key's document d. It then returns an error
@@ -49,43 +38,16 @@ func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.Que
 		own = &state.QueueEntry{Replace: true, Ticket: m.ticket}
 	}
 
-	m.noteLeases(d, r, at)
-	m.pause = d.PauseRefusal(r, at)
-
-	err := d.RefusalInQueue(r, own, at)
-	i := slices.IndexFunc(m.leases, func(l seenLease) bool { return l.expiryDeadline != 0 })
-	if err != nil || i < 0 {
-		return err
-	}
-
-	return m.leases[i].RememberedError(r, m.leases[i].expiryDeadline-boottime.Now(), at)
+	return m.seen.update(d, r, d.RefusalInQueue(r, own, at), own != nil, at)
 }
 
-// noteLeases remembers other runs' live leases, so that this run still waits for them if the store
-// loses data.
-//
-// If data loss erases a lease, its job may still be running. The lease may just have been renewed,
-// so this run waits for up to a full TTL after detecting the loss. The wait usually ends much
-// sooner, once the holder has noticed the loss, stopped its job and recorded the result.
-func (m *waiterMemory) noteLeases(d *state.Document, r backends.Request, at state.Moment) {
-	var leases []seenLease
-
-	for _, l := range m.leases {
-		if l.expiryDeadline == 0 && l.LostIn(d, m.born) {
-			l.expiryDeadline = boottime.Now() + l.For + state.Drift(l.For)
-		}
-		if l.expiryDeadline > boottime.Now() && !l.KnownTo(d) {
-			leases = append(leases, l)
-		}
+// recall returns the waiterMemory for r, with the sighting from r.Sightings if that is set.
+func (q *queue) recall(r core.Request) *waiterMemory {
+	m := q.memoryOf(r.Owner)
+	if r.Sightings != nil {
+		m.seen = q.sightingIn(r, m.seen)
 	}
-
-	for _, l := range d.Slots {
-		if l.Live(at) && l.Owner != r.Owner && !l.Provisional {
-			leases = append(leases, seenLease{Slot: l})
-		}
-	}
-
-	m.leases, m.born = leases, d.Born
+	return m
 }
 
 // memoryOf returns the waiterMemory for owner, creating it if necessary. Only that owner's requests
@@ -95,7 +57,7 @@ func (q *queue) memoryOf(owner string) *waiterMemory {
 	defer q.mu.Unlock()
 
 	if q.memories[owner] == nil {
-		q.memories[owner] = &waiterMemory{}
+		q.memories[owner] = &waiterMemory{seen: new(sighting)}
 	}
 	return q.memories[owner]
 }

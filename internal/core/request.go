@@ -18,6 +18,9 @@ type Request struct {
 	// is not recorded as a duplicate.
 	MayOverlap bool
 
+	// Sightings, if set, keeps what this request sees of the key for the run's later requests.
+	Sightings *Sightings
+
 	// OnReserve, if set, allows a standby to wait in reserve, which means polling the key
 	// occasionally instead of watching it. The waiting goroutine calls OnReserve before each period
 	// in which it does not watch the store.

@@ -64,6 +64,8 @@ type acquirer struct {
 	req   backends.Request
 	lease *Lease // nil until the lease is granted
 
+	sightings core.Sightings
+
 	busy      bool        // the run has waited for its key
 	inReserve atomic.Bool // the run is polling instead of queueing; also read by the reportWait goroutine
 }
@@ -106,14 +108,14 @@ func (a *acquirer) try(ctx context.Context) error {
 	}
 
 	sentAt, usedBefore := a.Now(), dial.AllowanceUsed(ctx)
-	lease, err := a.store.Acquire(ctx, a.request(a.req))
+	lease, err := a.store.Acquire(ctx, a.remembering(a.req))
 
 	// The TTL counts from sentAt, so slow DNS lookups can leave a newly granted lease with too
 	// little time to start the job. If the lookups took more than a third of the TTL, restart the
 	// TTL by acquiring the same lease again over the connection that is now open.
 	if err == nil && dial.AllowanceUsed(ctx)-usedBefore > lease.Grant().TTL/3 {
 		sentAt = a.Now()
-		lease, err = a.store.Acquire(ctx, a.request(a.req))
+		lease, err = a.store.Acquire(ctx, a.remembering(a.req))
 	}
 
 	a.contact.tried(err, a.Now())
@@ -134,7 +136,7 @@ func (a *acquirer) try(ctx context.Context) error {
 // queue blocks in the key's wait queue until it is worth requesting the lease again, or until ctx
 // ends. answer.Err is set only if the store failed.
 func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting.Answer) {
-	req := a.request(a.req)
+	req := a.remembering(a.req)
 	req.Caution, req.Waited = step.Caution, step.Waited
 	if step.MayReserve {
 		req.OnReserve = func() {
@@ -195,7 +197,14 @@ func (a *acquirer) reportWait(ctx context.Context, req backends.Request) {
 	}
 }
 
-func (a *acquirer) lastSeen() *backends.HeldError { return a.store.LastSeen(a.req) }
+// remembering returns r as a request that adds what it sees to a.sightings.
+func (a *acquirer) remembering(r backends.Request) core.Request {
+	request := a.request(r)
+	request.Sightings = &a.sightings
+	return request
+}
+
+func (a *acquirer) lastSeen() *backends.HeldError { return a.sightings.Blocker() }
 
 // leave removes the run's queue entry and releases its leases. Errors are ignored, because both
 // expire on their own.

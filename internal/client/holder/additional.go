@@ -137,10 +137,6 @@ func (k additionalKey) Abandon(ctx context.Context, r backends.Request) error {
 	return k.Backend.Abandon(ctx, k.request(r))
 }
 
-func (k additionalKey) LastSeen(r backends.Request) *backends.HeldError {
-	return k.Backend.LastSeen(k.request(r))
-}
-
 // additionalLease is a run's lease on a key given with --with.
 type additionalLease struct{ core.Lease }
 

@@ -1,17 +1,20 @@
 package holder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
 // Advisory makes a store optional: the store can still refuse a run, for example because the key is
@@ -33,6 +36,8 @@ type advisory struct {
 	note      string
 	onFailure func(error)
 	reported  sync.Once
+
+	failingSince atomic.Pointer[time.Duration] // by boottime.Now; nil if the latest Acquire got a response
 }
 
 // advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store,
@@ -92,6 +97,7 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 	var refusal error
 
 	r.Caution = backends.Caution{} // only the required stores may delay a run after an outage
+	r.Sightings = nil              // see Wait
 
 	a.try(ctx, func(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the leases already granted are not being renewed yet
@@ -105,19 +111,40 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 		return err
 	})
 
-	switch {
-	case refusal != nil:
+	if granted == nil && refusal == nil {
+		return a.withoutResponse(r.Request)
+	}
+
+	a.failingSince.Store(nil)
+	if refusal != nil {
 		return nil, refusal
-	case granted == nil:
-		return noLease{store: a, req: r.Request}, nil
 	}
 	return advisoryLease{Lease: core.LeaseOf(granted), store: a}, nil
 }
 
-// Probe and LastSeen always return nil, as if the key were free. If the key is held in this store,
-// the run finds out only when it calls Acquire.
-func (a *advisory) Probe(context.Context, core.Request) error     { return nil }
-func (a *advisory) LastSeen(backends.Request) *backends.HeldError { return nil }
+// withoutResponse lets the run continue without this store's lease, unless the run has seen another
+// run's lease there that may still be valid.
+func (a *advisory) withoutResponse(r backends.Request) (backends.Lease, error) {
+	now := boottime.Now()
+	a.failingSince.CompareAndSwap(nil, &now)
+	since := cmp.Or(a.failingSince.Load(), &now)
+
+	if seen := a.LastSeen(r); seen != nil && !seen.Paused && now < *since+seen.Left {
+		return nil, new(*seen)
+	}
+	return noLease{store: a, req: r}, nil
+}
+
+// Wait keeps this store's leases out of r.Sightings, so that they do not delay the switch to this
+// store if a required store fails. This store then refuses the run itself.
+func (a *advisory) Wait(ctx context.Context, r core.Request) error {
+	r.Sightings = nil
+	return a.Backend.Wait(ctx, r)
+}
+
+// Probe always returns nil, as if the key were free. If the key is held in this store, the run finds
+// out only when it calls Acquire.
+func (a *advisory) Probe(context.Context, core.Request) error { return nil }
 
 func (a *advisory) Abandon(ctx context.Context, r backends.Request) error {
 	a.try(ctx, func(ctx context.Context) error { return a.Backend.Abandon(ctx, r) })

@@ -92,7 +92,7 @@ func (a *acquirer) consult(ctx context.Context) (onlyOthers bool, _ error) {
 	ctx, cancel := share(ctx, 2)
 	defer cancel()
 
-	own := Probe(ctx, a.store, pauseProbe(a.req), a.Options)
+	own := probe(ctx, a.store, a.remembering(pauseProbe(a.req)), a.timeout())
 
 	refusal, held := errors.AsType[*backends.HeldError](own)
 	neverLifts := errors.As(own, new(*backends.DoneError)) || backends.IsDrained(own)

@@ -32,8 +32,8 @@ type operation interface {
 	// keyBusy is called for each refusal after which the run waits.
 	keyBusy(context.Context, *backends.HeldError)
 
-	// lastSeen returns the lease or pause that the store most recently reported as blocking the
-	// run, or nil.
+	// lastSeen returns the longest lease or pause that blocked the run at the latest read of each
+	// key, or nil.
 	lastSeen() *backends.HeldError
 
 	// These three methods release anything that the requests have acquired. leave is called before

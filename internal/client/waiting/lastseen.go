@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // With --on-unavailable run or fallback, the job starts even if the store is unavailable. However,
@@ -20,13 +21,14 @@ var ErrLastSeen = errors.New("a lease or pause seen before the outage may still 
 // lastSeen returns the lease or pause that blocked the run before the store failed, and the time at
 // which it expires.
 func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {
-	if m.IfDown != Continues || m.Refusal == nil {
+	if m.IfDown != Continues {
 		return nil, noWait
 	}
 
+	// LastSeen does not include a pause that was found only in an additional store.
 	seen := m.answer.LastSeen
-	if seen == nil && m.Refusal.Paused { // LastSeen does not include a pause that was found only by a probe
-		seen = m.Refusal
+	if m.Refusal != nil && m.Refusal.Paused && (seen == nil || m.vetoed) {
+		seen = core.Longest(seen, m.Refusal)
 	}
 
 	switch {

@@ -7,7 +7,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 )
 
-// Answer.LastSeen is nil here, because a backend does not remember the result of a probe.
+// Answer.LastSeen is nil here, because the run keeps no sighting of an additional store.
 func TestAPauseSeenOnlyByAProbeIsRespectedDuringAnOutage(t *testing.T) {
 	run := Run{Key: "k", Wait: m, Timeout: 5 * s, IfDown: Continues, NextTick: Forever}
 

@@ -62,6 +62,7 @@ type Seen struct {
 
 	waits              bool // the run has begun to wait for the key or the store
 	hasQueued          bool // the run has no queue position to restore after an outage, so it skips the requeueTime delay
+	vetoed             bool // Refusal came only from an additional store
 	failedSince        bool // the store has failed since the latest refusal
 	failuresAtSettling int  // the value of Store.failures when a request last had the result Settling
 }

@@ -278,7 +278,7 @@ func (m *moment) afterRequest() Step {
 	}
 
 	refusal, _ := errors.AsType[*backends.HeldError](err)
-	m.latest = kind
+	m.latest, m.vetoed = kind, m.answer.Vetoed
 	m.Store.refused()
 	return m.afterRefusal(refusal)
 }

@@ -76,7 +76,7 @@ var mutants = []mutant{
 	{"a wait for the store changes the tick", TrueTick, inHolder, `at := s.Tick(«r.started»)`, `timeOf(r.answer)`},
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},
 	{"an outage lets a waiter ignore the lease that it saw", Remembers, inStoreset, `errors.Is(err, waiting.ErrLastSeen)`, `false`},
-	{"a waiter forgets a lease that the store has lost", Remembers, inLease, `l.LostIn(d, m.born)`, `false`},
+	{"a waiter forgets a lease that the store has lost", Remembers, inLease, `l.LostIn(d, s.born)`, `false`},
 
 	{"an additional key is not locked", NoOverlap, inHolder, `Key: «k.key.Name», Slots`, `k.key.Name + r.Owner`},
 	{"an additional key gets the job's records", AllOrNone, inHolder, `Job: «r.Key»,`, `""`},

@@ -1,0 +1,114 @@
+package lease
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/lease/internal/state"
+)
+
+// sighting is what one run has seen of other runs' leases on one key. The run needs it if the store
+// then fails or loses data.
+type sighting struct {
+	mu sync.Mutex // a probe that has timed out may return during a later request
+
+	born    int64 // first revision of the key's document (Document.Born) when leases were seen
+	leases  []seenLease
+	blocker *backends.HeldError
+}
+
+// seenLease is another run's lease that this run has observed to be live.
+type seenLease struct {
+	state.Slot
+	expiryDeadline time.Duration // latest possible expiry, by boottime.Now; set only if the store has lost the lease
+}
+
+// sightingIn returns the sighting of r's key and this store in r.Sightings, which it initialises
+// with fresh. A run has a different owner ID for each key.
+func (q *queue) sightingIn(r core.Request, fresh *sighting) *sighting {
+	return r.Sightings.Of([2]any{q, r.Owner}, fresh).(*sighting)
+}
+
+// update notes the leases and any pause in the key's document d. err is the reason why d does not
+// admit r, or nil. update returns err, or else a refusal for a lease that the store has lost.
+func (s *sighting) update(d *state.Document, r backends.Request, err error, queued bool, at state.Moment) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.noteLeases(d, r, at)
+	s.blocker = nil
+
+	for _, l := range s.leases {
+		if l.expiryDeadline == 0 {
+			continue
+		}
+
+		s.blocker = core.Longest(s.blocker, l.RememberedError(r, l.For, at))
+		if err == nil {
+			err = l.RememberedError(r, l.expiryDeadline-boottime.Now(), at)
+		}
+	}
+
+	// The leases in other slots do not block a run that has found a free slot, unless the run is
+	// queued and an earlier waiter may take that slot.
+	held, refused := errors.AsType[*backends.HeldError](err)
+	if queued || (refused && refusal.Of(held).Kind != refusal.Settling) {
+		s.blocker = core.Longest(append(d.Occupants(r.Owner, at), d.PauseRefusal(r, at), s.blocker)...)
+	}
+	return err
+}
+
+// noteLeases remembers other runs' live leases, so that this run still waits for them if the store
+// loses data.
+//
+// If data loss erases a lease, its job may still be running. The lease may just have been renewed,
+// so this run waits for up to a full TTL after detecting the loss. The wait usually ends much
+// sooner, once the holder has noticed the loss, stopped its job and recorded the result.
+func (s *sighting) noteLeases(d *state.Document, r backends.Request, at state.Moment) {
+	var leases []seenLease
+
+	for _, l := range s.leases {
+		if l.expiryDeadline == 0 && l.LostIn(d, s.born) {
+			l.expiryDeadline = boottime.Now() + l.For + state.Drift(l.For)
+		}
+		if l.expiryDeadline > boottime.Now() && !l.KnownTo(d) {
+			leases = append(leases, l)
+		}
+	}
+
+	for _, l := range d.Slots {
+		if l.Live(at) && l.Owner != r.Owner && !l.Provisional {
+			leases = append(leases, seenLease{Slot: l})
+		}
+	}
+
+	s.leases, s.born = leases, d.Born
+}
+
+// Blocker implements core.Sighting.
+func (s *sighting) Blocker() *backends.HeldError {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.blocker
+}
+
+func (s *sighting) hasLeases() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return len(s.leases) > 0
+}
+
+// clear is called when the run is granted the key, because nothing that it saw blocks it any longer.
+func (s *sighting) clear() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.leases, s.blocker = nil, nil
+}

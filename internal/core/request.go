@@ -1,6 +1,12 @@
 package core
 
-import "github.com/lockrun/lockrun/backends"
+import (
+	"errors"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/record/reason"
+)
 
 // Request extends backends.Request with the fields that only lockrun's own code sets. A new field
 // belongs here, because a field of backends.Request can never be removed.
@@ -20,6 +26,10 @@ type Request struct {
 
 	// Sightings, if set, keeps what this request sees of the key for the run's later requests.
 	Sightings *Sightings
+
+	// MissedTick is the run's tick if the run was started late to catch up on it, and otherwise
+	// zero.
+	MissedTick time.Time
 
 	// OnReserve, if set, allows a standby to wait in reserve, which means polling the key
 	// occasionally instead of watching it. The waiting goroutine calls OnReserve before each period
@@ -41,3 +51,15 @@ type Request struct {
 
 // Plain returns a Request with none of the internal fields set.
 func Plain(r backends.Request) Request { return Request{Request: r} }
+
+// Refused is like backends.Request.Refused, but notes if the refusal is a pause that began after
+// r.MissedTick, so that the tick remains to be caught up.
+func (r Request) Refused(err error, at time.Time) backends.Record {
+	rec := r.Request.Refused(err, at)
+
+	held, isHeld := errors.AsType[*backends.HeldError](err)
+	if isHeld && held.Paused && !r.MissedTick.IsZero() && held.Since.After(r.MissedTick) {
+		rec.Reason = reason.LaterPause(rec.Reason)
+	}
+	return rec
+}

@@ -29,6 +29,10 @@ var (
 // --hold-at-least or --lock-delay to end.
 const holdSlack = 10 * time.Second
 
+// lateStart is how long after its tick a run must be started, not counting --splay, for the tick to
+// count as already missed. A pause that begins after such a tick does not cancel it.
+const lateStart = time.Minute
+
 // Take acquires the lease for the next run of the series by calling acq.Take.
 //
 // While Take waits, an older tick (scheduled time) may turn out to need running, for example
@@ -178,6 +182,10 @@ func (s *Series) tooOld() bool { return s.current.Started.Sub(s.current.At) > s.
 // for --catch-up, was due before the job began to use this schedule, or was due during a pause.
 func (s *Series) nameCurrent(ctx context.Context, acq *storeset.Acquisition, l ledger) error {
 	acq.Tick, acq.Request.RunID, acq.Request.Zone = s.current, s.current.RunID(), s.current.Zone
+
+	if s.current.Started.Sub(s.current.At) >= lateStart {
+		acq.Options.MissedTick = s.current.At
+	}
 
 	// Avoid repeating work after a schedule change. Suppose that a daily job runs at 02:00, and at
 	// noon its schedule is changed to 03:00. Today's 03:00 tick now looks missed, although the

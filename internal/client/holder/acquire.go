@@ -225,7 +225,7 @@ func (a *acquirer) giveUp(why error) {
 	}
 
 	_, _ = Call(context.Background(), min(a.timeout(), time.Second), func(ctx context.Context) (struct{}, error) {
-		return struct{}{}, a.store.Record(ctx, a.req.Refused(why, time.Time{})) // best effort: the run is refused either way
+		return struct{}{}, a.store.Record(ctx, a.request(a.req).Refused(why, time.Time{})) // best effort: the run is refused either way
 	})
 }
 
@@ -242,7 +242,7 @@ func (a *acquirer) withdraw() error {
 	}
 
 	a.req.Waited = a.Now() - a.run.KeyWaitStart
-	record := a.req.Refused(a.seen.Refusal, time.Time{})
+	record := a.request(a.req).Refused(a.seen.Refusal, time.Time{})
 	record.Reason = reason.Interrupted(record.Reason)
 	_ = a.store.Record(ctx, record) // best effort: the record is only informational
 

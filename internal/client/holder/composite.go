@@ -126,16 +126,16 @@ func (c *composite) confirm(ctx context.Context, r backends.Request, granted []c
 // refused handles a refusal from c.parts[i], one of the run's stores or keys. It releases the run's
 // other leases, and saves i so that Wait can wait in the queue of the part that refused. If the run
 // gives up instead, the refusal is recorded in c.parts[0], which holds the job's history.
-func (c *composite) refused(ctx context.Context, r backends.Request, i int, refusal error) error {
+func (c *composite) refused(ctx context.Context, r core.Request, i int, refusal error) error {
 	c.refuser.Store(int32(i))
 
 	others := &composite{parts: slices.Delete(slices.Clone(c.parts), i, i+1), concurrent: c.concurrent}
-	_ = abandon(others, r, quickAbandon) // if this fails, the provisional leases expire
+	_ = abandon(others, r.Request, quickAbandon) // if this fails, the provisional leases expire
 
 	// If the run is giving up, record the refusal in the job's history. Invalid requests are not
 	// recorded, and neither are runs on a host that is drained for maintenance.
 	recordable := !backends.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
-	if i > 0 && endsRun(r, refusal) && recordable {
+	if i > 0 && endsRun(r.Request, refusal) && recordable {
 		_ = c.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	}
 	return refusal

@@ -41,6 +41,8 @@ type Options struct {
 	// result, because a later run that finds no result could repeat the job.
 	CatchUp time.Duration
 
+	MissedTick time.Time // see core.Request
+
 	// Timeout limits one store request, including its retries. Zero selects the default.
 	//
 	// Releasing a lease can be retried for longer, because another host might rerun the job if its
@@ -105,7 +107,7 @@ func (o Options) Now() time.Duration {
 
 // request returns r extended with the internal fields from o.
 func (o Options) request(r backends.Request) core.Request {
-	return core.Request{Request: r, ShowsPlace: o.OnWait != nil, MayOverlap: o.MayOverlap,
+	return core.Request{Request: r, ShowsPlace: o.OnWait != nil, MayOverlap: o.MayOverlap, MissedTick: o.MissedTick,
 		OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
 }
 

@@ -66,7 +66,7 @@ func (k *keys) Acquire(ctx context.Context, r core.Request) (backends.Lease, err
 	// livelock by each acquiring some of the keys.
 	if k.askedBefore.Swap(true) {
 		if i, answers := k.probeFirst(ctx, part); answers[i] != nil {
-			return nil, k.refusedAt(ctx, r.Request, i, answers)
+			return nil, k.refusedAt(ctx, r, i, answers)
 		}
 	}
 
@@ -79,7 +79,7 @@ func (k *keys) Acquire(ctx context.Context, r core.Request) (backends.Lease, err
 		return err
 	})
 	if i, err := obstacle(r.Request, errs); err != nil {
-		return nil, k.refusedAt(ctx, r.Request, i, errs)
+		return nil, k.refusedAt(ctx, r, i, errs)
 	}
 
 	if r.OnFree != nil {
@@ -159,16 +159,16 @@ func markLeaving(r backends.Request, answers []error) {
 
 // refusedAt handles a failure to acquire key i, whose error is answers[i]. If the store refused the
 // lease, the run releases its other keys and, if it is going to wait, joins the queue for key i.
-func (k *keys) refusedAt(ctx context.Context, r backends.Request, i int, answers []error) error {
+func (k *keys) refusedAt(ctx context.Context, r core.Request, i int, answers []error) error {
 	err := answers[i]
 
 	switch {
 	case isUnanswered(err):
 		return err
-	case endsRun(r, err):
-		_ = abandon(k.parts[i], r, quickAbandon) // remove the queue entry; if that fails, the entry expires
+	case endsRun(r.Request, err):
+		_ = abandon(k.parts[i], r.Request, quickAbandon) // remove the queue entry; if that fails, the entry expires
 	case !r.Last:
-		if ticket, err := k.parts[i].Enqueue(ctx, r); err == nil { // after an error, Wait creates the queue entry instead
+		if ticket, err := k.parts[i].Enqueue(ctx, r.Request); err == nil { // after an error, Wait creates the queue entry instead
 			k.ticket.Store(ticket)
 		}
 	}

@@ -65,7 +65,7 @@ func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, e
 		case isUnanswered(err):
 			return nil, err
 		case err != nil:
-			return nil, s.refused(ctx, r.Request, i, err)
+			return nil, s.refused(ctx, r, i, err)
 		}
 
 		slot := lease.Grant().Slot

@@ -54,12 +54,13 @@ const latestStart = time.Hour
 
 // refusalEntry returns the status to record for a tick whose run r was refused the lease: `skipped`
 // if the key was held, `paused` if the key was paused, and otherwise `absent` (record nothing). The
-// cause is parsed from r.Reason, which backends.Request.Refused wrote.
+// cause is parsed from r.Reason, which core.Request.Refused wrote. A tick that had already been
+// missed when the pause began stays missed.
 func refusalEntry(r backends.Record) entry {
 	switch obstacle := reason.Obstacle(r.Reason); {
 	case reason.IsHeld(obstacle):
 		return skipped
-	case reason.IsPaused(obstacle):
+	case reason.IsPaused(obstacle) && !reason.IsLaterPause(obstacle):
 		return paused
 	}
 	return absent

@@ -28,10 +28,12 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 
 		// A lease that its host never used counts as an attempt, because other hosts cannot
 		// distinguish it from a crash. That also applies if the host later starts its job without
-		// the store (--on-unavailable).
+		// the store (--on-unavailable), or if an operator unlocks the lease before its host has
+		// confirmed the grant.
 		startedLaterWithoutStore := o.outage && o.grantedAt > r.acquiring().to
 		unheardLease := o.faulted() && (!o.started() || startedLaterWithoutStore)
-		isClear = isClear && !unheardLease && !o.Old && !o.Script && o.job.outcome != backends.Succeeded
+		unlockedUnused := !o.started() && w.unlockedByName(o)
+		isClear = isClear && !unheardLease && !unlockedUnused && !o.Old && !o.Script && o.job.outcome != backends.Succeeded
 
 		if o.started() && o.grantedAt < r.acquiring().to && (last == nil || o.grantedAt > last.grantedAt) {
 			last = o
@@ -53,6 +55,11 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 	const recalled = 4
 	exemptions := slices.Concat(w.markExemptions(last, span{0, r.acquiring().to}), w.leaseExemptions(last, r.acquiring().to), w.leaseExemptions(r, r.acquiring().to))
 	return last, isClear && newer <= recalled && firstOf(exemptions) == "" && r.life.from-last.life.to < historyAge-day
+}
+
+// unlockedByName reports whether an unlock command reported that it had ended r's lease.
+func (w *world) unlockedByName(r *run) bool {
+	return slices.ContainsFunc(w.commands, func(c *command) bool { return slices.Contains(c.broken, r.name) })
 }
 
 // checkSecondStart checks the warning of a run that repeats an interrupted attempt, and the message

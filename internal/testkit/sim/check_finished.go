@@ -65,6 +65,9 @@ func (w *world) checkLingering(r *run) {
 	if slices.ContainsFunc(w.outages, throttles) {
 		reports = r.reportLimit()
 	}
+	if reports > requestTimeout && slices.ContainsFunc(r.rejectedAt, span{r.job.ran.to - passwordWindow, never}.has) {
+		reports = max(reports, reportAfterRejection)
+	}
 
 	if end := r.job.ran.to + reports + lastRequests; r.life.to > end && r.frozen.from == never {
 		w.violate(NoPileUp, "%s is still running at %v, although its job ended at %v", r.name, end, r.job.ran.to)
@@ -108,7 +111,7 @@ func (t *timetable) checkEachTick(history []backends.Record) {
 		tells := func(rec backends.Record) bool {
 			during := span{rec.StartedAt.Sub(epoch), rec.EndedAt.Sub(epoch)}
 			coversIt := rec.Outcome == backends.Missed || rec.Outcome.Started()
-			return rec.RunID == nameOf(tick) || (coversIt && during.meets(span{tick - t.w.blur(), tick + t.w.blur()}))
+			return rec.RunID == nameOf(tick) || (coversIt && during.meets(span{tick - t.w.blur(), tick + t.w.blur()})) || t.skippedBehind(tick, rec)
 		}
 		finished := func(r *run) bool { return r.job.outcome == backends.Succeeded || r.job.conclusive() }
 
@@ -124,4 +127,12 @@ func (t *timetable) checkEachTick(history []backends.Record) {
 			t.w.violateUnless(exemptions, EachTick, "the tick %s did not run, and the history does not report that", nameOf(tick))
 		}
 	}
+}
+
+// skippedBehind reports whether rec is the skip of a run with --catch-up that was started for tick
+// during a pause. Such a run requests the oldest owed tick, so its record has that tick's run id.
+func (t *timetable) skippedBehind(tick time.Duration, rec backends.Record) bool {
+	return rec.Outcome == backends.Skipped && t.maybePaused(tick) && slices.ContainsFunc(t.runs, func(r *run) bool {
+		return r.name == rec.Holder && t.w.owed(r) && t.currentTicks(r).meets(span{tick, tick})
+	})
 }

@@ -36,7 +36,13 @@ func (r *run) longestReport() time.Duration {
 
 // reportLimit returns the time limit for reporting the result, for a run that retries the report.
 func (r *run) reportLimit() time.Duration {
-	return min(max(r.Standby, r.CatchUp, r.Wait, 2*time.Minute), day)
+	limit := min(max(r.Standby, r.CatchUp, r.Wait, 2*time.Minute), day)
+
+	// With several stores, the rejection may have come from a store that the report does not need.
+	if len(r.w.plan.Stores) == 1 && slices.ContainsFunc(r.rejectedAt, span{r.job.ran.to, r.job.ran.to + limit}.has) {
+		return max(limit, reportAfterRejection)
+	}
+	return limit
 }
 
 // reportTime returns the period in which r must keep trying to report its job's result.

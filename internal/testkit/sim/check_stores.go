@@ -84,42 +84,6 @@ func (w *world) resumedFor(host string, pause, resume *command) bool {
 	})
 }
 
-// checkSeenLease checks that a waiter does not start while a lease that it has seen may still be
-// valid, whatever happened to the store.
-func (w *world) checkSeenLease(r *run, rivals []*run) {
-	fault := r.firstFaultAt
-	for _, o := range w.outages {
-		if o.At+o.For >= r.life.from {
-			fault = min(fault, o.At)
-		}
-	}
-	if r.waitingAt > fault || r.Slots > 1 || w.mayBePausedFor(r, r.life) {
-		return
-	}
-
-	start := r.job.ran.from
-	for _, o := range rivals {
-		seen := o.grantedAt < r.life.from && !o.outage && w.lostData(o.life, r.waitingAt) == ""
-		if seen && o.job.ran.has(start) && start < fault+o.TTL/2 {
-			exemptions := []exemption{o.outlives(start), w.maybeUnlocked(o, start), exemptIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
-			exemptions = append(exemptions, exemptIf(w.mayChangeQueue(r, o), dataLoss))
-			w.violateUnless(exemptions, Remembers, "%s starts while %s is running, despite having seen that lease", r.name, o.name)
-		}
-	}
-}
-
-// mayChangeQueue reports whether a third run may have made the waiter r move to the queue of
-// another of its keys.
-func (w *world) mayChangeQueue(r, holder *run) bool {
-	inTheWay := func(o *run) bool {
-		return o.process != holder.process && o.life.meets(span{r.waitingAt, r.job.ran.from})
-	}
-
-	return slices.ContainsFunc(cmp.Or(r.whole, r).parts(), func(part *run) bool {
-		return part.Key != r.Key && slices.ContainsFunc(w.rivalsOf(part), inTheWay)
-	})
-}
-
 // checkReplacement checks that by, which stopped r, has --replace and is the newer of the two runs.
 func (w *world) checkReplacement(r, by *run) {
 	exemptions := []exemption{w.lostData(by.life, r.stoppedAt), w.oldWrote(r.Key, span{by.life.from, r.stoppedAt})}

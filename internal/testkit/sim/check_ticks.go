@@ -150,9 +150,26 @@ func (t *timetable) metFirstRun(pause *command) bool {
 	return pause.All && !slices.ContainsFunc(t.runs, knownBefore) && slices.ContainsFunc(t.runs, wasAsking)
 }
 
-// maybePaused reports whether the key may have been paused at tick, or during any run of that tick.
+// maybePaused reports whether a pause may have cancelled tick: the key was paused at tick, or during
+// a run of that tick. A pause that only a late run with --catch-up meets cancels nothing.
 func (t *timetable) maybePaused(tick time.Duration) bool {
-	return t.w.mayBePaused(t.key, t.around(tick)) || t.any(tick, func(r *run) bool { return t.w.mayBePausedFor(r, r.life) })
+	return t.w.mayBePaused(t.key, t.around(tick)) || t.any(tick, func(r *run) bool {
+		punctual := func(shown span) bool { return shown.from < tick+time.Minute }
+		if r.series != nil && !slices.ContainsFunc(t.w.clocksAt(r.first, r.beganAt), punctual) {
+			return t.pausedInAnyStore(r, tick)
+		}
+		return t.w.mayBePausedFor(r, r.life)
+	})
+}
+
+// pausedInAnyStore reports whether a pause of one of r's keys may have begun before tick, according
+// to the clock of any store, and lasted until tick.
+func (t *timetable) pausedInAnyStore(r *run, tick time.Duration) bool {
+	return slices.ContainsFunc(t.w.plan.Stores, func(s Store) bool {
+		other := *t
+		other.clock = s
+		return t.w.mayBePausedFor(r, span{t.around(tick).from, max(t.around(tick).to, other.around(tick).to)})
+	})
 }
 
 func (t *timetable) surelySkipped(tick time.Duration) bool {

@@ -55,7 +55,7 @@ func Generate(seed uint64) Plan {
 	case 0:
 		d.crowdOrLostLease()
 	default:
-		d.crowd()
+		d.crowdOrIncidents()
 	}
 	if !d.plan.Sturdy {
 		for range pick(d.Rand, 0, 0, 0, 1, 2) {

@@ -16,6 +16,9 @@ const (
 	passwordWindow   = 2 * time.Minute
 )
 
+// reportAfterRejection is how long a holder whose password is rejected keeps reporting its result.
+const reportAfterRejection = 250 * time.Second
+
 // account is a client's authentication state for one server.
 type account struct {
 	throttle   backoff.Throttle

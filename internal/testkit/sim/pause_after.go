@@ -98,7 +98,7 @@ func (w *world) maybeSelfPaused(key string) (all []span) {
 		for _, o := range w.runs {
 			after := o.askedAt > last.life.to && o.granted() && !o.faulted()
 			if o.Key == key && w.mayCount(o) && !after && !w.countRestarts(o, last) {
-				count++
+				count += 1 + o.lostGrants()
 			}
 		}
 		if count < last.PauseAfter {

@@ -67,6 +67,7 @@ type Run struct {
 	Delay      time.Duration // --lock-delay
 	Wait       time.Duration
 	Standby    time.Duration
+	Splay      time.Duration // for scenarios only, because the checker does not allow for the delay
 	Rerun      bool
 	Replace    bool
 	Anyway     bool // --on-unavailable run, unless the plan has a fallback store

@@ -99,7 +99,7 @@ func (r *run) spec() product.Spec {
 		Owner: fmt.Sprintf("%016x%016x", uint64(now()), r.random.Uint64()), Holder: r.name, Host: r.host, PID: len(r.w.processes),
 		TTL: r.TTL, Grace: r.Grace, HoldAtLeast: r.Hold, LockDelay: r.Delay,
 		RunID: r.RunID, Schedule: r.Schedule, Attempts: r.Attempts, PauseAfter: r.PauseAfter, Rerun: r.Rerun, Replace: r.Replace,
-		Wait: r.Wait, Standby: r.Standby, CatchUp: r.CatchUp,
+		Wait: r.Wait, Standby: r.Standby, CatchUp: r.CatchUp, Splay: r.Splay,
 		ContinueIfLost: r.Continues, Script: r.Script, AutoRenewed: r.Script, Noun: "the job",
 	}
 

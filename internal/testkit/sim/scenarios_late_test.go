@@ -57,3 +57,45 @@ func TestTheEmbeddedStoreTreatsAReportingHolderAsAlive(t *testing.T) {
 			}}}})
 	}
 }
+
+func TestReportDeadlineScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"a report that hangs is resent before a short lease expires", "done succeeded",
+			Plan{Seed: 1230878464, Stores: []Store{{Witnesses: true}}, Steps: []Step{
+				Run{At: 5 * ms, RunID: "id0", Replace: true},
+				Run{At: 5 * ms, RunID: "id0", TTL: 5 * s, Job: 967 * ms},
+				Outage{At: 9 * ms, For: 1762 * ms, Silent: true},
+			}}},
+
+		{"a report whose second try hangs too is resent before a short lease expires", "succeeded done",
+			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{
+				Run{RunID: "x", TTL: 5 * s, Job: 1500 * ms},
+				Outage{At: 1490 * ms, For: 2 * s, Silent: true},
+				Run{At: 5020 * ms, RunID: "x"},
+			}}},
+
+		{"a holder whose password is rejected reports for as long as a late standby waits", "succeeded done",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Wait: 30 * s, Standby: 30 * s, Job: 5 * s},
+				Outage{At: 4 * s, For: 140 * s, Says: Login},
+				Run{At: 35 * s, RunID: "x", TTL: 60 * s, Wait: 30 * s, Standby: 30 * s},
+			}}},
+
+		{"after a brief rejection, a standby takes over before the next tick", "killed succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{At: 60 * s, Schedule: everyMinute, TTL: 15 * s, Standby: 7200 * s, Job: 10 * s, Mishap: Mishap{Harm: Kill, After: 3 * s}},
+				Run{At: 61 * s, Host: "b", Schedule: everyMinute, TTL: 15 * s, Standby: 7200 * s, Job: 10 * s},
+				Outage{At: 62 * s, For: 6 * s, Says: Login},
+				Run{At: 120 * s, Schedule: everyMinute, TTL: 15 * s, Standby: 7200 * s, Job: 10 * s},
+			}}},
+
+		{"a lease that is unlocked before its grant is confirmed counts as an interrupted attempt", "done succeeded succeeded",
+			Plan{Seed: 64200512, Stores: []Store{{Blur: 1 * s}}, Steps: []Step{
+				Program{},
+				Run{At: 2 * ms, RunID: "id0", Slots: 2},
+				Run{At: 3 * ms, Slots: 3},
+				Run{At: 3 * ms, RunID: "id0", Standby: 570 * ms},
+				Command{At: 4 * ms, Verb: Unlock},
+			}}},
+	})
+}

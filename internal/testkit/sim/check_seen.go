@@ -1,0 +1,68 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// This file checks that a waiter does not start while a lease that it has seen may still be valid,
+// whatever happened to the store.
+
+// checkSeenLease applies to each key of r. rivals are the other runs of r's own key.
+func (w *world) checkSeenLease(r *run, rivals []*run) {
+	fault := r.firstFaultAt
+	for _, o := range w.outages {
+		if o.At+o.For >= r.life.from {
+			fault = min(fault, o.At)
+		}
+	}
+
+	// A run that first meets a pause may never request the lease, and so never sees the holder.
+	if r.waitingAt > fault || w.mayBePausedFor(r, span{r.life.from, r.waitingAt}) {
+		return
+	}
+
+	w.checkSeenHolders(r, rivals, fault)
+	for _, part := range r.parts()[1:] {
+		w.checkSeenHolders(part, w.rivalsOf(part), fault)
+	}
+}
+
+// checkSeenHolders checks r against the rivals that held its key when r began to wait. fault is when
+// r may have lost contact with a store.
+func (w *world) checkSeenHolders(r *run, rivals []*run, fault time.Duration) {
+	start := r.job.ran.from
+
+	for _, o := range rivals {
+		if r.Slots > 1 || o.grantedAt >= r.life.from || o.outage || w.lostData(o.life, r.waitingAt) != "" {
+			continue
+		}
+
+		exemptions := []exemption{o.outlives(start), w.maybeUnlocked(o, start), exemptIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
+
+		switch {
+		case o.job.ran.has(start) && start < fault+o.TTL/2:
+			w.violateUnless(exemptions, Remembers, "%s starts while %s is running, despite having seen that lease", r.name, o.name)
+
+		case r.outage && start < w.keptUntil(o):
+			since := span{o.life.from, start}
+			exemptions = slices.Concat(exemptions, []exemption{w.lostData(since, start), w.jumped(since), w.oldWrote(r.Key, since),
+				exemptIf(w.commanded(Unlock, r.Key, since), unlocked)})
+			w.violateUnless(exemptions, Remembers, "%s starts without its store, despite having seen the minimum hold or lock delay of %s", r.name, o.name)
+		}
+	}
+}
+
+// keptUntil returns the earliest end of the minimum hold or lock delay of r's job, or 0 if there is
+// none.
+func (w *world) keptUntil(r *run) (until time.Duration) {
+	if r.started() && r.Hold > 0 {
+		until = r.earliestGrant() + r.Hold - r.Hold/500 - w.tolerance()
+	}
+	if r.started() && r.Delay > 0 && r.job.outcome == backends.Crashed {
+		until = max(until, r.earliestGrant()+r.Delay-r.Delay/500-w.tolerance())
+	}
+	return until
+}

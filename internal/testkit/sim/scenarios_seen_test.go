@@ -1,0 +1,134 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/client/storeset"
+)
+
+// Whether the waiter's last request hangs until its limit depends on that limit.
+func TestAWaiterNeverStartsBesideTheHolderThatItSaw(t *testing.T) {
+	for name, stores := range map[string][]Store{"one store": nil, "fallback": withFallback, "record": withRecord, "two stores": {{}, {Local: true}}} {
+		for wait := 9 * s; wait <= 20*s; wait += s {
+			runScenarios(t, []scenario{{fmt.Sprint(name, " ", wait), "succeeded unavailable",
+				Plan{Stores: stores, Steps: []Step{
+					Run{TTL: 600 * s, Job: 60 * s},
+					Run{At: 1 * s, Host: "b", Wait: wait, Anyway: true},
+					Outage{At: 3 * s, For: 40 * s, Silent: true},
+				}}}})
+		}
+	}
+}
+
+func TestSeenLeaseScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"a waiter remembers the lease on a key for which it is not queued", "succeeded lost unavailable",
+			Plan{Steps: []Step{
+				Run{Key: "web", TTL: 600 * s, Job: 100 * s},
+				Run{At: 1 * s, Job: 100 * s},
+				Run{At: 2 * s, With: "web", Wait: 60 * s, Anyway: true},
+				Outage{At: 3 * s, For: 90 * s},
+			}}},
+
+		{"a waiter remembers a lease after a pause in another store took it out of the queue", "succeeded unavailable",
+			Plan{Stores: withRecord, Steps: []Step{
+				Run{TTL: 600 * s, Job: 100 * s},
+				Run{At: 1 * s, Wait: 60 * s, Anyway: true},
+				Outage{At: 3 * s, For: 90 * s},
+				Command{At: 4 * s, Verb: Pause, For: 20 * s},
+			}}},
+
+		{"a waiter remembers a minimum hold", "succeeded unavailable",
+			Plan{Steps: []Step{
+				Run{Hold: 120 * s},
+				Run{At: 1 * s, Wait: 60 * s, Anyway: true},
+				Outage{At: 3 * s, For: 90 * s},
+			}}},
+
+		{"a waiter remembers a lock delay", "killed unavailable",
+			Plan{Steps: []Step{
+				Run{Delay: 120 * s, Job: 60 * s, Mishap: Mishap{Harm: Kill, After: 1 * s}},
+				Run{At: 10 * s, Wait: 60 * s, Anyway: true},
+				Outage{At: 12 * s, For: 90 * s},
+			}}},
+
+		{"a waiter remembers a lease that is about to be confirmed", "succeeded unavailable",
+			Plan{Stores: []Store{{Billed: true}, {Role: storeset.Fallback, Local: true, Latency: 100 * ms}}, Steps: []Step{
+				Run{TTL: 600 * s, Job: 100 * s},
+				Run{At: 1 * ms, Host: "b", TTL: 600 * s, Wait: 30 * s, Mishap: Mishap{Harm: Cut, After: 500 * ms, For: 90 * s}},
+			}}},
+
+		{"a waiter remembers a lease in its fallback store", "succeeded skipped",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, TTL: 600 * s, Job: 100 * s},
+				Run{At: 12 * s, Wait: 30 * s},
+				Outage{At: 15 * s, Store: 1, For: 60 * s},
+			}}},
+
+		{"a run that has left the queue remembers a lease that the store then loses", "succeeded skipped",
+			Plan{Stores: withRecord, Steps: []Step{
+				Run{TTL: 600 * s, Job: 120 * s},
+				Run{At: 1 * s, RunID: "x", Wait: 10 * s, Standby: 3600 * s},
+				Outage{At: 3 * s, For: 30 * s, Loses: 60 * s},
+			}}},
+
+		{"a run that waits for one key remembers a lost lease on another", "succeeded succeeded skipped",
+			Plan{Steps: []Step{
+				Run{Key: "web", TTL: 600 * s, Job: 120 * s},
+				Run{At: 20 * s, TTL: 60 * s, Job: 10 * s},
+				Run{At: 21 * s, With: "web", Wait: 60 * s},
+				Outage{At: 23 * s, For: 1 * s, Loses: 60 * s},
+			}}},
+	})
+}
+
+func TestAWaiterStartsWithoutItsStoreOnceThatIsSafe(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"the lease that it saw has expired", "lost succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Run{TTL: 12 * s, Job: 100 * s},
+				Run{At: 1 * s, Host: "b", Wait: 40 * s},
+				Outage{At: 3 * s, For: 90 * s, Silent: true},
+			}}},
+
+		{"it saw the release, but cannot write", "succeeded succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Run{TTL: 600 * s, Job: 5 * s},
+				Run{At: 1 * s, Host: "b", Wait: 40 * s},
+				Outage{At: 5*s + 15*ms, For: 90 * s, ReadOnly: true},
+			}}},
+
+		{"the lease on one key was released, and the lease on the other has expired", "succeeded lost succeeded",
+			Plan{Steps: []Step{
+				Run{TTL: 600 * s, Job: 5 * s},
+				Run{At: 1 * ms, Key: "web", Job: 100 * s},
+				Run{At: 1 * s, With: "web", Wait: 60 * s, Anyway: true},
+				Outage{At: 10 * s, For: 90 * s},
+			}}},
+
+		{"a key with a free slot did not block it", "succeeded lost succeeded",
+			Plan{Steps: []Step{
+				Run{Key: "web", Slots: 2, TTL: 600 * s, Job: 120 * s},
+				Run{At: 1 * ms, Job: 100 * s},
+				Run{At: 1 * s, With: "web=2", Wait: 60 * s, Anyway: true},
+				Outage{At: 10 * s, For: 90 * s},
+			}}},
+
+		{"it has a free slot, but cannot write", "succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{Slots: 2, TTL: 600 * s, Job: 120 * s},
+				Outage{At: 1 * s, For: 90 * s, ReadOnly: true},
+				Run{At: 2 * s, Slots: 2, Anyway: true},
+			}}},
+
+		{"the lease that it saw in its fallback store has expired", "lost succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, TTL: 12 * s, Job: 100 * s},
+				Run{At: 12 * s, Wait: 40 * s},
+				Outage{At: 15 * s, Store: 1, For: 60 * s},
+			}}},
+	})
+}

@@ -23,16 +23,22 @@ const (
 	Certificate StoreError = "certificate" // the certificate has expired
 	Starting    StoreError = "starting"    // users, roles and tables are not loaded yet
 	Quota       StoreError = "quota"       // the store is throttling requests
+
+	// Only scenarios use these errors, to which --on-unavailable does not apply.
+	Outdated      StoreError = "outdated"      // the store needs lockrun migrate
+	Misconfigured StoreError = "misconfigured" // a password file is missing on the host
 )
 
 var (
-	errLogin       = error(&backends.Error{Err: backends.ErrLogin, Permanent: true})
-	errPermission  = backends.Permanent("permission denied", "")
-	errCertificate = backends.Permanent("the certificate has expired", "")
-	errMissing     = backends.Permanent("the table does not exist", "")
-	errQuota       = error(&backends.Error{Err: backends.InWords("the quota is used up", backends.ErrThrottled)})
+	errLogin         = error(&backends.Error{Err: backends.ErrLogin, Permanent: true})
+	errPermission    = backends.Permanent("permission denied", "")
+	errCertificate   = backends.Permanent("the certificate has expired", "")
+	errMissing       = backends.Permanent("the table does not exist", "")
+	errQuota         = error(&backends.Error{Err: backends.InWords("the quota is used up", backends.ErrThrottled)})
+	errOutdated      = error(&backends.Error{Err: backends.ErrVersion, Permanent: true})
+	errMisconfigured = error(&backends.Error{Err: backends.ErrLocal, Permanent: true})
 
-	permanentErrors = []error{errLogin, errPermission, errCertificate, errMissing}
+	permanentErrors = []error{errLogin, errPermission, errCertificate, errMissing, errOutdated, errMisconfigured}
 )
 
 // err returns the error for one request.
@@ -48,6 +54,10 @@ func (e StoreError) err(random *rand.Rand) error {
 		return pick(random, errLogin, errPermission, errMissing)
 	case Quota:
 		return errQuota
+	case Outdated:
+		return errOutdated
+	case Misconfigured:
+		return errMisconfigured
 	}
 	return errors.New("the plan has an unknown complaint")
 }

@@ -24,6 +24,7 @@ type user struct {
 type fired struct {
 	event product.Event
 	at    time.Duration
+	token int64  // the fencing token, if the event precedes the run's outcome
 	crash string // the holder whose crash the run discovered, or "" for the run's own event
 }
 
@@ -179,7 +180,9 @@ func (u *user) Ended(e product.Ending) {
 // requests.
 func (u *user) Wants(product.Event) bool { return u.r.Hooks }
 
-func (u *user) Event(event product.Event, _ backends.Record) { u.fire(fired{event: event}) }
+func (u *user) Event(event product.Event, rec backends.Record) {
+	u.fire(fired{event: event, token: rec.Token})
+}
 
 func (u *user) Crash(crash backends.Record) {
 	u.fire(fired{event: product.EventProblem, crash: crash.Holder})

@@ -18,6 +18,8 @@ func (w *world) checkRuns() {
 
 		if r.started() {
 			w.checkOverlap(r, rivals)
+			w.checkLeases(r)
+			w.checkStoreClock(r)
 			w.checkLostLease(r)
 			w.checkRivals(r)
 			w.checkLockDelay(r, rivals)
@@ -30,6 +32,7 @@ func (w *world) checkRuns() {
 			w.checkEnd(r)
 			w.checkSeenLease(r, rivals)
 			w.checkAdditionalKeys(r)
+			w.checkLeftovers(r, rivals)
 			w.checkUsedAttempts(r, rivals)
 			w.checkReport(r)
 			w.checkFinished(r, rivals)
@@ -46,7 +49,9 @@ func (w *world) checkRuns() {
 		w.checkTickOfStart(r)
 		w.checkDrains(r)
 		w.checkOutage(r)
+		w.checkOnUnavailable(r, rivals)
 		w.checkRefusal(r, rivals)
+		w.checkSkippedSuccess(r, rivals)
 		w.checkWait(r)
 		w.checkReserve(r, rivals)
 		w.checkCatchUp(r)
@@ -108,10 +113,10 @@ func (w *world) overlapExemption(second, first *run) exemption {
 
 func (w *world) overlapExemptionIn(servers []*server, second, first *run) exemption {
 	lastMoment := max(min(second.job.ran.to, first.job.ran.to)-1, second.job.ran.from)
-	if apart(servers, second, first, lastMoment, w.overrunExemptionIn) == "" {
+	if w.unprotected(servers, second, first, lastMoment) == "" {
 		return ""
 	}
-	return apart(servers, second, first, second.job.ran.from, w.overrunExemptionIn)
+	return w.unprotected(servers, second, first, second.job.ran.from)
 }
 
 // tooFewKnown applies if each store, taken alone, knows of so few of the running jobs' leases that
@@ -216,7 +221,7 @@ func (w *world) checkToken(r *run, rivals []*run) {
 		excludes := r.Slots == 1 && !(r.Old && o.Slots > 1) // 0.2.0 checks only its own slot
 		alone := excludes && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseExemptions(r, r.job.ran.from)) == ""
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
-			w.violateUnless([]exemption{w.lostToken(o)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
+			w.violateUnless([]exemption{w.lostTokenBy(o, r.grantedAt)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
 	}
 }

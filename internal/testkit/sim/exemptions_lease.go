@@ -113,6 +113,18 @@ func (w *world) overrunExemptionIn(store int, r *run, at time.Duration) exemptio
 	return r.outlives(at)
 }
 
+// unprotected applies if, at time at, none of servers must have had the leases of both jobs. Unlike
+// apart, it ignores faults that came too late to make a run continue without a store.
+func (w *world) unprotected(servers []*server, a, b *run, at time.Duration) exemption {
+	applied := onUnavailable
+	for _, s := range servers {
+		if applied != "" && a.mustHold(s, at) && b.mustHold(s, at) {
+			applied = cmp.Or(w.overrunExemptionIn(s.index, a, at), w.overrunExemptionIn(s.index, b, at))
+		}
+	}
+	return applied
+}
+
 // leaseExemptions returns leaseExemptionIn for each store that grants leases.
 func (w *world) leaseExemptions(r *run, at time.Duration) []exemption {
 	return w.inEachStore(w.leaseExemptionIn, r, at)

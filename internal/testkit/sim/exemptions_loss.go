@@ -93,9 +93,15 @@ func (w *world) lostCopies(during span, dirs ...string) exemption {
 	}), dataLoss)
 }
 
-// lostToken applies if r's token may have been issued again, which requires both data loss and a
-// backward clock step.
-func (w *world) lostToken(r *run) exemption {
-	lost := len(w.lostOf(r, ofKeys)) > 0 || w.lostCopies(span{r.life.from, never}, ofPauses) != ""
-	return exemptIf(lost && w.setBack() > 0, dataLoss)
+// lostToken is lostTokenBy for the whole simulation.
+func (w *world) lostToken(r *run) exemption { return w.lostTokenBy(r, never) }
+
+// lostTokenBy applies if r's token may have been issued again by time until, which requires that the
+// main store has both lost data and had its clock set back.
+func (w *world) lostTokenBy(r *run, until time.Duration) exemption {
+	inMainStore := func(u undone) bool { return u.in.index == 0 && u.lostAt <= until }
+	setsBack := func(c ClockStep) bool { return c.Store == 0 && c.By < 0 && c.At <= until }
+
+	lost := slices.ContainsFunc(w.lostOf(r, ofKeys), inMainStore) || w.lostCopies(span{r.life.from, until}, ofPauses) != ""
+	return exemptIf(lost && slices.ContainsFunc(w.clockSteps, setsBack), dataLoss)
 }

@@ -191,11 +191,15 @@ func TestSeedsDetectMutants(t *testing.T) {
 	}
 }
 
-// TestUntilBroken runs the fixed seeds until one violates the rule given by -until.
-// TestSeedsDetectMutants runs it in a child process with one mutant active.
+// TestUntilBroken runs promiseScenarios and the fixed seeds until one violates the rule given by
+// -until. TestSeedsDetectMutants runs it in a child process with one mutant active.
 func TestUntilBroken(t *testing.T) {
 	if *until == "" {
 		t.Skip("requires -until")
+	}
+
+	if violatedInScenario(t, Rule(*until)) {
+		return
 	}
 
 	others := map[Rule]int{}

@@ -46,8 +46,29 @@ var promiseScenarios = []scenario{
 	{"a token increases after the clock was set back", "succeeded succeeded",
 		Plan{Steps: []Step{Run{}, ClockStep{At: 1 * s, By: -60 * s}, Run{At: 2 * s}}}},
 
+	{"a token increases after data loss", "succeeded succeeded",
+		Plan{Steps: []Step{Run{}, Outage{At: 1 * s, Loses: 2 * s}, Run{At: 2 * s}}}},
+
 	{"the store's clock determines the lease and the tick", "succeeded",
 		Plan{Stores: []Store{{Offset: 3600 * s}}, Steps: []Step{Run{Schedule: everyMinute}}}},
+
+	{"waiters start in arrival order", "succeeded succeeded succeeded succeeded succeeded succeeded",
+		Plan{Steps: []Step{
+			Run{Job: 6 * s},
+			Run{At: 1 * s, Wait: 60 * s, Job: 1 * s},
+			Run{At: 2 * s, Wait: 60 * s, Job: 1 * s},
+			Run{At: 3 * s, Wait: 60 * s, Job: 1 * s},
+			Run{At: 4 * s, Wait: 60 * s, Job: 1 * s},
+			Run{At: 6010 * ms, Wait: 60 * s, Job: 1 * s},
+		}}},
+
+	{"waiters for the same keys in opposite order both start", "succeeded succeeded succeeded succeeded",
+		Plan{Steps: []Step{
+			Run{Key: "left", Job: 5 * s},
+			Run{At: 1 * s, Key: "left", With: "right", Wait: 600 * s},
+			Run{At: 2 * s, Key: "right", Job: 8 * s},
+			Run{At: 3 * s, Key: "right", With: "left", Wait: 600 * s},
+		}}},
 
 	{"a run that is refused one key leaves the other free", "succeeded skipped succeeded",
 		Plan{Steps: []Step{Run{Key: "cdn", Job: 5 * s}, Run{At: 1 * s, With: "cdn"}, Run{At: 2 * s}}}},

@@ -218,7 +218,7 @@ func listOf(changes []crontab.Change, sameText bool) string {
 			continue
 		}
 
-		if line := terminal.AdviserOf(change.Backends).Forget(change.Key); line != "" { // "" if the key cannot be pasted into a shell
+		if line := terminal.AdviserOfLine(change.Flags).Forget(change.Key); line != "" { // "" if the key cannot be pasted into a shell
 			list.WriteString(intro + "    " + ui.OneLine(line) + "\n")
 			intro = ""
 		}

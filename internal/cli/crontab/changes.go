@@ -35,9 +35,9 @@ type Change struct {
 	Adopted    bool   // an installed job gains a lock, and About is generated
 	// Retired is set for a removed job whose key can be deleted from the store. A key under another
 	// prefix is not retired, because another application may use it.
-	Retired  bool
-	Backends []string      // the line's --backend values
-	Store    *config.Store // the main store; nil if unknown
+	Retired bool
+	Flags   config.Flags  // the line's options
+	Store   *config.Store // the main store; nil if unknown
 
 	generatedAbouts []string
 }
@@ -192,7 +192,7 @@ func (e *entry) change(kind ChangeKind, detail string) Change {
 		return c
 	}
 
-	c.About, c.Backends = e.plan.flags.Last("about"), e.plan.flags["backend"]
+	c.About, c.Flags = e.plan.flags.Last("about"), e.plan.flags
 	c.generatedAbouts = e.plan.generatedAbouts()
 	if s := e.plan.settings; s != nil && len(s.Backends) > 0 {
 		c.Store = &s.Backends[0]

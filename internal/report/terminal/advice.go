@@ -60,6 +60,16 @@ func AdviserOf(namesOrURLs []string) (a Adviser) {
 	return a
 }
 
+// AdviserOfLine returns an Adviser whose commands select the stores of a crontab line.
+func AdviserOfLine(flags config.Flags) Adviser {
+	a := AdviserOf(flags["backend"])
+	a.record, a.fallback = storeOption("--record", flags.Last("record")), storeOption("--fallback", flags.Last("fallback"))
+	if a.fallback != nil || flags.Last("on-unavailable") == "fallback" {
+		a.fallback = append([]string{"--on-unavailable", "fallback"}, a.fallback...)
+	}
+	return a
+}
+
 // storeOption returns flag and the store without its secrets, or nil if the store is an invalid
 // URL.
 func storeOption(flag, nameOrURL string) []string {

@@ -54,3 +54,12 @@ func TestOnlyACommandIsAdvisedToKeepOutput(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceForACrontabLineNamesAllItsStores(t *testing.T) {
+	flags := config.Flags{"backend": {"prod"}, "record": {"redis://:secret@log"}, "on-unavailable": {"fallback"}, "ttl": {"10m"}}
+
+	got := AdviserOfLine(flags).Forget("k")
+	if want := "lockrun forget -b prod --record redis://@log --on-unavailable fallback k"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

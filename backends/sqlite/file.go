@@ -168,12 +168,7 @@ func (s *Store) file() string {
 // checkLocation returns an error if runs that use the file at path might not see each other's
 // locks.
 func checkLocation(path string) error {
-	dir := filepath.Dir(path)
-	for errors.Is(unix.Access(dir, unix.F_OK), fs.ErrNotExist) && dir != filepath.Dir(dir) {
-		dir = filepath.Dir(dir) // the first run may create the directory
-	}
-
-	if name := network(dir); name != "" {
+	if name := network(filepath.Dir(path)); name != "" {
 		return &backends.Error{Err: fmt.Errorf("the file is on a network file system (%s), where SQLite's locks cannot be trusted", name),
 			Remedy: "if only this host runs the jobs, point --backend sqlite:///PATH or XDG_STATE_HOME at a local disk; otherwise use a database server", Permanent: true}
 	}

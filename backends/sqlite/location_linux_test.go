@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -19,6 +20,10 @@ func TestMissingDirectoryOnANetworkFileSystem(t *testing.T) {
 	networks[kind] = "FUSE"
 	defer delete(networks, kind)
 
-	err := checkLocation(filepath.Join(home, ".local/state/lockrun/lockrun.db"))
-	backendtest.Fails(t, err, backendtest.Permanent, `network file system \(FUSE\)`)
+	path := filepath.Join(home, ".local/state/lockrun/lockrun.db")
+	backendtest.Findings(t, opened(t, path, backends.Options{}), `(?m)^\w+ file system: .*network file system \(FUSE\)`)
+
+	if err := checkLocation(path); err != nil {
+		t.Errorf("the only run of a disposable container fails: %v", err)
+	}
 }

@@ -35,12 +35,24 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		backends.Checked(s, "space", "there is enough free disk space", s.explain(s.checkSpace())),
 		backends.Checked(s, "integrity", "the database is intact", s.checkIntegrity(ctx)),
 		backends.Checked(s, "path", s.file(), s.explain(s.checkPath())),
-		backends.Checked(s, "file system", "no network file system was detected", checkLocation(s.file())),
+		backends.Checked(s, "file system", "no network file system was detected", checkLocation(firstMissing(s.file()))),
 		backends.Checked(s, "write lock", "the write lock can be acquired", write),
 		backends.Checked(s, "schema", "table "+table, schemaErr),
 		s.checkJournal(ctx),
 		s.checkDeadHolders(),
 	}, append(s.checkIndex(ctx), s.checkPrivacy(ctx)...)...)
+}
+
+// firstMissing returns path or, if its directory does not exist, the first directory that a run
+// would create for it.
+//
+// Only Doctor looks that far ahead. The first run must not, because it may be the only run, as in a
+// disposable container whose root is on FUSE, and it then needs no file locks.
+func firstMissing(path string) string {
+	for dir := filepath.Dir(path); dir != path && errors.Is(unix.Access(dir, unix.F_OK), fs.ErrNotExist); dir = filepath.Dir(path) {
+		path = dir
+	}
+	return path
 }
 
 // checkIndex fails if the table can hold two rows with the same name. The schema check reports

@@ -64,7 +64,8 @@ type Document struct {
 }
 
 var errForeign = &backends.Error{Err: errors.New("the data stored under this key was not written by this version of lockrun"),
-	Remedy: "use another key, table or prefix", Permanent: true}
+	Remedy: "if another program wrote the data, use another key on all hosts; " +
+		"to change the table or prefix, follow docs/several-stores.md#move-to-another-store", Permanent: true}
 
 var errNewer = &backends.Error{
 	Err:       backends.InWords("this key was written by a newer version of lockrun", backends.ErrVersion),

@@ -215,6 +215,11 @@ func (m *moment) outageDeadline() time.Duration {
 // errorDeadline returns when the run stops retrying an error that is not a store outage, such as a
 // rejected password.
 func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
+	// Giving up would start the job, and so duplicate the work of the host that this run stands by for.
+	if m.IfDown == Continues && m.Standby > 0 && m.blockedBySameRun() {
+		return m.outageDeadline()
+	}
+
 	mustRun := m.IfDown == Awaits && max(m.Standby, m.CatchUp) > 0
 
 	limit := noWait

@@ -215,7 +215,7 @@ func (m *moment) outageDeadline() time.Duration {
 // errorDeadline returns when the run stops retrying an error that is not a store outage, such as a
 // rejected password.
 func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
-	// Giving up would start the job, and so duplicate the work of the host that this run stands by for.
+	// Giving up would start the job, and so duplicate the work of the host that holds the key.
 	if m.IfDown == Continues && m.Standby > 0 && m.blockedBySameRun() {
 		return m.outageDeadline()
 	}

@@ -57,34 +57,34 @@ func (g *generator) lossAfterLeavingTheQueue(at time.Duration) {
 	g.add(Outage{At: at + 6*time.Second, For: 20*time.Second + g.upTo(20*time.Second), Silent: g.either(), Loses: time.Minute})
 }
 
-// stallAtTheEndOfAShortLease drops requests for up to two seconds as a job ends. Another host
-// arrives after the lease has expired, and before a request with the full timeout would have failed.
+// stallAtTheEndOfAShortLease drops requests for up to two seconds as a job ends. A standby
+// is frozen in that time, and so does not notice the outage.
 func (g *generator) stallAtTheEndOfAShortLease(at time.Duration) {
 	line := Run{At: at, Key: "brief", RunID: g.runID(0), TTL: 5 * time.Second, Job: 1200 * time.Millisecond}
 	g.add(line)
 	g.add(Outage{At: at + line.Job - 100*time.Millisecond, For: time.Second + g.upTo(time.Second), Silent: true})
 
-	line.At, line.Host = at+line.TTL+500*time.Millisecond+g.upTo(500*time.Millisecond), "b"
+	line.At, line.Host, line.Standby = at+300*time.Millisecond, "b", time.Hour
+	line.Mishap = Mishap{Harm: Freeze, After: 700 * time.Millisecond, For: 2500 * time.Millisecond}
 	g.add(line)
 }
 
-// lateStandbyInALockout rejects the password when a job ends. The standby is rejected at another
-// time than the holder, so the two authenticate again at different times.
+// lateStandbyInALockout rejects the password when a job ends. The waiting host is rejected at
+// another time than the holder, so the two authenticate again at different times.
 func (g *generator) lateStandbyInALockout(at time.Duration) {
-	line := Run{At: at, Key: "locked out", RunID: g.runID(0), TTL: time.Minute, Wait: 30 * time.Second, Standby: 30 * time.Second}
-	late := line
-	late.Host = "b"
+	line := Run{At: at, Key: "locked out", RunID: g.runID(0), TTL: time.Minute, Wait: 30 * time.Second, Standby: 30 * time.Second, Job: 5 * time.Second}
+	late, lasts := 35*time.Second, 135*time.Second // the holder's third attempt is rejected too
 
-	if g.either() { // the holder is rejected first, and for longer than two minutes
-		line.Job, late.At = 5*time.Second, at+35*time.Second
-		g.add(Outage{At: at + 4*time.Second, For: 135*time.Second + g.upTo(5*time.Second), Says: Login})
-	} else {
-		line.Job, late.At = 112*time.Second, at+101*time.Second
-		g.add(Outage{At: at + 102*time.Second, For: 70*time.Second + g.upTo(10*time.Second), Says: Login})
+	if g.either() { // the second host authenticates just before the holder, and just before its limit
+		line.Wait, line.Standby = 112*time.Second, 0
+		late, lasts = time.Second, 95*time.Second
 	}
 
 	g.add(line)
-	g.add(late)
+	g.add(Outage{At: at + 4*time.Second, For: lasts + g.upTo(5*time.Second), Says: Login})
+
+	line.At, line.Host = at+late, "b"
+	g.add(line)
 }
 
 // pauseAfterAMissedTick starts a run with --catch-up during a pause that began after its tick. The

@@ -68,10 +68,10 @@ func TestReportDeadlineScenarios(t *testing.T) {
 			}}},
 
 		{"a report whose second try hangs too is resent before a short lease expires", "succeeded done",
-			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{
+			Plan{Stores: []Store{{Watches: true}}, Steps: []Step{
 				Run{RunID: "x", TTL: 5 * s, Job: 1500 * ms},
+				Run{At: 300 * ms, RunID: "x", Standby: 3600 * s, Mishap: Mishap{Harm: Freeze, After: 1 * s, For: 2500 * ms}},
 				Outage{At: 1490 * ms, For: 2 * s, Silent: true},
-				Run{At: 5020 * ms, RunID: "x"},
 			}}},
 
 		{"a holder whose password is rejected reports for as long as a late standby waits", "succeeded done",

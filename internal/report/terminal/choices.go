@@ -92,7 +92,7 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 	}
 
 	if health.HadDuplicate(run) {
-		return a.afterDuplicate(j, run.RunID)
+		return a.afterDuplicate(j, run)
 	}
 
 	rerun := RerunOf(j, run)
@@ -114,14 +114,23 @@ func (a Adviser) ChoicesAfter(j Job, run *backends.Record) []Choice {
 }
 
 // afterDuplicate returns the actions for a run that had a duplicate. Running the job again is not
-// one of them, because it has already started twice.
-func (a Adviser) afterDuplicate(j Job, runID string) []Choice {
+// one of them, because its work may already have been done twice.
+func (a Adviser) afterDuplicate(j Job, run *backends.Record) []Choice {
 	runs := choose("to see both runs", "", a.History(j.Key))
-	runs.Caution = "the job started twice, so check whether its work was done twice"
+	runs.Caution = "two runs were granted the lock, so check whether any work was done twice"
+
+	// The duplicate may have failed too, or may have been for another run id or job.
+	completes := func(other *backends.Record) bool {
+		later := other.Token >= run.Token || (health.IsMark(other) && !health.IsUndoneMark(other))
+		return later && other.RunID == run.RunID && other.Outcome == backends.Succeeded
+	}
+	if run.Outcome != backends.Succeeded && !slices.ContainsFunc(j.Records, completes) {
+		runs.Caution += "; this run did not succeed, and no other run has completed its work"
+	}
 
 	all := []Choice{runs, choose("to find out whether the store can lose data", "", a.Doctor())}
-	if slices.ContainsFunc(j.Unresolved, func(r unresolved.Run) bool { return r.RunID == runID && r.RunningOn == "" }) {
-		all = append(all, choose(ifWorkIsDone, "", a.MarkDone(j.Key, runID)))
+	if slices.ContainsFunc(j.Unresolved, func(r unresolved.Run) bool { return r.RunID == run.RunID && r.RunningOn == "" }) {
+		all = append(all, choose(ifWorkIsDone, "", a.MarkDone(j.Key, run.RunID)))
 	}
 	return all
 }

@@ -29,8 +29,11 @@ func TestPageShowsADuplicateAndOffersNoThirdRun(t *testing.T) {
 		job := body("/job?key=pay")
 
 		wants(t, "the overview", body("/"), "pay needs attention", "Had a duplicate", "On web-1")
-		wants(t, "the job", job, "Had a duplicate", "check whether its work was done twice", "lockrun history pay")
+		wants(t, "the job", job, "Had a duplicate", "check whether any work was done twice", "lockrun history pay")
 		wants(t, "/metrics", body("/metrics"), `lockrun_job_healthy{key="pay"} 0`)
+		if unfinished := second == backends.Failed; strings.Contains(job, "no other run has completed its work") != unfinished {
+			t.Errorf("after the second copy %s, the page does not say whether the work is complete", second)
+		}
 		if strings.Contains(job, "COMMAND") {
 			t.Errorf("after the second copy %s, the page offers a third run", second)
 		}

@@ -3,6 +3,7 @@ package waiting
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -58,8 +59,11 @@ func (m *moment) withLastSeen(failure error) error {
 	}
 
 	what := fmt.Sprintf("the job on %s may still be running", seen.Holder)
-	if seen.Paused {
+	switch {
+	case seen.Paused:
 		what = fmt.Sprintf("the pause by %s may still be in effect", seen.Holder)
+	case seen.Reason == backends.MinimumHold, strings.HasPrefix(seen.Reason, backends.LockDelay):
+		what = fmt.Sprintf("the lock of the finished run on %s may still be held", seen.Holder)
 	}
 	return backends.InWords(fmt.Sprintf("%v; %s, so --on-unavailable does not apply", failure, what), errors.Join(failure, ErrLastSeen))
 }

@@ -131,6 +131,7 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 		return err
 	case known != nil && known.Outcome.Released(): // an earlier request succeeded, but its response was lost
 		c.ended, c.receipt.Duplicate = known.EndedAt, reason.IsDuplicate(known.Reason)
+		c.receipt.Repeated = c.receipt.Repeated && c.receipt.Duplicate // otherwise the next attempt began after that request
 		return storage.ErrUnchanged
 	case known != nil && known.Outcome == backends.Unlocked:
 		c.broken = &core.BrokenError{By: known.Reason}

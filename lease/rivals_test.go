@@ -86,7 +86,7 @@ func TestReportFindsDuplicates(t *testing.T) {
 				s.first = s.acquire("x", 0)
 
 				end, ago := c.play(t, s)
-				if receipt, err := s.first.Report(t.Context(), end, ago); err != nil || receipt.Duplicate != c.want {
+				if receipt, err := s.first.Report(t.Context(), end, ago); err != nil || receipt.Duplicate != c.want || (receipt.Repeated && !receipt.Gone && !c.want) {
 					t.Errorf("Report = %+v, %v; want a duplicate: %t", receipt, err, c.want)
 				}
 			})

@@ -72,10 +72,7 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 		return result.at, result.err
 	}
 
-	result := r.try(ctx, r.firstTimeout())
-	if r.worthRepeating(ctx, result.err) {
-		result = r.repeat(ctx, result)
-	}
+	result := r.send(ctx)
 
 	r.repeated.Store(result.Repeated)
 	r.duplicated.Store(result.Duplicate)
@@ -83,40 +80,29 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	return result.at, result.err
 }
 
-// firstTimeout returns the timeout of the first try. It leaves time for a second try within the
-// lease, provided that a later try gets the whole timeout, which a slow store needs.
-func (r *report) firstTimeout() time.Duration {
-	whole := r.options.timeout()
-	early := max((r.Deadlines().Expiry-r.options.Now())/2, quickTry)
-
-	if r.decidesRepeat() && r.timeLeft() >= early+whole {
-		return min(early, whole)
-	}
-	return whole
-}
-
-// repeat keeps sending the job's result after the first try has failed, and returns the first
-// response from the store. It runs two retry loops concurrently. One uses the normal timeout, which
-// a slow store needs. The other uses a short timeout, so that a hanging request does not delay the
-// result once the store has recovered.
-func (r *report) repeat(ctx context.Context, result delivery) delivery {
-	ctx, cancel := context.WithCancel(ctx)
+// send sends the job's result, and returns the store's response. It runs two retry loops
+// concurrently. One uses the normal timeout, which a slow store needs. The other uses a short
+// timeout, so that a hanging request does not delay the result once the store has recovered.
+func (r *report) send(ctx context.Context) delivery {
+	retries, cancel := context.WithCancel(ctx)
 	defer cancel()
 
 	quick := make(chan delivery, 1)
 	go func() {
 		defer close(quick)
-		if answer, answered := r.tryQuickly(ctx); answered {
+		if answer, answered := r.tryQuickly(retries); answered {
 			quick <- answer
 			cancel()
 		}
 	}()
 
-	for r.worthRepeating(ctx, result.err) {
+	// A quick try does not cancel the first try, because it may have skipped a slow fallback store.
+	result := r.try(ctx, r.options.timeout())
+	for r.worthRepeating(retries, result.err) {
 		if r.OnLateReport != nil {
 			r.OnLateReport(result.err, r.expired())
 		}
-		result = r.try(ctx, min(r.options.timeout(), max(r.timeLeft(), time.Second)))
+		result = r.try(retries, min(r.options.timeout(), max(r.timeLeft(), time.Second)))
 	}
 
 	cancel()
@@ -128,9 +114,10 @@ func (r *report) repeat(ctx context.Context, result delivery) delivery {
 
 // tryQuickly keeps resending the job's result with a short timeout, in case the normal retry loop
 // is stuck in a request. It starts only two tries before the lease expires, because a waiting host
-// cannot run the job again until then.
+// cannot run the job again until then, and never before the first normal try has become slow.
 func (r *report) tryQuickly(ctx context.Context) (_ delivery, answered bool) {
-	if !r.mayBeLate() || !r.sleepUntil(ctx, r.Deadlines().Expiry-2*quickTry, time.Minute) {
+	start := max(r.Deadlines().Expiry-2*quickTry, r.endedAt+quickTry)
+	if !r.decidesRepeat() || !r.sleepUntil(ctx, start, time.Minute) {
 		return delivery{}, false
 	}
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -183,6 +184,28 @@ func TestASuccessCountsAlthoughTheStoreHasLostTheLease(t *testing.T) {
 
 		if again := newRun(t, store, spec).Do(jobReturning(Result{})); again.Exit != Done {
 			t.Errorf("the same run id ends with %+v", again)
+		}
+	})
+}
+
+// A short lease must not shorten the first try of a report, because a slow store needs all of it.
+func TestASlowStoreGetsTheReportOfAShortLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slow atomic.Bool
+		store := &hookstore.Store{Store: memory.New(nil), Before: func(ctx context.Context, r hookstore.Request) error {
+			if slow.Load() && r.Op == hookstore.Swap && !backends.Sleep(ctx, 4300*time.Millisecond) {
+				return ctx.Err()
+			}
+			return nil
+		}}
+
+		r := newRun(t, store, Spec{RunID: "r"})
+		r.Request.TTL = 8 * time.Second
+		began := time.Now()
+
+		e := r.Do(job(func() Result { slow.Store(true); return Result{} }))
+		if took := time.Since(began); e.ReleaseErr != nil || took > 5*time.Second {
+			t.Errorf("the release returned %v after %v", e.ReleaseErr, took)
 		}
 	})
 }

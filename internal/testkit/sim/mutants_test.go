@@ -53,7 +53,7 @@ var mutants = []mutant{
 	{"a result report is not retried after its first timeout", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
 	{"a standby does not wait for a late report", StaysFinished, inWaiting, `«answeredFor < reportTime» {`, `false`},
 	{"a report gives up before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},
-	{"the first try of a report outlasts a short lease", StaysFinished, inHolder, `return «min(early, whole)»`, `whole`},
+	{"the first try of a report outlasts a short lease", StaysFinished, inHolder, `Expiry-2*quickTry, «r.endedAt+quickTry»)`, `r.endedAt + r.options.timeout()`},
 	{"a report ends two minutes after a rejected password", StaysFinished, inHolder, `max(limit, «afterRejection»)`, `shortestReport + backoff.Postponement`},
 	{"a late takeover does not wait for the holder's login", StaysFinished, inWaiting, `return «holderLoginTime»`, `ReportTime + backoff.Postponement`},
 	{"a report is retried for too long", NoPileUp, inHolder, `«shortestReport»), longestReport`, `time.Hour`},

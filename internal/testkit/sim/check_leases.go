@@ -34,7 +34,10 @@ func (r *run) mustHold(s *server, at time.Duration) bool {
 	case s.Role == storeset.Record, fallback && r.Script, !slices.Contains(r.w.serversOf(r.host), s):
 		return false
 	case fallback:
-		return r.outage || !r.hinderedAt(s, at)
+		// After a slow main store, the manual gives the fallback only a second. Its first use takes up
+		// to seven round trips.
+		tooSlow := r.faulted() && 14*s.Latency > time.Second
+		return r.outage || !(tooSlow || r.hinderedAt(s, at))
 	}
 	return !r.outage || !r.hinderedAt(s, r.grantedAt)
 }

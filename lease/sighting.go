@@ -20,6 +20,11 @@ type sighting struct {
 	born    int64 // first revision of the key's document (Document.Born) when leases were seen
 	leases  []seenLease
 	blocker *backends.HeldError
+
+	// A minimum hold or lock delay cannot be renewed, so it ends at holdEnd (by boottime.Now) no
+	// matter when an outage begins.
+	hold    *backends.HeldError
+	holdEnd time.Duration
 }
 
 // seenLease is another run's lease that this run has observed to be live.
@@ -41,7 +46,7 @@ func (s *sighting) update(d *state.Document, r backends.Request, err error, queu
 	defer s.mu.Unlock()
 
 	s.noteLeases(d, r, at)
-	s.blocker = nil
+	s.blocker, s.hold = nil, nil
 
 	for _, l := range s.leases {
 		if l.expiryDeadline == 0 {
@@ -58,7 +63,11 @@ func (s *sighting) update(d *state.Document, r backends.Request, err error, queu
 	// queued and an earlier waiter may take that slot.
 	held, refused := errors.AsType[*backends.HeldError](err)
 	if queued || (refused && refusal.Of(held).Kind != refusal.Settling) {
-		s.blocker = core.Longest(append(d.Occupants(r.Owner, at), d.PauseRefusal(r, at), s.blocker)...)
+		live, holds := d.Occupants(r.Owner, at)
+		s.blocker, s.hold = core.Longest(append(live, d.PauseRefusal(r, at), s.blocker)...), core.Longest(holds...)
+	}
+	if s.hold != nil {
+		s.holdEnd = boottime.Now() + s.hold.Until.Sub(at.Early) + state.Drift(s.hold.Left)
 	}
 	return err
 }
@@ -95,6 +104,9 @@ func (s *sighting) Blocker() *backends.HeldError {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	if boottime.Now() < s.holdEnd {
+		return core.Longest(s.blocker, s.hold)
+	}
 	return s.blocker
 }
 
@@ -110,5 +122,5 @@ func (s *sighting) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.leases, s.blocker = nil, nil
+	s.leases, s.blocker, s.hold = nil, nil, nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
@@ -37,6 +39,7 @@ type advisory struct {
 	onFailure func(error)
 	reported  sync.Once
 
+	sightings    sync.Map                      // by owner, the *core.Sightings of this store; see remembering
 	failingSince atomic.Pointer[time.Duration] // by boottime.Now; nil if the latest Acquire got a response
 }
 
@@ -97,7 +100,7 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 	var refusal error
 
 	r.Caution = backends.Caution{} // only the required stores may delay a run after an outage
-	r.Sightings = nil              // see Wait
+	r = a.remembering(r)
 
 	a.try(ctx, func(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the leases already granted are not being renewed yet
@@ -112,7 +115,7 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 	})
 
 	if granted == nil && refusal == nil {
-		return a.withoutResponse(r.Request)
+		return a.withoutResponse(r)
 	}
 
 	a.failingSince.Store(nil)
@@ -124,22 +127,32 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 
 // withoutResponse lets the run continue without this store's lease, unless the run has seen another
 // run's lease there that may still be valid.
-func (a *advisory) withoutResponse(r backends.Request) (backends.Lease, error) {
+func (a *advisory) withoutResponse(r core.Request) (backends.Lease, error) {
 	now := boottime.Now()
 	a.failingSince.CompareAndSwap(nil, &now)
 	since := cmp.Or(a.failingSince.Load(), &now)
 
-	if seen := a.LastSeen(r); seen != nil && !seen.Paused && now < *since+seen.Left {
+	switch seen := r.Sightings.Blocker(); {
+	case seen == nil, seen.Paused, now >= *since+seen.Left:
+		return noLease{store: a, req: r.Request}, nil
+	case r.Last: // the run does not count as skipped, because the key may in fact be free
+		why := fmt.Sprintf("the fallback store %s is unavailable, and the job on %s may still hold its lock there", a.Name(), seen.Holder)
+		return nil, backends.InWords(why, waiting.ErrLastSeen)
+	default:
 		return nil, new(*seen)
 	}
-	return noLease{store: a, req: r}, nil
 }
 
-// Wait keeps this store's leases out of r.Sightings, so that they do not delay the switch to this
-// store if a required store fails. This store then refuses the run itself.
+// remembering keeps this store's leases apart from the run's other sightings, so that they do not
+// delay the switch to this store if a required store fails. This store then refuses the run itself.
+func (a *advisory) remembering(r core.Request) core.Request {
+	own, _ := a.sightings.LoadOrStore(r.Owner, new(core.Sightings))
+	r.Sightings = own.(*core.Sightings)
+	return r
+}
+
 func (a *advisory) Wait(ctx context.Context, r core.Request) error {
-	r.Sightings = nil
-	return a.Backend.Wait(ctx, r)
+	return a.Backend.Wait(ctx, a.remembering(r))
 }
 
 // Probe always returns nil, as if the key were free. If the key is held in this store, the run finds

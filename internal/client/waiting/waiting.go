@@ -52,6 +52,9 @@
 //	a run that is already waiting    no longer than during an outage
 //	any other run                    no wait
 //
+// If giving up would start the job, a standby whose tick is running on another host waits as long
+// as during an outage instead.
+//
 // A run whose password is accepted again after about two minutes may complete one settling period
 // past its limit, provided that no request fails after the login. That period lasts another two
 // minutes, so that the holder can log in too (see login.go).
@@ -214,9 +217,10 @@ func (m *moment) outageDeadline() time.Duration {
 
 // errorDeadline returns when the run stops retrying an error that is not a store outage, such as a
 // rejected password.
-func (m *moment) errorDeadline(waitsAlready bool) time.Duration {
+func (m *moment) errorDeadline(err error, waitsAlready bool) time.Duration {
 	// Giving up would start the job, and so duplicate the work of the host that holds the key.
-	if m.IfDown == Continues && m.Standby > 0 && m.blockedBySameRun() {
+	mayStart := m.IfDown == Continues && !errors.Is(err, backends.ErrLocal)
+	if mayStart && m.Standby > 0 && m.blockedBySameRun() {
 		return m.outageDeadline()
 	}
 
@@ -356,6 +360,9 @@ func (m *moment) queue(until time.Duration) Step {
 	// first wait for any lease that was held when the store failed. Occasional polling could miss
 	// that lease, so such a run must watch the key continuously.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
+	if mayContinue && m.SeveralKeys {
+		until = min(until, m.now+otherKeysRecheck)
+	}
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
 	return Step{Do: Queue, Until: until, Waited: m.now - m.KeyWaitStart, Caution: caution, MayReserve: m.Standby > 0 && !mayContinue}
@@ -439,7 +446,7 @@ func (m *moment) afterFailure(err error) Step {
 	case isOutage(err):
 		until = max(m.outageDeadline(), m.lastSeenDeadline())
 	default:
-		until = max(m.errorDeadline(waitsAlready), m.lastSeenDeadline())
+		until = max(m.errorDeadline(err, waitsAlready), m.lastSeenDeadline())
 	}
 
 	// If the latest retry hung until the run's deadline, the store may have recovered in the

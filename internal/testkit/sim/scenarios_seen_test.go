@@ -59,11 +59,28 @@ func TestSeenLeaseScenarios(t *testing.T) {
 				Run{At: 1 * ms, Host: "b", TTL: 600 * s, Wait: 30 * s, Mishap: Mishap{Harm: Cut, After: 500 * ms, For: 90 * s}},
 			}}},
 
-		{"a waiter remembers a lease in its fallback store", "succeeded skipped",
+		{"a minimum hold that ends during the outage no longer holds a waiter back", "succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{Hold: 25 * s},
+				Run{At: 1 * s, Wait: 28 * s, Anyway: true},
+				Outage{At: 5 * s, For: 90 * s, Silent: true},
+			}}},
+
+		{"a waiter notices that a key for which it is not queued has been released", "succeeded lost succeeded",
+			Plan{Steps: []Step{
+				Run{Key: "web", TTL: 600 * s, Job: 6 * s},
+				Run{At: 1 * s, Job: 100 * s},
+				Run{At: 2 * s, With: "web", Wait: 60 * s, Anyway: true},
+				Outage{At: 20 * s, For: 90 * s},
+			}}},
+
+		{"waiters remember a lease in their fallback store", "succeeded unavailable unavailable unavailable",
 			Plan{Stores: withFallback, Steps: []Step{
 				Outage{For: 10 * s},
 				Run{At: 1 * s, TTL: 600 * s, Job: 100 * s},
 				Run{At: 12 * s, Wait: 30 * s},
+				Run{At: 13 * s, Wait: 35 * s},
+				Run{At: 14 * s, Wait: 40 * s},
 				Outage{At: 15 * s, Store: 1, For: 60 * s},
 			}}},
 

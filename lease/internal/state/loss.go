@@ -51,25 +51,28 @@ func (s *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	return refusal.With(held, refusal.Cause{Kind: refusal.Remembered})
 }
 
-// Occupants describes the slots that runs other than owner occupy. The Left of each is how long the
-// slot can stay occupied after an outage begins, given that a live lease may be confirmed or renewed
-// until then.
-func (d *Document) Occupants(owner string, at Moment) (all []*backends.HeldError) {
+// Occupants describes the slots that runs other than owner occupy, either with a live lease or with
+// the minimum hold or lock delay of a lease that has ended. The Left of a live lease is how long it
+// can occupy its slot after an outage begins, given that it may be confirmed or renewed until then.
+func (d *Document) Occupants(owner string, at Moment) (live, holds []*backends.HeldError) {
 	for _, s := range d.Slots {
 		if s.Owner == owner || !s.occupied(at) {
 			continue
 		}
 
 		held := refusal.With(s.heldError(d.Key, s.reason(at), s.until(at), at), s.cause(at))
-		if s.Live(at) {
-			held.Left = max(held.Left, s.For, s.LockDelay)
+		if !s.Live(at) {
+			holds = append(holds, held)
+			continue
 		}
+
+		held.Left = max(held.Left, s.For, s.LockDelay)
 		if s.Provisional {
 			held.Left = max(held.Left, s.TTL)
 		}
-		all = append(all, held)
+		live = append(live, held)
 	}
-	return all
+	return live, holds
 }
 
 // renewalTime returns the timestamp for a renewal of s, which never decreases even if the store's

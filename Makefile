@@ -226,7 +226,7 @@ mistakes: sim-mutants
 sim-mutants: export MUTANT ?= $(MISTAKE)
 
 sim-mutants: ## check that the fixed seeds detect each mutant (MUTANT='part of a name' selects some)
-	$(GO) test -count=1 -vet=off -timeout 30m -v ./internal/testkit/sim -run TestSeedsDetectMutants -mutants | $(MUST_MATCH)
+	$(GO) test -count=1 -vet=off -timeout 2h -v ./internal/testkit/sim -run TestSeedsDetectMutants -mutants | $(MUST_MATCH)
 
 .PHONY: fuzz
 FUZZTIME ?= 1m

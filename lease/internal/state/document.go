@@ -64,7 +64,7 @@ type Document struct {
 }
 
 var errForeign = &backends.Error{Err: errors.New("the data stored under this key was not written by this version of lockrun"),
-	Remedy: "if another program wrote the data, use another key on all hosts; " +
+	Remedy: "use another key on all hosts if another program wrote the data; " +
 		"to change the table or prefix, follow docs/several-stores.md#move-to-another-store", Permanent: true}
 
 var errNewer = &backends.Error{

@@ -40,7 +40,7 @@ func (g *generator) lostLease() {
 	}
 
 	holder := run(g.moment())
-	holder.Job, holder.Continues = 30*time.Second+g.upTo(3*time.Minute), g.uses("continues")
+	holder.Job, holder.Continues = time.Minute+g.upTo(2*time.Minute), g.uses("continues")
 	g.add(holder)
 
 	lostAt := holder.At + time.Second + g.upTo(20*time.Second)
@@ -50,7 +50,12 @@ func (g *generator) lostLease() {
 		g.add(Outage{At: lostAt, For: time.Millisecond, Loses: lostAt})
 	}
 
-	for range g.IntN(4) {
+	if g.either() { // a run that outlasts the holder's next read
+		next := run(lostAt + g.upTo(10*time.Second))
+		next.Job = 100 * time.Second
+		g.add(next)
+	}
+	for range g.IntN(3) {
 		g.add(run(lostAt + g.upTo(pick(g.Rand, 10*time.Second, holder.Job+time.Minute))))
 	}
 }

@@ -21,6 +21,15 @@ var promiseScenarios = []scenario{
 	{"the job of a frozen lockrun ends within its lease", "lost",
 		Plan{Steps: []Step{Run{Job: 60 * s, Mishap: Mishap{Harm: Freeze, After: 1 * s, For: 30 * s}}}}},
 
+	{"a rival stops a job whose lease the store has lost", "lost succeeded",
+		Plan{Steps: []Step{Run{TTL: 600 * s, Job: 150 * s}, Outage{At: 1 * s, Loses: 2 * s}, Run{At: 2 * s, TTL: 600 * s, Job: 90 * s}}}},
+
+	{"a job outlasts a short rival", "succeeded succeeded",
+		Plan{Steps: []Step{Run{TTL: 600 * s, Job: 5 * s}, Outage{At: 1 * s, Loses: 2 * s}, Run{At: 2 * s}}}},
+
+	{"a job without a rival outlasts the loss of its lease", "succeeded",
+		Plan{Steps: []Step{Run{TTL: 600 * s, Job: 70 * s}, Outage{At: 1 * s, Loses: 2 * s}}}},
+
 	{"a run gives up during an outage", "unavailable",
 		Plan{Steps: []Step{Outage{For: 60 * s}, Run{At: 1 * s}}}},
 

@@ -29,6 +29,7 @@ type leases struct {
 	// are already released would look lost.
 	checked   atomic.Bool
 	goneParts atomic.Pointer[[]int] // the indexes of the lost leases, cached by findGone
+	reporting atomic.Bool           // a call to Report has begun to release the leases
 }
 
 // heldIn is one of a run's leases, together with the name of the store that granted it.
@@ -177,6 +178,8 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	receipts, answers := make([]core.Receipt, len(l.all)), make([]error, len(l.all))
 
 	gone := l.findGone(ctx, end)
+	l.reporting.Store(true)
+
 	steps := l.reportSteps(gone)
 	for n, parts := range steps {
 		ctx, cancel := share(ctx, len(steps)-n)
@@ -223,6 +226,10 @@ func (l *leases) findGone(ctx context.Context, end backends.End) []int {
 		defer cancel()
 
 		answers := concurrently(len(parts), func(j int) error { return l.all[parts[j]].Renew(ctx, l.Grant().TTL) })
+
+		if l.reporting.Load() { // a concurrent try has overtaken the renewals, so its releases would look like losses
+			return nil
+		}
 
 		var gone []int
 		for j, err := range answers {

@@ -107,6 +107,27 @@ func TestAFailureOutlastsAnOutageIfAStandbyWouldRepeatIt(t *testing.T) {
 	}
 }
 
+// slowRenewal is a lease whose renewals take three seconds to reach the store.
+type slowRenewal struct{ core.Lease }
+
+func (s slowRenewal) Renew(ctx context.Context, ttl time.Duration) error {
+	time.Sleep(3 * time.Second)
+	return s.Lease.Renew(context.WithoutCancel(ctx), ttl)
+}
+
+func TestAReleaseThatOvertakesTheCheckForLossIsNoLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, open := storesOf(2)
+		lease := mustAcquire(t, open(), 4*time.Second, "tonight")
+		second := &lease.granted.(*leases).all[1]
+		second.Lease = slowRenewal{second.Lease}
+
+		if _, err := lease.Release(t.Context(), success); err != nil || lease.Vanished() {
+			t.Errorf("got the error %v; the lease counts as vanished: %t", err, lease.Vanished())
+		}
+	})
+}
+
 func TestRepeatedReleaseOnSeveralStoresIsNoLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stores, open := storesOf(2)

@@ -145,6 +145,10 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 		}
 	}
 
+	if k, several := a.store.(*keys); several && a.Continues && !step.MayReserve {
+		defer k.rereadOthers(ctx, req, a.timeout())()
+	}
+
 	err := a.store.Wait(ctx, req)
 	a.inReserve.Store(false)
 

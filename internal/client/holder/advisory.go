@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
@@ -97,7 +98,7 @@ func (a *advisory) try(ctx context.Context, request func(context.Context) error)
 
 func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease, error) {
 	var granted backends.Lease
-	var refusal error
+	var refused error
 
 	r.Caution = backends.Caution{} // only the required stores may delay a run after an outage
 	r = a.remembering(r)
@@ -108,19 +109,19 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 
 		granted, err = a.Backend.Acquire(ctx, r)
 		if backends.Positive(err) || errors.Is(err, backends.ErrVersion) {
-			refusal = err
+			refused = err
 			return nil
 		}
 		return err
 	})
 
-	if granted == nil && refusal == nil {
+	if granted == nil && refused == nil {
 		return a.withoutResponse(r)
 	}
 
 	a.failingSince.Store(nil)
-	if refusal != nil {
-		return nil, refusal
+	if refused != nil {
+		return nil, refused
 	}
 	return advisoryLease{Lease: core.LeaseOf(granted), store: a}, nil
 }
@@ -149,6 +150,17 @@ func (a *advisory) remembering(r core.Request) core.Request {
 	own, _ := a.sightings.LoadOrStore(r.Owner, new(core.Sightings))
 	r.Sightings = own.(*core.Sightings)
 	return r
+}
+
+// refusedElsewhere discards the sightings if err, the refusal of a required store, makes the run
+// wait there. The run then stops reading this store, so it would not notice a release.
+//
+// Runs that all wait for this store briefly block each other in the required stores, and must keep
+// their sightings.
+func (a *advisory) refusedElsewhere(err error) {
+	if held, ok := errors.AsType[*backends.HeldError](err); ok && !held.Transient && refusal.Of(held).Kind != refusal.Waiter {
+		a.sightings.Clear()
+	}
 }
 
 func (a *advisory) Wait(ctx context.Context, r core.Request) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
@@ -180,6 +181,28 @@ func (k *keys) refusedAt(ctx context.Context, r core.Request, i int, answers []e
 func (k *keys) Wait(ctx context.Context, r core.Request) error {
 	r.Ticket = k.ticket.Load()
 	return k.waitingAt().Wait(ctx, r)
+}
+
+// rereadInterval is the delay between the reads of rereadOthers.
+const rereadInterval = 10 * time.Second
+
+// rereadOthers periodically reads the keys for which the run is not queued, until stop is called.
+// Otherwise a lease in r.Sightings that was released long ago would hold the run back in an outage.
+//
+// Failures are ignored, because --on-unavailable must not drop a store that the run does not need
+// yet, and that may have recovered when the run's turn comes.
+func (k *keys) rereadOthers(ctx context.Context, r core.Request, limit time.Duration) (stop func()) {
+	queuedAt := int(k.refuser.Load())
+	others := slices.Delete(slices.Clone(k.parts), queuedAt, queuedAt+1)
+	r.Ticket = k.ticket.Load()
+
+	ctx, stop = context.WithCancel(ctx)
+	go func() {
+		for backends.Sleep(ctx, rereadInterval) {
+			concurrently(len(others), func(i int) error { return probe(ctx, others[i], r, limit) })
+		}
+	}()
+	return stop
 }
 
 // Probe checks whether all of the run's keys are free, without acquiring them. If the check fails

@@ -65,6 +65,11 @@ func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, e
 		case isUnanswered(err):
 			return nil, err
 		case err != nil:
+			for _, later := range s.parts[i+1:] {
+				if fallback, ok := later.(*advisory); ok {
+					fallback.refusedElsewhere(err)
+				}
+			}
 			return nil, s.refused(ctx, r, i, err)
 		}
 

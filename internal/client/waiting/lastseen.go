@@ -19,10 +19,6 @@ import (
 // either, because the key may in fact be free.
 var ErrLastSeen = errors.New("a lease or pause seen before the outage may still be in effect")
 
-// otherKeysRecheck is how often such a run reads all of its keys while it is queued for one of them.
-// Otherwise a lease that was released long ago would still hold the run back in an outage.
-const otherKeysRecheck = 10 * time.Second
-
 // lastSeen returns the lease or pause that blocked the run before the store failed, and the time at
 // which it expires.
 func (m *moment) lastSeen() (_ *backends.HeldError, over time.Duration) {

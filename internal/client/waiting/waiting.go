@@ -260,9 +260,6 @@ func (m *moment) queue(until time.Duration) Step {
 	// first wait for any lease that was held when the store failed. Occasional polling could miss
 	// that lease, so such a run must watch the key continuously.
 	mayContinue := m.IfDown == Continues && !m.blockedBySameRun()
-	if mayContinue && m.SeveralKeys {
-		until = min(until, m.now+otherKeysRecheck)
-	}
 
 	m.hasQueued = m.hasQueued || !caution.Unordered
 	return Step{Do: Queue, Until: until, Waited: m.now - m.KeyWaitStart, Caution: caution, MayReserve: m.Standby > 0 && !mayContinue}

@@ -74,6 +74,15 @@ func TestSeenLeaseScenarios(t *testing.T) {
 				Outage{At: 20 * s, For: 90 * s},
 			}}},
 
+		{"a waiter in its fallback store's queue keeps a main store that has recovered", "succeeded skipped succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", Job: 60 * s},
+				Run{At: 12 * s, With: "web", Wait: 80 * s},
+				Outage{At: 15 * s, For: 25 * s},
+				Run{At: 50 * s, Host: "b", Job: 60 * s},
+			}}},
+
 		{"waiters remember a lease in their fallback store", "succeeded unavailable unavailable unavailable",
 			Plan{Stores: withFallback, Steps: []Step{
 				Outage{For: 10 * s},
@@ -146,6 +155,26 @@ func TestAWaiterStartsWithoutItsStoreOnceThatIsSafe(t *testing.T) {
 				Run{At: 1 * s, TTL: 12 * s, Job: 100 * s},
 				Run{At: 12 * s, Wait: 40 * s},
 				Outage{At: 15 * s, Store: 1, For: 60 * s},
+			}}},
+
+		{"it saw the lease in its fallback store before it queued in the main store", "succeeded succeeded succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, TTL: 600 * s, Job: 30 * s},
+				Run{At: 12 * s, Wait: 90 * s},
+				Run{At: 20 * s, Host: "b", Job: 60 * s},
+				Outage{At: 25 * s, Store: 1, For: 1 * s},
+				Outage{At: 50 * s, Store: 1, For: 90 * s},
+			}}},
+
+		{"it saw an additional key's lease in its fallback store before it queued in the main store", "succeeded succeeded succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", TTL: 600 * s, Job: 30 * s},
+				Run{At: 12 * s, With: "web", Wait: 90 * s},
+				Run{At: 20 * s, Host: "b", Job: 60 * s},
+				Outage{At: 25 * s, Store: 1, For: 1 * s},
+				Outage{At: 50 * s, Store: 1, For: 90 * s},
 			}}},
 	})
 }

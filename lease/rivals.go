@@ -34,6 +34,9 @@ func (c *reportCall) exclusiveUntil() time.Time {
 		expires = *renewed
 	}
 
+	// An imprecise clock can date a successor's grant slightly before the expiry.
+	expires = expires.Add(-c.at.Late.Sub(c.at.Early))
+
 	if expires.Before(ended) {
 		return expires
 	}

@@ -61,6 +61,21 @@ func TestClockScenarios(t *testing.T) {
 				Run{At: 121625 * ms, Schedule: "*/10 * * * * *", Standby: 60 * s},
 			}}},
 
+		{"a successor is no duplicate although an imprecise clock dates it before the expiry", "succeeded",
+			Plan{Seed: 2026132081, Stores: []Store{{Blur: 1 * s}, {Blur: 250 * ms}}, Steps: []Step{
+				Run{},
+				Run{Key: "web", Job: 20 * s, Mishap: Mishap{Harm: "freeze-host", After: 273 * ms, For: 15 * s}},
+				Run{At: 8 * ms, Hooks: true},
+				Run{At: 1 * s, Key: "web", Wait: 60 * s},
+				Run{At: 7055 * ms},
+				Run{At: 7338 * ms},
+				Run{At: 7390 * ms},
+				Run{At: 7411 * ms},
+				Run{At: 7521 * ms},
+				Run{At: 7738 * ms},
+				Run{At: 7929 * ms},
+			}}},
+
 		{"without the main store, the next store's clock determines that a tick is too old", "skipped",
 			Plan{Stores: []Store{{}, {Offset: 500 * day}, {Role: storeset.Fallback}}, Steps: []Step{
 				Outage{For: 60 * s},

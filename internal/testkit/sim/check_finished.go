@@ -116,8 +116,11 @@ func (t *timetable) checkEachTick(history []backends.Record) {
 		finished := func(r *run) bool { return r.job.outcome == backends.Succeeded || r.job.conclusive() }
 
 		// --catch-up does not run a tick that was due during a pause. The history must still
-		// account for that tick.
-		droppedByPause := t.surelyPaused(tick) && !t.surelyStarted(tick)
+		// account for that tick. A pause command that fails in one store still changes the others.
+		partlyPaused := len(t.w.plan.Stores) > 1 && slices.ContainsFunc(t.w.commands, func(c *command) bool {
+			return !c.succeeded() && t.w.maybePaused(c, t.key).meets(t.around(tick))
+		})
+		droppedByPause := (t.surelyPaused(tick) || partlyPaused) && !t.surelyStarted(tick)
 
 		switch {
 		case last.CatchUp > 0 && !droppedByPause && !t.any(tick, finished):

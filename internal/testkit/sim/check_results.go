@@ -150,5 +150,8 @@ func (w *world) followsFailure(r *run, rivals []*run) bool {
 	// The event follows the job's health, which orders runs by the store's clock. An imprecise
 	// clock cannot order two runs that are close together.
 	apart := r.grantedAt - last.life.to
-	return apart >= 2*w.blur() && apart < historyAge-day
+	mayLookLater := func(o *run) bool {
+		return o.outcome == backends.Succeeded && o.grantedAt < last.grantedAt && last.grantedAt-o.life.to < 2*w.blur()
+	}
+	return apart >= 2*w.blur() && apart < historyAge-day && (w.blur() == 0 || !slices.ContainsFunc(rivals, mayLookLater))
 }

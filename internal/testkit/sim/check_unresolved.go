@@ -68,8 +68,9 @@ func (w *world) checkListedAsUnresolved(key, id string) {
 		mayHaveID := r.RunID == id || (r.Schedule != "" && r.faulted()) // it may have held a tick that it never reported
 		endedNormally := r.job.outcome == backends.Succeeded || (r.job.outcome == backends.Failed && r.job.signal == "")
 		reported := !r.faulted() && (!r.granted() || (endedNormally && r.released()))
+		expiredUnused := len(r.keyNames()) > 1 && !r.granted() && w.jumped(r.acquiring()) != ""
 
-		return r.Key == key && mayHaveID && r.Attempts > 0 && r.sentAcquire && (!reported || w.commanded(Unlock, key, r.life))
+		return r.Key == key && mayHaveID && r.Attempts > 0 && r.sentAcquire && (!reported || expiredUnused || w.commanded(Unlock, key, r.life))
 	}
 	if !slices.ContainsFunc(w.runs, mayLookInterrupted) {
 		w.violateUnless([]exemption{lost}, ListsUnresolved, "%q is listed, but no limited attempt of it was interrupted", id)

@@ -159,7 +159,12 @@ func (w *world) mayDuplicate(r, o *run) bool {
 	unrecordedUnlock := w.maybeUnlocked(r, r.life.to) != "" && (w.plan.Keep != 0 || w.forgot(r.Key, "", r.life) != "" || w.pruned(r.life) != "")
 	endedEarly := w.lostData(r.life, r.life.to) != "" || w.jumped(r.life) != "" || unrecordedUnlock
 
-	overlaps := endedEarly && o.earliestGrant() < ended+w.tolerance()+w.setForward(r.life)
+	// 0.2.0 drops the slot limit. If the store loses o's lease and its clock is set back, r can have
+	// the lower token although it came later.
+	limitDropped := o.Slots > r.Slots && w.oldWrote(r.Key, r.life) != ""
+	looksEarlier := w.setBack() > 0 && o.life.from < r.life.from && w.lostData(o.life, r.grantedAt) != ""
+
+	overlaps := (endedEarly || limitDropped || looksEarlier) && o.earliestGrant() < ended+w.tolerance()+w.setForward(r.life)
 	repeats := r.job.outcome == backends.Succeeded && r.RunID != "" && (r.sameRun(o) || !o.granted()) && o.earliestGrant() < r.life.to
 
 	return overlaps || repeats

@@ -130,6 +130,11 @@ func (w *world) checkLastingError(r *run) {
 			continue
 		}
 
+		// A run whose key is paused in another store waits for that pause, not for the main store.
+		if len(w.plan.Stores) > 1 && w.mayBePausedFor(r, lasts) {
+			continue
+		}
+
 		if r.acquiring().has(met + errorTime/2) {
 			w.reach("a run waits through a lasting error")
 		}

@@ -152,15 +152,11 @@ func (a *advisory) remembering(r core.Request) core.Request {
 	return r
 }
 
-// refusedElsewhere discards the sightings if err, the refusal of a required store, makes the run
-// wait there. The run then stops reading this store, so it would not notice a release.
-//
-// Runs that all wait for this store briefly block each other in the required stores, and must keep
-// their sightings.
-func (a *advisory) refusedElsewhere(err error) {
-	if held, ok := errors.AsType[*backends.HeldError](err); ok && !held.Transient && refusal.Of(held).Kind != refusal.Waiter {
-		a.sightings.Clear()
-	}
+// isLasting reports whether the refusal err can block a run for long. It is false for the brief
+// refusals that runs cause each other in a required store while they all wait for the fallback.
+func isLasting(err error) bool {
+	held, ok := errors.AsType[*backends.HeldError](err)
+	return ok && !held.Transient && refusal.Of(held).Kind != refusal.Waiter
 }
 
 func (a *advisory) Wait(ctx context.Context, r core.Request) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 )
 
 // This file lets a run lock additional keys, such as a key for a shared database, together with the
@@ -196,7 +197,7 @@ func (k *keys) rereadOthers(ctx context.Context, r core.Request, limit time.Dura
 	others := slices.Delete(slices.Clone(k.parts), queuedAt, queuedAt+1)
 	r.Ticket = k.ticket.Load()
 
-	ctx, stop = context.WithCancel(ctx)
+	ctx, stop = context.WithCancel(besteffort.Mark(ctx))
 	go func() {
 		for backends.Sleep(ctx, rereadInterval) {
 			concurrently(len(others), func(i int) error { return probe(ctx, others[i], r, limit) })

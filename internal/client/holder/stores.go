@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -17,7 +18,10 @@ import (
 // lease, so a run id is refused if any one store shows that it has already succeeded. If the key
 // has several slots (it allows concurrent runs), the run must get the same slot number in every
 // store.
-type stores struct{ composite }
+type stores struct {
+	composite
+	leavesFallback atomic.Bool // the latest refusal makes the run wait in a required store; see isLasting
+}
 
 // Combine returns a backend that acquires each lease in all of the given stores. Concurrent runs
 // must not share the returned backend.
@@ -25,7 +29,7 @@ func Combine(all ...core.Backend) core.Backend {
 	if len(all) == 1 {
 		return all[0]
 	}
-	return &stores{composite{Backend: all[0], parts: all}}
+	return &stores{composite: composite{Backend: all[0], parts: all}}
 }
 
 // Acquire acquires the lease in every store. If a store fails, the caller must retry or call
@@ -65,11 +69,7 @@ func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, e
 		case isUnanswered(err):
 			return nil, err
 		case err != nil:
-			for _, later := range s.parts[i+1:] {
-				if fallback, ok := later.(*advisory); ok {
-					fallback.refusedElsewhere(err)
-				}
-			}
+			s.leavesFallback.Store(!isAdvisory(store) && isLasting(err))
 			return nil, s.refused(ctx, r, i, err)
 		}
 
@@ -123,6 +123,13 @@ func (s *stores) acquireFrom(ctx context.Context, r core.Request, slot int, aske
 // a different one free. The wait then returns immediately and the run is refused again, so the
 // sleep prevents a busy loop.
 func (s *stores) Wait(ctx context.Context, r core.Request) error {
+	// A run that waits in another store would not notice the release of a lease in the fallback.
+	for _, store := range s.parts {
+		if fallback, ok := store.(*advisory); ok && s.leavesFallback.Load() {
+			fallback.sightings.Clear()
+		}
+	}
+
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
 		backends.Sleep(ctx, jitter.N(500*time.Millisecond))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 )
 
 // longestDelay is the maximum delay of a request or response. It exceeds the request timeout, so a
@@ -141,7 +142,7 @@ func (x *exchange[T]) arrive() {
 	outage, down := x.server.outage(x.writes())
 
 	switch {
-	case !x.account.throttle.Allows(x.ctx):
+	case besteffort.Is(x.ctx) && len(x.account.rejections) > 0, !x.account.throttle.Allows(x.ctx):
 		x.reply(none, errLogin)
 	case !down:
 		*x.account = account{}

@@ -83,6 +83,15 @@ func TestSeenLeaseScenarios(t *testing.T) {
 				Run{At: 50 * s, Host: "b", Job: 60 * s},
 			}}},
 
+		{"such a waiter does not use up its login attempts before its turn", "succeeded skipped succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", Job: 60 * s},
+				Run{At: 12 * s, With: "web", Wait: 80 * s},
+				Outage{At: 15 * s, For: 30 * s, Says: Login},
+				Run{At: 50 * s, Host: "b", Job: 60 * s},
+			}}},
+
 		{"waiters remember a lease in their fallback store", "succeeded unavailable unavailable unavailable",
 			Plan{Stores: withFallback, Steps: []Step{
 				Outage{For: 10 * s},
@@ -164,6 +173,15 @@ func TestAWaiterStartsWithoutItsStoreOnceThatIsSafe(t *testing.T) {
 				Run{At: 12 * s, Wait: 90 * s},
 				Run{At: 20 * s, Host: "b", Job: 60 * s},
 				Outage{At: 25 * s, Store: 1, For: 1 * s},
+				Outage{At: 50 * s, Store: 1, For: 90 * s},
+			}}},
+
+		{"it saw one key held in its fallback store, but queued for another in the main store", "succeeded succeeded succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", TTL: 600 * s, Job: 30 * s},
+				Run{At: 11 * s, Host: "b", Job: 60 * s},
+				Run{At: 12 * s, With: "web", Wait: 90 * s},
 				Outage{At: 50 * s, Store: 1, For: 90 * s},
 			}}},
 

@@ -123,7 +123,7 @@ const fillTmp = "mount -t tmpfs -o size=4k none /tmp && head -c 4096 /dev/zero >
 // possibly from a background process after the script has exited.
 var printingJobs = map[string]string{
 	"chat":   `echo starting; sleep 1; echo finishing; echo finished >$1`,
-	"dump":   `seq 100000; echo $? >$1`,
+	"dump":   `seq -s ' ' 100000; echo $? >$1`, // one line, because cronie logs each line slowly
 	"upload": `(sleep 2; echo uploading; echo uploaded >$1) &`,
 	"filter": `exec > >(sleep 1; sed 's/^/stamp /' | tee $1.log; wc -l <$1.log >$1); seq 31`,
 }

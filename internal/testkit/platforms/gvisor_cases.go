@@ -39,13 +39,14 @@ lockrun --key k --ttl 10m -c 'sleep 3; (env -i setsid sh -c "echo \$\$ >stray; e
 sleep 10
 dead stray || lockrun status k`
 
+// A run under gVisor can take a minute while all platforms are starting, so these limits are long.
 const waitUnderGVisor = `
-timeout -s KILL 60 lockrun --key k --descendants wait -- true`
+timeout -s KILL 150 lockrun --key k --descendants wait -- true`
 
 const graceUnderGVisor = `
-export LOCKRUN_TTL=10m LOCKRUN_GRACE=2m
-timeout -s KILL 60 lockrun --key k --descendants kill -c 'sleep 1000 &'
-timeout -s KILL 60 lockrun --key k --timeout 1s -- sleep 1000 || test $? = 124`
+export LOCKRUN_TTL=30m LOCKRUN_GRACE=5m
+timeout -s KILL 150 lockrun --key k --descendants kill -c 'sleep 1000 &'
+timeout -s KILL 150 lockrun --key k --timeout 1s -- sleep 1000 || test $? = 124`
 
 // underGVisor runs command as PID 1 of a gVisor sandbox on a new host.
 func underGVisor(t *trial, command string, files map[string]string) result {

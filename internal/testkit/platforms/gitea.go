@@ -48,10 +48,12 @@ ENABLED = false
 `
 
 // runnerConfig runs jobs directly on the host, where the runner's daemon is the parent of every
-// step.
+// step. The runner loses a job that Gitea assigns after fetch_timeout, and the default of five
+// seconds is too short while all platforms are starting.
 const runnerConfig = `runner:
   file: ` + scratchDir + `/runner.json
   capacity: 20
+  fetch_timeout: 2m
   labels: ["ubuntu-latest:host"]
 cache: {enabled: false}
 `

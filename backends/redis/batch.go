@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	goredis "github.com/redis/go-redis/v9"
 )
@@ -113,6 +114,10 @@ func (s *server) pipeline(requests []*request) error {
 
 	ctx, cancel := sharedContext(requests)
 	defer cancel()
+
+	if !slices.ContainsFunc(requests, func(r *request) bool { return !besteffort.Is(r.ctx) }) {
+		ctx = besteffort.Mark(ctx)
+	}
 
 	pipeline := s.Pipeline()
 	for _, r := range requests {

@@ -1,17 +1,22 @@
 package redis_test
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/redis"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -147,4 +152,34 @@ func TestARenewedCertificateIsUsed(t *testing.T) {
 	client.ReplaceWith(t, &testserver.Certs{File: testserver.NewCerts(t).File, KeyFile: certs.KeyFile})
 	server.Must("CLIENT", "KILL", "TYPE", "normal")
 	backendtest.Acquire(t, s, "half renewed")
+}
+
+// Concurrent requests share a pipeline, which has a context of its own.
+func TestABatchOfBestEffortRequestsSendsNoRejectedPassword(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartRedis(t, testserver.RedisConfig{Password: "pw"})
+	s := driver.Open(t, "redis://:wrong@"+server.Addr())
+
+	load := func(ctx context.Context, requests int) {
+		t.Helper()
+
+		_ = backends.Each(requests, func(i int) error {
+			_, _, _ = s.Load(ctx, fmt.Sprint("k/", i))
+			return nil
+		})
+
+		log := fmt.Sprint(server.Must("ACL", "LOG"))
+		if !regexp.MustCompile(`\bcount.1\b`).MatchString(log) {
+			t.Fatalf("want one rejection: %s", log)
+		}
+	}
+
+	load(t.Context(), 1)
+
+	// As a deadline approaches, an ordinary request would be allowed another attempt.
+	const limit = time.Second
+	ctx := besteffort.Mark(backoff.WithDeadline(t.Context(), limit))
+	for start := time.Now(); time.Since(start) < limit; {
+		load(ctx, 50)
+	}
 }

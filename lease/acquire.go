@@ -288,6 +288,10 @@ func (b *backend) Probe(ctx context.Context, request core.Request) error {
 		return err
 	}
 
+	if request.OnlyIfSeen && !b.queue.sightingIn(request, new(sighting)).hasBlocker() {
+		return nil
+	}
+
 	return b.store.Explain("check the lease", b.store.Change(ctx, r.Key, r.RunID, func(d *state.Document, at state.Moment) error {
 		if d.LeaseOf(r.Owner, at) != nil {
 			return storage.ErrUnchanged

@@ -110,6 +110,14 @@ func (s *sighting) Blocker() *backends.HeldError {
 	return s.blocker
 }
 
+// hasBlocker is like Blocker, but ignores a minimum hold or lock delay, whose end is already known.
+func (s *sighting) hasBlocker() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return s.blocker != nil
+}
+
 func (s *sighting) hasLeases() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,8 +24,15 @@ type Request struct {
 	// is not recorded as a duplicate.
 	MayOverlap bool
 
+	// JobGivesUp replaces Last in a request for an additional key, whose refusal is not recorded.
+	JobGivesUp bool
+
 	// Sightings, if set, keeps what this request sees of the key for the run's later requests.
 	Sightings *Sightings
+
+	// OnlyIfSeen makes Probe return nil without reading the store, unless Sightings has a lease or
+	// pause for this key in that store.
+	OnlyIfSeen bool
 
 	// MissedTick is the run's tick if the run was started late to catch up on it, and otherwise
 	// zero.

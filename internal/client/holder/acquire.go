@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
@@ -187,7 +188,7 @@ func (a *acquirer) disconnectInReserve() {
 func (a *acquirer) keyBusy(ctx context.Context, refusal *backends.HeldError) {
 	if !a.busy && a.OnWait != nil {
 		a.OnWait(refusal)
-		go a.reportWait(ctx, a.req)
+		go a.reportWait(besteffort.Mark(ctx), a.req)
 	}
 	a.busy = true
 }

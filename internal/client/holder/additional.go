@@ -95,6 +95,7 @@ func (k additionalKey) request(r backends.Request) backends.Request {
 
 // fullRequest is like the request method, but converts a core.Request.
 func (k additionalKey) fullRequest(r core.Request) core.Request {
+	r.JobGivesUp = r.Last
 	r.Request = k.request(r.Request)
 	r.OnCrash = nil // a crash found on the additional key belongs to another job
 	return r

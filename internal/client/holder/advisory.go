@@ -136,7 +136,7 @@ func (a *advisory) withoutResponse(r core.Request) (backends.Lease, error) {
 	switch seen := r.Sightings.Blocker(); {
 	case seen == nil, seen.Paused, now >= *since+seen.Left:
 		return noLease{store: a, req: r.Request}, nil
-	case r.Last: // the run does not count as skipped, because the key may in fact be free
+	case r.Last, r.JobGivesUp: // the run does not count as skipped, because the key may in fact be free
 		why := fmt.Sprintf("the fallback store %s is unavailable, and the job on %s may still hold its lock there", a.Name(), seen.Holder)
 		return nil, backends.InWords(why, waiting.ErrLastSeen)
 	default:

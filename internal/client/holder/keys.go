@@ -191,19 +191,36 @@ const rereadInterval = 10 * time.Second
 // Otherwise a lease in r.Sightings that was released long ago would hold the run back in an outage.
 //
 // Failures are ignored, because --on-unavailable must not drop a store that the run does not need
-// yet, and that may have recovered when the run's turn comes.
+// yet, and that may have recovered when the run's turn comes. For the same reason, the run reads
+// only what it has seen blocked: any other read could use up the login attempt that its turn needs.
 func (k *keys) rereadOthers(ctx context.Context, r core.Request, limit time.Duration) (stop func()) {
 	queuedAt := int(k.refuser.Load())
 	others := slices.Delete(slices.Clone(k.parts), queuedAt, queuedAt+1)
-	r.Ticket = k.ticket.Load()
+	r.Ticket, r.OnlyIfSeen, r.Caution = k.ticket.Load(), true, backends.Caution{}
 
 	ctx, stop = context.WithCancel(besteffort.Mark(ctx))
 	go func() {
 		for backends.Sleep(ctx, rereadInterval) {
-			concurrently(len(others), func(i int) error { return probe(ctx, others[i], r, limit) })
+			concurrently(len(others), func(i int) error { return reread(ctx, others[i], r, limit) })
 		}
 	}()
 	return stop
+}
+
+// reread probes one key in each of its stores. Unlike an ordinary probe, it includes the fallback.
+func reread(ctx context.Context, part core.Backend, r core.Request, limit time.Duration) error {
+	switch part := part.(type) {
+	case additionalKey:
+		return reread(ctx, part.Backend, part.fullRequest(r), limit)
+	case *stores:
+		return errors.Join(concurrently(len(part.parts), func(i int) error { return reread(ctx, part.parts[i], r, limit) })...)
+	case *advisory:
+		if r = part.remembering(r); r.Sightings.Blocker() == nil {
+			return nil // even resolving the key's name in the fallback store can take a request
+		}
+		return probe(ctx, part.Backend, r, limit)
+	}
+	return probe(ctx, part, r, limit)
 }
 
 // Probe checks whether all of the run's keys are free, without acquiring them. If the check fails

@@ -92,6 +92,41 @@ func TestSeenLeaseScenarios(t *testing.T) {
 				Run{At: 50 * s, Host: "b", Job: 60 * s},
 			}}},
 
+		{"such a waiter logs in when its turn comes just after its password works again", "succeeded skipped succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", Job: 22 * s},
+				Run{At: 12 * s, With: "web", Wait: 40 * s},
+				Outage{At: 15 * s, For: 9 * s, Says: Login},
+				Run{At: 25 * s, Host: "b", Job: 60 * s},
+			}}},
+
+		{"a waiter keeps its last login attempt for the end of the lease that it saw", "succeeded succeeded skipped",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Job: 20 * s},
+				Run{At: 11 * s, Host: "b", Key: "web", TTL: 60 * s, Job: 90 * s},
+				Run{At: 12 * s, With: "web", Wait: 82 * s},
+				Outage{At: 15 * s, For: 21 * s, Says: Login},
+			}}},
+
+		{"a waiter's progress reports use up no login attempt", "succeeded skipped succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", Job: 150 * s},
+				Run{At: 12 * s, With: "web", Wait: 170 * s},
+				Outage{At: 15 * s, For: 125 * s, Says: Login},
+				Run{At: 145 * s, Host: "b", Job: 60 * s},
+			}}},
+
+		{"a waiter is not skipped because of an additional key's lease in a dead fallback store", "succeeded unavailable",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", TTL: 600 * s, Job: 100 * s},
+				Run{At: 12 * s, With: "web", Wait: 30 * s},
+				Outage{At: 15 * s, Store: 1, For: 60 * s},
+			}}},
+
 		{"waiters remember a lease in their fallback store", "succeeded unavailable unavailable unavailable",
 			Plan{Stores: withFallback, Steps: []Step{
 				Outage{For: 10 * s},
@@ -164,6 +199,15 @@ func TestAWaiterStartsWithoutItsStoreOnceThatIsSafe(t *testing.T) {
 				Run{At: 1 * s, TTL: 12 * s, Job: 100 * s},
 				Run{At: 12 * s, Wait: 40 * s},
 				Outage{At: 15 * s, Store: 1, For: 60 * s},
+			}}},
+
+		{"in its fallback store, the lease on one key was released, and the lease on the other has expired", "succeeded lost succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, Key: "web", TTL: 600 * s, Job: 15 * s},
+				Run{At: 2 * s, TTL: 12 * s, Job: 100 * s},
+				Run{At: 12 * s, With: "web", Wait: 70 * s},
+				Outage{At: 38 * s, Store: 1, For: 90 * s},
 			}}},
 
 		{"it saw the lease in its fallback store before it queued in the main store", "succeeded succeeded succeeded",

@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
@@ -102,6 +103,11 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 
 	r.Caution = backends.Caution{} // only the required stores may delay a run after an outage
 	r = a.remembering(r)
+
+	// Allow a rejected password one more attempt before withoutResponse gives up on this store.
+	if seen, since := r.Sightings.Blocker(), a.failingSince.Load(); seen != nil && since != nil {
+		ctx = backoff.WithDeadline(ctx, *since+seen.Left-boottime.Now())
+	}
 
 	a.try(ctx, func(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, r.TTL/4) // the leases already granted are not being renewed yet

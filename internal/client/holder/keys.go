@@ -215,10 +215,7 @@ func reread(ctx context.Context, part core.Backend, r core.Request, limit time.D
 	case *stores:
 		return errors.Join(concurrently(len(part.parts), func(i int) error { return reread(ctx, part.parts[i], r, limit) })...)
 	case *advisory:
-		if r = part.remembering(r); r.Sightings.Blocker() == nil {
-			return nil // even resolving the key's name in the fallback store can take a request
-		}
-		return probe(ctx, part.Backend, r, limit)
+		return probe(ctx, part.Backend, part.remembering(r), limit)
 	}
 	return probe(ctx, part, r, limit)
 }

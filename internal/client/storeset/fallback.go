@@ -180,6 +180,9 @@ func (f *fallback) Probe(ctx context.Context, r core.Request) error {
 		r.Request = mapped
 		return refusedAs(key, f.store.Probe(ctx, r))
 	}
+	if r.OnlyIfSeen { // the run has not requested the key here, and looking up its name would read the store
+		return nil
+	}
 
 	return f.with(ctx, key, func(name string) error {
 		r.Key, r.Main = name, f.keys.main

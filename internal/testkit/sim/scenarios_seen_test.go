@@ -110,6 +110,22 @@ func TestSeenLeaseScenarios(t *testing.T) {
 				Outage{At: 15 * s, For: 21 * s, Says: Login},
 			}}},
 
+		{"a waiter also keeps that attempt for a lease in its fallback store", "skipped",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, TTL: 8 * s, Job: 60 * s},
+				Run{At: 12 * s, Wait: 30 * s},
+				Outage{At: 15 * s, Store: 1, For: 2 * s, Says: Login},
+			}}},
+
+		{"a waiter does not log in to a fallback store in which it has seen nothing", "succeeded succeeded",
+			Plan{Stores: []Store{{}, {}, {Role: storeset.Fallback, Local: true}}, Steps: []Step{
+				Outage{For: 200 * s},
+				Run{At: 1 * s, With: "web", TTL: 600 * s, Job: 26 * s},
+				Run{At: 12 * s, With: "web", Wait: 60 * s},
+				Outage{At: 20 * s, Store: 2, For: 10 * s, Says: Login},
+			}}},
+
 		{"a waiter's progress reports use up no login attempt", "succeeded skipped succeeded",
 			Plan{Stores: withFallback, Steps: []Step{
 				Outage{For: 10 * s},

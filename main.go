@@ -140,17 +140,24 @@ func execute(inv *invocation.Invocation, argv []string) error {
 	return commands.Do(inv)
 }
 
-// warnOfForgottenStore warns if a pod or CI runner is about to create the default store, whose
-// locks exclude no other pod or runner. An existing file shows that the store outlives a run, as on
-// a self-hosted runner, or that an earlier run has printed the warning.
+// isContainerCommand is replaced in tests, whose parent is PID 1 under "docker run IMAGE go test".
+var isContainerCommand = pod.IsContainerCommand
+
+// warnOfForgottenStore warns if a pod, CI runner or container is about to create the default store,
+// whose locks exclude nothing outside it. An existing file shows that the store outlives a run, as
+// on a self-hosted runner, or that an earlier run has printed the warning.
 func warnOfForgottenStore(inv *invocation.Invocation) {
-	place := "runner"
+	var place string
 	switch {
 	case !inv.Cfg.BackendOmitted:
 		return
 	case pod.Inside(inv.Env):
 		place = "pod"
-	case config.Variable(inv.Env, "CI") == "":
+	case config.Variable(inv.Env, "CI") != "":
+		place = "runner"
+	case isContainerCommand():
+		place = "container"
+	default:
 		return
 	}
 

@@ -35,6 +35,7 @@ func TestMain(m *testing.M) {
 	}
 
 	config.SystemFile = "/nonexistent/lockrun/config.toml" // ignore the host's configuration
+	isContainerCommand = func() bool { return false }
 	os.Exit(m.Run())
 }
 

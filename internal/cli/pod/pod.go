@@ -20,6 +20,17 @@ import (
 // Inside reports whether env is the environment of a process in a pod.
 func Inside(env []string) bool { return config.Variable(env, "KUBERNETES_SERVICE_HOST") != "" }
 
+// IsContainerCommand reports whether this process or its parent is PID 1 of a Docker or Podman
+// container. Deeper processes do not count, because they usually use the container as a host, as a
+// test suite does.
+func IsContainerCommand() bool {
+	exists := func(path string) bool {
+		_, err := os.Stat(path)
+		return err == nil
+	}
+	return (os.Getpid() == 1 || os.Getppid() == 1) && (exists("/.dockerenv") || exists("/run/.containerenv"))
+}
+
 // Run is a lockrun process that is running a job or waiting for its lock.
 type Run struct {
 	proctable.Process

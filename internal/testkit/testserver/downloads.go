@@ -22,6 +22,7 @@ var downloads = map[string]download{
 	"kafka":    {"kafka-" + kafkaVersion + "-1", fetchKafka},
 	"mysql":    condaForge("mysql-server=" + mysqlVersion),
 	"nats":     goInstall("github.com/nats-io/nats-server/v2@v2.15.3"),
+	"redis8":   condaForge("redis-server=8.8"),
 	"s3":       goInstall("github.com/johannesboyne/gofakes3/cmd/gofakes3@v1.2.0"),
 	"weed":     condaForge("seaweedfs=4.18"),
 }

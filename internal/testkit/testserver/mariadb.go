@@ -122,6 +122,27 @@ func databaseURL(scheme, addr, user, password string) string {
 	return u.String()
 }
 
+// Values runs a query for one column as root, bypassing any Proxy. It fails the test on an error.
+func (m *MariaDB) Values(query string) (all []string) {
+	m.t.Helper()
+
+	rows, err := m.db.Query(query)
+	if err != nil {
+		m.t.Fatalf("%s: %s: %v", m.name, query, err)
+	}
+	defer rows.Close()
+
+	for rows.Next() {
+		var value string
+		err = errors.Join(err, rows.Scan(&value))
+		all = append(all, value)
+	}
+	if err := errors.Join(err, rows.Err()); err != nil {
+		m.t.Fatalf("%s: %s: %v", m.name, query, err)
+	}
+	return all
+}
+
 // Exec runs a statement as root, bypassing any Proxy. It fails the test on an error.
 func (m *MariaDB) Exec(statement string) {
 	m.t.Helper()

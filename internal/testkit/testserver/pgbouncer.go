@@ -1,12 +1,16 @@
 package testserver
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // PgBouncer is a connection pooler in transaction mode. All its clients share one server session.
 type PgBouncer struct{ *Process }
 
-// StartPgBouncer starts a pooler in front of a server.
-func StartPgBouncer(t TB, server *Postgres) *PgBouncer {
+// StartPgBouncer starts a pooler in front of a server. settings are lines for its configuration
+// file, which override the defaults.
+func StartPgBouncer(t TB, server *Postgres, settings ...string) *PgBouncer {
 	t.Helper()
 	Need(t, "pgbouncer")
 
@@ -24,7 +28,8 @@ auth_file = %s
 pool_mode = transaction
 default_pool_size = 1
 max_client_conn = 500
-`, Database, server.port, b.port, users))
+%s
+`, Database, server.port, b.port, users, strings.Join(settings, "\n")))
 
 	b.user = "postgres" // it refuses to run as root
 	b.argv = []string{find("pgbouncer"), config}

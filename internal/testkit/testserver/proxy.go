@@ -25,6 +25,7 @@ type Proxy struct {
 	links    map[*link]bool
 	faults   []*fault
 	mute     bool          // discard all traffic
+	banned   []byte        // if set, discard all traffic of connections whose first request contains this
 	full     bool          // close new connections
 	delay    time.Duration // applied to all forwarded data
 	accepted int
@@ -35,6 +36,7 @@ type Proxy struct {
 type link struct {
 	client *net.TCPConn
 	server net.Conn
+	first  []byte // the first request
 	dead   bool   // discard all traffic
 	losing *fault // if set, discard replies until the next request
 }
@@ -113,6 +115,14 @@ func (p *Proxy) DropExisting() {
 	})
 }
 
+// DropClient discards all traffic on the current and new connections whose first request contains
+// match, until Heal.
+func (p *Proxy) DropClient(match string) { p.set(func() { p.banned = []byte(match) }) }
+
+func (p *Proxy) discards(l *link) bool {
+	return p.mute || (p.banned != nil && bytes.Contains(l.first, p.banned))
+}
+
 // TurnAway closes each new connection until Heal is called, like a server at its connection limit.
 // Existing connections keep working.
 func (p *Proxy) TurnAway() { p.set(func() { p.full = true }) }
@@ -156,7 +166,7 @@ func (p *Proxy) Heal() {
 	p.t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.mute, p.full, p.delay, p.faults = false, false, 0, nil
+	p.mute, p.banned, p.full, p.delay, p.faults = false, nil, false, 0, nil
 	if p.listener != nil {
 		return
 	}
@@ -231,12 +241,15 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 // request reports whether to forward b from the client to the server.
 func (l *link) request(p *Proxy, b []byte) bool {
 	p.requests++
+	if l.first == nil {
+		l.first = bytes.Clone(b)
+	}
 	if l.losing != nil && l.losing.done {
 		l.losing = nil
 	}
 	i := slices.IndexFunc(p.faults, func(f *fault) bool { return bytes.Contains(b, f.match) })
-	if p.mute || i < 0 {
-		return !p.mute
+	if p.discards(l) || i < 0 {
+		return !p.discards(l)
 	}
 	f := p.faults[i]
 	p.faults = slices.Delete(p.faults, i, i+1)
@@ -254,7 +267,7 @@ func (l *link) reply(p *Proxy, _ []byte) bool {
 		l.lose(l.losing)
 		return false
 	}
-	return !p.mute
+	return !p.discards(l)
 }
 
 func (l *link) lose(f *fault) {

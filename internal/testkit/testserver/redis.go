@@ -32,6 +32,18 @@ type Redis struct {
 func StartRedis(t TB, config RedisConfig) *Redis {
 	t.Helper()
 	Need(t, "redis-server")
+	return startRedis(t, find("redis-server"), config)
+}
+
+// StartRedis8 is like StartRedis, but starts a newer version than Debian's. Only make platforms
+// installs it.
+func StartRedis8(t TB, config RedisConfig) *Redis {
+	t.Helper()
+	return startRedis(t, filepath.Join(fetched(t, "redis8"), "env", "bin", "redis-server"), config)
+}
+
+func startRedis(t TB, program string, config RedisConfig) *Redis {
+	t.Helper()
 	r := &Redis{prepare(t, "redis-server"), config.Password}
 	port := []string{"--port", fmt.Sprint(r.port)}
 	if c := config.TLS; c != nil {
@@ -42,7 +54,7 @@ func StartRedis(t TB, config RedisConfig) *Redis {
 		persist = []string{"--appendonly", "yes", "--appendfsync", "always"}
 	}
 	// The repl options make replicas sync sooner.
-	r.argv = slices.Concat([]string{find("redis-server"), "--bind", "127.0.0.1", "--dir", r.data(), "--save", "", "--unixsocket", r.socket(),
+	r.argv = slices.Concat([]string{program, "--bind", "127.0.0.1", "--dir", r.data(), "--save", "", "--unixsocket", r.socket(),
 		"--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1"}, port, persist, config.Args)
 	if p := config.Password; p != "" {
 		r.argv = append(r.argv, "--requirepass", p, "--masterauth", p)

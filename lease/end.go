@@ -132,7 +132,7 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	case known != nil && known.Outcome.Released(): // an earlier request succeeded, but its response was lost
 		c.ended, c.receipt.Duplicate = known.EndedAt, reason.IsDuplicate(known.Reason)
 		c.receipt.Repeated = c.receipt.Repeated && c.receipt.Duplicate // otherwise the next attempt began after that request
-		return storage.ErrUnchanged
+		return confirmFound(ctx, known)
 	case known != nil && known.Outcome == backends.Unlocked:
 		c.broken = &core.BrokenError{By: known.Reason}
 		d.CompleteUnlocked(report, c.b.store.Settings, at, storage.OutputName)

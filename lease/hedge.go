@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/replication"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
@@ -66,7 +67,7 @@ type releaseAttempt func(context.Context, route) (recorded, error)
 // second, concurrent call on a new connection. It then cleans up using the connection that
 // succeeded.
 func (l *held) release(ctx context.Context, end backends.End, attempt releaseAttempt) (recorded, error) {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(replication.Track(ctx))
 	defer cancel()
 
 	result := attemptResult{via: l.b}

@@ -118,17 +118,20 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 		}
 
 		r.d, r.at, r.ended = d, at, at.Now
-		return d.Release(l.slot.Owner, l.slot.Token, end, via.store.Settings, at, storage.OutputName)
-	})
-
-	if errors.Is(err, backends.ErrLost) {
-		// An earlier request whose response was lost may already have released the lease.
-		rec, unanswered := archive.FindRecord(ctx, via.store, r.d, l.slot.Token, l.slot.At)
-		if rec != nil && rec.Outcome.Released() {
-			err, r.ended = nil, rec.EndedAt
+		err := d.Release(l.slot.Owner, l.slot.Token, end, via.store.Settings, at, storage.OutputName)
+		if !errors.Is(err, backends.ErrLost) {
+			return err
 		}
-		err = cmp.Or(unanswered, err)
-	}
+
+		// An earlier request whose response was lost may already have released the lease.
+		rec, unanswered := archive.FindRecord(ctx, via.store, d, l.slot.Token, l.slot.At)
+		if rec == nil || !rec.Outcome.Released() {
+			return cmp.Or(unanswered, err)
+		}
+
+		r.ended = rec.EndedAt
+		return confirmFound(ctx, rec)
+	})
 	return r, err
 }
 

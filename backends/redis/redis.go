@@ -22,6 +22,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
 
 // Store is a [backends.Store] that uses Redis or Valkey.
@@ -120,6 +121,8 @@ func (s *Store) byTag(names []string, f func(tag string, names []string) error) 
 
 // Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	replication.NoteRead(ctx, s.needsRewrite)
+
 	var mu sync.Mutex
 	var found []backends.Item
 	var now time.Time

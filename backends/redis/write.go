@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
 
 // swap is the compare-and-swap script. It returns the server's time and, on a conflict, the current
@@ -130,8 +131,15 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 
 	now, err := clock(answer[0])
 	if len(answer) > 1 && err == nil {
-		if found := item(name, answer[1]); found.Version != mine { // otherwise this write succeeded earlier and its reply was lost
+		if found := item(name, answer[1]); found.Version != mine {
+			replication.NoteRead(ctx, s.needsRewrite)
 			return found, now, backends.ErrConflict
+		}
+
+		// This write succeeded earlier, and its reply was lost. WAIT covers only the writes of its
+		// own connection, so the document must be written again.
+		if len(got) > 1 {
+			return s.swap(ctx, name, mine, data, nil)
 		}
 	}
 
@@ -141,6 +149,10 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 
 	return written, now, err
 }
+
+// needsRewrite is the store's replication.Check. A write stays visible on the master even if WAIT
+// did not confirm it.
+func (s *Store) needsRewrite(context.Context) bool { return s.replicas > 0 }
 
 // waitCommand returns a WAIT command that waits up to 500 ms for the replicas.
 func (s *Store) waitCommand() []any { return []any{"WAIT", s.replicas, 500} }

@@ -37,9 +37,14 @@ const (
 	galera   = " /*M! , wsrep_sync_wait = 7 */"
 )
 
+// shortLockWait keeps abandoned writes from using up the server's connections. While a commit waits
+// for a replica, each retry waits for its row lock, by default for 50 seconds even if the client has
+// disconnected. A request that is still wanted is retried after the timeout.
+const shortLockWait = "SET innodb_lock_wait_timeout = 2"
+
 type mysqlConn struct {
 	driver.Conn
-	first string // settings that have not been sent yet
+	configured bool // the session settings have been sent
 }
 
 func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
@@ -66,17 +71,34 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 	if err != nil {
 		return nil, dial.During(dial.Login, trace.Attribute(ctx, mysqlError(err)))
 	}
-	return &mysqlConn{raw, settings + galera + "; "}, nil
+	return &mysqlConn{Conn: raw}, nil
 }
 
 func (c *mysqlConn) close() { c.Close() }
 
 func (c *mysqlConn) query(ctx context.Context, text string) ([][][]byte, error) {
-	rows, err := c.send(ctx, c.first+text)
-	if codeOf(err) == "1193" { // unknown variable: MariaDB built without Galera
-		rows, err = c.send(ctx, settings+"; "+text)
+	if c.configured {
+		return c.send(ctx, text)
 	}
-	c.first = ""
+	c.configured = true
+
+	rows, err := c.sendWithSettings(ctx, shortLockWait+"; "+text)
+	if !isStatementError(err) {
+		return rows, err
+	}
+
+	// A proxy may reject shortLockWait with any error code, so test that statement alone.
+	if _, rejection := c.send(ctx, shortLockWait); isStatementError(rejection) {
+		return c.sendWithSettings(ctx, text)
+	}
+	return rows, err
+}
+
+func (c *mysqlConn) sendWithSettings(ctx context.Context, text string) ([][][]byte, error) {
+	rows, err := c.send(ctx, settings+galera+"; "+text)
+	if codeOf(err) == "1193" { // unknown variable: MariaDB built without Galera
+		return c.send(ctx, settings+"; "+text)
+	}
 	return rows, err
 }
 

@@ -2,7 +2,8 @@
 //
 // Each operation is one multi-statement request. A write is followed by a read of the same row in
 // the same request. The version read back shows whether the write took effect, so a request can be
-// retried even if the outcome of the first attempt is unknown.
+// retried even if the outcome of the first attempt is unknown. A write counts only if the server
+// has acknowledged it, because the row may be visible before a replica has received it.
 //
 // Values are sent as hexadecimal literals, so no character set, SQL mode or quote character can
 // change the meaning of a statement.
@@ -21,6 +22,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/replication"
 	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
 
@@ -149,6 +151,8 @@ func parseDocuments(rows [][][]byte, err error) (found []backends.Item, now time
 
 // Load implements [backends.Store].
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	replication.NoteRead(ctx, s.needsRewrite)
+
 	write := ""
 	// A replica rejects this no-op write, so its stale data cannot cause a run to be skipped.
 	if !s.readOnly {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
 
 // These statements write a document. $1 is its name, $2 its new version, $3 its data, and $4 the
@@ -57,6 +59,9 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 
 // write executes text, a conditional write of one document, and returns ErrConflict if the write
 // did not take effect. extra holds the values of the parameters from $4 on.
+//
+// A try that failed may have committed without reaching a replica. Each try therefore writes its
+// own version, and if the row has the version of an earlier try, write rewrites the row.
 func (s *Store) write(ctx context.Context, text string, is backends.Item, extra ...string) (backends.Item, time.Time, error) {
 	notify := s.notifying("encode($4, 'escape')")
 	write := statement{
@@ -69,14 +74,20 @@ func (s *Store) write(ctx context.Context, text string, is backends.Item, extra 
 		if p, ok := c.(*postgresConn); ok && !urgent {
 			clock, err := p.writePrepared(ctx, s.table, write)
 			if err != nil || clock != nil {
-				return [][][]byte{{clock}, {[]byte(is.Name), []byte(is.Version), nil}}, err
+				return [][][]byte{{clock}, {[]byte(is.Name), []byte(write.values[1]), nil}}, err
 			}
 		}
 
 		return c.query(ctx, s.withReadBack(write))
 	}
 
+	var tried []string // the version of each try
 	rows, err := s.request(ctx, func(ctx context.Context, c conn) ([][][]byte, error) {
+		if len(tried) > 0 {
+			write.values[1], write.values[3] = rand.Text(), "" // the notification named the first version
+		}
+		tried = append(tried, write.values[1])
+
 		rows, err := send(ctx, c)
 		if codeOf(err) != noUniqueIndex {
 			return rows, err
@@ -98,9 +109,14 @@ func (s *Store) write(ctx context.Context, text string, is backends.Item, extra 
 		return is, now, err
 	case len(found) == 0:
 		return backends.Item{Name: is.Name}, now, backends.ErrConflict
-	case found[0].Version != is.Version:
+	case !slices.Contains(tried, found[0].Version):
+		replication.NoteRead(ctx, s.needsRewrite)
 		return found[0], now, backends.ErrConflict
+	case found[0].Version != write.values[1]:
+		return s.Swap(ctx, is.Name, found[0].Version, is.Data)
 	}
+
+	is.Version = found[0].Version
 	return is, now, nil
 }
 

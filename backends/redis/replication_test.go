@@ -1,0 +1,37 @@
+package redis_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
+)
+
+// On newer servers, WAIT succeeds immediately on a connection that has written nothing. The test
+// counts the stored versions instead of stalling replication, so that it also works on Redis 7.0.
+func TestWriteWithLostReplyIsRepeatedBeforeWait(t *testing.T) {
+	t.Parallel()
+	master := testserver.StartRedis(t, testserver.RedisConfig{})
+	host, port, _ := strings.Cut(master.Addr(), ":")
+	testserver.StartRedis(t, testserver.RedisConfig{Args: []string{"--replicaof", host, port}})
+	proxy := testserver.StartProxy(t, master.Addr())
+
+	for query, want := range map[string]string{"?wait_replicas=1": "calls=2,", "": "calls=1,"} {
+		s := driver.Open(t, "redis://"+proxy.Addr()+query)
+
+		// Retry the whole write, because WAIT fails until the replica is online, or if it is slow.
+		testutil.Await(t, "a write succeeds", func() bool {
+			master.Must("FLUSHALL")
+			master.Must("CONFIG", "RESETSTAT")
+			lost := proxy.LoseReply("EVAL", testserver.CloseIt)
+
+			_, _, err := s.Swap(t.Context(), "k/x", "", []byte("{}"))
+			return err == nil && lost()
+		})
+
+		if stats, _ := master.Info("commandstats"); !strings.HasPrefix(stats["cmdstat_set"], want) {
+			t.Errorf("with %q, the statistics of SET are %s, want %s", query, stats["cmdstat_set"], want)
+		}
+	}
+}

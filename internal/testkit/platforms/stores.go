@@ -31,6 +31,9 @@ func runStores(ctx context.Context, pattern string) error {
 	if err := attachedCommand(ctx, "scripts/install-test-needs", storesName).Run(); err != nil {
 		return fmt.Errorf("cannot install the programs for %s: %w", storesName, err)
 	}
+	if err := attachedCommand(ctx, "go", "run", "./internal/testkit/testserver/download", "redis8").Run(); err != nil {
+		return fmt.Errorf("cannot install Redis 8 for %s: %w", storesName, err)
+	}
 
 	argv := append([]string{"unshare", "--mount", "scripts/loopback-only"}, storesCommand...)
 

@@ -173,6 +173,12 @@ func (p *process) wait() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
+func (h *host) wantExit(code int, p *process) {
+	if got := p.wait(); got != code {
+		h.Fatalf("%s exited %d, want %d", p.name, got, code)
+	}
+}
+
 // transcript returns the exit code and output of each of the host's processes, which must all have
 // exited.
 func (h *host) transcript() string {

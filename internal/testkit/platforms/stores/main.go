@@ -1,8 +1,10 @@
 // Command stores injects ordinary faults into each of the fourteen stores while jobs use them, and
-// prints a table of the results.
+// prints a table of the results. It also stalls the replication of each replicated set-up that the
+// manual calls safe, and then promotes a replica.
 //
 //	make platforms PLATFORMSFLAGS='-on stores'
 //	make platforms PLATFORMSFLAGS='-on stores -run Kafka:.password'
+//	make platforms PLATFORMSFLAGS='-on stores -run failover'
 //
 // Each cell of the table starts its own instance of a server that make test has installed. Stores
 // that are not installed are skipped. The exit code is 0 if all other cells pass, 1 if any cell
@@ -16,6 +18,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -75,13 +78,15 @@ type cell struct {
 	store
 	kind
 	result string
+
+	failover func(*host) // plays a failover cell, which is not part of the table; nil for the others
 }
 
 func (c *cell) String() string { return fmt.Sprintf("%s: %s", c.name, c.kind) }
 
 var (
 	pattern   = flag.String("run", "", "run only the cells whose names match this regular expression")
-	scenarios = flag.String("scenario", "", "run only the network and switchover scenarios whose names match this regular expression")
+	scenarios = flag.String("scenario", "", "run only the network, switchover and failover scenarios whose names match this regular expression")
 	list      = flag.Bool("list", false, "print the names of the cells")
 	parallel  = flag.Int("parallel", 6, "number of cells to run concurrently")
 	restarts  = flag.Int("restarts", 3, "number of restarts per server; a starting server returns misleading errors only briefly")
@@ -137,7 +142,7 @@ func playAll() (passed bool, err error) {
 	}
 	playing.Wait()
 
-	if len(chosen) > 0 {
+	if slices.ContainsFunc(chosen, func(c *cell) bool { return c.failover == nil }) {
 		fmt.Print(table(all))
 	}
 	return errors.Join(failures...) == nil, nil
@@ -178,6 +183,12 @@ func choose() (all, chosen []*cell, err error) {
 		}
 	}
 
+	for _, c := range failoverCells() {
+		if wanted.MatchString(c.String()) {
+			chosen = append(chosen, c)
+		}
+	}
+
 	return all, chosen, nil
 }
 
@@ -200,10 +211,12 @@ func (c *cell) play() error {
 	var h *host
 	err := testserver.Run(func(t testserver.TB) {
 		h = newHost(t)
-		switch c.kind {
-		case network:
+		switch {
+		case c.failover != nil:
+			c.failover(h)
+		case c.kind == network:
 			playNetworkFaults(h, c.store)
-		case switchover:
+		case c.kind == switchover:
 			playSwitchover(h, c.store)
 		default:
 			c.playRounds(h)

@@ -48,8 +48,10 @@ var (
 const jobScript = "echo start >>log; until [ -e finish ]; do sleep 1; done; echo end >>log\n"
 
 const (
-	exitDone    = 76
-	exitStopped = 80
+	exitUnavailable = 69
+	exitDone        = 76
+	exitLost        = 79
+	exitStopped     = 80
 )
 
 // What jobScript has logged.
@@ -193,12 +195,6 @@ func (s *scenario) endFaultAfter(delay time.Duration) {
 	time.Sleep(delay)
 	if s.fault.end != nil {
 		s.fault.end()
-	}
-}
-
-func (s *scenario) wantExit(code int, p *process) {
-	if got := p.wait(); got != code {
-		s.Fatalf("%s exited %d, want %d", p.name, got, code)
 	}
 }
 

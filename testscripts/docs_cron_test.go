@@ -30,7 +30,7 @@ func (d *document) cron() {
 	_, installed, _ := strings.Cut(d.block("console"), "$ crontab -l\n")
 	testutil.WriteFile(d.t, d.home("installed"), installed, 0o600)
 
-	testutil.WriteFile(d.t, d.home("wiki"), "0 4 * * * root /srv/wiki/bin/backup.sh\n", 0o644)
+	testutil.WriteFile(d.t, d.home("wiki"), "0 4 * * * root /srv/wiki/bin/digest.sh\n", 0o644)
 
 	d.setups = map[string]func(){"run": func() {
 		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")

@@ -8,7 +8,7 @@ var (
 		Name: "run", Needs: "--key KEY", Args: "-- COMMAND [ARG...]", MaxArgs: Unlimited, PlainArgs: true,
 		Help: "run a command unless it is already running",
 		Long: "Always put -- before the command. lockrun executes the command directly, without a shell. The word \"run\" is optional.\n" +
-			"For pipes and redirections, pass a shell command line instead: lockrun --key KEY -c 'dump | gzip >file'",
+			"For pipes and redirections, pass a shell command line instead: lockrun --key KEY -c 'dump >new && mv new backup'",
 		Access: Writes, Since: FirstRelease, scope: ofRun,
 		Check: checkRun,
 	}

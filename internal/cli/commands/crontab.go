@@ -31,13 +31,14 @@ var crontabRow = &config.Command{
 		"    lockrun crontab --apply jobs.cron\n" +
 		"Give each application its own --prefix, and choose a --timeout longer than your longest job. By default, " +
 		"--adopt adds --ttl 10m and a --standby longer than the timeout plus the TTL.\n" +
+		"Review each job before --apply. Leave a job unlocked if it works on its own host's files or services, or tests whether its host is the primary.\n" +
 		"For a file in /etc/cron.d, add --system to both commands, and --to /etc/cron.d/NAME to the second.\n" +
 		"Without --apply, lockrun reads FILE or stdin, prints the converted crontab, and changes nothing. Each job gets a key, " +
 		"its schedule, and the options that you pass. @reboot lines and lines that already use a lock are left unchanged. " +
 		"lockrun warns about each job that may behave differently under a lock.\n" +
 		"In the source file, \"# lockrun: defaults OPTIONS\" sets options for the jobs below it. " +
 		"Above a job or at the end of its line, \"# lockrun: --key NAME --timeout 1h\" sets that job's options, " +
-		"\"# lockrun: skip\" leaves the job unlocked so that it runs on every host, and \"# lockrun: ok\" silences its warnings.",
+		"\"# lockrun: skip\" in place of those options leaves the job unlocked so that it runs on every host, and \"# lockrun: ok\" silences its warnings.",
 
 	Access: config.Reads, RunOptions: config.WrapsRuns,
 	Options: "adopt apply to print force prefix system check undo", FlagsOnly: "prefix",
@@ -110,11 +111,23 @@ func doCrontab(inv *invocation.Invocation) error {
 	case inv.Cfg.Apply:
 		return applyCrontab(inv, text, o)
 	case inv.Cfg.Adopt:
-		return convertCrontab(inv, crontab.Adopt, text, o)
+		return adoptCrontab(inv, text, o)
 	case inv.Cfg.Undo:
 		return convertCrontab(inv, crontab.Undo, text, o)
 	}
 	return convertCrontab(inv, crontab.Wrap, text, o)
+}
+
+// adoptCrontab prints the source file. The notice that follows is only for a person at a terminal,
+// because a script may treat any message as a problem.
+func adoptCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
+	err := convertCrontab(inv, crontab.Adopt, text, o)
+	if err == nil && inv.UI.OnTerminal() && crontab.HasJobs(text) {
+		for _, line := range crontab.ReviewNotice {
+			inv.UI.Announce("%s", line)
+		}
+	}
+	return err
 }
 
 func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {

@@ -39,7 +39,7 @@ func Adopt(text string, o Options) (string, []Finding) {
 	if converted == "" {
 		return "", findings
 	}
-	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), warnUncapturedLogs(plans), findings)
+	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), findings)
 }
 
 // plansOf returns the plans of all jobs that are not marked "skip".

@@ -3,11 +3,62 @@ package crontab
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // The advice in this file is given once, by --adopt, and is not repeated by each --apply.
+
+// ReviewNotice lists the questions that the user must answer for each job, because most lines call
+// a script whose contents decide whether a lock is safe.
+var ReviewNotice = []string{
+	"review each job before --apply, because lockrun cannot see into scripts:",
+	`- if it works on its own host's files or services, or tests whether its host is the primary, replace its key with "# lockrun: skip"`,
+	"- if it must never start twice, or works through docker or ssh, add --attempts 1 after its key",
+	"- if it takes its day from the clock, make it read $LOCKRUN_RUN_ID, the scheduled time in UTC",
+}
+
+// adoptionRules detect lines that show one of the problems in ReviewNotice. They must not move to
+// lintRules, because automation fails if --apply or --check warns about a line that was accepted.
+var adoptionRules = []struct {
+	applies func(*plan) bool
+	text    string
+	covered string // a line's other warning makes this one redundant if it contains this text
+}{
+	{(*plan).hasCondition, "a test decides whether the job does its work, but with a lock only one host, chosen arbitrarily, would run that test; " +
+		skipOrUniform, skipIfSelective},
+	{(*plan).testsClock, "the job tests the current date, so a retry or a failover on a later day could skip the work and record a success; " +
+		useRunID, useRunID},
+	{(*plan).worksOnFiles, "the job backs up, copies or tidies files, but with a lock only one host would run it; " +
+		"to run the job on every host, " + markSkip + "; " + okIfShared, skipOrOK},
+	{func(p *plan) bool { return slices.ContainsFunc(p.script.Commands, detachesContainer) }, detachedContainer, detachedContainer},
+	{(*plan).worksElsewhere, "lockrun cannot stop work that runs in a container or through ssh, so after an interruption another host could start a second copy; " +
+		lockElsewhere, lockElsewhere},
+}
+
+// warnChangedMeaning applies adoptionRules. reported holds the warnings of lintRules.
+func warnChangedMeaning(plans []*plan, reported []Finding) (findings []Finding) {
+	advice := map[int]string{}
+	for _, f := range reported {
+		advice[f.Line] += f.Text
+	}
+
+	for _, rule := range adoptionRules {
+		var affected []*plan
+		for _, p := range plans {
+			if p.kind() == converted && !p.directive.ok && !strings.Contains(advice[p.line], rule.covered) && rule.applies(p) {
+				affected = append(affected, p)
+				advice[p.line] += rule.text
+			}
+		}
+
+		if len(affected) > 0 {
+			findings = append(findings, adviseOnce(affected, rule.text)...)
+		}
+	}
+	return findings
+}
 
 // warnNumberedKeys suggests replacing numbered keys while they are still easy to change.
 func (a *adoption) warnNumberedKeys(plans []*plan) []Finding {
@@ -26,7 +77,7 @@ func warnUncapturedLogs(plans []*plan) (findings []Finding) {
 	const (
 		notKept = "--keep-output does not store output that the job redirects to a file"
 		addLive = "use --live-output, which also stores the output of successful runs"
-		rewrite = "write the job as a single command that ends in >>/PATH/NAME.log 2>&1"
+		rewrite = "write the job as a single command that ends in >>/PATH/NAME.log 2>&1, by moving any tests, other commands and redirections of data into a script"
 	)
 
 	var withoutLive, withLive []*plan

@@ -36,3 +36,67 @@ func TestAdoptAdvisesOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptWarnsIfLockChangesMeaning(t *testing.T) {
+	const defaults = "# lockrun: defaults -b prod --prefix shop/\nSHELL=/bin/bash\nMODE=on\n"
+
+	for want, commands := range map[string][]string{
+		"a test decides": {
+			"if [ $(psql -Atc 'select pg_is_in_recovery()') = f ]; then a; fi", "if ./leads; then a; fi", "if ./follows; then echo no; else a; fi",
+			"case $(role) in primary) a;; esac", "./leads || exit 0; a", "./follows && exit; a", "./leads || { echo standby; exit 0; }; a",
+			"./leads && a || true", "! ./follows && a", "mountpoint -q /srv && a", "systemctl is-active -q db && a", "ip addr | grep -q 10.0.0.1 || a",
+			"cd /srv && . ./env && test -n \"$LEADER\" && a", "role=$(./role); [[ $role = replica ]] || a", "cd /srv/app || exit 0; a",
+			"bash -lc 'if ./leads; then a; fi'", "su db -c 'pg_isready && a'", "(sleep 5; { test -d /a || test -d /b; } && a) >>log",
+			"is_leader && a", "/opt/is-replica.sh || a", "curl -sf http://localhost:8008/primary && a", "if ./leads; then curl http://localhost/cron; fi",
+			"sh -c 'test -d queue' && a", "if ! ./leads; then exit; fi; a",
+		},
+		"the job tests the current date": {
+			`if [ $(date +\%d -d tomorrow) = 01 ]; then a; fi`, `[ "$(date +\%u)" = 7 ] || a`, "expr `date +\\%W` \\% 2 >/dev/null || a",
+			`d=$(date +\%d); case $d in 01) a;; esac`, `date +\%F | cut -d - -f 3 | grep -q 01 || exit 0; a`, `(( $(date +\%s) / 86400 \% 2 )) || a`,
+			`b; if /bin/date +\%a | grep -q Mon; then a; fi`,
+		},
+		"lockrun cannot stop": {
+			"ssh db a", "sshpass -f p ssh db a", "sudo docker exec -u www web a -d", "docker run --rm --name x app -d 30", "podman run app",
+			"cd /srv && docker compose -f c.yml exec -T web a", "docker-compose run --rm web a", "kubectl -n shop exec deploy/web -- a",
+			"bash -c 'ssh db a'", "runitor -- docker exec web a",
+		},
+		"the container client hands the work": {
+			"docker run --name x -d app", "docker exec -u www -d web a", "docker run --rm -v /a:/a -e A=1 --detach=true app", "podman run -itu www -dt app",
+			"docker run --name x -d app # lockrun: --attempts 1",
+		},
+		"the job backs up": {
+			"borg create repo::{hostname} /etc", "nice restic backup /etc /home", "borgmatic", "rsnapshot daily", `tar czf /b/etc-$(date +\%F).tgz /etc`,
+			"rsync -a /etc vault:", "cd /srv && find . -mtime +7 | xargs rm && echo done", "tar -cf /b/e.tar /etc && upload /b/e.tar", "mkdir -p /srv/a",
+		},
+		"": {
+			"./report", "a && b", "a || b", "a || true", "a || exit 0", "cd /srv && a || true", "a && b || logger failed", "cd /srv || exit 1; a",
+			`if [ "$MODE" = on ]; then a; fi`, `bash -c 'test -n "$MODE" && a'`, "[ -f .env ] && . ./.env; a", "test -d out || mkdir out; a",
+			"if a; then echo done; else mail ops; fi", "a && curl -fsS https://hc-ping.example/1 || true", "a; if [ $? != 0 ]; then b; fi",
+			"a && test -d out && b", "git pull origin master && a", `a --day $(date +\%F)`, "a 'if [ x ]; then ssh h; fi'", "echo docker run a",
+			`if [ $(date -d "$LOCKRUN_RUN_ID" +\%u) = 1 ]; then a; fi`, "ssh db a # lockrun: --attempts 1", "ssh db 'cd /srv && lockrun -k a -- a'",
+			"docker pull app", "a >f && gzip f", "tar xf in.tar && a", "restic backup --stdin <dump", "a && test -s out",
+		},
+	} {
+		for _, command := range commands {
+			text := defaults + "@daily " + command + " # lockrun: -k a\n@hourly : 2; " + command + " # lockrun: -k b"
+			source, findings := Adopt(text, bare())
+
+			got := strings.Join(warningsIn(findings), "\n")
+			if source == "" || (want == "" && got != "") || (want != "" && !regexp.MustCompile(`\A4: `+want+`.* \(also line 5\)\z`).MatchString(got)) {
+				t.Errorf("%s\ngot  %s\nwant %s", command, got, want)
+			}
+
+			converted, findings := Wrap(source, bare())
+			if findings = append(findings, Check(converted, bare())...); len(findings) > 0 {
+				t.Errorf("%s: --apply or --check warns: %v", command, findings)
+			}
+
+			for _, word := range []string{"ok", "skip"} {
+				command, _ := cutDirective(command)
+				if _, findings := Adopt(defaults+"@daily "+command+" # lockrun: "+word, bare()); len(findings) > 0 {
+					t.Errorf("%s: %s does not silence %v", command, word, findings)
+				}
+			}
+		}
+	}
+}

@@ -63,7 +63,10 @@ var timesStart = pattern(`^(@[a-z]|[\d*~]\S* [\d*~]\S* [\d*~])`)
 
 // checkWrapped checks a line that already calls lockrun.
 func (c *converter) checkWrapped(j *job) {
-	const remedy = "pass the whole command line to lockrun with -c '...'"
+	remedy := "pass the whole command line to lockrun with -c '...'"
+	if hasTestBeforeLock(shellscript.Read(j.forShell(c.Host.Cron), j.vars.get)) {
+		remedy = `pass the work to lockrun with -c '...', but keep any test that picks the host in front of lockrun, and write "# lockrun: skip" above such a line`
+	}
 
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():

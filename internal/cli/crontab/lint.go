@@ -135,9 +135,17 @@ func (c *converter) lint(plans []*plan) {
 				list[i] += " (also " + lineNumbers(lines) + ")"
 			}
 		}
-		c.warn(p.line, strings.Join(list, "; also, "))
+
+		text := strings.Join(list, "; also, ")
+		if p.isConverted() && (strings.Contains(text, markSkip) || strings.Contains(text, `"# lockrun: --`)) {
+			text += editUnconverted
+		}
+		c.warn(p.line, text)
 	}
 }
+
+// editUnconverted completes advice to add a directive, which has no effect on a converted line.
+const editUnconverted = "; this line is already converted, so edit its source file, which lockrun crontab --adopt can create"
 
 func lineNumbers(lines []int) string {
 	const most = 20
@@ -157,9 +165,27 @@ func lineNumbers(lines []int) string {
 	}
 }
 
-// Remedies that several rules suggest.
+// Remedies that several rules suggest. Following one literally must not lose work, hide a failure
+// or cause another warning.
 const (
-	skipOrOK  = `add "# lockrun: skip" to run the job on every host, or "# lockrun: ok" if one host is enough`
-	nameKey   = `set a fixed key with "# lockrun: --key NAME"`
+	// A job that keeps its key next to "skip" would be reported by checkConflictingDirectives.
+	markSkip = `write "# lockrun: skip" in place of any key or option comments`
+	markOK   = `add "# lockrun: ok"`
+
+	skipOrOK        = "to run the job on every host, " + markSkip + "; " + markOK + " only if any one host can do all of the work"
+	okIfShared      = markOK + " only if the files are on shared storage and any host can do the work"
+	skipIfSelective = "if the test picks one host, or every host needs the job, " + markSkip + "; otherwise, if all hosts get the same answer, "
+	skipOrUniform   = skipIfSelective + markOK
+
+	// The assignment is a separate command so that a date program that cannot parse the run id
+	// fails the job instead of making the test false. It converts the run id to local time, in which
+	// "tomorrow" is the next day even if the clocks change. Without a lock, there is no run id.
+	useRunID = `start the command with 'tick=$(date -d "${LOCKRUN_RUN_ID:-now}" +\%FT\%T) || exit;', which needs GNU date, ` +
+		`and test date -d "$tick" or date -d "$tick tomorrow"`
+
+	lockElsewhere = "start lockrun where the work runs (with -b, --key and --schedule; see docs/containers.md) and " + markSkip + `, or else add "# lockrun: --attempts 1"`
+	skipIfService = "if it starts a service, " + markSkip
+
+	nameKey   = `give the job a key of its own with "# lockrun: --key NAME"`
 	useScript = "move the command into a script"
 )

@@ -91,7 +91,7 @@ func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
 	}
 
 	remedy := "add " + strings.Join(options, " ")
-	if directive := p.equivalentDirective(); directive != "" {
+	if directive := p.equivalentDirective(); directive != "" && !hasTestBeforeLock(p.script) {
 		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, directive)
 	}
 	return fmt.Sprintf("the crontab's default options do not apply to a line that already calls lockrun; this line has no %s, so %s; %s",

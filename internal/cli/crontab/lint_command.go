@@ -34,22 +34,53 @@ func checkHostLocal(p *plan, _ *jobIndex) string {
 	if slices.ContainsFunc(p.script.Writes, func(file string) bool {
 		return strings.HasPrefix(file, "/proc/sys/") || strings.HasPrefix(file, "/sys/")
 	}) {
-		return "the job changes local kernel settings, but with a lock only one host would run it; " + skipOrOK
+		return "the job changes local kernel settings, but with a lock only one host would run it; " + p.hostRemedy()
 	}
 
 	for _, c := range p.script.Commands {
 		if c = inContainer(c); !c.Substituted && (isMaintenance(c) || removesTempFiles(c, p.script)) {
-			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.Name(), skipOrOK)
+			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.Name(), p.hostRemedy())
 		}
 	}
 
 	if rotatesLocalLog(p.script) {
-		return "the job cleans up a local log, but with a lock only one host would run it; " + skipOrOK
+		return "the job cleans up a local log, but with a lock only one host would run it; " + p.hostRemedy()
 	}
 	if writesHeartbeatFile(p.script) {
-		return "the job updates a per-host file, but with a lock only one host would run it; " + skipOrOK
+		return "the job updates a per-host file, but with a lock only one host would run it; " + p.hostRemedy()
 	}
 	return ""
+}
+
+// hostRemedy returns the advice for a job whose effect depends on the host that runs it.
+func (p *plan) hostRemedy() string {
+	if slices.ContainsFunc(p.script.Conditions, func(c shellscript.Condition) bool { return decidesWork(c) && !p.isUniform(c) }) {
+		return skipOrUniform
+	}
+	return skipOrOK
+}
+
+const (
+	backupPrograms = `borg borgmatic restic resticprofile autorestic rsnapshot duplicity duply rdiff-backup kopia bup tarsnap backup2l
+		btrbk snapper timeshift etckeeper proxmox-backup-client`
+	fileTools = "find xargs rm rmdir touch mkdir cp mv ln chown chmod truncate tar zip gzip bzip2 xz zstd rsync rclone scp"
+)
+
+var tarCreate = pattern(`^(-?[a-zA-Z]*c[a-zA-Z]*|--create)$`)
+
+// worksOnFiles reports whether the job backs up files, or only tidies or copies them. A line that
+// begins by creating an archive is a backup, whatever it then does with the archive.
+func (p *plan) worksOnFiles() bool {
+	isFileTool := func(c shellscript.Command) bool { return among(fileTools, c.Name()) && !c.Substituted }
+	work := slices.DeleteFunc(slices.Clone(p.script.Commands), func(c shellscript.Command) bool { return !isWork(c) })
+
+	for i, c := range work {
+		archives := i == 0 && c.Name() == "tar" && len(c.Args()) > 0 && tarCreate().MatchString(c.Args()[0])
+		if archives || (among(backupPrograms, c.Name()) && !anyAmong("--stdin --stdin-from-command", c.Args())) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(p.script.Commands, isFileTool) && len(slices.DeleteFunc(work, isFileTool)) == 0
 }
 
 // containerMaintenance lists programs that maintain the host even from inside a container, and
@@ -153,11 +184,11 @@ func checkHostDependent(p *plan, _ *jobIndex) string {
 	switch {
 	case s.Runs("pgrep", "pidof", "ps"):
 		return "the job searches the local process list and may mistake lockrun for the process that it is looking for; " +
-			"also, with a lock only one host would run the job; " + skipOrOK
+			"also, with a lock only one host would run the job; " + markSkip
 	case s.NamesHost:
-		return "the job uses the local host name, " + effect + skipOrOK
+		return "the job uses the local host name, " + effect + p.hostRemedy()
 	case slices.ContainsFunc(s.Commands, func(c shellscript.Command) bool { return testsFlagFile(c, s) }):
-		return "the job tests for a local file, " + effect + `remove the test, or add "# lockrun: skip" to run the job on every host`
+		return "the job tests for a local file, " + effect + skipOrUniform
 	}
 	return ""
 }

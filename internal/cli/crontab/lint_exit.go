@@ -14,15 +14,54 @@ const matchTools = "grep egrep fgrep zgrep rg diff cmp"
 
 // checkFalseFailure warns about a line that can exit 1 although nothing failed.
 func checkFalseFailure(p *plan, _ *jobIndex) string {
+	const okIfFailure = "if that is a real failure, " + markOK + "; if not, "
+
 	for _, c := range p.script.Deciders {
+		isThis := func(other shellscript.Command) bool { return slices.Equal(other.Words, c.Words) }
+		at := slices.IndexFunc(p.script.Conditions, func(test shellscript.Condition) bool { return slices.ContainsFunc(test.Deciders, isThis) })
+
+		var problem string
 		switch {
 		case among(matchTools, c.Name()):
-			return fmt.Sprintf(`%s can exit 1 in normal operation, which counts as a failed run; end the command with "|| test $? = 1"`, c.Name())
-		case isTest(c) && !testsPrerequisite(c) && !strings.Contains(p.command, "$?"):
-			return `this line exits 1 whenever its condition is false, which counts as a failed run; write "if TEST; then COMMAND; fi"`
+			problem = c.Name() + " can exit 1 in normal operation, which counts as a failed run; "
+		case at >= 0 && isTest(c) && !testsPrerequisite(c) && !strings.Contains(p.command, "$?"):
+			problem = "this line exits 1 whenever its condition is false, which counts as a failed run; "
+		default:
+			continue
 		}
+
+		if at < 0 { // the braces keep an earlier command's exit code 1 from being ignored too
+			text := problem + okIfFailure + fmt.Sprintf(`write "{ %s ... || test $? = 1; }"`, c.Name())
+			if slices.ContainsFunc(p.script.Pipes, canHideFailure) {
+				text += "; so that the pipeline's other commands can still fail, " + p.pipefailRemedy()
+			}
+			return text
+		}
+
+		test := p.script.Conditions[at]
+		if slices.ContainsFunc(test.Before, isWork) {
+			problem += okIfFailure
+		}
+		return problem + p.branchRemedy(test)
 	}
 	return ""
+}
+
+// branchRemedy returns the advice for a line that exits 1 if test is false. An if statement would
+// turn a tick that ran on the wrong host or day into a success, so it is never the whole advice.
+func (p *plan) branchRemedy(test shellscript.Condition) string {
+	rewrite := `write "if TEST; then COMMAND; fi"`
+	if slices.ContainsFunc(test.Commands, isWork) && !p.isUniform(test) { // keep the piped program's failure visible
+		rewrite = `write 'out=$(PROGRAM) && if echo "$out" | TEST; then COMMAND; fi'`
+	}
+	if p.testsClock() {
+		rewrite += ", " + useRunID
+	}
+
+	if p.isUniform(test) && !p.hasCondition() {
+		return rewrite
+	}
+	return skipIfSelective + rewrite + ", and " + markOK
 }
 
 // testsPrerequisite reports whether the test c checks for a file or variable, whose absence is a
@@ -44,17 +83,28 @@ func checkMissingPipefail(p *plan, _ *jobIndex) string {
 	isFinalMatchTool := func(c shellscript.Command) bool {
 		return among(matchTools, c.Name()) && !slices.ContainsFunc(pipes, func(next shellscript.Pipe) bool { return slices.Equal(next.From.Words, c.Words) })
 	}
-	hides := func(pipe shellscript.Pipe) bool {
-		return !among(trivialCommands, pipe.From.Name()) && !among(matchTools, pipe.From.Name()) && !isFinalMatchTool(pipe.To)
-	}
+	hides := func(pipe shellscript.Pipe) bool { return canHideFailure(pipe) && !isFinalMatchTool(pipe.To) }
 	if strings.Contains(p.vars.get("SHELLOPTS"), "pipefail") || !slices.ContainsFunc(pipes, hides) {
 		return ""
 	}
 
-	text := `a pipeline returns the exit code of its last command, so the failure of an earlier command counts as a success; ` +
-		`set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
+	return "a pipeline returns the exit code of its last command, so the failure of an earlier command counts as a success; " + p.pipefailRemedy()
+}
+
+func canHideFailure(pipe shellscript.Pipe) bool {
+	return !among(trivialCommands, pipe.From.Name()) && !among(matchTools, pipe.From.Name())
+}
+
+func (p *plan) pipefailRemedy() string {
+	pipes := p.script.Pipes
+
+	text := `set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
+	if slices.ContainsFunc(pipes, func(pipe shellscript.Pipe) bool { return pipe.Nested }) {
+		text = `run the pipeline with "bash -o pipefail -c", because a nested shell does not inherit that option`
+	}
 	if i := slices.IndexFunc(pipes, func(pipe shellscript.Pipe) bool { return among(matchTools, pipe.From.Name()) }); i >= 0 {
-		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, which pipefail treats as a failure, so also write "{ %[1]s ... || test $? = 1; }"`, pipes[i].From.Name())
+		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, which pipefail treats as a failure, `+
+			`so also write "{ %[1]s ... || test $? = 1; }" where it writes to a pipe`, pipes[i].From.Name())
 	}
 	return text
 }
@@ -64,8 +114,8 @@ func checkOptionalProgram(p *plan, _ *jobIndex) string {
 	if !slices.ContainsFunc(p.script.Guards, testsForProgram) {
 		return ""
 	}
-	return "this line exits 0 if its program is not installed, so a host without the program would record a success " +
-		"and no other host would run the job; remove the test for the program"
+	return "this line exits 0 if a program or directory is missing, so a host without it would record a success " +
+		"and no other host would run the job; " + skipOrUniform
 }
 
 func testsForProgram(c shellscript.Command) bool {
@@ -80,22 +130,33 @@ func testsForProgram(c shellscript.Command) bool {
 	return isTest(c) && (anyAmong("-x -d", args) || slices.ContainsFunc(args, scriptName().MatchString))
 }
 
-// checkBackgroundWork warns about a line that exits before its work has finished.
-func checkBackgroundWork(p *plan, _ *jobIndex) string {
-	const effect = "so lockrun would release the lock and record a success before the work has finished; "
+const (
+	releasesEarly     = "so lockrun would release the lock and record a success before the work has finished; "
+	detachedContainer = "the container client hands the work to a background process, " + releasesEarly + skipIfService +
+		"; otherwise, remove -d, and because lockrun cannot stop the container, " + lockElsewhere
+)
 
+// checkBackgroundWork warns about a line that exits before its work has finished. It does not
+// suggest --descendants wait or the shell's wait, because both ignore the work's exit code.
+func checkBackgroundWork(p *plan, _ *jobIndex) string {
 	for _, c := range p.script.Commands {
-		if detaches(c) {
-			return fmt.Sprintf("%s hands the work to a background process, %srun it in the foreground", c.Name(), effect)
+		switch {
+		case !detaches(c):
+		case containerArgs(c) != nil:
+			return detachedContainer
+		default:
+			return c.Name() + " hands the work to a background process, " + releasesEarly + skipIfService + "; otherwise, run it in the foreground"
 		}
 	}
 
 	if p.script.Background && p.settings.Descendants != config.DescendantsWait {
-		return "the job runs in the background, " + effect + `remove the &, or write "# lockrun: --descendants wait"`
+		return "the job runs in the background, " + releasesEarly + skipIfService + "; otherwise, remove the &, and give concurrent commands separate lines"
 	}
 	return ""
 }
 
+// detaches misses a container client's -d after an option's value. Only --adopt reports that form,
+// through detachesContainer, because a new warning from --apply would stop users' automation.
 func detaches(c shellscript.Command) bool {
 	args := c.Args()
 

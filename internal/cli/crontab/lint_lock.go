@@ -34,7 +34,7 @@ func checkUnstableKey(p *plan, _ *jobIndex) string {
 	// Require a digit, because a host name such as "backup" may match by coincidence.
 	case strings.ContainsAny(host, "0123456789") && hasWord(text, host):
 		return "the key is derived from the command, which contains this host's name, " +
-			"so each host would use a different key; " + nameKey + `, or write "# lockrun: skip"`
+			"so each host would use a different key; if every host needs the job, " + markSkip + "; otherwise, " + nameKey
 	}
 	return ""
 }
@@ -213,6 +213,9 @@ func checkStandbyAtShutdown(p *plan, _ *jobIndex) string {
 func checkPasswordInURL(p *plan, _ *jobIndex) string {
 	for _, name := range []string{"backend", "record", "fallback", "pushgateway", "trace", "ping"} {
 		remedy := "move the URL to the config file"
+		if name == "ping" { // a URL for all jobs would be reported by checkSharedReport
+			remedy += `, under [jobs."KEY"]`
+		}
 		if among("backend record fallback", name) { // a run rereads a changed password_file
 			remedy = "define the store in the config file and set its password_file"
 		}

@@ -167,7 +167,8 @@ func checkAdditionalKeySyntax(p *plan, _ *jobIndex) string {
 func checkUnprefixedAdditionalKey(p *plan, o *jobIndex) string {
 	for _, additional := range p.settings.With {
 		if other := o.byKey.findOther(p.prefix+additional.Name, p, nil); other != nil && p.prefix != "" {
-			return fmt.Sprintf("the additional key %s does not match the key of line %d, because --prefix does not apply to additional keys; write %s",
+			return fmt.Sprintf("the additional key %s does not match the key of line %d, because --prefix does not apply to additional keys; write %s, "+
+				"and add --wait 1h to both jobs",
 				ui.Quoted(additional.Name), other.line, ui.Quoted(other.key()))
 		}
 	}
@@ -202,8 +203,8 @@ func checkSharedData(p *plan, o *jobIndex) string {
 		makesIt := slices.ContainsFunc(own, func(made string) bool { return made == file || path.Dir(made) == dir })
 		if writer != nil && !makesIt && file != shellscript.Unknown {
 			return fmt.Sprintf(`line %d writes %s, which this job uses, but the jobs may run on different hosts; `+
-				`combine the two jobs into one, or add "# lockrun: ok" if the file is on shared storage`,
-				writer.line, ui.Quoted(file))
+				`join the two commands with && in one job, or, if every host needs them, %s for both; %s`,
+				writer.line, ui.Quoted(file), markSkip, okIfShared)
 		}
 	}
 	return ""

@@ -143,12 +143,13 @@ func TestLintRules(t *testing.T) {
 		}},
 		{options, `1: (grep|diff) can exit 1`, []string{"@daily a | grep -v fine >>log", "@daily diff a b && c", "@daily sh -c 'a; (b | grep c)'"}},
 		{options, `1: this line exits 1 whenever its condition is false`, []string{`0 2 1-7 * * [ $(date +\%u) = 1 ] && a`}},
-		{options, `1: the job runs in the background.*--descendants wait`, []string{"@daily a &", "@daily sh -c 'nohup a & echo started'"}},
+		{options, `1: the job runs in the background.*remove the &`, []string{"@daily a &", "@daily sh -c 'nohup a & echo started'"}},
 		{options, `1: a pipeline returns the exit code of its last command.*set -o pipefail`, []string{
-			"@daily pg_dump shop | gzip >f", "@daily a 2>&1 | logger", "@daily bash -c 'a | tee log'", "@daily a | b || alert",
+			"@daily pg_dump shop | gzip >f", "@daily a 2>&1 | logger", "@daily a | b || alert",
 			"@daily for d in a b; do dump $d | gzip; done", "@daily (cd d && a) | sort | b",
 		}},
-		{options, `1: this line exits 0 .* a host without the program would record a success`, []string{
+		{options, `1: a pipeline .*bash -o pipefail -c`, []string{"@daily bash -c 'a | tee log'"}},
+		{options, `1: this line exits 0 .* a host without it would record a success`, []string{
 			"@daily if [ -x ./report ]; then ./report; fi", "@daily test -x a || exit 0; a", "@daily [ ! -x a ] || a",
 			"@daily command -v a >/dev/null && a || true", "@daily if [ -f a.php ]; then php a.php; else echo none; fi",
 			"@daily if ! which a; then exit 0; fi; a", "@daily [ ! -d /srv/a ] && exit 0; a",
@@ -159,7 +160,7 @@ func TestLintRules(t *testing.T) {
 			"# lockrun: defaults --standby 2h --timeout 1h\n@daily a\n@daily b # lockrun: --timeout 6h",
 		}},
 		{supercronic, `2: supercronic does not stop --standby runs when it shuts down.*pause --host`, []string{"# lockrun: defaults --standby 2h\n@daily a"}},
-		{options, `1: \S+ hands the work to a background process`, []string{"@daily docker run --rm -d a", "@daily screen -dmS a a"}},
+		{options, `1: .* hands the work to a background process`, []string{"@daily docker run --rm -d a", "@daily screen -dmS a a"}},
 
 		{options, `\d: .* release directory`, []string{"@daily cd releases/20270110091500 && a", "D=/srv/releases/v12\n@daily $D/a"}},
 		{debian, `1: .* this host's name, so each host would use a different key`, []string{"@daily a --node web-1"}},
@@ -189,7 +190,8 @@ func TestLintRules(t *testing.T) {
 			}
 
 			for _, checked := range []string{text, out} {
-				if got := warningsIn(Check(checked, c.o)); !slices.Equal(got, warningsIn(findings)) {
+				got := strings.Join(warningsIn(Check(checked, c.o)), "\n")
+				if strings.ReplaceAll(got, editUnconverted, "") != strings.ReplaceAll(warnings, editUnconverted, "") {
 					t.Errorf("%s\nCheck returned %q, want the same warnings as Wrap", checked, got)
 				}
 			}

@@ -80,7 +80,7 @@ func (c *converter) parse(text string) (lines []string, jobs []*job) {
 	}
 
 	if above.directive.line > 0 {
-		c.warn(above.directive.line, `no job follows this "# lockrun:" comment; move it above its job`)
+		c.warn(above.directive.line, `no job follows this "# lockrun:" comment; move it above its job, or remove it`)
 	}
 	return lines, jobs
 }
@@ -176,12 +176,12 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 	j.ticks, err = schedule.ParseIn(j.times, "UTC")
 	switch {
 	case j.times == "@reboot" && j.directive.flags != nil:
-		c.warn(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; add lockrun and those options to the job's command yourself`)
+		c.warn(number, `@reboot jobs are not converted, so the options in the "# lockrun:" comment have no effect; add lockrun and those options to the job's command yourself, and remove the comment`)
 		return nil
 	case j.times == "@reboot", errors.Is(err, schedule.ErrNever):
 		return nil
 	case strings.Contains(j.times, "~") && err != nil:
-		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or add "# lockrun: skip"`)
+		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or ` + markSkip)
 	case err != nil:
 		err = fmt.Errorf("%s %w", ui.Quoted(j.times), err)
 	default:

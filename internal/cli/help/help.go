@@ -47,7 +47,7 @@ const introduction = `lockrun is a distributed lock for cron jobs and other comm
 on one host at a time.
 
     lockrun --key nightly -- ./backup.sh
-    lockrun --key nightly -c 'dump | gzip >backup.gz'
+    lockrun --key nightly -c 'dump >backup.new && mv backup.new backup'
     lockrun status
 
 To run each job of a crontab on only one host (see lockrun help crontab):

@@ -22,6 +22,8 @@ type Script struct {
 	Bashisms []Bashism
 	Dir      string // the directory that the line changes to with cd, or ""
 
+	Conditions []Condition
+
 	Reads, Writes, Appends []string // targets of <, > and >> redirections
 	Log                    string   // Output, if it is a stderr log that can be opened in advance
 	AppendsBoth            bool     // the last command appends both stdout and stderr to Log
@@ -34,7 +36,10 @@ type Script struct {
 }
 
 // Pipe is a pair of adjacent commands in a pipeline.
-type Pipe struct{ From, To Command }
+type Pipe struct {
+	From, To Command
+	Nested   bool // another shell runs the pipeline with -c
+}
 
 // Bashism is syntax that only bash and similar shells support.
 type Bashism struct {
@@ -92,6 +97,9 @@ type scriptReader struct {
 	nested     map[syntax.Command]Script // the script that each shell runs with -c
 	pipeOps    []*syntax.BinaryCmd       // pipe operators outside substitutions
 	pipefail   bool
+
+	starts      []syntax.Pos             // the position of each element of Commands
+	assignments map[string][]syntax.Node // by variable name
 }
 
 // Read analyses line. variable returns the values of known variables, and may be nil.
@@ -102,11 +110,13 @@ func Read(line string, variable func(name string) string) Script {
 	}
 
 	r := &scriptReader{shell: Expander{Variable: variable}, decidersOf: map[*syntax.CallExpr][]Command{}, nested: map[syntax.Command]Script{}}
+	r.assignments = map[string][]syntax.Node{}
 	syntax.Walk(file, r.visit)
 
 	r.Deciders = r.findDeciders(file.Stmts...)
 	r.findPipes()
 	r.findGuards(file.Stmts)
+	r.findConditions(file)
 	r.Background = r.Background && !r.Runs("wait")
 	if len(file.Stmts) > 0 {
 		r.findLog(line, file.Stmts[len(file.Stmts)-1])
@@ -133,8 +143,12 @@ func (r *scriptReader) visit(node syntax.Node) bool {
 		r.Background = r.Background || n.Background
 	case *syntax.CallExpr:
 		r.call(n)
+	case *syntax.Assign:
+		if n.Name != nil && n.Value != nil {
+			r.assignments[n.Name.Value] = append(r.assignments[n.Name.Value], n.Value)
+		}
 	case *syntax.TestClause:
-		r.Commands = append(r.Commands, r.test(n))
+		r.add(n, r.test(n))
 		r.findHostName(n)
 	case *syntax.Redirect:
 		r.redirect(n)
@@ -149,6 +163,12 @@ func (r *scriptReader) visit(node syntax.Node) bool {
 		return false
 	}
 	return true
+}
+
+// add appends the commands that node runs to Commands.
+func (r *scriptReader) add(node syntax.Node, commands ...Command) {
+	r.Commands = append(r.Commands, commands...)
+	r.starts = append(r.starts, slices.Repeat([]syntax.Pos{node.Pos()}, len(commands))...)
 }
 
 func (r *scriptReader) call(call *syntax.CallExpr) {
@@ -179,18 +199,21 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 			}
 		}
 
-		r.Commands = append(r.Commands, c)
+		r.add(call, c)
 		r.decidersOf[call] = []Command{c}
 		return
 	}
 
 	inner := Read(line, nil) // expand no variables: a self-referencing one would recurse forever
-	r.Commands = append(r.Commands, Command{Words: words[:slices.Index(words, line)+1], Substituted: true})
-	r.Commands = append(r.Commands, inner.Commands...)
+	r.add(call, Command{Words: words[:slices.Index(words, line)+1], Substituted: true})
+	r.add(call, inner.Commands...)
 	r.decidersOf[call], r.nested[call] = inner.Deciders, inner
 
 	r.Guards = append(r.Guards, inner.Guards...)
-	r.Pipes = append(r.Pipes, inner.Pipes...)
+	r.Conditions = append(r.Conditions, inner.Conditions...)
+	for _, pipe := range inner.Pipes {
+		r.Pipes = append(r.Pipes, Pipe{From: pipe.From, To: pipe.To, Nested: true})
+	}
 	for _, b := range inner.Bashisms {
 		r.Bashisms = append(r.Bashisms, Bashism{Text: b.Text, Shell: cmp.Or(b.Shell, c.shell())})
 	}

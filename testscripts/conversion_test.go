@@ -1,0 +1,240 @@
+package testscripts
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
+	"github.com/lockrun/lockrun/internal/testkit/tier"
+)
+
+// mixedCrontab has four jobs whose meaning a lock changes, and an ordinary report.
+const mixedCrontab = `0 1 * * * if [ $(psql -Atc 'select pg_is_in_recovery()') = f ]; then job backup; fi
+0 2 * * * tar czf etc.tgz etc
+55 23 28-31 * * if [ $(date +\%d -d tomorrow) = 01 ]; then job close; fi
+0 4 * * * docker exec web job import
+0 6 * * * job report
+`
+
+// databaseHosts returns two hosts whose psql connects to a PostgreSQL replica, and then one whose
+// psql connects to the primary. They share a store. "job NAME" logs its run in the first host's
+// file "log".
+func databaseHosts(t *testing.T) (hosts []*host, primary, replica *testserver.Postgres) {
+	primary = testserver.StartPostgres(t, testserver.PostgresConfig{})
+	replica = testserver.StartPostgres(t, testserver.PostgresConfig{Of: primary})
+
+	for i, server := range []*testserver.Postgres{replica, replica, primary} {
+		h, name := newHost(t, "", ""), fmt.Sprint("db-", i+1)
+		hosts = append(hosts, h.with("LOCKRUN_CONFIG="+h.file("config.toml"), "TZ=UTC"))
+
+		testutil.WriteFile(t, h.file("config.toml"), "holder = '"+name+"'\nbackend_timeout = '30s'\n[backends.prod]\nurl = '"+primary.URL()+"'\n", 0o600)
+		h.program("psql", "exec "+server.Client("psql")+` "$@"`)
+		h.program("job", `echo "$1 on `+name+`" >>`+hosts[0].file("log"))
+	}
+
+	hosts[0].lockrun(0, "init", "-b", "prod")
+	hosts[0].touch("log")
+	return hosts, primary, replica
+}
+
+// cronCommands returns the commands of a crontab's jobs, as cron passes them to the shell.
+func cronCommands(crontab string) (commands []string) {
+	for _, m := range regexp.MustCompile(`(?m)^\d\S* (?:\S+ ){4}(.*)`).FindAllStringSubmatch(crontab, -1) {
+		commands = append(commands, strings.ReplaceAll(m[1], `\%`, "%"))
+	}
+	return commands
+}
+
+// asCron runs a crontab line's command.
+func (h *host) asCron(command string) *run {
+	shell := *h
+	shell.binary = "sh"
+	return shell.start("-c", command)
+}
+
+// followWarnings edits a source file as the warnings of --adopt advise. It takes each edit from the
+// text of a warning, and chooses the first alternative that needs no change outside the file.
+func followWarnings(t *testing.T, source, warnings string) string {
+	lines := strings.Split(source, "\n")
+
+	for _, m := range regexp.MustCompile(`warning: line (\d+): (.*)`).FindAllStringSubmatch(warnings, -1) {
+		number, _ := strconv.Atoi(m[1])
+		key, job := &lines[number-2], &lines[number-1]
+
+		option := regexp.MustCompile(`or else add "(# lockrun: [^"]*)"`).FindStringSubmatch(m[2])
+		replacement := regexp.MustCompile(`write "([^"]*)" in place of any key`).FindStringSubmatch(m[2])
+		date := regexp.MustCompile(`start the command with '([^']*)'.* or date (-d "[^"]*")`).FindStringSubmatch(m[2])
+
+		switch {
+		case option != nil:
+			*job += " " + option[1]
+		case replacement != nil:
+			*key = replacement[1]
+		case date != nil:
+			*job = strings.NewReplacer(" if ", " "+date[1]+" if ", "-d tomorrow", date[2]).Replace(*job)
+		default:
+			t.Errorf("cannot follow %s", m[0])
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// withTick makes a converted line's command run for tick instead of the current time.
+func withTick(command string, tick time.Time) string {
+	return strings.Replace(command, " --key ", " --run-id "+tick.Format(time.RFC3339)+" --key ", 1)
+}
+
+func TestConversionLosesNoJob(t *testing.T) {
+	t.Parallel()
+	need(t, "bash", "script")
+	hosts, _, _ := databaseHosts(t)
+	first := hosts[0]
+
+	for _, h := range hosts {
+		h.program("crontab", crontabProgram)
+		h.program("docker", `shift 2; "$@"; while test -e hang; do sleep 0.05; done`)
+		testutil.WriteFile(t, h.file("installed"), mixedCrontab, 0o600)
+		testutil.WriteFile(t, h.file("etc"), h.dir, 0o600)
+	}
+
+	recipe := regexp.MustCompile(`(?m)^(crontab -l .*)\n(.*)`).FindStringSubmatch(readRepo(t, "README.md"))
+	printed := first.bash(`script -qec "$1" /dev/null`, recipe[1]).wants(0).stdout()
+	if !strings.Contains(printed, "review each job") || strings.Contains(printed, "line 12") {
+		t.Errorf("want the notice, and no warning about the report:\n%s", printed)
+	}
+
+	source := followWarnings(t, first.read(first.file("jobs.cron")), printed)
+	for _, h := range hosts {
+		testutil.WriteFile(t, h.file("jobs.cron"), source, 0o644)
+		if messages := h.bash(recipe[2]).wants(0).stderr(); strings.Contains(messages, "warning") {
+			t.Errorf("applying\n%s\nprinted %s", source, messages)
+		}
+	}
+	first.bash("lockrun crontab --adopt jobs.cron >/dev/null").wants(0).silent()
+
+	// The replicas start first, so they would win any lock. The ticks are in the past, as in a retry,
+	// and only the later one of the month-end job is the last day of a month.
+	now := time.Now().UTC()
+	day := time.Date(now.Year(), now.Month()-1, 0, 0, 0, 0, 0, time.UTC)
+	if day.Day() < 30 { // the day before must also be a tick
+		day = day.AddDate(0, 0, -day.Day())
+	}
+	for _, tick := range []struct{ job, minute int }{{0, 60}, {1, 120}, {2, -5}, {2, 23*60 + 55}, {3, 240}, {4, 360}} {
+		for _, h := range hosts {
+			command := cronCommands(h.read(h.file("installed")))[tick.job]
+			r := h.asCron(withTick(command, day.Add(time.Duration(tick.minute)*time.Minute)))
+			h.await("the job exits", r.exited)
+			if !slices.Contains([]int{0, 76}, r.code) {
+				t.Errorf("%s exited with %d: %s", command, r.code, r.stderr())
+			}
+		}
+	}
+
+	first.wantLog("backup on db-3\nclose on db-1\nimport on db-1\nreport on db-1\n")
+	for _, h := range hosts {
+		if archived := h.bash("tar xzOf etc.tgz").wants(0).stdout(); archived != h.dir {
+			t.Errorf("the archive on %s contains %q", h.dir, archived)
+		}
+	}
+
+	// The container may continue after lockrun is stopped, so no other host may repeat its work.
+	first.touch("hang")
+	command := withTick(cronCommands(first.read(first.file("installed")))[3], day.Add(28*time.Hour))
+	interrupted := first.asCron("exec " + command)
+	first.await("the import starts", func() bool { return first.read(first.file("log")) != "" })
+	interrupted.signal(syscall.SIGTERM)
+	first.await("lockrun exits", interrupted.exited)
+
+	hosts[1].asCron(command).wants(75)
+	first.wantLog("import on db-1\n")
+}
+
+// The notice is for a person, so scripts that adopt a crontab must not receive it.
+func TestAdoptNoticeNeedsTerminal(t *testing.T) {
+	t.Parallel()
+	need(t, "script")
+	h := recipeHost(t)
+	const adopt = "echo '@daily report' | lockrun crontab -b prod --prefix shop/ >/dev/null "
+
+	h.bash(adopt + "--adopt --verbose").wants(0).silent()
+	for options, want := range map[string]bool{"--adopt": true, "--adopt --quiet": false, "": false} {
+		printed := h.bash(`script -qec "$1" /dev/null`, adopt+options).wants(0).stdout()
+		if (printed != "") != want || strings.Contains(printed, "warning") {
+			t.Errorf("with %q, the terminal shows %q", options, printed)
+		}
+	}
+}
+
+// recipeCommand converts the crontab fragment under a heading of docs/choosing.md, and returns its
+// command.
+func (h *host) recipeCommand(heading string) string {
+	source := recipeDefaults + manualBlocks(h.t, "docs/choosing.md", heading, 1)[0]
+	adopted := h.bash(`printf %s "$1" | lockrun crontab --adopt | lockrun crontab`, source).wants(0)
+	if warnings := adopted.stderr(); warnings != "" {
+		h.t.Errorf("the recipe for %q draws %s", heading, warnings)
+	}
+	return cronCommands(adopted.stdout())[0]
+}
+
+func TestRecipePrimaryOnly(t *testing.T) {
+	t.Parallel()
+	hosts, primary, replica := databaseHosts(t)
+	command := hosts[0].recipeCommand("A job that only the primary may run")
+
+	for _, h := range hosts {
+		h.program("backup", "job backup")
+		h.asCron(command).wants(0).silent()
+	}
+	hosts[0].wantLog("backup on db-3\n")
+
+	primary.Kill()
+	replica.Promote()
+	hosts[2].asCron(command).wants(2) // a database that is down must not look like a replica
+	hosts[0].asCron(command).wants(0).silent()
+	hosts[0].wantLog("backup on db-1\n")
+}
+
+func TestRecipeBackup(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartPostgres(t, testserver.PostgresConfig{})
+	server.Exec("CREATE DATABASE shop")
+
+	h := recipeHost(t).with("TZ=UTC")
+	h.program("pg_dump", `shift 2; exec `+server.Client("pg_dump")+` "$@"`) // replaces -h HOST
+	command := strings.ReplaceAll(h.recipeCommand("A backup"), "/mnt/backup/shop", h.dir)
+	tick := time.Now().UTC().Truncate(24 * time.Hour).Add(-45 * time.Hour)
+
+	h.asCron(withTick(command, tick)).wants(0)
+	backup := h.read(h.file("shop.dump"))
+
+	server.Exec("DROP DATABASE shop")
+	h.asCron(withTick(command, tick.AddDate(0, 0, 1))).wants(1)
+	if !strings.HasPrefix(backup, "PGDMP") || h.read(h.file("shop.dump")) != backup {
+		t.Error("the failed dump did not preserve the previous backup")
+	}
+}
+
+func TestRecipeMonthEnd(t *testing.T) {
+	tier.Only(t, tier.Tools)
+	t.Parallel()
+	need(t, "busybox")
+	h := recipeHost(t).with("TZ=UTC")
+	h.program("close_month", "echo $LOCKRUN_RUN_ID >>log")
+	command := h.recipeCommand("A month-end job")
+
+	now := time.Now().UTC()
+	last := time.Date(now.Year()-1, time.October, 31, 23, 55, 0, 0, time.UTC)
+	h.asCron(withTick(command, last.AddDate(0, 0, -1))).wants(0)
+	h.asCron(withTick(command, last)).wants(0)
+	h.wantLog(last.Format(time.RFC3339) + "\n")
+
+	h.program("date", `exec busybox date "$@"`)
+	h.asCron(withTick(command, last.AddDate(0, 0, 30))).wants(1)
+}

@@ -267,7 +267,7 @@ package-test: ## check that the packages are reproducible, and install, run and 
 
 # This target downloads files, so it cannot use loopback-only. Each platform then runs in its own
 # network namespace.
-platforms: ## run the examples under a kubelet, systemd, four crons and Gitea, and the smoke test on arm64; needs root
+platforms: ## run the examples under a kubelet, systemd, four crons, Docker and Gitea, and the smoke test on arm64; needs root
 	$(GO) run ./internal/testkit/platforms $(PLATFORMSFLAGS)
 
 torture: ci-needs ## inject faults on every store, for 5,000 grants each (TORTUREFLAGS='-on redis -seed 7')

@@ -52,6 +52,7 @@ var platforms = []platform{
 	{name: "busybox", start: hostsFrom("bookworm"), cases: busyBoxCases},
 	{name: "supercronic", parts: []string{supercronicPart}, start: hostsFrom("bookworm"), cases: cronCases(supercronic)},
 	{name: "events", start: hostsFrom("bookworm"), cases: eventCases(), summary: eventTable},
+	{name: "docker", parts: []string{dockerPart, clientPart, composePart, golangPart}, start: startDocker, cases: dockerCases},
 	{name: "gitea", parts: []string{giteaPart, giteaRunnerPart}, start: startGitea, cases: giteaCases},
 	{name: "gvisor", parts: []string{"trixie"}, start: hostsFrom("trixie"), cases: gvisorCases},
 	{name: "arm64", parts: []string{"arm64"}, start: func() {}, cases: arm64Cases},
@@ -164,7 +165,7 @@ func (o options) runAll(chosen []platform, withStores bool) (passed bool, err er
 	failures := make([]error, len(chosen))
 	var running sync.WaitGroup
 	for i, p := range chosen {
-		running.Go(func() { failures[i] = box.run(ctx, p.name, o.run) })
+		running.Go(func() { failures[i] = box.run(ctx, p, o.run) })
 	}
 	running.Wait()
 

@@ -20,6 +20,7 @@ const (
 	cacheDir    = "/run/platforms/cache"    // read-only
 	repoDir     = "/run/platforms/repo"     // read-only
 	programsDir = "/run/platforms/programs" // read-only: lockrun, lockrun-arm64 and platforms
+	goDir       = "/run/platforms/go"       // the host's Go: root and modules (read-only), and cache
 	scratchDir  = "/run/platforms/scratch"
 	cgroupDir   = "/run/platforms/cgroup" // the sandbox's own cgroup (v2)
 
@@ -79,6 +80,9 @@ func (s sandbox) preparations(chosen []platform) (commands [][]string) {
 	commands = append(commands,
 		[]string{"install", "-D", fmt.Sprintf("/proc/%d/exe", os.Getpid()), programs + "/platforms"},
 		[]string{"make", "-s", "build", "OUT=" + programs + "/lockrun"})
+	if slices.Contains(parts, golangPart) { // the image build lists the licences of every platform's modules
+		commands = append(commands, []string{"go", "mod", "download"})
+	}
 	if slices.Contains(parts, "arm64") {
 		commands = append(commands, []string{"make", "-s", "static-pure", "GOARCH=arm64", "OUT=" + programs + "/lockrun-arm64"})
 	}
@@ -101,7 +105,8 @@ func (s sandbox) remove() {
 
 // run runs the cases of one platform in new namespaces. All their processes and mounts disappear
 // when their PID 1 exits.
-func (s sandbox) run(ctx context.Context, name, cases string) error {
+func (s sandbox) run(ctx context.Context, p platform, cases string) error {
+	name := p.name
 	groups, err := makeCgroups(fmt.Sprintf("lockrun-%s-%d", name, os.Getpid()))
 	defer removeCgroups(groups)
 	if err != nil {
@@ -112,7 +117,7 @@ func (s sandbox) run(ctx context.Context, name, cases string) error {
 	cmd := attachedCommand(ctx, "sh", "-ec", joinGroups, "sh",
 		"unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--kill-child",
 		"internal/testkit/platforms/enter", s.dir, s.cache, s.repo, programsDir+"/platforms", "-inside", name, "-run", cases)
-	cmd.Env = append(os.Environ(), "CGROUPS="+strings.Join(groups, " "))
+	cmd.Env = append(os.Environ(), "CGROUPS="+strings.Join(groups, " "), fmt.Sprint("WITH_GO=", slices.Contains(p.parts, golangPart)))
 
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("%s failed: %w", name, err)

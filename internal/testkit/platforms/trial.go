@@ -164,8 +164,10 @@ type result struct {
 	output string // stdout and stderr
 }
 
-func try(argv ...string) result {
-	ctx, cancel := context.WithTimeout(context.Background(), waitLimit)
+func try(argv ...string) result { return tryWithin(waitLimit, argv...) }
+
+func tryWithin(limit time.Duration, argv ...string) result {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
@@ -213,14 +215,16 @@ func write(path, text string) string {
 	return path
 }
 
-// example returns the contents of a file in the examples directory. edits are pairs of old and new
-// text, and each old text must occur in the file.
+// example returns the contents of a file in the examples directory, with edits applied.
 func example(name string, edits ...string) string {
-	text := read(filepath.Join(repoDir, "examples", name))
+	return edited(read(filepath.Join(repoDir, "examples", name)), edits...)
+}
+
+// edited returns text with each pair of old and new text replaced once. Each old text must occur.
+func edited(text string, edits ...string) string {
 	for i := 0; i < len(edits); i += 2 {
 		wantText(text, edits[i])
 		text = strings.Replace(text, edits[i], edits[i+1], 1)
 	}
-
 	return text
 }

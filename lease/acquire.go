@@ -156,6 +156,13 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 
 	err = a.take(ctx, turn, warning, unmigrated, b.store.Warning())
+	if err == errCrashRestored {
+		if a.r.OnCrash != nil {
+			a.crashes = append(a.crashes, d.CollectCrashes(r, at)...)
+		}
+		return nil
+	}
+
 	// CollectCrashes has marked the crashes of earlier runs as reported in d. That change must be
 	// saved even if this run is refused, so return nil, because an error would cancel the write.
 	if backends.Positive(err) && len(a.crashes) > 0 {
@@ -163,6 +170,10 @@ func (a *acquireCall) decide(ctx context.Context, d *state.Document, at state.Mo
 	}
 	return err
 }
+
+// errCrashRestored means that take granted no lease, but added a crash to the key's document, which
+// must be written before the run is refused.
+var errCrashRestored = errors.New("an attempt that the store had lost was recorded as crashed")
 
 // take adds the run's lease to the key's document, or returns an error that explains why the lease
 // is refused. If turn is true, the run is already known to be first in the queue, so take does not
@@ -175,10 +186,20 @@ func (a *acquireCall) take(ctx context.Context, turn bool, warnings ...string) e
 	}
 
 	d.LiftOwnHold(r.Owner, at)
-	if !turn && d.LeaseOf(r.Owner, at) == nil {
-		if err := a.memory.see(d, r, a.waiter.ownEntry(), at); err != nil {
-			return err
-		}
+	mayBeBlocked := !turn && d.LeaseOf(r.Owner, at) == nil
+
+	var blocked error
+	if mayBeBlocked {
+		blocked = a.memory.see(d, r, a.waiter.ownEntry(), at)
+	}
+	if d.RestoreLastAttempt(a.memory.seen.unreportedLeases(), r, b.store.Settings, at) {
+		return errCrashRestored
+	}
+	if blocked != nil {
+		return blocked
+	}
+
+	if mayBeBlocked {
 		if err := b.queue.waiterAhead(ctx, d, r, a.waiter, at); err != nil {
 			return err
 		}

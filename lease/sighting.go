@@ -2,6 +2,7 @@ package lease
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +21,10 @@ type sighting struct {
 	born    int64 // first revision of the key's document (Document.Born) when leases were seen
 	leases  []seenLease
 	blocker *backends.HeldError
+
+	// unreported holds the leases that the store lost, and that would have expired by now without
+	// a result.
+	unreported []state.Slot
 
 	// A minimum hold or lock delay cannot be renewed, so it ends at holdEnd (by boottime.Now) no
 	// matter when an outage begins.
@@ -85,8 +90,13 @@ func (s *sighting) noteLeases(d *state.Document, r backends.Request, at state.Mo
 		if l.expiryDeadline == 0 && l.LostIn(d, s.born) {
 			l.expiryDeadline = boottime.Now() + l.For + state.Drift(l.For)
 		}
-		if l.expiryDeadline > boottime.Now() && !l.KnownTo(d) {
+
+		switch {
+		case l.expiryDeadline == 0, l.KnownTo(d):
+		case l.expiryDeadline > boottime.Now():
 			leases = append(leases, l)
+		default:
+			s.unreported = append(s.unreported, l.Slot)
 		}
 	}
 
@@ -122,7 +132,14 @@ func (s *sighting) hasLeases() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	return len(s.leases) > 0
+	return len(s.leases) > 0 || len(s.unreported) > 0
+}
+
+func (s *sighting) unreportedLeases() []state.Slot {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	return slices.Clone(s.unreported)
 }
 
 // clear is called when the run is granted the key, because nothing that it saw blocks it any longer.
@@ -130,5 +147,5 @@ func (s *sighting) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
-	s.leases, s.blocker, s.hold = nil, nil, nil
+	s.leases, s.unreported, s.blocker, s.hold = nil, nil, nil, nil
 }

@@ -25,6 +25,7 @@ func (w *world) checkSeenLease(r *run, rivals []*run) {
 	}
 
 	w.checkSeenHolders(r, rivals, fault)
+	w.checkSeenAttempt(r, rivals)
 	for _, part := range r.parts()[1:] {
 		w.checkSeenHolders(part, w.rivalsOf(part), fault)
 	}
@@ -53,6 +54,33 @@ func (w *world) checkSeenHolders(r *run, rivals []*run, fault time.Duration) {
 			w.violateUnless(exemptions, Remembers, "%s starts without its store, despite having seen the minimum hold or lock delay of %s", r.name, o.name)
 		}
 	}
+}
+
+// checkSeenAttempt checks that r, which has started, did not wait behind the last attempt that its
+// --attempts permits. Data loss after r began to wait is no exemption.
+func (w *world) checkSeenAttempt(r *run, rivals []*run) {
+	if r.Attempts == 0 || r.RunID == "" || r.outage || w.mayRerun(r) || w.lostData(span{0, r.waitingAt}, r.waitingAt) != "" {
+		return
+	}
+
+	starts := 0
+	var seen *run
+	for _, o := range rivals {
+		if !r.sameRun(o) || !o.started() || o.outage || o.grantedAt >= r.life.from {
+			continue
+		}
+
+		starts++
+		if o.job.ran.has(r.waitingAt) {
+			seen = o
+		}
+	}
+	if seen == nil || starts < r.Attempts {
+		return
+	}
+
+	exemptions := []exemption{w.markRemoved(seen, r.grantedAt), seen.outlives(r.waitingAt), w.maybeUnlocked(seen, r.waitingAt)}
+	w.violateUnless(exemptions, RemembersAttempt, "%s starts %q again, although it saw the last attempt by %s", r.name, r.RunID, seen.name)
 }
 
 // keptUntil returns the earliest end of the minimum hold or lock delay of r's job, or 0 if there is

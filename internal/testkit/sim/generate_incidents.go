@@ -24,6 +24,7 @@ func (g *generator) crowdOrIncidents() {
 		g.lossAfterLeavingTheQueue(5 * time.Minute)
 		g.stallAtTheEndOfAShortLease(10 * time.Minute)
 		g.lateStandbyInALockout(15 * time.Minute)
+		g.lossOfAPayment(25 * time.Minute)
 	}
 	g.pauseAfterAMissedTick()
 }
@@ -84,6 +85,24 @@ func (g *generator) lateStandbyInALockout(at time.Duration) {
 	g.add(Outage{At: at + 4*time.Second, For: lasts + g.upTo(5*time.Second), Says: Login})
 
 	line.At, line.Host = at+late, "b"
+	g.add(line)
+}
+
+// lossOfAPayment makes the store lose a lease whose holder never reports, while others wait for the
+// same run id. A late host then requests that run id too.
+func (g *generator) lossOfAPayment(at time.Duration) {
+	line := Run{At: at, Key: "payment", RunID: g.runID(0), TTL: time.Minute, Attempts: pick(g.Rand, 1, 1, 2), Job: time.Minute,
+		Mishap: Mishap{Harm: Kill, After: 11 * time.Second}}
+	g.add(line)
+	g.add(Outage{At: at + 10*time.Second, For: 2*time.Second + g.upTo(time.Minute), Silent: g.either(), Loses: time.Minute})
+
+	line.Mishap, line.Standby = Mishap{}, time.Hour
+	for _, line.Host = range []string{"b", "c"} {
+		line.At = at + 2*time.Second + g.upTo(time.Second)
+		g.add(line)
+	}
+
+	line.At = at + 10*time.Minute
 	g.add(line)
 }
 

@@ -37,7 +37,7 @@ var mutants = []mutant{
 
 	{"a snapshot outlasts the gap between renewals", HarmlessSnapshots, inHolder, `min(«untilDue», l.options.timeout())`, `time.Hour`},
 
-	{"a last attempt is never unresolved", ListsUnresolved, inState, `l.Attempt >= l.MaxAttempts`, `l.Attempt > l.MaxAttempts`},
+	{"a last attempt is never unresolved", ListsUnresolved, inState, `s.Attempt >= s.MaxAttempts`, `s.Attempt > s.MaxAttempts`},
 	{"an ordinary failure is unresolved", ListsUnresolved, inState, `neverStarted || «!health.Interrupted(rec)»`, `false`},
 
 	{"a release starts no lock delay", Delays, inState, `case «!endedByItself(end)»:`, `false`},
@@ -80,6 +80,7 @@ var mutants = []mutant{
 	{"a refusal counts as an outage", TrueOutages, inStoreset, `«IsOutage(err)» &&`, `err != nil`},
 	{"an outage lets a waiter ignore the lease that it saw", Remembers, inStoreset, `errors.Is(err, waiting.ErrLastSeen)`, `false`},
 	{"a waiter forgets a lease that the store has lost", Remembers, inLease, `l.LostIn(d, s.born)`, `false`},
+	{"a waiter forgets a last attempt that the store has lost", RemembersAttempt, inState, `l.Job == "" && «l.Attempt >= r.Attempts»`, `false`},
 	{"a waiter that leaves the queue forgets the lease that it saw", Remembers, inHolder, `return «a.sightings.Blocker()»`, `a.store.LastSeen(a.req)`},
 	{"a waiter that leaves the queue does not notice data loss", Remembers, inLease, `= «q.sightingIn(r, m.seen)»`, `m.seen`},
 	{"a waiter forgets a minimum hold or lock delay", Remembers, inState, `owner || «!s.occupied(at)»`, `!s.Live(at)`},

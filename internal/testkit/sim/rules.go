@@ -46,6 +46,7 @@ const (
 	TrueOutages         Rule = "a store counts as down only after a fault"
 	UndisturbedRun      Rule = "a job is stopped only for a reason"
 	Remembers           Rule = "a waiter remembers the lease that it saw"
+	RemembersAttempt    Rule = "a waiter does not repeat a last attempt that it saw"
 	NewestWins          Rule = "the newest run with --replace runs last"
 	StopsWork           Rule = "a stop request ends the job"
 	TrueResults         Rule = "the outcome and exit code are accurate"

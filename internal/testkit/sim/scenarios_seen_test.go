@@ -256,3 +256,80 @@ func TestAWaiterStartsWithoutItsStoreOnceThatIsSafe(t *testing.T) {
 			}}},
 	})
 }
+
+func TestSeenAttemptScenarios(t *testing.T) {
+	dies := Mishap{Harm: Kill, After: 11 * s}
+	loss := Outage{At: 10 * s, For: 5 * s, Loses: 60 * s}
+
+	runScenarios(t, []scenario{
+		{"standbys and a late host do not repeat a payment whose lease the store lost", "killed skipped skipped skipped",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Attempts: 1, TTL: 60 * s, Job: 60 * s, Mishap: dies},
+				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 1, Standby: 3600 * s},
+				Run{At: 2 * s, Host: "c", RunID: "x", Attempts: 1, Standby: 3600 * s},
+				loss,
+				Run{At: 200 * s, RunID: "x", Attempts: 1},
+			}}},
+
+		{"a waiter with a limit does not repeat the attempt of a holder without one", "killed skipped",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Job: 60 * s, Mishap: dies},
+				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 1, Wait: 3600 * s},
+				loss,
+			}}},
+
+		{"a standby without a limit takes over", "killed succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "x", TTL: 60 * s, Job: 60 * s, Mishap: dies},
+				Run{At: 1 * s, Host: "b", RunID: "x", Standby: 3600 * s},
+				loss,
+			}}},
+
+		{"a standby with an attempt left takes over", "killed succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Attempts: 2, TTL: 60 * s, Job: 60 * s, Mishap: dies},
+				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 2, Standby: 3600 * s},
+				loss,
+			}}},
+
+		{"a waiter for another run id starts", "killed succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Attempts: 1, TTL: 60 * s, Job: 60 * s, Mishap: dies},
+				Run{At: 1 * s, Host: "b", RunID: "y", Attempts: 1, Wait: 3600 * s},
+				loss,
+			}}},
+
+		{"a late success ends the wait", "succeeded done",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Attempts: 1, TTL: 600 * s, Job: 40 * s},
+				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 1, Standby: 3600 * s},
+				loss,
+			}}},
+
+		{"a mark ends the wait", "killed done",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Attempts: 1, TTL: 60 * s, Job: 60 * s, Mishap: dies},
+				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 1, Standby: 3600 * s},
+				loss,
+				Command{At: 30 * s, Verb: Done, RunID: "x"},
+			}}},
+
+		{"a lost success does not pause the job", "succeeded skipped succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "w", Attempts: 1, PauseAfter: 1},
+				Run{At: 100 * s, RunID: "x", Attempts: 1, PauseAfter: 1, TTL: 60 * s, Job: 5 * s},
+				Run{At: 101 * s, Host: "b", RunID: "x", Attempts: 1, PauseAfter: 1, Standby: 3600 * s, Mishap: Mishap{Harm: Freeze, After: 2 * s, For: 20 * s}},
+				Outage{At: 110 * s, For: 5 * s, Loses: 60 * s},
+				Run{At: 400 * s, RunID: "y", Attempts: 1, PauseAfter: 1},
+			}}},
+
+		{"an operator who unlocks and forgets the run id lets it start again", "skipped succeeded",
+			Plan{Steps: []Step{
+				Run{RunID: "x", Attempts: 1, TTL: 60 * s, Job: 60 * s, Mishap: Mishap{Harm: FreezeHost, After: 5 * s, For: 3600 * s}},
+				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 1, Standby: 3600 * s},
+				Command{At: 10 * s, Verb: Unlock},
+				Command{At: 20 * s, Verb: Forget},
+				Run{At: 30 * s, Host: "b", RunID: "x", Attempts: 1},
+			}}},
+	})
+}

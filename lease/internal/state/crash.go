@@ -83,8 +83,12 @@ const maxPendingCrashes = 16
 // report it.
 func (d *Document) deferCrash(l *Slot, r backends.Request, at Moment) {
 	if r.Job != "" && l.Job == "" && !l.CrashReported && l.crashed(r, at) {
-		d.PendingCrashes = append(d.PendingCrashes[max(0, len(d.PendingCrashes)-maxPendingCrashes+1):], l.Token)
+		d.addPendingCrash(l.Token)
 	}
+}
+
+func (d *Document) addPendingCrash(token int64) {
+	d.PendingCrashes = append(d.PendingCrashes[max(0, len(d.PendingCrashes)-maxPendingCrashes+1):], token)
 }
 
 // collectPendingCrashes returns the records of the unreported crashes listed in d.PendingCrashes,

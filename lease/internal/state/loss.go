@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -49,6 +50,41 @@ func (s *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	held.SameRun = r.RunID != "" && r.RunID == s.RunID
 
 	return refusal.With(held, refusal.Cause{Kind: refusal.Remembered})
+}
+
+// RestoreLastAttempt records a crash if one of the leases in lost was the last attempt that r's
+// --attempts permits, and reports whether it did. lost holds leases that r saw before the store lost
+// them, and that have since expired. The stored crash also stops hosts that never saw the lease.
+func (d *Document) RestoreLastAttempt(lost []Slot, r backends.Request, k backends.Keep, at Moment) bool {
+	if r.Attempts == 0 || r.Rerun || r.RunID == "" || r.Job != "" {
+		return false
+	}
+
+	runState := d.Runs[r.RunID]
+	i := slices.IndexFunc(lost, func(l Slot) bool {
+		isLast := l.RunID == r.RunID && l.Job == "" && l.Attempt >= r.Attempts
+		return isLast && runState.Attempts < l.Attempt && !l.KnownTo(d)
+	})
+	startedAgain := d.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID && l.Live(at) }) != nil
+	if i < 0 || startedAgain || !runState.Done.IsZero() || d.mustIgnoreCrashes(r, at) {
+		return false
+	}
+
+	l := lost[i]
+	l.MaxAttempts = r.Attempts // the holder may have had no limit
+
+	d.Token = max(d.Token, l.Token)
+	d.countAttempts(l.RunID, l.Attempt-runState.Attempts, time.Time{}, at)
+	d.noteSchedule(l.RunID, l.Schedule, l.Zone)
+	d.enterFinalAttempt(&l)
+	d.Log.add(l.CrashRecord(d.Key, at), d.AdoptRetention(k, at), at)
+	d.addPendingCrash(l.Token)
+
+	// The store may have lost a success too, so this crash must not pause the job's other runs.
+	d.Log.discount(l.Token)
+
+	d.Did = "found crashed by " + r.Holder
+	return true
 }
 
 // Occupants describes the slots that runs other than owner occupy, either with a live lease or with

@@ -96,9 +96,12 @@ func (d *Document) updateFinalAttempts(at Moment) {
 	d.trimFinalAttempts(at)
 }
 
+func (s *Slot) isFinalAttempt() bool {
+	return s.RunID != "" && s.MaxAttempts > 0 && s.Attempt >= s.MaxAttempts
+}
+
 func (d *Document) enterFinalAttempt(l *Slot) {
-	isFinal := l.RunID != "" && l.MaxAttempts > 0 && l.Attempt >= l.MaxAttempts
-	if !isFinal || l.Provisional || l.Recorded || !d.Runs[l.RunID].Done.IsZero() {
+	if !l.isFinalAttempt() || l.Provisional || l.Recorded || !d.Runs[l.RunID].Done.IsZero() {
 		return
 	}
 

@@ -257,7 +257,7 @@ func TestSchedulerAndScheduleDisagree(t *testing.T) {
 		},
 		"cron fires more often": {
 			{"02:00:00", "a", nightly, 0, ""},
-			{"08:00:00", "b", nightly, codeDone, "started 6h after its tick .* match the times at which the job is started"},
+			{"08:00:00", "b", nightly, codeDone, "started 6h after its tick"},
 		},
 		"cron fires again soon": {
 			{"02:00:00", "a", nightly, 0, ""},

@@ -145,9 +145,18 @@ func offTickWarning(req backends.Request, tick holder.Tick, state string) string
 		return ""
 	}
 
-	return fmt.Sprintf("nothing ran: %q was started %s after its tick %s, which %s; "+
-		"make --schedule %q (evaluated in %s) match the times at which the job is started",
-		req.Key, ui.Duration(tick.Started.Sub(tick.At)), req.RunID, state, req.Schedule, req.Zone)
+	remedy := fmt.Sprintf("make --schedule %q (evaluated in %s) match the times at which the job is started", req.Schedule, req.Zone)
+	if tick.ClocksDisagree() {
+		direction := "behind"
+		if tick.StoreLag < 0 {
+			direction = "ahead of"
+		}
+		remedy = fmt.Sprintf("the store's clock, which selects the tick, is %s %s this host's, so synchronise both with NTP",
+			ui.Duration(tick.StoreLag.Abs()), direction)
+	}
+
+	return fmt.Sprintf("nothing ran: %q was started %s after its tick %s, which %s; %s",
+		req.Key, ui.Duration(tick.Started.Sub(tick.At)), req.RunID, state, remedy)
 }
 
 // startedTwiceWarning warns about a scheduler that fires again minutes after the tick. Such a start

@@ -15,6 +15,10 @@ type Tick struct {
 	At, Next time.Time
 	Started  time.Time // when the run was started, by the store's clock
 	Zone     string    // the time zone in which the schedule was evaluated
+
+	// StoreLag is the least amount by which the store's clock is behind the host's. It is negative
+	// if the store's clock is ahead.
+	StoreLag time.Duration
 }
 
 // RunID returns the tick's run id, which is its time in UTC.
@@ -25,6 +29,12 @@ func (t Tick) RunID() string { return t.At.UTC().Format(time.RFC3339) }
 // ticks if that is shorter.
 func (t Tick) BetweenTicks() bool {
 	return t.Started.Sub(t.At) > min(15*time.Minute, t.Next.Sub(t.At).Abs()/2)
+}
+
+// ClocksDisagree reports whether the store's clock differs enough from the host's to assign a
+// punctual start to the previous tick; see schedule.Schedule.Tick.
+func (t Tick) ClocksDisagree() bool {
+	return t.StoreLag.Abs() > max(2*time.Second, min(time.Minute, t.Next.Sub(t.At).Abs()/4))
 }
 
 // FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the
@@ -49,6 +59,7 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		answer  T
 		started time.Time
 		took    time.Duration
+		lag     time.Duration
 	}
 	read := func(ctx context.Context) (reading, error) {
 		sent := o.Now()
@@ -56,7 +67,13 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 		if err != nil {
 			return reading{}, err
 		}
-		return reading{answer: answer, started: timeOf(answer).Add(-ago - (sent - began)), took: o.Now() - sent}, nil
+
+		shown, took := timeOf(answer), o.Now()-sent
+		lag := time.Since(shown) // too high by up to took
+		if lag > 0 {
+			lag = max(lag-took, 0)
+		}
+		return reading{answer: answer, started: shown.Add(-ago - (sent - began)), took: took, lag: lag}, nil
 	}
 
 	if !o.AwaitsStore() { // if the run does not wait for the store, both reads below share one timeout
@@ -83,5 +100,5 @@ func FindTickWith[T any](ctx context.Context, ask func(context.Context) (T, erro
 	}
 
 	at := s.Tick(r.started)
-	return Tick{At: at, Next: s.After(at), Started: r.started, Zone: s.Zone()}, r.answer, nil
+	return Tick{At: at, Next: s.After(at), Started: r.started, Zone: s.Zone(), StoreLag: r.lag}, r.answer, nil
 }

@@ -27,7 +27,7 @@ var promiseMutants = []mutant{
 	{"leases follow the host's clock", StoreClock, inStorage,
 		`state.Moment{Early: state.Micros(early.Add(-uncertainty)), Now: state.Micros(early), Late: state.Micros(late.Add(uncertainty))}`,
 		`state.Moment{Early: state.Micros(time.Now()), Now: state.Micros(time.Now()), Late: state.Micros(time.Now())}`},
-	{"ticks follow the host's clock", TrueTick, inHolder, `started: «timeOf(answer)».Add`, `time.Now()`},
+	{"ticks follow the host's clock", TrueTick, inHolder, `shown, took := «timeOf(answer)»,`, `time.Now()`},
 	{"a refused run keeps its other keys", AllOrNone, inHolder, `slices.Delete(slices.Clone(c.parts), i, i+1)`, `nil`},
 
 	{"a pause in another store is ignored", PausesHold, inHolder, `held && refusal.Paused && paused == nil`, `false`},

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -56,6 +57,25 @@ func TestMailHookEncodesTheSubject(t *testing.T) {
 		testutil.Check(t, err)
 		if got, want := subjectOfHookMail(t, string(text)), fmt.Sprintf("%.200s", "lockrun: "+key+" failed on web-1"); got != want {
 			t.Errorf("the subject is %q, want %q", got, want)
+		}
+	}
+}
+
+func TestHooksNameWhatHappened(t *testing.T) {
+	t.Parallel()
+
+	for _, c := range []struct{ event, fields, want string }{
+		{"problem", `"outcome":"failed","exit_code":143,"signal":null`, "pay failed on web-1, exit code 143\n"},
+		{"problem", `"outcome":"failed","exit_code":143,"signal":"SIGTERM"`, "pay was terminated by SIGTERM on web-1, exit code 143; this is expected during a shutdown"},
+		{"problem", `"outcome":"succeeded","reason":"` + reason.Duplicate + `"`, "pay had a duplicate on web-1"},
+		{"problem", `"outcome":"failed","signal":"SIGTERM","reason":"` + reason.Duplicate + `"`, "pay had a duplicate on web-1"},
+	} {
+		hook := exec.Command("sh", "-c", `. "$0"; sentence`, filepath.Join(repo, "examples/hooks/record.sh"))
+		hook.Env = []string{"PATH=" + sandbox.Path(), "LOCKRUN_EVENT=" + c.event}
+		hook.Stdin = strings.NewReader(`{"key":"pay","holder":"web-1",` + c.fields + `}`)
+
+		if text, err := hook.Output(); err != nil || !strings.HasPrefix(string(text), "lockrun: "+c.want) {
+			t.Errorf("for %s, the hooks say %q, %v; want %q", c.fields, text, err, c.want)
 		}
 	}
 }

@@ -60,8 +60,28 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, key: k}
             exp_annotations:
-              summary: 'k: the job has failed, is late or is slow'
-              description: 'Run lockrun check for details. If the job is retired, remove it with lockrun forget.'
+              summary: 'k: the job has failed, had a duplicate, is late or is slow'
+              description: 'Run lockrun check for details and remedies.'
+
+  - name: "a frequent job has two duplicates, and is healthy at every scrape"
+    interval: 1m
+    input_series:
+      - {series: 'lockrun_job_healthy{key="k"}', values: '1x120'}
+      - {series: 'lockrun_last_duplicate_timestamp_seconds{key="k"}', values: '_x5 290x54 3590x60'}
+      - {series: 'lockrun_last_duplicate_timestamp_seconds{key="old"}', values: '-90000x120'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: LockrunDuplicate, exp_alerts: []}
+      - eval_time: 6m
+        alertname: LockrunDuplicate
+        exp_alerts:
+          - exp_labels: {severity: critical, key: k}
+            exp_annotations:
+              summary: 'k: two runs were granted the lock, so work may have been done twice'
+              description: 'Run lockrun history k to see both runs, and lockrun doctor to find out whether the store can lose data.'
+      - {eval_time: 16m, alertname: LockrunDuplicate, exp_alerts: []}
+      - {eval_time: 2h, alertname: LockrunDuplicate, exp_alerts: []}
+    promql_expr_test:
+      - {eval_time: 61m, expr: 'count(ALERTS{alertname="LockrunDuplicate"})', exp_samples: [{labels: '{}', value: 1}]}
 
   - name: "runs of 2000 s, without a bound of their own: 1800 s"
     interval: 1m

@@ -55,8 +55,20 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.key }}: the job has failed, is late or is slow'
-          description: 'Run lockrun check for details. If the job is retired, remove it with lockrun forget.'
+          summary: '{{ $labels.key }}: the job has failed, had a duplicate, is late or is slow'
+          description: 'Run lockrun check for details and remedies.'
+
+      - alert: LockrunDuplicate
+        # A frequent job succeeds again before LockrunUnhealthy can fire. This alert fires for ten minutes when Prometheus
+        # first sees a duplicate that is under a day old.
+        expr: |
+          max by (key) (max_over_time(lockrun_last_duplicate_timestamp_seconds[10m])) > time() - 86400
+            unless max by (key) (max_over_time(lockrun_last_duplicate_timestamp_seconds[10m]))
+              <= max by (key) (max_over_time(lockrun_last_duplicate_timestamp_seconds[1d] offset 10m))
+        labels: {severity: critical}
+        annotations:
+          summary: '{{ $labels.key }}: two runs were granted the lock, so work may have been done twice'
+          description: 'Run lockrun history {{ $labels.key }} to see both runs, and lockrun doctor to find out whether the store can lose data.'
 
       - alert: LockrunPaused
         # A paused job counts as healthy, so no other alert detects a forgotten pause.

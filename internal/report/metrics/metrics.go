@@ -30,6 +30,7 @@ type series struct {
 	endedAt            [16]uint32 // Unix time at which the last run with each outcome ended
 	wait, hold         histogram
 	takeovers, blocked uint32
+	duplicatedAt       uint32  // Unix time at which the last run that had a duplicate ended
 	succeededAt        float64 // Unix time, or 0 if unknown, like all times here
 	exitedAt           float64
 	exitCode           int
@@ -110,10 +111,14 @@ func (job *series) count(n survey.News) {
 	}
 }
 
-// remember records when each outcome last occurred, and the last exit code.
+// remember records when each outcome and a duplicate last occurred, and the last exit code.
 func (job *series) remember(r *backends.Record) {
 	if i := slices.Index(backends.Outcomes, r.Outcome); i >= 0 {
 		job.endedAt[i] = max(job.endedAt[i], uint32(max(r.EndedAt.Unix(), 0)))
+	}
+
+	if health.HadDuplicate(r) {
+		job.duplicatedAt = max(job.duplicatedAt, uint32(max(r.EndedAt.Unix(), 0)))
 	}
 
 	ended := seconds(r.EndedAt)

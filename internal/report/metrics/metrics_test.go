@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
@@ -19,7 +20,7 @@ var oddKeys = []string{"plain", `quo"te`, "new\nline", `back\slash`, `\n`, "tab\
 func filled() *Set {
 	s := &Set{}
 	for _, key := range oddKeys {
-		add(s, backends.Record{Key: key, Outcome: backends.Succeeded, EndedAt: time.Now(), ExitCode: new(0)})
+		add(s, backends.Record{Key: key, Outcome: backends.Succeeded, Reason: reason.Duplicate, EndedAt: time.Now(), ExitCode: new(0)})
 	}
 	return s
 }

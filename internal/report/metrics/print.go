@@ -23,6 +23,7 @@ var ofStore = map[*Family]func(*printer, *series){
 	unresolvedRuns: func(p *printer, s *series) { p.value(float64(s.unresolved)) },
 	lastSuccess:    func(p *printer, s *series) { p.valueIf(s.lastSuccess() > 0, s.lastSuccess()) },
 	lastRun:        (*printer).lastRuns,
+	lastDuplicate:  func(p *printer, s *series) { p.valueIf(s.duplicatedAt > 0, float64(s.duplicatedAt)) },
 	lastExitCode:   func(p *printer, s *series) { p.valueIf(s.exitedAt > 0, float64(s.exitCode)) },
 	held:           func(p *printer, s *series) { p.value(float64(s.held)) },
 	expires:        func(p *printer, s *series) { p.valueIf(s.held > 0, s.expiresAt) },

@@ -53,6 +53,8 @@ var (
 		help: "When the last successful run ended, by the clock of the backend."}
 	lastRun = &Family{Name: "lockrun_last_run_timestamp_seconds", kind: "gauge",
 		help: "When the last run with this outcome ended, by the store's clock."}
+	lastDuplicate = &Family{Name: "lockrun_last_duplicate_timestamp_seconds", kind: "gauge",
+		help: "When the last run that had a duplicate ended, by the store's clock."}
 	lastExitCode = &Family{Name: "lockrun_last_exit_code", kind: "gauge",
 		help: "Exit code of the last COMMAND that ended."}
 	held = &Family{Name: "lockrun_held", kind: "gauge",
@@ -66,7 +68,7 @@ var (
 // Families lists all metrics, in the order in which they are written.
 var Families = []*Family{
 	runs, acquireTime, waitTime, holdTime, renewFailures, releaseFailures, takeovers, fallbacks, blockedRuns,
-	healthy, paused, jobHosts, missedTicks, unresolvedRuns, lastSuccess, lastRun, lastExitCode, held, expires, waiters,
+	healthy, paused, jobHosts, missedTicks, unresolvedRuns, lastSuccess, lastRun, lastDuplicate, lastExitCode, held, expires, waiters,
 }
 
 // familyOf returns the family that a sample name belongs to, or nil for an unknown name, such as

@@ -76,6 +76,10 @@ type Abilities interface {
 	// a *backends.DoneError if the run id is already done, or a *backends.HeldError while a run
 	// with that id occupies a slot. It is idempotent for the same mark.Owner.
 	MarkDone(ctx context.Context, mark backends.Record) error
+
+	// AcknowledgeDuplicates notes in the recent records of the key's run id, which may be empty,
+	// that operator has examined their duplicates. It records no success, and is idempotent.
+	AcknowledgeDuplicates(ctx context.Context, key, runID, operator, why string) error
 }
 
 // Lease is a backends.Lease with its optional interfaces and lockrun's internal methods.

@@ -15,31 +15,54 @@ import (
 )
 
 var doneRow = &config.Command{
-	Name: "done", Args: "KEY --run-id ID", MinArgs: 1, MaxArgs: 1,
+	Name: "done", Args: "KEY [--run-id ID]", MinArgs: 1, MaxArgs: 1,
 	Help: "mark a tick or run id as succeeded without running it",
 	Long: "Use this command when the work was completed but no run recorded a success. All hosts will then skip that tick or run id. " +
 		"To undo this, use lockrun forget KEY --run-id ID.\n" +
+		"The command also acknowledges the run id's duplicates. Without --run-id, it only acknowledges duplicates of runs that had no run id.\n" +
 		"Exits 75 if that run still holds the key, and 1 if the key appears to be mistyped.",
 
 	Access:  config.Writes,
 	Options: "run-id reason holder", FlagsOnly: "run-id",
 	Variants: map[string]config.Variant{
-		"run-id": {Help: "the run id, or the time of the tick", Default: "required"},
+		"run-id": {Help: "the run id, or the time of the tick"},
 		"reason": {Help: "reason to record in the history"},
 		"holder": {Help: operatorHelp},
 	},
-	Check: checkDone,
 }
 
-func checkDone(in *config.Input) {
-	if in.RunID == "" {
-		advise := terminal.AdviserFor(in.Config).Unvalidated()
-		in.Reject("no run given; add --run-id with the run id or the time of the tick, as shown by %s or %s",
-			advise.Command("check"), advise.Command("history"))
+func doDone(inv *invocation.Invocation) error {
+	if inv.Cfg.RunID == "" {
+		return withStores(inv, acknowledgeOnly)
 	}
+	return withStores(inv, markDone)
 }
 
-func doDone(inv *invocation.Invocation) error { return withStores(inv, markDone) }
+func doneRequest(inv *invocation.Invocation) storeset.DoneRequest {
+	host, _ := os.Hostname() // informational only
+	return storeset.DoneRequest{Key: inv.Cfg.Keys[0], RunID: inv.Cfg.RunID, Reason: inv.Cfg.Reason,
+		By: inv.Operator(), Host: host, PID: os.Getpid()}
+}
+
+func acknowledgeOnly(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
+	found, err := acknowledge(ctx, inv, set, doneRequest(inv))
+	if err != nil || found {
+		return err
+	}
+
+	advise := terminal.AdviserFor(inv.Cfg)
+	inv.UI.Err("no run given; add --run-id with the run id or the time of the tick, as shown by %s or %s",
+		advise.Command("check"), advise.Command("history"))
+	return invocation.ErrUsage
+}
+
+func acknowledge(ctx context.Context, inv *invocation.Invocation, set *storeset.Set, r storeset.DoneRequest) (found bool, err error) {
+	found, err = set.AcknowledgeDuplicates(ctx, r)
+	if found && err == nil {
+		inv.UI.Announce("acknowledged the duplicate of %q", r.Key)
+	}
+	return found, err
+}
 
 func markDone(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	key := inv.Cfg.Keys[0]
@@ -52,9 +75,8 @@ func markDone(ctx context.Context, inv *invocation.Invocation, set *storeset.Set
 		return invocation.ErrFailed
 	}
 
-	host, _ := os.Hostname() // informational only
-	marked, err := set.MarkDone(ctx, storeset.DoneRequest{Key: key, RunID: inv.Cfg.RunID, Reason: inv.Cfg.Reason,
-		By: inv.Operator(), Host: host, PID: os.Getpid()})
+	request := doneRequest(inv)
+	marked, err := set.MarkDone(ctx, request)
 
 	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
 		inv.UI.Err("cannot mark the run as done, because it has not ended: %v; wait for it%s", held,
@@ -65,8 +87,17 @@ func markDone(ctx context.Context, inv *invocation.Invocation, set *storeset.Set
 		return err
 	}
 
+	if marked.Duplicated {
+		request.RunID = marked.RunID
+		if _, err := acknowledge(ctx, inv, set, request); err != nil {
+			return err
+		}
+	}
+
 	if marked.Already != nil {
-		inv.UI.Announce("nothing to mark: %v", marked.Already)
+		if !marked.Duplicated {
+			inv.UI.Announce("nothing to mark: %v", marked.Already)
+		}
 		return nil
 	}
 

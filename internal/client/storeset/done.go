@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
@@ -29,6 +30,7 @@ type Marked struct {
 	Schedule string // the schedule of which RunID is a tick; "" if none is known
 
 	NeverStarted bool                // RunID is not a tick, and no attempt of it is known
+	Duplicated   bool                // a run of RunID has a duplicate to acknowledge
 	Ahead        bool                // the tick is in the future
 	Already      *backends.DoneError // set if the run id was already done in every store, so nothing changed
 }
@@ -62,10 +64,30 @@ func (s *Set) MarkDone(ctx context.Context, r DoneRequest) (Marked, error) {
 		Holder: r.By, Host: r.Host, PID: r.PID, Owner: backends.NewOwner()}
 
 	marked := Marked{RunID: name.id, Schedule: name.schedule, Ahead: name.tick.After(entries[0].At)}
+	marked.Duplicated = awaitsAcknowledgement(entries, name.id)
 	marked.NeverStarted = name.schedule == "" && s.neverStarted(ctx, entries, r.Key, name.id)
 
 	marked.Already, err = v.markEverywhere(ctx, mark)
 	return marked, err
+}
+
+// AcknowledgeDuplicates acknowledges the duplicates of r.RunID in all stores, and reports whether
+// there were any. r.RunID must be normalised, or empty for the runs that had no run id.
+func (s *Set) AcknowledgeDuplicates(ctx context.Context, r DoneRequest) (found bool, _ error) {
+	v := s.Visit(Backend)
+
+	found = awaitsAcknowledgement(v.entriesOf(ctx, r.Key), r.RunID)
+	if found {
+		v.Each(Any, func(_ *Member, b core.Backend) error {
+			return s.retry(ctx, func(ctx context.Context) error { return b.AcknowledgeDuplicates(ctx, r.Key, r.RunID, r.By, r.Reason) })
+		})
+	}
+	return found, v.Err()
+}
+
+func awaitsAcknowledgement(entries []*backends.Entry, runID string) bool {
+	awaits := func(r backends.Record) bool { return r.RunID == runID && health.AwaitsAcknowledgement(&r) }
+	return slices.ContainsFunc(entries, func(e *backends.Entry) bool { return slices.ContainsFunc(e.Recent, awaits) })
 }
 
 // entriesOf returns the entry for key from each available store.
@@ -142,4 +164,8 @@ func (f *fallback) MarkDone(ctx context.Context, mark backends.Record) (err erro
 		return err
 	}
 	return refusedAs(key, f.store.MarkDone(ctx, mark))
+}
+
+func (f *fallback) AcknowledgeDuplicates(ctx context.Context, key, runID, operator, why string) error {
+	return f.with(ctx, key, func(name string) error { return f.store.AcknowledgeDuplicates(ctx, name, runID, operator, why) })
 }

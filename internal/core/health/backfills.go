@@ -97,6 +97,12 @@ func Decisive(runs []backends.Record) []backends.Record {
 
 	if r := OpenDuplicate(runs); r != nil {
 		needed = append(needed, *r)
+		if completion := resolution(r, runs); completion != nil {
+			needed = append(needed, *completion)
+		}
+	}
+	if r := unresolvedDuplicate(runs); r != nil {
+		needed = append(needed, *r)
 	}
 	if r := newestTick(runs); r != nil {
 		needed = append(needed, *r)

@@ -12,6 +12,8 @@ func TestDuplicates(t *testing.T) {
 
 	last := func(e *backends.Entry) *backends.Record { return &e.Recent[len(e.Recent)-1] }
 	duplicated := func(e *backends.Entry) { last(e).Reason = reason.Duplicate }
+	acknowledged := func(e *backends.Entry) { last(e).Reason = reason.Acknowledged(reason.Duplicate, "ops", "") }
+	undone := func(e *backends.Entry) { last(e).Reason = reason.Undone(last(e).Reason) }
 	sameID := func(e *backends.Entry) { last(e).RunID = "x" }
 	marked := func(e *backends.Entry) { last(e).Token, last(e).Reason = 0, reason.Marked("") }
 
@@ -31,6 +33,17 @@ func TestDuplicates(t *testing.T) {
 		"a later run succeeded":           {[]fact{ran(ok, hour), ran(ok, 2*hour), duplicated}, OK, false},
 		"a day has passed":                {[]fact{ran(ok, day+hour-30*second), ran(lost, day+hour), duplicated}, OK, false},
 		"an operator paused the job":      {[]fact{ran(ok, hour), duplicated, paused(nil)}, Paused, false},
+
+		"acknowledged, and both copies succeeded":    {[]fact{ran(ok, hour-30*second), ran(ok, hour), acknowledged}, OK, false},
+		"acknowledged, and the second one succeeded": {[]fact{ran(ok, hour-30*second), ran(lost, hour), acknowledged}, OK, false},
+		"acknowledged, and the second one failed":    {[]fact{ran(failed, hour-30*second), sameID, ran(ok, hour), sameID, acknowledged}, OK, false},
+		"acknowledged, but both copies failed":       {[]fact{ran(failed, hour-30*second), ran(lost, hour), acknowledged}, Failed, true},
+		"acknowledged, but another run id succeeded": {[]fact{ran(ok, hour-30*second), ran(lost, hour), sameID, acknowledged}, Failed, true},
+		"acknowledged, and marked as done":           {[]fact{ran(ok, hour), sameID, marked, ran(lost, 2*hour), sameID, acknowledged}, OK, false},
+		"acknowledged, but the mark was undone":      {[]fact{ran(ok, hour), sameID, marked, undone, ran(lost, 2*hour), sameID, acknowledged}, Failed, true},
+		"acknowledged, but a later run failed":       {[]fact{ran(failed, hour), ran(ok, 2*hour), acknowledged}, Failed, false},
+		"acknowledged, but a rerun failed":           {[]fact{ran(failed, hour), sameID, ran(ok, 2*hour), sameID, acknowledged}, Failed, false},
+		"only one of two is acknowledged":            {[]fact{ran(ok, hour-30*second), acknowledged, ran(ok, hour), duplicated}, Failed, true},
 	} {
 		e := &backends.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
 		for _, add := range c.facts {

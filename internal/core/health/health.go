@@ -74,7 +74,7 @@ func Evaluate(e *backends.Entry) Verdict {
 		v.Overdue = &running[i]
 	}
 
-	failure, since := failureOf(e)
+	failure, since := failureOf(withoutResolvedFailures(e))
 
 	v.Duplicated = recentDuplicate(e)
 	if d := v.Duplicated; d != nil && (failure == nil || !follows(failure, d)) {

@@ -28,3 +28,14 @@ func CutNoOutput(reason string) (before, destination string, found bool) {
 	before, rest, found := strings.Cut(reason, printedNothing)
 	return strings.TrimSuffix(before, "; "), strings.TrimPrefix(rest, outputGoesTo), found
 }
+
+// withNote adds note to reason. The note of [WithNoOutput] stays last, because it ends with a file
+// name.
+func withNote(reason, note string) string {
+	before, destination, silent := CutNoOutput(reason)
+	reason = strings.TrimPrefix(before+"; "+note, "; ")
+	if silent {
+		return WithNoOutput(reason, destination)
+	}
+	return reason
+}

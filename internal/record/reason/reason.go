@@ -68,7 +68,10 @@ func OutOfAttempts(runID string, used, allowed int) string {
 	return fmt.Sprintf("run %q has %s (%d of %d used)", runID, noAttempt, used, allowed)
 }
 
-// IsOutOfAttempts reports whether a reason contains [OutOfAttempts].
+// LastAttempt adds to the reason of a failed run that its run id has reached the --attempts limit.
+func LastAttempt(reason string) string { return withNote(reason, noAttempt) }
+
+// IsOutOfAttempts reports whether a reason contains [OutOfAttempts], or came from [LastAttempt].
 func IsOutOfAttempts(reason string) bool { return strings.Contains(reason, noAttempt) }
 
 // HalfDone returns the end of the reason for a run that was refused after the previous attempt, on

@@ -105,17 +105,24 @@ func (a Adviser) Retry(key, tick string, attempts int) string {
 }
 
 // Run returns the command that runs an unscheduled job. It has a placeholder for the job's own
-// command, which the store does not record.
+// command, which the store does not record. With a run id, the options override the job's own.
 func (a Adviser) Run(key, runID string, attempts int) string {
 	if attempts > 0 { // a run rejects --attempts with a fallback
 		a.fallback = nil
 	}
-	return shellLine(slices.Concat([]string{"lockrun"}, a.options(), []string{"--key", key}, runOptions(runID, attempts), []string{"--", "COMMAND"}))
+
+	options := runOptions(runID, attempts)
+	if runID != "" { // a standby does not repeat a failure
+		options = append([]string{"--standby", "0"}, options...)
+	}
+	return shellLine(slices.Concat([]string{"lockrun"}, a.options(), []string{"--key", key}, options, []string{"--", "COMMAND"}))
 }
 
 // MarkDone returns the command that records a success for a tick or run id without starting the
-// job.
-func (a Adviser) MarkDone(key, runID string) string { return a.line("done", key, "--run-id", runID) }
+// job, and acknowledges its duplicates. With an empty run id, the command only acknowledges.
+func (a Adviser) MarkDone(key, runID string) string {
+	return a.line("done", key, runOptions(runID, 0)...)
+}
 
 // ForgetRun returns the command that undoes [Adviser.MarkDone].
 func (a Adviser) ForgetRun(key, runID string) string { return a.line("forget", key, "--run-id", runID) }

@@ -29,7 +29,7 @@ func TestAdviceRepeatsTheStoresThatItsCommandAccepts(t *testing.T) {
 		{a.Resume("k"), "lockrun resume " + fallback + " k"},
 		{a.Check("k"), "lockrun check " + fallback + " --prefix k"},
 		{a.Run("k", "", 0), "lockrun " + fallback + " --key k -- COMMAND"},
-		{a.Run("k", "dec", 2), "lockrun " + record + " --key k --run-id dec --attempts 2 -- COMMAND"},
+		{a.Run("k", "dec", 2), "lockrun " + record + " --key k --standby 0 --run-id dec --attempts 2 -- COMMAND"},
 		{a.Retry("k", "", 0), "lockrun retry " + main + " k"},
 		{unvalidated.Doctor(), "lockrun doctor -b prod --record URL --on-unavailable fallback --fallback URL"},
 	} {

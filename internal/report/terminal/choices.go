@@ -33,6 +33,8 @@ const (
 	ifWorkIsDone   = "if the run completed its work, mark it as succeeded"
 )
 
+const toAcknowledge = "this alert lasts until the next success, or for 24 hours; to acknowledge it now"
+
 // choose returns a choice whose command is line. If line is empty, the title explains why.
 func choose(title, where, line string) Choice {
 	if line == "" {
@@ -120,17 +122,18 @@ func (a Adviser) afterDuplicate(j Job, run *backends.Record) []Choice {
 	runs.Caution = "two runs were granted the lock, so check whether any work was done twice"
 
 	// The duplicate may have failed too, or may have been for another run id or job.
-	completes := func(other *backends.Record) bool {
-		later := other.Token >= run.Token || (health.IsMark(other) && !health.IsUndoneMark(other))
-		return later && other.RunID == run.RunID && other.Outcome == backends.Succeeded
-	}
-	if run.Outcome != backends.Succeeded && !slices.ContainsFunc(j.Records, completes) {
+	completes := func(other *backends.Record) bool { return health.Completes(other, run) }
+	complete := completes(run) || slices.ContainsFunc(j.Records, completes)
+	if !complete {
 		runs.Caution += "; this run did not succeed, and no other run has completed its work"
 	}
 
 	all := []Choice{runs, choose("to find out whether the store can lose data", "", a.Doctor())}
-	if slices.ContainsFunc(j.Unresolved, func(r unresolved.Run) bool { return r.RunID == run.RunID && r.RunningOn == "" }) {
+	switch {
+	case slices.ContainsFunc(j.Unresolved, func(r unresolved.Run) bool { return r.RunID == run.RunID && r.RunningOn == "" }):
 		all = append(all, choose(ifWorkIsDone, "", a.MarkDone(j.Key, run.RunID)))
+	case complete && j.Duplicated != nil && j.Duplicated.Token == run.Token:
+		all = append(all, choose(toAcknowledge, "", a.MarkDone(j.Key, run.RunID)))
 	}
 	return all
 }
@@ -143,6 +146,8 @@ func (a Adviser) toRun(title string, j Job, schedule, runID string, attempts int
 		return Choice{Title: title + ", start the job from its Go program with the run id " + shownKey(runID)}
 	case isFunction(j):
 		return Choice{Title: title + ", start the job from its Go program"}
+	case schedule == "" && runID != "":
+		return choose(title, "with the job's command, and its other options before --standby", a.Run(j.Key, runID, attempts))
 	case schedule == "":
 		return choose(title, "with the job's command and options", a.Run(j.Key, runID, attempts))
 	}

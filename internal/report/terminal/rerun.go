@@ -11,7 +11,7 @@ type Rerun struct {
 	Run *backends.Record
 
 	RunningOn     string // the holder that is rerunning Run now, if any
-	NoAttemptLeft bool   // known only if the run is unresolved, or a later run was refused
+	NoAttemptLeft bool   // known if the run's reason says so, it is unresolved, or a later run was refused
 	Done          bool   // the tick or run id has since succeeded
 }
 
@@ -30,9 +30,10 @@ func RerunOf(j Job, run *backends.Record) *Rerun {
 			continue
 		}
 
-		refused := run.Attempt > 0 && other.Outcome.Refusal() && reason.IsOutOfAttempts(other.Reason)
+		runOrRefusal := other.Token == run.Token || other.Outcome.Refusal()
+		spent := run.Attempt > 0 && runOrRefusal && reason.IsOutOfAttempts(other.Reason)
 		succeeded := other.Outcome == backends.Succeeded && !health.IsUndoneMark(other) && !other.EndedAt.Before(run.EndedAt)
-		r.NoAttemptLeft, r.Done = r.NoAttemptLeft || refused, r.Done || succeeded
+		r.NoAttemptLeft, r.Done = r.NoAttemptLeft || spent, r.Done || succeeded
 	}
 
 	for _, u := range j.Unresolved {

@@ -34,6 +34,9 @@ func TestPageShowsADuplicateAndOffersNoThirdRun(t *testing.T) {
 		if unfinished := second == backends.Failed; strings.Contains(job, "no other run has completed its work") != unfinished {
 			t.Errorf("after the second copy %s, the page does not say whether the work is complete", second)
 		}
+		if complete := second == backends.Succeeded; strings.Contains(job, "lockrun done pay --run-id dec") != complete {
+			t.Errorf("after the second copy %s, the page must offer an acknowledgement only if the work is complete", second)
+		}
 		if strings.Contains(job, "COMMAND") {
 			t.Errorf("after the second copy %s, the page offers a third run", second)
 		}

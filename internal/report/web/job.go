@@ -199,7 +199,8 @@ func (j *Job) inferGaps() (all []inferredGap) {
 // which may be older than the cached history.
 func (j *Job) failures() []*backends.Record {
 	if j.FailedByDuplicate() { // the duplicate may have ended later, with any outcome
-		if i := slices.IndexFunc(j.Runs, health.HadDuplicate); i >= 0 {
+		isLast := func(r *backends.Record) bool { return health.HadDuplicate(r) && r.Token == j.Last.Token }
+		if i := slices.IndexFunc(j.Runs, isLast); i >= 0 {
 			return j.Runs[i : i+1]
 		}
 		return []*backends.Record{j.Last}

@@ -115,3 +115,31 @@ func (l *Log) undoManualSuccess(id string) bool {
 	}
 	return recent >= 0
 }
+
+// AcknowledgeDuplicates adds a note to the reason of each run of runID that had a duplicate, and
+// reports whether any record changed. A success record would instead hide later failures.
+func (d *Document) AcknowledgeDuplicates(runID, operator, why string) (changed bool) {
+	acknowledged := func(line string) string {
+		r := ParseRecord(line)
+		if r.RunID != runID || !health.AwaitsAcknowledgement(&r) {
+			return line
+		}
+
+		r.Reason, changed = reason.Acknowledged(r.Reason, operator, why), true
+		return rewrite(line, r)
+	}
+
+	l := &d.Log
+	for _, lines := range [][]string{l.Recent, l.Pinned} {
+		for i, line := range lines {
+			lines[i] = acknowledged(line)
+		}
+	}
+	if l.LastSuccess != nil {
+		l.LastSuccessLine.RawMessage = []byte(acknowledged(string(l.LastSuccessLine.RawMessage)))
+		l.LastSuccess = l.LastSuccessLine.record()
+	}
+
+	d.Did = "a duplicate was acknowledged by " + operator
+	return changed
+}

@@ -181,6 +181,12 @@ func (s *Slot) endRecord(key string, end backends.End, ended time.Time, outputNa
 	rec.Outcome, rec.Reason, rec.ExitCode, rec.Signal = end.Outcome, end.Reason, end.ExitCode, end.Signal
 	rec.Tries, rec.Duration, rec.EndedAt = end.Tries, &end.Duration, ended
 
+	// Records omit the limit, so only the reason can show that it was reached. An interrupted last
+	// attempt needs no note, because it is listed in Document.FinalAttempts.
+	if end.Outcome == backends.Failed && end.Signal == "" && s.isFinalAttempt() {
+		rec.Reason = reason.LastAttempt(rec.Reason)
+	}
+
 	if end.Output != "" {
 		rec.Output = outputName(rec)
 	}

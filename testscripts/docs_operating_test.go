@@ -34,7 +34,8 @@ func (d *document) operating() {
 	var server *testserver.Postgres
 	env := d.env
 	d.setups = map[string]func(){
-		"crash": d.crashPayment,
+		"crash":     d.crashPayment,
+		"duplicate": d.duplicateInvoices,
 		"server": func() {
 			d.interrupt("shell stop", "80")
 			d.interrupt("shell unlock", "79")
@@ -73,6 +74,18 @@ kill -9 "$(lockrun status -b prod --json shop/charge_cards | grep -o '"pid":[0-9
 wait
 until lockrun history -b prod shop/charge_cards | grep crashed; do sleep 0.05; done
 lockrun retry shop/charge_cards || test $? = 75`)
+}
+
+// duplicateInvoices lets a job erase its own lease from the store, and then start a second copy.
+func (d *document) duplicateInvoices() {
+	d.shell(`export LOCKRUN_HOLDER=web-1
+lockrun -b prod --key invoices --run-id dec --ttl 45m -c 'touch began; until test -e end; do sleep 0.05; done' &
+until test -e began; do sleep 0.05; done
+lockrun unlock -b prod invoices --force
+lockrun forget -b prod invoices
+lockrun -b prod --key invoices --run-id dec -- true
+touch end
+wait $!`)
 }
 
 // moveToPostgres points the store "prod" at a PostgreSQL server that requires a password.

@@ -80,9 +80,8 @@ func (f *recipeFleet) followRestore(backUp string, restore func()) {
 	t, operator := f.t, f.hosts[0]
 	need(t, "pgrep")
 	stopCron := manualBlocks(t, "docs/operating.md", "Replace a store that is gone for good", 5)[0]
-	blocks := manualBlocks(t, "docs/operating.md", "Back up and restore a store", 2)
-	markDone := blocks[0]
-	review, startCron, _ := strings.Cut(blocks[1], "\n")
+	blocks := manualBlocks(t, "docs/operating.md", "Back up and restore a store", 3)
+	markDone, review, startCron := blocks[0], blocks[1], blocks[2]
 
 	finishPayment := f.hold(f.hosts[1], "charge_cards")
 	before := f.ticks("close_books")

@@ -35,6 +35,7 @@ func (w *world) checkRuns() {
 			w.checkLeftovers(r, rivals)
 			w.checkUsedAttempts(r, rivals)
 			w.checkReport(r)
+			w.checkAcknowledged(r)
 			w.checkFinished(r, rivals)
 			w.checkLingering(r)
 			w.checkPromptHooks(r)

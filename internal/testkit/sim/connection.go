@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
 
 // connection is the backends.Store through which a process reaches a server.
@@ -78,6 +79,12 @@ func (c *connection) Close() error        { return nil }
 func (c *connection) Billed() bool        { return c.server.Billed }
 func (c *connection) Blur() time.Duration { return c.server.Blur }
 
+func (c *connection) noteRead(ctx context.Context) {
+	if c.server.Replicated && !c.p.old {
+		replication.NoteRead(ctx, func(context.Context) bool { return true })
+	}
+}
+
 // reading is a server's response: documents and the server's current time.
 type reading struct {
 	items []backends.Item
@@ -99,6 +106,8 @@ func (c *connection) Load(ctx context.Context, names ...string) ([]backends.Item
 }
 
 func (c *connection) load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
+	c.noteRead(ctx)
+
 	got, err := call(ctx, c, "load "+strings.Join(names, " "), func(reply func(reading, error)) {
 		r := reading{now: c.server.clock()}
 		for _, name := range names {
@@ -124,6 +133,9 @@ func (c *connection) Swap(ctx context.Context, name, version string, data []byte
 	})
 	if got.items == nil {
 		return backends.Item{}, time.Time{}, err
+	}
+	if err != nil {
+		c.noteRead(ctx)
 	}
 
 	return got.items[0], got.now, err

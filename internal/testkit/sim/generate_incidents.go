@@ -25,6 +25,7 @@ func (g *generator) crowdOrIncidents() {
 		g.stallAtTheEndOfAShortLease(10 * time.Minute)
 		g.lateStandbyInALockout(15 * time.Minute)
 		g.lossOfAPayment(25 * time.Minute)
+		g.stallBeforeAPromotion(40 * time.Minute)
 	}
 	g.pauseAfterAMissedTick()
 }
@@ -103,6 +104,21 @@ func (g *generator) lossOfAPayment(at time.Duration) {
 	}
 
 	line.At = at + 10*time.Minute
+	g.add(line)
+}
+
+// stallBeforeAPromotion stalls replication while a job ends, and then promotes the replica, which
+// lacks the writes of that period. Another host then starts the same run id.
+func (g *generator) stallBeforeAPromotion(at time.Duration) {
+	g.plan.Stores[0].Replicated = true
+
+	line := Run{At: at, Key: "replicated", RunID: g.runID(0), TTL: 10 * time.Minute, Standby: time.Hour, Job: 10 * time.Second}
+	stall := Outage{At: at + 5*time.Second, For: 20*time.Second + g.upTo(time.Minute), ReadOnly: true, Stalls: true}
+	g.add(line)
+	g.add(stall)
+	g.add(Outage{At: stall.At + stall.For, For: g.upTo(5 * time.Second), Loses: stall.For})
+
+	line.At, line.Host = stall.At+stall.For+g.upTo(time.Minute), "b"
 	g.add(line)
 }
 

@@ -50,6 +50,7 @@ var mutants = []mutant{
 	{"the archive is not read after a write conflict", DoneOnce, inStorage, `conflict && «runID == ""»`, `true`},
 	{"a run without a lock does not check the other stores", DoneOnce, inStoreset, `holder.Veto(ctx, a.others(ctx), a.Request, a.Options)`, `nil`},
 	{"an owed tick repeats a failure", DoneOnce, inCatchup, `r.Rerun = «true», false`, `false`},
+	{"a report believes a success that it only read", Acknowledged, inLease, `&& «replication.NeedsRewrite(ctx)» {`, `false`},
 	{"a result report is not retried after its first timeout", Reports, inHolder, `«r.mayBeLate()» && !shutDown`, `false`},
 	{"a standby does not wait for a late report", StaysFinished, inWaiting, `«answeredFor < reportTime» {`, `false`},
 	{"a report gives up before a waiter does", StaysFinished, inHolder, `o.CatchUp, «o.Wait», shortestReport`, `0`},

@@ -156,6 +156,8 @@ func (x *exchange[T]) arrive() {
 			x.rejectPassword()
 		}
 		x.reply(none, err)
+	case outage.Stalls:
+		x.serve(x.awaitReplica)
 	case outage.ReadOnly:
 		x.reply(none, errFull)
 	case outage.Silent:
@@ -165,6 +167,19 @@ func (x *exchange[T]) arrive() {
 	default:
 		x.reply(none, errRefused)
 	}
+}
+
+// awaitReplica withholds the response to a write that has taken effect. A conflict wrote nothing, so
+// it needs no replica.
+func (x *exchange[T]) awaitReplica(value T, err error) {
+	if err != nil {
+		x.reply(value, err)
+		return
+	}
+
+	x.recordFault("the write reaches no replica")
+	x.p.downAt = append(x.p.downAt, now())
+	x.hang()
 }
 
 func (x *exchange[T]) writes() bool {

@@ -32,6 +32,8 @@ type Store struct {
 	Witnesses bool // implements backends.Witness, Watcher and Pager
 	Piecemeal bool // reads one document per request
 
+	Replicated bool // acknowledges a write only once a replica has it; see Outage.Stalls
+
 	Latency time.Duration // the maximum one-way latency; 0 means 1 ms
 	Blur    time.Duration // the maximum error of a clock reading
 	Offset  time.Duration // how far the store's clock is ahead of the hosts' clocks
@@ -164,6 +166,7 @@ type Outage struct {
 	For      time.Duration
 	Silent   bool          // requests get no response instead of an error
 	ReadOnly bool          // reads still work, as if the disk were full
+	Stalls   bool          // with ReadOnly: writes take effect and can be read, but are never acknowledged
 	Says     StoreError    // the store is up, but returns this error
 	Loses    time.Duration // writes from this long before the outage are rolled back
 }

@@ -28,6 +28,7 @@ const (
 	DoneOnce            Rule = "a done run is not repeated"
 	Reports             Rule = "a job's result is reported if the store is available"
 	StaysFinished       Rule = "a job that exited 0 is not started again"
+	Acknowledged        Rule = "a success counts as stored only after an acknowledged write"
 	NoPileUp            Rule = "lockrun processes do not pile up during an outage"
 	NoLockout           Rule = "a rejected password is sent at most three times in two minutes"
 	EachTick            Rule = "each tick of a recipe runs or is reported"

@@ -29,6 +29,7 @@ var rareCases = []string{
 	"a gap stays after a later run",
 	"a job recovers",
 	"a job runs when its lease is gone",
+	"a job succeeds while replication is stalled",
 	"a key is removed",
 	"a key is written unread",
 	"a lease is taken over",

@@ -78,7 +78,7 @@ func (c *checker) run(ctx context.Context) []backends.Check {
 		c.checkMemory()
 		c.checkPersistence()
 		c.checkDatabase()
-		c.checkReplicas()
+		c.checkReplicas(ctx)
 	}
 
 	c.checkScheme(ctx)
@@ -294,7 +294,7 @@ func (c *checker) checkDatabase() {
 	}
 }
 
-func (c *checker) checkReplicas() {
+func (c *checker) checkReplicas(ctx context.Context) {
 	if !c.shows("replicas", "connected_slaves") {
 		return
 	}
@@ -302,10 +302,20 @@ func (c *checker) checkReplicas() {
 	connected, wanted := int(c.number("connected_slaves")), c.store.replicas
 	cause := fmt.Sprintf("%d connected, and wait_replicas is %d", connected, wanted)
 
-	if wanted == 0 {
-		c.add("replicas", true, connected == 0, cause, "add wait_replicas=1 to the URL; otherwise a failover loses writes that have not been replicated")
+	if wanted > 0 || connected == 0 {
+		c.add("replicas", connected >= wanted, connected >= wanted, cause, "check the replicas, or lower wait_replicas")
 		return
 	}
 
-	c.add("replicas", connected >= wanted, connected >= wanted, cause, "check the replicas, or lower wait_replicas")
+	// Some managed services report a replica but lack WAIT, so wait_replicas would stop all jobs.
+	const loses = "a failover loses writes that have not been replicated"
+	switch _, err := c.store.servers.call(ctx, c.addr, []any{"WAIT", 0, 1}); {
+	case err == nil:
+		c.add("replicas", true, false, cause, loses+"; read "+manual.RedisFailover+
+			" before adding wait_replicas=1 to the URL, because jobs then cannot run while no replica responds")
+	case denied(err):
+		c.add("replicas", true, false, cause, loses+"; grant the user +wait, and run lockrun doctor again")
+	default:
+		c.add("replicas", true, true, fmt.Sprintf("%d connected, but WAIT failed, so %s", connected, loses), "")
+	}
 }

@@ -3,6 +3,7 @@ package redis
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 
 	goredis "github.com/redis/go-redis/v9"
@@ -19,6 +20,9 @@ var (
 )
 
 const isFull = "max number of clients"
+
+// lacksWait matches the error reply to WAIT, whose case and quotation marks depend on the server.
+var lacksWait = regexp.MustCompile(`(?i)unknown command .wait\b`)
 
 // advice maps substrings of error replies to remedies.
 var advice = []struct {
@@ -73,6 +77,11 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	e := &backends.Error{Err: backends.InWords(addr+": "+text, err)}
 	if denied(err) {
 		e.Remedy, e.Permanent = s.aclRemedy(ctx, addr, replyErr), true
+		return e
+	}
+
+	if lacksWait.MatchString(text) {
+		e.Remedy, e.Permanent = "remove wait_replicas from the URL, because this server lacks the WAIT command; a failover can then lose writes", true
 		return e
 	}
 

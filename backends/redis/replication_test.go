@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -34,4 +35,30 @@ func TestWriteWithLostReplyIsRepeatedBeforeWait(t *testing.T) {
 			t.Errorf("with %q, the statistics of SET are %s, want %s", query, stats["cmdstat_set"], want)
 		}
 	}
+}
+
+func TestDoctorAdvisesWaitReplicasOnlyIfWaitWorks(t *testing.T) {
+	t.Parallel()
+	replicated := func(args ...string) *testserver.Redis {
+		master := testserver.StartRedis(t, testserver.RedisConfig{Persist: true, Args: args})
+		host, port, _ := strings.Cut(master.Addr(), ":")
+		testserver.StartRedis(t, testserver.RedisConfig{Args: []string{"--replicaof", host, port}})
+
+		testutil.Await(t, "the replica is connected", func() bool {
+			info, _ := master.Info("replication")
+			return info["connected_slaves"] == "1"
+		})
+		return master
+	}
+
+	master := replicated()
+	url := addUser(master, "u", "~* &* +@all -wait")
+	backendtest.Findings(t, driver.Open(t, url), `^advice replicas: .*; grant the user \+wait, and run lockrun doctor again$`)
+
+	master.Must("ACL", "SETUSER", "u", "+wait")
+	backendtest.Findings(t, driver.Open(t, url), "^advice replicas: .*redis.md#two-masters before adding wait_replicas=1.*$")
+
+	withoutWait := replicated("--rename-command", "WAIT", "").URL()
+	backendtest.Findings(t, driver.Open(t, withoutWait), "^$")
+	backendtest.Refuses(t, driver.Open(t, withoutWait+"?wait_replicas=1"), backendtest.Permanent, "remove wait_replicas")
 }

@@ -3,12 +3,15 @@ package sqldb_test
 import (
 	"fmt"
 	"net"
+	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // awaitReplicas waits until Doctor's check of the replicas reports cause, with a remedy if and only
@@ -63,7 +66,65 @@ func TestDoctorDetectsMariaDBReplica(t *testing.T) {
 	awaitReplicas(t, s, "1 connected", true)
 
 	primary.Exec("SET GLOBAL rpl_semi_sync_master_enabled = ON")
-	awaitReplicas(t, s, "1 connected", false)
+	primary.Exec("SET GLOBAL rpl_semi_sync_master_wait_no_slave = OFF")
+	wantAdvice(t, s, "because rpl_semi_sync_master_timeout is 10000 and rpl_semi_sync_master_wait_no_slave is OFF and "+
+		"rpl_semi_sync_master_wait_point is AFTER_COMMIT; read docs/backends/mysql.md#failover")
+
+	applyManual(t, primary, "MariaDB")
+	awaitReplicas(t, s, "1 connected, and commits wait", false)
+}
+
+// wantAdvice checks Doctor's advice on replicas, which must contain no statement.
+func wantAdvice(t *testing.T, s backends.Store, text string) {
+	t.Helper()
+
+	for _, c := range s.(backends.Doctor).Doctor(t.Context()) {
+		if c.Check == "replicas" && (!c.OK || !strings.Contains(c.Remedy, text) || strings.Contains(c.Remedy, "SET ")) {
+			t.Errorf("got %+v, want the advice %q", c, text)
+		}
+	}
+}
+
+// applyManual sets the variables that the manual's table lists for a server, MySQL or MariaDB.
+func applyManual(t *testing.T, primary *testserver.MariaDB, server string) {
+	rows := regexp.MustCompile("(?m)^\\| `(rpl_\\w+)` \\| `(rpl_\\w+)` \\| `(\\w+)` \\|").FindAllStringSubmatch(testutil.ReadFile(t, "../../docs/backends/mysql.md"), -1)
+	for _, row := range rows {
+		name := map[string]string{"MySQL": row[1], "MariaDB": row[2]}[server]
+		primary.Exec("SET GLOBAL " + name + " = " + row[3])
+	}
+}
+
+// The user lacks the PROCESS privilege.
+func TestDoctorChecksSemiSynchronousMySQL(t *testing.T) {
+	t.Parallel()
+	servers, primary := testserver.ReplicateMySQL(t, "rpl_semi_sync_source_wait_no_replica = OFF")
+
+	s := driver.Open(t, createTable(t, servers.URL))
+	awaitReplicas(t, s, "1 connected, and commits wait", true)
+	wantAdvice(t, s, "because rpl_semi_sync_source_timeout is 10000 and rpl_semi_sync_source_wait_no_replica is OFF; read")
+
+	applyManual(t, primary, "MySQL")
+	awaitReplicas(t, s, "1 connected, and commits wait", false)
+}
+
+func TestDoctorIgnoresWALArchiver(t *testing.T) {
+	t.Parallel()
+	primary := testserver.StartPostgres(t, testserver.PostgresConfig{Access: "local replication postgres trust", Args: []string{"-c", "wal_keep_size=64MB"}})
+	primary.Exec("CREATE ROLE clerk LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO clerk")
+	s := driver.Open(t, strings.Replace(createTable(t, primary.URL()), "postgres@", "clerk:secret@", 1))
+
+	archiver := exec.CommandContext(t.Context(), "sh", "-c", "exec "+primary.Client("pg_receivewal")+" --synchronous --no-loop -D "+t.TempDir())
+	testutil.Check(t, archiver.Start())
+	t.Cleanup(func() { _ = archiver.Wait() }) // it has been killed
+	backendtest.Await(t, "the archiver to connect", func() bool { return primary.Value("SELECT count(*) FROM pg_stat_replication") == "1" })
+	awaitReplicas(t, s, "0 connected", false)
+
+	testserver.ReplicatePostgres(t, primary)
+	awaitReplicas(t, s, `1 connected, and commits wait for "standby1"`, false)
+
+	primary.Exec("ALTER SYSTEM SET synchronous_standby_names = '*'")
+	primary.Exec("SELECT pg_reload_conf()")
+	awaitReplicas(t, s, "includes a WAL archiver", true)
 }
 
 func TestDoctorDetectsMySQLReplica(t *testing.T) {

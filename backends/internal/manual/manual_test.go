@@ -8,7 +8,7 @@ import (
 )
 
 func TestProceduresExist(t *testing.T) {
-	for _, link := range []string{Move, Replace, Restore} {
+	for _, link := range []string{Move, Replace, Restore, PostgresFailover, MySQLFailover, RedisFailover} {
 		page, anchor, _ := strings.Cut(link, "#")
 		heading := "\n## " + strings.ReplaceAll(anchor, "-", " ") + "\n"
 		if !strings.Contains(strings.ToLower(testutil.ReadFile(t, "../../..", page)), heading) {

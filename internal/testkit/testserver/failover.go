@@ -89,7 +89,7 @@ func ReplicatePostgres(t TB, primary *Postgres) Replicated {
 	standby := StartPostgres(t, PostgresConfig{Of: primary,
 		Args: []string{"-c", fmt.Sprintf("primary_conninfo=host=127.0.0.1 port=%d user=postgres application_name=standby1", link.port)}})
 
-	primary.Exec("ALTER SYSTEM SET synchronous_standby_names = 'standby1'")
+	primary.Exec(`ALTER SYSTEM SET synchronous_standby_names = '"standby1"'`)
 	primary.Exec("SELECT pg_reload_conf()")
 	await(t, "a synchronous standby", func() error {
 		return wantValue(primary.Value("SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'sync'"), "1")

@@ -2,9 +2,9 @@
 # both uses.
 #
 # The action uses the lockrun binary in PATH, which must be version 1.0 or later. If there is none,
-# the action downloads this release from its own repository and adds it to PATH. For an option that
-# has no input, set its environment variable in "env", such as LOCKRUN_RUN_ID. An input takes
-# precedence over the corresponding variable.
+# the action downloads this release from its own repository and adds it to PATH, except on Gitea.
+# For an option that has no input, set its environment variable in "env", such as LOCKRUN_RUN_ID.
+# An input takes precedence over the corresponding variable.
 name: lockrun
 description: Run a command or the rest of a job under a distributed lock shared with other workflows and hosts
 inputs:

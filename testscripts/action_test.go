@@ -72,6 +72,7 @@ func TestGitHubActionDownloads(t *testing.T) {
 	local.action(h.file("action"), "exit 3").wants(1).wantsMessage("lockrun: a local copy of the action downloads nothing")
 
 	bare := local.with("GITHUB_ACTION_REPOSITORY=Some-Fork/locks")
+	bare.with("GITEA_ACTIONS=true").action(h.file("action"), "exit 3").wants(1).wantsMessage("::error::lockrun: on Gitea, the action downloads nothing")
 	bare.action(h.file("action"), "exit 3").wants(3)
 	added := strings.TrimSpace(h.read(h.file("path")))
 	testutil.Check(t, exec.Command(filepath.Join(added, "lockrun"), "version").Run())

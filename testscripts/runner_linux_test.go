@@ -271,10 +271,12 @@ func TestActionRecordsFailureIfJobStatusIsUnknown(t *testing.T) {
 func TestActionRecordsTheFinalStatusOnGitea(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
+	need(t, "setsid")
 
 	for status, code := range map[string]string{"success": "0", "failure": "1", "cancelled": "130"} {
 		j := newRunnerJob(t)
 		j.main("GITEA_ACTIONS=true").wants(0)
+		j.enter = []string{"setsid", "-fw"} // leave the session of the other tests' processes
 		j.post("success", "GITEA_ACTIONS=true", "INPUT_FINAL-JOB-STATUS="+status).wants(0).silent()
 		j.wantsRecord(`"exit_code":` + code + ",")
 	}
@@ -314,6 +316,46 @@ func TestActionStopsRenewingAnUnreleasedLock(t *testing.T) {
 		j.await("the renewer exits", func() bool { return !renewer.Lives() })
 		j.outside(0, "status", "k") // until the TTL ends
 	})
+}
+
+// Gitea starts each step in a process group of its own. Like sudo, env -i hides the step's variables.
+func TestActionOnGiteaKeepsTheLockForAHiddenProcess(t *testing.T) {
+	tier.Only(t, tier.Tools)
+	t.Parallel()
+	need(t, "setsid")
+
+	for name, c := range map[string]struct {
+		runner, leftover string
+		keepsLock        bool
+	}{
+		"a hidden process":           {"GITEA_ACTIONS=true", "env -i", true},
+		"a concurrent job's process": {"GITEA_ACTIONS=true", "env -u LOCKRUN_ENCLOSING", false},
+		"another group on GitHub":    {"GITEA_ACTIONS=", "env -i", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			j := newRunnerJob(t)
+
+			// The new session separates the steps from other tests, and set -m gives each its own group.
+			steps := `set -m
+node "$0/main.mjs"
+export $(cat "$GITHUB_ENV")
+` + c.leftover + ` sleep 1000 &
+trap "kill $!" EXIT
+env "$(sed -n 's/^lease=/STATE_lease=/p' "$GITHUB_STATE")" INPUT_JOB-STATUS=cancelled node "$0/post.mjs"`
+			job := j.step(append(j.inputs, c.runner), "setsid", "-fw", "bash", "-ec", steps, filepath.Join(repo, "packaging/github-action"))
+
+			output := job.slow().wants(0).stderr()
+			if warned := strings.Contains(output, "stays held until one TTL"); warned != c.keepsLock {
+				t.Errorf("the post step printed %q", output)
+			}
+			if c.keepsLock {
+				j.outside(0, "status", "k")
+			} else {
+				j.wantsRecord(`"exit_code":130,`)
+			}
+		})
+	}
 }
 
 func TestActionDoesNotWaitForItsOwnJob(t *testing.T) {

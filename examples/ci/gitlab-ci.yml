@@ -14,6 +14,7 @@ deploy:
   script:
     # The packaged shell runner starts this script through su, so a cancellation kills only the outer shell ($$). This line then
     # sends SIGTERM to the rest of the job. That takes up to three seconds, so the job sleeps for four before it deploys.
+    # The runner's shell must be bash, which is the default.
     - sh -c '(while kill -0 $0 && ! grep -q zombie /proc/$0/status; do sleep 1; done; kill -0 $PPID && kill -TERM -$0) &' $$ >/dev/null 2>&1
     - test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}"
     - ./newest.sh "$CI_DEFAULT_BRANCH" # keeps an outdated commit out of the queue

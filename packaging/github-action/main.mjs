@@ -68,6 +68,12 @@ function isProgram(path) {
 
 // download fetches lockrun, adds it to the PATH of later steps, and returns its path.
 async function download() {
+  // Gitea does not say which server the action came from. On the workflow's own server, anyone
+  // could register the action's name and supply the program that receives the store's secret.
+  if (onGitea) {
+    fail("on Gitea, the action downloads nothing; put lockrun on the PATH in an earlier step");
+  }
+
   const script = fileURLToPath(new URL("download", import.meta.url));
   const code = await execute("bash", [script, folder], stepEnvironment());
   if (code !== 0) {

@@ -5,7 +5,7 @@
 // step inside nested composite actions.
 import { spawnSync } from "node:child_process";
 
-import { canSeeProcesses, describe, follow, isSame, send, startTime, stop, variable } from "./processes.mjs";
+import { canSeeProcesses, describe, follow, isSame, send, showsEnvironment, startTime, stop, variable } from "./processes.mjs";
 import { execute, fail, input, onGitea, state, stepEnvironment, warn } from "./runner.mjs";
 
 const codeLost = 79;
@@ -85,9 +85,13 @@ async function stopLeftovers() {
 
   // sudo and env -i hide the environment variables, so also match the runner's process group, which
   // all steps share. In a container, every process belongs to the job.
-  const { group, parent } = describe(process.pid);
+  //
+  // Gitea gives each step its own group, so only the runner's session identifies such a process
+  // there. It may belong to a concurrent job, in which case the lock needlessly stays for one TTL.
+  const { group, parent, session } = describe(process.pid);
   const isMarked = (p) => variable(p, "LOCKRUN_ENCLOSING")?.includes(lease.mark);
-  const isOfJob = (p) => parent === 0 || p.group === group || isMarked(p);
+  const isHidden = (p) => onGitea && p.session === session && !showsEnvironment(p);
+  const isOfJob = (p) => parent === 0 || p.group === group || isMarked(p) || isHidden(p);
   const isLeftover = (p) => p.start >= lease.renewer.start && !isSame(p, lease.renewer) && isOfJob(p);
   const isTracked = (p) => isMarked(p) && variable(p, "RUNNER_TRACKING_ID") === process.env.RUNNER_TRACKING_ID;
 

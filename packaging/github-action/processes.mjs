@@ -21,7 +21,8 @@ export function describe(pid) {
   }
 
   const name = stat.slice(stat.indexOf("(") + 1, end);
-  return { pid: Number(pid), name, parent: Number(fields[1]), group: Number(fields[2]), start: Number(fields[19]) };
+  const [parent, group, session] = fields.slice(1, 4).map(Number);
+  return { pid: Number(pid), name, parent, group, session, start: Number(fields[19]) };
 }
 
 // startTime returns the start time of a live process, or undefined. It also works without /proc,
@@ -42,6 +43,11 @@ export function isSame(a, b) {
 export function variable(p, name) {
   const entry = read(p.pid, "environ").split("\0").find((entry) => entry.startsWith(`${name}=`));
   return entry?.slice(name.length + 1);
+}
+
+// showsEnvironment returns false if p's environment is unreadable or empty.
+export function showsEnvironment(p) {
+  return read(p.pid, "environ") !== "";
 }
 
 function read(pid, file) {

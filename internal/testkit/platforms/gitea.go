@@ -49,12 +49,13 @@ ENABLED = false
 
 // runnerConfig runs jobs directly on the host, where the runner's daemon is the parent of every
 // step. The runner loses a job that Gitea assigns after fetch_timeout, and the default of five
-// seconds is too short while all platforms are starting.
+// seconds is too short while all platforms are starting. The parameters are the runner's directory
+// and its label.
 const runnerConfig = `runner:
-  file: ` + scratchDir + `/runner.json
+  file: %s/runner.json
   capacity: 20
   fetch_timeout: 2m
-  labels: ["ubuntu-latest:host"]
+  labels: ["%s:host"]
 cache: {enabled: false}
 `
 
@@ -83,11 +84,7 @@ func startGitea() {
 	try(gitea("admin", "user", "create", "--username", giteaUser, "--password", giteaPassword, "--email", "shop@example.com",
 		"--must-change-password=false")...).must()
 
-	var registration struct{ Token string }
-	check(json.Unmarshal([]byte(giteaAPI("POST", "/user/actions/runners/registration-token", "")), &registration))
-	config = write(scratchDir+"/runner.yaml", runnerConfig)
-	try("runner", "register", "--config", config, "--no-interactive", "--instance", giteaURL, "--token", registration.Token).must()
-	startDaemon("runner", "daemon", "--config", config)
+	startRunner("ubuntu-latest", "root")
 
 	action := scratchDir + "/lockrun"
 	write(action+"/action.yml", read(repoDir+"/action.yml"))
@@ -95,6 +92,22 @@ func startGitea() {
 	push(action, "v1")
 
 	push(filepath.Dir(write(scratchDir+"/checkout/action.yml", checkoutAction)), "v4")
+}
+
+// startRunner starts a runner for the jobs with this label, as user and in a session of its own.
+func startRunner(label, user string) {
+	var registration struct{ Token string }
+	check(json.Unmarshal([]byte(giteaAPI("POST", "/user/actions/runners/registration-token", "")), &registration))
+
+	dir := filepath.Join(scratchDir, "runner-"+label)
+	config := write(dir+"/config.yaml", fmt.Sprintf(runnerConfig, dir, label))
+	try("chown", "-R", user, dir).must()
+	runner := func(args ...string) []string {
+		return append([]string{"setsid", "-w", "setpriv", "--reuid=" + user, "env", "HOME=" + dir, "runner", "--config", config}, args...)
+	}
+
+	try(runner("register", "--no-interactive", "--instance", giteaURL, "--token", registration.Token)...).must()
+	startDaemon(append([]string{"sh", "-c", `exec "$@" >` + dir + ".log 2>&1", "sh"}, runner("daemon")...)...)
 }
 
 // push commits the files in dir, and pushes them to a branch of the repository that has dir's name.

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"encoding/json"
+	"fmt"
+	"os"
 	"strings"
 	"time"
 )
@@ -11,6 +14,7 @@ var giteaCases = []testCase{
 	{"github-actions.yml: a cancellation kills the command and frees the lock", cancelledCommand},
 	{"github-actions-steps.yml: a failed run id runs again, until it succeeds", failedSteps},
 	{"github-actions-steps.yml: a cancelled job is not a success", cancelledSteps},
+	{"github-actions-steps.yml: a cancelled step that survives as root keeps the lock", cancelledRootStep},
 	{"github-actions-steps.yml: a lock that could not be released expires", unreleasedLock},
 }
 
@@ -88,6 +92,30 @@ func cancelledSteps(t *trial) {
 	w.cancel()
 	j.awaitEnd()
 	t.awaitRecord(stepsKey, `"exit_code":130,`)
+}
+
+// cancelledRootStep has a runner of its own, because the step's process would also keep the locks of
+// the runner's other jobs. A setuid copy of setpriv stands in for sudo.
+func cancelledRootStep(t *trial) {
+	const sudo = "/usr/local/bin/as-root"
+	try("install", "-m", "4755", "/usr/bin/setpriv", sudo).must()
+	startRunner("unprivileged", "nobody")
+
+	w := t.startWorkflow("app", stepsWorkflow, t.store(), "ubuntu-latest", "unprivileged", "run: ./deploy", "run: |\n          >/dev/null 2>&1 "+sudo+" --reuid=0 ./deploy")
+	j := t.nextJob()
+
+	var renewer struct{ PID int }
+	check(json.NewDecoder(strings.NewReader(t.lockrun("status", "--json", stepsKey).must())).Decode(&renewer))
+
+	w.cancel()
+	await("the post step has stopped the renewer or released the lock", func() bool {
+		commandLine, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", renewer.PID)) // missing or empty after the exit
+		return len(commandLine) == 0
+	})
+	if t.isFree(stepsKey) {
+		fail("the lock was released while the step's process was running")
+	}
+	j.exit(0)
 }
 
 // unreleasedLock restarts the store well within the TTL, so that a surviving renewer would keep the

@@ -242,8 +242,7 @@ func TestMismatchedTagStopsRelease(t *testing.T) {
 	}
 }
 
-// The tests cannot run the documented "docker build" commands, so scripts/image-test must build the
-// same Dockerfiles with buildah.
+// scripts/image-test must build the same Dockerfiles as the documented "docker build" commands.
 func TestDocumentedImageBuildsAreTested(t *testing.T) {
 	tested := readRepo(t, "scripts/image-test")
 

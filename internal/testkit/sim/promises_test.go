@@ -74,6 +74,7 @@ var promises = []struct {
 		brokenBy("has no fencing token", "a run that falls back has a token"),
 		brokenBy("warns that another host", "a run falls back unannounced", "a job starts without a lease in silence"),
 
+		promisesNothing("only for a job that tolerates"),
 		brokenBy("also acquires the fallback lock", "the fallback is locked only during an outage", "a lease in the fallback store excludes no run"),
 		brokenBy("the job runs without that lock", "the fallback store is required", "an unavailable fallback causes no warning"),
 		brokenBy("by up to 2.5 seconds", "the fallback may take a minute"),

@@ -63,7 +63,8 @@
 //
 // Consecutive requests with no sleep or wait between them share one --backend-timeout. A run that
 // is not allowed to wait therefore has a single deadline, and any other run overruns its time limit
-// by at most one timeout. Cleaning up after giving up on a store adds less than a second.
+// by at most one timeout. A run that may continue without one of several stores gets a new timeout
+// after a refusal. Cleaning up after giving up on a store adds less than a second.
 package waiting
 
 import (
@@ -189,6 +190,12 @@ func (m *moment) afterRequest() Step {
 	refusal, _ := errors.AsType[*backends.HeldError](err)
 	m.latest, m.vetoed = kind, m.answer.Vetoed
 	m.Store.refused()
+
+	// One store may have used up the shared timeout before it recovered. Restart the timeout, or the
+	// next request could time out in a healthy store, which --on-unavailable would then drop.
+	if m.IfDown == Continues && m.SeveralStores {
+		m.wokeAt = m.now
+	}
 	return m.afterRefusal(refusal)
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // A run's rival is a later run that the run's lease should have excluded. A rival can be granted
@@ -25,7 +26,7 @@ func (d *Document) HasLiveRival(l *Slot, at Moment) bool {
 	return d.FindSlot(func(s *Slot) bool { return s.isRivalOf(l) && s.Live(at) }) != nil
 }
 
-// HasDuplicate reports whether the run in r, whose result is not recorded yet, has a duplicate.
+// HasDuplicate reports whether the run in r has a duplicate.
 // That is the case if a rival was granted the key before exclusiveUntil, or if the job succeeded
 // and a later attempt of its run id has started.
 //
@@ -35,6 +36,13 @@ func (d *Document) HasDuplicate(r Report, exclusiveUntil time.Time) bool {
 	l, succeeded := &r.Lease, r.End.Outcome == backends.Succeeded
 	if !r.End.Outcome.Started() {
 		return false
+	}
+
+	// Only the holder records a run as lost, and it may repeat that report. Keep the first result,
+	// because an imprecise clock can date a successor's grant before the job's end.
+	reported := d.Log.Newest(func(rec backends.Record) bool { return rec.Token == l.Token && rec.Outcome == backends.Lost })
+	if reported != nil && r.End.Outcome == backends.Lost {
+		return reason.IsDuplicate(reported.Reason)
 	}
 
 	duplicates := func(runID string, grantedAt time.Time) bool {

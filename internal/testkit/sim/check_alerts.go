@@ -18,8 +18,9 @@ func (j *job) interrupted() bool {
 
 // lastAttemptBefore returns the last run before r that started a job with r's run id. isClear is
 // false if the store may have a different view of that attempt.
-func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear bool) {
-	isClear = !r.outage && !w.mayRerun(r) && len(w.plan.Stores) == 1 && w.plan.Keep == 0
+func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear bool, exemptions []exemption) {
+	isClear = !r.outage && !w.mayRerun(r) && len(w.plan.Stores) == 1
+	exemptions = []exemption{exemptIf(r.Old, oldHost), exemptIf(w.plan.Keep != 0, retention)}
 
 	for _, o := range rivals {
 		if !r.sameRun(o) || !o.sentAcquire || o.life.from > r.acquiring().to {
@@ -32,8 +33,8 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 		// confirmed the grant.
 		startedLaterWithoutStore := o.outage && o.grantedAt > r.acquiring().to
 		unheardLease := o.faulted() && (!o.started() || startedLaterWithoutStore)
-		unlockedUnused := !o.started() && w.unlockedByName(o)
-		isClear = isClear && !unheardLease && !unlockedUnused && !o.Old && !o.Script && o.job.outcome != backends.Succeeded
+		isClear = isClear && !unheardLease && !o.Script && o.job.outcome != backends.Succeeded
+		exemptions = append(exemptions, exemptIf(!o.started() && w.unlockedByName(o), unlocked), exemptIf(o.Old, oldHost))
 
 		if o.started() && o.grantedAt < r.acquiring().to && (last == nil || o.grantedAt > last.grantedAt) {
 			last = o
@@ -41,7 +42,7 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 	}
 
 	if last == nil {
-		return nil, isClear
+		return nil, isClear, exemptions
 	}
 
 	newer := 0
@@ -53,8 +54,8 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 
 	// According to the manual, the store remembers the hosts of only the latest runs.
 	const recalled = 4
-	exemptions := slices.Concat(w.markExemptions(last, span{0, r.acquiring().to}), w.leaseExemptions(last, r.acquiring().to), w.leaseExemptions(r, r.acquiring().to))
-	return last, isClear && newer <= recalled && firstOf(exemptions) == "" && r.life.from-last.life.to < historyAge-day
+	exemptions = slices.Concat(exemptions, w.markExemptions(last, span{0, r.acquiring().to}), w.leaseExemptions(last, r.acquiring().to), w.leaseExemptions(r, r.acquiring().to))
+	return last, isClear, append(exemptions, exemptIf(newer > recalled, latestRecords), exemptIf(r.life.from-last.life.to >= historyAge-day, retention))
 }
 
 // unlockedByName reports whether an unlock command reported that it had ended r's lease.
@@ -69,25 +70,25 @@ func (w *world) checkSecondStart(r *run, rivals []*run) {
 		return
 	}
 
-	last, isClear := w.lastAttemptBefore(r, rivals)
-	isClear = isClear && !r.Old && !(r.faulted() && r.sentAcquire)
+	last, isClear, exemptions := w.lastAttemptBefore(r, rivals)
+	isClear = isClear && !(r.faulted() && r.sentAcquire)
 	repeatsInterrupted := last != nil && last.job.interrupted()
 	reportedInTime := last != nil && last.releasedAt < r.earliestGrant() // a job counts as interrupted until its result is reported
 
 	switch {
 	case !isClear:
 	case r.granted() && repeatsInterrupted && r.warnedOf != last.name:
-		w.violate(WarnsOfInterruption, "%s restarts %q after %s was interrupted, but its warning names %q", r.name, r.RunID, last.name, r.warnedOf)
+		w.violateUnless(exemptions, WarnsOfInterruption, "%s restarts %q after %s was interrupted, but its warning names %q", r.name, r.RunID, last.name, r.warnedOf)
 	case r.granted() && repeatsInterrupted:
 		w.reach("a second start is told")
 	case r.granted() && r.warnedOf != "" && (last == nil || reportedInTime):
-		w.violate(WarnsOfInterruption, "%s warns about an attempt by %s, but no attempt was interrupted", r.name, r.warnedOf)
+		w.violateUnless(exemptions, WarnsOfInterruption, "%s warns about an attempt by %s, but no attempt was interrupted", r.name, r.warnedOf)
 
 	case r.outcome != backends.Skipped || !repeatsInterrupted || !strings.Contains(r.refusal.Error(), "no attempt left"):
 	case strings.Contains(r.refusal.Error(), "may be half done"):
 		w.reach("a half-done job is told")
 	default:
-		w.violate(WarnsOfInterruption, "%s is refused after %s was interrupted, without a warning about half-done work: %v", r.name, last.name, r.refusal)
+		w.violateUnless(exemptions, WarnsOfInterruption, "%s is refused after %s was interrupted, without a warning about half-done work: %v", r.name, last.name, r.refusal)
 	}
 }
 
@@ -109,20 +110,22 @@ func (w *world) checkCrashes() {
 		// A run that fails at the wrong moment may discover a crash without reporting it, or may
 		// discover the crash a second time.
 		unreliable := func(o *run) bool {
-			return o.life.to > r.life.from && o.whole == nil && (o.faulted() || o.Old || o.Script || o.outage)
+			return o.life.to > r.life.from && o.whole == nil && (o.faulted() || o.Script || o.outage)
 		}
+		old := func(o *run) bool { return o.life.to > r.life.from && o.whole == nil && o.Old }
 		whole := span{r.life.from, never}
-		isClear := !slices.ContainsFunc(rivals, unreliable) && !w.disturbed(whole) && !w.commandedAny(Unlock, r, whole) &&
-			firstOf([]exemption{w.forgot(r.Key, "", whole), w.pruned(whole), w.lostData(whole, never)}) == ""
+		isClear := !slices.ContainsFunc(rivals, unreliable) && !w.disturbed(whole)
+		exemptions := []exemption{w.forgot(r.Key, "", whole), w.pruned(whole), w.lostData(whole, never),
+			exemptIf(w.commandedAny(Unlock, r, whole), unlocked), exemptIf(slices.ContainsFunc(rivals, old), oldHost)}
 
 		switch crashed := r.started() && r.job.outcome == backends.Crashed && !r.outage; {
 		case !isClear:
 		case crashed && told != 1:
-			w.violate(TrueEvents, "the crash of %s fires the problem event %d times", r.name, told)
+			w.violateUnless(exemptions, TrueEvents, "the crash of %s fires the problem event %d times", r.name, told)
 		case crashed:
 			w.reach("a crash is told")
 		case told > 0 && !r.faulted():
-			w.violate(TrueEvents, "%s did not crash, but a problem event reports its crash", r.name)
+			w.violateUnless(exemptions, TrueEvents, "%s did not crash, but a problem event reports its crash", r.name)
 		}
 	}
 }

@@ -137,7 +137,7 @@ func (w *world) checkStoreWait(r *run) {
 		earliest = min(earliest, w.errorWaitEnds(r, w.outageWaitEnds(r)))
 	}
 
-	end := max(w.storeWaitEnds(r), w.deadWaitersGone(r))
+	end := w.storeWaitEnds(r)
 	lastTimeouts := 2*requestTimeout + 2*time.Second // to read the clock, and to request the lease
 	if r.series != nil {
 		lastTimeouts += requestTimeout // to read whether the tick has failed
@@ -147,8 +147,11 @@ func (w *world) checkStoreWait(r *run) {
 	switch {
 	case r.refusedAt < earliest:
 		w.violate(AwaitsStore, "%s gives up at %v instead of waiting until %v: %v", r.name, r.refusedAt, earliest, r.refusal)
-	case tooLate && !w.metPartialLease(r):
-		w.violate(AwaitsStore, "%s waits for the store until %v instead of giving up at %v", r.name, r.refusedAt, end)
+	case tooLate:
+		lastAsked := r.refusedAt - lastTimeouts
+		exemptions := []exemption{exemptIf(lastAsked <= w.deadWaitersGone(r), deadWaiterEntry),
+			exemptIf(w.metPartialLease(r), provisionalLease), w.behindHeldBackWaiter(r, end, lastAsked)}
+		w.violateUnless(exemptions, AwaitsStore, "%s waits for the store until %v instead of giving up at %v", r.name, r.refusedAt, end)
 	}
 }
 

@@ -116,16 +116,18 @@ func (t *timetable) checkEachTick(history []backends.Record) {
 		finished := func(r *run) bool { return r.job.outcome == backends.Succeeded || r.job.conclusive() }
 
 		// --catch-up does not run a tick that was due during a pause. The history must still
-		// account for that tick. A pause command that fails in one store still changes the others.
-		partlyPaused := len(t.w.plan.Stores) > 1 && slices.ContainsFunc(t.w.commands, func(c *command) bool {
-			return !c.succeeded() && t.w.maybePaused(c, t.key).meets(t.around(tick))
-		})
-		droppedByPause := (t.surelyPaused(tick) || partlyPaused) && !t.surelyStarted(tick)
+		// account for that tick.
+		unstarted := !t.surelyStarted(tick)
+		droppedByPause := unstarted && t.surelyPaused(tick)
 
-		switch {
-		case last.CatchUp > 0 && !droppedByPause && !t.any(tick, finished):
-			t.w.violateUnless(t.exemptions(tick), EachTick, "the tick %s was not caught up", nameOf(tick))
-		case !t.surelyStarted(tick) && !slices.ContainsFunc(history, tells):
+		if last.CatchUp > 0 && !droppedByPause && !t.any(tick, finished) {
+			exemptions := t.exemptions(tick)
+			if unstarted {
+				exemptions = append(exemptions, t.partlyPaused(tick))
+			}
+			t.w.violateUnless(exemptions, EachTick, "the tick %s was not caught up", nameOf(tick))
+		}
+		if unstarted && !slices.ContainsFunc(history, tells) {
 			exemptions := append(t.exemptions(tick), exemptIf(t.w.plan.Keep > 0, retention))
 			t.w.violateUnless(exemptions, EachTick, "the tick %s did not run, and the history does not report that", nameOf(tick))
 		}

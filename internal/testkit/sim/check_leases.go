@@ -34,10 +34,7 @@ func (r *run) mustHold(s *server, at time.Duration) bool {
 	case s.Role == storeset.Record, fallback && r.Script, !slices.Contains(r.w.serversOf(r.host), s):
 		return false
 	case fallback:
-		// After a slow main store, the manual gives the fallback only a second. Its first use takes up
-		// to seven round trips.
-		tooSlow := r.faulted() && 14*s.Latency > time.Second
-		return r.outage || !(tooSlow || r.hinderedAt(s, at))
+		return r.outage || !r.hinderedAt(s, at)
 	}
 	return !r.outage || !r.hinderedAt(s, r.grantedAt)
 }
@@ -46,11 +43,11 @@ func (r *run) mustHold(s *server, at time.Duration) bool {
 func (w *world) checkLeases(r *run) {
 	for _, s := range w.serversOf(r.host) {
 		lapse := w.firstLapse(r, s)
-		if lapse == never || !r.mustHold(s, lapse) || r.job.outOfReach {
+		if lapse == never || !r.mustHold(s, lapse) {
 			continue
 		}
 
-		exemptions := []exemption{r.outlives(lapse)}
+		exemptions := []exemption{r.outlives(lapse), exemptIf(r.job.outOfReach, unstoppable), s.tooSlowFor(r)}
 		if s.Role == storeset.Fallback && !r.outage { // losing this lease does not stop the job
 			exemptions = append(exemptions, w.leaseExemptionIn(s.index, r, lapse))
 		}
@@ -58,18 +55,34 @@ func (w *world) checkLeases(r *run) {
 	}
 }
 
-// firstLapse returns the first time at which r's job ran although r had not written one of its keys
-// to s within the TTL, or never.
-func (w *world) firstLapse(r *run, s *server) time.Duration {
+// writes returns all writes that s has applied, including those that it later lost.
+func (s *server) writes() []change {
 	writes := slices.Clone(s.journal)
-	for _, u := range w.undone {
+	for _, u := range s.w.undone {
 		if u.in == s {
 			writes = append(writes, u.change)
 		}
 	}
+	return writes
+}
 
+// firstWrite returns the first time in the period at which p wrote to a document of s whose name
+// begins with prefix, or never.
+func (p *process) firstWrite(s *server, prefix string, during span) time.Duration {
+	first := never
+	for _, c := range s.writes() {
+		if c.by == p && during.has(c.at) && strings.HasPrefix(c.before.Name, prefix) {
+			first = min(first, c.at)
+		}
+	}
+	return first
+}
+
+// firstLapse returns the first time at which r's job ran although r had not written one of its keys
+// to s within the TTL, or never.
+func (w *world) firstLapse(r *run, s *server) time.Duration {
 	leases := map[string][]span{} // by document
-	for _, c := range writes {
+	for _, c := range s.writes() {
 		if c.by == r.process && strings.HasPrefix(c.before.Name, ofKeys+"/") {
 			leases[c.before.Name] = append(leases[c.before.Name], span{c.at, c.at + r.TTL})
 		}

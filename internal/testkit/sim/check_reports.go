@@ -119,8 +119,8 @@ func (w *world) checkCommands() {
 	for _, c := range w.commands {
 		mayRefuse := c.Verb != Pause && c.refused()
 		mayStopHalfWay := (c.Verb == Forget || c.Verb == Done) && len(w.plan.Stores) > 1 // a run may acquire the key in the meantime
-		if !c.faulted() && !c.succeeded() && !mayRefuse && !mayStopHalfWay {
-			w.violate(TrueOutages, "%s fails without a fault: %v", c.name, c.err)
+		if !c.faulted() && !c.succeeded() && !mayRefuse {
+			w.violateUnless([]exemption{exemptIf(mayStopHalfWay, partialCommand)}, TrueOutages, "%s fails without a fault: %v", c.name, c.err)
 		}
 
 		w.checkStop(c)

@@ -117,20 +117,22 @@ func (w *world) checkRecovery(r *run, rivals []*run) {
 	switch {
 	case fired > 1, fired == 1 && (r.outcome != backends.Succeeded || !hadProblem):
 		w.violate(TrueEvents, "%s ends as %s, and fires the recovered event %d times", r.name, r.outcome, fired)
-	case fired == 0 && r.Hooks && r.outcome == backends.Succeeded && w.followsFailure(r, rivals):
-		w.violate(TrueEvents, "%s is the first success after a failure, but does not fire the recovered event", r.name)
+	case fired == 0 && r.Hooks && r.outcome == backends.Succeeded:
+		if failed := w.failureBefore(r, rivals); failed != nil {
+			w.violateUnless(w.recoveryExemptions(r, failed, rivals), TrueEvents,
+				"%s is the first success after a failure, but does not fire the recovered event", r.name)
+		}
 	}
 }
 
-// followsFailure reports whether the run before r failed, in a history without faults. It ignores
+// failureBefore returns the run before r if that run failed, in a history without faults. It ignores
 // scheduled runs, because the success of an old tick need not resolve the failure of a newer tick.
-func (w *world) followsFailure(r *run, rivals []*run) bool {
-	all := span{0, r.life.to}
+func (w *world) failureBefore(r *run, rivals []*run) *run {
 	plain := func(o *run) bool {
-		return o.Slots == 1 && o.Schedule == "" && !o.faulted() && !o.Old && o.whole == nil
+		return o.Slots == 1 && o.Schedule == "" && !o.faulted() && o.whole == nil
 	}
-	if !plain(r) || w.disturbed(all) || firstOf([]exemption{w.forgot(r.Key, "", all), w.pruned(all), w.maybeUnlocked(r, r.life.to)}) != "" {
-		return false
+	if !plain(r) || w.disturbed(span{0, r.life.to}) {
+		return nil
 	}
 
 	var last *run
@@ -138,20 +140,33 @@ func (w *world) followsFailure(r *run, rivals []*run) bool {
 		switch {
 		case o.life.from > r.life.to:
 		case !plain(o), o.granted() && o.grantedAt > r.grantedAt && o.grantedAt < r.life.to:
-			return false
+			return nil
 		case o.grantedAt < r.grantedAt && (last == nil || o.grantedAt > last.grantedAt):
 			last = o
 		}
 	}
-	if last == nil || last.outcome != backends.Failed {
-		return false
+	if last == nil || last.outcome != backends.Failed || last.life.to > r.grantedAt {
+		return nil
+	}
+	return last
+}
+
+// recoveryExemptions returns the reasons why the job's health may not have shown the failure that
+// preceded r.
+func (w *world) recoveryExemptions(r, failed *run, rivals []*run) []exemption {
+	all, apart := span{0, r.life.to}, r.grantedAt-failed.life.to
+	old := func(o *run) bool { return o.Old && o.life.from <= r.life.to }
+
+	// The job's health orders runs by the store's clock. An imprecise clock cannot order two runs
+	// that are close together.
+	mayLookLater := func(o *run) bool {
+		return o.outcome == backends.Succeeded && o.grantedAt < failed.grantedAt && failed.grantedAt-o.life.to < 2*w.blur()
 	}
 
-	// The event follows the job's health, which orders runs by the store's clock. An imprecise
-	// clock cannot order two runs that are close together.
-	apart := r.grantedAt - last.life.to
-	mayLookLater := func(o *run) bool {
-		return o.outcome == backends.Succeeded && o.grantedAt < last.grantedAt && last.grantedAt-o.life.to < 2*w.blur()
+	return []exemption{
+		w.forgot(r.Key, "", all), w.pruned(all), w.maybeUnlocked(r, r.life.to),
+		exemptIf(r.Old || slices.ContainsFunc(rivals, old), oldHost),
+		exemptIf(apart >= historyAge-day, retention),
+		exemptIf(w.blur() > 0 && (apart < 2*w.blur() || slices.ContainsFunc(rivals, mayLookLater)), impreciseClock),
 	}
-	return apart >= 2*w.blur() && apart < historyAge-day && (w.blur() == 0 || !slices.ContainsFunc(rivals, mayLookLater))
 }

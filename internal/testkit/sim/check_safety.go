@@ -219,10 +219,13 @@ func (w *world) checkToken(r *run, rivals []*run) {
 	earliest := r.earliestGrant()
 
 	for _, o := range rivals {
-		excludes := r.Slots == 1 && !(r.Old && o.Slots > 1) // 0.2.0 checks only its own slot
-		alone := excludes && o.started() && o.job.ran.to < r.job.ran.from && firstOf(w.leaseExemptions(r, r.job.ran.from)) == ""
+		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
-			w.violateUnless([]exemption{w.lostTokenBy(o, r.grantedAt)}, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
+			exemptions := []exemption{w.lostTokenBy(o, r.grantedAt)}
+			if o.grantedAt >= earliest { // only r's lease orders the two grants, and 0.2.0 checks only its own slot
+				exemptions = slices.Concat(exemptions, w.leaseExemptions(r, r.job.ran.from), []exemption{exemptIf(r.Old && o.Slots > 1, oldHost)})
+			}
+			w.violateUnless(exemptions, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
 	}
 }
@@ -240,17 +243,13 @@ func (w *world) checkOrder(r *run, rivals []*run) {
 
 		cameFirst := w.queuedAt(o)+lead < r.life.from
 		passed := o.started() && o.askedAt > r.grantedAt+w.reaction() && r.Slots == 1 && o.needsNoMoreThan(r)
-		if !cameFirst || !passed || o.faulted() || r.Replace || r.outage || w.queuedElsewhere(o) || w.disturbed(span{o.life.from, r.grantedAt}) {
-			continue
-		}
-		if w.mayBeInReserve(o) { // a reserve standby has no queue entry
-			continue
-		}
-		if w.keptSharedKey(r, o) {
+		if !cameFirst || !passed || o.faulted() || r.Replace || r.outage || w.disturbed(span{o.life.from, r.grantedAt}) {
 			continue
 		}
 
-		w.violateUnless([]exemption{w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}, InOrder, "%s overtakes the waiter %s", r.name, o.name)
+		exemptions := []exemption{exemptIf(w.queuedElsewhere(o), separateQueues), exemptIf(w.mayBeInReserve(o), inReserve),
+			exemptIf(w.keptSharedKey(r, o), provisionalLease), w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}
+		w.violateUnless(exemptions, InOrder, "%s overtakes the waiter %s", r.name, o.name)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
 // This file checks that a waiter does not start while a lease that it has seen may still be valid,
@@ -37,11 +38,21 @@ func (w *world) checkSeenHolders(r *run, rivals []*run, fault time.Duration) {
 	start := r.job.ran.from
 
 	for _, o := range rivals {
-		if r.Slots > 1 || o.grantedAt >= r.life.from || o.outage || w.lostData(o.life, r.waitingAt) != "" {
+		if r.Slots > 1 || o.grantedAt >= r.life.from {
 			continue
 		}
 
-		exemptions := []exemption{o.outlives(start), w.maybeUnlocked(o, start), exemptIf(len(w.jumpsPast(0, o, start)) > 0, clockJump)}
+		store, seen, left := 0, r.waitingAt, exemption("")
+		if o.outage {
+			fallback, queuedAt := w.queuedInFallback(r, o, fault)
+			if fallback == nil {
+				continue
+			}
+			store, seen, left = fallback.index, queuedAt, w.leftFallbackFor(r, fallback, queuedAt)
+		}
+
+		exemptions := []exemption{w.lostData(o.life, seen), o.outlives(start), w.maybeUnlocked(o, start),
+			exemptIf(len(w.jumpsPast(store, o, start)) > 0, clockJump), left}
 
 		switch {
 		case o.job.ran.has(start) && start < fault+o.TTL/2:
@@ -56,10 +67,21 @@ func (w *world) checkSeenHolders(r *run, rivals []*run, fault time.Duration) {
 	}
 }
 
+// queuedInFallback returns the fallback store that r shares with holder, if r joined its key's queue
+// there before fault. A run that the main store refuses first does not see that store's leases.
+func (w *world) queuedInFallback(r, holder *run, fault time.Duration) (_ *server, at time.Duration) {
+	for _, s := range w.serversOf(holder.host) {
+		if at := r.firstWrite(s, ofQueues+"/"+r.Key+"/", span{0, fault}); s.Role == storeset.Fallback && at != never {
+			return s, at
+		}
+	}
+	return nil, never
+}
+
 // checkSeenAttempt checks that r, which has started, did not wait behind the last attempt that its
 // --attempts permits. Data loss after r began to wait is no exemption.
 func (w *world) checkSeenAttempt(r *run, rivals []*run) {
-	if r.Attempts == 0 || r.RunID == "" || r.outage || w.mayRerun(r) || w.lostData(span{0, r.waitingAt}, r.waitingAt) != "" {
+	if r.Attempts == 0 || r.RunID == "" || r.outage || w.mayRerun(r) {
 		return
 	}
 
@@ -79,7 +101,8 @@ func (w *world) checkSeenAttempt(r *run, rivals []*run) {
 		return
 	}
 
-	exemptions := []exemption{w.markRemoved(seen, r.grantedAt), seen.outlives(r.waitingAt), w.maybeUnlocked(seen, r.waitingAt)}
+	exemptions := []exemption{w.markRemoved(seen, r.grantedAt), seen.outlives(r.waitingAt), w.maybeUnlocked(seen, r.waitingAt),
+		w.lostData(span{0, r.waitingAt}, r.waitingAt)}
 	w.violateUnless(exemptions, RemembersAttempt, "%s starts %q again, although it saw the last attempt by %s", r.name, r.RunID, seen.name)
 }
 

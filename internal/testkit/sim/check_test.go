@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -29,6 +30,22 @@ func TestCheckerReportsViolations(t *testing.T) {
 		if result := Play(t, Plan{Steps: append(steps[:], wipeStore{At: s})}); !result.Breaks(rule) {
 			t.Errorf("the checker missed a violation of this rule: %s\n%s", rule, result.Trace)
 		}
+	}
+}
+
+// Both stores are down during the pause command, so only the wipe can explain the lost tick.
+func TestCheckerDoesNotExemptAPauseThatReachedNoStore(t *testing.T) {
+	result := Play(t, Plan{Stores: withRecord, Strict: true, Steps: []Step{
+		Run{At: time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+		Outage{At: 2 * time.Hour, For: 60 * s},
+		Outage{At: 2 * time.Hour, Store: 1, For: 60 * s},
+		Command{At: 2*time.Hour + s, Verb: Pause},
+		wipeStore{At: 2 * day},
+		Run{At: 2*day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+	}})
+
+	if !result.Breaks(EachTick) || !strings.Contains(result.Trace, "was not caught up") {
+		t.Errorf("the checker missed a tick that was not caught up:\n%s", result.Trace)
 	}
 }
 

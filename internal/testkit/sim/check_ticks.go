@@ -243,6 +243,7 @@ func (t *timetable) checkGap(gap backends.Record) {
 		t.checkMarkedTick(tick)
 
 		var fate string
+		var erased exemption
 		switch {
 		case t.surelyStarted(tick) && t.w.forgot(t.key, nameOf(tick), span{0, never}) == "":
 			fate = "has run"
@@ -252,11 +253,13 @@ func (t *timetable) checkGap(gap backends.Record) {
 			fate = "came during a run"
 		case t.around(tick).to < t.begins:
 			fate = "came before the first run"
+		case t.surelyStarted(tick), t.surelyPaused(tick):
+			fate, erased = "has run or came during a pause", forgotten
 		default:
 			continue
 		}
 
 		// forget, prune and old hosts may lose gaps, but must not invent any.
-		t.w.violateUnless([]exemption{t.lostData(tick)}, OneFate, "the tick %s of %q is reported as missed, but %s", nameOf(tick), t.key, fate)
+		t.w.violateUnless([]exemption{t.lostData(tick), erased}, OneFate, "the tick %s of %q is reported as missed, but %s", nameOf(tick), t.key, fate)
 	}
 }

@@ -64,16 +64,22 @@ func (w *world) leavesUnresolved(r *run) bool {
 func (w *world) checkListedAsUnresolved(key, id string) {
 	lost := w.lostData(span{0, never}, never)
 
-	mayLookInterrupted := func(r *run) bool {
+	interrupted, exemptions := false, []exemption{lost}
+	for _, r := range w.runs {
 		mayHaveID := r.RunID == id || (r.Schedule != "" && r.faulted()) // it may have held a tick that it never reported
+		if r.Key != key || !mayHaveID || r.Attempts == 0 || !r.sentAcquire {
+			continue
+		}
+
 		endedNormally := r.job.outcome == backends.Succeeded || (r.job.outcome == backends.Failed && r.job.signal == "")
 		reported := !r.faulted() && (!r.granted() || (endedNormally && r.released()))
-		expiredUnused := len(r.keyNames()) > 1 && !r.granted() && w.jumped(r.acquiring()) != ""
+		interrupted = interrupted || !reported
 
-		return r.Key == key && mayHaveID && r.Attempts > 0 && r.sentAcquire && (!reported || expiredUnused || w.commanded(Unlock, key, r.life))
+		expiredUnused := len(r.keyNames()) > 1 && !r.granted() && w.jumped(r.acquiring()) != ""
+		exemptions = append(exemptions, exemptIf(expiredUnused, clockJump), exemptIf(w.commanded(Unlock, key, r.life), unlocked))
 	}
-	if !slices.ContainsFunc(w.runs, mayLookInterrupted) {
-		w.violateUnless([]exemption{lost}, ListsUnresolved, "%q is listed, but no limited attempt of it was interrupted", id)
+	if !interrupted {
+		w.violateUnless(exemptions, ListsUnresolved, "%q is listed, but no limited attempt of it was interrupted", id)
 	}
 
 	for _, r := range w.runsOfID(key, id) {

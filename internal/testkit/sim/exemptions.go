@@ -8,7 +8,7 @@ import (
 
 // This file defines the exemptions from the rules. An exemption requires a fault or command in the
 // plan that could have caused the specific violation, and ends when that cause can no longer have
-// an effect. See also exemptions_lease.go and exemptions_loss.go.
+// an effect. See also the other exemptions*.go files.
 
 // exemption is a documented limitation that permits a violation. A function that returns an
 // exemption is said to "apply" if the result is not empty.
@@ -30,6 +30,23 @@ const (
 	reportEnded      exemption = "the time for a report is over"
 	rejectedPassword exemption = "a password is rejected until the lease expires"
 	oldHost          exemption = "a host of 0.2.0" // see CHANGELOG.md
+)
+
+// These exemptions are limits of a single feature, which its own page describes.
+const (
+	impreciseClock   exemption = "an imprecise clock misorders two runs"
+	latestRecords    exemption = "only a key's latest records are examined"
+	unstoppable      exemption = "the guard cannot stop the job"
+	slowFallback     exemption = "a slow fallback store follows a slow main store"
+	leftFallback     exemption = "a waiter leaves the fallback store to queue in the main store"
+	pausedElsewhere  exemption = "a key is paused in another store"
+	partialPause     exemption = "a pause reaches only some stores"
+	partialCommand   exemption = "a run starts while a command visits the stores"
+	separateQueues   exemption = "each store has its own queue"
+	inReserve        exemption = "a standby in reserve has no queue entry"
+	deadWaiterEntry  exemption = "a dead waiter's queue entry"
+	heldBackWaiter   exemption = "an earlier waiter remembers a lost lease"
+	provisionalLease exemption = "a provisional lease"
 )
 
 // violateUnless reports a violation unless one of exemptions applies.

@@ -119,7 +119,7 @@ func (w *world) unprotected(servers []*server, a, b *run, at time.Duration) exem
 	applied := onUnavailable
 	for _, s := range servers {
 		if applied != "" && a.mustHold(s, at) && b.mustHold(s, at) {
-			applied = cmp.Or(w.overrunExemptionIn(s.index, a, at), w.overrunExemptionIn(s.index, b, at))
+			applied = cmp.Or(w.overrunExemptionIn(s.index, a, at), w.overrunExemptionIn(s.index, b, at), s.tooSlowFor(a), s.tooSlowFor(b))
 		}
 	}
 	return applied

@@ -30,6 +30,7 @@ const (
 	ofPages    = "h"
 	ofRefusals = "s"
 	ofPauses   = "p"
+	ofQueues   = "q"
 )
 
 // lostData applies if a store may have lost, by time until, writes from the period made. It is for

@@ -91,18 +91,21 @@ func (w *world) checkAdditionalKeys(r *run) {
 // because a run may have been granted leases without receiving the response.
 func (w *world) checkUsedAttempts(r *run, rivals []*run) {
 	most := 1
+	var exemptions []exemption
 	for _, o := range append(rivals, r) {
 		switch {
 		case !r.sameRun(o) || o.life.from > r.grantedAt:
-		case o.faulted() || w.disturbed(o.life) || w.commanded(Unlock, o.Key, o.life):
+		case o.faulted() || w.disturbed(o.life):
 			return
+		case w.commanded(Unlock, o.Key, o.life):
+			exemptions = append(exemptions, unlocked)
 		case o != r && o.granted():
 			most++
 		}
 	}
 
 	if r.RunID != "" && r.grant.Attempt > most {
-		exemptions := []exemption{w.oldWrote(r.Key, span{0, r.grantedAt}), w.lostData(span{0, r.grantedAt}, r.grantedAt)}
+		exemptions = append(exemptions, w.oldWrote(r.Key, span{0, r.grantedAt}), w.lostData(span{0, r.grantedAt}, r.grantedAt))
 		w.violateUnless(exemptions, AllOrNone, "%s has attempt %d of %q, but there were at most %d starts", r.name, r.grant.Attempt, r.RunID, most)
 	}
 }

@@ -84,6 +84,7 @@ var mutants = []mutant{
 	{"a waiter forgets a last attempt that the store has lost", RemembersAttempt, inState, `l.Job == "" && «l.Attempt >= r.Attempts»`, `false`},
 	{"a waiter that leaves the queue forgets the lease that it saw", Remembers, inHolder, `return «a.sightings.Blocker()»`, `a.store.LastSeen(a.req)`},
 	{"a waiter that leaves the queue does not notice data loss", Remembers, inLease, `= «q.sightingIn(r, m.seen)»`, `m.seen`},
+	{"a waiter forgets the lease that it saw in its fallback store", Remembers, inHolder, `seen.Paused, «now >= *since+seen.Left»:`, `since != nil`},
 	{"a waiter forgets a minimum hold or lock delay", Remembers, inState, `owner || «!s.occupied(at)»`, `!s.Live(at)`},
 
 	{"an additional key is not locked", NoOverlap, inHolder, `Key: «k.key.Name», Slots`, `k.key.Name + r.Owner`},

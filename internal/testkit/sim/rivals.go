@@ -66,11 +66,15 @@ func (r *run) excludes(o *run) bool { return r.Slots == 1 || r.sameRun(o) }
 // overlapsSurely reports whether o is a rival that was granted r's key in the main store while r's
 // job was running, and at a time that the store's clock can tell from r's grant.
 func (w *world) overlapsSurely(r, o *run) bool {
-	later := o.earliestGrant() > r.grantedAt+w.tolerance() && w.setBack() == 0
+	later := o.earliestGrant() > r.grantedAt+w.tolerance()
 	during := o.grantedAt + w.tolerance()
 
-	return later && r.excludes(o) && o.started() && !r.outage && !o.outage && r.job.ran.has(during) && r.outlives(during) == "" &&
-		w.oldWrote(r.Key, r.life) == ""
+	return later && r.excludes(o) && o.started() && !r.outage && !o.outage && r.job.ran.has(during)
+}
+
+// overlooks applies if r may not have recognized o as its rival.
+func (w *world) overlooks(r, o *run) exemption {
+	return cmp.Or(r.outlives(o.grantedAt+w.tolerance()), w.oldWrote(r.Key, r.life), exemptIf(w.setBack() > 0, clockSetBack))
 }
 
 // checkRivals checks that a rival ends r's job promptly, and that nothing else ends it before its
@@ -82,7 +86,7 @@ func (w *world) checkRivals(r *run) {
 		for _, o := range w.rivalsOf(part) {
 			mayHaveRival = mayHaveRival || (w.mayBeRival(part, o) && o.life.from < r.job.ran.to)
 			if !r.Continues && w.overlapsSurely(part, o) {
-				w.checkOverlapEnds(r, o)
+				w.checkOverlapEnds(r, o, w.overlooks(part, o))
 			}
 		}
 	}
@@ -93,20 +97,21 @@ func (w *world) checkRivals(r *run) {
 	}
 }
 
-func (w *world) checkOverlapEnds(r, o *run) {
+func (w *world) checkOverlapEnds(r, o *run, overlooked exemption) {
 	due := o.grantedAt + overlapLimit + requestTimeout + w.reaction() + r.grace()
 	period := span{o.askedAt, due}
 
-	hindered := r.faultedDuring(period) || r.frozen.meets(period) || w.disturbed(period) || w.commandedAny(Unlock, o, period)
-	if hindered || !o.job.ran.has(due) || o.outlives(due) != "" {
+	hindered := r.faultedDuring(period) || r.frozen.meets(period) || w.disturbed(period)
+	if hindered || !o.job.ran.has(due) {
 		return
 	}
 
-	if r.heartbeat() > overlapLimit {
+	exemptions := []exemption{overlooked, o.outlives(due), exemptIf(w.commandedAny(Unlock, o, period), unlocked)}
+	if firstOf(exemptions) == "" && r.heartbeat() > overlapLimit {
 		w.reach("a rival outlasts a minute")
 	}
 	if r.job.ran.has(due) {
-		w.violate(EndsOverlap, "%s still runs at %v, but %s was granted its key at %v", r.name, due, o.name, o.grantedAt)
+		w.violateUnless(exemptions, EndsOverlap, "%s still runs at %v, but %s was granted its key at %v", r.name, due, o.name, o.grantedAt)
 	}
 }
 
@@ -125,13 +130,13 @@ func (w *world) checkDuplicate(r *run, rivals []*run) {
 	if r.duplicate {
 		w.reach("a duplicate is reported")
 		if r.Continues || !slices.ContainsFunc(rivals, func(o *run) bool { return w.mayDuplicate(r, o) }) {
-			w.violate(TellsDuplicates, "%s reports a duplicate, but had none", r.name)
+			w.violateUnless(w.duplicateExemptions(r, rivals), TellsDuplicates, "%s reports a duplicate, but had none", r.name)
 		}
 		return
 	}
 
-	if i := slices.IndexFunc(rivals, func(o *run) bool { return w.surelyDuplicates(r, o, rivals) }); i >= 0 {
-		w.violate(TellsDuplicates, "%s does not report that %s was its duplicate", r.name, rivals[i].name)
+	for _, o := range rivals {
+		w.checkMissedDuplicate(r, o, rivals)
 	}
 }
 
@@ -145,49 +150,72 @@ func (w *world) checkStoredDuplicate(r *run, rec backends.Record) {
 	}
 }
 
-func (w *world) mayDuplicate(r, o *run) bool {
-	if !w.mayBeRival(r, o) || (o.granted() && !o.faulted() && o.grantedAt < r.earliestGrant() && w.setBack() == 0 && w.blur() == 0) {
-		return false
-	}
+// mayFollow reports whether the store may regard o as a rival that was granted the key after r.
+func (w *world) mayFollow(r, o *run) bool {
+	surelyEarlier := o.granted() && !o.faulted() && o.grantedAt < r.earliestGrant() && w.setBack() == 0 && w.blur() == 0
+	return w.mayBeRival(r, o) && !surelyEarlier
+}
 
+// mayPrecedeEnd reports whether the store may date o's grant before the end of r's job.
+func (w *world) mayPrecedeEnd(r, o *run) bool {
 	ended := r.job.ran.to
 	if r.frozen.has(ended) { // lockrun cannot know when the job ended
 		ended = r.frozen.to
 	}
-
-	// Without its record, an unlock cannot be told from data loss.
-	unrecordedUnlock := w.maybeUnlocked(r, r.life.to) != "" && (w.plan.Keep != 0 || w.forgot(r.Key, "", r.life) != "" || w.pruned(r.life) != "")
-	endedEarly := w.lostData(r.life, r.life.to) != "" || w.jumped(r.life) != "" || unrecordedUnlock
-
-	// 0.2.0 drops the slot limit. If the store loses o's lease and its clock is set back, r can have
-	// the lower token although it came later.
-	limitDropped := o.Slots > r.Slots && w.oldWrote(r.Key, r.life) != ""
-	looksEarlier := w.setBack() > 0 && o.life.from < r.life.from && w.lostData(o.life, r.grantedAt) != ""
-
-	overlaps := (endedEarly || limitDropped || looksEarlier) && o.earliestGrant() < ended+w.tolerance()+w.setForward(r.life)
-	repeats := r.job.outcome == backends.Succeeded && r.RunID != "" && (r.sameRun(o) || !o.granted()) && o.earliestGrant() < r.life.to
-
-	return overlaps || repeats
+	return o.earliestGrant() < ended+w.tolerance()+w.setForward(r.life)
 }
 
-func (w *world) surelyDuplicates(r, o *run, rivals []*run) bool {
-	if !r.released() || r.Continues || o.whole != nil || w.maybeUnlocked(r, r.life.to) != "" {
-		return false
+func (w *world) mayDuplicate(r, o *run) bool {
+	endedEarly := w.lostData(r.life, r.life.to) != "" || w.jumped(r.life) != ""
+	repeats := r.job.outcome == backends.Succeeded && r.RunID != "" && (r.sameRun(o) || !o.granted()) && o.earliestGrant() < r.life.to
+
+	return w.mayFollow(r, o) && (repeats || (endedEarly && w.mayPrecedeEnd(r, o)))
+}
+
+// duplicateExemptions returns the reasons why r may report an overlap as a duplicate although the
+// store did not lose r's lease.
+func (w *world) duplicateExemptions(r *run, rivals []*run) (all []exemption) {
+	for _, o := range rivals {
+		if r.Continues || !w.mayFollow(r, o) || !w.mayPrecedeEnd(r, o) {
+			continue
+		}
+
+		// Without its record, an unlock cannot be told from data loss.
+		if w.maybeUnlocked(r, r.life.to) != "" {
+			all = append(all, exemptIf(w.plan.Keep != 0, retention), w.forgot(r.Key, "", r.life), w.pruned(r.life))
+		}
+
+		// 0.2.0 drops the slot limit. If the store loses o's lease and its clock is set back, r can have
+		// the lower token although it came later.
+		limitDropped := o.Slots > r.Slots && w.oldWrote(r.Key, r.life) != ""
+		looksEarlier := w.setBack() > 0 && o.life.from < r.life.from && w.lostData(o.life, r.grantedAt) != ""
+		all = append(all, exemptIf(limitDropped, oldHost), exemptIf(looksEarlier, clockSetBack))
+	}
+	return all
+}
+
+// checkMissedDuplicate checks that o was no duplicate of r, which reported none.
+func (w *world) checkMissedDuplicate(r, o *run, rivals []*run) {
+	if !r.released() || r.Continues || o.whole != nil {
+		return
+	}
+
+	repeats := r.job.outcome == backends.Succeeded && r.sameRun(o) && o.started() && !r.outage && !o.outage &&
+		o.earliestGrant() > r.grantedAt+w.tolerance() && o.grantedAt < w.earliestReport(r)
+	if !repeats && !w.overlapsSurely(r, o) {
+		return
 	}
 
 	// According to the manual, only the key's latest records are examined.
 	const examined = 5
 	meanwhile := slices.DeleteFunc(slices.Clone(rivals), func(other *run) bool { return !other.life.meets(span{o.life.from, r.life.to}) })
-	erased := cmp.Or(w.lostWrites(o.process, r.life.to), w.forgot(r.Key, "", r.life), w.forgot(r.Key, r.RunID, r.life), w.pruned(r.life))
-	if erased != "" || w.plan.Keep != 0 || len(meanwhile) > examined {
-		return false
+
+	exemptions := []exemption{w.maybeUnlocked(r, r.life.to), w.lostWrites(o.process, r.life.to), w.forgot(r.Key, r.RunID, r.life), w.pruned(r.life),
+		exemptIf(w.plan.Keep != 0, retention), exemptIf(len(meanwhile) > examined, latestRecords)}
+	if !repeats {
+		exemptions = append(exemptions, w.overlooks(r, o), w.jumped(r.life))
 	}
-
-	overlaps := w.overlapsSurely(r, o) && w.jumped(r.life) == ""
-	repeats := r.job.outcome == backends.Succeeded && r.sameRun(o) && o.started() && !r.outage && !o.outage &&
-		o.earliestGrant() > r.grantedAt+w.tolerance() && o.grantedAt < w.earliestReport(r)
-
-	return overlaps || repeats
+	w.violateUnless(exemptions, TellsDuplicates, "%s does not report that %s was its duplicate", r.name, o.name)
 }
 
 // earliestReport returns the time of r's first write to a key's document after its job ended, or 0.

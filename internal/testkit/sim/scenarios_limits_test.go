@@ -1,23 +1,29 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
-// Each of these plans reaches a documented limit, and so needs an exemption.
+// Each of these plans reaches a documented limit, and so needs the given exemption.
 func TestScenariosOfDocumentedLimits(t *testing.T) {
-	runScenarios(t, []scenario{
-		{"a run with --slots overlaps a 0.2.0 run, which is a duplicate", "succeeded succeeded",
+	for _, c := range []struct {
+		needs    exemption
+		name     string
+		outcomes string
+		plan     Plan
+	}{
+		{oldHost, "a run with --slots overlaps a 0.2.0 run, which is a duplicate", "succeeded succeeded",
 			Plan{Seed: 2026123310, Stores: []Store{{}}, Steps: []Step{
 				Run{At: 199 * ms, Old: true, Job: 3611 * ms},
 				Run{At: 202 * ms, Slots: 2},
 				Outage{At: 483 * ms, For: 8151 * ms},
 			}}},
 
-		{"after data loss and a clock step, the later of two overlapping runs has the lower token", "lost lost",
+		{clockSetBack, "after data loss and a clock step, the later of two overlapping runs has the lower token", "lost lost",
 			Plan{Seed: 2026128217, Stores: []Store{{}}, Steps: []Step{
 				Run{TTL: 30 * s, Job: 40 * s},
 				Outage{At: 1124 * ms, Loses: 1806 * ms},
@@ -25,14 +31,14 @@ func TestScenariosOfDocumentedLimits(t *testing.T) {
 				Run{At: 9 * s, Job: 20 * s, Mishap: Mishap{Harm: "freeze", After: 791 * ms, For: 20 * s}},
 			}}},
 
-		{"a clock jump makes an unused lease count as an attempt", "skipped succeeded",
+		{clockJump, "a clock jump makes an unused lease count as an attempt", "skipped succeeded",
 			Plan{Seed: 2026124686, Stores: []Store{{Latency: 5 * ms}}, Steps: []Step{
 				Run{At: 1 * ms, Key: "cdn", With: "db=2", RunID: "id0", Attempts: 1},
 				ClockStep{At: 10 * ms, By: 9071 * ms},
 				Run{At: 18 * ms, Job: 466 * ms},
 			}}},
 
-		{"a standby waits for a pause in its record store while the main store returns an error", "lost succeeded",
+		{pausedElsewhere, "a standby waits for a pause in its record store while the main store returns an error", "lost succeeded",
 			Plan{Seed: 2026128565, Stores: []Store{{}, {Role: storeset.Record}}, Strict: true, Steps: []Step{
 				Run{At: 120005 * ms, Schedule: "* * * * *", Job: 45 * s},
 				Run{At: 120500 * ms, Schedule: "* * * * *", Standby: 7200 * s},
@@ -40,7 +46,7 @@ func TestScenariosOfDocumentedLimits(t *testing.T) {
 				Outage{At: 153571 * ms, For: 300 * s, Says: "certificate"},
 			}}},
 
-		{"a pause that reached only the record store cancels a tick", "skipped succeeded",
+		{partialPause, "a pause that reached only the record store cancels a tick", "skipped succeeded",
 			Plan{Stores: withRecord, Strict: true, Steps: []Step{
 				Run{At: time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
 				Outage{At: 2 * time.Hour, For: 60 * s},
@@ -49,5 +55,40 @@ func TestScenariosOfDocumentedLimits(t *testing.T) {
 				Command{At: day + 2*time.Hour, Verb: Resume},
 				Run{At: 2*day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
 			}}},
-	})
+
+		{impreciseClock, "an imprecise clock dates a success after the failure that followed it", "succeeded failed succeeded",
+			Plan{Seed: 5, Stores: []Store{{Blur: 1 * s}}, Steps: []Step{
+				Run{},
+				Run{At: 100 * ms, Fails: true},
+				Run{At: 60 * s, Hooks: true},
+			}}},
+
+		{leftFallback, "a waiter that queued in the main store overlaps the job that it saw in its fallback store", "succeeded succeeded succeeded",
+			Plan{Stores: withFallback, Steps: []Step{
+				Outage{For: 10 * s},
+				Run{At: 1 * s, TTL: 600 * s, Job: 200 * s},
+				Run{At: 12 * s, Wait: 90 * s},
+				Run{At: 20 * s, Host: "b", Job: 60 * s},
+				Outage{At: 25 * s, Store: 1, For: 1 * s},
+				Outage{At: 50 * s, Store: 1, For: 90 * s},
+			}}},
+
+		{heldBackWaiter, "a run with a run id exceeds --wait behind a waiter that remembers a lost lease", "lost succeeded unavailable",
+			Plan{Seed: 39502673, Stores: []Store{{}}, Steps: []Step{
+				Run{TTL: 60 * s, Job: 30 * s},
+				Run{At: 1 * s, Wait: 3600 * s},
+				Outage{At: 3214 * ms, For: 1965 * ms, Loses: 60 * s},
+				Run{At: 5003 * ms, RunID: "id6", Wait: 3822 * ms},
+				Outage{At: 19442 * ms, For: 2516 * ms, Silent: true},
+			}}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			result := Play(t, c.plan)
+
+			got, excused := strings.Join(result.Outcomes, " "), result.Reached["excused: "+string(c.needs)]
+			if len(result.Violations) > 0 || !strings.HasSuffix(got, c.outcomes) || excused == 0 {
+				t.Errorf("%sgot outcomes: %s\nwant: %s\n%q applied %d times", result.Trace, got, c.outcomes, c.needs, excused)
+			}
+		})
+	}
 }

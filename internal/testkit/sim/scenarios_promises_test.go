@@ -118,6 +118,14 @@ var promiseScenarios = []scenario{
 			Outage{At: 2 * s, For: 60 * s},
 		}}},
 
+	{"a waiter outwaits the lease that it saw in its fallback store", "succeeded unavailable",
+		Plan{Stores: withFallback, Steps: []Step{
+			Outage{For: 10 * s},
+			Run{At: 1 * s, TTL: 600 * s, Job: 100 * s},
+			Run{At: 12 * s, Wait: 30 * s},
+			Outage{At: 15 * s, Store: 1, For: 60 * s},
+		}}},
+
 	{"a standby outwaits the lease of its own run", "lost succeeded",
 		Plan{Stores: withFallback, Steps: []Step{
 			Run{RunID: "r", Job: 20 * s},

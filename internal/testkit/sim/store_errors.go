@@ -131,15 +131,13 @@ func (w *world) checkLastingError(r *run) {
 		}
 
 		// A run whose key is paused in another store waits for that pause, not for the main store.
-		if len(w.plan.Stores) > 1 && w.mayBePausedFor(r, lasts) {
-			continue
-		}
+		paused := exemptIf(len(w.plan.Stores) > 1 && w.mayBePausedFor(r, lasts), pausedElsewhere)
 
-		if r.acquiring().has(met + errorTime/2) {
+		if paused == "" && r.acquiring().has(met+errorTime/2) {
 			w.reach("a run waits through a lasting error")
 		}
 		if r.acquiring().has(due) {
-			w.violate(AwaitsStore, "%s still waits at %v, although its store has returned a %q error since %v", r.name, due, o.Says, met)
+			w.violateUnless([]exemption{paused}, AwaitsStore, "%s still waits at %v, although its store has returned a %q error since %v", r.name, due, o.Says, met)
 		}
 	}
 }

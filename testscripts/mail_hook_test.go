@@ -79,3 +79,15 @@ func TestHooksNameWhatHappened(t *testing.T) {
 		}
 	}
 }
+
+func TestAfterFailuresAlsoSuppressesASignalledRun(t *testing.T) {
+	t.Parallel()
+
+	hook := exec.Command(filepath.Join(repo, "examples/hooks/after-failures.sh"), "3", "echo", "paged")
+	hook.Env = []string{"PATH=" + sandbox.Path(), "LOCKRUN_EVENT=problem"}
+	hook.Stdin = strings.NewReader(`{"key":"pay","outcome":"failed","signal":"SIGTERM","failures":1}`)
+
+	if text, err := hook.Output(); err != nil || len(text) > 0 {
+		t.Errorf("the first of three failures printed %q, %v", text, err)
+	}
+}

@@ -20,17 +20,16 @@ signal=$(text signal) # set if lockrun received a signal and forwarded it to the
 case ${LOCKRUN_EVENT:-}:$reason in
 problem:*'duplicate: another run started'*) event='had a duplicate' ;; # even if the outcome is "succeeded"
 esac
-[ "$event" != failed ] || [ -z "$signal" ] || event="was terminated by $signal"
+terminated=
+[ "$event" != failed ] || terminated=${signal:+was terminated by $signal}
 
 # sentence: prints a one-line summary of the event.
 sentence() {
-	printf 'lockrun: %s %s on %s' "$key" "$event" "${holder:-an unknown host}"
+	printf 'lockrun: %s %s on %s' "$key" "${terminated:-$event}" "${holder:-an unknown host}"
 	[ -z "$run_id" ] || printf ', run %s' "$run_id"
 	[ -z "$code" ] || printf ', exit code %s' "$code"
 	[ -z "$reason" ] || printf ' (%s)' "$reason"
-	case $event in
-	'was terminated by '*) printf '; this is expected during a shutdown or handover, so see lockrun check for anything left to do' ;;
-	esac
+	[ -z "$terminated" ] || printf '; this is expected during a shutdown or handover, so see lockrun check for anything left to do'
 	# The next tick's success fires "recovered" even if no host has completed the interrupted run.
 	case ${run_id:+$event} in
 	crashed | lost | timeout | stopped) printf '; its work may be incomplete even if a later run recovers, so see lockrun check or the web page' ;;

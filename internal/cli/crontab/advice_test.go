@@ -50,7 +50,8 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, keyed("source ./env; a"), "set SHELL=/bin/bash", bash + keyed("source ./env; a"), false},
 
 		{debian, keyed("logrotate c"), "only if any one host can do all of the work", keyed("logrotate c") + ok, false},
-		{debian, keyed("pgrep -f worker || worker"), "only one host would run the job; " + adviceSkip, "", false},
+		{debian, keyed("pgrep -f worker || worker"), adviceTest, "", false},
+		{debian, keyed("pgrep -f bill.py || bill.py"), "a script whose name the search does not match", keyed("./nightly"), false},
 		{debian, "# lockrun: skip\n" + byHand + "-c a", "--undo", "# lockrun: skip\n@daily a", false},
 		{debian, byHand + "-c 'logrotate c'", "edit its source file", "# lockrun: skip\n@daily logrotate c", false},
 		{debian, "@daily lockrun -k k --schedule @daily -- a", "add -b NAME", byHand + "-- a", false},
@@ -225,6 +226,13 @@ func TestDateAdvice(t *testing.T) {
 		if got := runsWell(t, isMonthEnd, "unused", "", "LOCKRUN_RUN_ID="+runID); got != want {
 			t.Errorf("%s counts as a month end: %v", runID, got)
 		}
+	}
+
+	// The tick is at 19:30 in New York.
+	const inNewYork = "TZ=America/New_York date"
+	if !strings.Contains(useRunID, "set the same for the first date") ||
+		!runsWell(t, strings.ReplaceAll(adviceTick+` [ $(date -d "$tick" +\%H) = 19 ]`, "date", inNewYork), "unused", "") {
+		t.Error("the advice does not preserve a test of another time zone")
 	}
 
 	if runsWell(t, adviceTick+` if [ "$(date -d "$tick" +\%d)" = 01 ]; then true; fi`, "date", "exit 1") {

@@ -12,6 +12,7 @@ func TestStartBetweenTicksNamesItsCause(t *testing.T) {
 		remedy         string
 	}{
 		"the scheduler fires too often": {6 * time.Hour, 0, "match the times at which the job is started"},
+		"a slow clock is not the cause": {6 * time.Hour, 3 * time.Minute, "match the times at which the job is started"},
 		"the store's clock is slow":     {0, 3 * time.Minute, `the store's clock, which selects the tick, is [23]m\S* behind this host's`},
 		"the store's clock is fast":     {0, -time.Hour, "the store's clock, which selects the tick, is .* ahead of this host's"},
 	} {

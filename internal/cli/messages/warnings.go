@@ -146,7 +146,7 @@ func offTickWarning(req backends.Request, tick holder.Tick, state string) string
 	}
 
 	remedy := fmt.Sprintf("make --schedule %q (evaluated in %s) match the times at which the job is started", req.Schedule, req.Zone)
-	if tick.ClocksDisagree() {
+	if tick.PunctualOnHost() {
 		direction := "behind"
 		if tick.StoreLag < 0 {
 			direction = "ahead of"

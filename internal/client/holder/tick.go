@@ -31,10 +31,13 @@ func (t Tick) BetweenTicks() bool {
 	return t.Started.Sub(t.At) > min(15*time.Minute, t.Next.Sub(t.At).Abs()/2)
 }
 
-// ClocksDisagree reports whether the store's clock differs enough from the host's to assign a
-// punctual start to the previous tick; see schedule.Schedule.Tick.
-func (t Tick) ClocksDisagree() bool {
-	return t.StoreLag.Abs() > max(2*time.Second, min(time.Minute, t.Next.Sub(t.At).Abs()/4))
+// PunctualOnHost reports whether the host's clock, unlike the store's, may have shown a scheduled
+// time when the run started. It is meaningful only if BetweenTicks is true.
+func (t Tick) PunctualOnHost() bool {
+	t.Started = t.Started.Add(t.StoreLag)
+	earliestForNext := t.Next.Add(-min(time.Minute, t.Next.Sub(t.At)/4)) // see schedule.Schedule.Tick
+
+	return !t.BetweenTicks() || t.Started.After(earliestForNext)
 }
 
 // FindTick returns the tick of the schedule expr that a run belongs to. ago is the time since the

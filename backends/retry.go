@@ -35,7 +35,8 @@ func Within[T any](ctx context.Context, d time.Duration, f func(context.Context)
 	return f(ctx)
 }
 
-// Sleep waits for d and returns true. It returns false if ctx is done first.
+// Sleep waits for d and returns true. It returns false if ctx is done first, or if its deadline has
+// passed. In the second case ctx.Err can still be nil, so do not return it as the only error.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if ctx.Err() != nil {
 		return false

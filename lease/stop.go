@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -105,7 +106,7 @@ func (l *held) AwaitStop(ctx context.Context) (string, error) {
 			return reason, nil
 		}
 	}
-	return "", ctx.Err()
+	return "", cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 }
 
 // StopRequested implements backends.StopChecker.

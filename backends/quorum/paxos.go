@@ -200,7 +200,7 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 			return backends.Item{}, now, err
 		}
 		if !backends.Sleep(ctx, mathrand.N(time.Millisecond<<min(try, 8))) {
-			return backends.Item{}, now, ctx.Err()
+			return backends.Item{}, now, cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 		}
 	}
 }

@@ -96,7 +96,7 @@ func (s *Series) Name(ctx context.Context, acq *storeset.Acquisition, ago time.D
 	// job before the day is over.
 	if early := s.current.At.Sub(s.current.Started) - ago; early > 0 {
 		if !backends.Sleep(ctx, early) {
-			return ctx.Err()
+			return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 		}
 		if l, err = s.read(ctx, acq, ago+early); err != nil {
 			return err

@@ -91,7 +91,7 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 		return err
 	}
 	if !backends.Sleep(ctx, wait+state.Drift(wait)) {
-		return ctx.Err()
+		return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 	}
 
 	return backends.Each(len(minimal), func(i int) error {

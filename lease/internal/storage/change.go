@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -94,7 +95,7 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 			return answer
 		}
 		if try > 1 && !backends.Sleep(ctx, jitter.N(time.Millisecond<<min(try, 6))) {
-			return ctx.Err()
+			return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 		}
 	}
 	return err

@@ -53,7 +53,10 @@ var (
 	setups = []setup{
 		{"Galera", testserver.ReplicateGalera, everyKind, everyCase, ""},
 		{"MySQL 8.4", mysqlWith("rpl_semi_sync_source_" + longTimeout), everyKind, everyCase, ""},
-		{"MariaDB", mariaDBWith("rpl_semi_sync_master_"+longTimeout, "rpl_semi_sync_master_wait_point = AFTER_SYNC"), everyKind, everyCase, ""},
+
+		// The manual forbids KILL here: killing the leader of a group commit makes the server acknowledge
+		// the group's other commits, which no client can detect.
+		{"MariaDB", mariaDBWith("rpl_semi_sync_master_"+longTimeout, "rpl_semi_sync_master_wait_point = AFTER_SYNC"), []kind{kept, dropped}, everyCase, ""},
 		{"PostgreSQL", synchronousPostgres, everyKind, everyCase, ""},
 		{"PgBouncer", pooledPostgres, everyKind, everyCase, ""},
 		{"Redis 7", redisOf(testserver.StartRedis), everyKind, everyCase, ""},

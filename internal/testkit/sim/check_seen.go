@@ -85,14 +85,14 @@ func (w *world) checkSeenAttempt(r *run, rivals []*run) {
 		return
 	}
 
-	starts := 0
+	starts, firstStart := 0, never
 	var seen *run
 	for _, o := range rivals {
 		if !r.sameRun(o) || !o.started() || o.outage || o.grantedAt >= r.life.from {
 			continue
 		}
 
-		starts++
+		starts, firstStart = starts+1, min(firstStart, o.life.from)
 		if o.job.ran.has(r.waitingAt) {
 			seen = o
 		}
@@ -102,7 +102,7 @@ func (w *world) checkSeenAttempt(r *run, rivals []*run) {
 	}
 
 	exemptions := []exemption{w.markRemoved(seen, r.grantedAt), seen.outlives(r.waitingAt), w.maybeUnlocked(seen, r.waitingAt),
-		w.lostData(span{0, r.waitingAt}, r.waitingAt)}
+		w.lostData(span{firstStart, r.waitingAt}, r.waitingAt)}
 	w.violateUnless(exemptions, RemembersAttempt, "%s starts %q again, although it saw the last attempt by %s", r.name, r.RunID, seen.name)
 }
 

@@ -299,6 +299,14 @@ func TestSeenAttemptScenarios(t *testing.T) {
 				loss,
 			}}},
 
+		{"a waiter does not overlap the holder of an additional key that the store lost", "succeeded succeeded succeeded",
+			Plan{Steps: []Step{
+				Run{TTL: 600 * s, Job: 40 * s},
+				Run{At: 1 * s, Key: "web", TTL: 600 * s, Job: 20 * s},
+				Run{At: 2 * s, Host: "b", Key: "web", With: "db", Wait: 3600 * s},
+				loss,
+			}}},
+
 		{"a late success ends the wait", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", Attempts: 1, TTL: 600 * s, Job: 40 * s},

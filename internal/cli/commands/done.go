@@ -50,7 +50,7 @@ func acknowledgeOnly(ctx context.Context, inv *invocation.Invocation, set *store
 		return err
 	}
 
-	advise := terminal.AdviserFor(inv.Cfg)
+	advise := terminal.AdviserFor(inv.Cfg).Unvalidated() // an optional store may have failed to open
 	inv.UI.Err("no run given; add --run-id with the run id or the time of the tick, as shown by %s or %s",
 		advise.Command("check"), advise.Command("history"))
 	return invocation.ErrUsage

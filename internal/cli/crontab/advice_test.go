@@ -206,6 +206,9 @@ func TestFollowingAdvice(t *testing.T) {
 // 31 March 2024 in Berlin. program is replaced with script.
 func runsWell(t *testing.T, command, program, script string, env ...string) bool {
 	if exec.Command("date", "-d", "tomorrow").Run() != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatal("needs GNU date")
+		}
 		t.Skip("needs GNU date")
 	}
 

@@ -119,8 +119,8 @@ func TestConversionLosesNoJob(t *testing.T) {
 	}
 	first.bash("lockrun crontab --adopt jobs.cron >/dev/null").wants(0).silent()
 
-	// The replicas start first, so they would win any lock. The ticks are in the past, as in a retry,
-	// and only the later one of the month-end job is the last day of a month.
+	// The replicas start first, so they would win any lock. The ticks are in the past, as in a
+	// retry, and only the later one of the month-end job is the last day of a month.
 	now := time.Now().UTC()
 	day := time.Date(now.Year(), now.Month()-1, 0, 0, 0, 0, 0, time.UTC)
 	if day.Day() < 30 { // the day before must also be a tick

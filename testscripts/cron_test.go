@@ -72,7 +72,8 @@ func TestUnderCron(t *testing.T) {
 	command := strings.SplitN(line, " ", 6)[5]
 
 	// The recipe may report what it installed, and --adopt may give advice about generated keys,
-	// redirected output and the jobs that only create directories. Any other warning fails the test.
+	// redirected output and the jobs that only create directories. Any other warning fails the
+	// test.
 	const expected = "-e '^lockrun: installed' -e 'the generated key' -e 'redirects to a file' -e 'tidies files'"
 	recipe := regexp.MustCompile(`(?m)^crontab -l .*\n.*`).FindString(readRepo(t, "README.md"))
 	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + recipe + "\n} 2>&1 >list | grep -v " + expected + " || true"

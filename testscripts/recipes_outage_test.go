@@ -28,7 +28,8 @@ exit 3`)
 	}
 }
 
-// TestRecipePaymentOutlastsItsLease follows the recipe's advice for a long outage, with a short TTL.
+// TestRecipePaymentOutlastsItsLease follows the recipe's advice for a long outage, with a short
+// TTL.
 func TestRecipePaymentOutlastsItsLease(t *testing.T) {
 	t.Parallel()
 	if !strings.Contains(readRepo(t, "docs/choosing.md"), "add `--on-lost continue`") {

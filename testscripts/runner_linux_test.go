@@ -318,7 +318,8 @@ func TestActionStopsRenewingAnUnreleasedLock(t *testing.T) {
 	})
 }
 
-// Gitea starts each step in a process group of its own. Like sudo, env -i hides the step's variables.
+// Gitea starts each step in a process group of its own. Like sudo, env -i hides the step's
+// variables.
 func TestActionOnGiteaKeepsTheLockForAHiddenProcess(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
@@ -336,7 +337,8 @@ func TestActionOnGiteaKeepsTheLockForAHiddenProcess(t *testing.T) {
 			t.Parallel()
 			j := newRunnerJob(t)
 
-			// The new session separates the steps from other tests, and set -m gives each its own group.
+			// The new session separates the steps from other tests, and set -m gives each its own
+			// group.
 			steps := `set -m
 node "$0/main.mjs"
 export $(cat "$GITHUB_ENV")

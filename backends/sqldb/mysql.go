@@ -38,8 +38,8 @@ const (
 )
 
 // shortLockWait keeps abandoned writes from using up the server's connections. While a commit waits
-// for a replica, each retry waits for its row lock, by default for 50 seconds even if the client has
-// disconnected. A request that is still wanted is retried after the timeout.
+// for a replica, each retry waits for its row lock, by default for 50 seconds even if the client
+// has disconnected. A request that is still wanted is retried after the timeout.
 const shortLockWait = "SET innodb_lock_wait_timeout = 2"
 
 type mysqlConn struct {

@@ -10,8 +10,8 @@ const (
 	// Restore is the procedure for restoring a backup.
 	Restore = "docs/operating.md#back-up-and-restore-a-store"
 
-	// PostgresFailover, MySQLFailover and RedisFailover give the settings that make a failover safe,
-	// with their costs.
+	// PostgresFailover, MySQLFailover and RedisFailover give the settings that make a failover
+	// safe, with their costs.
 	PostgresFailover = "docs/backends/postgres.md#failover-and-poolers"
 	MySQLFailover    = "docs/backends/mysql.md#failover"
 	RedisFailover    = "docs/backends/redis.md#two-masters"

@@ -178,9 +178,9 @@ const (
 	skipOrUniform   = skipIfSelective + markOK
 
 	// The assignment is a separate command so that a date program that cannot parse the run id
-	// fails the job instead of making the test false. It converts the run id to local time, in which
-	// "tomorrow" is the next day even if the clocks change. Without a lock, there is no run id.
-	// $tick has no offset, so both commands must use the same time zone.
+	// fails the job instead of making the test false. It converts the run id to local time, in
+	// which "tomorrow" is the next day even if the clocks change. Without a lock, there is no run
+	// id. $tick has no offset, so both commands must use the same time zone.
 	useRunID = `start the command with 'tick=$(date -d "${LOCKRUN_RUN_ID:-now}" +\%FT\%T) || exit;', which needs GNU date, ` +
 		`and test date -d "$tick" or date -d "$tick tomorrow"; if the test sets TZ= or -u, set the same for the first date`
 

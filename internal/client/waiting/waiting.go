@@ -191,8 +191,8 @@ func (m *moment) afterRequest() Step {
 	m.latest, m.vetoed = kind, m.answer.Vetoed
 	m.Store.refused()
 
-	// One store may have used up the shared timeout before it recovered. Restart the timeout, or the
-	// next request could time out in a healthy store, which --on-unavailable would then drop.
+	// One store may have used up the shared timeout before it recovered. Restart the timeout, or
+	// the next request could time out in a healthy store, which --on-unavailable would then drop.
 	if m.IfDown == Continues && m.SeveralStores {
 		m.wokeAt = m.now
 	}

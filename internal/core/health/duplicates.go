@@ -46,7 +46,8 @@ func AwaitsAcknowledgement(r *backends.Record) bool {
 	return HadDuplicate(r) && !reason.IsAcknowledged(r.Reason)
 }
 
-// Completes reports whether r, which may be d itself, has completed the work of the duplicated run d.
+// Completes reports whether r, which may be d itself, has completed the work of the duplicated run
+// d.
 func Completes(r, d *backends.Record) bool {
 	later := r.Token >= d.Token || (IsMark(r) && !IsUndoneMark(r))
 	return later && r.RunID == d.RunID && r.Outcome == backends.Succeeded

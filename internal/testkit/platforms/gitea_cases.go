@@ -94,8 +94,8 @@ func cancelledSteps(t *trial) {
 	t.awaitRecord(stepsKey, `"exit_code":130,`)
 }
 
-// cancelledRootStep has a runner of its own, because the step's process would also keep the locks of
-// the runner's other jobs. A setuid copy of setpriv stands in for sudo.
+// cancelledRootStep has a runner of its own, because the step's process would also keep the locks
+// of the runner's other jobs. A setuid copy of setpriv stands in for sudo.
 func cancelledRootStep(t *trial) {
 	const sudo = "/usr/local/bin/as-root"
 	try("install", "-m", "4755", "/usr/bin/setpriv", sudo).must()

@@ -125,8 +125,9 @@ func (w *world) checkRecovery(r *run, rivals []*run) {
 	}
 }
 
-// failureBefore returns the run before r if that run failed, in a history without faults. It ignores
-// scheduled runs, because the success of an old tick need not resolve the failure of a newer tick.
+// failureBefore returns the run before r if that run failed, in a history without faults. It
+// ignores scheduled runs, because the success of an old tick need not resolve the failure of a
+// newer tick.
 func (w *world) failureBefore(r *run, rivals []*run) *run {
 	plain := func(o *run) bool {
 		return o.Slots == 1 && o.Schedule == "" && !o.faulted() && o.whole == nil

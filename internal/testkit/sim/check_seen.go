@@ -67,8 +67,9 @@ func (w *world) checkSeenHolders(r *run, rivals []*run, fault time.Duration) {
 	}
 }
 
-// queuedInFallback returns the fallback store that r shares with holder, if r joined its key's queue
-// there before fault. A run that the main store refuses first does not see that store's leases.
+// queuedInFallback returns the fallback store that r shares with holder, if r joined its key's
+// queue there before fault. A run that the main store refuses first does not see that store's
+// leases.
 func (w *world) queuedInFallback(r, holder *run, fault time.Duration) (_ *server, at time.Duration) {
 	for _, s := range w.serversOf(holder.host) {
 		if at := r.firstWrite(s, ofQueues+"/"+r.Key+"/", span{0, fault}); s.Role == storeset.Fallback && at != never {

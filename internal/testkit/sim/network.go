@@ -169,8 +169,8 @@ func (x *exchange[T]) arrive() {
 	}
 }
 
-// awaitReplica withholds the response to a write that has taken effect. A conflict wrote nothing, so
-// it needs no replica.
+// awaitReplica withholds the response to a write that has taken effect. A conflict wrote nothing,
+// so it needs no replica.
 func (x *exchange[T]) awaitReplica(value T, err error) {
 	if err != nil {
 		x.reply(value, err)

@@ -185,8 +185,8 @@ func (w *world) duplicateExemptions(r *run, rivals []*run) (all []exemption) {
 			all = append(all, exemptIf(w.plan.Keep != 0, retention), w.forgot(r.Key, "", r.life), w.pruned(r.life))
 		}
 
-		// 0.2.0 drops the slot limit. If the store loses o's lease and its clock is set back, r can have
-		// the lower token although it came later.
+		// 0.2.0 drops the slot limit. If the store loses o's lease and its clock is set back, r can
+		// have the lower token although it came later.
 		limitDropped := o.Slots > r.Slots && w.oldWrote(r.Key, r.life) != ""
 		looksEarlier := w.setBack() > 0 && o.life.from < r.life.from && w.lostData(o.life, r.grantedAt) != ""
 		all = append(all, exemptIf(limitDropped, oldHost), exemptIf(looksEarlier, clockSetBack))

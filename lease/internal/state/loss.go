@@ -53,8 +53,9 @@ func (s *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 }
 
 // RestoreLastAttempt records a crash if one of the leases in lost was the last attempt that r's
-// --attempts permits, and reports whether it did. lost holds leases that r saw before the store lost
-// them, and that have since expired. The stored crash also stops hosts that never saw the lease.
+// --attempts permits, and reports whether it did. lost holds leases that r saw before the store
+// lost them, and that have since expired. The stored crash also stops hosts that never saw the
+// lease.
 func (d *Document) RestoreLastAttempt(lost []Slot, r backends.Request, k backends.Keep, at Moment) bool {
 	if r.Attempts == 0 || r.Rerun || r.RunID == "" || r.Job != "" {
 		return false

@@ -54,8 +54,8 @@ var (
 		{"Galera", testserver.ReplicateGalera, everyKind, everyCase, ""},
 		{"MySQL 8.4", mysqlWith("rpl_semi_sync_source_" + longTimeout), everyKind, everyCase, ""},
 
-		// The manual forbids KILL here: killing the leader of a group commit makes the server acknowledge
-		// the group's other commits, which no client can detect.
+		// The manual forbids KILL here: killing the leader of a group commit makes the server
+		// acknowledge the group's other commits, which no client can detect.
 		{"MariaDB", mariaDBWith("rpl_semi_sync_master_"+longTimeout, "rpl_semi_sync_master_wait_point = AFTER_SYNC"), []kind{kept, dropped}, everyCase, ""},
 		{"PostgreSQL", synchronousPostgres, everyKind, everyCase, ""},
 		{"PgBouncer", pooledPostgres, everyKind, everyCase, ""},
@@ -126,7 +126,8 @@ func (s setup) play(h *host, k kind) {
 
 var replicaAdvice = regexp.MustCompile(`"check":"replicas".*?"remedy":"([^"]+)"`)
 
-// checkAdvice checks that doctor objects to the replication settings if and only if they are unsafe.
+// checkAdvice checks that doctor objects to the replication settings if and only if they are
+// unsafe.
 func (s setup) checkAdvice(h *host) error {
 	doctor := h.spawn("doctor", "doctor", "--json", "--backend-timeout", "30s")
 	doctor.wait()

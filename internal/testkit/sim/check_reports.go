@@ -89,7 +89,8 @@ func (w *world) checkReport(r *run) {
 		looksOld := w.plan.Stores[record].Offset > historyAge
 		hasSuccessor := slices.ContainsFunc(w.runs, func(o *run) bool { return o.Key == r.Key && o.grant.Token > r.grant.Token })
 
-		w.violateUnless([]exemption{exemptIf(looksOld && hasSuccessor, retention)}, Reports, "%s did not copy its record to the record store", r.name)
+		exemptions := []exemption{exemptIf(looksOld && hasSuccessor, retention), w.displacedBeforeCopy(r)}
+		w.violateUnless(exemptions, Reports, "%s did not copy its record to the record store", r.name)
 	}
 }
 

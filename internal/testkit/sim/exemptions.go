@@ -112,6 +112,18 @@ func (w *world) markRemoved(r *run, at time.Duration) exemption {
 	return cmp.Or(w.forgot(r.Key, r.RunID, span{r.askedAt, at}), exemptIf(at-r.life.from > doneAge-day, retention))
 }
 
+// displacedBeforeCopy applies if r is a script, whose release reads its record back in order to
+// copy it, and later runs had filled history_keep by then.
+func (w *world) displacedBeforeCopy(r *run) exemption {
+	later := 0
+	for _, o := range w.runs {
+		if o.Key == r.Key && o.grant.Token > r.grant.Token && o.job.ran.to < r.life.to {
+			later++
+		}
+	}
+	return exemptIf(r.Script && w.plan.Keep > 0 && later >= w.plan.Keep, retention)
+}
+
 // commanded reports whether a command with verb and key may have taken effect during the period.
 func (w *world) commanded(verb Verb, key string, during span) bool {
 	return slices.ContainsFunc(w.commands, func(c *command) bool {

@@ -59,15 +59,35 @@ func (s *server) tooSlowFor(r *run) exemption {
 	return exemptIf(s.Role == storeset.Fallback && !r.outage && r.faulted() && 14*s.Latency > time.Second, slowFallback)
 }
 
-// partlyPaused applies if a pause command that failed in one store had written to another, and may
-// have been in force there at tick.
+// standsByForPartialLease applies if, during the outage, r may have met both a pause and the lease
+// of another run of its tick in a healthy store. The lease extends r's limit to --standby, and the
+// pause queues r, so that the next tick no longer ends its wait.
+func (w *world) standsByForPartialLease(r *run, o Outage) exemption {
+	during := span{max(o.At, r.life.from), o.At + o.For}
+	leased := func(twin *run) bool {
+		return twin != r && twin.sameRun(r) && slices.ContainsFunc(w.servers, func(s *server) bool {
+			return s.index != o.Store && s.Role != storeset.Record && twin.firstWrite(s, ofKeys+"/", during) != never
+		})
+	}
+	standsBy := during.to <= r.life.from+r.Standby
+	return exemptIf(standsBy && w.mayBePausedFor(r, during) && slices.ContainsFunc(w.runs, leased), provisionalLease)
+}
+
+// partlyPaused applies if a command that failed in one store had written to another, and so a pause
+// may have been in force in only some stores at tick. The command either made that pause or was to
+// end it.
 func (t *timetable) partlyPaused(tick time.Duration) exemption {
+	inForce := func(pause *command) bool { return t.w.maybePaused(pause, t.key).meets(t.around(tick)) }
 	partial := func(c *command) bool {
 		wrote := func(s *server) bool {
 			until := span{0, t.around(tick).to}
 			return min(c.firstWrite(s, ofKeys+"/", until), c.firstWrite(s, ofPauses+"/", until)) != never
 		}
-		return !c.succeeded() && t.w.maybePaused(c, t.key).meets(t.around(tick)) && slices.ContainsFunc(t.w.servers, wrote)
+		missed := func(s *server) bool { return !wrote(s) }
+		leftInForce := func(pause *command) bool {
+			return c.lifts(pause, t.key) && pause.life.from < c.life.to && inForce(pause) && slices.ContainsFunc(t.w.servers, missed)
+		}
+		return !c.succeeded() && slices.ContainsFunc(t.w.servers, wrote) && (inForce(c) || slices.ContainsFunc(t.w.commands, leftInForce))
 	}
 	return exemptIf(len(t.w.plan.Stores) > 1 && slices.ContainsFunc(t.w.commands, partial), partialPause)
 }

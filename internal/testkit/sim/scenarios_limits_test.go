@@ -56,6 +56,33 @@ func TestScenariosOfDocumentedLimits(t *testing.T) {
 				Run{At: 2*day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
 			}}},
 
+		{partialPause, "a pause that was shortened only in the second store cancels a tick", "skipped succeeded",
+			Plan{Stores: twoStores, Strict: true, Steps: []Step{
+				Run{At: time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+				Command{At: 2 * time.Hour, Verb: Pause},
+				Outage{At: 3 * time.Hour, For: 60 * s},
+				Command{At: 3*time.Hour + s, Verb: Pause, For: 2 * s},
+				Run{At: day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+				Command{At: day + 2*time.Hour, Verb: Resume},
+				Run{At: 2*day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+			}}},
+
+		{retention, "the next run displaces a script's record before the script copies it", "succeeded succeeded",
+			Plan{Seed: 2026123105420, Stores: []Store{{Latency: 5 * ms}, {Role: storeset.Record}}, Keep: 1, Steps: []Step{
+				Run{At: 7355 * ms, Key: "web", Schedule: "*/10 * * * * *", Delay: 2190 * ms, Script: true, Job: 7311 * ms, Stubborn: true,
+					Mishap: Mishap{Harm: "term", After: 3813 * ms}},
+				Run{At: 13013 * ms, Key: "web", Wait: 60 * s, Script: true, Job: 2861 * ms},
+				Run{At: 19242 * ms, Key: "web", Wait: 3600 * s},
+			}}},
+
+		{provisionalLease, "a standby that met a partial lease and a pause waits past its next tick", "unavailable succeeded",
+			Plan{Stores: twoStores, Strict: true, Steps: []Step{
+				Outage{At: 30 * s, Store: 1, For: time.Hour, Silent: true},
+				Run{At: 60 * s, Schedule: "* * * * *", TTL: 600 * s, Wait: 30 * s, Standby: 7200 * s},
+				Run{At: 60900 * ms, Host: "b", Schedule: "* * * * *", TTL: 600 * s, Wait: 30 * s, Standby: 7200 * s},
+				Command{At: 66 * s, Verb: Pause, For: 2 * s},
+			}}},
+
 		{impreciseClock, "an imprecise clock dates a success after the failure that followed it", "succeeded failed succeeded",
 			Plan{Seed: 5, Stores: []Store{{Blur: 1 * s}}, Steps: []Step{
 				Run{},

@@ -51,7 +51,9 @@ func adviceCases(t *testing.T) []adviceCase {
 
 		{debian, keyed("logrotate c"), "only if any one host can do all of the work", keyed("logrotate c") + ok, false},
 		{debian, keyed("pgrep -f worker || worker"), adviceTest, "", false},
-		{debian, keyed("pgrep -f bill.py || bill.py"), "a script whose name the search does not match", keyed("./nightly"), false},
+		{debian, keyed("pgrep -f bill.py || bill.py"), "move the whole command into a script", keyed("./nightly"), false},
+		{debian, "# lockrun: --key bill\n" + `@daily [ -n "$(ps ax | grep bill | grep -v grep)" ] || bill`,
+			"a script name, key and prefix that the search does not match", keyed("./nightly"), false},
 		{debian, "# lockrun: skip\n" + byHand + "-c a", "--undo", "# lockrun: skip\n@daily a", false},
 		{debian, byHand + "-c 'logrotate c'", "edit its source file", "# lockrun: skip\n@daily logrotate c", false},
 		{debian, "@daily lockrun -k k --schedule @daily -- a", "add -b NAME", byHand + "-- a", false},

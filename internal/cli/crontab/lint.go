@@ -182,7 +182,7 @@ const (
 	// which "tomorrow" is the next day even if the clocks change. Without a lock, there is no run
 	// id. $tick has no offset, so both commands must use the same time zone.
 	useRunID = `start the command with 'tick=$(date -d "${LOCKRUN_RUN_ID:-now}" +\%FT\%T) || exit;', which needs GNU date, ` +
-		`and test date -d "$tick" or date -d "$tick tomorrow"; if the test sets TZ= or -u, set the same for the first date`
+		`and test date -d "$tick" or date -d "$tick tomorrow"; if the line sets TZ= or -u, set the same for the first date`
 
 	lockElsewhere = "start lockrun where the work runs (with -b, --key and --schedule; see docs/containers.md) and " + markSkip + `, or else add "# lockrun: --attempts 1"`
 	skipIfService = "if it starts a service, " + markSkip

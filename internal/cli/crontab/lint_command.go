@@ -184,7 +184,8 @@ func checkHostDependent(p *plan, _ *jobIndex) string {
 	switch {
 	case s.Runs("pgrep", "pidof", "ps"):
 		return "the job searches the local process list and may mistake lockrun for the process that it is looking for; " +
-			"also, with a lock only one host would run the job; " + skipIfSelective + "move the whole command into a script whose name the search does not match"
+			"also, with a lock only one host would run the job; " + skipIfSelective +
+			"move the whole command into a script, and choose a script name, key and prefix that the search does not match"
 	case s.NamesHost:
 		return "the job uses the local host name, " + effect + p.hostRemedy()
 	case slices.ContainsFunc(s.Commands, func(c shellscript.Command) bool { return testsFlagFile(c, s) }):

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/backends/quorum"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // openQuorum returns an Opener for a quorum of the stores named a, b and c.
@@ -73,6 +74,24 @@ func TestClocksDiffer(t *testing.T) {
 			}
 			backendtest.Contend(t, openQuorum(t, stores), backendtest.Fight{Hosts: 6, TTL: 400 * time.Millisecond, MayStarve: true})
 		})
+	}
+}
+
+func TestADeadlineBetweenRoundsIsReported(t *testing.T) {
+	open := quorum.Of(func(*backends.URL, backends.Options) (backends.Store, error) {
+		return &hookstore.Store{Store: memory.New(nil), Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Swap {
+				return errors.New("it is read-only")
+			}
+			return nil
+		}}, nil
+	})
+	store := testutil.Must(open(testutil.Must(backends.ParseURL("mem+quorum://a,b,c")), backends.Options{}))
+	defer store.Close()
+
+	_, _, err := store.Swap(testutil.Overdue{Context: t.Context()}, "k/x", "", []byte("{}"))
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want the deadline's error", err)
 	}
 }
 

@@ -3,6 +3,7 @@
 package testutil
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -55,3 +56,10 @@ func Await(t testing.TB, what string, happened func() bool) {
 		}
 	}
 }
+
+// Overdue is a context in the moment between its deadline and its cancellation, which a busy host
+// prolongs.
+type Overdue struct{ context.Context }
+
+// Deadline returns the current time.
+func (Overdue) Deadline() (time.Time, bool) { return time.Now(), true }

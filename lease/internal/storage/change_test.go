@@ -14,12 +14,6 @@ import (
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
-// overdue is a context in the moment between its deadline and its cancellation, which a busy host
-// prolongs.
-type overdue struct{ context.Context }
-
-func (overdue) Deadline() (time.Time, bool) { return time.Now(), true }
-
 func TestADeadlineBetweenConflictsIsNoSuccess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, contended := memory.New(nil), false
@@ -36,7 +30,7 @@ func TestADeadlineBetweenConflictsIsNoSuccess(t *testing.T) {
 
 		l := testutil.Must(b.Acquire(t.Context(), Request("x")))
 		contended = true
-		ctx := overdue{t.Context()}
+		ctx := testutil.Overdue{Context: t.Context()}
 
 		if err := l.Renew(ctx, time.Minute); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("a renewal that wrote nothing returned %v", err)

@@ -40,13 +40,14 @@ const (
 	slowFallback     exemption = "a slow fallback store follows a slow main store"
 	leftFallback     exemption = "a waiter leaves the fallback store to queue in the main store"
 	pausedElsewhere  exemption = "a key is paused in another store"
-	partialPause     exemption = "a pause reaches only some stores"
+	partialPause     exemption = "a failed command leaves a pause in force"
 	partialCommand   exemption = "a run starts while a command visits the stores"
 	separateQueues   exemption = "each store has its own queue"
 	inReserve        exemption = "a standby in reserve has no queue entry"
 	deadWaiterEntry  exemption = "a dead waiter's queue entry"
 	heldBackWaiter   exemption = "an earlier waiter remembers a lost lease"
 	provisionalLease exemption = "a provisional lease"
+	unusedLease      exemption = "an outage hides that a lease was never used"
 )
 
 // violateUnless reports a violation unless one of exemptions applies.

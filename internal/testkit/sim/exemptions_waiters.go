@@ -73,9 +73,21 @@ func (w *world) standsByForPartialLease(r *run, o Outage) exemption {
 	return exemptIf(standsBy && w.mayBePausedFor(r, during) && slices.ContainsFunc(w.runs, leased), provisionalLease)
 }
 
-// partlyPaused applies if a command that failed in one store had written to another, and so a pause
-// may have been in force in only some stores at tick. The command either made that pause or was to
-// end it.
+// standsByForUnusedLease applies if r was waiting when the outage began, and another run of its tick
+// had just written a lease that a fault kept it from using. r cannot tell that no job has started.
+func (w *world) standsByForUnusedLease(r *run, o Outage) exemption {
+	leased := func(twin *run) bool {
+		return twin != r && twin.sameRun(r) && twin.sentAcquire && twin.faultedDuring(span{twin.life.from, o.At}) &&
+			slices.ContainsFunc(w.serversAt(o.Store), func(s *server) bool {
+				return twin.firstWrite(s, ofKeys+"/", span{r.life.from - r.TTL, o.At}) != never
+			})
+	}
+	standsBy := r.life.from < o.At && o.At+o.For <= r.life.from+r.Standby
+	return exemptIf(standsBy && slices.ContainsFunc(w.runs, leased), unusedLease)
+}
+
+// partlyPaused applies if a command that failed left a pause in force at tick: it either wrote that
+// pause to a store, or was to end it and missed a store.
 func (t *timetable) partlyPaused(tick time.Duration) exemption {
 	inForce := func(pause *command) bool { return t.w.maybePaused(pause, t.key).meets(t.around(tick)) }
 	partial := func(c *command) bool {
@@ -84,10 +96,13 @@ func (t *timetable) partlyPaused(tick time.Duration) exemption {
 			return min(c.firstWrite(s, ofKeys+"/", until), c.firstWrite(s, ofPauses+"/", until)) != never
 		}
 		missed := func(s *server) bool { return !wrote(s) }
-		leftInForce := func(pause *command) bool {
-			return c.lifts(pause, t.key) && pause.life.from < c.life.to && inForce(pause) && slices.ContainsFunc(t.w.servers, missed)
+		wasToEnd := func(pause *command) bool {
+			return pause.succeeded() && pause.life.from < c.life.to && c.lifts(pause, t.key) && inForce(pause)
 		}
-		return !c.succeeded() && slices.ContainsFunc(t.w.servers, wrote) && (inForce(c) || slices.ContainsFunc(t.w.commands, leftInForce))
+
+		began := inForce(c) && slices.ContainsFunc(t.w.servers, wrote)
+		left := slices.ContainsFunc(t.w.commands, wasToEnd) && slices.ContainsFunc(t.w.servers, missed)
+		return !c.succeeded() && (began || left)
 	}
-	return exemptIf(len(t.w.plan.Stores) > 1 && slices.ContainsFunc(t.w.commands, partial), partialPause)
+	return exemptIf(slices.ContainsFunc(t.w.commands, partial), partialPause)
 }

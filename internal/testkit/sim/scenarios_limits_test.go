@@ -67,6 +67,22 @@ func TestScenariosOfDocumentedLimits(t *testing.T) {
 				Run{At: 2*day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
 			}}},
 
+		{partialPause, "a pause that was killed after its first write cancels a tick", "skipped succeeded",
+			Plan{Stores: []Store{{}}, Strict: true, Steps: []Step{
+				Run{At: time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+				Command{At: 2 * time.Hour, Verb: Pause, All: true, Mishap: Mishap{Harm: "kill-lockrun", Request: 4}},
+				Run{At: day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+				Command{At: day + 2*time.Hour, Verb: Resume, All: true},
+				Run{At: 2*day + time.Hour, Schedule: nightlyAtOne, CatchUp: 7 * day},
+			}}},
+
+		{unusedLease, "a standby outwaits an outage for a run that was killed before it started the job", "killed succeeded",
+			Plan{Stores: []Store{{}}, Strict: true, Steps: []Step{
+				Run{At: 60 * s, Schedule: "* * * * *", TTL: 600 * s, Mishap: Mishap{Harm: "kill-lockrun", Request: 3}},
+				Run{At: 61 * s, Host: "b", Schedule: "* * * * *", TTL: 600 * s, Standby: 7200 * s},
+				Outage{At: 62 * s, For: time.Hour, Silent: true},
+			}}},
+
 		{retention, "the next run displaces a script's record before the script copies it", "succeeded succeeded",
 			Plan{Seed: 2026123105420, Stores: []Store{{Latency: 5 * ms}, {Role: storeset.Record}}, Keep: 1, Steps: []Step{
 				Run{At: 7355 * ms, Key: "web", Schedule: "*/10 * * * * *", Delay: 2190 * ms, Script: true, Job: 7311 * ms, Stubborn: true,

@@ -26,7 +26,7 @@ func comparePrevious(b *bench) {
 
 	// This row has no limit, because it mostly depends on how long the disk takes to sync.
 	b.row("a run with `--attempts` on SQLite", func(t tb) string {
-		return compareCells(b.runs, limitedRun(t, b.lockrun), limitedRun(t, programOf(t, releases.Latest())), noGoal)
+		return compareCells(b.runs, limitedRun(t, installed(t, b.lockrun)), limitedRun(t, programOf(t, releases.Latest())), noGoal)
 	})
 
 	b.againstPrevious("a skip on Redis", b.runs, func(t tb, program string) sampler {
@@ -50,7 +50,7 @@ func comparePrevious(b *bench) {
 
 	b.row("memory while a job runs", func(t tb) string {
 		memory := func(program string) float64 { return memoryOfHolder(t, lockrunOn(t, program, storeURL(t, "Redis"))) }
-		ours, theirs := memory(b.lockrun), memory(programOf(t, releases.Latest()))
+		ours, theirs := memory(installed(t, b.lockrun)), memory(programOf(t, releases.Latest()))
 
 		return cells(megabytes(ours), megabytes(theirs), atMost(ours, theirs, regressionLimit))
 	})
@@ -60,7 +60,7 @@ func comparePrevious(b *bench) {
 // must give each program its own store.
 func (b *bench) againstPrevious(name string, samples int, prepare func(t tb, program string) sampler) {
 	b.row(name, func(t tb) string {
-		return compareCells(samples, prepare(t, b.lockrun), prepare(t, programOf(t, releases.Latest())), regressionLimit)
+		return compareCells(samples, prepare(t, installed(t, b.lockrun)), prepare(t, programOf(t, releases.Latest())), regressionLimit)
 	})
 }
 
@@ -78,13 +78,17 @@ func limitedRun(t tb, program string) sampler {
 	}
 }
 
-// programOf returns the path of a release's binary. It installs a copy, because make bench also
-// measures the current build as an installed copy.
+// programOf returns the path of a new copy of a release's binary.
 func programOf(t tb, r releases.Release) string {
 	built, err := r.Built()
 	must(t, err)
+	return installed(t, built.Program)
+}
 
-	program := filepath.Join(tempDir(t), "lockrun")
-	output(t, "install", built.Program, program)
-	return program
+// installed returns a new copy of program. Both sides of a comparison need one, because a binary
+// starts up to a third more slowly once Linux has evicted and reread its pages.
+func installed(t tb, program string) string {
+	copied := filepath.Join(tempDir(t), "lockrun")
+	output(t, "install", program, copied)
+	return copied
 }

@@ -65,7 +65,7 @@ func (s *server) tooSlowFor(r *run) exemption {
 func (w *world) standsByForPartialLease(r *run, o Outage) exemption {
 	during := span{max(o.At, r.life.from), o.At + o.For}
 	leased := func(twin *run) bool {
-		return twin != r && twin.sameRun(r) && slices.ContainsFunc(w.servers, func(s *server) bool {
+		return twin != r && twin.sameRun(r) && twin.sentAcquire && slices.ContainsFunc(w.servers, func(s *server) bool {
 			return s.index != o.Store && s.Role != storeset.Record && twin.firstWrite(s, ofKeys+"/", during) != never
 		})
 	}
@@ -73,8 +73,8 @@ func (w *world) standsByForPartialLease(r *run, o Outage) exemption {
 	return exemptIf(standsBy && w.mayBePausedFor(r, during) && slices.ContainsFunc(w.runs, leased), provisionalLease)
 }
 
-// standsByForUnusedLease applies if r was waiting when the outage began, and another run of its tick
-// had just written a lease that a fault kept it from using. r cannot tell that no job has started.
+// standsByForUnusedLease applies if r was waiting when the outage began, and a fault had just kept
+// another run of its tick from using its lease. r cannot tell that no job has started.
 func (w *world) standsByForUnusedLease(r *run, o Outage) exemption {
 	leased := func(twin *run) bool {
 		return twin != r && twin.sameRun(r) && twin.sentAcquire && twin.faultedDuring(span{twin.life.from, o.At}) &&
@@ -101,7 +101,8 @@ func (t *timetable) partlyPaused(tick time.Duration) exemption {
 		}
 
 		began := inForce(c) && slices.ContainsFunc(t.w.servers, wrote)
-		left := slices.ContainsFunc(t.w.commands, wasToEnd) && slices.ContainsFunc(t.w.servers, missed)
+		beforeTick := c.effect().from <= t.around(tick).to // false if the command was refused
+		left := beforeTick && slices.ContainsFunc(t.w.commands, wasToEnd) && slices.ContainsFunc(t.w.servers, missed)
 		return !c.succeeded() && (began || left)
 	}
 	return exemptIf(slices.ContainsFunc(t.w.commands, partial), partialPause)

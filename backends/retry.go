@@ -36,7 +36,7 @@ func Within[T any](ctx context.Context, d time.Duration, f func(context.Context)
 }
 
 // Sleep waits for d and returns true. It returns false if ctx is done first, or if its deadline has
-// passed. In the second case ctx.Err can still be nil, so do not return it as the only error.
+// passed. In the second case ctx.Err can still be nil, so take the error from [Ended].
 func Sleep(ctx context.Context, d time.Duration) bool {
 	if ctx.Err() != nil {
 		return false

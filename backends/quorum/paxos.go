@@ -283,7 +283,7 @@ func (q *Store) Watch(ctx context.Context, name, version string) error {
 		}
 		cancel()
 		if err != nil || !backends.Sleep(ctx, 5*time.Millisecond) {
-			return cmp.Or(ctx.Err(), err)
+			return cmp.Or(backends.Ended(ctx), err)
 		}
 	}
 }

@@ -95,6 +95,21 @@ func TestADeadlineBetweenRoundsIsReported(t *testing.T) {
 	}
 }
 
+// alwaysChanged is a member whose watches return immediately, as they do after a Paxos promise.
+type alwaysChanged struct{ backends.Store }
+
+func (alwaysChanged) Watch(context.Context, string, string) error { return nil }
+
+func TestWatchReportsADeadline(t *testing.T) {
+	member := func() backends.Store { return alwaysChanged{memory.New(nil)} }
+	store := openQuorum(t, map[string]backends.Store{"a": member(), "b": member(), "c": member()})()
+
+	err := store.(backends.Watcher).Watch(testutil.Overdue{Context: t.Context()}, "k/x", "")
+	if !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("got %v, want the deadline's error", err)
+	}
+}
+
 func TestWrongURLs(t *testing.T) {
 	open := quorum.Of(func(*backends.URL, backends.Options) (backends.Store, error) { return memory.New(nil), nil })
 	backendtest.WrongURLs(t, open, map[string]string{"mem+quorum://a,b": "three different", "mem+quorum://a,b,a": "three different"})

@@ -210,7 +210,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 			return nil
 		}
 		if before = alive; !backends.Sleep(ctx, 40*time.Millisecond) {
-			return ctx.Err()
+			return backends.Ended(ctx)
 		}
 	}
 }

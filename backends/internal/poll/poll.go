@@ -23,7 +23,7 @@ func While(ctx context.Context, unchanged func() (bool, error)) error {
 
 		delay := min(max(time.Since(began)/10, 50*time.Millisecond), time.Second)
 		if !backends.Sleep(ctx, delay) {
-			return ctx.Err()
+			return backends.Ended(ctx)
 		}
 	}
 }

@@ -87,12 +87,26 @@ func (l *postgresLogin) config(demanded bool) (*pgconn.Config, error) {
 	}
 
 	for _, host := range hostsOf(c) {
-		if own != nil && host.TLSConfig != nil && host.TLSConfig.RootCAs == nil { // SSL_CERT_FILE may have changed
-			host.TLSConfig.RootCAs = own.RootCAs
+		if own != nil && own.RootCAs != nil { // SSL_CERT_FILE may have changed
+			replaceSystemRoots(host, own.RootCAs)
 		}
 	}
 
 	return c, nil
+}
+
+// replaceSystemRoots makes host use roots, unless it has a root certificate of its own.
+func replaceSystemRoots(host *pgconn.FallbackConfig, roots *x509.CertPool) {
+	c := host.TLSConfig
+	if c == nil || c.RootCAs != nil {
+		return
+	}
+	c.RootCAs = roots
+
+	// With verify-ca, pgconn would mistake roots for a private CA, and accept any host name.
+	if c.VerifyPeerCertificate != nil {
+		c.InsecureSkipVerify, c.ServerName = false, cmp.Or(c.ServerName, host.Host)
+	}
 }
 
 // sslmode returns the mode that overrides the libpq settings, or "" for no override.
@@ -248,14 +262,17 @@ func explainTry(err error) error {
 
 	answer, answered := errors.AsType[*pgconn.PgError](err)
 	caErr, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	nameErr, wrongName := errors.AsType[x509.HostnameError](err)
 
 	switch {
 	case answered && code(answer.Code).in("XX000 08P01"):
 		return &refusal{code: poolerCode(answer.Message), text: postgresError(err).Error()}
 	case answered:
 		return postgresError(err)
-	case unknown: // with verify-ca, pgconn does not wrap this error as crypto/tls does
+	case unknown: // with verify-ca, pgconn does not wrap certificate errors as crypto/tls does
 		return &tls.CertificateVerificationError{Err: caErr}
+	case wrongName:
+		return &tls.CertificateVerificationError{Err: nameErr}
 	case errors.Is(err, pgconn.ErrStandbyConnection), errors.Is(err, pgconn.ErrReadOnlyConnection):
 		return errReadOnly
 	case mentions(err.Error(), "channel binding", "require_auth"):

@@ -71,6 +71,15 @@ func TestUnreplicatedWritesAreNotBelieved(t *testing.T) {
 	}
 }
 
+func TestSuccessIsRewrittenIfTheSettingsCannotBeRead(t *testing.T) {
+	t.Parallel()
+	p, m := loneMariaDB(t, "AFTER_SYNC")
+	addr, _ := replacing(t, m.Addr(), "SHOW GLOBAL VARIABLES", "SHOW BROKEN VARIABLES")
+	p.url = strings.Replace(p.url, m.Addr(), addr, 1)
+
+	p.testSuccessFoundByReading(t)
+}
+
 // start calls do in the background. ended reports whether do has returned, and wait returns its
 // error.
 func start(do func() error) (ended func() bool, wait func() error) {

@@ -39,6 +39,7 @@ func TestDuplicates(t *testing.T) {
 		"acknowledged, and the second one failed":    {[]fact{ran(failed, hour-30*second), sameID, ran(ok, hour), sameID, acknowledged}, OK, false},
 		"acknowledged, but both copies failed":       {[]fact{ran(failed, hour-30*second), ran(lost, hour), acknowledged}, Failed, true},
 		"acknowledged, but another run id succeeded": {[]fact{ran(ok, hour-30*second), ran(lost, hour), sameID, acknowledged}, Failed, true},
+		"acknowledged, but the success was earlier":  {[]fact{ran(lost, hour), acknowledged, ran(ok, 2*hour)}, Failed, true},
 		"acknowledged, and marked as done":           {[]fact{ran(ok, hour), sameID, marked, ran(lost, 2*hour), sameID, acknowledged}, OK, false},
 		"acknowledged, but the mark was undone":      {[]fact{ran(ok, hour), sameID, marked, undone, ran(lost, 2*hour), sameID, acknowledged}, Failed, true},
 		"acknowledged, but a later run failed":       {[]fact{ran(failed, hour), ran(ok, 2*hour), acknowledged}, Failed, false},

@@ -1,15 +1,19 @@
 package cleanup_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -31,6 +35,37 @@ func TestAForgottenKeyWithATokenFromTheFutureStays(t *testing.T) {
 		prunedAsPlanned(t, s, backends.PruneOptions{})
 		if left := Listed(t, s, "k/"); !slices.Equal(left, []string{"k/used"}) {
 			t.Errorf("remaining documents: %v", left)
+		}
+	})
+}
+
+// expiring is a context whose deadline passes, without cancelling it, when overdue is set.
+type expiring struct {
+	context.Context
+	overdue atomic.Bool
+}
+
+func (c *expiring) Deadline() (time.Time, bool) { return time.Now(), c.overdue.Load() }
+
+func TestForgetReportsADeadlineBeforeTheRemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := memory.New(nil)
+		Ran(t, host(s), Request(""), Success)
+
+		ctx := &expiring{Context: t.Context()}
+		slow := &hookstore.Store{Store: s, Before: func(_ context.Context, r hookstore.Request) error {
+			if r.Op == hookstore.Swap && r.Names[0] == storage.PauseRulesName { // the last write before the removal
+				ctx.overdue.Store(true)
+			}
+			return nil
+		}}
+
+		err := host(slow.WithOptional()).Forget(ctx, "k", nil)
+		if !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("got %v, want the deadline's error", err)
+		}
+		if text := Stored(t, s, storage.KeyName("k")); !strings.Contains(text, "forgotten") {
+			t.Errorf("the key's document is %q, want it marked as forgotten", text)
 		}
 	})
 }

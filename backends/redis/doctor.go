@@ -302,6 +302,12 @@ func (c *checker) checkReplicas(ctx context.Context) {
 	connected, wanted := int(c.number("connected_slaves")), c.store.replicas
 	cause := fmt.Sprintf("%d connected, and wait_replicas is %d", connected, wanted)
 
+	const cost = ", because jobs then cannot run while any replica is unavailable"
+	if wanted > 0 && connected > wanted {
+		c.add("replicas", true, false, cause, "a failover can promote a replica that lacks a write, so a job may run twice; read "+
+			manual.RedisFailover+" before raising wait_replicas to "+strconv.Itoa(connected)+cost)
+		return
+	}
 	if wanted > 0 || connected == 0 {
 		c.add("replicas", connected >= wanted, connected >= wanted, cause, "check the replicas, or lower wait_replicas")
 		return
@@ -312,7 +318,7 @@ func (c *checker) checkReplicas(ctx context.Context) {
 	switch _, err := c.store.servers.call(ctx, c.addr, []any{"WAIT", 0, 1}); {
 	case err == nil:
 		c.add("replicas", true, false, cause, loses+"; read "+manual.RedisFailover+
-			" before adding wait_replicas=1 to the URL, because jobs then cannot run while no replica responds")
+			" before adding wait_replicas="+strconv.Itoa(connected)+" to the URL"+cost)
 	case denied(err):
 		c.add("replicas", true, false, cause, loses+"; grant the user +wait, and run lockrun doctor again")
 	default:

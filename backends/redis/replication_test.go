@@ -1,6 +1,7 @@
 package redis_test
 
 import (
+	"crypto/rand"
 	"strings"
 	"testing"
 
@@ -61,4 +62,45 @@ func TestDoctorAdvisesWaitReplicasOnlyIfWaitWorks(t *testing.T) {
 	withoutWait := replicated("--rename-command", "WAIT", "").URL()
 	backendtest.Findings(t, driver.Open(t, withoutWait), "^$")
 	backendtest.Refuses(t, driver.Open(t, withoutWait+"?wait_replicas=1"), backendtest.Permanent, "remove wait_replicas")
+}
+
+// startWithTwoReplicas returns once both replicas acknowledge writes.
+func startWithTwoReplicas(t *testing.T) (master *testserver.Redis, replicas [2]*testserver.Redis) {
+	master = testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
+	host, port, _ := strings.Cut(master.Addr(), ":")
+	for i := range replicas {
+		replicas[i] = testserver.StartRedis(t, testserver.RedisConfig{Args: []string{"--replicaof", host, port}})
+	}
+
+	s := driver.Open(t, master.URL()+"?wait_replicas=2")
+	testutil.Await(t, "both replicas acknowledge a lease", func() bool { return backendtest.Try(t.Context(), s, rand.Text()) == nil })
+	return master, replicas
+}
+
+func TestDoctorAdvisesWaitingForEveryReplica(t *testing.T) {
+	t.Parallel()
+	master, _ := startWithTwoReplicas(t)
+
+	for query, want := range map[string]string{
+		"":                 "^advice replicas: .* before adding wait_replicas=2 .*$",
+		"?wait_replicas=1": "^advice replicas: .*redis.md#two-masters before raising wait_replicas to 2, .*$",
+		"?wait_replicas=2": "^$",
+		"?wait_replicas=3": "^failed replicas: ",
+	} {
+		backendtest.Findings(t, driver.Open(t, master.URL()+query), want)
+	}
+}
+
+// During a Sentinel failover, the replica that was not promoted follows the old master for a while.
+func TestOldMasterGrantsNothingIfEveryReplicaMustAcknowledge(t *testing.T) {
+	t.Parallel()
+	master, replicas := startWithTwoReplicas(t)
+	replicas[0].Must("REPLICAOF", "NO", "ONE")
+
+	backendtest.Acquire(t, driver.Open(t, master.URL()+"?wait_replicas=1"), "unsafe")
+
+	err := backendtest.Try(t.Context(), driver.Open(t, master.URL()+"?wait_replicas=2"), "safe")
+	if err == nil || !strings.Contains(err.Error(), "of 2 replicas") {
+		t.Errorf("got %v, want a missing acknowledgement", err)
+	}
 }

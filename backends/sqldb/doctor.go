@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // setting is a Doctor check that consists of one query. The first column of the result is the
@@ -26,6 +28,11 @@ var mysqlSettings = []setting{{
 	query:  "SELECT CONCAT('innodb_flush_log_at_trx_commit=', @@innodb_flush_log_at_trx_commit), IF(@@innodb_flush_log_at_trx_commit = 1, 't', '')",
 	remedy: notDurable,
 }, {
+	check: "binlog",
+	query: "SELECT IF(@@log_bin, CONCAT('sync_binlog=', @@sync_binlog), 'off'), IF(@@log_bin AND @@sync_binlog <> 1, '', 't')",
+	remedy: "a power failure can lose a lease or the record of a success, so a job may run twice; read " +
+		manual.MySQLFailover + " before changing the setting, because the safe value slows every application's commits",
+}, {
 	check: "version",
 	query: "SELECT VERSION(), 't'",
 }, {
@@ -41,7 +48,7 @@ var postgresSettings = []setting{{
 	check:  "durability",
 	query:  "SELECT 'synchronous_commit=' || current_setting('synchronous_commit'), current_setting('synchronous_commit') <> 'off'",
 	remedy: notDurable,
-}, postgresReplicas, {
+}, {
 	check: "version",
 	query: "SELECT current_setting('server_version'), true",
 }, {
@@ -67,14 +74,20 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	}
 
 	found = append(found, s.checkSchema(ctx), s.checkIndex(ctx))
-	found = append(found, s.checkWrites(ctx)...)
+	replicas, waits := s.checkReplicas(ctx) // before the writes, which can hang until ctx ends
+	writes, hung := s.checkWrites(ctx)
+	if hung && waits {
+		writes[0].Cause += ", and commits wait for a synchronous replica"
+		writes[0].Remedy = "check that the replica is connected and receives changes"
+		replicas.Remedy = cmp.Or(replicas.Remedy, "every application's commits hang while no synchronous replica responds")
+	}
+	found = append(append(found, writes...), replicas)
+
 	for _, one := range s.settings {
 		found = append(found, s.checkSetting(ctx, one))
 	}
 	if s.isPostgres() {
 		found = append(found, s.checkTLS(ctx)...)
-	} else {
-		found = append(found, s.checkMySQLReplicas(ctx))
 	}
 
 	if s.portHint != "" {
@@ -134,8 +147,9 @@ func (s *Store) indexRemedy() string {
 }
 
 // checkWrites first tests the user's privileges with statements that match no rows, so that it
-// never writes a row that it cannot delete.
-func (s *Store) checkWrites(ctx context.Context) []backends.Check {
+// never writes a row that it cannot delete. The first finding is the overall result. hung is true
+// if only the real write timed out, which suggests that its commit did.
+func (s *Store) checkWrites(ctx context.Context) (_ []backends.Check, hung bool) {
 	const writes = "INSERT INTO %s SELECT * FROM %[1]s WHERE 1 = 0; UPDATE %[1]s SET version = version WHERE 1 = 0; DELETE FROM %[1]s WHERE 1 = 0"
 
 	privileges := backends.Checked(s, "rights", "SELECT, INSERT, UPDATE, DELETE", nil)
@@ -145,6 +159,7 @@ func (s *Store) checkWrites(ctx context.Context) []backends.Check {
 	switch {
 	case err == nil:
 		err = backends.ProbeWrites(ctx, s, "doctor/"+rand.Text())
+		hung = dial.IsTimeout(err)
 	case codeOf(err).in(isReadOnly):
 		privileges.Cause = "not checked"
 		readOnly = backends.Checked(s, "read_only", "", err)
@@ -153,7 +168,7 @@ func (s *Store) checkWrites(ctx context.Context) []backends.Check {
 		readOnly.Cause = "not checked"
 	}
 
-	return []backends.Check{backends.Checked(s, "writing", "allowed", err), privileges, readOnly}
+	return []backends.Check{backends.Checked(s, "writing", "allowed", err), privileges, readOnly}, hung
 }
 
 func (s *Store) checkSetting(ctx context.Context, one setting) backends.Check {

@@ -1,8 +1,10 @@
 package sqldb
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,23 +21,75 @@ const (
 	costly  = ", because safe values block every application's writes while no replica responds"
 )
 
-// postgresReplicas checks for asynchronous replicas, and needs no special privilege. It ignores
-// logical subscribers, backups and WAL archivers, because they cannot be promoted. If an archiver
-// can acknowledge a commit in place of a replica, the commit does not count as waiting.
-var postgresReplicas = setting{
-	check: "replicas",
-	query: `SELECT n || ' connected, and commits wait for ' || CASE WHEN waits THEN names ELSE 'none' END ||
-			CASE WHEN waits AND archiver_counts THEN ', which includes a WAL archiver' ELSE '' END,
-			n = 0 OR (waits AND NOT archiver_counts)
-		FROM current_setting('synchronous_standby_names') names,
-		LATERAL (SELECT count(*) FILTER (WHERE NOT archiver) AS n,
-				count(*) FILTER (WHERE archiver AND (strpos(names, '*') > 0 OR strpos(names, application_name) > 0)) > 0 AS archiver_counts
-			FROM pg_stat_replication, LATERAL (SELECT application_name IN ('pg_receivewal', 'barman_receive_wal') AS archiver) kind
-			WHERE application_name NOT IN ('pg_basebackup', 'barman_streaming_backup')
-				AND pid NOT IN (SELECT active_pid FROM pg_replication_slots WHERE slot_type = 'logical' AND active)) replicas,
-		LATERAL (SELECT names <> '' AND current_setting('synchronous_commit') NOT IN ('off', 'local') AS waits) commits`,
-	remedy: lagging + "; if you have a standby that may be promoted, read " + manual.PostgresFailover +
-		" before changing synchronous_standby_names and synchronous_commit" + costly,
+// checkReplicas also reports whether commits wait for a replica.
+func (s *Store) checkReplicas(ctx context.Context) (_ backends.Check, waits bool) {
+	if s.isPostgres() {
+		return s.checkPostgresReplicas(ctx)
+	}
+	return s.checkMySQLReplicas(ctx)
+}
+
+// postgresReplicas needs no special privilege. Its first row has the standby names for which
+// commits wait. Each further row has a replication client's name and, unless it is a standby that
+// can be promoted, its kind.
+const postgresReplicas = `SELECT CASE WHEN current_setting('synchronous_commit') NOT IN ('off', 'local')
+		THEN current_setting('synchronous_standby_names') END;
+	SELECT application_name, CASE
+		WHEN application_name IN ('pg_receivewal', 'barman_receive_wal') THEN 'WAL archiver'
+		WHEN pid IN (SELECT active_pid FROM pg_replication_slots WHERE slot_type = 'logical') THEN 'logical subscriber' END
+	FROM pg_stat_replication WHERE application_name NOT IN ('pg_basebackup', 'barman_streaming_backup')`
+
+// checkPostgresReplicas warns if there are standbys, but none is certain to have every commit.
+func (s *Store) checkPostgresReplicas(ctx context.Context) (_ backends.Check, waits bool) {
+	rows, err := s.send(ctx, postgresReplicas)
+	if err != nil || len(rows) == 0 {
+		return s.notChecked("replicas", err), false
+	}
+	value := string(rows[0][0])
+	needed, names := parseStandbyNames(value)
+
+	standbys := 0
+	var matches []string // the kinds of the clients that can acknowledge a commit; "" for a standby
+	for _, client := range rows[1:] {
+		name, kind := strings.ToLower(string(client[0])), string(client[1])
+		if kind == "" {
+			standbys++
+		}
+		if names[name] || names["*"] {
+			matches = append(matches, kind)
+		}
+	}
+
+	cause := fmt.Sprintf("%d connected, and commits wait for %s", standbys, cmp.Or(value, "none"))
+	if other := cmp.Or(matches...); other != "" {
+		cause += ", which includes a " + other
+	} else if len(matches) > needed {
+		cause += fmt.Sprintf(", which matches %d replication clients", len(matches))
+	}
+
+	check := backends.Checked(s, "replicas", cause, nil)
+	if safe := slices.Contains(matches, "") && len(matches) <= needed; standbys > 0 && !safe {
+		check.Remedy = lagging + "; if you have a standby that may be promoted, read " + manual.PostgresFailover +
+			" before changing synchronous_standby_names and synchronous_commit" + costly
+	}
+	return check, value != ""
+}
+
+// parseStandbyNames returns the number of acknowledgements that a valid synchronous_standby_names
+// requires, and its names in lower case, because the server ignores case even within quotes.
+func parseStandbyNames(value string) (needed int, names map[string]bool) {
+	words := regexp.MustCompile(`("[^"]*")+|[^\s,()"]+|\(`).FindAllString(strings.ToLower(value), -1)
+
+	needed, names = 1, map[string]bool{}
+	if i := slices.Index(words, "("); i > 0 { // [FIRST | ANY] number (name, ...)
+		needed, _ = strconv.Atoi(words[i-1])
+		words = words[i+1:]
+	}
+	for _, word := range words {
+		word = strings.TrimSuffix(strings.TrimPrefix(word, `"`), `"`)
+		names[strings.ReplaceAll(word, `""`, `"`)] = true
+	}
+	return needed, names
 }
 
 const (
@@ -49,14 +103,14 @@ const (
 
 // checkMySQLReplicas warns about asynchronous replicas, and about semi-synchronous replication that
 // can lose a commit.
-func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
+func (s *Store) checkMySQLReplicas(ctx context.Context) (_ backends.Check, waits bool) {
 	connected, waits, err := s.countMySQLReplicas(ctx)
 	if err != nil {
-		return s.notChecked("replicas", err)
+		return s.notChecked("replicas", err), false
 	}
 	variables, err := s.readSemiSync(ctx)
 	if err != nil {
-		return s.notChecked("replicas", err)
+		return s.notChecked("replicas", err), false
 	}
 
 	check := backends.Checked(s, "replicas", fmt.Sprintf("%d connected, and commits do not wait for a replica", connected), nil)
@@ -74,7 +128,7 @@ func (s *Store) checkMySQLReplicas(ctx context.Context) backends.Check {
 	case connected > 0 && !waits:
 		check.Remedy = lagging + "; read " + manual.MySQLFailover + " before configuring semi-synchronous replication" + costly
 	}
-	return check
+	return check, waits
 }
 
 // countMySQLReplicas returns -1 if it cannot distinguish a server without replicas from a missing

@@ -5,8 +5,10 @@ import (
 	"net"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
@@ -139,4 +141,81 @@ func TestDoctorDetectsMySQLReplica(t *testing.T) {
 	replica.Exec("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_USER = 'root', SOURCE_PORT = " + port)
 	replica.Exec("START REPLICA IO_THREAD")
 	awaitReplicas(t, s, "1 connected", true)
+}
+
+// The user has only the privileges that a job needs.
+func TestDoctorCountsTheClientsThatCanAcknowledge(t *testing.T) {
+	t.Parallel()
+	primary := testserver.StartPostgres(t, testserver.PostgresConfig{Args: []string{"-c", "wal_level=logical"}})
+	primary.Exec("CREATE ROLE clerk LOGIN PASSWORD 'secret'; ALTER DEFAULT PRIVILEGES GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO clerk")
+	s := driver.Open(t, strings.Replace(createTable(t, primary.URL()), "postgres@", "clerk:secret@", 1))
+
+	startStandby := func(name string) {
+		testserver.StartPostgres(t, testserver.PostgresConfig{Of: primary, Args: []string{"-c", "cluster_name=" + name}})
+	}
+	with := func(names, finding string, advises bool) {
+		t.Helper()
+		primary.Exec("ALTER SYSTEM SET synchronous_standby_names = '" + names + "'")
+		primary.Exec("SELECT pg_reload_conf()")
+		awaitReplicas(t, s, "commits wait for "+names+finding, advises)
+	}
+
+	_, port, _ := net.SplitHostPort(primary.Addr())
+	primary.Exec("CREATE PUBLICATION changes")
+	testserver.StartPostgres(t, testserver.PostgresConfig{}).
+		Exec("CREATE SUBSCRIPTION reports CONNECTION 'host=127.0.0.1 user=postgres dbname=lockrun port=" + port + "' PUBLICATION changes")
+	startStandby("15/main")
+
+	with("*", ", which includes a logical subscriber", true)
+	with(`"15/main"`, "", false)
+
+	startStandby("15/MAIN")
+	with(`"15/main"`, ", which matches 2 replication clients", true)
+	with(`2 ("15/main")`, "", false)
+}
+
+func TestDoctorNamesTheWaitForAMissingReplica(t *testing.T) {
+	t.Parallel()
+	mariaDB, _ := loneMariaDB(t, "AFTER_SYNC")
+
+	for name, p := range map[string]lonePrimary{"PostgreSQL": lonePostgres(t), "MariaDB": mariaDB} {
+		p.stall()
+		found := driver.Open(t, p.url).(backends.Doctor).Doctor(backendtest.Within(t, 5*time.Second))
+		p.resume()
+
+		named := func(check string) backends.Check {
+			return found[slices.IndexFunc(found, func(c backends.Check) bool { return c.Check == check })]
+		}
+		if c := named("writing"); c.OK || !strings.Contains(c.Cause, "wait for a synchronous") || strings.Contains(c.Remedy, "address") {
+			t.Errorf("%s: got %+v, want a failure that names the wait", name, c)
+		}
+		if c := named("replicas"); !strings.HasPrefix(c.Cause, "0 connected") || c.Remedy == "" {
+			t.Errorf("%s: got %+v, want advice about the missing replica", name, c)
+		}
+	}
+}
+
+func TestDoctorChecksTheBinaryLog(t *testing.T) {
+	t.Parallel()
+
+	for name, startServer := range map[string]func(testserver.TB, testserver.MariaDBConfig) *testserver.MariaDB{
+		"MariaDB": testserver.StartMariaDB, "MySQL": testserver.StartMySQL,
+	} {
+		t.Run(name, func(t *testing.T) {
+			open := func(args ...string) (*testserver.MariaDB, backends.Store) {
+				m := startServer(t, testserver.MariaDBConfig{Args: append(args, "--server-id=1", "--innodb-flush-log-at-trx-commit=1")})
+				return m, driver.Open(t, createTable(t, m.URL()))
+			}
+
+			_, s := open("--skip-log-bin", "--sync-binlog=0")
+			backendtest.Findings(t, s, "^$")
+
+			m, s := open("--log-bin=log", "--sync-binlog=1")
+			backendtest.Findings(t, s, "^$")
+			for _, commits := range []string{"0", "100"} {
+				m.Exec("SET GLOBAL sync_binlog = " + commits)
+				backendtest.Findings(t, s, "^advice binlog: sync_binlog="+commits+"; .*mysql.md#failover.*$")
+			}
+		})
+	}
 }

@@ -51,8 +51,8 @@ var (
 	ErrStopped = errors.New("stopped")
 
 	// ErrUnrecorded means that the function has returned, but the store did not confirm the release
-	// of the lease. The key remains held until the lease expires, after which the same scheduled
-	// time or run id may run again.
+	// of the lease. The release may still have been stored. If it was not, the key remains held
+	// until the lease expires, after which the same scheduled time or run id may run again.
 	ErrUnrecorded = errors.New("the store did not confirm that the lock was released")
 )
 

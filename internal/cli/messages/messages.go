@@ -198,6 +198,10 @@ func (l *Listener) skipped(e run.Ending) {
 	}
 }
 
+// unconfirmedRelease covers both outcomes, because a write that timed out may have been stored.
+const unconfirmedRelease = "cannot release the lock, or the release was not confirmed, " +
+	"so the lock may remain held until the lease expires"
+
 // released warns if the release failed, or if it revealed a duplicate run or conflicting schedules.
 func (l *Listener) released(e run.Ending) {
 	r, req := l.run, l.run.Request
@@ -210,11 +214,11 @@ func (l *Listener) released(e run.Ending) {
 	case e.Outcome == backends.Lost:
 		l.UI.Info("the lease was lost, and the request to release it also failed: %v", e.ReleaseErr)
 	case e.Outcome == backends.Succeeded && req.RunID != "":
-		l.UI.Alarm("cannot release the lock, so it remains held until the lease expires, and run %q may then be repeated: %s (key %q)%s",
+		l.UI.Alarm(unconfirmedRelease+", and run %q may then be repeated: %s (key %q)%s",
 			req.RunID, l.StoreFailure(e.ReleaseErr), req.Key,
 			terminal.Then("; the job succeeded, so mark the run as done once the store is available", l.advise().MarkDone(req.Key, req.RunID)))
 	default:
-		l.UI.Alarm("cannot release the lock, so it remains held until the lease expires: %s (key %q)", l.StoreFailure(e.ReleaseErr), req.Key)
+		l.UI.Alarm(unconfirmedRelease+": %s (key %q)", l.StoreFailure(e.ReleaseErr), req.Key)
 	}
 
 	backfill := l.Cfg.RunID != ""

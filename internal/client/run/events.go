@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 // Event names a point in a run, such as "started", at which --hook can run a command. Every outcome
@@ -74,11 +75,20 @@ func (r *Run) conclude(e Ending) Ending {
 	if e.needsRecord {
 		r.writeRecord(e)
 	}
-	if why := r.pausedItself(e); why != "" {
-		r.Listener.PausedItself(why)
+	whyPaused, known := r.pausedItself(e)
+	if whyPaused != "" {
+		r.Listener.PausedItself(whyPaused)
 	}
 	if r.copiesRecord(e) {
 		r.copyRecord(e)
+	}
+
+	// Add the pause to the reason only now, so that no stored record includes it.
+	switch {
+	case !known:
+		e = r.withPossiblePause(e)
+	case whyPaused != "" && e.Refusal == nil: // a refusal already names the pause
+		e.Reason = reason.NowPaused(e.Reason)
 	}
 
 	r.notifySlowHolder(e)

@@ -90,23 +90,35 @@ func (r *Run) followsBadRun() bool {
 // pausedItself returns the reason to show in a warning if this run caused --pause-after to pause
 // the key. A run can cause that by failing, or by detecting that an earlier run crashed. Every
 // other run gets "", so that the warning is not repeated each time a run is skipped during the
-// pause.
-func (r *Run) pausedItself(e Ending) (why string) {
+// pause. known is false if the store has not confirmed a release, or cannot be read.
+func (r *Run) pausedItself(e Ending) (why string, known bool) {
 	if e.Refusal != nil {
 		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
 		if isHeld && held.Paused && held.Holder == reason.PauseAfter && r.foundCrash.Load() {
-			return held.Reason
+			return held.Reason, true
 		}
 	}
 	if r.Spec.PauseAfter == 0 || !e.Outcome.Bad() || e.ReleasedAt.IsZero() {
-		return ""
+		return "", !e.ReleasedAt.IsZero()
 	}
 
 	key, err := queryAfterRun(r, r.readKey)
 	if err != nil || !health.Evaluate(key).PausedItself {
-		return ""
+		return "", err == nil
 	}
-	return health.PauseOf(key).Reason
+	return health.PauseOf(key).Reason, true
+}
+
+// withPossiblePause adds to the reason of e that the job may be paused, if the run may have reached
+// the --pause-after limit. A paused job causes no further alert, so this alert must mention the
+// pause even without the store's confirmation. Lease.Failures is only an estimate of the store's
+// count, because it includes the failures before a resume.
+func (r *Run) withPossiblePause(e Ending) Ending {
+	counts := r.Lease != nil && !r.FellBack() && e.Outcome.Bad() && e.Outcome.Started()
+	if counts && r.Spec.PauseAfter > 0 && r.Lease.Failures+1 >= r.Spec.PauseAfter {
+		e.Reason = reason.MaybePaused(e.Reason)
+	}
+	return e
 }
 
 // History queries the store's history. It is meant for use after the run has ended.

@@ -57,7 +57,7 @@ func (r *Run) release(e Ending) Ending {
 // success in the --record store prevents other hosts from repeating the job.
 func (r *Run) onLateReport(ctx context.Context, e Ending) func(error, bool) {
 	passOn := sync.OnceFunc(func() {
-		r.emitOutcome(e)
+		r.emitOutcome(r.withPossiblePause(e))
 		if r.copiesRecord(e) {
 			_ = r.Stores.Copy(ctx, r.Record(e)) // ignore the error: conclude copies the record again
 		}

@@ -34,6 +34,15 @@ func PausedBy(operator string) string { return pausedBy + operator }
 // IsPaused reports whether a reason begins with [PausedBy].
 func IsPaused(reason string) bool { return strings.HasPrefix(reason, pausedBy) }
 
+// NowPaused adds to an alert's reason that [PauseAfter] has paused the job. The note is never
+// stored. examples/hooks/after-failures.sh matches its last three words.
+func NowPaused(reason string) string { return withNote(reason, "the job is now "+PausedBy(PauseAfter)) }
+
+// MaybePaused is like [NowPaused], for a pause that the store has not confirmed.
+func MaybePaused(reason string) string {
+	return withNote(reason, "the job may now be "+PausedBy(PauseAfter))
+}
+
 // ReplacedBy returns part of the reason for a run that was stopped by another run's --replace.
 func ReplacedBy(holder string) string { return replacedBy + holder }
 

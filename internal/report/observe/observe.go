@@ -122,7 +122,8 @@ func (o *Observers) Crash(crash backends.Record) {
 
 	name := fmt.Sprint("the crash of ", crash.Token) // distinct from this run's own problem event
 	if o.hooks[name] == nil && o.Wants(run.EventProblem) {
-		o.hooks[name] = o.runHooks(config.EventProblem, o.crashEnv, crash, nil)
+		env := append(slices.Clip(o.crashEnv), "LOCKRUN_REASON="+ui.OneLine(crash.Reason)) // the last value wins
+		o.hooks[name] = o.runHooks(config.EventProblem, env, crash, nil)
 	}
 }
 

@@ -77,6 +77,7 @@ func (w *world) checkRefusal(r *run, rivals []*run) {
 		}
 
 	case backends.Skipped:
+		w.checkUnusedAttempt(r, rivals)
 		if r.declined() || w.mayBeSpent(r, rivals) || w.mayBeOutdated(r, rivals) || w.mayBeStoppedEarly(r, rivals) {
 			return
 		}

@@ -26,6 +26,7 @@ func (g *generator) crowdOrIncidents() {
 		g.lateStandbyInALockout(15 * time.Minute)
 		g.lossOfAPayment(25 * time.Minute)
 		g.stallBeforeAPromotion(40 * time.Minute)
+		g.paymentDueInAStall(time.Hour)
 	}
 	g.pauseAfterAMissedTick()
 }
@@ -120,6 +121,22 @@ func (g *generator) stallBeforeAPromotion(at time.Duration) {
 
 	line.At, line.Host = stall.At+stall.For+g.upTo(time.Minute), "b"
 	g.add(line)
+}
+
+// paymentDueInAStall starts a payment on three to five hosts while replication is stalled, and then
+// promotes the replica. One host's grant is visible to the others, but is never acknowledged.
+func (g *generator) paymentDueInAStall(at time.Duration) {
+	g.plan.Stores[0].Replicated = true
+
+	stall := Outage{At: at, For: 10*time.Second + g.upTo(30*time.Second), ReadOnly: true, Stalls: true}
+	g.add(stall)
+	g.add(Outage{At: stall.At + stall.For, For: g.upTo(5 * time.Second), Loses: stall.For})
+
+	line := Run{At: at + time.Second, Key: "due", RunID: g.runID(0), Attempts: 1, Standby: 2 * time.Hour,
+		TTL: pick(g.Rand, time.Minute, 10*time.Minute), Job: pick(g.Rand, time.Second, 2*time.Minute)}
+	for _, line.Host = range []string{"a", "b", "c", "d", "e"}[:3+g.IntN(3)] {
+		g.add(line)
+	}
 }
 
 // pauseAfterAMissedTick starts a run with --catch-up during a pause that began after its tick. The

@@ -154,6 +154,7 @@ func (f *failover) play(cases []failoverCase) error {
 		return err
 	}
 	cases = slices.DeleteFunc(slices.Clone(cases), func(c failoverCase) bool { return !wanted.MatchString(c.name) })
+	cases = slices.Repeat(cases, max(*copies, 1))
 
 	var running sync.WaitGroup
 	failures := make([]error, len(cases))

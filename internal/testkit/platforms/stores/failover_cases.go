@@ -23,6 +23,8 @@ var (
 	}
 	everyCase = append([]failoverCase{
 		{"a payment is running", (*payment).runningOnce},
+		{"a payment is due on three hosts", (*payment).dueOnThreeHosts},
+		{"a payment is granted to the last of three hosts", (*payment).grantedToTheLastHost},
 		{"a job succeeds", (*payment).succeeds},
 		{"a job succeeds and gives up reporting", (*payment).givesUp},
 		{"a job fails", (*payment).fails},
@@ -36,8 +38,8 @@ var (
 	controlCases = []failoverCase{{"a payment repeats", (*payment).repeats}}
 )
 
-// payment is the job of one failover case. Host a reaches the primary through proxy, and host b
-// reaches the replica directly.
+// payment is the job of one failover case. Host b reaches the replica directly, and the other hosts
+// reach the primary through proxy.
 type payment struct {
 	*host
 	*failover
@@ -100,7 +102,7 @@ func (p *payment) awaitPromotion() {
 	<-p.promoted
 }
 
-// rejoin connects host a to the new primary.
+// rejoin connects the hosts behind the proxy to the new primary.
 func (p *payment) rejoin() {
 	p.stopDropping()
 	p.proxy.Redirect(p.Replica)
@@ -153,6 +155,55 @@ func (p *payment) dueOnStandby() {
 	a.wait()
 	p.wantStarts("b")
 	p.wantExit(exitDone, a)
+}
+
+// onEveryHost has the default TTL, which outlasts the stall.
+const onEveryHost = "--run-id 1 --attempts 1 " + standby
+
+func (p *payment) dueOnThreeHosts() {
+	p.awaitStall()
+	p.wantOnePayment(p.run("a", onEveryHost), p.run("c", onEveryHost), p.run("d", onEveryHost))
+}
+
+// grantedToTheLastHost forces the order in which the hosts could wait for each other. Hosts c and d
+// have waited longest, so they lead the queue after the promotion, but they reach the old primary
+// only after host a has written its unacknowledged lease.
+func (p *payment) grantedToTheLastHost() {
+	p.awaitStall()
+
+	direct, late := p.proxy, testserver.StartProxy(p.TB, p.proxy.Addr())
+	late.TurnAway()
+	p.proxy = late
+	c, d := p.run("c", onEveryHost), p.run("d", onEveryHost)
+	p.await("hosts c and d have retried", func() bool { return late.Accepted() > 4 })
+
+	p.proxy = direct
+	a := p.run("a", onEveryHost)
+	time.Sleep(eventTime) // a server may hide the lease, so there is no event to wait for
+	late.Heal()
+
+	p.wantOnePayment(a, c, d)
+}
+
+// wantOnePayment takes the runs of hosts a, c and d through the promotion, and checks that exactly
+// one of them starts the job.
+func (p *payment) wantOnePayment(runs ...*process) {
+	hosts := []string{"a", "c", "d"}
+	for _, host := range hosts {
+		p.exit(host, 0)
+	}
+
+	p.awaitPromotion()
+	p.rejoin()
+
+	payer := slices.IndexFunc(runs, func(run *process) bool { return run.wait() == 0 })
+	if payer < 0 {
+		p.Fatalf("no host made the payment")
+	}
+	for _, other := range slices.Delete(runs, payer, payer+1) {
+		p.wantExit(exitDone, other)
+	}
+	p.wantStarts(hosts[payer])
 }
 
 func (p *payment) repeats() {

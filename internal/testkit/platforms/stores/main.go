@@ -90,6 +90,7 @@ var (
 	list      = flag.Bool("list", false, "print the names of the cells")
 	parallel  = flag.Int("parallel", 6, "number of cells to run concurrently")
 	restarts  = flag.Int("restarts", 3, "number of restarts per server; a starting server returns misleading errors only briefly")
+	copies    = flag.Int("copies", 1, "number of concurrent copies of each failover scenario")
 	program   = flag.String("lockrun", "", "lockrun binary to test, such as an earlier release (default: build this tree)")
 	verbose   = flag.Bool("v", false, "print lockrun's output, even for cells that pass")
 )

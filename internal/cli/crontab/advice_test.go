@@ -71,6 +71,8 @@ func adviceCases(t *testing.T) []adviceCase {
 			"@daily flock l a # lockrun: --with l --wait 1h\n@daily flock l b # lockrun: --with l --wait 1h", false},
 		{debian, "0 1 * * * work >./d.sql\n0 2 * * * wc ./d.sql", "join the two commands with &&", "0 1 * * * work >./d.sql && wc ./d.sql", true},
 		{debian, "@daily a # lockrun: -k k\n@daily b # lockrun: -k k", "change the key", pair, false},
+		{debian, byHand + "-- a\n" + byHand + "-- b", "its own --key, and if they must not overlap, add --with NAME --wait 1h to both",
+			byHand + "--with db --wait 1h -- a\n@daily lockrun -b prod -k b --schedule @daily --with db --wait 1h -- b", false},
 		{debian, "# lockrun: defaults --prefix eu/\n" + pair + " --with a", `write "eu/a", and add --wait 1h to both jobs`,
 			"# lockrun: defaults --prefix eu/\n0 1 * * * a # lockrun: -k a --wait 1h\n0 1 * * * b # lockrun: -k b --with eu/a --wait 1h", false},
 		{debian, "# lockrun: defaults --with db\n" + pair, "add --wait 1h", "# lockrun: defaults --with db --wait 1h\n" + pair, false},

@@ -56,6 +56,7 @@ var lintRules = []lintRule{
 	{check: checkSharedLockFile, appliesTo: converted},
 	{check: checkSharedData, appliesTo: converted},
 	{check: checkSharedTick, appliesTo: converted},
+	{check: checkCopiedKey, appliesTo: byHand},
 	{check: checkUnprefixedAdditionalKey, appliesTo: converted},
 	{check: checkContendedKey, appliesTo: converted, shared: true},
 	{check: checkAdditionalKeySyntax, appliesTo: converted | byHand, shared: true},

@@ -14,8 +14,8 @@ import (
 
 // jobIndex indexes a crontab's jobs by the resources that they may share.
 type jobIndex struct {
-	byLockFile, byCommand, byKey, byReport group
-	byOutput, byOutputDir, byHeldKey       group
+	byLockFile, byCommand, byKey, byReport    group
+	byOutput, byOutputDir, byHeldKey, byClaim group
 }
 
 type group map[string][]*plan
@@ -39,9 +39,10 @@ func (g group) findOther(name string, p *plan, match func(*plan) bool) *plan {
 
 func newJobIndex(plans []*plan) *jobIndex {
 	o := &jobIndex{byLockFile: group{}, byCommand: group{}, byKey: group{}, byReport: group{}, byOutput: group{}, byOutputDir: group{},
-		byHeldKey: group{}}
+		byHeldKey: group{}, byClaim: group{}}
 
 	for _, p := range plans {
+		o.byClaim.add(p.claim.lock, p)
 		if p.kind() != converted {
 			continue
 		}

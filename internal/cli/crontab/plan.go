@@ -30,6 +30,7 @@ type plan struct {
 	settings    *config.Input
 	settingsErr error // why lockrun would reject the settings
 	script      shellscript.Script
+	claim       claim
 }
 
 func (c *converter) plan(jobs []*job) (plans []*plan) {
@@ -62,6 +63,7 @@ func (c *converter) plan(jobs []*job) (plans []*plan) {
 		if !p.byHand {
 			c.resolve(p)
 		}
+		p.claim = c.claimOf(p)
 	}
 	return plans
 }

@@ -38,6 +38,7 @@ type assignments struct {
 	secretSizes map[int]bool // lengths of the values whose names suggest a secret
 	options     []string     // names that set lockrun options
 	stages      []string     // up to maxCandidates names that may select a stage or tenant
+	storeLines  []int        // lines whose variable may select a store, as HOME and PGHOST do
 }
 
 type binding struct {
@@ -62,6 +63,10 @@ func (a *assignments) add(name string, b binding) {
 		a.options = append(a.options, name)
 	case isNew && len(a.stages) < maxCandidates && environmentName().MatchString(name):
 		a.stages = append(a.stages, name)
+	}
+
+	if !among("MAILTO MAILFROM SHELL PATH TZ CRON_TZ", name) {
+		a.storeLines = append(a.storeLines, b.line)
 	}
 
 	a.byName[name] = append(a.byName[name], b)

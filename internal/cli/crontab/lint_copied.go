@@ -1,0 +1,89 @@
+package crontab
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
+	"github.com/lockrun/lockrun/internal/schedule"
+)
+
+// claim describes the ticks that a line completes when its job succeeds.
+type claim struct {
+	lock  string // the key and all that can select its store; "" if the claim is unknown
+	work  string // the command, in the same form whether or not it is passed with -c
+	ticks *schedule.Schedule
+}
+
+// literalKey matches what precedes a lockrun call, and the call's key as it is written.
+var literalKey = pattern(`^(.*?)\S*lockrun\s(?:.*?\s)??(?:--key[=\s]|-k)\s*['"]?([^\s'"]+)`)
+
+// claimOf returns the zero claim unless the crontab itself shows p's key, store and ticks, because
+// a false warning would stop users' automation.
+func (c *converter) claimOf(p *plan) claim {
+	settings, command, before := p.settings, p.forShell(c.Host.Cron), ""
+	if p.byHand {
+		written, args := literalKey().FindStringSubmatch(command), p.shell.calls[0].Command
+		if written == nil || written[2] != p.key() || len(p.shell.calls) > 1 || slices.Index(args, shellscript.Unknown) == 0 {
+			return claim{}
+		}
+		settings, _ = c.Jobs.Resolve(p.flags, p.vars.forLockrun()) // an unrelated option may be a variable
+		before = written[1]
+		command = before + p.flags.Last("command") + strings.Join(args, " ")
+	}
+
+	stores := slices.Clone(p.flags["config"])
+	for _, store := range settings.Backends {
+		stores = append(stores, store.URL)
+	}
+
+	// Whatever precedes lockrun may select a host or a store, but cd affects only relative paths.
+	isDirect := !p.byHand || c.callsDirectly(p.job)
+	hasPath := p.flags["config"] != nil || p.vars.get("LOCKRUN_CONFIG") != "" || strings.HasPrefix(p.flags.Last("backend"), "sqlite:")
+	if isDirect && !hasPath {
+		before = ""
+	}
+	section, _ := slices.BinarySearch(p.vars.storeLines, p.vars.line)
+	lock := fmt.Sprintf("%q %q %q %q %d", p.key(), stores, p.user, before, section)
+
+	expr := cmp.Or(p.flags.Last("schedule"), p.vars.get("LOCKRUN_SCHEDULE"))
+	ticks, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(p.vars.get("TZ"), ":"), c.Zone))
+	followsTicks := err == nil && (schedule.Same(expr, p.times) || settings.CatchUp > 0) && !settings.Given("run-id") && !settings.Rerun
+	isKnown := (isDirect || settings.Given("backend")) && !strings.Contains(lock, shellscript.Unknown) && !strings.Contains(before, "LOCKRUN_")
+	if p.directive.ok || !followsTicks || !isKnown {
+		return claim{}
+	}
+
+	words := strings.FieldsFunc(command+p.input, func(r rune) bool { return strings.ContainsRune(blanks+`'"`, r) })
+	return claim{lock: lock, work: strings.Join(words, " "), ticks: ticks}
+}
+
+// checkCopiedKey is checkSharedTick for a hand-written line. --wait and --slots do not exempt the
+// line, because the other job's success still completes the tick.
+func checkCopiedKey(p *plan, o *jobIndex) string {
+	other := o.byClaim.findOther(p.claim.lock, p, func(other *plan) bool {
+		return other.claim.work != p.claim.work && shareTick(p.claim.ticks, other.claim.ticks)
+	})
+	if other == nil {
+		return ""
+	}
+	return fmt.Sprintf("line %d has the same key, store and tick but a different command, so only one of the two jobs would run; "+
+		"give one of them its own --key, and if they must not overlap, add --with NAME --wait 1h to both, where NAME is a third key", other.line)
+}
+
+// shareTick reports whether a and b have a tick in common. If their time zones differ, it searches
+// only far enough to cover a year of daily ticks.
+func shareTick(a, b *schedule.Schedule) bool {
+	if a.Zone() == b.Zone() {
+		return a.Meets(b)
+	}
+
+	tick := a.After(time.Now())
+	for i := 0; i < 2*366 && !b.Has(tick); i++ {
+		a, b, tick = b, a, b.After(tick)
+	}
+	return b.Has(tick)
+}

@@ -221,6 +221,71 @@ func TestRecipeBackup(t *testing.T) {
 	}
 }
 
+func TestCopiedKeyAdvice(t *testing.T) {
+	t.Parallel()
+	const call = "lockrun -b prod --key copied --schedule '0 2 * * *' "
+	tick := time.Now().UTC().Truncate(24 * time.Hour).Add(-46 * time.Hour)
+
+	for _, second := range []string{"-- job b", "-c 'job b'", "--standby 1h -- job b"} {
+		h := recipeHost(t).with("TZ=UTC")
+		h.program("job", "echo $1 >>log; test $1 = a")
+		check := func(a, b string) *run {
+			return h.bash(`printf '0 2 * * * %s\n' "$@" | lockrun crontab --check`, a, b).wants(0)
+		}
+
+		a, b := call+"-- job a", call+second
+		h.asCron(withTick(a, tick)).wants(0)
+		h.asCron(withTick(b, tick)).wants(76)
+		h.wantLog("a\n")
+
+		advice := regexp.MustCompile(`add (--with .*?) to both.* and (--attempts 1)`).FindStringSubmatch(check(a, b).stderr())
+		if advice == nil {
+			t.Fatalf("no advice for %s", b)
+		}
+		options := strings.Join(advice[1:], " ")
+		a, b = strings.Replace(a, "copied", "copied "+options, 1), strings.Replace(b, "copied", "own "+options, 1)
+		check(a, b).silent()
+
+		next := tick.AddDate(0, 0, 1)
+		h.asCron(withTick(a, next)).wants(0)
+		h.asCron(withTick(b, next)).wants(1)
+		h.asCron(withTick(b, next)).wants(75)
+		h.wantLog("a\nb\n")
+	}
+}
+
+func TestRecipeInterruptedPayment(t *testing.T) {
+	t.Parallel()
+	traps := regexp.MustCompile("with `(trap .*?)`").FindStringSubmatch(readRepo(t, "docs/choosing.md"))[1]
+
+	for _, shell := range []string{"sh", "bash"} {
+		h := recipeHost(t)
+		h.touch("log")
+		r := h.start("--key", "pay", "--", shell, "-c", "cleanup() { echo cleaned >>log; }; "+traps+"; echo paying >>log; while :; do sleep 0.05; done")
+		h.await("the payment starts", func() bool { return h.read(h.file("log")) != "" })
+		r.signal(syscall.SIGTERM)
+		r.wants(143)
+		h.wantLog("paying\ncleaned\n")
+	}
+}
+
+func TestRecipeSSH(t *testing.T) {
+	t.Parallel()
+	recipe := cronCommands(manualBlocks(t, "docs/containers.md", "Start lockrun through ssh", 1)[0])[0]
+	tick := time.Now().UTC().Truncate(24 * time.Hour).Add(-22 * time.Hour)
+
+	for job, want := range map[string]string{"report": "\n", "report a; report b": "a\nb\n", `report \"\$LOCKRUN_KEY\"`: "shop/report\n"} {
+		h := recipeHost(t)
+		h.program("ssh", `shift; exec sh -c "$*"`) // like ssh, joins its arguments for a second shell
+		h.program("report", `echo "$1" >>log`)
+		command := withTick(strings.NewReplacer("/usr/local/bin/", "", "'report'", "'"+job+"'").Replace(recipe), tick)
+
+		h.asCron(command).wants(0)
+		h.asCron(command).wants(76)
+		h.wantLog(want)
+	}
+}
+
 func TestRecipeMonthEnd(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()

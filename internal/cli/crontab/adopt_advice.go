@@ -14,7 +14,8 @@ import (
 // a script whose contents decide whether a lock is safe.
 var ReviewNotice = []string{
 	"review each job before --apply, because lockrun cannot see into scripts:",
-	`- if it works on its own host's files or services, or tests whether its host is the primary, replace its key with "# lockrun: skip"`,
+	`- if it works on its own host's files or services, or tests whether its host is the primary, replace its key with "# lockrun: skip"; ` +
+		"every host then runs it, so they must not overwrite one destination",
 	"- if it must never start twice, or works through docker or ssh, add --attempts 1 after its key",
 	"- if it takes its day from the clock, make it read $LOCKRUN_RUN_ID, the scheduled time in UTC",
 }
@@ -31,7 +32,7 @@ var adoptionRules = []struct {
 	{(*plan).testsClock, "the job tests the current date, so a retry or a failover on a later day could skip the work and record a success; " +
 		useRunID, useRunID},
 	{(*plan).worksOnFiles, "the job backs up, copies or tidies files, but with a lock only one host would run it; " +
-		"to run the job on every host, " + markSkip + "; " + okIfShared, skipOrOK},
+		"to run the job on every host, " + markSkip + "; " + okIfShared + skipCaution, skipOrOK},
 	{func(p *plan) bool { return slices.ContainsFunc(p.script.Commands, detachesContainer) }, detachedContainer, detachedContainer},
 	{(*plan).worksElsewhere, "lockrun cannot stop work that runs in a container or through ssh, so after an interruption another host could start a second copy; " +
 		lockElsewhere, lockElsewhere},

@@ -71,8 +71,8 @@ func adviceCases(t *testing.T) []adviceCase {
 			"@daily flock l a # lockrun: --with l --wait 1h\n@daily flock l b # lockrun: --with l --wait 1h", false},
 		{debian, "0 1 * * * work >./d.sql\n0 2 * * * wc ./d.sql", "join the two commands with &&", "0 1 * * * work >./d.sql && wc ./d.sql", true},
 		{debian, "@daily a # lockrun: -k k\n@daily b # lockrun: -k k", "change the key", pair, false},
-		{debian, byHand + "-- a\n" + byHand + "-- b", "its own --key, and if they must not overlap, add --with NAME --wait 1h to both",
-			byHand + "--with db --wait 1h -- a\n@daily lockrun -b prod -k b --schedule @daily --with db --wait 1h -- b", false},
+		{debian, byHand + "-- a\n" + byHand + "-- b", "--with NAME --wait 1h to both, where NAME is a third key, and --attempts 1",
+			byHand + "--with db --wait 1h --attempts 1 -- a\n@daily lockrun -b prod -k b --schedule @daily --with db --wait 1h --attempts 1 -- b", false},
 		{debian, "# lockrun: defaults --prefix eu/\n" + pair + " --with a", `write "eu/a", and add --wait 1h to both jobs`,
 			"# lockrun: defaults --prefix eu/\n0 1 * * * a # lockrun: -k a --wait 1h\n0 1 * * * b # lockrun: -k b --with eu/a --wait 1h", false},
 		{debian, "# lockrun: defaults --with db\n" + pair, "add --wait 1h", "# lockrun: defaults --with db --wait 1h\n" + pair, false},
@@ -88,7 +88,7 @@ func adviceCases(t *testing.T) []adviceCase {
 			keyed(`out=$(work) && if echo "$out" | grep -q new; then upload; fi`) + ok, true},
 		{debian, "ON=1\n" + keyed(`[ $ON = 1 ] && a`), `failed run; write "if TEST`, "ON=1\n" + keyed(`if [ $ON = 1 ]; then a; fi`), false},
 		{debian, keyed(`[ $(date +\%d -d tomorrow) = 01 ] && work`), `fi", start the command with '` + adviceTick,
-			keyed(adviceTick + ` if [ $(date +\%d -d "$tick tomorrow") = 01 ]; then work; fi`), true},
+			keyed(adviceTick + ` if [ $(date +\%d -d "+1 day $tick") = 01 ]; then work; fi`), true},
 		{debian, keyed(`if [ $(date +\%u) = 6 ]; then work; fi`), adviceTick, keyed(adviceTick + ` if [ $(date -d "$tick" +\%u) = 7 ]; then work; fi`), true},
 		{debian, keyed("work &"), "remove the &", keyed("work"), true},
 		{debian, keyed("screen -dmS a work"), "run it in the foreground", keyed("work"), true},
@@ -123,7 +123,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, keyed("tar czf /b/etc.tgz /etc"), adviceSkip, "", false},
 		{debian, keyed("restic backup /mnt"), "only if the files are on shared storage", keyed("restic backup /mnt") + ok, false},
 		{debian, keyed("ssh db a"), `add "# lockrun: --attempts 1"`, keyed("ssh db a # lockrun: --attempts 1"), false},
-		{debian, keyed("docker exec web a"), "start lockrun where the work runs (with -b, --key and --schedule; see docs/containers.md) and " + adviceSkip,
+		{debian, keyed("docker exec web a"), "(with -b, --key and --schedule; for ssh, quote the whole remote command; see docs/containers.md) and " + adviceSkip,
 			"# lockrun: skip\n@daily docker exec web lockrun -b prod --key k --schedule @daily -- a", false},
 	}
 
@@ -226,7 +226,7 @@ func runsWell(t *testing.T, command, program, script string, env ...string) bool
 }
 
 func TestDateAdvice(t *testing.T) {
-	const isMonthEnd = adviceTick + ` [ $(date -d "$tick tomorrow" +\%d) = 01 ]`
+	const isMonthEnd = adviceTick + ` [ $(date -d "+1 day $tick" +\%d) = 01 ]`
 
 	// In Berlin, 31 March 2024 had only 23 hours.
 	for runID, want := range map[string]bool{"2024-03-30T22:55:00Z": false, "2024-03-31T21:55:00Z": true, "2024-03-31T22:05:00Z": false} {

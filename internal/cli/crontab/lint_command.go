@@ -57,6 +57,9 @@ func (p *plan) hostRemedy() string {
 	if slices.ContainsFunc(p.script.Conditions, func(c shellscript.Condition) bool { return decidesWork(c) && !p.isUniform(c) }) {
 		return skipOrUniform
 	}
+	if p.worksOnFiles() {
+		return skipOrOK + skipCaution
+	}
 	return skipOrOK
 }
 

@@ -106,6 +106,10 @@ func (p *plan) pipefailRemedy() string {
 		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, which pipefail treats as a failure, `+
 			`so also write "{ %[1]s ... || test $? = 1; }" where it writes to a pipe`, pipes[i].From.Name())
 	}
+	if slices.ContainsFunc(pipes, func(pipe shellscript.Pipe) bool { return pipe.To.Name() == "head" }) {
+		text += `; head closes the pipe early, which fails the commands before it, so also write "{ head ... && cat >/dev/null; }" if their output ends, ` +
+			`or else "{ COMMAND || test $? = 141; }" for each of them`
+	}
 	return text
 }
 

@@ -205,7 +205,7 @@ func checkSharedData(p *plan, o *jobIndex) string {
 		if writer != nil && !makesIt && file != shellscript.Unknown {
 			return fmt.Sprintf(`line %d writes %s, which this job uses, but the jobs may run on different hosts; `+
 				`join the two commands with && in one job, or, if every host needs them, %s for both; %s`,
-				writer.line, ui.Quoted(file), markSkip, okIfShared)
+				writer.line, ui.Quoted(file), markSkip, okIfShared+skipCaution)
 		}
 	}
 	return ""

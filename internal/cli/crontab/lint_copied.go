@@ -75,16 +75,21 @@ func checkCopiedKey(p *plan, o *jobIndex) string {
 		"add --with NAME --wait 1h to both, where NAME is a third key, and --attempts 1 unless waiting hosts may repeat a failed run", other.line)
 }
 
-// shareTick reports whether a and b have a tick in common. If their time zones differ, it searches
-// only far enough to cover a year of daily ticks.
+// shareTick reports whether a and b have a tick in common. If their time zones differ, it tries only
+// a few ticks in each month, because a full search for every pair of lines would take seconds.
 func shareTick(a, b *schedule.Schedule) bool {
 	if a.Zone() == b.Zone() {
 		return a.Meets(b)
 	}
 
-	tick := a.After(time.Now())
-	for i := 0; i < 2*366 && !b.Has(tick); i++ {
-		a, b, tick = b, a, b.After(tick)
+	for month := range 12 {
+		tick := time.Now().AddDate(0, month, 0)
+		for range 4 {
+			if tick = a.After(tick); b.Has(tick) {
+				return true
+			}
+			a, b = b, a
+		}
 	}
-	return b.Has(tick)
+	return false
 }

@@ -25,7 +25,7 @@ func TestMariaDB(t *testing.T) {
 func TestMySQL(t *testing.T) {
 	t.Parallel()
 	m := testserver.StartMySQL(t, testserver.MariaDBConfig{})
-	backendtest.Findings(t, driver.Open(t, createTable(t, m.URL())), "^advice durability.*$")
+	backendtest.Findings(t, driver.Open(t, createTable(t, m.URL())), "^advice durability.*\nadvice binlog.*$")
 
 	backendtest.RunStore(t, func(t *testing.T) backendtest.Opener { return fresh(t, m.URL()) })
 }

@@ -104,8 +104,8 @@ func TestConversionLosesNoJob(t *testing.T) {
 		testutil.WriteFile(t, h.file("etc"), h.dir, 0o600)
 	}
 
-	recipe := regexp.MustCompile(`(?m)^(crontab -l .*)\n(.*)`).FindStringSubmatch(readRepo(t, "README.md"))
-	printed := first.bash(`script -qec "$1" /dev/null`, recipe[1]).wants(0).stdout()
+	adopt, apply := readmeConversion(t)
+	printed := first.bash(`script -qec "$1" /dev/null`, adopt).wants(0).stdout()
 	if !strings.Contains(printed, "review each job") || strings.Contains(printed, "line 12") {
 		t.Errorf("want the notice, and no warning about the report:\n%s", printed)
 	}
@@ -113,7 +113,7 @@ func TestConversionLosesNoJob(t *testing.T) {
 	source := followWarnings(t, first.read(first.file("jobs.cron")), printed)
 	for _, h := range hosts {
 		testutil.WriteFile(t, h.file("jobs.cron"), source, 0o644)
-		if messages := h.bash(recipe[2]).wants(0).stderr(); strings.Contains(messages, "warning") {
+		if messages := h.bash(apply).wants(0).stderr(); strings.Contains(messages, "warning") {
 			t.Errorf("applying\n%s\nprinted %s", source, messages)
 		}
 	}

@@ -3,7 +3,6 @@ package testscripts
 import (
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -75,8 +74,8 @@ func TestUnderCron(t *testing.T) {
 	// redirected output and the jobs that only create directories. Any other warning fails the
 	// test.
 	const expected = "-e '^lockrun: installed' -e 'the generated key' -e 'redirects to a file' -e 'tidies files'"
-	recipe := regexp.MustCompile(`(?m)^crontab -l .*\n.*`).FindString(readRepo(t, "README.md"))
-	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + recipe + "\n} 2>&1 >list | grep -v " + expected + " || true"
+	adopt, apply := readmeConversion(t)
+	convert := "export XDG_STATE_HOME=/var/lib\n{\n" + adopt + "\n" + apply + "\n} 2>&1 >list | grep -v " + expected + " || true"
 
 	var hosts []*cronHost
 	add := func(size int, settings string) fleet {

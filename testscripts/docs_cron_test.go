@@ -16,6 +16,17 @@ const crontabProgram = `if test "$1" = -l; then cat ~/installed; else cat "${1:-
 // recipeDefaults is the first line that the README's recipe writes.
 const recipeDefaults = "# lockrun: defaults --prefix shop/ -b prod --ttl 10m --timeout 1h --standby 2h --keep-output 16KB\n"
 
+// readmeConversion returns the README's commands that convert a crontab. They must be in separate
+// blocks, so that pasting one block cannot install jobs that nobody has reviewed.
+func readmeConversion(t *testing.T) (adopt, apply string) {
+	t.Helper()
+	found := regexp.MustCompile("(?m)^(crontab -l .*)\n```(?s:.*?)^(lockrun crontab --apply .*)").FindStringSubmatch(readRepo(t, "README.md"))
+	if found == nil {
+		t.Fatal("README.md has no block that ends with --adopt, followed by a block with --apply")
+	}
+	return found[1], found[2]
+}
+
 func (d *document) home(name string) string { return filepath.Join(d.dir, "home", name) }
 
 // withProd configures the store "prod". The holder name is set in the configuration file, because

@@ -76,18 +76,15 @@ func newRecipeFleet(t *testing.T, binary, config string) *recipeFleet {
 	}
 
 	first := f.hosts[0]
-	recipe := regexp.MustCompile(`(?m)^(crontab -l \| lockrun crontab --adopt .*)\n(.*--apply.*)`).FindStringSubmatch(readRepo(t, "README.md"))
-	if recipe == nil {
-		t.Fatal("README.md has no recipe with --adopt and --apply")
-	}
-	f.run(first, "lockrun init -b prod\n"+recipe[1])
+	adopt, apply := readmeConversion(t)
+	f.run(first, "lockrun init -b prod\n"+adopt)
 	f.edit(first, "-# lockrun: --key charge_cards\n+# lockrun: --key charge_cards --attempts 1\n")
 	f.edit(first, "-# lockrun: --key close_books\n+# lockrun: --key close_books --catch-up 1h\n")
 	source := first.read(first.file("jobs.cron"))
 	for _, h := range f.hosts {
 		// Without HOME=, retry would use the home directory of the user who runs the test.
 		testutil.WriteFile(t, h.file("jobs.cron"), "HOME="+h.dir+"\n"+source, 0o644)
-		f.run(h, recipe[2])
+		f.run(h, apply)
 	}
 
 	f.tick()

@@ -151,7 +151,7 @@ func twoApplications(t *trial, start cron) {
 	h.sh(asShop + `sh -c "echo '* * * * * /srv/shop/bin/backup.sh' | crontab -"`).must()
 	h.sh("echo '* * * * * wiki /srv/wiki/bin/backup.sh' >/etc/cron.d/wiki").must()
 
-	recipe := regexp.MustCompile(`(?m)^crontab -l \| (.*) >jobs.cron\n(.*)`).FindStringSubmatch(read(repoDir + "/README.md"))
+	recipe := regexp.MustCompile(`(?m)^crontab -l \| (.*) >jobs.cron$(?s:.*?)^(lockrun crontab --apply .*)`).FindStringSubmatch(read(repoDir + "/README.md"))
 	adoptWiki := strings.Replace(recipe[1], "shop/", "wiki/", 1) + " --system /etc/cron.d/wiki >jobs.cron"
 	applyShop, applyWiki := recipe[2], recipe[2]+" --system --to /etc/cron.d/wiki"
 
@@ -160,7 +160,7 @@ func twoApplications(t *trial, start cron) {
 			fail("unexpected output from %s:\n%s", line, said)
 		}
 	}
-	change(asShop+"sh -ec '"+recipe[0]+"'", "shop/backup  gets a lock", "wiki")
+	change(asShop+"sh -ec 'crontab -l | "+recipe[1]+" >jobs.cron; "+applyShop+"'", "shop/backup  gets a lock", "wiki")
 	change("cd /root && "+adoptWiki+" && "+applyWiki, "wiki/backup  gets a lock", "shop")
 
 	ran := func(application string) []string {

@@ -123,7 +123,7 @@ var Options = []Option{
 	{Name: "fallback", at: func(c *Config) any { return &c.fallbackName }, scope: ofRun | ofOperator, Arg: "URL|NAME", Def: "a local SQLite file",
 		Help: "store for `--on-unavailable fallback`"},
 	{Name: "backend-timeout", at: func(c *Config) any { return &c.BackendTimeout }, scope: ofStore, Arg: "D", Def: backends.DefaultTimeout.String(),
-		Help: "timeout for each store request"},
+		Help: "timeout for a store request, which several stores share"},
 	{Group: "Reporting", Name: "exit-code", at: func(c *Config) any { return &c.ExitCodes }, scope: ofStore, Many: true, Arg: "NAME=N",
 		Help: "remap an exit code, as in `skipped=0`. Repeatable"},
 	{Name: "keep-output", at: func(c *Config) any { return &c.KeepOutput }, scope: ofRun, Arg: "SIZE", Def: "0",

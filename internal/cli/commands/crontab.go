@@ -25,13 +25,14 @@ import (
 var crontabRow = &config.Command{
 	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
 	Help: "add locking to the jobs in a crontab",
-	Long: "Use --adopt once to copy your crontab to a source file, with lock settings as comments. Keep that file in git, and install it on each host with --apply:\n" +
+	Long: "Use --adopt once to copy your crontab to a source file, with lock settings as comments:\n" +
 		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \\\n" +
 		"        --timeout 1h --keep-output 16KB >jobs.cron\n" +
-		"    lockrun crontab --apply jobs.cron\n" +
 		"Give each application its own --prefix, and choose a --timeout longer than your longest job. By default, " +
 		"--adopt adds --ttl 10m and a --standby longer than the timeout plus the TTL.\n" +
-		"Review each job before --apply. Leave a job unlocked if it works on its own host's files or services, or tests whether its host is the primary.\n" +
+		"Review each job before --apply. Leave a job unlocked if it works on its own host's files or services, or tests whether its host is the primary; " +
+		"the hosts must then not overwrite one destination. Keep the file in git, and install it on each host:\n" +
+		"    lockrun crontab --apply jobs.cron\n" +
 		"For a file in /etc/cron.d, add --system to both commands, and --to /etc/cron.d/NAME to the second.\n" +
 		"Without --apply, lockrun reads FILE or stdin, prints the converted crontab, and changes nothing. Each job gets a key, " +
 		"its schedule, and the options that you pass. @reboot lines and lines that already use a lock are left unchanged. " +

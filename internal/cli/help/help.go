@@ -54,7 +54,7 @@ To run each job of a crontab on only one host (see lockrun help crontab):
 
     crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \
         --timeout 1h --keep-output 16KB >jobs.cron
-    lockrun crontab --apply jobs.cron
+    # review each job, and then run: lockrun crontab --apply jobs.cron
 
 Common options:
     -b, --backend URL|NAME      store that all hosts share, like redis://host;
@@ -64,7 +64,7 @@ Common options:
         --attempts 1            start each tick at most once, e.g. for payments
         --catch-up 7d           run missed ticks before this one
         --timeout 1h            stop the command after this time
-        --ttl 10m               survive a store outage of five minutes,
+        --ttl 10m               survive a store outage of nearly five minutes,
                                 but a dead host blocks the job for ten minutes
         --wait 10m              wait for the lock instead of skipping the run
         --keep-output 16KB      store the output of failed runs

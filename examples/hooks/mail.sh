@@ -1,5 +1,5 @@
 #!/bin/sh
-# Mails a run's outcome:
+# Mails a run's outcome, with any output that --keep-output has saved:
 #
 #     lockrun --key order-reconcile --hook 'problem=/etc/lockrun/hooks/mail.sh ops@example.com' \
 #         --hook 'slow=/etc/lockrun/hooks/mail.sh ops@example.com' \
@@ -31,10 +31,34 @@ encode_header() {
 		END { print ((encode || index(plain, "=?")) ? folded "=?UTF-8?Q?" word "?=" : plain) }'
 }
 
+# unescape: prints a JSON string as text, without colour codes. Control characters other than tabs
+# and line breaks stay escaped. Backslashes are decoded last, so that they cannot begin an escape.
+unescape() {
+	LC_ALL=C sed -E 's/\\\\/\\u005c/g; s/\\r\\n|\\[nr]/\
+/g' | LC_ALL=C sed -E 's/\\u001b(\[[0-9:;?]*[A-Za-z]|\(B)//g; s/\\t/	/g; s/\\"/"/g; s/\\ufffd/�/g
+		s/\\u003c/</g; s/\\u003e/>/g; s/\\u0026/\&/g; s/\\u005c/\\/g'
+}
+
+# fold_lines: breaks long lines between characters, because mail servers reject a line of more than
+# 998 bytes. It also indents a lone dot, at which the dma mailer ends the message despite -oi.
+fold_lines() {
+	LC_ALL=C awk '{
+		for (from = 1; length($0) - from >= 990; from += n) {
+			for (n = 990; n > 987 && (c = substr($0, from + n, 1)) >= "\200" && c < "\300"; n--) continue
+			print substr($0, from, n)
+		}
+		rest = substr($0, from)
+		print (rest == "." ? " ." : rest)
+	}'
+}
+
 subject=$(sentence | encode_header)
 {
 	printf 'To: %s\nSubject: %s\nAuto-Submitted: auto-generated\nMIME-Version: 1.0\n' "$to" "$subject"
 	printf 'Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: 8bit\n\n'
-	sentence
-	printf '\n%s\n' "$record"
+	{
+		sentence | unescape
+		text output | unescape | LC_ALL=C awk 'NR == 1 { print "\nThe end of the output:\n" } { print ($0 == "" ? "" : "    " $0) }'
+		printf '\n%s\n' "$record" | LC_ALL=C sed -E 's/^(.*[{,]"output":)"([^"\\]|\\.)*"/\1null/'
+	} | fold_lines
 } | ${SENDMAIL:-/usr/sbin/sendmail} -t -oi

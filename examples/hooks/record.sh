@@ -3,11 +3,12 @@
 
 record=$(cat)
 
-# text NAME: prints a string field without its quotes, or nothing if it is null.
-text() { printf '%s\n' "$record" | sed -nE 's/.*[{,]"'"$1"'":"(([^"\\]|\\.)*)".*/\1/p'; }
+# text NAME: prints a string field without its quotes, or nothing if it is null. Without the "^",
+# BusyBox takes seconds to search a large record.
+text() { printf '%s\n' "$record" | LC_ALL=C sed -nE 's/^.*[{,]"'"$1"'":"(([^"\\]|\\.)*)".*/\1/p'; }
 
 # number NAME: prints a numeric field, or nothing if it is null.
-number() { printf '%s\n' "$record" | sed -nE 's/.*[{,]"'"$1"'":(-?[0-9.]+).*/\1/p'; }
+number() { printf '%s\n' "$record" | LC_ALL=C sed -nE 's/^.*[{,]"'"$1"'":(-?[0-9.]+).*/\1/p'; }
 
 event=${LOCKRUN_EVENT:-$(text outcome)}
 [ "$event" != problem ] || event=$(text outcome) # the outcome is more specific: failed, timeout, crashed and so on
@@ -38,11 +39,33 @@ sentence() {
 	printf '\n'
 }
 
-# post URL JSON: sends a POST request and prints the response body. A webhook URL is a secret, so it is piped to curl to keep
-# it out of the process list.
-post() {
-	{
-		printf 'url = "%s"\n' "$1"
-		printf 'data-binary = "%s"\n' "$(printf '%s' "$2" | sed 's/[\\"]/\\&/g')"
-	} | curl --config - --silent --show-error --fail --max-time 8 --header 'Content-Type: application/json'
-}
+# post URL JSON [BUSY]: sends a POST request and prints the response body. A webhook URL is a
+# secret, so it is piped to curl to keep it out of the process list.
+#
+# The request is repeated up to twice if the service is busy, which means HTTP 429, HTTP 503 or a
+# body that matches the regular expression BUSY. After other errors, the message may have been
+# posted. All tries share 8 seconds, to fit in the default --hook-timeout; curl's own --retry would
+# restart --max-time for each try.
+post() (
+	left=8
+	deadline=$(($(date +%s) + left))
+	for try in 1 2 3; do
+		result=0
+		response=$({
+			printf 'url = "%s"\n' "$1"
+			printf 'data-binary = "%s"\n' "$(printf '%s' "$2" | LC_ALL=C sed 's/[\\"]/\\&/g')"
+		} | curl --config - --silent --show-error --fail --dump-header - --max-time "$left" \
+			--header 'Content-Type: application/json' 2>&1) || result=$?
+		printf '%s\n' "$response" | grep -Eq "returned error: (429|503)${3:+|$3}" || break
+
+		delay=$(printf '%s\n' "$response" | awk 'tolower($1) == "retry-after:" && $2 + 0 > 0 { printf "%d", $2; exit }')
+		left=$((deadline - $(date +%s) - ${delay:=2}))
+		[ "$try" -lt 3 ] && [ "$left" -gt 0 ] || break
+		sleep "$delay"
+	done
+
+	# Print the body or curl's error, without the headers.
+	[ "$result" -eq 0 ] || exec >&2
+	printf '%s\n' "$response" | tr -d '\r' | sed '/^HTTP\//,/^$/{/^curl: /!d;}'
+	exit "$result"
+)

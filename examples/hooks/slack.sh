@@ -9,6 +9,6 @@ file=${1:?usage: slack.sh FILE-WITH-THE-URL, with the run record on stdin}
 url=$(head -n 1 "$file")
 . "$(dirname "$0")/record.sh"
 # The record's strings are already JSON-escaped. Slack uses <, > and & for links and mentions; lockrun writes them as
-# \u003c, \u003e and \u0026.
-message=$(sentence | sed 's/\\u003c/\&lt;/g; s/\\u003e/\&gt;/g; s/\\u0026/\&amp;/g')
+# \u003c, \u003e and \u0026. Rewrite escaped backslashes first, so that they cannot begin a match.
+message=$(sentence | LC_ALL=C sed 's/\\\\/\\u005c/g; s/\\u003c/\&lt;/g; s/\\u003e/\&gt;/g; s/\\u0026/\&amp;/g')
 post "$url" "$(printf '{"text":"%s"}' "$message")" >/dev/null

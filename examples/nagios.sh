@@ -7,18 +7,31 @@
 #
 # WARNING means that an interrupted run has no attempts left and needs "lockrun retry" or "lockrun done".
 # UNKNOWN means that the store is unreachable or contains no jobs, or that an option is invalid.
+
+# report STATE: prints the output of lockrun check. Notifications usually show only the first line,
+# so that line also names the other jobs. Nagios would treat text after "|" as performance data.
+report() {
+	printf '%s\n' "$said" | awk -v state="$1" '
+		NR == 1 { first = $0 }
+		NR > 1 { details = details "\n" $0 }
+		/^[^ ]/ && sub(/ ((has failed|had a duplicate|is late|is slow|may be dead|has an unresolved run):|has not succeeded within) .*/, "") {
+			if (!seen[$0]++ && NR > 1 && ++others <= 10) first = first (others == 1 ? "; see also " : ", ") $0
+		}
+		END { print state ": " first (others > 10 ? " and " (others - 10) " more" : "") details }' | tr '|' '/'
+}
+
 said=$(lockrun check "$@" 2>&1)
 case $? in
 0)
 	case $said in
 	*"nothing was checked"*) echo "UNKNOWN: $said"; exit 3 ;;
-	*"has an unresolved run"*) printf 'WARNING: %s\n' "$said" | tr '|' '/'; exit 1 ;;
+	*"has an unresolved run"*) report WARNING; exit 1 ;;
 	esac
 	case ${1-} in
 	"" | -*) echo "OK: all jobs are fine" ;;
 	*) echo "OK: $1 has succeeded" ;;
 	esac
 	;;
-1) printf 'CRITICAL: %s\n' "$said" | tr '|' '/'; exit 2 ;; # Nagios treats text after "|" as performance data
+1) report CRITICAL; exit 2 ;;
 *) echo "UNKNOWN: $said"; exit 3 ;;
 esac

@@ -52,6 +52,7 @@ var platforms = []platform{
 	{name: "busybox", start: hostsFrom("bookworm"), cases: busyBoxCases},
 	{name: "supercronic", parts: []string{supercronicPart}, start: hostsFrom("bookworm"), cases: cronCases(supercronic)},
 	{name: "events", start: hostsFrom("bookworm"), cases: eventCases(), summary: eventTable},
+	{name: "exim", parts: []string{eximPart}, start: hostsFrom(eximPart), cases: eximCases},
 	{name: "docker", parts: []string{dockerPart, clientPart, composePart, golangPart}, start: startDocker, cases: dockerCases},
 	{name: "gitea", parts: []string{giteaPart, giteaRunnerPart}, start: startGitea, cases: giteaCases},
 	{name: "gvisor", parts: []string{"trixie"}, start: hostsFrom("trixie"), cases: gvisorCases},

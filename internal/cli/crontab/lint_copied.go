@@ -71,6 +71,7 @@ func checkCopiedKey(p *plan, o *jobIndex) string {
 		return ""
 	}
 	return fmt.Sprintf("line %d has the same key, store and tick but a different command, so only one of the two jobs would run; "+
+		"if they do the same work, "+markOK+"; otherwise "+
 		"give one of them its own --key on all hosts between two runs (--apply then needs --force); if the jobs must not overlap, "+
 		"add --with NAME --wait 1h to both, where NAME is a third key, and --attempts 1 unless waiting hosts may repeat a failed run", other.line)
 }

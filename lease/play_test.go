@@ -142,7 +142,10 @@ func (sr *scenarioRunner) act(ctx context.Context, a *actor, words []string, opt
 		g := a.lease.Grant()
 		return DescribeError(sr.b.Record(ctx, backends.Record{Key: "k", Holder: a.Holder, Token: g.Token, Slot: &g.Slot, Outcome: backends.Lost, StartedAt: g.AcquiredAt, EndedAt: time.Now()}))
 	case "waits":
-		a.Request, a.woken = newRequest(words[0], options), make(chan error, 1)
+		if _, again := options["again"]; !again {
+			a.Request = newRequest(words[0], options)
+		}
+		a.woken = make(chan error, 1)
 		go func() { a.woken <- sr.b.Wait(ctx, a.Request) }()
 		synctest.Wait()
 		return ""

@@ -45,6 +45,7 @@ func (w *world) checkUnusedAttempt(r *run, rivals []*run) {
 		return competed && (o.granted() || o.outcome != backends.Skipped || absent)
 	}
 	if !mayHaveUsedIt(r) && !slices.ContainsFunc(rivals, mayHaveUsedIt) {
-		w.violate(KeepsAttempt, "%s has no attempt of %q left, although no run can have started it", r.name, r.RunID)
+		exemptions := []exemption{w.lostUnusedGrant(r, rivals)}
+		w.violateUnless(exemptions, TrueRefusals, "%s has no attempt of %q left, although no run can have started it", r.name, r.RunID)
 	}
 }

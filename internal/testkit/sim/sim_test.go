@@ -74,6 +74,7 @@ var rareCases = []string{
 	"excused: " + string(cutOff),
 	"excused: " + string(dataLoss),
 	"excused: " + string(frozenHost),
+	"excused: " + string(lostGrant),
 	"excused: " + string(unlocked),
 	"a rival outlasts a minute",
 	"a duplicate is reported",

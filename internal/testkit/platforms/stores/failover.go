@@ -161,7 +161,7 @@ func (f *failover) play(cases []failoverCase) error {
 	f.beforeStall.Add(len(cases))
 	f.beforePromotion.Add(len(cases))
 	for i, c := range cases {
-		running.Go(func() { failures[i] = f.playCase(c, fmt.Sprint("job", i)) })
+		running.Go(func() { failures[i] = f.playCase(c, fmt.Sprint(i, "-job")) }) // no key is a prefix of another
 	}
 
 	f.beforeStall.Wait()

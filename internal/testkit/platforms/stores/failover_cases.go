@@ -219,7 +219,7 @@ func (p *payment) settleDroppedPayment(runs []*process) {
 		p.wantExit(exitSkipped, run)
 		warned = warned || strings.Contains(run.output.String(), "has no attempt left")
 	}
-	check := p.command("b", "check KEY")
+	check := p.command("b", "check --prefix KEY")
 	p.wantExit(1, check)
 	if !warned || !strings.Contains(check.output.String(), "--attempts 2") {
 		p.Fatalf("the payment was dropped without a warning or a remedy")

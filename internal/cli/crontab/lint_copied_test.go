@@ -28,6 +28,10 @@ func TestCopiedKeyWarns(t *testing.T) {
 		// The second job gets its turn, but its tick has succeeded by then.
 		"@daily RUN --wait 1h -- a\n@daily RUN --wait 1h -- b",
 		"@daily RUN --slots 2 -- a\n@daily RUN --slots 2 -- b",
+
+		// With --catch-up, a line runs the ticks of its --schedule whenever cron starts it.
+		"@daily RUN --catch-up 7d -- a\n@daily RUN --catch-up 7d -- b",
+		"@daily RUN -- a\n30 * * * * RUN --catch-up 7d -- b",
 	} {
 		text = copiedKeyLines.Replace(text)
 		converted, applied := Wrap(text, withoutFlags())

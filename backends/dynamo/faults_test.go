@@ -1,6 +1,7 @@
 package dynamo_test
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
@@ -49,6 +50,23 @@ func TestRefusals(t *testing.T) {
 	for code, want := range map[string]string{"AccessDenied": "allow dynamodb:", "UnrecognizedClient": "check the credentials", "InvalidSignature": "check the secret key"} {
 		addr := backendtest.AnsweringHTTP(t, 400, `{"__type":"com.amazon.coral.service#`+code+`Exception"}`)
 		backendtest.Refuses(t, driver.Open(t, "dynamodb://locks?endpoint=http://"+addr), backendtest.Permanent, want)
+	}
+}
+
+// Unlike the emulator, the real service includes the current item in its response to a conflict.
+func TestConflictOnAKeyNamedLikeAnErrorField(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "id")
+
+	for _, key := range []string{"reason", "status", "message", "Code"} {
+		addr := backendtest.AnsweringHTTP(t, 400, `{
+			"__type": "com.amazonaws.dynamodb.v20120810#ConditionalCheckFailedException",
+			"Item": {"kind": {"S": "k"}, "name": {"S": "`+key+`"}, "version": {"S": "new"}, "data": {"B": "e30="}},
+			"Message": "The conditional request failed"}`)
+		s := driver.Open(t, "dynamodb://locks?endpoint=http://"+addr)
+
+		if _, _, err := s.Swap(t.Context(), "k/"+key, "old", nil); !errors.Is(err, backends.ErrConflict) {
+			t.Errorf("key %s: got %v, want a conflict", key, err)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package redis_test
 
 import (
 	"crypto/rand"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -89,6 +90,61 @@ func TestDoctorAdvisesWaitingForEveryReplica(t *testing.T) {
 	} {
 		backendtest.Findings(t, driver.Open(t, master.URL()+query), want)
 	}
+}
+
+// awaitConnected waits until master lists n replication clients.
+func awaitConnected(t *testing.T, master *testserver.Redis, n string) {
+	t.Helper()
+	testutil.Await(t, n+" replication clients are connected", func() bool {
+		info, err := master.Info("replication")
+		return err == nil && info["connected_slaves"] == n
+	})
+}
+
+// One master has two replicas, but wait_replicas=2 would stop the jobs on the other masters.
+func TestDoctorAdvisesNoNumberOnACluster(t *testing.T) {
+	t.Parallel()
+	cluster := testserver.StartCluster(t, testserver.RedisConfig{Persist: true})
+	master := cluster.MasterOf("k")
+	host, port, _ := strings.Cut(master.Addr(), ":")
+
+	spare := testserver.StartRedis(t, testserver.RedisConfig{Args: []string{"--cluster-enabled", "yes"}})
+	spare.Must("CLUSTER", "MEET", host, port)
+	testutil.Await(t, "the spare node knows its master", func() bool {
+		_, err := spare.Do("CLUSTER", "REPLICATE", master.Must("CLUSTER", "MYID").(string))
+		return err == nil
+	})
+	awaitConnected(t, master, "2")
+
+	for query, advice := range map[string]string{
+		"":                 "adding wait_replicas=N to the URL",
+		"?wait_replicas=1": "raising wait_replicas to N",
+	} {
+		backendtest.Findings(t, driver.Open(t, cluster.URL()+query),
+			"(?m)^advice replicas: .*2 connected.* "+advice+", .*; N must not exceed any master's number of replicas$")
+	}
+}
+
+func TestDoctorDoesNotCountABackupAsAReplica(t *testing.T) {
+	t.Parallel()
+	testserver.Need(t, "redis-cli")
+	master, _ := startWithTwoReplicas(t)
+	master.Must("CONFIG", "SET", "repl-diskless-sync", "yes")
+	master.Must("CONFIG", "SET", "repl-diskless-sync-delay", "3600") // keeps new clients waiting for their snapshot
+
+	backup := exec.CommandContext(t.Context(), "redis-cli", "-u", master.URL(), "--rdb", t.TempDir()+"/dump.rdb")
+	testutil.Check(t, backup.Start())
+	t.Cleanup(func() { _ = backup.Wait() }) // it has been killed
+	awaitConnected(t, master, "3")
+
+	s := driver.Open(t, master.URL()+"?wait_replicas=2")
+	backendtest.Findings(t, s, "^$")
+
+	// A replica counts even during its first sync, because it can be promoted later.
+	host, port, _ := strings.Cut(master.Addr(), ":")
+	testserver.StartRedis(t, testserver.RedisConfig{Args: []string{"--replicaof", host, port}})
+	awaitConnected(t, master, "4")
+	backendtest.Findings(t, s, "^advice replicas: .* raising wait_replicas to 3, .*$")
 }
 
 // During a Sentinel failover, the replica that was not promoted follows the old master for a while.

@@ -5,7 +5,6 @@ import (
 	"net"
 	"os/exec"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +73,18 @@ func TestDoctorDetectsMariaDBReplica(t *testing.T) {
 
 	applyManual(t, primary, "MariaDB")
 	awaitReplicas(t, s, "1 connected, and commits wait", false)
+
+	// An asynchronous replica cannot acknowledge a commit in place of the semi-synchronous one.
+	second := testserver.StartMariaDB(t, testserver.MariaDBConfig{Args: []string{"--server-id=3"}})
+	second.Exec("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_USER = 'root', MASTER_PORT = " + port)
+	second.Exec("START SLAVE")
+	awaitReplicas(t, s, "2 connected, and commits wait for a replica", false)
+
+	second.Exec("STOP SLAVE")
+	second.Exec("SET GLOBAL rpl_semi_sync_slave_enabled = ON")
+	second.Exec("START SLAVE")
+	awaitReplicas(t, s, "2 connected, and commits wait for any 1 of 2", true)
+	wantAdvice(t, s, "promote only the replica that has received the most")
 }
 
 // wantAdvice checks Doctor's advice on replicas, which must contain no statement.
@@ -107,6 +118,17 @@ func TestDoctorChecksSemiSynchronousMySQL(t *testing.T) {
 
 	applyManual(t, primary, "MySQL")
 	awaitReplicas(t, s, "1 connected, and commits wait", false)
+
+	second := testserver.StartMySQL(t, testserver.MariaDBConfig{Args: []string{"--server-id=3",
+		"--plugin-load-add=semisync_replica.so", "--rpl-semi-sync-replica-enabled"}})
+	_, port, _ := net.SplitHostPort(primary.Addr())
+	second.Exec("CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_USER = 'root', SOURCE_PORT = " + port)
+	second.Exec("START REPLICA IO_THREAD")
+	awaitReplicas(t, s, "2 connected, and commits wait for any 1 of 2", true)
+	wantAdvice(t, s, "promote only the replica that has received the most")
+
+	primary.Exec("SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = 2")
+	awaitReplicas(t, s, "2 connected, and commits wait", false)
 }
 
 func TestDoctorIgnoresWALArchiver(t *testing.T) {
@@ -176,22 +198,45 @@ func TestDoctorCountsTheClientsThatCanAcknowledge(t *testing.T) {
 
 func TestDoctorNamesTheWaitForAMissingReplica(t *testing.T) {
 	t.Parallel()
-	mariaDB, _ := loneMariaDB(t, "AFTER_SYNC")
 
-	for name, p := range map[string]lonePrimary{"PostgreSQL": lonePostgres(t), "MariaDB": mariaDB} {
-		p.stall()
-		found := driver.Open(t, p.url).(backends.Doctor).Doctor(backendtest.Within(t, 5*time.Second))
-		p.resume()
+	t.Run("PostgreSQL", func(t *testing.T) {
+		t.Parallel()
+		lonePostgres(t).testHungDoctor(t, "table schema index writing rights read_only replicas")
+	})
 
-		named := func(check string) backends.Check {
-			return found[slices.IndexFunc(found, func(c backends.Check) bool { return c.Check == check })]
-		}
-		if c := named("writing"); c.OK || !strings.Contains(c.Cause, "wait for a synchronous") || strings.Contains(c.Remedy, "address") {
-			t.Errorf("%s: got %+v, want a failure that names the wait", name, c)
-		}
-		if c := named("replicas"); !strings.HasPrefix(c.Cause, "0 connected") || c.Remedy == "" {
-			t.Errorf("%s: got %+v, want advice about the missing replica", name, c)
-		}
+	for format, checks := range map[string]string{
+		"ROW":   "table schema index writing rights read_only replicas",
+		"MIXED": "table schema index writing replicas", // even the test of the privileges hangs
+	} {
+		t.Run("MariaDB, "+format, func(t *testing.T) {
+			t.Parallel()
+			p, m := loneMariaDB(t, "AFTER_SYNC")
+			m.Exec("SET GLOBAL binlog_format = " + format)
+			p.testHungDoctor(t, checks)
+		})
+	}
+}
+
+// testHungDoctor expects Doctor to blame the missing replica, and to report only the given checks.
+func (p lonePrimary) testHungDoctor(t *testing.T, checks string) {
+	p.stall()
+	defer p.resume()
+
+	var names []string
+	found := map[string]backends.Check{}
+	for _, c := range driver.Open(t, p.url).(backends.Doctor).Doctor(backendtest.Within(t, 5*time.Second)) {
+		names = append(names, c.Check)
+		found[c.Check] = c
+	}
+
+	if got := strings.Join(names, " "); got != checks {
+		t.Errorf("got the checks %q, want %q", got, checks)
+	}
+	if c := found["writing"]; c.OK || !strings.Contains(c.Cause, "wait for a synchronous") || strings.Contains(c.Remedy, "address") {
+		t.Errorf("got %+v, want a failure that names the wait", c)
+	}
+	if c := found["replicas"]; !strings.HasPrefix(c.Cause, "0 connected") || c.Remedy == "" {
+		t.Errorf("got %+v, want advice about the missing replica", c)
 	}
 }
 

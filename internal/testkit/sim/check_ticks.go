@@ -117,6 +117,18 @@ func (t *timetable) exemptions(tick time.Duration) []exemption {
 	}
 }
 
+// expiredBeforeTracking applies if history_keep removed the record of the run that blocked tick
+// before the key's first scheduled run, which classifies the earlier ticks from the records.
+func (t *timetable) expiredBeforeTracking(tick time.Duration) exemption {
+	untracked, newer := span{t.around(tick).to, t.begun}, 0
+	for _, r := range t.runs {
+		if r.Schedule == "" && r.granted() && untracked.has(r.grantedAt) {
+			newer++
+		}
+	}
+	return exemptIf(t.w.plan.Keep > 0 && newer >= t.w.plan.Keep, retention)
+}
+
 func (t *timetable) any(tick time.Duration, f func(*run) bool) bool {
 	id := nameOf(tick)
 	return slices.ContainsFunc(t.runs, func(r *run) bool { return r.RunID == id && f(r) })
@@ -250,7 +262,7 @@ func (t *timetable) checkGap(gap backends.Record) {
 		case t.surelyPaused(tick) && t.w.forgot(t.key, "", span{tick, never}) == "": // forgetting a key also forgets its pauses
 			fate = "came during a pause"
 		case t.surelySkipped(tick):
-			fate = "came during a run"
+			fate, erased = "came during a run", t.expiredBeforeTracking(tick)
 		case t.around(tick).to < t.begins:
 			fate = "came before the first run"
 		case t.surelyStarted(tick), t.surelyPaused(tick):

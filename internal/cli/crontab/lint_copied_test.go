@@ -44,6 +44,16 @@ func TestCopiedKeyWarns(t *testing.T) {
 	}
 }
 
+// lockrun rejects --attempts 1 with --retries, so such advice would stop both jobs.
+func TestCopiedKeyAdviceSuitsRetries(t *testing.T) {
+	text := copiedKeyLines.Replace("@daily RUN --retries 2 -- a\n@daily RUN --retries 2 -- b")
+
+	got := strings.Join(warningsIn(Check(text, withoutFlags())), "\n")
+	if !strings.Contains(got, copiedKeyWarning) || strings.Contains(got, "--attempts") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestHarmlessSharedKeyDoesNotWarn(t *testing.T) {
 	for _, text := range []string{
 		// The lines are one job, or the user has accepted them.

@@ -191,6 +191,7 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	want(t, "a last success that is not a valid record", d.Log.LastSuccess, nil)
 
 	d.Log.LastUnavailable, d.Queue.Served = &backends.Record{Holder: "ann"}, "ticket"
+	d.Queue.Awaited = "owner"
 	data := d.Encode(clock(0))
 	want(t, "unknown fields", strings.Count(string(data), `"new"`), 5)
 	want(t, "the damaged success", strings.Contains(string(data), `"good"`), false)
@@ -198,6 +199,7 @@ func TestADocumentSurvivesItsEncoding(t *testing.T) {
 	d, err = Decode("k", data)
 	testutil.Check(t, err)
 	want(t, "served ticket of an expired queue", d.Queue.Served, "")
+	want(t, "awaited owner of an expired queue", d.Queue.Awaited, "")
 	want(t, "outage", d.Log.LastUnavailable.Holder, "ann")
 
 	want(t, "a new key is forgotten", blank().Forgotten(), false)

@@ -2,9 +2,11 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 )
 
@@ -87,12 +89,21 @@ func (w *world) standsByForUnusedLease(r *run, o Outage) exemption {
 }
 
 // partlyPaused applies if a command that failed left a pause in force at tick: it either wrote that
-// pause to a store, or was to end it and missed a store.
+// pause to a store, or was to end it and missed a store. A later pause counts too if it skipped a
+// run that had started within a minute of tick.
 func (t *timetable) partlyPaused(tick time.Duration) exemption {
-	inForce := func(pause *command) bool { return t.w.maybePaused(pause, t.key).meets(t.around(tick)) }
+	due := t.around(tick)
+	for _, r := range t.runs {
+		punctual := r.RunID == nameOf(tick) && r.life.from < t.around(tick).to+time.Minute
+		if held, ok := errors.AsType[*backends.HeldError](r.refusal); ok && held.Paused && punctual {
+			due.to = max(due.to, r.refusedAt)
+		}
+	}
+
+	inForce := func(pause *command) bool { return t.w.maybePaused(pause, t.key).meets(due) }
 	partial := func(c *command) bool {
 		wrote := func(s *server) bool {
-			until := span{0, t.around(tick).to}
+			until := span{0, due.to}
 			return min(c.firstWrite(s, ofKeys+"/", until), c.firstWrite(s, ofPauses+"/", until)) != never
 		}
 		missed := func(s *server) bool { return !wrote(s) }
@@ -101,7 +112,7 @@ func (t *timetable) partlyPaused(tick time.Duration) exemption {
 		}
 
 		began := inForce(c) && slices.ContainsFunc(t.w.servers, wrote)
-		beforeTick := c.effect().from <= t.around(tick).to // false if the command was refused
+		beforeTick := c.effect().from <= due.to // false if the command was refused
 		left := beforeTick && slices.ContainsFunc(t.w.commands, wasToEnd) && slices.ContainsFunc(t.w.servers, missed)
 		return !c.succeeded() && (began || left)
 	}

@@ -26,7 +26,7 @@ func measureOutput(b *bench) {
 	for _, to := range destinations {
 		b.row("1 GB into "+to.name+", against "+previous.Version, func(t tb) string {
 			ours, theirs := newPrinter(t, installed(t, b.lockrun), to.line, gigabyte), newPrinter(t, programOf(t, previous), to.line, gigabyte)
-			return compareCells(b.handovers, ours.print, theirs.print, 1.2)
+			return compareCells(b.pairs, ours.print, theirs.print, 1.2)
 		})
 	}
 

@@ -50,6 +50,7 @@ var All = []Release{
 	{Version: "1.5.0", Commit: "e47d0d4", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
 	{Version: "1.6.0", Commit: "c79114a", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
 	{Version: "1.6.1", Commit: "059fd2f", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
+	{Version: "1.7.0", Commit: "683fc9a", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
 }
 
 // Latest returns the newest release.

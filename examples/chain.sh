@@ -8,7 +8,8 @@
 # done".
 set -eu
 day=${1:-$(date -u +%F)}
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod # without [backends.prod], fail instead of using a host-local lock
+export LOCKRUN_BACKEND
 already_done=76
 trap 'exit 130' INT # otherwise bash would start the next step if the current step survives SIGINT
 

@@ -9,7 +9,8 @@ set -eu
 version=${1:?usage: deploy.sh VERSION}
 steps=${STEPS:-/etc/deploy.d}
 key=deploy-production
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod # without [backends.prod], fail instead of using a host-local lock
+export LOCKRUN_BACKEND
 
 # --while-pid: a background process renews the lease until this script exits, for any reason.
 token=$(lockrun acquire --key "$key" --ttl 10m --wait 20m --while-pid $$)

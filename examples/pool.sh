@@ -7,7 +7,8 @@
 # The slot number is an index into POOL, so keep that list identical on all hosts, and add or remove names only at its end.
 set -eu
 [ $# -gt 0 ] || { echo "usage: pool.sh COMMAND [ARG...]" >&2; exit 64; }
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod # without [backends.prod], fail instead of using a host-local lock
+export LOCKRUN_BACKEND
 export POOL="amber birch cedar"
 
 exec lockrun --key test-environments --slots $(($(echo "$POOL" | wc -w))) --ttl 10m --wait 1h -- sh -c '

@@ -7,7 +7,8 @@
 # If runs of one key specify different --slots, the smallest value applies. Waiting runs start in FIFO order, so new readers
 # queue behind a waiting writer.
 set -eu
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod # without [backends.prod], fail instead of using a host-local lock
+export LOCKRUN_BACKEND
 
 case ${1:-} in
 read) slots=16 ;;

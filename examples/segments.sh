@@ -10,7 +10,8 @@
 set -u
 segments=${SEGMENTS:-16} slots=${SLOTS:-10} day=${DAY:-$(date -u +%F)}
 [ $# -gt 0 ] || { echo "usage: segments.sh COMMAND [ARG...]" >&2; exit 64; }
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod # without [backends.prod], fail instead of using a host-local lock
+export LOCKRUN_BACKEND
 
 # Background runs ignore Ctrl-C and would outlive this script. SIGTERM makes each run stop its job or stop waiting.
 cancel() {

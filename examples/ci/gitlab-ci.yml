@@ -16,7 +16,7 @@ deploy:
     # sends SIGTERM to the rest of the job. That takes up to three seconds, so the job sleeps for four before it deploys.
     # The runner's shell must be bash, which is the default.
     - sh -c '(while kill -0 $0 && ! grep -q zombie /proc/$0/status; do sleep 1; done; kill -0 $PPID && kill -TERM -$0) &' $$ >/dev/null 2>&1
-    - test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}"
+    - (set +x; test "${LOCKRUN_BACKEND:?is empty, so the lock would cover only this runner}") || exit
     - ./newest.sh "$CI_DEFAULT_BRANCH" # keeps an outdated commit out of the queue
     - lockrun --key deploy-production --wait 20m --ttl 10m --grace 2m --timeout 30m -c 'sleep 4 && ./newest.sh "$CI_DEFAULT_BRANCH" && ./deploy'
   rules:

@@ -9,7 +9,8 @@
 set -eu
 order=${1:?usage: handler.sh ORDER}
 submit=${SUBMIT:-"systemd-run --user $(dirname "$0")/worker.sh"}
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}" # without [backends.prod], fail instead of using a host-local lock
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod # without [backends.prod], fail instead of using a host-local lock
+export LOCKRUN_BACKEND
 trap 'exit 130' INT # otherwise bash would treat an interrupted $submit as failed, and release a lease that a worker is using
 
 # No --while-pid, because this process exits before the work is done. The TTL must last until the worker's first renewal.

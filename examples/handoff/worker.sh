@@ -6,7 +6,8 @@ token=${1:?usage: worker.sh TOKEN ORDER}
 order=${2:?usage: worker.sh TOKEN ORDER}
 key=order-$order
 work=${WORK:-/usr/local/bin/process-order}
-export LOCKRUN_BACKEND="${LOCKRUN_BACKEND:-prod}"
+[ "${LOCKRUN_BACKEND:+set}" ] || LOCKRUN_BACKEND=prod
+export LOCKRUN_BACKEND
 
 # keep_lease renews the lease. It sends SIGTERM to this script if the lease is lost, or if the store is unavailable (exit code
 # 69) for about half of the TTL.

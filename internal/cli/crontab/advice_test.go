@@ -84,11 +84,12 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, keyed("work | grep -v fine"), `other commands can still fail, set SHELL=/bin/bash, and start the command with "set -o pipefail;"`,
 			bash + keyed("set -o pipefail; work | { grep -v fine || test $? = 1; }"), true},
 		{debian, keyed("work && [ -s dump ] && upload"), `if that is a real failure, add "# lockrun: ok"`, keyed("work && [ -s dump ] && upload") + ok, false},
+		{debian, keyed("test -s /etc/passwd && work"), `if that is a real failure, add "# lockrun: ok"`, keyed("test -s /etc/passwd && work") + ok, true},
 		{debian, keyed("grep -q root /etc/passwd && work"), `write "if TEST; then COMMAND; fi", and add "# lockrun: ok"`,
 			keyed("if grep -q root /etc/passwd; then work; fi") + ok, true},
 		{debian, keyed("work | grep -q new && upload"), `out=$(PROGRAM) && if echo "$out" | TEST; then COMMAND; fi`,
 			keyed(`out=$(work) && if echo "$out" | grep -q new; then upload; fi`) + ok, true},
-		{debian, "ON=1\n" + keyed(`[ $ON = 1 ] && a`), `failed run; write "if TEST`, "ON=1\n" + keyed(`if [ $ON = 1 ]; then a; fi`), false},
+		{debian, "ON=1\n" + keyed(`[ $ON = 1 ] && a`), `if not, write "if TEST`, "ON=1\n" + keyed(`if [ $ON = 1 ]; then a; fi`), false},
 		{debian, keyed(`[ $(date +\%d -d tomorrow) = 01 ] && work`), `fi", start the command with '` + adviceTick,
 			keyed(adviceTick + ` if [ $(date +\%d -d "+1 day $tick") = 01 ]; then work; fi`), true},
 		{debian, keyed(`if [ $(date +\%u) = 6 ]; then work; fi`), adviceTick, keyed(adviceTick + ` if [ $(date -d "$tick" +\%u) = 7 ]; then work; fi`), true},
@@ -225,6 +226,38 @@ func runsWell(t *testing.T, command, program, script string, env ...string) bool
 	cmd.Dir = dir
 	cmd.Env = append([]string{"PATH=" + dir + ":" + os.Getenv("PATH"), "TZ=Europe/Berlin", "LOCKRUN_RUN_ID=2024-03-30T23:30:00Z"}, env...)
 	return cmd.Run() == nil
+}
+
+// An if statement would record a success for a job whose input is missing.
+func TestAdviceForAConditionStartsWithRealFailures(t *testing.T) {
+	for condition, mayBeFailure := range map[string]bool{
+		`test -s input`:                                      true,
+		`grep -q ready input`:                                true,
+		`[ $ON = 1 ]`:                                        true,
+		`test -s input-$(date +\%F)`:                         true,
+		`grep -q $(date +\%F) input`:                         true,
+		`[ "$(tail -1 input)" = $(date +\%F) ]`:              true,
+		`[ $(date -r input +\%F) = $(date +\%F) ]`:           true,
+		`[ $(date +\%u) = 1 ] && test -s input`:              true,
+		`[ $(date +\%u) = 1 ] && grep -q $(date +\%F) input`: true,
+
+		`[ $(date +\%u) = 1 ]`:                          false,
+		`cd /app && [ $(date +\%u) = 1 ]`:               false,
+		`[ $(date +\%u) = 1 ] && [ $(date +\%H) = 02 ]`: false,
+		`[ $(expr $(date +\%W) \% 2) = 0 ]`:             false,
+		`date +\%u | grep -q 1`:                         false,
+		adviceTick + ` [ $(date -d "$tick" +\%u) = 1 ]`: false,
+	} {
+		want := `failed run; write "if TEST`
+		if mayBeFailure {
+			want = `failed run; if that is a real failure, add "# lockrun: ok"; if not, `
+		}
+
+		advice, _ := adviceFor("ON=1\n"+keyed(condition+" && work"), optionsFor(hostWith(t, "cron")))
+		if !strings.Contains(advice, want) {
+			t.Errorf("%s\ngot  %swant %s", condition, advice, want)
+		}
+	}
 }
 
 func TestDateAdvice(t *testing.T) {

@@ -98,6 +98,21 @@ func (p *plan) testsClock() bool {
 	})
 }
 
+// testsOnlyDate reports whether test, and every other test that decides if the job does its work,
+// checks just the date or time. A false result then cannot mean that an input is missing.
+func (p *plan) testsOnlyDate(test shellscript.Condition) bool {
+	readsFile := func(c shellscript.Command) bool { // isUniform misses relative paths
+		feedsIt := func(pipe shellscript.Pipe) bool { return slices.Equal(pipe.To.Words, c.Words) }
+		return among("grep egrep awk sed cut tail", c.Name()) && !slices.ContainsFunc(p.script.Pipes, feedsIt)
+	}
+	isDateTest := func(c shellscript.Condition) bool {
+		return callsDate(c) && p.isUniform(c) && !slices.ContainsFunc(c.Commands, readsFile)
+	}
+	isOtherTest := func(c shellscript.Condition) bool { return decidesWork(c) && !isDateTest(c) }
+
+	return isDateTest(test) && !slices.ContainsFunc(p.script.Conditions, isOtherTest)
+}
+
 // hasTestBeforeLock reports whether a hand-written line may decide not to call lockrun. Advice must
 // not move such a test under the lock.
 func hasTestBeforeLock(s shellscript.Script) bool {

@@ -39,7 +39,7 @@ func checkFalseFailure(p *plan, _ *jobIndex) string {
 		}
 
 		test := p.script.Conditions[at]
-		if slices.ContainsFunc(test.Before, isWork) {
+		if slices.ContainsFunc(test.Before, isWork) || !p.testsOnlyDate(test) {
 			problem += okIfFailure
 		}
 		return problem + p.branchRemedy(test)

@@ -49,6 +49,22 @@ func TestCheckerDoesNotExemptAPauseThatReachedNoStore(t *testing.T) {
 	}
 }
 
+// The crash uses up the only attempt, whether or not the store still counts the expired attempt.
+func TestCheckerReportsAnUnlistedCrashAfterAnExpiredAttempt(t *testing.T) {
+	const later = doneAge + 2*day
+	steps := []Step{
+		Run{RunID: "r", Fails: true},
+		Run{At: later, RunID: "r", Attempts: 1, Job: 5 * s, Mishap: Mishap{Harm: Kill, After: 1 * s}},
+	}
+
+	if result := Play(t, Plan{Steps: steps}); len(result.Violations) > 0 {
+		t.Errorf("violations without data loss:\n%s", result.Trace)
+	}
+	if result := Play(t, Plan{Steps: append(steps, wipeStore{At: later + time.Hour})}); !result.Breaks(ListsUnresolved) {
+		t.Errorf("the checker missed a crash that is not listed:\n%s", result.Trace)
+	}
+}
+
 func TestCheckerExemptsTheOverlapOfAFrozenHost(t *testing.T) {
 	result := Play(t, Plan{Steps: []Step{
 		Run{Job: 20 * s, Mishap: Mishap{Harm: FreezeHost, After: 1 * s, For: 10 * s}},

@@ -109,8 +109,8 @@ func (s *Store) wantsLogin(a *backends.Answer) bool {
 		s.user != "" && strings.Contains(text, "user name is empty")
 }
 
-// explain marks an authentication failure as backends.ErrLogin. It also replaces the remedy of
-// errors that are specific to the JSON gateway and would not occur with etcdctl.
+// explain marks an authentication failure as backends.ErrLogin. It also sets the remedy of errors
+// that only their text identifies, because their HTTP status is shared or differs between builds.
 func (s *Store) explain(err error) error {
 	known, ok := errors.AsType[*backends.Error](err)
 	if !ok {
@@ -121,6 +121,12 @@ func (s *Store) explain(err error) error {
 	switch text := known.Err.Error(); {
 	case strings.Contains(text, "authentication failed"):
 		better.Err = backends.InWords(text, backends.ErrLogin)
+	case strings.Contains(text, "authentication is not enabled"):
+		better.Remedy = "remove the user from the URL"
+	case strings.Contains(text, "request is too large"):
+		better.Remedy = "check etcd's --max-request-bytes"
+	case strings.Contains(text, "too many operations"):
+		better.Remedy = "check etcd's --max-txn-ops"
 	case strings.Contains(text, "CommonName"):
 		better.Remedy = "etcd's JSON gateway rejects client certificates that have a common name (CN); use a certificate without a common name, and authenticate with a user name and password"
 	case s.TLS != nil && strings.Contains(text, "returned 503") && !strings.Contains(text, "etcdserver:"):
@@ -137,8 +143,6 @@ func (s *Store) help(status int, _ string) string {
 		return "check the user name and password"
 	case http.StatusForbidden:
 		return "grant the user's role read and write permission: etcdctl role grant-permission ROLE readwrite --prefix " + s.prefix
-	case http.StatusPreconditionFailed:
-		return "remove the user from the URL, or enable authentication in etcd"
 	case http.StatusNotFound:
 		return "lockrun needs etcd 3.4 or later with the JSON gateway enabled; if etcd uses a config file, set enable-grpc-gateway: true there"
 	case http.StatusTooManyRequests:

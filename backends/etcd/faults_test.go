@@ -71,6 +71,15 @@ func TestErrors(t *testing.T) {
 	testServerFaults(t, plain)
 }
 
+// etcd returns the same status for an exceeded limit as for a wrong password.
+func TestRequestLimits(t *testing.T) {
+	t.Parallel()
+	for flag, limit := range map[string]string{"--max-request-bytes": "200", "--max-txn-ops": "1"} {
+		server := testserver.StartEtcds(t, 1, nil, flag, limit)[0]
+		backendtest.Refuses(t, driver.Open(t, "etcd://"+server.Addr()), backendtest.Permanent, flag)
+	}
+}
+
 func testServerFaults(t *testing.T, server *testserver.Etcd) {
 	reopen := driver.Opener(t, "etcd://"+server.Addr())
 	backendtest.Frozen(t, reopen, server)

@@ -56,7 +56,7 @@ func newMariaDB(t TB, config MariaDBConfig) *MariaDB {
 			return err
 		}
 		return errors.Join(runAs("mysql", append([]string{find("mariadb-install-db"), "--no-defaults", "--datadir=" + dir, "--skip-test-db", "--skip-name-resolve",
-			"--auth-root-authentication-method=normal", "--extra-file=" + script, ariaOption}, innodbOptions...)...), os.Remove(script))
+			"--auth-root-authentication-method=normal", "--extra-file=" + script, tmpdirOption(t, "mysql"), ariaOption}, innodbOptions...)...), os.Remove(script))
 	})
 	if err != nil {
 		t.Fatalf("preparing the data of MariaDB: %v", err)
@@ -64,10 +64,22 @@ func newMariaDB(t TB, config MariaDBConfig) *MariaDB {
 	return newDatabase(t, config, "mysql", data, []string{find("mariadbd"), "--no-defaults", ariaOption})
 }
 
+// tmpdirOption gives a process of the named user its own temporary directory. At startup, MariaDB
+// and MySQL delete all temporary tables in that directory, even those of other servers.
+func tmpdirOption(t TB, user string) string {
+	t.Helper()
+	dir := newDir(t)
+	if err := chownAll(dir, user); err != nil {
+		t.Fatalf("%v", err)
+	}
+	return "--tmpdir=" + dir
+}
+
 // newDatabase prepares a server with a copy of data. Its commits survive kill -9, but not a power
 // cut.
 func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *MariaDB {
 	t.Helper()
+	argv = append(argv, tmpdirOption(t, user))
 	m := &MariaDB{Process: prepare(t, filepath.Base(argv[0]))}
 	m.user, m.env = user, config.Env
 	m.argv = append(append(argv, innodbOptions...), "--datadir="+m.data(), "--socket="+m.Socket(), fmt.Sprint("--port=", m.port), "--bind-address=127.0.0.1",

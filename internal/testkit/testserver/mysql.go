@@ -25,11 +25,12 @@ func StartMySQL(t TB, config MariaDBConfig) *MariaDB {
 		argv = append(argv, "--user=root")
 	}
 	data, err := template("mysql-"+mysqlVersion+"-data", "", func(data string) error {
-		script := filepath.Join(dir, "init.sql")
+		script := filepath.Join(newDir(t), "init.sql")
 		if err := os.WriteFile(script, []byte(mysqlRoot), 0o644); err != nil {
 			return err
 		}
-		return runAs("", append(append(argv, innodbOptions...), "--datadir="+data, "--initialize-insecure", "--init-file="+script)...)
+		return runAs("", append(append(argv, innodbOptions...), "--datadir="+data, tmpdirOption(t, ""),
+			"--initialize-insecure", "--init-file="+script)...)
 	})
 	if err != nil {
 		t.Fatalf("preparing the data of MySQL: %v", err)

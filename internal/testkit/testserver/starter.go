@@ -43,7 +43,8 @@ var starter = sync.OnceValue(func() chan<- func() {
 	return c
 })
 
-// runAs is like startAs, but waits for the command. Its error includes the last lines of output.
+// runAs is like startAs, but waits for the command. Its error includes all output, because
+// some programs print a page of general advice after the cause.
 func runAs(name string, argv ...string) error {
 	cmd, out := exec.Command(argv[0], argv[1:]...), &strings.Builder{}
 	cmd.Stdout, cmd.Stderr, cmd.Dir = out, out, os.TempDir()
@@ -52,7 +53,7 @@ func runAs(name string, argv ...string) error {
 		err = cmd.Wait()
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w: %s", filepath.Base(argv[0]), err, tail(out.String(), 10))
+		return fmt.Errorf("%s: %w: %s", filepath.Base(argv[0]), err, strings.TrimSpace(out.String()))
 	}
 	return nil
 }

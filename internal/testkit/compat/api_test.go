@@ -20,7 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-const module = "github.com/lockrun/lockrun"
+const module = releases.Module
 
 // inPrograms matches changes in main packages, which cannot be imported.
 var inPrograms = regexp.MustCompile(`^- ([A-Z(]|\./(bench|platforms|torture)[./]|package \S+/(bench|platforms|torture)[/:])`)

@@ -32,8 +32,8 @@ type Release struct {
 }
 
 const (
-	inConfig = "github.com/lockrun/lockrun/internal/config.SystemFile"
-	inCLI    = "github.com/lockrun/lockrun/internal/cli/config.SystemFile"
+	inConfig = Module + "/internal/config.SystemFile"
+	inCLI    = Module + "/internal/cli/config.SystemFile"
 )
 
 // All lists the releases, oldest first. Add each new release here.
@@ -84,7 +84,7 @@ func WithEnds() []Release {
 
 // Built is a release that is ready to run.
 type Built struct {
-	Source  string // the source directory
+	Source  string // the source directory, with the module path changed to Module
 	Program string // the binary, built by its own Makefile but ignoring the system config file
 }
 
@@ -150,8 +150,10 @@ func (r Release) source() (string, error) {
 		if err := os.Mkdir(to, 0o755); err != nil {
 			return err
 		}
-		_, err = run(to, "tar", "-xf", archive)
-		return err
+		if _, err := run(to, "tar", "-xf", archive); err != nil {
+			return err
+		}
+		return setModulePath(to, Module)
 	})
 }
 
@@ -162,7 +164,7 @@ func (r Release) Cached(name string, create func(path string) error) (string, er
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(cache, "lockrun-releases", r.Commit, name)
+	path := filepath.Join(cache, "lockrun-releases", Module, r.Commit, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return "", err
 	}

@@ -242,6 +242,25 @@ func TestMismatchedTagStopsRelease(t *testing.T) {
 	}
 }
 
+func TestOldGoStopsRelease(t *testing.T) {
+	t.Parallel()
+	need(t, "bash")
+
+	script := releaseJobs(t, releaseWorkflow)["packages"].script()
+	check := firstMatch(t, script, `(?ms)^(have=.*?^\}$).*^make dist`)
+
+	h := newHost(t, "", "")
+	h.bash(`printf 'go 1.26.0\n\ntoolchain go1.26.12\n' >go.mod`).wants(0)
+	h.program("go", `test "$GOTOOLCHAIN $*" = "local env GOVERSION" && echo "$INSTALLED"`)
+
+	for version, code := range map[string]int{
+		"go1.26.12": 0, "go1.26.13": 0, "go1.27.0": 0,
+		"go1.26.8": 1, "go1.25.20": 1, "go1.26rc1": 1, "": 1,
+	} {
+		h.with("INSTALLED=" + version).bash(check).wants(code)
+	}
+}
+
 // scripts/image-test must build the same Dockerfiles as the documented "docker build" commands.
 func TestDocumentedImageBuildsAreTested(t *testing.T) {
 	tested := readRepo(t, "scripts/image-test")

@@ -26,6 +26,17 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0, persist-credentials: false}
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+
+      # The image ignores go.mod's toolchain line, and an older Go may lack security fixes.
+      - name: Check the version of Go
+        run: |
+          have=$(GOTOOLCHAIN=local go env GOVERSION)
+          want=$(sed -n 's/^toolchain //p' go.mod)
+          printf '%s\n' "${want:?go.mod has no toolchain line}" "$have" | sort -C -V || {
+            echo "the image has $have, but go.mod requires $want; see packaging/RELEASING.md" >&2
+            exit 1
+          }
+
       - run: apt-get update && apt-get install -y --no-install-recommends musl-tools gcc-aarch64-linux-gnu libc6-dev-arm64-cross nix-bin
 
       - run: make dist DISTFLAGS=

@@ -139,7 +139,10 @@ checksum:
   algorithm: sha256
 
 snapshot:
-  version_template: "1.7.0" # same as main.go, so that make dist needs no tag
+  version_template: "1.7.1" # same as main.go, so that make dist needs no tag
 
 changelog:
   disable: true # CHANGELOG.md is not generated
+
+release:
+  footer: Before you upgrade, read the [changelog](https://github.com/{{ .Env.GITHUB_REPOSITORY }}/blob/{{ .Tag }}/CHANGELOG.md).

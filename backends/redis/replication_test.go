@@ -147,6 +147,23 @@ func TestDoctorDoesNotCountABackupAsAReplica(t *testing.T) {
 	backendtest.Findings(t, s, "^advice replicas: .* raising wait_replicas to 3, .*$")
 }
 
+// A replica that accepts only TLS but replicates without it announces port 0, as a backup does.
+func TestDoctorCountsAnOnlineReplicaWithPortZero(t *testing.T) {
+	t.Parallel()
+	master := testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
+	host, port, _ := strings.Cut(master.Addr(), ":")
+	testserver.StartRedis(t, testserver.RedisConfig{TLS: testserver.NewCerts(t), Args: []string{"--replicaof", host, port}})
+
+	s := driver.Open(t, master.URL()+"?wait_replicas=1")
+	testutil.Await(t, "a replica with port 0 acknowledges writes", func() bool {
+		info, _ := master.Info("replication")
+		return strings.Contains(info["slave0"], ",port=0,state=online,") && backendtest.Try(t.Context(), s, rand.Text()) == nil
+	})
+
+	backendtest.Findings(t, s, "^$")
+	backendtest.Findings(t, driver.Open(t, master.URL()), "^advice replicas: .*1 connected.* adding wait_replicas=1 .*$")
+}
+
 // During a Sentinel failover, the replica that was not promoted follows the old master for a while.
 func TestOldMasterGrantsNothingIfEveryReplicaMustAcknowledge(t *testing.T) {
 	t.Parallel()

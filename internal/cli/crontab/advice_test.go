@@ -83,9 +83,9 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, keyed("work && grep ERROR /dev/null"), `write "{ grep ... || test $? = 1; }"`, keyed("work && { grep ERROR /dev/null || test $? = 1; }"), true},
 		{debian, keyed("work | grep -v fine"), `other commands can still fail, set SHELL=/bin/bash, and start the command with "set -o pipefail;"`,
 			bash + keyed("set -o pipefail; work | { grep -v fine || test $? = 1; }"), true},
-		{debian, keyed("work && [ -s dump ] && upload"), `if that is a real failure, add "# lockrun: ok"`, keyed("work && [ -s dump ] && upload") + ok, false},
-		{debian, keyed("test -s /etc/passwd && work"), `if that is a real failure, add "# lockrun: ok"`, keyed("test -s /etc/passwd && work") + ok, true},
-		{debian, keyed("grep -q root /etc/passwd && work"), `write "if TEST; then COMMAND; fi", and add "# lockrun: ok"`,
+		{debian, keyed("work && [ -s dump ] && upload"), `add "# lockrun: ok"; then, unless a false condition is a real failure`, keyed("work && [ -s dump ] && upload") + ok, false},
+		{debian, keyed("test -s /etc/passwd && work"), `add "# lockrun: ok"; then, unless a false condition is a real failure`, keyed("test -s /etc/passwd && work") + ok, true},
+		{debian, keyed("grep -q root /etc/passwd && work"), `real failure, write "if TEST; then COMMAND; fi"`,
 			keyed("if grep -q root /etc/passwd; then work; fi") + ok, true},
 		{debian, keyed("work | grep -q new && upload"), `out=$(PROGRAM) && if echo "$out" | TEST; then COMMAND; fi`,
 			keyed(`out=$(work) && if echo "$out" | grep -q new; then upload; fi`) + ok, true},
@@ -229,7 +229,7 @@ func runsWell(t *testing.T, command, program, script string, env ...string) bool
 }
 
 // An if statement would record a success for a job whose input is missing.
-func TestAdviceForAConditionStartsWithRealFailures(t *testing.T) {
+func TestAdviceMentionsRealFailuresBeforeARewrite(t *testing.T) {
 	for condition, mayBeFailure := range map[string]bool{
 		`test -s input`:                                      true,
 		`grep -q ready input`:                                true,
@@ -248,14 +248,20 @@ func TestAdviceForAConditionStartsWithRealFailures(t *testing.T) {
 		`date +\%u | grep -q 1`:                         false,
 		adviceTick + ` [ $(date -d "$tick" +\%u) = 1 ]`: false,
 	} {
-		want := `failed run; write "if TEST`
-		if mayBeFailure {
-			want = `failed run; if that is a real failure, add "# lockrun: ok"; if not, `
-		}
-
 		advice, _ := adviceFor("ON=1\n"+keyed(condition+" && work"), optionsFor(hostWith(t, "cron")))
-		if !strings.Contains(advice, want) {
-			t.Errorf("%s\ngot  %swant %s", condition, advice, want)
+		before, _, rewrites := strings.Cut(advice, "; then COMMAND; fi")
+		if !rewrites || strings.Contains(before, "is a real failure") != mayBeFailure {
+			t.Errorf("%s: a real failure is possible: %v, but the advice is %s", condition, mayBeFailure, advice)
+		}
+	}
+}
+
+// If each host has its own input, accepting the line would silently drop the other hosts' work.
+func TestAdviceOffersToSkipBeforeAccepting(t *testing.T) {
+	for _, command := range []string{"test -s /data/export && upload", "work && [ -s dump ] && upload"} {
+		advice, _ := adviceFor(keyed(command), optionsFor(hostWith(t, "cron")))
+		if before, _, _ := strings.Cut(advice, "# lockrun: ok"); !strings.Contains(before, "# lockrun: skip") {
+			t.Errorf("%s: %s", command, advice)
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 // matchTools exit 1 in normal operation, when they find no match or a difference.
 const matchTools = "grep egrep fgrep zgrep rg diff cmp"
 
+const okIfFailure = "if that is a real failure, " + markOK + "; if not, "
+
 // checkFalseFailure warns about a line that can exit 1 although nothing failed.
 func checkFalseFailure(p *plan, _ *jobIndex) string {
-	const okIfFailure = "if that is a real failure, " + markOK + "; if not, "
-
 	for _, c := range p.script.Deciders {
 		isThis := func(other shellscript.Command) bool { return slices.Equal(other.Words, c.Words) }
 		at := slices.IndexFunc(p.script.Conditions, func(test shellscript.Condition) bool { return slices.ContainsFunc(test.Deciders, isThis) })
@@ -38,11 +38,7 @@ func checkFalseFailure(p *plan, _ *jobIndex) string {
 			return text
 		}
 
-		test := p.script.Conditions[at]
-		if slices.ContainsFunc(test.Before, isWork) || !p.testsOnlyDate(test) {
-			problem += okIfFailure
-		}
-		return problem + p.branchRemedy(test)
+		return problem + p.branchRemedy(p.script.Conditions[at])
 	}
 	return ""
 }
@@ -58,10 +54,14 @@ func (p *plan) branchRemedy(test shellscript.Condition) string {
 		rewrite += ", " + useRunID
 	}
 
-	if p.isUniform(test) && !p.hasCondition() {
-		return rewrite
+	switch {
+	case !p.isUniform(test) || p.hasCondition():
+		// Skipping comes first, because accepting a job that every host needs would run it on one.
+		return skipOrUniform + "; then, unless a false condition is a real failure, " + rewrite
+	case slices.ContainsFunc(test.Before, isWork) || !p.testsOnlyDate(test):
+		return okIfFailure + rewrite
 	}
-	return skipIfSelective + rewrite + ", and " + markOK
+	return rewrite
 }
 
 // testsPrerequisite reports whether the test c checks for a file or variable, whose absence is a

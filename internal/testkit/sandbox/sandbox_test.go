@@ -32,13 +32,32 @@ func TestJobsFindOnlyTheListedPrograms(t *testing.T) {
 	}
 }
 
-// Each command would be harmless even if the canary failed to isolate it.
-func TestCanaryDetectsSandboxEscapes(t *testing.T) {
+func needCanary(t *testing.T) {
+	t.Helper()
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "bash", "unshare")
 	if os.Getuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
 		testserver.Missing(t, "the privilege to mount is missing")
 	}
+}
+
+// go build runs git status, which by default rewrites an index with outdated timestamps.
+func TestCanaryAllowsACloneInTheHomeDirectory(t *testing.T) {
+	needCanary(t)
+	testserver.Need(t, "git")
+
+	canary := exec.Command("sh", "-ec", `(cd; git init -q; touch file; git add file; touch -t 202001010000 file)
+		../../../scripts/canary git -C ~ status`)
+	canary.Env = append(os.Environ(), "HOME="+t.TempDir(), "GOTOOLCHAIN=local")
+
+	if output, err := canary.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, output)
+	}
+}
+
+// Each command would be harmless even if the canary failed to isolate it.
+func TestCanaryDetectsSandboxEscapes(t *testing.T) {
+	needCanary(t)
 
 	for command, want := range map[string]string{
 		"true":                      "",

@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 	}
 
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: new(nameServer).dial}
+	os.Setenv("NO_PROXY", "collector.test.") // a proxy, as scripts/loopback-only can set, would replace the lookup
 	os.Exit(m.Run())
 }
 

@@ -122,6 +122,7 @@ func TestComponentErrorsNameTheCronJob(t *testing.T) {
 	for name, c := range map[string]struct{ manifest, remedy string }{
 		"no command":     {edited("command: [report]", ""), "has no command"},
 		"empty command":  {edited("[report]", "[]"), "has no command"},
+		"null command":   {edited("[report]", "null"), "has no command"},
 		"wrapped twice":  {edited("      template:", "      template:\n        metadata: {annotations: {lockrun-key: k}}"), "only once"},
 		"sidecar":        {manifest + "            - {name: proxy, image: stranger}\n", "restartPolicy Always"},
 		"completions":    {inJob("completions: 3"), "completionMode Indexed"},

@@ -36,6 +36,15 @@ fieldSpecs:
   - {kind: CronJob, create: true, path: "lockrun[]/container/resources/placeholder"}
   - {kind: CronJob, create: true, path: "lockrun[]/container/securityContext/placeholder"}
 ---
+# A prefix cannot create a list. Append an element instead, which comes first if the command is missing or empty.
+apiVersion: builtin
+kind: ValueAddTransformer
+metadata: {name: create-missing-command}
+value: "null"
+targets:
+  - fieldPath: lockrun/container/command/[=lockrun-placeholder]
+    selector: {kind: CronJob, labelSelector: lockrun!=skip}
+---
 # The next steps detect which environment variables the container sets. They add a marker to each variable in a copy of the
 # container, and put that copy into the pod. A merge patch then moves the variables that it lists to the front, and adds the
 # missing ones without a marker.
@@ -121,5 +130,4 @@ kind: PatchTransformer
 metadata: {name: note-the-program}
 target: {kind: CronJob, labelSelector: lockrun!=skip, annotationSelector: command!=null}
 patch: |-
-  - {op: add, path: /lockrun/container/command/-, value: null}
   - {op: copy, from: /lockrun/container/command/0, path: /metadata/annotations/command}

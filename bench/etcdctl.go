@@ -57,6 +57,7 @@ func (b *bench) etcdctlGoals() {
 
 	b.againstEtcdctl("a run", "etcd", 0, b.runs/3, aRun, 1)
 	b.againstEtcdctl("a run", "Redis", 0, b.runs/3, aRun, 0.9)
+	b.againstEtcdctl("a run", "PostgreSQL", 0, b.runs/3, aRun, noGoal)
 
 	for _, store := range []string{"etcd", "Redis"} {
 		b.againstEtcdctl("a run", store, near, b.runs/6, aRun, 0.9)

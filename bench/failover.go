@@ -1,16 +1,16 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"syscall"
 	"time"
 )
 
-// Stores either notify a waiter when the lock is released, or must be polled.
+// Stores either notify a waiter when the lock is released, or must be polled. SQLite is polled
+// every 40 ms, which is almost as prompt as a notification.
 var (
-	notifyingStores = []string{"SQLite", "Redis", "Redis Sentinel", "Redis Cluster", "Redis quorum", "PostgreSQL", "etcd",
+	promptStores = []string{"SQLite", "Redis", "Redis Sentinel", "Redis Cluster", "Redis quorum", "PostgreSQL", "etcd",
 		"ZooKeeper", "Kafka", "NATS", "Kubernetes"}
 	polledStores = []string{"MariaDB", "MySQL", "DynamoDB", "Firestore", "S3", "Google Cloud Storage", "Azure Blob Storage"}
 )
@@ -21,26 +21,6 @@ const (
 	longestPoll = 250 * time.Millisecond
 	pollRampUp  = 2500 * time.Millisecond
 )
-
-// transferTimes holds how long a store takes to pass a lock to the next waiter.
-type transferTimes struct {
-	handover, failover time.Duration
-	note               string // replaces the times if the measurement failed or was skipped
-}
-
-// transferTimesOf measures a store and caches the result, because two tables use it.
-func (b *bench) transferTimesOf(store string) transferTimes {
-	p, known := b.transfers[store]
-	if !known {
-		p.note = b.try(store, func(t tb) string {
-			p.handover, p.failover = b.measureTransfers(t, store)
-			return ""
-		})
-		b.transfers[store] = p
-	}
-
-	return p
-}
 
 // measureTransfers returns the median of b.rounds handovers, and the slowest of b.rounds failovers.
 // Each sample uses a separate key.
@@ -95,40 +75,19 @@ func failOver(t tb, first, next *holding) time.Duration {
 	return took
 }
 
-func (b *bench) failoverGoals() {
-	b.slowestFailover("that notify", notifyingStores, "under 1 s", time.Second)
-	b.slowestFailover("that are polled", polledStores, "one poll: under 0.5 s with its requests", 2*longestPoll)
-}
-
-func (b *bench) slowestFailover(kind string, stores []string, aim string, limit time.Duration) {
-	if !b.match.MatchString("failover") {
-		return
-	}
-
-	var slowest time.Duration
-	measured, complete := 0, true
-
-	for _, store := range stores {
-		p := b.transferTimesOf(store)
-		if p.note == "" {
-			slowest = max(slowest, p.failover)
-			measured++
-		}
-		complete = complete && p.note != failed
-	}
-
-	name := fmt.Sprintf("failover after `kill -9`, the slowest of %d stores %s", measured, kind)
-	b.print(name, show(slowest), "", "", goal(aim, complete && measured > 0 && slowest < limit))
-}
-
 // measureStores prints the handover and failover times of each store.
 func measureStores(b *bench) {
-	b.header("store", "handover", "failover")
+	b.header("store", "handover", "failover", "goal")
 
-	for _, store := range slices.Concat(notifyingStores, polledStores) {
-		b.row(store, func(tb) string {
-			p := b.transferTimesOf(store)
-			return cmp.Or(p.note, cells(show(p.handover), show(p.failover)))
+	for _, store := range slices.Concat(promptStores, polledStores) {
+		limit := time.Second
+		if slices.Contains(polledStores, store) {
+			limit = 2 * longestPoll // one poll and its requests
+		}
+
+		b.row(store, func(t tb) string {
+			handover, failover := b.measureTransfers(t, store)
+			return cells(show(handover), show(failover), goal(fmt.Sprint("under ", limit), failover < limit))
 		})
 	}
 }

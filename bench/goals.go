@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// measureGoals prints every case that has a performance goal, and some cases in which another tool
-// is faster.
+// measureGoals compares lockrun with other tools, including cases in which they are faster, and
+// prints what a run costs its host.
 func measureGoals(b *bench) {
 	b.header("case", "lockrun", "baseline", "ratio", "goal")
 
-	b.failoverGoals()
+	b.peerRows()
 	b.etcdctlGoals()
 	b.processGoals()
 	b.libraryGoals()

@@ -54,16 +54,16 @@ func etcdctl(t tb) tool {
 	return tool{wrap: etcdctlOn(t, s.Addr()), server: s}
 }
 
-// comparePeers measures the run time and memory of each tool without contention.
-func comparePeers(b *bench) {
-	b.header("tool", "a run", "memory while a job runs")
-
-	for _, p := range b.peers() {
-		b.row(p.name, func(t tb) string {
-			wrap := p.start(t).wrap
-			run := interleave(b.runs/5, wholeRun(t, wrap))[0]
-
-			return cells(show(run), megabytes(memoryOfHolder(t, wrap)))
-		})
+// peerRows compares memory use with both other tools, and the time of a run with flock.
+func (b *bench) peerRows() {
+	memoryCells := func(t tb, store string, other wrapper) string {
+		ours, theirs := memoryOfHolder(t, b.ours(store).start(t).wrap), memoryOfHolder(t, other)
+		return cells(megabytes(ours), megabytes(theirs), atMost(ours, theirs, noGoal))
 	}
+	b.row("memory on SQLite, against `flock`", func(t tb) string { return memoryCells(t, "SQLite", flock(t)) })
+	b.row("memory on etcd, against `etcdctl lock`", func(t tb) string { return memoryCells(t, "etcd", etcdctl(t).wrap) })
+
+	b.row("a run on SQLite, against `flock`", func(t tb) string {
+		return compareCells(b.runs/3, wholeRun(t, b.ours("SQLite").start(t).wrap), wholeRun(t, flock(t)), noGoal)
+	})
 }

@@ -16,7 +16,7 @@ const regressionLimit = 1.05
 // comparePrevious measures the current build and the latest release alternately. Unlike a
 // comparison with saved figures, the ratio does not depend on the machine's speed.
 func comparePrevious(b *bench) {
-	b.header("case", "current build", "release "+releases.Latest().Version, "ratio", "goal")
+	b.header("case", "ratio to release "+releases.Latest().Version, "goal")
 
 	for _, store := range []string{"SQLite", "Redis", "PostgreSQL", "etcd"} {
 		b.againstPrevious("a run on "+store, b.runs, func(t tb, program string) sampler {
@@ -26,7 +26,7 @@ func comparePrevious(b *bench) {
 
 	// This row has no limit, because it mostly depends on how long the disk takes to sync.
 	b.row("a run with `--attempts` on SQLite", func(t tb) string {
-		return compareCells(b.runs, limitedRun(t, installed(t, b.lockrun)), limitedRun(t, programOf(t, releases.Latest())), noGoal)
+		return ratioCells(b.runs, limitedRun(t, installed(t, b.lockrun)), limitedRun(t, programOf(t, releases.Latest())), noGoal)
 	})
 
 	b.againstPrevious("a skip on Redis", b.runs, func(t tb, program string) sampler {
@@ -52,7 +52,7 @@ func comparePrevious(b *bench) {
 		memory := func(program string) float64 { return memoryOfHolder(t, lockrunOn(t, program, storeURL(t, "Redis"))) }
 		ours, theirs := memory(installed(t, b.lockrun)), memory(programOf(t, releases.Latest()))
 
-		return cells(megabytes(ours), megabytes(theirs), atMost(ours, theirs, regressionLimit))
+		return atMost(ours, theirs, regressionLimit)
 	})
 }
 
@@ -60,8 +60,14 @@ func comparePrevious(b *bench) {
 // must give each program its own store.
 func (b *bench) againstPrevious(name string, samples int, prepare func(t tb, program string) sampler) {
 	b.row(name, func(t tb) string {
-		return compareCells(samples, prepare(t, installed(t, b.lockrun)), prepare(t, programOf(t, releases.Latest())), regressionLimit)
+		return ratioCells(samples, prepare(t, installed(t, b.lockrun)), prepare(t, programOf(t, releases.Latest())), regressionLimit)
 	})
+}
+
+// ratioCells is like compareCells, but omits the times, which the table goals reports.
+func ratioCells(n int, ours, theirs sampler, limit float64) string {
+	m := interleave(n, ours, theirs)
+	return atMost(m[0], m[1], limit)
 }
 
 // limitedRun times a run with --attempts on SQLite. Each sample has a new run id, or it would be

@@ -266,6 +266,17 @@ func TestAdviceOffersToSkipBeforeAccepting(t *testing.T) {
 	}
 }
 
+// Accepting a line silences all its warnings, so a user who keeps the test must also be told that a
+// backfill would read today's input.
+func TestDateAdviceDoesNotDependOnTheRewrite(t *testing.T) {
+	for _, command := range []string{`[ -s /in/$(date +\%F) ] && work`, `work && [ $(date +\%u) = 1 ] && upload`} {
+		advice, _ := adviceFor(keyed(command), optionsFor(hostWith(t, "cron")))
+		if !strings.Contains(advice, "with or without the if, start the command with '"+adviceTick) {
+			t.Errorf("%s: %s", command, advice)
+		}
+	}
+}
+
 func TestDateAdvice(t *testing.T) {
 	const isMonthEnd = adviceTick + ` [ $(date -d "+1 day $tick" +\%d) = 01 ]`
 

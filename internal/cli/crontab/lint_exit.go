@@ -50,18 +50,20 @@ func (p *plan) branchRemedy(test shellscript.Condition) string {
 	if slices.ContainsFunc(test.Commands, isWork) && !p.isUniform(test) { // keep the piped program's failure visible
 		rewrite = `write 'out=$(PROGRAM) && if echo "$out" | TEST; then COMMAND; fi'`
 	}
+
+	var andUseTick, alwaysUseTick string
 	if p.testsClock() {
-		rewrite += ", " + useRunID
+		andUseTick, alwaysUseTick = ", "+useRunID, "; with or without the if, "+useRunID
 	}
 
 	switch {
 	case !p.isUniform(test) || p.hasCondition():
 		// Skipping comes first, because accepting a job that every host needs would run it on one.
-		return skipOrUniform + "; then, unless a false condition is a real failure, " + rewrite
+		return skipOrUniform + "; then, unless a false condition is a real failure, " + rewrite + alwaysUseTick
 	case slices.ContainsFunc(test.Before, isWork) || !p.testsOnlyDate(test):
-		return okIfFailure + rewrite
+		return okIfFailure + rewrite + alwaysUseTick
 	}
-	return rewrite
+	return rewrite + andUseTick
 }
 
 // testsPrerequisite reports whether the test c checks for a file or variable, whose absence is a

@@ -82,3 +82,20 @@ func TestCIRecipesStopWithoutAStore(t *testing.T) {
 		}
 	}
 }
+
+// Without set -e, the recipe must neither migrate without the lock nor release it as a success.
+func TestCIStepsStopAtAFailure(t *testing.T) {
+	t.Parallel()
+	need(t, "bash")
+
+	for failing, want := range map[string]string{"acquire": "acquire\n", "migrate": "acquire\nmigrate\n"} {
+		h := newHost(t, "prod", "").with("FAILING=" + failing)
+		h.program("lockrun", `echo "$1" >>calls; test "$1" != "$FAILING"`)
+		h.program("migrate", `echo migrate >>calls; test migrate != "$FAILING"`)
+
+		h.bash(`PATH=$PWD:$PATH exec sh -c "$1"`, ciRecipes(t)["docs/ci.md steps"]).wants(1)
+		if got := h.read(h.file("calls")); got != want {
+			t.Errorf("if %s fails, the recipe calls %q, want %q", failing, got, want)
+		}
+	}
+}

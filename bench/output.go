@@ -37,8 +37,8 @@ func measureOutput(b *bench) {
 func (b *bench) peakMemoryRow(options ...string) {
 	b.row("peak memory with 1 GB into a pipe, against 100 MB", func(t tb) string {
 		const line = `"$@" | cat >/dev/null`
-		much := newPrinter(t, b.lockrun, line, gigabyte, options...).peak()
-		little := newPrinter(t, b.lockrun, line, gigabyte/10, options...).peak()
+		much := newPrinter(t, installed(t, b.lockrun), line, gigabyte, options...).peak()
+		little := newPrinter(t, installed(t, b.lockrun), line, gigabyte/10, options...).peak()
 		return cells(megabytes(much), megabytes(little), atMost(much, little, 1.2))
 	})
 }

@@ -92,7 +92,7 @@ func programOf(t tb, r releases.Release) string {
 }
 
 // installed returns a new copy of program. Both sides of a comparison need one, because a binary
-// starts up to a third more slowly once Linux has evicted and reread its pages.
+// starts up to a third more slowly, and has a larger RSS, once Linux has evicted and reread its pages.
 func installed(t tb, program string) string {
 	copied := filepath.Join(tempDir(t), "lockrun")
 	output(t, "install", program, copied)

@@ -80,7 +80,8 @@ func (w *world) queuedInFallback(r, holder *run, fault time.Duration) (_ *server
 }
 
 // checkSeenAttempt checks that r, which has started, did not wait behind the last attempt that its
-// --attempts permits. Data loss after r began to wait is no exemption.
+// --attempts permits. Data loss after r began to wait is no exemption, unless r had already seen
+// the lease expire.
 func (w *world) checkSeenAttempt(r *run, rivals []*run) {
 	if r.Attempts == 0 || r.RunID == "" || r.outage || w.mayRerun(r) {
 		return
@@ -103,7 +104,7 @@ func (w *world) checkSeenAttempt(r *run, rivals []*run) {
 	}
 
 	exemptions := []exemption{w.markRemoved(seen, r.grantedAt), seen.outlives(r.waitingAt), w.maybeUnlocked(seen, r.waitingAt),
-		w.lostData(span{firstStart, r.waitingAt}, r.waitingAt)}
+		w.lostData(span{firstStart, r.waitingAt}, r.waitingAt), w.lostAfterSeenExpiry(seen, r)}
 	w.violateUnless(exemptions, RemembersAttempt, "%s starts %q again, although it saw the last attempt by %s", r.name, r.RunID, seen.name)
 }
 

@@ -65,6 +65,43 @@ func TestCheckerReportsAnUnlistedCrashAfterAnExpiredAttempt(t *testing.T) {
 	}
 }
 
+// inspect is a step that lets a test query the checker.
+type inspect struct {
+	At time.Duration
+	do func(*world)
+}
+
+func (a inspect) start() time.Duration { return a.At }
+func (a inspect) play(w *world)        { a.do(w) }
+
+// The holder last renews its lease at 4 s, so the lease expires at 10 s.
+func TestCheckerExemptsALostAttemptOnlyAfterASeenExpiry(t *testing.T) {
+	for name, c := range map[string]struct {
+		readable bool
+		loss     Outage
+		want     exemption
+		outcome  string
+	}{
+		"the waiter saw the expiry": {true, Outage{At: 30 * s, Loses: 30 * s}, lossAfterExpiry, "succeeded"},
+		"the lease was still live":  {true, Outage{At: 9 * s, Loses: 9 * s}, "", "skipped"},
+		"the waiter could not read": {false, Outage{At: 30 * s, Loses: 30 * s}, "", "skipped"},
+		"only renewals were lost":   {true, Outage{At: 30 * s, Loses: 29 * s}, "", "skipped"},
+	} {
+		var got exemption
+		result := Play(t, Plan{Steps: []Step{
+			Run{RunID: "pay", Attempts: 1, Job: 10 * s, Mishap: Mishap{Harm: Kill, After: 5 * s}},
+			Run{At: 1 * s, RunID: "pay", Attempts: 1, Standby: 3600 * s},
+			Outage{At: 5 * s, For: 40 * s, ReadOnly: c.readable},
+			c.loss,
+			inspect{At: 120 * s, do: func(w *world) { got = w.lostAfterSeenExpiry(w.runs[0], w.runs[1]) }},
+		}})
+
+		if got != c.want || result.Outcomes[1] != c.outcome || len(result.Violations) > 0 {
+			t.Errorf("%s: got exemption %q and outcome %s, want %q and %s; violations: %v", name, got, result.Outcomes[1], c.want, c.outcome, result.Violations)
+		}
+	}
+}
+
 func TestCheckerExemptsTheOverlapOfAFrozenHost(t *testing.T) {
 	result := Play(t, Plan{Steps: []Step{
 		Run{Job: 20 * s, Mishap: Mishap{Harm: FreezeHost, After: 1 * s, For: 10 * s}},

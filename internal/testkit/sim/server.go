@@ -24,6 +24,7 @@ type server struct {
 	items    map[string]backends.Item
 	versions int
 	journal  []change
+	loads    map[*process][]time.Duration // when each process read documents
 	watches  []watch
 	stepped  time.Duration // the sum of all clock steps
 	outages  []Outage

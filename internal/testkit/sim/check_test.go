@@ -74,7 +74,7 @@ type inspect struct {
 func (a inspect) start() time.Duration { return a.At }
 func (a inspect) play(w *world)        { a.do(w) }
 
-// The holder last renews its lease at 4 s, so the lease expires at 10 s.
+// The holder last renews its lease after about 4 s, so the lease expires after about 10 s.
 func TestCheckerExemptsALostAttemptOnlyAfterASeenExpiry(t *testing.T) {
 	for name, c := range map[string]struct {
 		readable bool
@@ -88,7 +88,7 @@ func TestCheckerExemptsALostAttemptOnlyAfterASeenExpiry(t *testing.T) {
 		"only renewals were lost":   {true, Outage{At: 30 * s, Loses: 29 * s}, "", "skipped"},
 	} {
 		var got exemption
-		result := Play(t, Plan{Steps: []Step{
+		result := Play(t, Plan{Stores: []Store{{Latency: 100 * ms}}, Steps: []Step{
 			Run{RunID: "pay", Attempts: 1, Job: 10 * s, Mishap: Mishap{Harm: Kill, After: 5 * s}},
 			Run{At: 1 * s, RunID: "pay", Attempts: 1, Standby: 3600 * s},
 			Outage{At: 5 * s, For: 40 * s, ReadOnly: c.readable},

@@ -109,11 +109,10 @@ func (c *connection) load(ctx context.Context, names ...string) ([]backends.Item
 	c.noteRead(ctx)
 
 	got, err := call(ctx, c, "load "+strings.Join(names, " "), func(reply func(reading, error)) {
-		c.server.loads[c.p] = append(c.server.loads[c.p], now())
-
 		r := reading{now: c.server.clock()}
 		for _, name := range names {
 			r.items = append(r.items, c.server.get(name))
+			c.server.loads[load{c.p, name}] = append(c.server.loads[load{c.p, name}], now())
 		}
 		reply(r, nil)
 	})

@@ -24,7 +24,7 @@ type server struct {
 	items    map[string]backends.Item
 	versions int
 	journal  []change
-	loads    map[*process][]time.Duration // when each process read documents
+	loads    map[load][]time.Duration
 	watches  []watch
 	stepped  time.Duration // the sum of all clock steps
 	outages  []Outage
@@ -37,6 +37,12 @@ type change struct {
 	at     time.Duration
 	by     *process
 	before backends.Item
+}
+
+// load identifies one process's reads of one document.
+type load struct {
+	by   *process
+	name string
 }
 
 type watch struct {

@@ -78,7 +78,7 @@ func (w *world) serversOf(host string) (all []*server) {
 		if at < 0 {
 			at = len(w.servers)
 			w.servers = append(w.servers, &server{Store: spec, w: w, index: i, name: name,
-				random: rand.New(rand.NewPCG(w.plan.Seed, uint64(i))), items: map[string]backends.Item{}, loads: map[*process][]time.Duration{}})
+				random: rand.New(rand.NewPCG(w.plan.Seed, uint64(i))), items: map[string]backends.Item{}, loads: map[load][]time.Duration{}})
 		}
 		all = append(all, w.servers[at])
 	}

@@ -76,6 +76,8 @@ type Entry struct {
 
 	//lint:ignore U1000 package unresolved reaches it through a promoted method
 	hiddenUnresolved
+	//lint:ignore U1000 package refusal reaches it through a promoted method
+	hiddenCause
 }
 
 // hiddenUnresolved carries a key's unresolved runs to lockrun's reports without adding to the

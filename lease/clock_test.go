@@ -31,3 +31,12 @@ func TestAnUnlockIsNotRepeatedBecauseTheClockJumped(t *testing.T) {
 		t.Errorf("got %v, %v; want the lease that was broken", broken, err)
 	}
 }
+
+func TestWaiterFromTheFutureStillProtectsALostLease(t *testing.T) {
+	runScenarios(t, map[string]string{"payment": `
+		A takes run=r attempts=1 = attempt 1
+		B waits run=r attempts=1 standby
+		lose
+		clock -10m
+		C takes run=r attempts=1 = after B, place 2`})
+}

@@ -2,16 +2,13 @@ package testscripts
 
 import (
 	"fmt"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
-	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // password is the password of every server that requires one. No output may contain it.
@@ -81,9 +78,13 @@ var stores = map[string]func(t *testing.T) *store{
 // timed signal, and a client library that prints, blocks or prevents the process from exiting.
 func TestServers(t *testing.T) {
 	t.Parallel()
-	program := filepath.Join(t.TempDir(), "lockrun")
-	testutil.Check(t, sandbox.Build(repo, program, sandbox.WrongClock))
-	t.Run("sqlite", func(t *testing.T) { newHost(t, "sqlite://"+t.TempDir()+"/db", "").checkTick("tick") })
+	program := wrongClockBinary(t)
+	t.Run("sqlite", func(t *testing.T) {
+		h := newHost(t, "sqlite://"+t.TempDir()+"/db", "")
+		h.binary = program
+		h.checkTick("tick")
+		h.checkNoFutureDates(yearAhead, yearAhead) // the host's clock is the store's
+	})
 	for name, start := range stores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -120,6 +121,7 @@ func (h *host) checkWrongClocks() {
 	c.release().wants(0).silent()
 	ahead.checkTick("ahead")
 	behind.checkTick("behind")
+	h.checkNoFutureDates(yearAhead, yearBehind)
 }
 
 // checkTick runs a daily job three to four minutes before its next tick, and checks that the run id

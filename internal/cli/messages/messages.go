@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -47,6 +48,12 @@ func (l *Listener) Waiting(held *backends.HeldError) {
 		l.Progress("waiting: %v", held)
 	} else {
 		l.Progress("waiting: %v; this run is at position %d in the queue", held, held.Place)
+	}
+}
+
+func (l *Listener) Misdated(held *backends.HeldError, claim func() bool) {
+	if claim() {
+		l.UI.Alarm("this run is blocked: %v; %s", held, health.WrongClock)
 	}
 }
 

@@ -191,6 +191,9 @@ func (a *acquirer) keyBusy(ctx context.Context, refusal *backends.HeldError) {
 		go a.reportWait(besteffort.Mark(ctx), a.req)
 	}
 	a.busy = true
+	if a.OnBusy != nil {
+		a.OnBusy(ctx, refusal)
+	}
 }
 
 func (a *acquirer) reportWait(ctx context.Context, req backends.Request) {

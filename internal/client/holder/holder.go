@@ -60,6 +60,9 @@ type Options struct {
 	// OnWait is called when a wait begins, and then every minute. It may be nil.
 	OnWait func(*backends.HeldError)
 
+	// OnBusy is called for each refusal after which the run waits. It may be nil.
+	OnBusy func(context.Context, *backends.HeldError)
+
 	// OnOutage is called once if the store goes down during a wait. It may be nil.
 	OnOutage func(error)
 

@@ -5,12 +5,15 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
@@ -87,9 +90,15 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 		asking.Prepare = func(ctx context.Context) { blocked = r.completeRequest(ctx, asking) }
 	}
 
+	reportMisdated := r.misdatedReporter(asking)
+	asking.Options.OnBusy = reportMisdated // a wait may never end
+
 	began := r.clock()
 	err := r.take(ctx, asking)
 	r.Asked = r.clock() - began
+	if held, isHeld := errors.AsType[*backends.HeldError](err); isHeld {
+		reportMisdated(ctx, held)
+	}
 
 	r.Request, r.Tick, r.Store, r.Lease, r.Outage = asking.Request, asking.Tick, asking.Store, asking.Lease, asking.Outage
 	r.unanswered = err != nil && !backends.Positive(err) && !backends.IsPermanent(err)
@@ -103,6 +112,27 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 		r.syncAttempt(ctx)
 	}
 	return err
+}
+
+// misdatedReporter returns a function that passes a refusal to Listener.Misdated if a date in the
+// future caused it, at most once per clock hour.
+func (r *Run) misdatedReporter(asking *storeset.Acquisition) func(context.Context, *backends.HeldError) {
+	var hour atomic.Int32
+
+	return func(ctx context.Context, held *backends.HeldError) {
+		dates := refusal.DatesOf(held)
+		if !dates.Blocks || hour.Swap(dates.Hour) == dates.Hour {
+			return
+		}
+
+		store, owner := asking.Store, asking.Request.Owner
+		r.Listener.Misdated(held, func() bool {
+			first, err := holder.Call(ctx, r.Spec.Timeout(), func(ctx context.Context) (bool, error) {
+				return store.FirstToWarn(ctx, r.Spec.Key, fmt.Sprint("future ", dates.Hour), owner)
+			})
+			return first || err != nil
+		})
+	}
 }
 
 // syncAttempt keeps a power failure from erasing an attempt that counts towards Spec.Attempts. If

@@ -18,6 +18,10 @@ type Listener interface {
 	FollowsWait() bool
 	Waiting(*backends.HeldError)
 
+	// Misdated is called if a date in the future blocks the run. claim reports whether this run
+	// is the first of its key to warn in this clock hour.
+	Misdated(held *backends.HeldError, claim func() bool)
+
 	// StoreDown is called if the store is already unavailable when the run begins, and the run
 	// waits for it to recover. StoreLost is called if the store fails later, while the run is
 	// waiting for the key to become free. Each is called at most once.
@@ -62,18 +66,19 @@ const (
 // Silent is a no-op Listener and Observer. Embed it to implement only some of the methods.
 type Silent struct{}
 
-func (Silent) Splaying(time.Duration)                   {}
-func (Silent) FollowsWait() bool                        { return false }
-func (Silent) Waiting(*backends.HeldError)              {}
-func (Silent) StoreDown(error)                          {}
-func (Silent) StoreLost(error)                          {}
-func (Silent) Granted()                                 {}
-func (Silent) Renewal(holder.State, error)              {}
-func (Silent) Reporting(error, bool)                    {}
-func (Silent) Ended(Ending)                             {}
-func (Silent) PausedItself(string)                      {}
-func (Silent) Missed(Step, error)                       {}
-func (Silent) Wants(Event) bool                         { return false }
-func (Silent) Event(Event, backends.Record)             {}
-func (Silent) Crash(backends.Record)                    {}
-func (Silent) Outcome(Ending, backends.Record, []Event) {}
+func (Silent) Splaying(time.Duration)                    {}
+func (Silent) FollowsWait() bool                         { return false }
+func (Silent) Waiting(*backends.HeldError)               {}
+func (Silent) Misdated(*backends.HeldError, func() bool) {}
+func (Silent) StoreDown(error)                           {}
+func (Silent) StoreLost(error)                           {}
+func (Silent) Granted()                                  {}
+func (Silent) Renewal(holder.State, error)               {}
+func (Silent) Reporting(error, bool)                     {}
+func (Silent) Ended(Ending)                              {}
+func (Silent) PausedItself(string)                       {}
+func (Silent) Missed(Step, error)                        {}
+func (Silent) Wants(Event) bool                          { return false }
+func (Silent) Event(Event, backends.Record)              {}
+func (Silent) Crash(backends.Record)                     {}
+func (Silent) Outcome(Ending, backends.Record, []Event)  {}

@@ -113,6 +113,11 @@ func Decisive(runs []backends.Record) []backends.Record {
 	if i := slices.IndexFunc(runs, func(r backends.Record) bool { return !IsBackfill(&r) && JobRan(&r) }); i >= 0 {
 		needed = append(needed, runs[i])
 	}
+	for _, r := range needed { // a failure that is dated in the future outlasts its mark
+		if i := slices.IndexFunc(runs, marks(&r)); i >= 0 && r.Outcome.Bad() && InFuture(r.EndedAt, runs[i].EndedAt) {
+			needed = append(needed, runs[i])
+		}
+	}
 
 	return needed
 }

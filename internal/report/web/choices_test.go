@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -88,4 +89,15 @@ func TestSuggestedCommandsNameTheStore(t *testing.T) {
 
 	page := text(get(t, New(t.Context(), o), "/job?key=k").Body.String())
 	wants(t, "the page", page, "lockrun -b redis://jobs@leases.internal --key k")
+}
+
+func TestAMisdatedJobIsOfferedNoCommand(t *testing.T) {
+	j := jobWithRecords(scheduled(ago(backends.Succeeded, hour)))
+	j.Health, j.Since, j.Misdated = health.Late, morning, true
+	j.describe(morning)
+
+	wants(t, "the pages", pagesOf(t, j), "May be late", "#recover-from-a-wrong-clock")
+	if advice := adviceText(j); strings.Contains(advice, "lockrun ") {
+		t.Errorf("the advice has a command: %s", advice)
+	}
 }

@@ -44,7 +44,7 @@ func (c *Certs) make() error {
 		// Kubernetes uses the common name as the user name. The serial number keeps two CAs
 		// distinct.
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "client", SerialNumber: serial.String()},
-		NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		NotBefore: time.Now().AddDate(-2, 0, 0), NotAfter: time.Now().AddDate(2, 0, 0), // some tests shift the clock
 		DNSNames: []string{"localhost", HostName}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},

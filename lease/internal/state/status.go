@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
@@ -30,6 +31,7 @@ func (d *Document) idleState(at Moment) backends.State {
 		if !p.Until.IsZero() {
 			in := max(0, p.Until.Sub(at.Now))
 			s.ExpiresAt, s.ExpiresIn = &p.Until, &in
+			refusal.DatesOf(&s).Blocks = health.Prolonged(p.At, p.Until, at.Now)
 		}
 	}
 	return s
@@ -44,6 +46,7 @@ func (s Slot) state(d *Document, at Moment) backends.State {
 	status.Ended, status.Reason, status.Job = !s.Live(at), s.reason(at), s.Job
 	status.Overdue = s.overdue(at)
 	refusal.SetLockDelay(&status, s.LockDelay)
+	refusal.DatesOf(&status).Blocks = health.Prolonged(s.At, until, at.Now)
 	if s.With != "" {
 		status.With = strings.Split(s.With, "\n")
 	}

@@ -123,6 +123,8 @@ func (s *Store) explain(err error) error {
 		better.Err = backends.InWords(text, backends.ErrLogin)
 	case strings.Contains(text, "authentication is not enabled"):
 		better.Remedy = "remove the user from the URL"
+	case strings.Contains(text, "not supported for learner"): // status 400 since etcd 3.6
+		better.Permanent, better.Remedy = false, "check that the URL lists a voting member, and that a majority of them are running"
 	case strings.Contains(text, "request is too large"):
 		better.Remedy = "check etcd's --max-request-bytes"
 	case strings.Contains(text, "too many operations"):

@@ -3,6 +3,8 @@ package etcd
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"net/http/httptrace"
 	"strings"
 	"testing"
@@ -56,6 +58,24 @@ func TestLimitsOfTheGateway(t *testing.T) {
 	server = testserver.StartEtcds(t, 1, certs, "--cert-file", certs.ServerOnly(t))[0]
 	s := driver.Open(t, "etcd://"+server.Addr()+"?"+certs.Query())
 	backendtest.Refuses(t, s, backendtest.Temporary, "must allow the clientAuth usage")
+}
+
+// A learner rejects requests with status 503 up to etcd 3.5, and with 400 since 3.6.
+func TestLearnerIsAnOutage(t *testing.T) {
+	t.Parallel()
+
+	for _, status := range []int{http.StatusServiceUnavailable, http.StatusBadRequest} {
+		learner := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			fmt.Fprint(w, `{"message": "etcdserver: rpc not supported for learner"}`)
+		}))
+		t.Cleanup(learner.Close)
+
+		for _, credentials := range []string{"", "root:right@"} {
+			s := driver.Open(t, "etcd://"+credentials+learner.Listener.Addr().String())
+			backendtest.Refuses(t, s, backendtest.Temporary, "for learner; .*voting member")
+		}
+	}
 }
 
 func TestOnlyTLSGoesThroughAProxy(t *testing.T) {

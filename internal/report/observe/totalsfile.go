@@ -109,6 +109,9 @@ func (f totalsFile) lock(suffix string) (*os.File, error) {
 		file, err = os.OpenFile(f.sibling(suffix), readOnly|os.O_CREATE, 0o644)
 	}
 	if err != nil {
+		if _, statErr := os.Lstat(f.sibling(suffix)); statErr == nil && errors.Is(err, os.ErrPermission) {
+			return nil, fmt.Errorf("%w; give this user read permission on that lock file", err)
+		}
 		return nil, explain(f.path, err)
 	}
 

@@ -779,7 +779,7 @@ tests:
           - exp_labels: {severity: warning, key: k}
             exp_annotations:
               summary: 'k: the job missed 2 of its scheduled runs'
-              description: 'List the missed runs with lockrun history --outcome missed k, and start one with lockrun retry KEY --run-id TIME.'
+              description: 'List the missed runs with lockrun history --outcome missed k. If the job takes its date from the clock, a retry on a later day processes the wrong date. Otherwise, start one with lockrun retry KEY --run-id TIME.'
       - {eval_time: 75m, alertname: LockrunMissedTicks, exp_alerts: []}
       - {eval_time: 30m, alertname: LockrunFewerHosts, exp_alerts: []}
       - eval_time: 45m

@@ -95,7 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.key }}: the job missed {{ $value }} of its scheduled runs'
-          description: 'List the missed runs with lockrun history --outcome missed {{ $labels.key }}, and start one with lockrun retry KEY --run-id TIME.'
+          description: 'List the missed runs with lockrun history --outcome missed {{ $labels.key }}. If the job takes its date from the clock, a retry on a later day processes the wrong date. Otherwise, start one with lockrun retry KEY --run-id TIME.'
 
       - alert: LockrunUnresolved
         # The delay leaves time for a host to report a success after an outage of the store.

@@ -19,6 +19,9 @@ type times struct {
 
 const day = 24 * time.Hour
 
+// RetryCaution precedes all advice to rerun a tick, even today's, because mail may be read later.
+const RetryCaution = "if the job takes its date from the clock, a retry on a later day processes the wrong date"
+
 // TickOf returns the run id of a run that starts at now: its tick, formatted as RFC 3339 in UTC.
 func TickOf(expr string, now time.Time) (string, error) {
 	s, err := Parse(expr)

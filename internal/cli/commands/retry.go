@@ -23,7 +23,8 @@ var retryRow = &config.Command{
 	Long: "retry finds the job's line in your crontab, /etc/crontab or /etc/cron.d, and runs it with the environment variables, " +
 		"working directory and user that cron would use. Only root can run another user's line.\n" +
 		"retry runs the latest tick, even if that tick has failed. It exits with the job's exit code, " +
-		"76 if the tick has already succeeded, or 1 if it finds no line to run.",
+		"76 if the tick has already succeeded, or 1 if it finds no line to run.\n" +
+		"The job receives the tick in LOCKRUN_RUN_ID, in UTC; " + schedule.RetryCaution + ".",
 
 	Options: "backend run-id attempts rerun", FlagsOnly: "backend run-id attempts rerun",
 	Variants: map[string]config.Variant{
@@ -72,7 +73,7 @@ func doRetry(inv *invocation.Invocation) error {
 
 	job.Command, job.Input, err = line.With(retryOptions(inv, tick))
 	if err != nil {
-		inv.UI.Err("nothing ran: cannot run %s: %v; run the job manually with --standby 0%s", line, err, runIDOption(tick))
+		inv.UI.Err("nothing ran: cannot run %s: %v; %s; run the job manually with --standby 0%s", line, err, schedule.RetryCaution, runIDOption(tick))
 		return invocation.ErrFailed
 	}
 
@@ -96,7 +97,7 @@ func doRetry(inv *invocation.Invocation) error {
 	// can suggest such a time if the job failed before its schedule was changed.
 	at, isTime := config.TimeOfTick(tick)
 	if code == config.CodeNamed(inv.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
-		inv.UI.Err("if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick")
+		inv.UI.Err("%s; if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick", schedule.RetryCaution)
 	}
 	return invocation.Exited(code)
 }
@@ -152,8 +153,8 @@ func missingLine(inv *invocation.Invocation, key string, all []cronLine, leftOut
 	if near := nearestKey(key, keys); near != "" {
 		return fmt.Errorf("%s; did you mean %q?", missing, near)
 	}
-	return fmt.Errorf("%s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
-		missing, runIDOption(inv.Cfg.RunID))
+	return fmt.Errorf("%s; %s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
+		missing, schedule.RetryCaution, runIDOption(inv.Cfg.RunID))
 }
 
 func runIDOption(id string) string {

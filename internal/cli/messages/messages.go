@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -181,7 +182,7 @@ func (l *Listener) refused(e run.Ending) {
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		l.PrintError(err)
 	case errors.Is(err, catchup.ErrNotOwed):
-		l.Progress("nothing to do: %v; to run that tick anyway, add --run-id %s", err, l.run.Request.RunID)
+		l.Progress("nothing to do: %v; %s; to run that tick anyway, add --run-id %s", err, schedule.RetryCaution, l.run.Request.RunID)
 	default:
 		l.skipped(e)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // This file handles runs that end without acquiring a lease or starting the job.
@@ -22,6 +23,9 @@ func (r *Run) refused(err error) Ending {
 	e.Outcome, e.Reason = backends.Skipped, err.Error()
 
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && held.Attempts > 0 {
+		if r.Request.Schedule != "" {
+			e.Reason += "; " + schedule.RetryCaution
+		}
 		e.Reason += "; " + r.howToRunAgain(held)
 	}
 

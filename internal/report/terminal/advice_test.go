@@ -6,6 +6,8 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 func TestAdviceRepeatsTheStoresThatItsCommandAccepts(t *testing.T) {
@@ -35,6 +37,31 @@ func TestAdviceRepeatsTheStoresThatItsCommandAccepts(t *testing.T) {
 	} {
 		if c.got != c.want {
 			t.Errorf("got %s, want %s", c.got, c.want)
+		}
+	}
+}
+
+func TestAdviceToRunATickCautionsAboutTheDate(t *testing.T) {
+	const tick = "2026-12-31T23:30:00Z"
+	var a Adviser
+
+	for _, schedule := range []string{"30 23 * * *", ""} {
+		after := func(run backends.Record) []Choice {
+			run.RunID, run.Schedule = tick, schedule
+			return a.ChoicesAfter(Job{Key: "k", Records: []*backends.Record{&run}}, &run)
+		}
+
+		for name, choices := range map[string][]Choice{
+			"failed":      after(backends.Record{Outcome: backends.Failed}),
+			"crashed":     after(backends.Record{Outcome: backends.Crashed}),
+			"missed":      after(backends.Record{Outcome: backends.Missed}),
+			"Go function": after(backends.Record{Outcome: backends.Failed, Tries: 1}),
+			"late":        a.Choices(Job{Key: "k", Verdict: health.Verdict{Health: health.Late, Schedule: schedule}}),
+			"unresolved":  a.ChoicesToResolve(Job{Key: "k"}, unresolved.Run{RunID: tick, Schedule: schedule}),
+		} {
+			if got := choices[0].Caution; strings.Contains(got, "the wrong date") != (schedule != "") || strings.HasSuffix(got, " ") {
+				t.Errorf("%s, with the schedule %q: the caution is %q", name, schedule, got)
+			}
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestRetryIsNotSuggestedForAGoFunction(t *testing.T) {
 	failure := scheduled(ago(backends.Failed, 5*hour))
 	failure[0].Tries = 1
 
-	if got := adviceText(jobWithRecords(failure)); strings.Contains(got, "retry") || !strings.Contains(got, "Go program") {
+	if got := adviceText(jobWithRecords(failure)); strings.Contains(got, "lockrun retry") || !strings.Contains(got, "Go program") {
 		t.Errorf("want advice to use the Go program instead of lockrun retry, got: %s", got)
 	}
 }

@@ -99,7 +99,8 @@ func TestMissedTicksAreShown(t *testing.T) {
 
 	job := body("/job?key=cart-cleanup&outcome=missed")
 	wants(t, "the job", job, `class="late missed"`, "Missed 4 ticks\n02:20 to 05:20")
-	wants(t, "the gap", text(body("/"+newestRun(t, job))), "cart-cleanup missed 4 ticks At 02:20.", "lockrun retry cart-cleanup --run-id 2026-12-17T02:20:00Z")
+	wants(t, "the gap", text(body("/"+newestRun(t, job))), "cart-cleanup missed 4 ticks At 02:20.",
+		"processes the wrong date. To run the missed tick", "lockrun retry cart-cleanup --run-id 2026-12-17T02:20:00Z")
 	wants(t, "/metrics", body("/metrics"), `lockrun_missed_ticks{key="cart-cleanup"} 4`, `lockrun_paused{key="price-import"} 1`, `lockrun_paused{key="backup"} 0`)
 
 	wants(t, "the API", body("/api/history?key=cart-cleanup&outcome=failed,missed"), `"ticks":4`)

@@ -5,9 +5,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-// These tests take a remedy from the text of a warning, and adapt it to other lines.
+// These tests take a remedy from a warning or the recipe that it cites, and adapt it to other lines.
 
 // remedyFor returns the part of the advice for command that the group in expr matches.
 func remedyFor(t *testing.T, command, expr string) string {
@@ -29,12 +31,14 @@ func wantNoAdvice(t *testing.T, text string) {
 
 func TestDateAdviceWithOtherOffsets(t *testing.T) {
 	const test = `if [ $(date -d "%s" +\%%F) = %s ]; then work; fi`
+	manual := testutil.ReadFile(t, "../../../docs/choosing.md")
+	example := regexp.MustCompile(regexp.QuoteMeta(adviceTick) + ` if .*?date -d "([^"]+)"`).FindStringSubmatch(manual)[1]
 
 	for offset, day := range map[string]string{
 		"tomorrow": "2024-04-01", "+1 day": "2024-04-01", "+7 days": "2024-04-07", "-1 day": "2024-03-30",
 		"2 days ago": "2024-03-29", "next week": "2024-04-07", "-2 months": "2024-01-31",
 	} {
-		example := remedyFor(t, fmt.Sprintf(test, offset, day), `date -d "(\$tick [^"]+|[^"]+ \$tick)"`)
+		remedyFor(t, fmt.Sprintf(test, offset, day), "("+adviceDate+")")
 		adapted := strings.Replace(example, strings.TrimSpace(strings.Replace(example, "$tick", "", 1)), offset, 1)
 		command := adviceTick + " " + fmt.Sprintf(test, adapted, day)
 

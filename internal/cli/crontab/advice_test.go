@@ -14,6 +14,7 @@ import (
 const (
 	adviceSkip = `write "# lockrun: skip" in place of any key`
 	adviceTest = "if the test picks one host, or every host needs the job, " + adviceSkip
+	adviceDate = "could skip the work and record a success, or do the work for the wrong date; see docs/choosing.md#a-month-end-job"
 	adviceTick = `tick=$(date -d "${LOCKRUN_RUN_ID:-now}" +\%FT\%T) || exit;`
 )
 
@@ -90,9 +91,9 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, keyed("work | grep -q new && upload"), `out=$(PROGRAM) && if echo "$out" | TEST; then COMMAND; fi`,
 			keyed(`out=$(work) && if echo "$out" | grep -q new; then upload; fi`) + ok, true},
 		{debian, "ON=1\n" + keyed(`[ $ON = 1 ] && a`), `if not, write "if TEST`, "ON=1\n" + keyed(`if [ $ON = 1 ]; then a; fi`), false},
-		{debian, keyed(`[ $(date +\%d -d tomorrow) = 01 ] && work`), `fi", start the command with '` + adviceTick,
+		{debian, keyed(`[ $(date +\%d -d tomorrow) = 01 ] && work`), adviceDate,
 			keyed(adviceTick + ` if [ $(date +\%d -d "+1 day $tick") = 01 ]; then work; fi`), true},
-		{debian, keyed(`if [ $(date +\%u) = 6 ]; then work; fi`), adviceTick, keyed(adviceTick + ` if [ $(date -d "$tick" +\%u) = 7 ]; then work; fi`), true},
+		{debian, keyed(`if [ $(date +\%u) = 6 ]; then work; fi`), adviceDate, keyed(adviceTick + ` if [ $(date -d "$tick" +\%u) = 7 ]; then work; fi`), true},
 		{debian, keyed("work &"), "remove the &", keyed("work"), true},
 		{debian, keyed("screen -dmS a work"), "run it in the foreground", keyed("work"), true},
 		{debian, keyed("work | gzip >f"), "set -o pipefail;", bash + keyed("set -o pipefail; work | gzip >f"), true},
@@ -250,7 +251,9 @@ func TestAdviceMentionsRealFailuresBeforeARewrite(t *testing.T) {
 	} {
 		advice, _ := adviceFor("ON=1\n"+keyed(condition+" && work"), optionsFor(hostWith(t, "cron")))
 		before, _, rewrites := strings.Cut(advice, "; then COMMAND; fi")
-		if !rewrites || strings.Contains(before, "is a real failure") != mayBeFailure {
+		// For a test of the clock alone, the if statement would only make a late retry succeed.
+		needsRecipe := !mayBeFailure && !strings.Contains(condition, adviceTick)
+		if rewrites == needsRecipe || (needsRecipe && !strings.Contains(advice, adviceDate)) || strings.Contains(before, "is a real failure") != mayBeFailure {
 			t.Errorf("%s: a real failure is possible: %v, but the advice is %s", condition, mayBeFailure, advice)
 		}
 	}
@@ -271,7 +274,7 @@ func TestAdviceOffersToSkipBeforeAccepting(t *testing.T) {
 func TestDateAdviceDoesNotDependOnTheRewrite(t *testing.T) {
 	for _, command := range []string{`[ -s /in/$(date +\%F) ] && work`, `work && [ $(date +\%u) = 1 ] && upload`} {
 		advice, _ := adviceFor(keyed(command), optionsFor(hostWith(t, "cron")))
-		if !strings.Contains(advice, "with or without the if, start the command with '"+adviceTick) {
+		if !strings.Contains(advice, "with or without the if, ") || !strings.Contains(advice, adviceDate) || strings.Contains(advice, "tick=") {
 			t.Errorf("%s: %s", command, advice)
 		}
 	}
@@ -289,8 +292,7 @@ func TestDateAdvice(t *testing.T) {
 
 	// The tick is at 19:30 in New York.
 	const inNewYork = "TZ=America/New_York date"
-	if !strings.Contains(useRunID, "set the same for the first date") ||
-		!runsWell(t, strings.ReplaceAll(adviceTick+` [ $(date -d "$tick" +\%H) = 19 ]`, "date", inNewYork), "unused", "") {
+	if !runsWell(t, strings.ReplaceAll(adviceTick+` [ $(date -d "$tick" +\%H) = 19 ]`, "date", inNewYork), "unused", "") {
 		t.Error("the advice does not preserve a test of another time zone")
 	}
 

@@ -182,14 +182,8 @@ const (
 	skipCaution = `; with skip, hosts must not overwrite one destination, so if only one host has the files, ` +
 		`also start the command with '[ "$(uname -n)" = NAME ] || exit 0;', where NAME is what uname -n prints on that host`
 
-	// The assignment is a separate command so that a date program that cannot parse the run id
-	// fails the job instead of making the test false. It converts the run id to local time, in
-	// which "+1 day" is the next day even if the clocks change. Without a lock, there is no run
-	// id. $tick has no offset, so both commands must use the same time zone. date reads a
-	// signed number after a time as a time zone, so "+1 day" must come first.
-	useRunID = `start the command with 'tick=$(date -d "${LOCKRUN_RUN_ID:-now}" +\%FT\%T) || exit;', which needs GNU date, ` +
-		`and test date -d "$tick" or date -d "+1 day $tick"; put any offset before $tick, and write it as a number, because date would ignore "next friday"; ` +
-		`if the line sets TZ= or -u, set the same for the first date`
+	clockHazard = "the job tests the current date, so a retry or a failover on a later day could skip the work and record a success, " +
+		"or do the work for the wrong date; see docs/choosing.md#a-month-end-job"
 
 	lockElsewhere = "start lockrun where the work runs (with -b, --key and --schedule; for ssh, quote the whole remote command; see docs/containers.md) and " + markSkip + `, or else add "# lockrun: --attempts 1"`
 	skipIfService = "if it starts a service, " + markSkip

@@ -51,19 +51,21 @@ func (p *plan) branchRemedy(test shellscript.Condition) string {
 		rewrite = `write 'out=$(PROGRAM) && if echo "$out" | TEST; then COMMAND; fi'`
 	}
 
-	var andUseTick, alwaysUseTick string
+	var hazard string
 	if p.testsClock() {
-		andUseTick, alwaysUseTick = ", "+useRunID, "; with or without the if, "+useRunID
+		hazard = "; with or without the if, " + clockHazard
 	}
 
 	switch {
 	case !p.isUniform(test) || p.hasCondition():
 		// Skipping comes first, because accepting a job that every host needs would run it on one.
-		return skipOrUniform + "; then, unless a false condition is a real failure, " + rewrite + alwaysUseTick
+		return skipOrUniform + "; then, unless a false condition is a real failure, " + rewrite + hazard
 	case slices.ContainsFunc(test.Before, isWork) || !p.testsOnlyDate(test):
-		return okIfFailure + rewrite + alwaysUseTick
+		return okIfFailure + rewrite + hazard
+	case p.testsClock(): // the cited recipe includes the if statement
+		return clockHazard
 	}
-	return rewrite + andUseTick
+	return rewrite
 }
 
 // testsPrerequisite reports whether the test c checks for a file or variable, whose absence is a

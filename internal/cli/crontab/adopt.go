@@ -24,7 +24,7 @@ func Adopt(text string, o Options) (string, []Finding) {
 	}
 
 	bare := o
-	bare.Jobs.Flags, bare.Prefix = nil, ""
+	bare.Jobs.Flags, bare.Prefix, bare.adopting = nil, "", true
 
 	source, a := sourceOf(text, o)
 	// Plan the jobs with their new keys, because a config file may have settings for those keys.

@@ -54,6 +54,7 @@ type Options struct {
 	Prefix   string          // prepended to every key
 
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
+	adopting    bool                       // also warn about programs that follow a wrapper's option values
 }
 
 // Finding is an error or a warning about one line.

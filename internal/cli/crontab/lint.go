@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -108,17 +109,24 @@ func (p *plan) kind() lineKind {
 // lint applies lintRules and adds at most one finding per job. A shared warning is reported for the
 // first affected job, with the line numbers of the others.
 func (c *converter) lint(plans []*plan) {
-	all := newJobIndex(plans)
+	var rereads []*plan
+	if c.adopting {
+		rereads = rereadPastOptions(plans)
+	}
+	all, allRereads := newJobIndex(plans), newJobIndex(rereads)
 	texts := map[*plan][]string{}
 	later := map[string][]int{} // for each shared warning, the lines after the first
 
-	for _, p := range plans {
+	for i, p := range plans {
 		for _, rule := range lintRules {
 			if p.directive.ok && !rule.always || rule.appliesTo&p.kind() == 0 {
 				continue
 			}
 
 			text := rule.check(p, all)
+			if c.adopting {
+				text = cmp.Or(rule.check(rereads[i], allRereads), text)
+			}
 			if lines, seen := later[text]; seen {
 				later[text] = append(lines, p.line)
 			} else if text != "" {

@@ -46,3 +46,33 @@ func ProgramIn(words []string) int {
 	}
 	return launcher
 }
+
+// valueOptions lists each wrapper's options that take a value: the letters, then the long names.
+var valueOptions = map[string]string{
+	"env": "uC --unset --chdir", "nice": "n --adjustment", "ionice": "cn --class --classdata", "time": "fo --format --output",
+	"timeout": "ks --kill-after --signal", "flock": "wE --wait --timeout --conflict-exit-code",
+	"sudo": "CDghpRrtTu --close-from --chdir --group --host --prompt --chroot --role --type --command-timeout --user",
+	"exec": "a", "sh": "o", "dash": "o", "ksh": "o", "zsh": "o", "bash": "oO --rcfile --init-file",
+}
+
+// maskOptionValues replaces the values of wrappers' options with "--", which ProgramIn skips.
+func maskOptionValues(words []string) []string {
+	if strings.HasPrefix(words[0], "-") { // the parser removes the keyword time, but not its options
+		words = slices.Insert(words, 0, "time")
+	}
+
+	var wrapper string
+	for i, word := range words[:len(words)-1] {
+		letters, names, _ := strings.Cut(valueOptions[wrapper], " ")
+		switch isLong := strings.HasPrefix(word, "--"); {
+		case !strings.HasPrefix(word, "-") && ProgramIn(words[:i+1]) == i:
+			wrapper = path.Base(word)
+		case !strings.HasPrefix(word, "-"), word == "--":
+		case isLong && strings.Contains(names, word), !isLong && strings.IndexAny(word, letters) == len(word)-1:
+			words[i+1] = "--"
+		case wrapper == "sudo" && word == "-E", wrapper == "chronic" && word == "-e": // not inline code
+			words[i] = "--"
+		}
+	}
+	return words
+}

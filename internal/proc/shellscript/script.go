@@ -90,8 +90,9 @@ func (c Command) shell() string {
 
 type scriptReader struct {
 	Script
-	shell Expander
-	depth int // nesting depth of command substitutions
+	shell       Expander
+	depth       int // nesting depth of command substitutions
+	pastOptions bool
 
 	decidersOf map[*syntax.CallExpr][]Command
 	nested     map[syntax.Command]Script // the script that each shell runs with -c
@@ -103,14 +104,22 @@ type scriptReader struct {
 }
 
 // Read analyses line. variable returns the values of known variables, and may be nil.
-func Read(line string, variable func(name string) string) Script {
+func Read(line string, variable func(name string) string) Script { return read(line, variable, false) }
+
+// ReadPastOptions is like Read, but does not mistake KILL in "timeout -s KILL" for the program.
+// Read must keep doing so, because the keys of converted jobs depend on its result.
+func ReadPastOptions(line string, variable func(name string) string) Script {
+	return read(line, variable, true)
+}
+
+func read(line string, variable func(name string) string, pastOptions bool) Script {
 	file, err := syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
 	if err != nil {
 		return Script{Unreadable: true}
 	}
 
 	r := &scriptReader{shell: Expander{Variable: variable}, decidersOf: map[*syntax.CallExpr][]Command{}, nested: map[syntax.Command]Script{}}
-	r.assignments = map[string][]syntax.Node{}
+	r.assignments, r.pastOptions = map[string][]syntax.Node{}, pastOptions
 	syntax.Walk(file, r.visit)
 
 	r.Deciders = r.findDeciders(file.Stmts...)
@@ -181,6 +190,9 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 	if i := slices.Index(words, "pipefail"); i > 1 && strings.HasPrefix(words[i-1], "-") {
 		words, r.pipefail = slices.Delete(words, i-1, i+1), true
 	}
+	if r.pastOptions {
+		words = maskOptionValues(words)
+	}
 	c := Command{Words: words, At: ProgramIn(words), Substituted: r.depth > 0}
 
 	line := c.line()
@@ -204,7 +216,7 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 		return
 	}
 
-	inner := Read(line, nil) // expand no variables: a self-referencing one would recurse forever
+	inner := read(line, nil, r.pastOptions) // expand no variables: a self-referencing one would recurse forever
 	r.add(call, Command{Words: words[:slices.Index(words, line)+1], Substituted: true})
 	r.add(call, inner.Commands...)
 	r.decidersOf[call], r.nested[call] = inner.Deciders, inner

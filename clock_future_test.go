@@ -101,6 +101,38 @@ func TestRecoveryFromFutureObstacles(t *testing.T) {
 	}
 }
 
+// Neither obstacle has the usual dates: the guard backdates the expiry, and the delay belongs to a
+// lease from before the jump.
+func TestLeaseThatEndedInTheFutureWarns(t *testing.T) {
+	r := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, TTL: 10 * time.Minute}
+	c := aheadOfTime(t)
+	testutil.Must(c.store.Open().Acquire(t.Context(), core.Plain(r)))
+	testutil.Check(t, c.store.Open().Expire(t.Context(), "k", r.Owner))
+	c.at("10 02:00:01").lockrun("--key k -- true").want(t, codeSkipped, blockedByClock)
+
+	c = newCalendar(t).at("10 02:00:00")
+	token := holdElsewhere(t, c.store, backends.Request{Key: "k", Loose: true, LockDelay: 9000 * time.Hour}).Grant().Token
+	held := testutil.Must(c.at("10 02:50:00").store.Open().Attach(t.Context(), "k", token))
+	testutil.Check(t, held.Release(t.Context(), backends.End{Outcome: backends.TimedOut}))
+	c.lockrun("--key k -- true").want(t, codeSkipped)
+	c.at("10 02:01:00").lockrun("--key k -- true").want(t, codeSkipped, blockedByClock)
+}
+
+func TestRecoveryAfterSuccessesHaveExpired(t *testing.T) {
+	const payment = withStandby + "--attempts 1 --catch-up 7d"
+	c := newCalendar(t)
+	c.at("10 02:00:01").start(eachNight, payment).wantDays(t, "10 ")
+	c.offset.Add(int64(731 * 24 * time.Hour))
+	early := c.start(eachNight, payment).out
+
+	c.at("10 09:00:00").lockrun("done k "+tickOn(10)).wantStdout(t, 0, "")
+	for day := range strings.FieldsSeq(early) {
+		c.recoverFrom("each future tick", "2028-10-"+day+"T02:00:00Z")
+	}
+	c.start(eachNight, payment).wantDays(t, "")
+	c.at("11 02:00:01").start(eachNight, payment).wantDays(t, "11 ")
+}
+
 func TestRecoveryOfARepeatableJob(t *testing.T) {
 	c := aheadOfTime(t)
 	for day := 14; day <= 31; day++ {
@@ -109,7 +141,7 @@ func TestRecoveryOfARepeatableJob(t *testing.T) {
 	c.at("11 02:00:01").start(eachNight, withStandby).want(t, codeSkipped, blockedByClock)
 	c.wantClockAlert("failed")
 
-	c.recoverFrom("future ticks, if the job is safe to repeat", "")
+	c.recoverFrom("future runs, if the job is safe to repeat", "")
 	for day := 12; day <= 31; day++ {
 		c.at(fmt.Sprint(day, " 02:00:01")).start(eachNight, withStandby).wantDays(t, fmt.Sprint(day, " ")).want(t, 0)
 		c.lockrun("check").want(t, 0)
@@ -246,6 +278,8 @@ func TestKilledWaiterFromTheFuture(t *testing.T) {
 	c.at("10 02:00:01").lockrun("--key k -- true").want(t, codeSkipped, "is reserved for .*"+clockSection)
 	c.wantClockAlert("late")
 	c.lockrun("--key renamed -- true").want(t, 0)
+	c.recoverFrom("a killed waiter", "")
+	c.lockrun("check").want(t, 0)
 }
 
 // The remaining tests set the clock behind, or correct it between two hosts' starts. Ignoring the

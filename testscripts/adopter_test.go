@@ -6,8 +6,6 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // After lockrun is killed with SIGKILL, the guard releases the lease only if the process that
@@ -63,7 +61,7 @@ func adopt(path string, argv []string) {
 	syscall.CloseOnExec(reporter)
 	reports := os.NewFile(reporter, "reports")
 
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+	if err := becomeSubreaper(); err != nil {
 		panic(err)
 	}
 	child, err := syscall.ForkExec(path, argv,

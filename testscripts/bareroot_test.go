@@ -1,3 +1,5 @@
+//go:build linux
+
 package testscripts
 
 import (
@@ -38,10 +40,7 @@ var bareSteps = []struct {
 	{"", "--key k -b REDIS -- /lockrun --key k -b REDIS JOB", 75, nested},
 }
 
-const (
-	jobRan = `^lockrun \S+\n$`
-	nested = "held by the enclosing job"
-)
+const nested = "held by the enclosing job"
 
 // lockrun must work with nothing but its own binary, as in a "FROM scratch" image: no /proc, /tmp,
 // /etc/passwd, time zone database, shell or environment variables.

@@ -127,9 +127,7 @@ func testWrappedCronJob(h *host, k *testserver.Kubernetes) {
 
 		cmd := exec.Command(argv[0], argv[1:]...)
 		cmd.Dir, cmd.Env = "/", append(env, "LOCKRUN_BACKEND_TIMEOUT=30s")
-		cmd.SysProcAttr = &syscall.SysProcAttr{
-			Chroot: h.file(root), Cloneflags: syscall.CLONE_NEWPID, Credential: &syscall.Credential{Uid: user, Gid: 65534},
-		}
+		cmd.SysProcAttr = containedIn(h.file(root), &syscall.Credential{Uid: user, Gid: 65534})
 
 		out, err := cmd.CombinedOutput()
 		if err != nil {
@@ -181,3 +179,6 @@ func testTwoClusters(h *host, k *testserver.Kubernetes) {
 		h.t.Errorf("the reports are %q", reports)
 	}
 }
+
+// jobRan matches the output of "lockrun version", which serves as the job in an empty root.
+const jobRan = `^lockrun \S+\n$`

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
@@ -85,7 +84,7 @@ func (h *cronHost) boot(minute int) {
 	}
 
 	h.cron = h.inside(fmt.Sprintf(start, minute, h.file("fired")))
-	h.cron.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	h.cron.SysProcAttr = killedWithParent()
 	testutil.Check(h.t, h.cron.Start())
 	h.t.Cleanup(h.powerOff)
 }

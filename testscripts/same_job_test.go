@@ -1,3 +1,5 @@
+//go:build linux
+
 package testscripts
 
 import (
@@ -17,8 +19,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
@@ -289,7 +289,7 @@ func callJob(argv []string) {
 			panic(err)
 		}
 	}
-	must(unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0))
+	must(becomeSubreaper())
 
 	later, running, err := os.Pipe()
 	must(err)

@@ -189,6 +189,6 @@ func lockStore(db string) (unlock func()) {
 		return func() {} // the database has not been opened yet
 	}
 
-	_ = unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLKW, &unix.Flock_t{Type: unix.F_WRLCK, Start: walWriteLock, Len: 1})
+	_ = unix.FcntlFlock(f.Fd(), setLockAndWait, &unix.Flock_t{Type: unix.F_WRLCK, Start: walWriteLock, Len: 1})
 	return func() { _ = f.Close() }
 }

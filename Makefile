@@ -70,7 +70,7 @@ MUST_MATCH := awk '{ print; fflush() } /no tests to run/ { none = 1 } END { exit
 # make test and make check use no build flags, so that they share the build cache with go run. The
 # targets in RELEASED use the release flags, and test the binary that make build produces, as does
 # make test AS_RELEASED=true.
-RELEASED := build static-pure ci ci-needs race sequential releases examples canary seeds purego cross bench dist package-test platforms torture mutants
+RELEASED := build static-pure ci ci-needs race sequential releases examples canary seeds purego cross vet-pure bench dist package-test platforms torture mutants
 $(RELEASED) $(if $(AS_RELEASED),test): export GOFLAGS := $(RELEASE_FLAGS)
 $(RELEASED): export AS_RELEASED := true
 
@@ -167,6 +167,10 @@ vet staticcheck: export GOFLAGS :=
 vet:
 	$(GO) vet ./...
 
+# Without cgo there is no C code, so vet can keep -trimpath and reuse what static-pure has compiled.
+vet-pure:
+	CGO_ENABLED=0 $(GO) vet ./...
+
 staticcheck:
 	$(STATICCHECK) ./...
 
@@ -248,9 +252,11 @@ purego: ci-needs # without cgo: the Go SQLite driver, the guard, and the supervi
 	CGO_ENABLED=0 $(GO) vet -tags=$(TAGS),portable ./internal/proc/supervise
 	CGO_ENABLED=0 $(TEST) -count=1 -tags=$(TAGS),portable $(TESTFLAGS) ./internal/proc/supervise
 
-cross: # cross-compile; for Windows the library must build, and the command's build must fail with a clear error
+cross: # cross-compile and vet; for Windows the library must build, and the command's build must fail with a clear error
 	for to in darwin/arm64 freebsd/amd64 linux/arm64; do \
 		$(MAKE) -s static-pure GOOS=$${to%/*} GOARCH=$${to#*/} OUT=/dev/null; done
+	$(MAKE) -s vet-pure GOOS=darwin GOARCH=arm64
+	$(MAKE) -s vet-pure GOOS=freebsd GOARCH=amd64
 	GOOS=windows $(GO) build ./lease ./lock
 	{ ! GOOS=windows $(GO) build ./internal/proc/supervise 2>&1; } | grep -q lockrun_does_not_support_windows
 

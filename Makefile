@@ -80,7 +80,7 @@ export GORACE := atexit_sleep_ms=0
 # Less frequent garbage collection speeds up the compiler and the linker. Set GOGC=100 if memory is short.
 test: export GOGC ?= 400
 
-.PHONY: $(RELEASED) install check test lint needs system-packages downloader installed-servers built-servers \
+.PHONY: $(RELEASED) install check test lint linux-only needs system-packages downloader installed-servers built-servers \
 	fmt vet staticcheck tidy actionlint vulncheck simulate sim-mutants mistakes mutate clean help
 
 build: ## build ./lockrun, statically if possible (it starts faster with musl-tools installed)
@@ -134,8 +134,14 @@ DOWNLOAD = $(GO) run ./internal/testkit/testserver/download
 
 # Install the programs that make test needs, or list those that cannot be installed. Downloads and
 # compilation run in parallel.
-needs:
+needs: linux-only
 	@$(MAKE) -s -j2 installed-servers built-servers
+
+# Keep this check compatible with GNU make 3.81, which macOS ships.
+linux-only:
+ifneq ($(shell uname -s),Linux)
+	$(error The tests need Linux. On this system, run: go build && scripts/smoke ./lockrun)
+endif
 
 system-packages:
 	@scripts/install-test-needs test

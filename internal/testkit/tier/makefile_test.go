@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 const repository = "../../.."
@@ -46,6 +48,48 @@ func TestCIRunsEveryTierOfEveryPackage(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestMakeTestInstallsOnlyOnLinux(t *testing.T) {
+	if _, err := exec.LookPath("make"); err != nil || testing.Short() {
+		t.Skip("needs make")
+	}
+
+	for _, system := range []string{"Linux", "Darwin", "FreeBSD"} {
+		for _, arguments := range []string{"test", "-j -k test", "test-redis", "test GOOS=linux"} {
+			t.Run(system+" "+arguments, func(t *testing.T) {
+				out, err := makeWithStubs(t, system, arguments)
+
+				stopped := err != nil && strings.Contains(out, "scripts/smoke")
+				installed := strings.Contains(out, stubOutput)
+				if onLinux := system == "Linux"; stopped == onLinux || installed != onLinux {
+					t.Errorf("stopped = %t, installed = %t: %v\n%s", stopped, installed, err, out)
+				}
+			})
+		}
+	}
+}
+
+const stubOutput = "a stub ran"
+
+// makeWithStubs runs the Makefile in a temporary directory, where uname prints system, and go and
+// the scripts only print stubOutput.
+func makeWithStubs(t *testing.T, system, arguments string) (string, error) {
+	dir := t.TempDir()
+	scripts := filepath.Join(dir, "scripts")
+	testutil.Check(t, os.Mkdir(scripts, 0o755))
+	testutil.WriteFile(t, filepath.Join(dir, "Makefile"), testutil.ReadFile(t, filepath.Join(repository, "Makefile")), 0o644)
+
+	for name, output := range map[string]string{"uname": system, "go": stubOutput, "install-test-needs": stubOutput, "loopback-only": stubOutput} {
+		testutil.WriteFile(t, filepath.Join(scripts, name), "#!/bin/sh\necho "+output+"\n", 0o755)
+	}
+
+	cmd := exec.Command("make", strings.Fields(arguments)...)
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + scripts + ":" + os.Getenv("PATH"), "TMPDIR=" + dir, "CC=false"}
+
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }
 
 // commandsOfCI returns the commands that the make targets in .ci/run would execute, one per line.

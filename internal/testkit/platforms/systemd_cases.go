@@ -9,6 +9,8 @@ var systemdCases = []testCase{
 	{"the timer runs a tick once on two hosts", timerRunsOnce},
 	{"a stopped unit shuts its job down, and frees the key", stoppedUnit},
 	{"after kill -9 of a unit's lockrun, the guard frees the key", killedUnit},
+	{"lockrun survives a system call filter", filteredLockrun},
+	{"the guard survives a system call filter", filteredGuard},
 	{"a stopped service hands over", func(t *trial) { stoppedService(t, false) }},
 	{"a stopped service hands over, also after MAINPID=", func(t *trial) { stoppedService(t, true) }},
 	{"a service hands over after kill -9", killedService},
@@ -84,6 +86,41 @@ func killedUnit(t *trial) {
 	j.awaitEnd()
 
 	awaitWithin(time.Minute, "the key is free, long before its TTL of 3 minutes", func() bool { return t.isFree(j.Key) })
+}
+
+// newFilteredHost boots a host whose reconcile unit has the given system call filter, the setting
+// that the manual advises for filters, and edits.
+func newFilteredHost(t *trial, filter string, edits ...string) *host {
+	advice := documented("docs/systemd.md", "`SystemCallFilter=`.*? Add `(.*?)`")
+
+	h := t.newHost("a")
+	h.put(unitDir+reconcileUnit, example("systemd/"+reconcileUnit, edits...))
+	h.put(unitDir+reconcileUnit+".d/filter.conf", "[Service]\nSystemCallFilter="+filter+"\n"+advice+"\n")
+
+	return h.boot()
+}
+
+// filteredLockrun denies fchown, which --keep-output calls unless the output is a socket, as the
+// journal is.
+func filteredLockrun(t *trial) {
+	h := newFilteredHost(t, "~@privileged", "-- /usr/local/bin/order-reconcile", "--keep-output 1KB -- echo reconciled\nStandardOutput=null")
+
+	h.sh("systemctl start " + reconcileUnit).must()
+	wantText(t.history("order-reconcile", "succeeded"), h.name)
+}
+
+// filteredGuard denies setpriority, which the guard calls when it starts. Only the guard can kill
+// the job of a frozen lockrun.
+func filteredGuard(t *trial) {
+	h := newFilteredHost(t, "~@resources", "--ttl 3m --grace 20s", "--ttl 30s")
+	h.sh("systemctl start --no-block " + reconcileUnit).must()
+	j := t.nextJob()
+
+	h.sh("kill -STOP " + h.show(reconcileUnit, "MainPID")).must()
+	await("the lease expires", func() bool { return t.isFree(j.Key) })
+	if j.isAlive() {
+		fail("the job outlived its lease")
+	}
 }
 
 // startRelays starts the relay service on two hosts, and returns once the second host is waiting as

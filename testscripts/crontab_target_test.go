@@ -23,7 +23,7 @@ printf 'www:*:33:33::/:/bin/sh\n' >>/etc/passwd
 printf 'root:*:0:\nwww:*:33:\n' >/etc/group
 printf '# lockrun: defaults -b prod --prefix shop/\n0 3 * * * www report # lockrun: -k report\n' >source
 as_www() { setpriv --reuid 33 --regid 33 --clear-groups env HOME=/run/www "$@"; }
-install -d -o 33 /run/www
+mkdir /run/www; chown 33 /run/www
 apply='lockrun crontab --apply --system source --to'
 set +e
 `

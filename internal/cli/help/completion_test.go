@@ -28,7 +28,7 @@ func bashWords(line string) (words []string) {
 // prints nothing.
 func isolate(t *testing.T, cmd *exec.Cmd) {
 	home := t.TempDir()
-	if err := os.Symlink("/usr/bin/true", home+"/lockrun"); err != nil {
+	if err := os.WriteFile(home+"/lockrun", []byte("#!/bin/sh\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 

@@ -23,11 +23,14 @@ var family, members = func() (string, []string) {
 		env -i sh -c 'sleep 600 & echo $! >barechild; exec sleep 600' & echo $! >bare`
 	names := []string{"command", "group", "bare", "barechild"}
 
-	if !portable { // "named" imitates the guard's process name, and must still be killed
+	// "named" imitates the guard's process name, and must still be killed. It is a shell, because
+	// Rust's sleep cannot be renamed, and its blocking script is called 600 for awaitSleep.
+	if !portable {
 		script += `
 			setsid sleep 600 & echo $! >session
 			setsid sh -c 'sleep 600 & echo $! >daemon'
-			ln -s "$(command -v sleep)" ` + guard.Name + `; setsid ./` + guard.Name + ` 600 & echo $! >named`
+			mkfifo unwritten; echo 'read line <unwritten' >600
+			ln -s "$(command -v sh)" ` + guard.Name + `; setsid ./` + guard.Name + ` 600 & echo $! >named`
 		names = append(names, "session", "daemon", "named")
 	}
 	return script + "; until wait; do :; done", slices.Clip(names)

@@ -35,8 +35,8 @@ var kernels = map[string]kernel{
 const hidepidArgs = `-m sh -c 'mount -t proc -o hidepid=2 proc /proc &&
 	exec setpriv --regid 65534 --clear-groups --inh-caps -all --bounding-set -all "$@"' sh`
 
-// begin starts lockrun with the restrictions in k. It provides the job with ./hidden-sleep and
-// ./hidden-sh. If k.hides is set, these binaries are unreadable, which makes hidepid hide their
+// begin starts lockrun with the restrictions in k. It provides the job with ./hidden/sleep and
+// ./hidden/sh. If k.hides is set, these binaries are unreadable, which makes hidepid hide their
 // processes.
 func (k kernel) begin(t *testing.T, p plan) *stage {
 	t.Helper()
@@ -59,7 +59,7 @@ func (k kernel) begin(t *testing.T, p plan) *stage {
 		mode = "111"
 	}
 
-	copies := `for p in sleep sh; do cp "$(command -v $p)" hidden-$p; chmod ` + mode + ` hidden-$p; done; `
+	copies := `mkdir hidden; for p in sleep sh; do cp "$(command -v $p)" hidden/$p; chmod ` + mode + ` hidden/$p; done; `
 	s := newStage(t, copies+via+" "+lockrun, p)
 	s.Stderr = os.Stderr
 	if err := seccomp.Do(k.refuses, s.Start); err != nil {
@@ -81,10 +81,10 @@ func onEachKernel(t *testing.T, test func(*testing.T, kernel)) {
 // survivors is a script that starts processes that ignore SIGTERM. It covers processes inside and
 // outside the job's process group, both with live parents and orphaned.
 const survivors = `(trap '' TERM
-	./hidden-sleep 600 & echo $! >group
-	setsid ./hidden-sleep 600 & echo $! >daemon)
-	(trap '' TERM; exec env -i setsid ./hidden-sleep 600) & echo $! >unmarked
-	(trap '' TERM; exec ./hidden-sh -c './hidden-sleep 600 & echo $! >grandchild; wait') &
+	./hidden/sleep 600 & echo $! >group
+	setsid ./hidden/sleep 600 & echo $! >daemon)
+	(trap '' TERM; exec env -i setsid ./hidden/sleep 600) & echo $! >unmarked
+	(trap '' TERM; exec ./hidden/sh -c './hidden/sleep 600 & echo $! >grandchild; wait') &
 	`
 
 var survivorNames = []string{"group", "daemon", "unmarked", "grandchild"}
@@ -127,8 +127,8 @@ func TestAnyKernelStopsWhatOutlivesASignal(t *testing.T) {
 // SIGTERM.
 func TestAnyKernelSendsTermFirst(t *testing.T) {
 	onEachKernel(t, func(t *testing.T, k kernel) {
-		const script = `./hidden-sh -c './hidden-sleep 600 & echo $! >group; wait' &
-			setsid ./hidden-sleep 600 & echo $! >daemon
+		const script = `./hidden/sh -c './hidden/sleep 600 & echo $! >group; wait' &
+			setsid ./hidden/sleep 600 & echo $! >daemon
 			until test -e cue; do sleep 0.01; done`
 
 		s := k.begin(t, plan{Script: script, Descendants: Kill})
@@ -143,7 +143,7 @@ func TestAnyKernelSendsTermFirst(t *testing.T) {
 func TestAnyKernelWaitsForDescendants(t *testing.T) {
 	onEachKernel(t, func(t *testing.T, k kernel) {
 		for _, how := range []string{"", "setsid"} {
-			s := k.begin(t, plan{Script: how + " ./hidden-sh -c 'sleep 0.3; echo >finished' &", Descendants: Wait})
+			s := k.begin(t, plan{Script: how + " ./hidden/sh -c 'sleep 0.3; echo >finished' &", Descendants: Wait})
 
 			s.want(0, CauseNone)
 			if s.read("finished") == "" {

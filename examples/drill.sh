@@ -24,11 +24,14 @@ trap cleanup EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-say() { printf '%s %s\n' "$(date +%T.%3N)" "$*"; }
+say() { printf '%s %s\n' "$(date +%T.%N | cut -c1-12)" "$*"; }
 promised() { say "  as promised: $*"; }
 broken() { say "  BROKEN: $*"; wrong=1; }
 need() { command -v "$1" >/dev/null || { echo "drill: $1 is missing; install it" >&2; exit 69; }; }
-now() { date +%s%3N; }
+
+# This command prints the time in milliseconds. Rust's date 0.8.0 ignores the width in %3N.
+print_time='date +%s%N | cut -c1-13'
+now() { eval "$print_time"; }
 
 # until_ WHAT SECONDS COMMAND...: retries COMMAND until it succeeds; a timeout fails the drill.
 until_() {
@@ -60,7 +63,7 @@ begin() {
 	url=redis://127.0.0.1:${2:-$port}
 	: >"$here/$key.alive"
 	lockrun -b "$url" --key "$key" --ttl "$ttl" --backend-timeout 2s --result-file "$here/$key.json" -- \
-		sh -c "echo \$\$ >$here/$key.pid; while :; do date +%s%3N >>$here/$key.alive; sleep 0.1; done" 2>"$here/$key.err" &
+		sh -c "echo \$\$ >$here/$key.pid; while :; do $print_time >>$here/$key.alive; sleep 0.1; done" 2>"$here/$key.err" &
 	run=$!
 	runs+=("$run")
 	until_ "the job runs" 30 test -s "$here/$key.alive"
@@ -85,7 +88,7 @@ successor() {
 }
 begin_next() {
 	: >"$here/next.alive"
-	lockrun -b "redis://127.0.0.1:$port" --key "$key" --ttl "$ttl" --wait 60s -- sh -c "date +%s%3N >>$here/next.alive" ||
+	lockrun -b "redis://127.0.0.1:$port" --key "$key" --ttl "$ttl" --wait 60s -- sh -c "$print_time >>$here/next.alive" ||
 		broken "the next run ended with $?"
 }
 ended_with() {

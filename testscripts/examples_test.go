@@ -111,6 +111,8 @@ func TestDrillExample(t *testing.T) {
 	placeholder.Kill()
 	_, port, _ := net.SplitHostPort(placeholder.Addr())
 	h := exampleHost(t).with("PORT=" + port)
+	// Like the Rust coreutils 0.8.0, this date ignores the width in %3N.
+	h.program("date", `PATH=${PATH#*:}; case $1 in *%3N) set -- "${1%3N}N" ;; esac; exec date "$@"`)
 	if out, err := h.with("LOCKRUN_HEARTBEAT=200ms").drill("kill", "server", "unlock"); err != nil || strings.Contains(out, "BROKEN") || !strings.HasSuffix(out, "all as promised\n") {
 		t.Errorf("%v: %s", err, out)
 	}

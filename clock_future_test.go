@@ -227,6 +227,33 @@ func TestFutureSuccessHidesNoFailureOfAnUnscheduledJob(t *testing.T) {
 	}
 }
 
+func TestFutureFailureHidesNoAutomaticPause(t *testing.T) {
+	c := aheadOfTime(t)
+	c.start(eachNight, "--pause-after 1", "exit 3").wantDays(t, "20 ")
+
+	c.at("10 02:00:01").wantClockAlert("failed")
+	c.lockrun("check").wantStdout(t, 1, "--pause-after has paused the job")
+
+	c.recoverFrom("a timed pause, or `--pause-after`", "")
+	c.lockrun("check").omits(t, "--pause-after")
+	c.recoverFrom("each future tick", futureTick)
+	c.start(eachNight, "--pause-after 1").wantDays(t, "10 ")
+	c.lockrun("check").want(t, 0)
+}
+
+func TestRecoveredHookFiresOnceAfterAFutureFailure(t *testing.T) {
+	c, events := aheadOfTime(t), tempFile(t, "")
+	c.start(eachNight, "", "exit 3").want(t, 3)
+	c.at("10 01:00:00").recoverFrom("each future tick", futureTick)
+
+	for day := 10; day <= 12; day++ {
+		c.at(fmt.Sprint(day, " 02:00:01")).start(eachNight, "--hook recovered=echo>>"+events).wantDays(t, fmt.Sprint(day, " "))
+		if got := strings.Count(readFile(events), "\n"); got != 1 {
+			t.Fatalf("by day %d, the hook has run %d times", day, got)
+		}
+	}
+}
+
 func TestFutureDatesThatBlockNothing(t *testing.T) {
 	c := aheadOfTime(t)
 	c.lockrun("pause k")
@@ -257,22 +284,63 @@ func (c *calendar) awaitWaiter() {
 	testutil.Await(c.t, "a run waits", func() bool { return strings.Contains(c.lockrun("status --json").out, `"waiters":1`) })
 }
 
-func TestKilledWaiterFromTheFuture(t *testing.T) {
-	c := newCalendar(t).at("20 02:00:01")
-	holder := holdElsewhere(t, c.store, backends.Request{Key: "k"})
+func (c *calendar) hasQueue() bool {
+	items, _, _ := c.store.Load(c.t.Context(), "k/k")
+	return strings.Contains(string(items[0].Data), `"queue"`)
+}
 
-	ctx, kill := context.WithCancel(t.Context())
+// killWaiter queues r behind the key's holder, and leaves its queue entry behind.
+func (c *calendar) killWaiter(r backends.Request) {
+	r.Key, r.Owner, r.Slots, r.TTL = "k", backends.NewOwner(), 1, time.Minute
+	r.Holder = r.Owner
+
+	ctx, kill := context.WithCancel(c.t.Context())
 	ended := make(chan error)
-	go func() {
-		ended <- c.store.Open().Wait(ctx, core.Plain(backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, TTL: time.Minute}))
-	}()
-	c.awaitWaiter()
-	testutil.Await(t, "the key's document names the waiter", func() bool {
-		items, _, _ := c.store.Load(t.Context(), "k/k")
-		return strings.Contains(string(items[0].Data), "awaited by")
+	go func() { ended <- c.store.Open().Wait(ctx, core.Plain(r)) }()
+
+	testutil.Await(c.t, "the waiter is queued, and the key's document has a queue", func() bool {
+		return c.hasQueue() && strings.Contains(c.lockrun("status --json").out, r.Holder)
 	})
 	kill()
 	<-ended
+}
+
+func TestKilledWaiterIsReportedOnlyIfItBlocks(t *testing.T) {
+	standby := backends.Request{RunID: futureTick, Standby: true}
+
+	for name, test := range map[string]struct {
+		waiters []backends.Request
+		blocks  bool
+	}{
+		"a standby whose tick is done":  {[]backends.Request{standby}, false},
+		"another waiter behind it":      {[]backends.Request{standby, {}}, true},
+		"a rerun of that tick":          {[]backends.Request{{RunID: futureTick, Rerun: true}}, true},
+		"a replacer whose tick is done": {[]backends.Request{{RunID: futureTick, Replace: true}}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCalendar(t).at("20 02:00:01")
+			holder := holdElsewhere(t, c.store, backends.Request{Key: "k", RunID: futureTick})
+			for _, r := range test.waiters {
+				c.killWaiter(r)
+			}
+			testutil.Check(t, holder.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
+
+			if c.at("10 02:00:01"); test.blocks {
+				c.lockrun("--key k -- true").want(t, codeSkipped, "is reserved for")
+				c.wantClockAlert("late")
+				return
+			}
+			c.start(eachNight, "").wantDays(t, "10 ")
+			c.lockrun("check").want(t, 0)
+			c.lockrun("metrics").wantStdout(t, 0, `lockrun_job_healthy{key="k"} 1`)
+		})
+	}
+}
+
+func TestKilledWaiterFromTheFuture(t *testing.T) {
+	c := newCalendar(t).at("20 02:00:01")
+	holder := holdElsewhere(t, c.store, backends.Request{Key: "k"})
+	c.killWaiter(backends.Request{})
 	testutil.Check(t, holder.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
 
 	c.at("10 02:00:01").lockrun("--key k -- true").want(t, codeSkipped, "is reserved for .*"+clockSection)

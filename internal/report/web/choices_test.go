@@ -91,6 +91,17 @@ func TestSuggestedCommandsNameTheStore(t *testing.T) {
 	wants(t, "the page", page, "lockrun -b redis://jobs@leases.internal --key k")
 }
 
+func TestAMisdatedFailureStillShowsItsAutomaticPause(t *testing.T) {
+	j := jobWithRecords(scheduled(ago(backends.Failed, hour)))
+	j.Misdated, j.PausedItself = true, true
+	j.describe(morning)
+
+	wants(t, "the pages", pagesOf(t, j), "--pause-after has paused the job", "#recover-from-a-wrong-clock")
+	if advice := adviceText(j); strings.Contains(advice, "lockrun ") {
+		t.Errorf("the advice has a command: %s", advice)
+	}
+}
+
 func TestAMisdatedJobIsOfferedNoCommand(t *testing.T) {
 	j := jobWithRecords(scheduled(ago(backends.Succeeded, hour)))
 	j.Health, j.Since, j.Misdated = health.Late, morning, true

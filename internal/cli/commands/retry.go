@@ -93,6 +93,10 @@ func doRetry(inv *invocation.Invocation) error {
 		return invocation.ErrFailed
 	}
 
+	if code != 0 && !line.PrintsExitCode(job.Command, inv.Cfg.Jobs) {
+		inv.UI.Announce("%s exited with %d", line, code)
+	}
+
 	// The run has rejected a time that is not a tick, and listed the nearest ticks. lockrun check
 	// can suggest such a time if the job failed before its schedule was changed.
 	at, isTime := config.TimeOfTick(tick)

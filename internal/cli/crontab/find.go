@@ -113,6 +113,17 @@ func (l Line) With(options []string) (command, input string, _ error) {
 	return changed, input, nil
 }
 
+// PrintsExitCode reports whether command, a result of [Line.With], shows its caller the job's exit
+// code, as a verbose run does unless its stderr goes to a file.
+func (l Line) PrintsExitCode(command string, jobs config.Jobs) bool {
+	c, vars := l.converter, l.job.vars
+	call := readShell(command, vars, c.Program, c.Commands).calls[0]
+	settings, _ := jobs.Resolve(call.Flags, vars.forLockrun()) // the run reports invalid settings
+	script := shellscript.Read(command, nil)
+
+	return settings.Verbose && !script.RedirectsErrors && !script.Mute
+}
+
 var errorLogSuffix = pattern(`^ 2(>>\S+)`)
 
 // withoutErrorLog removes the redirection of stderr from the end of a converted line, so that the

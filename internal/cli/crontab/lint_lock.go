@@ -76,7 +76,13 @@ func checkManagedLine(p *plan, _ *jobIndex) string {
 	if p.manager.name == "" || p.locked != nil && p.hasExplicitKey() {
 		return ""
 	}
-	return fmt.Sprintf("%s manages this line and would overwrite the lockrun call; add lockrun in that tool's configuration instead", p.manager.name)
+
+	warning := p.manager.name + " manages this line and would overwrite the lockrun call; "
+	if p.manager.name == djangoCrontab {
+		return warning + "each job needs its own key, but that tool has one prefix for all jobs, " +
+			"so adding lockrun there can silently skip jobs; see docs/crontab.md#django-crontab"
+	}
+	return warning + "add lockrun in that tool's configuration instead, where each job needs its own key"
 }
 
 func checkAnsibleComment(p *plan, _ *jobIndex) string {

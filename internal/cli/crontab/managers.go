@@ -17,6 +17,8 @@ type manager struct {
 // comments that the tools write.
 type managers struct{ file, block, job manager }
 
+const djangoCrontab = "django-crontab"
+
 var (
 	jobComment  = pattern(`^#\s*(?:(Ansible): |(Puppet|Chef) Name:|.*\b(SALT)_CRON_IDENTIFIER:)`)
 	blockBegin  = pattern(`(?i)^#+\s*(?:begin|start)\b.*\b(?:managed|generated)\b`)
@@ -59,7 +61,7 @@ func (m *managers) passVariable() {
 // of returns the manager of the next job, given its command and the directive above it.
 func (m *managers) of(command string, above directive) manager {
 	if lineComment().MatchString(command) {
-		return manager{name: "django-crontab"}
+		return manager{name: djangoCrontab}
 	}
 
 	tool := cmp.Or(m.job, m.block, m.file)

@@ -75,6 +75,9 @@ Common options:
 const whereNext = `
 lockrun help run lists all options and exit codes, lockrun help COMMAND
 explains another command, and lockrun help man prints the manual page.
+
+The docs/ directory that messages cite is in lockrun's source tree or archive,
+and may be installed in /usr/share/doc/lockrun or /usr/local/share/doc/lockrun.
 `
 
 const footer = `

@@ -77,3 +77,13 @@ func TestHelpFitsEightyColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpAndManPageLocateTheDocs(t *testing.T) {
+	for name, text := range map[string]string{"help": manual.General(), "man page": manual.Page()} {
+		for _, want := range []string{"docs/", "/usr/share/doc/lockrun", "/usr/local/share/doc/lockrun", "source tree"} {
+			if !strings.Contains(text, want) {
+				t.Errorf("the %s lacks %q", name, want)
+			}
+		}
+	}
+}

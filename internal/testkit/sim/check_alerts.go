@@ -75,8 +75,15 @@ func (w *world) checkSecondStart(r *run, rivals []*run) {
 	repeatsInterrupted := last != nil && last.job.interrupted()
 	reportedInTime := last != nil && last.releasedAt < r.earliestGrant() // a job counts as interrupted until its result is reported
 
+	// Attempts can overlap after data loss, so the last to start need not be the last to end.
+	namesLaterInterruption := last != nil && slices.ContainsFunc(rivals, func(o *run) bool {
+		endedSince := last.job.ran.to < o.job.ran.to && o.job.ran.to <= r.grantedAt
+		return o.name == r.warnedOf && r.sameRun(o) && o.job.interrupted() && endedSince
+	})
+
 	switch {
 	case !isClear:
+	case r.granted() && namesLaterInterruption:
 	case r.granted() && repeatsInterrupted && r.warnedOf != last.name:
 		w.violateUnless(exemptions, WarnsOfInterruption, "%s restarts %q after %s was interrupted, but its warning names %q", r.name, r.RunID, last.name, r.warnedOf)
 	case r.granted() && repeatsInterrupted:

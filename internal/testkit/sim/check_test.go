@@ -74,6 +74,31 @@ type inspect struct {
 func (a inspect) start() time.Duration { return a.At }
 func (a inspect) play(w *world)        { a.do(w) }
 
+// The second run fails by itself, and the third is made to warn about one of the first two.
+func TestCheckerReportsAFalseWarningOfInterruption(t *testing.T) {
+	loss := Outage{At: 20 * s, Loses: 20 * s}
+
+	for name, c := range map[string]struct {
+		first []Step
+		named string
+	}{
+		"the crash preceded the last attempt": {[]Step{Run{At: s, RunID: "x", Job: 5 * s, Mishap: Mishap{Harm: Kill, After: s}}}, "run1"},
+		"the overlapping attempt only failed": {[]Step{Run{At: s, RunID: "x", TTL: 240 * s, Job: 40 * s, Fails: true}, loss}, "run1"},
+		"another run id was interrupted":      {[]Step{Run{At: s, RunID: "y", TTL: 240 * s, Job: 90 * s}, loss}, "run1"},
+		"another attempt was interrupted":     {[]Step{Run{At: s, RunID: "x", TTL: 240 * s, Job: 90 * s}, loss}, "run2"},
+	} {
+		result := Play(t, Plan{Steps: append(c.first,
+			Run{At: 25 * s, RunID: "x", Fails: true},
+			Run{At: 150 * s, RunID: "x"},
+			inspect{At: 151 * s, do: func(w *world) { w.runs[2].warnedOf = c.named }},
+		)})
+
+		if !result.Breaks(WarnsOfInterruption) {
+			t.Errorf("%s: the checker missed a false warning:\n%s", name, result.Trace)
+		}
+	}
+}
+
 // The holder last renews its lease after about 4 s, so the lease expires after about 10 s.
 func TestCheckerExemptsALostAttemptOnlyAfterASeenExpiry(t *testing.T) {
 	for name, c := range map[string]struct {

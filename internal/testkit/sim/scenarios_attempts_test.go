@@ -2,6 +2,18 @@ package sim
 
 import "testing"
 
+func TestOverlappingAttemptScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"a run warns of an attempt that was interrupted after a later attempt had failed", "lost failed succeeded",
+			Plan{Seed: 57902504, Stores: []Store{{}}, Steps: []Step{
+				Run{At: 7133 * ms, RunID: "x", TTL: 240 * s, Job: 89222 * ms},
+				Outage{At: 21103 * ms, Loses: 21103 * ms},
+				Run{At: 23312 * ms, RunID: "x", Fails: true},
+				Run{At: 153320 * ms, RunID: "x"},
+			}}},
+	})
+}
+
 func TestOutageAtStartScenarios(t *testing.T) {
 	scheduled := func(host string) Run {
 		return Run{At: 60 * s, Host: host, Schedule: everyMinute, Standby: 3600 * s, Job: 1 * s}

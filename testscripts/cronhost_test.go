@@ -2,6 +2,8 @@ package testscripts
 
 import (
 	"fmt"
+	"io"
+	"mime/quotedprintable"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,7 +24,7 @@ ln -s "$PWD/real/sbin/cron" sbin
 ln -s "$lockrun" bin
 ln -s /usr/share/zoneinfo/UTC etc/localtime
 echo "root:*:0:0:root:$home:/bin/sh" >etc/passwd
-touch etc/crontab etc/environment mail`
+touch etc/crontab etc/environment mail mail.raw`
 
 // enterCronHost is a script that mounts the host's private directories over the system's, so that
 // crontabs and the README's commands run unchanged.
@@ -53,7 +55,7 @@ func newCronHost(t *testing.T, name, home, config string) *cronHost {
 	h.bash(cronHostFiles, home, releaseBinary(t)).wants(0)
 	testutil.WriteFile(t, h.file("etc/lockrun/config.toml"), config, 0o644)
 
-	h.program("sbin/sendmail", `sed '1,/^$/d' >>`+h.file("mail"))
+	h.program("sbin/sendmail", `tee -a `+h.file("mail.raw")+` | sed '1,/^$/d' >>`+h.file("mail"))
 	for _, job := range []string{"nightly", "order-reconcile"} {
 		h.program("bin/"+job, `echo "${LOCKRUN_RUN_ID:-unlocked}" >>`+filepath.Join(home, "ran"))
 	}
@@ -105,6 +107,15 @@ func (h *cronHost) finished() bool {
 
 	asleep := strings.Contains(procFile(daemon[0], "stat"), ") S ")
 	return asleep && len(livingChildren(daemon[0])) == 0
+}
+
+// mail returns the decoded bodies of cron's messages. Debian 13's cron encodes them.
+func (h *cronHost) mail() string {
+	bodies := h.read(h.file("mail"))
+	if !strings.Contains(h.read(h.file("mail.raw")), "Content-Transfer-Encoding: quoted-printable") {
+		return bodies
+	}
+	return string(testutil.Must(io.ReadAll(quotedprintable.NewReader(strings.NewReader(bodies)))))
 }
 
 func livingChildren(parent int) (pids []int) {
@@ -170,9 +181,9 @@ func (f fleet) wants(t *testing.T, runs int, pattern string) {
 	mail := ""
 	for _, h := range f.hosts {
 		if h.cron.ProcessState == nil && !eventually(waitLimit, h.finished) {
-			t.Fatalf("cron on %s has not finished; it mailed %q", h.name, h.read(h.file("mail")))
+			t.Fatalf("cron on %s has not finished; it mailed %q", h.name, h.mail())
 		}
-		mail += h.read(h.file("mail"))
+		mail += h.mail()
 	}
 
 	t.Logf("runs: %q, mail: %q", f.ran(), mail)

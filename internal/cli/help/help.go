@@ -58,7 +58,7 @@ To run each job of a crontab on only one host (see lockrun help crontab):
 
 Common options:
     -b, --backend URL|NAME      store that all hosts share, like redis://host;
-                                without it, the lock covers only this host
+                                the default covers one user on one host
         --schedule "0 2 * * *"  allow one success per tick (scheduled time)
         --standby 2h            take over the tick if its host dies
         --attempts 1            start each tick at most once, e.g. for payments

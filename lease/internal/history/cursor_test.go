@@ -15,11 +15,11 @@ func TestRewindingToAnUpperBoundCountsNoRecordTwice(t *testing.T) {
 		page = append(page, backends.Record{Token: 10 - n, EndedAt: time.Unix(10-n, 0)})
 	}
 
-	c := &cursor{left: 100, source: &pageSource{seen: map[int64]bool{}}}
-	c.retained(page, 1)
+	c := &cursor{left: 100, source: &pageSource{seen: map[int64]sighting{}}}
+	c.retained(page, c.source.checkpoint())
 	for _, at := range []int64{2, 5} {
 		c.rewind(time.Unix(at, 0))
-		if c.retained(page, 1); c.left != 90 {
+		if c.retained(page, c.source.checkpoint()); c.left != 90 {
 			t.Errorf("after rewinding to second %d, %d records are left, want 90", at, c.left)
 		}
 	}

@@ -86,9 +86,16 @@ func (m *historyMerge) start(ctx context.Context) error {
 			}
 		}
 
-		if _, err := m.openCursors(ctx, marks); err != nil {
+		// Closed cursors without a bound would all come first, and be reopened together.
+		cursors, err := m.openCursors(ctx, marks)
+		for err == nil && len(cursors) > 0 {
+			cursors = slices.DeleteFunc(cursors, func(t *cursor) bool { return !t.unbounded() })
+			err = m.advance(ctx, cursors...)
+		}
+		if err != nil {
 			return err
 		}
+
 		for _, mark := range marks {
 			m.put(mark, len(keys) <= keyBatchSize)
 		}

@@ -38,7 +38,7 @@ var refusalSeed = maphash.MakeSeed()
 func (r *reporter) refusalsOf(s *snapshot, q backends.Query) *cursor {
 	refusals := &refusalSource{prefix: storage.Refusals.Dir(s.Key), taken: map[string]bool{}, seen: map[uint64]copies{}}
 	t := r.newCursor(s, q, refusals)
-	refusals.after = refusals.prefix + storage.TimeName(t.oldest)
+	refusals.after = refusals.prefix + storage.TimeName(t.oldest())
 
 	return t
 }
@@ -54,18 +54,18 @@ func (s *refusalSource) newest() (time.Time, bool) {
 	return time.UnixMilli(millis + 1), true
 }
 
-func (s *refusalSource) position() int64 {
+// nextEnd returns a string that sorts just after the names of the next document's millisecond.
+func (s *refusalSource) nextEnd() string {
 	at, _ := s.newest()
-	return at.UnixMilli()
+	return s.prefix + storage.TimeName(at)
 }
 
-func (s *refusalSource) nameAt(position int64) string {
-	return s.prefix + storage.TimeName(time.UnixMilli(position))
-}
-
-func (s *refusalSource) rewind(position int64, _ time.Time, _ []origin) {
-	s.before = s.nameAt(position)
-	s.names, s.listed, s.taken, s.seen = nil, false, map[string]bool{}, map[uint64]copies{}
+func (s *refusalSource) checkpoint() checkpoint {
+	before := s.nextEnd()
+	return func(time.Time) {
+		s.before = before
+		s.names, s.listed, s.taken, s.seen = nil, false, map[string]bool{}, map[uint64]copies{}
+	}
 }
 
 func (s *refusalSource) take(n int) []string {
@@ -130,7 +130,7 @@ func (s *refusalSource) fill(names []string) {
 
 	// Unless the source was rewound to a pack, cleanup may since have moved its next records into
 	// one. A pack is named after its newest record, so that pack sorts after s.before.
-	atPack := n > 0 && storage.IsPack(names[n-1]) && s.nameAt(s.position()) == s.before
+	atPack := n > 0 && storage.IsPack(names[n-1]) && s.nextEnd() == s.before
 	if i := slices.IndexFunc(names[n:], storage.IsPack); i >= 0 && !atPack {
 		s.names = append(s.names, names[n+i])
 	}

@@ -134,9 +134,9 @@ func TestClosingCursorsDoesNotChangeTheHistory(t *testing.T) {
 
 		// A result that arrives late replaces the record with its token in an older page, and a
 		// record can be written long after its run ended.
-		var token int64
-		editPage(t, s, "k1", 6, func(r []backends.Record) { token = r[2].Token })
-		editPage(t, s, "k1", 10, func(r []backends.Record) { r[7].Token = token })
+		var old backends.Record
+		editPage(t, s, "k1", 6, func(r []backends.Record) { old = r[2] })
+		editPage(t, s, "k1", 10, func(r []backends.Record) { r[7].Token, r[7].StartedAt = old.Token, old.StartedAt })
 		editPage(t, s, "k2", 10, func(r []backends.Record) { r[7].EndedAt = r[7].EndedAt.Add(-5*time.Minute - time.Millisecond) })
 
 		// Several runs can end at the same time.

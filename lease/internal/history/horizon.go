@@ -1,0 +1,94 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/lease/internal/state"
+)
+
+// horizon derives an upper bound on the end times in a key's unread pages from the loaded records.
+//
+// Records are stored in the order of writing, and a run ends before its record is written. The
+// write time of any loaded record therefore bounds all unread records. That time is not stored, but
+// two facts limit it:
+//
+//   - A result that arrives on time is written when its run ends.
+//   - A run is recorded, if only as a crash, before its slot is granted again.
+//
+// The second fact covers crashes, so no number of crashes can make the bound too early. It also
+// covers late results, which have no marker unless they replace an earlier record: if two results
+// share a slot, the first was written before the second ended, however late they were.
+type horizon struct {
+	at        time.Time
+	skew      time.Duration     // how far two hosts may disagree about the store's time
+	writes    []write           // of the oldest loaded records, most recently written first
+	granted   map[int]time.Time // by slot, the start of the run that was added last
+	irregular bool              // a loaded record is a crash, or is known to have arrived late
+}
+
+// write is the time by which a record was written, unless the record is an undetected late result.
+type write struct {
+	by   time.Time
+	slot int // -1 for a record without a lease
+}
+
+// enoughInOrder is how many results in the order of their end times are assumed to include one that
+// arrived on time, if no two share a slot. Proof would take a page for every ten slots of a healthy
+// key, whereas with this number, one page suffices for the three newest records of any key.
+const enoughInOrder = state.PageSize + 3
+
+// add accounts for records, which must be the next ones in reverse order of writing.
+func (h *horizon) add(records []backends.Record) {
+	if h.granted == nil {
+		h.granted = map[int]time.Time{}
+	}
+
+	for _, rec := range records {
+		h.at = schedule.Latest(h.at, rec.EndedAt)
+
+		// A result was late if it ended before rec, although it was written after rec.
+		n := len(h.writes)
+		h.writes = slices.DeleteFunc(h.writes, func(w write) bool { return rec.EndedAt.Sub(w.by) > h.skew })
+
+		// Only a crash, an unlock and a result that replaces either have LastSeen.
+		crashed := rec.Outcome == backends.Crashed
+		isResult := !crashed && rec.LastSeen.IsZero()
+		h.irregular = h.irregular || !isResult || len(h.writes) < n
+
+		slot := *cmp.Or(rec.Slot, new(-1))
+		if isResult {
+			h.writes = append(h.writes, write{rec.EndedAt, slot})
+		} else if reused := h.granted[slot]; crashed && reused.After(rec.StartedAt) {
+			h.writes = append(h.writes, write{reused, slot})
+		}
+		h.granted[slot] = rec.StartedAt
+	}
+
+	h.advance()
+}
+
+// advance sets h.at from the fewest of the oldest writes that suffice. If all of them together do
+// not, the previous bound still holds.
+//
+// At least MinRecent writes are needed, because a record can be corrected in place, and so get a
+// later end time, until that many records follow it and cleanup moves it to a page. So few are
+// trusted only if all have one slot, because a result that replaces a crash can lack LastSeen.
+func (h *horizon) advance() {
+	var latest time.Time
+	slots := map[int]bool{}
+
+	for i, w := range slices.Backward(h.writes) {
+		latest, slots[w.slot] = schedule.Latest(latest, w.by), true
+
+		n := len(h.writes) - i
+		oneSlot, sharedSlot := len(slots) == 1, len(slots) < n
+		if (n >= state.MinRecent && oneSlot) || (n >= enoughInOrder && (sharedSlot || !h.irregular)) {
+			h.at, h.writes = latest, h.writes[i:]
+			return
+		}
+	}
+}

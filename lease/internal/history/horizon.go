@@ -20,13 +20,17 @@ import (
 //   - A run is recorded, if only as a crash, before its slot is granted again.
 //
 // The second fact covers crashes, so no number of crashes can make the bound too early. It also
-// covers late results, which have no marker unless they replace an earlier record: if two results
-// share a slot, the first was written before the second ended, however late they were.
+// covers a late result that is its run's only record, because such a result was written before the
+// next run in its slot started.
+//
+// A late result that replaces an earlier record proves nothing, and is recognised by LastSeen. That
+// field is missing if the writer did not find the earlier record, and in copies from another store,
+// so a bound always rests on several records.
 type horizon struct {
 	at        time.Time
 	skew      time.Duration     // how far two hosts may disagree about the store's time
 	writes    []write           // of the oldest loaded records, most recently written first
-	granted   map[int]time.Time // by slot, the start of the run that was added last
+	granted   map[int]time.Time // by slot, the start time in the oldest loaded record
 	irregular bool              // a loaded record is a crash, or is known to have arrived late
 }
 
@@ -36,9 +40,10 @@ type write struct {
 	slot int // -1 for a record without a lease
 }
 
-// enoughInOrder is how many results in the order of their end times are assumed to include one that
-// arrived on time, if no two share a slot. Proof would take a page for every ten slots of a healthy
-// key, whereas with this number, one page suffices for the three newest records of any key.
+// enoughInOrder is how many consecutive results are assumed to include one that arrived on time,
+// unless the key is irregular. Reading on until a slot repeats would cost a healthy key a page for
+// every ten slots. The key's document and one page hold at least 15 records, so with this number,
+// the three newest need only that page.
 const enoughInOrder = state.PageSize + 3
 
 // add accounts for records, which must be the next ones in reverse order of writing.
@@ -54,7 +59,7 @@ func (h *horizon) add(records []backends.Record) {
 		n := len(h.writes)
 		h.writes = slices.DeleteFunc(h.writes, func(w write) bool { return rec.EndedAt.Sub(w.by) > h.skew })
 
-		// Only a crash, an unlock and a result that replaces either have LastSeen.
+		// LastSeen is set for a crash or an unlock, and is kept when a result replaces either.
 		crashed := rec.Outcome == backends.Crashed
 		isResult := !crashed && rec.LastSeen.IsZero()
 		h.irregular = h.irregular || !isResult || len(h.writes) < n
@@ -74,9 +79,9 @@ func (h *horizon) add(records []backends.Record) {
 // advance sets h.at from the fewest of the oldest writes that suffice. If all of them together do
 // not, the previous bound still holds.
 //
-// At least MinRecent writes are needed, because a record can be corrected in place, and so get a
-// later end time, until that many records follow it and cleanup moves it to a page. So few are
-// trusted only if all have one slot, because a result that replaces a crash can lack LastSeen.
+// At least MinRecent writes are needed, because a result can replace a record in place, with a
+// later end time, until cleanup writes the record's page. Cleanup does so once MinRecent records
+// follow that page.
 func (h *horizon) advance() {
 	var latest time.Time
 	slots := map[int]bool{}

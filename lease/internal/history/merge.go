@@ -86,18 +86,21 @@ func (m *historyMerge) start(ctx context.Context) error {
 			}
 		}
 
-		// Closed cursors without a bound would all come first, and be reopened together.
+		// Load pages until each cursor has a bound, or all those without one would come first and
+		// be reopened together. While there is room, keep them open so that no page is reloaded.
+		var advanced []*cursor
 		cursors, err := m.openCursors(ctx, marks)
 		for err == nil && len(cursors) > 0 {
 			cursors = slices.DeleteFunc(cursors, func(t *cursor) bool { return !t.unbounded() })
-			err = m.advance(ctx, cursors...)
+			advanced, err = append(advanced, cursors...), m.advance(ctx, cursors...)
 		}
 		if err != nil {
 			return err
 		}
 
 		for _, mark := range marks {
-			m.put(mark, len(keys) <= keyBatchSize)
+			keepOpen := len(m.open) < maxOpen && slices.Contains(advanced, mark.cursor)
+			m.put(mark, len(keys) <= keyBatchSize || keepOpen)
 		}
 	}
 

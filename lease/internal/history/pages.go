@@ -15,7 +15,7 @@ func (r *reporter) runsOf(s *snapshot, q backends.Query) *cursor {
 	pages := &pageSource{key: s.Key, first: s.Log.First, next: s.Log.Next, seen: map[int64]sighting{},
 		horizon: horizon{at: s.at.Late, skew: s.at.Late.Sub(s.at.Early)}}
 	t := r.newCursor(s, q, pages)
-	t.readahead = -1 // the horizon may need a page of its own, which must not double the next load
+	t.readahead = -1 // load 1, 1, 1, 2, 4... pages, so that an extra page for the horizon is not doubled
 
 	runs := t.retained(pages.unseen(s.runs), nil)
 	lastSuccess := s.Log.LastSuccess

@@ -147,18 +147,20 @@ func TestNewestRecordsNeedFewPages(t *testing.T) {
 	}
 }
 
-// The merge must not open every key whose document alone gives no bound, because its memory would
-// then grow with the number of keys.
-func TestKeysWithoutABoundAreNotReopened(t *testing.T) {
+// If no key's document gives a bound, the merge must load one page per key, in batches. With few
+// open cursors allowed, it must not reopen them all, which would take unbounded memory.
+func TestManyKeysWithoutABoundNeedOnePageEach(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 2 * history.KeyBatchSize
-		m := &readMeter{Store: memory.New(nil)}
-		(&pool{t: t, b: host(m.Store), key: "original", slots: 20}).wave(20)
-		copyKey(t, m.Store, keys-1)
+		s := memory.New(nil)
+		(&pool{t: t, b: host(s), key: "original", slots: 20}).wave(20)
+		copyKey(t, s, keys-1)
 
-		WantHistory(t, host(m), backends.Query{Limit: 1}, 1)
-		if calls := m.calls.Load(); calls > keys/10 {
-			t.Errorf("the newest record of %d keys took %d requests", keys, calls)
+		for open, limit := range map[int]int{1: 1, history.MaxOpen: keys} {
+			history.SetMaxOpen(t, open)
+			if _, reads := listHistory(t, s, backends.Query{Outcomes: backends.Runs, Limit: limit}, nil); reads > 2*keys+10 {
+				t.Errorf("with %d open cursors, %d records of %d keys took %d reads", open, limit, keys, reads)
+			}
 		}
 	})
 }

@@ -54,7 +54,7 @@ func (s *refusalSource) newest() (time.Time, bool) {
 	return time.UnixMilli(millis + 1), true
 }
 
-// nextEnd returns a string that sorts just after the names of the next document's millisecond.
+// nextEnd returns an exclusive upper bound on the names with the same time as the next document.
 func (s *refusalSource) nextEnd() string {
 	at, _ := s.newest()
 	return s.prefix + storage.TimeName(at)

@@ -127,7 +127,7 @@ func TestRecoveryAfterSuccessesHaveExpired(t *testing.T) {
 
 	c.at("10 09:00:00").lockrun("done k "+tickOn(10)).wantStdout(t, 0, "")
 	for day := range strings.FieldsSeq(early) {
-		c.recoverFrom("each future tick", "2028-10-"+day+"T02:00:00Z")
+		c.recoverFrom("future runs, if the job is not safe to repeat", "2028-10-"+day+"T02:00:00Z")
 	}
 	c.start(eachNight, payment).wantDays(t, "")
 	c.at("11 02:00:01").start(eachNight, payment).wantDays(t, "11 ")
@@ -164,7 +164,7 @@ func TestRecoveryOfAPayment(t *testing.T) {
 
 				c.at("10 01:10:00")
 				for day := range strings.FieldsSeq(paid) {
-					c.recoverFrom("each future tick", "2026-10-"+day+"T02:00:00Z")
+					c.recoverFrom("future runs, if the job is not safe to repeat", "2026-10-"+day+"T02:00:00Z")
 				}
 				paid += c.start(eachNight, options).out
 
@@ -190,7 +190,7 @@ func TestRecoveryKeepsCatchUpFromRepeatingTheRealDay(t *testing.T) {
 
 	c.at("10 09:00:00").lockrun("done k "+tickOn(10)).wantStdout(t, 0, "")
 	c.recoverFrom("a minimum hold", "")
-	c.recoverFrom("each future tick", futureTick)
+	c.recoverFrom("future runs, if the job is not safe to repeat", futureTick)
 	c.at("12 02:00:01").start(eachNight, payment).wantDays(t, "11 12 ").want(t, 0, startsAnyway)
 	c.at("20 02:00:01").start(eachNight, "--attempts 1 --rerun").wantDays(t, "20 ")
 }
@@ -236,7 +236,7 @@ func TestFutureFailureHidesNoAutomaticPause(t *testing.T) {
 
 	c.recoverFrom("a timed pause, or `--pause-after`", "")
 	c.lockrun("check").omits(t, "--pause-after")
-	c.recoverFrom("each future tick", futureTick)
+	c.recoverFrom("future runs, if the job is not safe to repeat", futureTick)
 	c.start(eachNight, "--pause-after 1").wantDays(t, "10 ")
 	c.lockrun("check").want(t, 0)
 }
@@ -244,7 +244,7 @@ func TestFutureFailureHidesNoAutomaticPause(t *testing.T) {
 func TestRecoveredHookFiresOnceAfterAFutureFailure(t *testing.T) {
 	c, events := aheadOfTime(t), tempFile(t, "")
 	c.start(eachNight, "", "exit 3").want(t, 3)
-	c.at("10 01:00:00").recoverFrom("each future tick", futureTick)
+	c.at("10 01:00:00").recoverFrom("future runs, if the job is not safe to repeat", futureTick)
 
 	for day := 10; day <= 12; day++ {
 		c.at(fmt.Sprint(day, " 02:00:01")).start(eachNight, "--hook recovered=echo>>"+events).wantDays(t, fmt.Sprint(day, " "))
@@ -342,7 +342,7 @@ func TestKilledStandbyFromTheFutureHidesNoInterruption(t *testing.T) {
 	holder := holdElsewhere(t, c.store, backends.Request{Key: "k", RunID: futureTick})
 	c.killWaiter(backends.Request{RunID: futureTick, Standby: true})
 	testutil.Check(t, holder.Release(t.Context(), backends.End{Outcome: backends.Succeeded}))
-	c.at("10 01:00:00").recoverFrom("each future tick", futureTick)
+	c.at("10 01:00:00").recoverFrom("future runs, if the job is not safe to repeat", futureTick)
 
 	interrupted := backends.End{Outcome: backends.Failed, ExitCode: new(143), Signal: "TERM", Tries: 1}
 	holder = holdElsewhere(t, c.at("10 02:00:01").store, backends.Request{Key: "k", RunID: "2026-10-10T02:00:00Z"})

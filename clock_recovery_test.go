@@ -115,11 +115,11 @@ func TestRecoveryRenewsAMarkThatWouldExpire(t *testing.T) {
 		c := aheadOfTime(t)
 		days := c.shift(2*clockYear).start(eachNight, payment).out
 
-		c.at("10 01:00:00").recoverFrom("each future tick", tick)
+		c.at("10 01:00:00").recoverFrom("future runs, if the job is not safe to repeat", tick)
 		c.at("10 02:00:01").start(eachNight, payment).wantDays(t, "10 ")
 		c.at("19 02:00:01").shift(2*clockYear).start(eachNight, payment).wantDays(t, "18 ")
 		if follow {
-			c.recoverFrom("each future tick", tick)
+			c.recoverFrom("future runs, if the job is not safe to repeat", tick)
 		}
 		return days + c.shift(24*time.Hour).start(eachNight, payment).out
 	})

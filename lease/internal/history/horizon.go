@@ -17,7 +17,7 @@ import (
 // two facts limit it:
 //
 //   - A result that arrives on time is written when its run ends.
-//   - A run is recorded, if only as a crash, before its slot is granted again.
+//   - A run is recorded, if only as crashed or unlocked, before its slot is granted again.
 //
 // The second fact covers crashes, so no number of crashes can make the bound too early. It also
 // covers a late result that is its run's only record, because such a result was written before the
@@ -31,7 +31,7 @@ type horizon struct {
 	skew      time.Duration     // how far two hosts may disagree about the store's time
 	writes    []write           // of the oldest loaded records, most recently written first
 	granted   map[int]time.Time // by slot, the start time in the oldest loaded record
-	irregular bool              // a loaded record is a crash, or is known to have arrived late
+	irregular bool              // a crash, an unlock or a late result has been seen
 }
 
 // write is the time by which a record was written, unless the record is an undetected late result.
@@ -60,14 +60,14 @@ func (h *horizon) add(records []backends.Record) {
 		h.writes = slices.DeleteFunc(h.writes, func(w write) bool { return rec.EndedAt.Sub(w.by) > h.skew })
 
 		// LastSeen is set for a crash or an unlock, and is kept when a result replaces either.
-		crashed := rec.Outcome == backends.Crashed
-		isResult := !crashed && rec.LastSeen.IsZero()
+		unreported := rec.Outcome == backends.Crashed || (rec.Outcome == backends.Unlocked && rec.Duration == nil)
+		isResult := !unreported && rec.LastSeen.IsZero()
 		h.irregular = h.irregular || !isResult || len(h.writes) < n
 
 		slot := *cmp.Or(rec.Slot, new(-1))
 		if isResult {
 			h.writes = append(h.writes, write{rec.EndedAt, slot})
-		} else if reused := h.granted[slot]; crashed && reused.After(rec.StartedAt) {
+		} else if reused := h.granted[slot]; unreported && reused.After(rec.StartedAt) {
 			h.writes = append(h.writes, write{reused, slot})
 		}
 		h.granted[slot] = rec.StartedAt

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lease/internal/history"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -132,6 +133,12 @@ func TestNewestRecordsNeedFewPages(t *testing.T) {
 				time.Sleep(time.Second)
 			}
 		}, map[int]int64{1: 1, 21: 2}},
+		{"every lease is unlocked", func(p *pool) {
+			for range 105 {
+				p.start(1, time.Hour)
+				testutil.Must(p.b.Break(p.t.Context(), p.key, 0, "script"))
+			}
+		}, map[int]int64{1: 1, 21: 3}},
 	} {
 		atEachPosition(t, func(t *testing.T, s *memory.Store, p *pool) {
 			c.fill(p)

@@ -86,19 +86,21 @@ func (m *historyMerge) start(ctx context.Context) error {
 			}
 		}
 
-		// Load pages until each cursor has a bound, or all those without one would come first and
-		// be reopened together. While there is room, keep them open so that no page is reloaded.
+		// Load pages until each cursor has a bound. Otherwise the unbounded cursors would precede
+		// every record, and the merge would have to open them all concurrently.
 		var advanced []*cursor
 		cursors, err := m.openCursors(ctx, marks)
 		for err == nil && len(cursors) > 0 {
 			cursors = slices.DeleteFunc(cursors, func(t *cursor) bool { return !t.unbounded() })
-			advanced, err = append(advanced, cursors...), m.advance(ctx, cursors...)
+			advanced = append(advanced, cursors...)
+			err = m.advance(ctx, cursors...)
 		}
 		if err != nil {
 			return err
 		}
 
 		for _, mark := range marks {
+			// Closing an advanced cursor would waste the pages that it has loaded.
 			keepOpen := len(m.open) < maxOpen && slices.Contains(advanced, mark.cursor)
 			m.put(mark, len(keys) <= keyBatchSize || keepOpen)
 		}

@@ -10,7 +10,6 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
-	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -123,7 +122,10 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 
 	duplicate := !c.mayOverlap && d.HasDuplicate(report, c.exclusiveUntil())
 
-	report.Known, err = archive.FindRecord(ctx, c.via.store, d, c.slot.Token, c.slot.At)
+	report.Known, err = c.findRecord(ctx, c.via, d, c.isOwnRecord)
+	if err == nil && c.end.Outcome == backends.NotStarted && c.slot.RunID != "" {
+		report.Reused, err = c.findRecord(ctx, c.via, d, c.slot.AttemptReusedBy)
+	}
 	c.receipt.Repeated = c.end.Outcome != backends.NotStarted && d.RepeatedAfter(&c.slot)
 
 	switch known := report.Known; {

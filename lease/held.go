@@ -24,6 +24,7 @@ type held struct {
 
 	expires    atomic.Pointer[time.Time] // set by the last confirmed renewal; nil before the first
 	mayOverlap bool                      // see core.Request.MayOverlap
+	firstPage  atomic.Int64              // the oldest history page that can hold this run's record
 
 	interrupted, repeats *backends.Record
 }
@@ -124,7 +125,7 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 		}
 
 		// An earlier request whose response was lost may already have released the lease.
-		rec, unanswered := archive.FindRecord(ctx, via.store, d, l.slot.Token, l.slot.At)
+		rec, unanswered := l.findRecord(ctx, via, d, l.isOwnRecord)
 		if rec == nil || !rec.Outcome.Released() {
 			return cmp.Or(unanswered, err)
 		}
@@ -133,6 +134,16 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 		return confirmFound(ctx, rec)
 	})
 	return r, err
+}
+
+func (l *held) isOwnRecord(r backends.Record) bool { return r.Token == l.slot.Token }
+
+// findRecord returns a matching record that was written since the lease was granted, or nil.
+func (l *held) findRecord(ctx context.Context, via route, d *state.Document, match func(backends.Record) bool) (*backends.Record, error) {
+	if next := int64(d.Log.Next); next < l.firstPage.Load() { // the store has lost data
+		l.firstPage.Store(next)
+	}
+	return archive.FindRecord(ctx, via.store, d, int(l.firstPage.Load()), l.slot.At, match)
 }
 
 // finish performs the steps of a release that follow recording the result, such as saving the job's

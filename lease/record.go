@@ -67,7 +67,7 @@ func (b *backend) earlierRecord(ctx context.Context, r backends.Record) (*backen
 		return nil, err
 	}
 
-	return archive.FindRecord(ctx, b.store, d, r.Token, r.StartedAt)
+	return archive.FindRecord(ctx, b.store, d, d.Log.Next, r.StartedAt, func(old backends.Record) bool { return old.Token == r.Token })
 }
 
 // recordRefusal records a refused run. It creates the key's document if necessary, because history

@@ -20,25 +20,33 @@ func Records(pages []backends.Item) (all []backends.Record) {
 	return all
 }
 
-// FindRecord searches d and then its history pages for the record with the given fencing token. The
-// search goes back only as far as the time when the token was granted, which the caller passes as
-// at.
-func FindRecord(ctx context.Context, store *storage.Client, d *state.Document, token int64, at time.Time) (*backends.Record, error) {
-	if r := d.Log.Find(token); r != nil {
+// FindRecord searches d and its history pages for a record that matches, newest page first.
+//
+// It always searches the pages from firstPage on, which hold every record written since Log.Next had
+// that value. It searches older pages until one begins with a run that ended before since. That is
+// only an estimate, because a crash or a late result is written long after its run ended.
+func FindRecord(ctx context.Context, store *storage.Client, d *state.Document, firstPage int, since time.Time,
+	match func(backends.Record) bool) (*backends.Record, error) {
+	if r := d.Log.Newest(match); r != nil {
 		return r, nil
 	}
-	for _, name := range slices.Backward(storage.PageNames(d)) {
-		v, err := store.Load(ctx, name)
+	for n := d.Log.Next - 1; n >= d.Log.First; n-- {
+		v, err := store.Load(ctx, storage.PageName(d.Key, n))
 		if err != nil {
 			return nil, err
 		}
 		page := Records(v.Items)
-		if i := slices.IndexFunc(page, func(r backends.Record) bool { return r.Token == token }); i >= 0 {
+		if i := slices.IndexFunc(page, match); i >= 0 {
 			return &page[i], nil
 		}
-		if len(page) > 0 && page[0].EndedAt.Before(at) {
+		if n <= firstPage && len(page) > 0 && page[0].EndedAt.Before(since) {
 			break
 		}
+	}
+
+	kept := d.Log.All()
+	if i := slices.IndexFunc(kept, match); i >= 0 {
+		return &kept[i], nil
 	}
 	return nil, nil
 }

@@ -62,6 +62,29 @@ func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	}
 }
 
+// mayReturnAttempt reports whether r, a late "not started", can decrement the attempt count without
+// giving back another run's attempt. Another run can have the same attempt number if an earlier copy
+// of r was applied, the store lost data, or an operator reset the count. If nothing shows whose
+// attempt is counted, it stays counted.
+func (d *Document) mayReturnAttempt(r Report) bool {
+	l, runState := &r.Lease, d.Runs[r.Lease.RunID]
+
+	switch final := d.finalAttemptRecord(l.RunID, l.Attempt); {
+	case l.RunID != "" && runState.Attempts < l.Attempt: // recordEnd restores the attempt first
+		return true
+	case r.Reused != nil, runState.Failed == l.Attempt:
+		return false
+	case final != nil:
+		return final.Token == l.Token
+	}
+	return l.copyIn(d) != nil || r.Known != nil
+}
+
+// AttemptReusedBy reports whether r is a later run that started under the attempt number of s.
+func (s *Slot) AttemptReusedBy(r backends.Record) bool {
+	return r.RunID == s.RunID && r.Attempt == s.Attempt && r.Token > s.Token && r.Outcome.Started()
+}
+
 // countInSlot adds n to the slot's count of attempts since the key's last success, and returns the
 // new count. Attempts are counted per slot only for runs that have no run id.
 func (d *Document) countInSlot(slot, n int) int {

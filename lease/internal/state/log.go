@@ -151,6 +151,16 @@ func (l *Log) Records() (all []backends.Record) {
 	return all
 }
 
+// All returns every record in the key's document, including the copies that outlast the retention
+// limits. The result is unordered, and may contain duplicates.
+func (l *Log) All() []backends.Record {
+	all := append(l.Records(), l.PinnedOnly()...)
+	if l.LastSuccess != nil {
+		all = append(all, *l.LastSuccess)
+	}
+	return all
+}
+
 // recordDeaths adds a crash record to the log for each lease holder that is known to be dead.
 //
 // The record fixes the time of the crash. Without a record, reports use the current time until the

@@ -15,6 +15,8 @@ type Report struct {
 	End   backends.End
 	Ago   time.Duration    // time since the job ended; 0 if it is reported immediately
 	Known *backends.Record // the existing record for the lease's token, possibly archived; nil if there is none
+
+	Reused *backends.Record // for a job that did not start, a record that matches Slot.AttemptReusedBy
 }
 
 // Report records a job's result, marks the run id as done if the job succeeded, and frees the slot.
@@ -59,6 +61,9 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backends.Keep, at Moment) {
 	l := &r.Lease
 	isLastAttempt := live || !d.RepeatedAfter(l)
+	if !live && rec.Outcome == backends.NotStarted && !d.mayReturnAttempt(r) {
+		isLastAttempt = false
+	}
 
 	if live {
 		d.Log.recordDeaths(d.Key, d.Slots, k, at)
@@ -67,6 +72,9 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 		d.Log.add(rec, k, at)
 	} else {
 		d.Log.addLate(d.Log.completed(r.Known, rec), k, at)
+	}
+	if d.wasRecorded(l) {
+		d.Log.discountRepeat()
 	}
 
 	// Restore the token and the attempt count in case the store has lost data.
@@ -92,6 +100,16 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, outputName func(backends.Record) string) {
 	rec := r.Lease.endRecord(d.Key, r.End, at.Now.Add(-r.Ago), outputName)
 	d.Log.add(d.Log.completed(r.Known, rec), d.Retention(k), at)
+	d.Log.discountRepeat()
+}
+
+// wasRecorded reports whether the run of lease l has had a record, even one that is now deleted.
+// A run is recorded before its lease is removed, unless the store has lost the lease.
+func (d *Document) wasRecorded(l *Slot) bool {
+	if own := l.copyIn(d); own != nil {
+		return own.Recorded
+	}
+	return d.Token >= l.Token
 }
 
 // completed returns rec merged with `known`, an earlier record of the same run, if that record has

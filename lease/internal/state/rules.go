@@ -362,6 +362,9 @@ func (d *Document) AddRecord(r backends.Record, old *backends.Record, k backends
 	}
 	r = Dated(r, at)
 	d.Log.add(r, k, at)
+	if old != nil {
+		d.Log.discountRepeat()
+	}
 
 	if r.Outcome == backends.Succeeded && r.RunID != "" {
 		d.countAttempts(r.RunID, max(0, r.Attempt-d.Runs[r.RunID].Attempts), time.Time{}, at)

@@ -70,6 +70,14 @@ func (l *Log) discount(token int64) {
 	l.added = slices.DeleteFunc(l.added, func(a addedRecord) bool { return a.Token == token })
 }
 
+// discountRepeat keeps the record that was added last from counting as a new run. It is used for a
+// run that was recorded before, because add recognises such a run only while it is in l.Recent.
+func (l *Log) discountRepeat() {
+	if last := len(l.added) - 1; !l.added[last].corrects {
+		l.added = l.added[:last]
+	}
+}
+
 // countStreak updates the count of consecutive failures from the newly added records, and pauses
 // the key if the count reaches the limit.
 func (d *Document) countStreak(at Moment) {

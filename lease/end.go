@@ -47,6 +47,10 @@ func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) 
 		err := c.send(ctx)
 		return c.recorded, err
 	})
+	if err == nil {
+		act, _ := r.d.AutoPauseRecord(r.at)
+		r.receipt.Paused = act.Outcome == backends.WasPaused
+	}
 	if err == nil && r.broken != nil {
 		return r.receipt, r.broken
 	}

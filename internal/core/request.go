@@ -52,7 +52,8 @@ type Request struct {
 
 	// OnCrash is called with the record of a run whose lease ended without a release. Each crash is
 	// reported to the first request that detects it and has OnCrash set, whether or not that
-	// request is granted.
+	// request is granted. If crashes that were reported earlier pause the key, OnCrash receives a
+	// record of this request as skipped instead.
 	OnCrash func(backends.Record)
 }
 

@@ -61,6 +61,7 @@ type Lease struct {
 	vanished atomic.Bool  // see Vanished
 
 	duplicated atomic.Bool // see Duplicated
+	paused     atomic.Bool // see Paused
 
 	wake      atomic.Pointer[context.CancelFunc] // ends the current sleep of renewLoop
 	stopWatch context.CancelFunc                 // ends watchRivals; nil if it was not started

@@ -211,7 +211,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 		}
 	}
 
-	receipt.Gone = len(gone) > 0
+	receipt.Gone, receipt.Paused = len(gone) > 0, receipts[0].Paused
 	for _, r := range receipts {
 		receipt.Gone, receipt.Repeated = receipt.Gone || r.Gone, receipt.Repeated || r.Repeated
 	}

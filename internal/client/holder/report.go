@@ -138,6 +138,7 @@ func (r *report) try(ctx context.Context, limit time.Duration) delivery {
 
 		result.Receipt, err = r.granted.Report(ctx, end, r.options.Now()-r.endedAt)
 		result.at = *end.At
+		r.paused.CompareAndSwap(false, result.Paused)
 		if errors.Is(err, backends.ErrLogin) {
 			r.passwordRejected.Store(true)
 		}
@@ -219,6 +220,10 @@ func (l *Lease) Repeated() bool { return l.repeated.Load() }
 // Duplicated reports whether the release found that another run had overlapped the job or repeated
 // its success.
 func (l *Lease) Duplicated() bool { return l.duplicated.Load() }
+
+// Paused reports whether --pause-after had paused the key once the result was recorded. That can
+// happen to a run without the option, because the limit of a concurrent run applies.
+func (l *Lease) Paused() bool { return l.paused.Load() }
 
 // Vanished reports whether the release found the lease missing from the store even though it had
 // not expired.

@@ -33,8 +33,8 @@ type Observer interface {
 	// Event reports an event other than the run's outcome. It may be called from any goroutine.
 	Event(Event, backends.Record)
 
-	// Crash reports that this run has detected the crash of another run. It may be called from any
-	// goroutine.
+	// Crash reports that this run has detected the crash of another run, or that earlier crashes
+	// have paused the job; see core.Request.OnCrash. It may be called from any goroutine.
 	Crash(backends.Record)
 
 	// Outcome is called when the run ends, with the events that its outcome triggers. If writing
@@ -62,7 +62,7 @@ func (r *Run) emitOutage() {
 // forwards only the report from the main store.
 func (r *Run) emitCrash(crash backends.Record) {
 	if crash.Backend == r.Stores.Name() {
-		r.foundCrash.Store(true)
+		r.foundPause.CompareAndSwap(false, reason.IsNowPaused(crash.Reason))
 		r.Observer.Crash(crash)
 	}
 }
@@ -87,7 +87,7 @@ func (r *Run) conclude(e Ending) Ending {
 	switch {
 	case !known:
 		e = r.withPossiblePause(e)
-	case whyPaused != "" && e.Refusal == nil: // a refusal already names the pause
+	case whyPaused != "" && automaticPause(e.Refusal) == nil: // that refusal already names the pause
 		e.Reason = reason.NowPaused(e.Reason)
 	}
 

@@ -92,13 +92,13 @@ func (r *Run) followsBadRun() bool {
 // other run gets "", so that the warning is not repeated each time a run is skipped during the
 // pause. known is false if the store has not confirmed a release, or cannot be read.
 func (r *Run) pausedItself(e Ending) (why string, known bool) {
-	if e.Refusal != nil {
-		held, isHeld := errors.AsType[*backends.HeldError](e.Refusal)
-		if isHeld && held.Paused && held.Holder == reason.PauseAfter && r.foundCrash.Load() {
-			return held.Reason, true
-		}
+	byCrashes := e.Refusal != nil && r.foundPause.Load()
+	if pause := automaticPause(e.Refusal); pause != nil && byCrashes {
+		return pause.Reason, true
 	}
-	if r.Spec.PauseAfter == 0 || !e.Outcome.Bad() || e.ReleasedAt.IsZero() {
+
+	byResult := e.Outcome.Bad() && !e.ReleasedAt.IsZero() && (r.Spec.PauseAfter > 0 || r.Lease.Paused())
+	if !byCrashes && !byResult {
 		return "", !e.ReleasedAt.IsZero()
 	}
 
@@ -109,13 +109,21 @@ func (r *Run) pausedItself(e Ending) (why string, known bool) {
 	return health.PauseOf(key).Reason, true
 }
 
+// automaticPause returns err if it is a refusal by a pause that --pause-after set, or else nil.
+func automaticPause(err error) *backends.HeldError {
+	if held, ok := errors.AsType[*backends.HeldError](err); ok && held.Paused && held.Holder == reason.PauseAfter {
+		return held
+	}
+	return nil
+}
+
 // withPossiblePause adds to the reason of e that the job may be paused, if the run may have reached
 // the --pause-after limit. A paused job causes no further alert, so this alert must mention the
 // pause even without the store's confirmation. Lease.Failures is only an estimate of the store's
-// count, because it includes the failures before a resume.
+// count, because it includes the failures before a resume, and omits those of concurrent runs.
 func (r *Run) withPossiblePause(e Ending) Ending {
 	counts := r.Lease != nil && !r.FellBack() && e.Outcome.Bad() && e.Outcome.Started()
-	if counts && r.Spec.PauseAfter > 0 && r.Lease.Failures+1 >= r.Spec.PauseAfter {
+	if counts && r.Spec.PauseAfter > 0 && (r.Spec.Slots > 1 || r.Lease.Failures+1 >= r.Spec.PauseAfter) {
 		e.Reason = reason.MaybePaused(e.Reason)
 	}
 	return e

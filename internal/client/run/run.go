@@ -50,10 +50,10 @@ type Run struct {
 	clock    Clock
 	shutdown Shutdown
 
-	panicked    bool    // a store client panicked, and must not be used again
-	unanswered  bool    // the run has given up on a store
-	emitted     []Event // the outcome events that have already been emitted
-	foundCrash  atomic.Bool
+	panicked    bool                   // a store client panicked, and must not be used again
+	unanswered  bool                   // the run has given up on a store
+	emitted     []Event                // the outcome events that have already been emitted
+	foundPause  atomic.Bool            // the run has reported that crashes paused the job
 	stopRequest atomic.Pointer[string] // describes who requested that the job stop
 	wasFailed   func() bool            // waits for the result of startHealthCheck; nil if no check was started
 	snapshots   *snapshot.Writer       // nil unless the job has started with LiveOutput

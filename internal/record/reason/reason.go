@@ -38,6 +38,9 @@ func IsPaused(reason string) bool { return strings.HasPrefix(reason, pausedBy) }
 // stored. examples/hooks/after-failures.sh matches its last three words.
 func NowPaused(reason string) string { return withNote(reason, "the job is now "+PausedBy(PauseAfter)) }
 
+// IsNowPaused reports whether reason came from [NowPaused].
+func IsNowPaused(reason string) bool { return strings.HasSuffix(reason, NowPaused("")) }
+
 // MaybePaused is like [NowPaused], for a pause that the store has not confirmed.
 func MaybePaused(reason string) string {
 	return withNote(reason, "the job may now be "+PausedBy(PauseAfter))

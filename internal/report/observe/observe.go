@@ -49,7 +49,7 @@ func New(cfg *config.Config, u *ui.Printer, env func(more ...string) []string) *
 	o := &Observers{cfg: cfg, ui: u, env: env, ctx: ctx, stop: stop, hooks: map[string][]<-chan struct{}{}}
 
 	if o.Wants(run.EventProblem) {
-		o.crashEnv = o.hookEnv(config.EventProblem, backends.Record{Outcome: backends.Crashed})
+		o.crashEnv = o.hookEnv(config.EventProblem, backends.Record{})
 	}
 	return o
 }
@@ -115,14 +115,14 @@ func (o *Observers) runHooks(event string, env []string, rec backends.Record, ea
 	return done
 }
 
-// Crash starts the problem hooks for another run's crash.
+// Crash starts the problem hooks for another run's crash, or for a pause that crashes caused.
 func (o *Observers) Crash(crash backends.Record) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
 	name := fmt.Sprint("the crash of ", crash.Token) // distinct from this run's own problem event
 	if o.hooks[name] == nil && o.Wants(run.EventProblem) {
-		env := append(slices.Clip(o.crashEnv), "LOCKRUN_REASON="+ui.OneLine(crash.Reason)) // the last value wins
+		env := append(slices.Clip(o.crashEnv), "LOCKRUN_OUTCOME="+string(crash.Outcome), "LOCKRUN_REASON="+ui.OneLine(crash.Reason)) // the last value wins
 		o.hooks[name] = o.runHooks(config.EventProblem, env, crash, nil)
 	}
 }

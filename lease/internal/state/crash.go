@@ -94,13 +94,21 @@ func (d *Document) addPendingCrash(token int64) {
 // collectPendingCrashes returns the records of the unreported crashes listed in d.PendingCrashes,
 // and clears the list. It omits any run that only seemed to have crashed and has since reported its
 // result.
+//
+// A crash that has already been reported is listed only if it has since paused the key. It must not
+// be reported twice, so the alert for that pause is a record of r's refusal, which has no token.
 func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes []backends.Record) {
 	if len(d.PendingCrashes) == 0 || d.mustIgnoreCrashes(r, at) {
 		return nil
 	}
 
 	for _, token := range d.PendingCrashes {
-		if rec := d.Log.Find(token); rec != nil && rec.Outcome == backends.Crashed {
+		reported := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.CrashReported }) != nil
+
+		switch rec := d.Log.Find(token); {
+		case reported && d.selfPause(at) != nil:
+			crashes = append(crashes, r.Refused(nil, at.Now))
+		case !reported && rec != nil && rec.Outcome == backends.Crashed:
 			d.Did = "found crashed by " + r.Holder
 			crashes = append(crashes, *rec)
 		}
@@ -112,8 +120,12 @@ func (d *Document) collectPendingCrashes(r backends.Request, at Moment) (crashes
 
 // HasReportedCrash reports whether the run with this token crashed and CollectCrashes has already
 // flagged the crash as reported. If the store's response to a write is lost, the caller uses
-// HasReportedCrash to check whether the flag was saved.
-func (d *Document) HasReportedCrash(token int64) bool {
+// HasReportedCrash to check whether the flag was saved. Token 0 stands for the alert for a pause.
+func (d *Document) HasReportedCrash(token int64, at Moment) bool {
+	if token == 0 {
+		return d.selfPause(at) != nil
+	}
+
 	l, rec := d.FindSlot(func(l *Slot) bool { return l.Token == token }), d.Log.Find(token)
 
 	if rec != nil && rec.Outcome != backends.Crashed {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
@@ -81,7 +82,7 @@ func (l *Log) discountRepeat() {
 // countStreak updates the count of consecutive failures from the newly added records, and pauses
 // the key if the count reaches the limit.
 func (d *Document) countStreak(at Moment) {
-	added := d.Log.added
+	added := slices.DeleteFunc(d.Log.added, func(a addedRecord) bool { return !a.corrects && d.Log.superseded(a.Record, at) })
 	d.Log.added = nil
 	if len(added) == 0 {
 		return
@@ -112,6 +113,16 @@ func (d *Document) countStreak(at Moment) {
 	if s.Count > 0 {
 		s.After = d.Log.lastSuccessToken()
 	}
+}
+
+// superseded reports whether a successful run began after r had ended. A crash is recorded only
+// when its slot is reused, which can be long after that success. An imprecise or wrong clock must
+// not hide a failure, so r must certainly be in the past, and the success must not be in the future.
+func (l *Log) superseded(r backends.Record, at Moment) bool {
+	return r.EndedAt.Before(at.Early) && slices.ContainsFunc(l.All(), func(s backends.Record) bool {
+		succeeded := s.Outcome == backends.Succeeded && !health.IsUndoneMark(&s)
+		return succeeded && s.StartedAt.After(r.EndedAt) && !s.StartedAt.After(at.Late)
+	})
 }
 
 // failuresInARow returns d.Streak.Count, or 0 if an older version has since recorded a success
@@ -215,7 +226,8 @@ func (d *Document) AutoPauseRecord(at Moment) (_ backends.Record, found bool) {
 // In those two cases, CountCrashes records the crashes instead.
 func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) (changed bool) {
 	var dead []*Slot
-	count := d.failuresInARow()
+	var counted *Slot // one of the crashes that add to count
+	count, limit := d.failuresInARow(), cmp.Or(limitOf(r), d.Streak.Limit)
 	for i := range d.Slots {
 		l := &d.Slots[i]
 		if !l.crashed(r, at) {
@@ -223,17 +235,16 @@ func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) 
 		}
 
 		dead = append(dead, l)
-		if !l.Recorded {
-			count++
+		if limit > 0 && !l.Recorded && !d.Log.superseded(l.CrashRecord(d.Key, at), at) {
+			count, counted = count+1, l
 		}
 	}
 	if len(dead) == 0 {
 		return false
 	}
 
-	limit := cmp.Or(limitOf(r), d.Streak.Limit)
-	reachesLimit := limit > 0 && count > d.failuresInARow() && count >= limit
-	if d.mustIgnoreCrashes(r, at) || (!reachesLimit && d.selfPause(at) == nil) {
+	reachesLimit, wasPaused := counted != nil && count >= limit, d.selfPause(at) != nil
+	if d.mustIgnoreCrashes(r, at) || (!reachesLimit && !wasPaused) {
 		return false
 	}
 
@@ -245,7 +256,12 @@ func (d *Document) CountCrashes(r backends.Request, k backends.Keep, at Moment) 
 		l.Released, l.Recorded = true, true // prevents later runs from detecting the same crash
 	}
 
+	if !wasPaused && counted.CrashReported {
+		d.addPendingCrash(counted.Token) // the pause needs an alert; see collectPendingCrashes
+	}
+
 	d.Streak.Limit = limit
+	d.countStreak(at)
 	d.Did = "found crashed by " + r.Holder
 	return true
 }

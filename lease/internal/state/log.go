@@ -4,8 +4,10 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // Log holds the records of finished runs. The newest are stored in the key's document, and older
@@ -71,7 +73,7 @@ func (l *Log) add(r backends.Record, k backends.Keep, at Moment) {
 	}
 
 	l.added = append(l.added, addedRecord{Record: r, corrects: corrects})
-	l.pin(r)
+	l.pin(r, at)
 	l.Runs = k.Runs
 	l.expire(k, at)
 	l.Traces = nil
@@ -159,6 +161,14 @@ func (l *Log) All() []backends.Record {
 		all = append(all, *l.LastSuccess)
 	}
 	return all
+}
+
+// lastEnd returns the latest end time of a recorded run. That run need not have been recorded last.
+func (l *Log) lastEnd() (last time.Time) {
+	for _, r := range l.All() {
+		last = schedule.Latest(last, r.EndedAt)
+	}
+	return last
 }
 
 // recordDeaths adds a crash record to the log for each lease holder that is known to be dead.

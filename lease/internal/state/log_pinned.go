@@ -10,17 +10,17 @@ import (
 
 // Health checks see only the last few records of a key. If a job fails and several old ticks are
 // then backfilled, the failure is no longer among those records, and the job would look healthy.
-// "lockrun done" commands and runs that never started have the same effect. While the newest
-// records are of these kinds, Log.Pinned keeps copies of the earlier records that health checks
-// need. It also keeps a run that had a duplicate, until a later run succeeds.
+// "lockrun done" commands, runs that never started, old crashes and late results have the same
+// effect. While the last records are of these kinds, Log.Pinned keeps copies of the earlier records
+// that health checks need. It also keeps a run that had a duplicate, until a later run succeeds.
 //
 // If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
 
 // pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records
 // that health checks need, in case newer records push them out of l.Recent.
-func (l *Log) pin(r backends.Record) {
+func (l *Log) pin(r backends.Record, at Moment) {
 	hasDuplicate := slices.ContainsFunc(l.Recent, reason.IsDuplicate) // searches the encoded records
-	if len(l.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) && !hasDuplicate {
+	if len(l.Pinned) == 0 && health.JobRan(&r) && !health.IsBackfill(&r) && !hasDuplicate && !l.isOutOfOrder(r, at) {
 		return
 	}
 
@@ -41,6 +41,17 @@ func (l *Log) pin(r backends.Record) {
 			l.Pinned = append(l.Pinned, line)
 		}
 	}
+}
+
+// isOutOfOrder reports whether r ended before the newest recorded run. It returns false if that run
+// is dated in the future, because the run would then stay pinned until its date.
+func (l *Log) isOutOfOrder(r backends.Record, at Moment) bool {
+	if !r.EndedAt.Before(at.Now) { // avoid parsing the records for a result that is on time
+		return false
+	}
+
+	last := l.lastEnd()
+	return r.EndedAt.Before(last) && !health.InFuture(last, at.Now)
 }
 
 // PinnedOnly returns the records that are in l.Pinned but no longer in l.Recent. Health checks

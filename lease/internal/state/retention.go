@@ -103,8 +103,8 @@ func (d *Document) noteLastUse() {
 }
 
 func (d *Document) uses() (times []time.Time) {
-	if r := d.Log.Newest(func(backends.Record) bool { return true }); r != nil {
-		times = append(times, r.EndedAt)
+	if len(d.Log.Recent) > 0 {
+		times = append(times, d.Log.lastEnd())
 	}
 	if r := d.Log.LastUnavailable; r != nil {
 		times = append(times, r.EndedAt)

@@ -115,7 +115,7 @@ func (c *reportCall) decide(ctx context.Context, d *state.Document, at state.Mom
 
 func (c *reportCall) decideLive(report state.Report) {
 	c.restoreTerms(c.d)
-	c.d.Report(report, c.b.store.Settings, c.at, storage.OutputName)
+	c.d.Report(report, c.b.store.Settings, c.at, c.outputName)
 }
 
 func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err error) {
@@ -141,13 +141,13 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 		return confirmFound(ctx, known)
 	case known != nil && known.Outcome == backends.Unlocked:
 		c.broken = &core.BrokenError{By: known.Reason}
-		d.CompleteUnlocked(report, c.b.store.Settings, at, storage.OutputName)
+		d.CompleteUnlocked(report, c.b.store.Settings, at, c.outputName)
 	default:
 		c.receipt.Gone, c.receipt.Duplicate = true, duplicate
 		if duplicate {
 			report.End.Reason = reason.WithDuplicate(report.End.Reason)
 		}
-		d.Report(report, c.b.store.Settings, at, storage.OutputName)
+		d.Report(report, c.b.store.Settings, at, c.outputName)
 	}
 	return nil
 }
@@ -165,6 +165,6 @@ func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 		return storage.ErrUnchanged
 	}
 
-	c.d.Report(report, c.b.store.Settings, c.at, storage.OutputName)
+	c.d.Report(report, c.b.store.Settings, c.at, c.outputName)
 	return nil
 }

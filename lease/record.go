@@ -36,6 +36,9 @@ func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	if output != "" {
 		r.StartedAt = cmp.Or(r.StartedAt, time.Now().UTC())
 		r.Output = storage.OutputName(r)
+		if old != nil {
+			r.Output = cmp.Or(old.Output, r.Output) // a resent record can have another end time
+		}
 	}
 
 	var d *state.Document
@@ -46,7 +49,7 @@ func (b *backend) Record(ctx context.Context, r backends.Record) error {
 		return nil
 	})
 	if err == nil {
-		b.store.SaveOutput(ctx, r, output)
+		b.store.SaveOutput(ctx, r.Key, r.Output, output)
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
 	return b.store.Explain("write the record", err)

@@ -91,8 +91,8 @@ func (s *sweeper) needsStop(name string) bool {
 }
 
 // needsOutput reports whether the named saved output must be kept because its run ended within the
-// retention period. The name contains only the run's start time. If the run started before that
-// period, needsOutput looks for an unexpired record that refers to the output.
+// retention period. Older versions of lockrun put the start time in the name, so for a name before
+// that period, needsOutput looks for an unexpired record that refers to the output.
 func (s *sweeper) needsOutput(name string) bool {
 	refers := func(r backends.Record) bool { return r.Output == name && !state.Expired(r, s.retention, s.at) }
 	return path.Base(name) >= storage.TimeName(s.recordsSince()) || s.d.Log.Newest(refers) != nil

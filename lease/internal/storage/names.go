@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"net/url"
@@ -103,10 +104,11 @@ func PackName(newest string) string { return newest + packSuffix }
 // IsPack reports whether the named document contains several refusals rather than one.
 func IsPack(name string) bool { return strings.HasSuffix(name, packSuffix) }
 
-// OutputName returns the document name for a run's saved output. It is deterministic, so a retried
-// release uses the same name.
+// OutputName returns the document name for a run's saved output. The names sort by end time, which
+// decides the outputs to keep. Older versions of lockrun use the start time, so readers must take
+// the name from the run's record.
 func OutputName(r backends.Record) string {
-	return fmt.Sprintf("%s%s-%d", Outputs.Dir(r.Key), TimeName(r.StartedAt), r.Token)
+	return fmt.Sprintf("%s%s-%d", Outputs.Dir(r.Key), TimeName(cmp.Or(r.EndedAt, r.StartedAt)), r.Token)
 }
 
 // TicksName returns the name of the archive document that covers tick.

@@ -17,16 +17,16 @@ const MaxOutputs = 20
 // SaveOutput stores a run's output, ignoring errors. It is called after the lease is released, so
 // that it does not delay the next run. The output is quoted so that arbitrary bytes are valid text
 // in every store.
-func (c *Client) SaveOutput(ctx context.Context, r backends.Record, output string) {
+func (c *Client) SaveOutput(ctx context.Context, key, name, output string) {
 	if output == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Output)
 	defer cancel()
-	if _, err := c.Write(ctx, OutputName(r), "", []byte(strconv.Quote(output))); err != nil {
+	if _, err := c.Write(ctx, name, "", []byte(strconv.Quote(output))); err != nil {
 		return
 	}
-	names, err := c.Raw.List(ctx, Outputs.Dir(r.Key))
+	names, err := c.Raw.List(ctx, Outputs.Dir(key))
 	if err != nil {
 		return
 	}

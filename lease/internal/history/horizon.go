@@ -82,6 +82,9 @@ func (h *horizon) add(records []backends.Record) {
 // At least MinRecent writes are needed, because a result can replace a record in place, with a
 // later end time, until cleanup writes the record's page. Cleanup does so once MinRecent records
 // follow that page.
+//
+// Two writes that share a slot prove the bound even if both are late, because the first was written
+// before the second's run started, and therefore before that run ended.
 func (h *horizon) advance() {
 	var latest time.Time
 	slots := map[int]bool{}

@@ -78,10 +78,9 @@ func (c *reportCall) begin(d *state.Document, at state.Moment) state.Report {
 		ago = 0
 	}
 
-	c.d, c.at, c.ended = d, at, at.Now.Add(-ago)
-	c.receipt, c.broken = core.Receipt{}, nil
+	c.recorded = recorded{d: d, at: at, ended: at.Now.Add(-ago)}
 
-	return state.Report{Lease: c.slot, End: c.end, Ago: ago}
+	return state.Report{Lease: c.slot, End: c.end, Ago: ago, FirstPage: int(c.firstPage.Load())}
 }
 
 func (c *reportCall) leaseLives() bool {
@@ -127,6 +126,9 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	duplicate := !c.mayOverlap && d.HasDuplicate(report, c.exclusiveUntil())
 
 	report.Known, err = c.findRecord(ctx, c.via, d, c.isOwnRecord)
+	if report.Known != nil {
+		c.output = report.Known.Output
+	}
 	if err == nil && c.end.Outcome == backends.NotStarted && c.slot.RunID != "" {
 		report.Reused, err = c.findRecord(ctx, c.via, d, c.slot.AttemptReusedBy)
 	}

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 	"github.com/lockrun/lockrun/lease/internal/state"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 // A release is a hedged request: if the store does not respond promptly, a second attempt runs
@@ -57,6 +59,14 @@ type recorded struct {
 	ended   time.Time // when the job ended, by the store's clock
 	receipt core.Receipt
 	broken  *core.BrokenError
+	output  string // the name that the run's record gives to the job's output
+}
+
+// outputName names the output of rec. It keeps a name that an earlier request has stored, because
+// each request computes a slightly different end time.
+func (r *recorded) outputName(rec backends.Record) string {
+	r.output = cmp.Or(r.output, storage.OutputName(rec))
+	return r.output
 }
 
 // releaseAttempt records a run's result in the key's document. It must be safe to call

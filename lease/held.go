@@ -25,7 +25,6 @@ type held struct {
 	expires    atomic.Pointer[time.Time] // set by the last confirmed renewal; nil before the first
 	mayOverlap bool                      // see core.Request.MayOverlap
 	firstPage  atomic.Int64              // the oldest history page that can hold this run's record
-	output     atomic.Pointer[string]    // see outputName
 
 	interrupted, repeats *backends.Record
 }
@@ -119,8 +118,8 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 			return err
 		}
 
-		r.d, r.at, r.ended = d, at, at.Now
-		err := d.Release(l.slot.Owner, l.slot.Token, end, via.store.Settings, at, l.outputName)
+		r = recorded{d: d, at: at, ended: at.Now}
+		err := d.Release(l.slot.Owner, l.slot.Token, end, via.store.Settings, at, r.outputName)
 		if !errors.Is(err, backends.ErrLost) {
 			return err
 		}
@@ -131,17 +130,10 @@ func (l *held) tryRelease(ctx context.Context, via route, end backends.End) (r r
 			return cmp.Or(unanswered, err)
 		}
 
-		r.ended = rec.EndedAt
+		r.ended, r.output = rec.EndedAt, rec.Output
 		return confirmFound(ctx, rec)
 	})
 	return r, err
-}
-
-// outputName returns the name under which the job's output is saved. The first name is kept, because
-// each try at the release computes a slightly different end time.
-func (l *held) outputName(r backends.Record) string {
-	l.output.CompareAndSwap(nil, new(storage.OutputName(r)))
-	return *l.output.Load()
 }
 
 func (l *held) isOwnRecord(r backends.Record) bool { return r.Token == l.slot.Token }
@@ -174,9 +166,7 @@ func (l *held) finish(ctx context.Context, via *backend, end backends.End, r rec
 		// Ignore the error: a later cleanup deletes the stop request.
 		_ = via.store.DeleteAll(ctx, storage.StopName(l.key, l.slot.Token))
 	}
-	if name := l.output.Load(); name != nil {
-		via.store.SaveOutput(ctx, l.key, *name, end.Output)
-	}
+	via.store.SaveOutput(ctx, l.key, r.output, end.Output)
 	via.cleaner.AfterRecord(ctx, r.d, r.at)
 	return nil
 }

@@ -16,7 +16,8 @@ type Report struct {
 	Ago   time.Duration    // time since the job ended; 0 if it is reported immediately
 	Known *backends.Record // the existing record for the lease's token, possibly archived; nil if there is none
 
-	Reused *backends.Record // for a job that did not start, a record that matches Slot.AttemptReusedBy
+	Reused    *backends.Record // for a job that did not start, a record that matches Slot.AttemptReusedBy
+	FirstPage int              // the oldest history page that can hold the run's record
 }
 
 // Report records a job's result, marks the run id as done if the job succeeded, and frees the slot.
@@ -73,7 +74,7 @@ func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backend
 	} else {
 		d.Log.addLate(d.Log.completed(r.Known, rec), k, at)
 	}
-	if d.wasRecorded(l) {
+	if d.wasRecorded(r) {
 		d.Log.discountRepeat()
 	}
 
@@ -103,13 +104,15 @@ func (d *Document) CompleteUnlocked(r Report, k backends.Keep, at Moment, output
 	d.Log.discountRepeat()
 }
 
-// wasRecorded reports whether the run of lease l has had a record, even one that is now deleted.
-// A run is recorded before its lease is removed, unless the store has lost the lease.
-func (d *Document) wasRecorded(l *Slot) bool {
-	if own := l.copyIn(d); own != nil {
+// wasRecorded reports whether the run in r has had a record, even one that is now deleted. If
+// neither its lease nor its record remains, either retention or data loss has removed them.
+func (d *Document) wasRecorded(r Report) bool {
+	if own := r.Lease.copyIn(d); own != nil {
 		return own.Recorded
 	}
-	return d.Token >= l.Token
+
+	mayBeDeleted := d.Log.First > r.FirstPage || len(d.Log.Recent) >= d.Log.Runs
+	return r.Known != nil || (mayBeDeleted && d.Token >= r.Lease.Token)
 }
 
 // completed returns rec merged with `known`, an earlier record of the same run, if that record has

@@ -18,7 +18,7 @@ const MaxOutputs = 20
 // that it does not delay the next run. The output is quoted so that arbitrary bytes are valid text
 // in every store.
 func (c *Client) SaveOutput(ctx context.Context, key, name, output string) {
-	if output == "" {
+	if name == "" || output == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeouts.Output)

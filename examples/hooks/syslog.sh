@@ -12,4 +12,5 @@ skipped) level=notice ;;
 fallback | slow) level=warning ;;
 *) level=err ;;
 esac
+[ "${LOCKRUN_EVENT:-}" != problem ] || level=err # includes a skipped run that paused its job
 sentence | unescape_line | logger -t lockrun -p "cron.$level" "$@"

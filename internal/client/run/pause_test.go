@@ -3,104 +3,131 @@ package run
 import (
 	"context"
 	"errors"
-	"iter"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
-	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-const (
-	nowPaused   = "the job is now paused by --pause-after"
-	maybePaused = "the job may now be paused by --pause-after"
-)
-
-// problemHook records the reasons that a problem hook would receive.
-type problemHook struct {
+// alertCounter counts what the runs of one job tell the user and the problem hook.
+type alertCounter struct {
 	Silent
-	reasons []string
+	crashes, pauses, warnings int
 }
 
-func (a *problemHook) Crash(rec backends.Record) { a.reasons = append(a.reasons, rec.Reason) }
+func (a *alertCounter) PausedItself(string) { a.warnings++ }
 
-func (a *problemHook) Outcome(_ Ending, rec backends.Record, events []Event) {
+func (a *alertCounter) Crash(rec backends.Record) {
+	if rec.Outcome == backends.Crashed {
+		a.crashes++
+	}
+	if strings.Contains(rec.Reason, "paused by --pause-after") {
+		a.pauses++
+	}
+}
+
+func (a *alertCounter) Outcome(_ Ending, rec backends.Record, events []Event) {
 	if slices.Contains(events, EventProblem) {
-		a.reasons = append(a.reasons, rec.Reason)
+		a.Crash(rec)
 	}
 }
 
-// wantAlert checks that running j causes one alert with the reason want, and that the stored
-// records of failures and crashes have no reason.
-func wantAlert(t *testing.T, r *Run, j Job, want string) Ending {
-	t.Helper()
-	got := &problemHook{}
-	r.Observer = got
-
-	e := r.Do(j)
-	if !slices.Equal(got.reasons, []string{want}) {
-		t.Errorf("the alerts have the reasons %q, want %q", got.reasons, want)
-	}
-
-	records, err := r.History(backends.Query{Key: "k", Outcomes: []backends.Outcome{backends.Failed, backends.Crashed}})
-	testutil.Check(t, err)
-	if len(records) == 0 || slices.ContainsFunc(records, func(rec backends.Record) bool { return rec.Reason != "" }) {
-		t.Errorf("the stored records are %+v", records)
-	}
-	return e
+func (a *alertCounter) run(t *testing.T, store backends.Store, spec Spec, j Job) Ending {
+	r := newRun(t, store, spec)
+	r.Listener, r.Observer = a, a
+	return r.Do(j)
 }
 
-type failingSurvey struct{ core.Backend }
+func TestAPauseByAReportedCrashIsAnnouncedOnce(t *testing.T) {
+	for _, how := range []string{"next run", "run that is done", "lost response", "another job"} {
+		t.Run(how, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var got alertCounter
+				var loseResponse atomic.Bool
+				store := &hookstore.Store{Store: memory.New(nil)}
+				store.OnSwap = func(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
+					item, now, err := store.Store.Swap(ctx, name, version, data)
+					if loseResponse.Swap(false) {
+						err = errors.New("connection reset")
+					}
+					return item, now, err
+				}
+				acquire := func(job string) error {
+					_, err := connect(store).Acquire(t.Context(), core.Plain(backends.Request{Key: "k", Job: job,
+						Owner: backends.NewOwner(), TTL: time.Second, Slots: 2, FirstSlot: 1}))
+					return err
+				}
 
-func (failingSurvey) Survey(context.Context, backends.Selection, core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
-	return func(yield func(*backends.Entry, error) bool) { yield(nil, errors.New("the connection was reset")) }
-}
+				spec, failing := Spec{Slots: 2, PauseAfter: 2}, jobReturning(Result{Failed: true})
+				got.run(t, store, Spec{RunID: "done"}, jobReturning(Result{}))
+				testutil.Check(t, acquire(""))
+				time.Sleep(time.Minute)
+				got.run(t, store, spec, failing)
 
-func TestAlertsReportAnAutomaticPause(t *testing.T) {
-	spec, failing := Spec{PauseAfter: 2}, jobReturning(Result{Failed: true})
+				switch how {
+				case "run that is done":
+					spec.RunID = "done"
+				case "lost response":
+					loseResponse.Store(true)
+				case "another job":
+					if acquire("other") == nil {
+						t.Fatal("the key is not paused")
+					}
+				}
 
-	inBubble(t, "after failures", func(t *testing.T) {
-		store := memory.New(nil)
-		wantAlert(t, newRun(t, store, spec), failing, "")
-		wantAlert(t, newRun(t, store, spec), failing, nowPaused)
-	})
-
-	inBubble(t, "after crashes", func(t *testing.T) {
-		for limit, want := range map[int]string{1: nowPaused, 2: ""} {
-			store := memory.New(nil)
-			dead := backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "dead", Slots: 1, TTL: time.Minute}
-			_, err := connect(store).Acquire(t.Context(), core.Request{Request: dead})
-			testutil.Check(t, err)
-			time.Sleep(time.Hour)
-
-			wantAlert(t, newRun(t, store, Spec{PauseAfter: limit}), jobReturning(Result{}), want)
-		}
-	})
-
-	inBubble(t, "if the release is retried", func(t *testing.T) {
-		store := newFullDisk(0)
-		failingInOutage := job(func() Result {
-			time.Sleep(time.Second)
-			store.fill(40 * time.Second)
-			return Result{Failed: true}
+				if e := got.run(t, store, spec, failing); strings.Count(e.Reason, "paused by --pause-after") != 1 {
+					t.Errorf("the reason is %q", e.Reason)
+				}
+				got.run(t, store, spec, failing)
+				if want := (alertCounter{crashes: 1, pauses: 1, warnings: 1}); got != want {
+					t.Errorf("got %+v, want %+v", got, want)
+				}
+			})
 		})
+	}
+}
 
-		wantAlert(t, newRun(t, store, spec), failingInOutage, "")
-		if e := wantAlert(t, newRun(t, store, spec), failingInOutage, maybePaused); e.Reason != nowPaused {
-			t.Errorf("the final reason is %q", e.Reason)
-		}
-	})
+func TestAPauseByAConcurrentRunsLimitIsAnnounced(t *testing.T) {
+	var got alertCounter
+	store := memory.New(nil)
 
-	inBubble(t, "if the pause cannot be read", func(t *testing.T) {
-		store := memory.New(nil)
-		for _, want := range []string{"", maybePaused} {
-			r := newRun(t, store, spec)
-			r.Stores = storeset.New(storeset.Opened(storeset.Backend, failingSurvey{connect(store)}))
-			wantAlert(t, r, failing, want)
+	got.run(t, store, Spec{Slots: 2, PauseAfter: 1}, job(func() Result {
+		got.run(t, store, Spec{Slots: 2}, jobReturning(Result{Failed: true}))
+		return Result{}
+	}))
+
+	if want := (alertCounter{pauses: 1, warnings: 1}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestAnUnconfirmedPauseAfterConcurrentFailuresIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var got alertCounter
+		spec, began := Spec{Slots: 2, PauseAfter: 2}, time.Now()
+		store := &hookstore.Store{Store: memory.New(nil), Before: func(context.Context, hookstore.Request) error {
+			if since := time.Since(began); since >= time.Second && since < 30*time.Second {
+				return errors.New("connection refused")
+			}
+			return nil
+		}}
+
+		got.run(t, store, spec, job(func() Result {
+			got.run(t, store, spec, jobReturning(Result{Failed: true}))
+			time.Sleep(time.Second)
+			return Result{Failed: true}
+		}))
+
+		if want := (alertCounter{pauses: 1, warnings: 1}); got != want {
+			t.Errorf("got %+v, want %+v", got, want)
 		}
 	})
 }

@@ -42,6 +42,7 @@ func (w *world) checkRuns() {
 			w.checkOrderAfterOutage(r, rivals)
 		}
 
+		w.checkAutomaticPause(r, rivals)
 		w.checkResult(r, rivals)
 		w.checkSecondStart(r, rivals)
 		w.checkAttempts(r, rivals)

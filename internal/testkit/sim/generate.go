@@ -65,6 +65,7 @@ func Generate(seed uint64) Plan {
 
 	d.doneMarks()
 	d.liveOutput()
+	d.oldRecords()
 
 	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
 	return d.plan

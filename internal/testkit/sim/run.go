@@ -53,6 +53,8 @@ type run struct {
 	duplicate  bool          // the reason that its hooks received mentions a duplicate
 	warnedOf   string        // the holder of the interrupted attempt that the run warned about
 	releasedAt time.Duration // when the store confirmed the release
+
+	pauseWarnings, pauseAlerts int // how often it told the user, and the problem hook, of an automatic pause
 }
 
 func (spec Run) play(w *world) {

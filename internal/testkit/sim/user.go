@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -185,7 +186,10 @@ func (u *user) Event(event product.Event, rec backends.Record) {
 }
 
 func (u *user) Crash(crash backends.Record) {
-	u.fire(fired{event: product.EventProblem, crash: crash.Holder})
+	u.notePauseAlert(crash)
+	if onlyPause := u.r.Key == slottedKey && crash.Outcome == backends.Skipped; !onlyPause {
+		u.fire(fired{event: product.EventProblem, crash: crash.Holder})
+	}
 }
 
 func (u *user) Outcome(_ product.Ending, rec backends.Record, events []product.Event) {
@@ -193,6 +197,9 @@ func (u *user) Outcome(_ product.Ending, rec backends.Record, events []product.E
 		u.r.post("duplicate", func() { u.r.duplicate = true })
 	}
 
+	if slices.Contains(events, product.EventProblem) {
+		u.notePauseAlert(rec)
+	}
 	for _, event := range events {
 		u.fire(fired{event: event})
 	}

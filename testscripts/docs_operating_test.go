@@ -61,6 +61,28 @@ func (d *document) operating() {
 	if installed := d.shell("crontab -l | grep -v '^#'"); strings.Contains(installed, "lockrun") {
 		d.t.Errorf("the crontab still uses lockrun:\n%s", installed)
 	}
+	d.failedUndo()
+}
+
+// failedUndo checks that the uninstall commands leave the crontab unchanged if the first one fails.
+func (d *document) failedUndo() {
+	commands := manualBlocks(d.t, d.name, "Uninstall lockrun", 1)[0]
+
+	for name, fault := range map[string]string{
+		"a missing binary":     `lockrun() { return 127; }`,
+		"truncated output":     `lockrun() { command lockrun "$@" | head -n 1; return 1; }`,
+		"a failing crontab -l": `crontab() { test "$1" != -l && command crontab "$@"; }`,
+	} {
+		d.install(operatedJobs)
+		before := d.shell("crontab -l")
+
+		// An interactive shell continues after an error.
+		d.shell("set +e +o pipefail\n" + fault + "\n" + commands + "true")
+
+		if after := d.shell("crontab -l"); after != before {
+			d.t.Errorf("with %s, uninstalling changed the crontab to %q", name, after)
+		}
+	}
 }
 
 // crashPayment kills the payment's lockrun during its first attempt, and then starts another run,

@@ -51,17 +51,22 @@ func (g *generator) crashesInUnusedSlots() {
 // lateUnstartedAttempt freezes a run at its grant, which the store then loses. Another run uses the
 // only attempt, and its record is archived before the first run reports that it did not start.
 func (g *generator) lateUnstartedAttempt() {
-	payment := func(after time.Duration, m Mishap) Run {
-		return Run{At: g.from + after, Key: "payment", RunID: "order", Attempts: 1, Fails: true, Mishap: m}
+	if len(g.plan.Stores) > 1 {
+		return // the data loss affects only one store, and --attempts excludes a fallback store
 	}
 
-	g.add(payment(time.Minute, Mishap{Harm: FreezeHost, Request: 2 + g.IntN(2), For: time.Minute}))
-	g.add(Outage{At: g.from + 61*time.Second, For: time.Second, Loses: 2 * time.Second})
-	g.add(payment(80*time.Second, Mishap{}))
-	for n := range 16 {
-		g.add(Run{At: g.from + time.Duration(90+n)*time.Second, Key: "payment"})
+	at := g.from + 2*time.Minute
+	payment := func(after time.Duration, m Mishap) Run {
+		return Run{At: at + after, Key: "payment", RunID: "order", Attempts: 1, Fails: true, Mishap: m}
 	}
-	g.add(payment(3*time.Minute, Mishap{}))
+
+	g.add(payment(0, Mishap{Harm: FreezeHost, AtJob: true, For: time.Minute}))
+	g.add(Outage{At: at + time.Second, For: time.Second, Loses: 2 * time.Second})
+	g.add(payment(20*time.Second, Mishap{}))
+	for n := range 16 {
+		g.add(Run{At: at + time.Duration(30+n)*time.Second, Key: "payment"})
+	}
+	g.add(payment(2*time.Minute, Mishap{}))
 }
 
 func (u *user) PausedItself(string) {

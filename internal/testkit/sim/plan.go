@@ -149,6 +149,7 @@ type Mishap struct {
 	Harm    FaultKind
 	After   time.Duration // when Harm occurs, relative to the start of the process
 	Request int           // if not 0, Harm instead occurs after this many requests
+	AtJob   bool          // Harm instead occurs just before the job starts
 	For     time.Duration
 }
 

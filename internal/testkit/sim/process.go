@@ -84,7 +84,7 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 
 	w.processes = append(w.processes, p)
 	w.living++
-	if mishap.Harm != "" && mishap.Request == 0 {
+	if mishap.Harm != "" && mishap.Request == 0 && !mishap.AtJob {
 		w.after(mishap.After, p.harm)
 	}
 

@@ -58,6 +58,9 @@ func (r *run) handleStop(reason string) {
 }
 
 func (u *user) Work(started func(), ended func(product.Result)) {
+	if u.r.mishap.AtJob {
+		u.r.sync(u.r.harm)
+	}
 	u.r.sync(u.r.job.begin)
 	started()
 	<-u.r.job.ended

@@ -14,8 +14,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// errMustRead means that the caller must reread the key's document before recording a job's result,
-// because the result is late or the cached document does not show the lease as live.
+// errMustRead means that the caller must reread the key's document before recording a job's result;
+// see Report.
 var errMustRead = errors.New("cannot record the job's result from cached state; the key must be read from the store")
 
 // reportCall holds the state of one attempt to report a job's result.
@@ -32,13 +32,15 @@ type reportCall struct {
 // ago is the time that has passed since the job ended.
 //
 // Normally the job has just ended and the lease is still live, so a single write based on the
-// cached document is enough. In two cases Report must read the store first:
+// cached document is enough. In three cases Report must read the store first:
 //
 //   - The job ended a second or more ago. The key has remained held since then, so ticks in that
 //     interval wrongly appear to have been blocked by a running job. Correcting their status
 //     requires the store-wide pause rules.
 //   - The lease has already ended. Report then needs the stored state of the run id, and any record
 //     of how the lease ended.
+//   - The job has a run id and did not start. Report must not give back another run's attempt, and
+//     even a live lease does not rule that out, because a failover can restore a released lease.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
@@ -88,9 +90,13 @@ func (c *reportCall) leaseLives() bool {
 	return own != nil && own.Token == c.slot.Token
 }
 
+func (c *reportCall) returnsAttempt() bool {
+	return c.end.Outcome == backends.NotStarted && c.slot.RunID != "" && c.slot.Job == ""
+}
+
 func (c *reportCall) decidePrompt(d *state.Document, at state.Moment) error {
 	report := c.begin(d, at)
-	if report.Ago > 0 || !c.leaseLives() {
+	if report.Ago > 0 || !c.leaseLives() || c.returnsAttempt() {
 		return errMustRead
 	}
 
@@ -104,6 +110,13 @@ func (c *reportCall) decide(ctx context.Context, d *state.Document, at state.Mom
 	}
 
 	report := c.begin(d, at)
+	if c.returnsAttempt() {
+		other, err := c.findRecord(ctx, c.via, d, c.slot.AttemptReusedBy)
+		if err != nil {
+			return err
+		}
+		report.Reused = other != nil
+	}
 	if !c.leaseLives() {
 		return c.decideGone(ctx, report)
 	}
@@ -128,9 +141,6 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 	report.Known, err = c.findRecord(ctx, c.via, d, c.isOwnRecord)
 	if report.Known != nil {
 		c.output = report.Known.Output
-	}
-	if err == nil && c.end.Outcome == backends.NotStarted && c.slot.RunID != "" {
-		report.Reused, err = c.findRecord(ctx, c.via, d, c.slot.AttemptReusedBy)
 	}
 	c.receipt.Repeated = c.end.Outcome != backends.NotStarted && d.RepeatedAfter(&c.slot)
 

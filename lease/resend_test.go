@@ -101,6 +101,26 @@ func TestNotStartedLeavesAnotherRunsAttempt(t *testing.T) {
 	}
 }
 
+func TestNotStartedLeavesAnotherRunsAttemptAfterARollback(t *testing.T) {
+	for _, archived := range []bool{false, true} {
+		atEveryPosition(t, defaultKeep, func(j *slottedJob) {
+			l := j.take(2, "payment", 1)
+			granted := leasetest.Stored(j.T, j.store, storage.KeyName("k"))
+			j.report(l, backends.NotStarted, 0)
+			other := j.take(0, "payment", 1)
+
+			leasetest.Rewritten(j.T, j.store, func(string) string { return granted }) // l is live again
+			j.report(other, backends.Failed, 0)
+			if archived {
+				j.bury()
+			}
+
+			j.report(l, backends.NotStarted, 0)
+			j.wantStart("payment", 1, false)
+		})
+	}
+}
+
 func TestALateNotStartedReturnsItsOwnAttempt(t *testing.T) {
 	for name, c := range map[string]struct {
 		keep, slot, limit int

@@ -62,17 +62,19 @@ func (d *Document) countOutcome(l *Slot, o backends.Outcome, at Moment) {
 	}
 }
 
-// mayReturnAttempt reports whether r, a late "not started", can decrement the attempt count without
+// mayReturnAttempt reports whether r, a "not started", can decrement the attempt count without
 // giving back another run's attempt. Another run can have the same attempt number if an earlier copy
 // of r was applied, the store lost data, or an operator reset the count. If nothing shows whose
 // attempt is counted, it stays counted.
-func (d *Document) mayReturnAttempt(r Report) bool {
+func (d *Document) mayReturnAttempt(r Report, live bool) bool {
 	l, runState := &r.Lease, d.Runs[r.Lease.RunID]
 
 	switch final := d.finalAttemptRecord(l.RunID, l.Attempt); {
 	case l.RunID != "" && runState.Attempts < l.Attempt: // recordEnd restores the attempt first
 		return true
-	case r.Reused != nil, runState.Failed == l.Attempt:
+	case live:
+		return !r.Reused
+	case r.Reused, runState.Failed == l.Attempt:
 		return false
 	case final != nil:
 		return final.Token == l.Token

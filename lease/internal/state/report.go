@@ -16,8 +16,8 @@ type Report struct {
 	Ago   time.Duration    // time since the job ended; 0 if it is reported immediately
 	Known *backends.Record // the existing record for the lease's token, possibly archived; nil if there is none
 
-	Reused    *backends.Record // for a job that did not start, a record that matches Slot.AttemptReusedBy
-	FirstPage int              // the oldest history page that can hold the run's record
+	Reused    bool // the job did not start, and a record matches Slot.AttemptReusedBy
+	FirstPage int  // the oldest history page that can hold the run's record
 }
 
 // Report records a job's result, marks the run id as done if the job succeeded, and frees the slot.
@@ -62,7 +62,7 @@ func (d *Document) Report(r Report, k backends.Keep, at Moment, outputName func(
 func (d *Document) recordEnd(r Report, rec backends.Record, live bool, k backends.Keep, at Moment) {
 	l := &r.Lease
 	isLastAttempt := live || !d.RepeatedAfter(l)
-	if !live && rec.Outcome == backends.NotStarted && !d.mayReturnAttempt(r) {
+	if rec.Outcome == backends.NotStarted && !d.mayReturnAttempt(r, live) {
 		isLastAttempt = false
 	}
 

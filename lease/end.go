@@ -39,8 +39,8 @@ type reportCall struct {
 //     requires the store-wide pause rules.
 //   - The lease has already ended. Report then needs the stored state of the run id, and any record
 //     of how the lease ended.
-//   - The job has a run id and did not start. Report must not give back another run's attempt, and
-//     even a live lease does not rule that out, because a failover can restore a released lease.
+//   - The job did not start, and another run may have used its attempt number. Even a live lease
+//     does not rule that out, because a failover can restore a released lease.
 func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) (core.Receipt, error) {
 	endedAt := boottime.Now() - ago
 
@@ -90,13 +90,18 @@ func (c *reportCall) leaseLives() bool {
 	return own != nil && own.Token == c.slot.Token
 }
 
-func (c *reportCall) returnsAttempt() bool {
-	return c.end.Outcome == backends.NotStarted && c.slot.RunID != "" && c.slot.Job == ""
+// mayBeReused reports whether the job did not start, and the key's document cannot rule out that
+// another run has since used its attempt number.
+func (c *reportCall) mayBeReused() bool {
+	if c.end.Outcome != backends.NotStarted || c.slot.RunID == "" || c.slot.Job != "" {
+		return false
+	}
+	return int64(c.d.Log.Next) != c.firstPage.Load() || c.d.Log.Newest(c.slot.AttemptReusedBy) != nil
 }
 
 func (c *reportCall) decidePrompt(d *state.Document, at state.Moment) error {
 	report := c.begin(d, at)
-	if report.Ago > 0 || !c.leaseLives() || c.returnsAttempt() {
+	if report.Ago > 0 || !c.leaseLives() || c.mayBeReused() {
 		return errMustRead
 	}
 
@@ -110,7 +115,7 @@ func (c *reportCall) decide(ctx context.Context, d *state.Document, at state.Mom
 	}
 
 	report := c.begin(d, at)
-	if c.returnsAttempt() {
+	if c.mayBeReused() {
 		other, err := c.findRecord(ctx, c.via, d, c.slot.AttemptReusedBy)
 		if err != nil {
 			return err

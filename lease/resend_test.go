@@ -1,14 +1,19 @@
 package lease_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
+	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -119,6 +124,26 @@ func TestNotStartedLeavesAnotherRunsAttemptAfterARollback(t *testing.T) {
 			j.wantStart("payment", 1, false)
 		})
 	}
+}
+
+// A "not started" is sent for only one timeout, so more requests could lose the attempt on a slow
+// store.
+func TestAPromptNotStartedTakesOneRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j, requests := &slottedJob{T: t, store: memory.New(nil)}, 0
+		j.work(20, backends.Succeeded)
+		counted := &hookstore.Store{Store: j.store, Before: func(context.Context, hookstore.Request) error {
+			requests++
+			return nil
+		}}
+		l := leasetest.Acquired(t, lease.New(counted, backends.Options{}), j.request(0, "payment", 1))
+
+		requests = 0
+		j.report(l, backends.NotStarted, 0)
+		if requests != 1 {
+			t.Errorf("the report took %d requests", requests)
+		}
+	})
 }
 
 func TestALateNotStartedReturnsItsOwnAttempt(t *testing.T) {

@@ -119,10 +119,13 @@ func (d *Document) countStreak(at Moment) {
 // when its slot is reused, which can be long after that success. An imprecise or wrong clock must
 // not hide a failure, so r must certainly be in the past, and the success must not be in the future.
 func (l *Log) superseded(r backends.Record, at Moment) bool {
-	return r.EndedAt.Before(at.Early) && slices.ContainsFunc(l.All(), func(s backends.Record) bool {
+	follows := func(s backends.Record) bool {
 		succeeded := s.Outcome == backends.Succeeded && !health.IsUndoneMark(&s)
 		return succeeded && s.StartedAt.After(r.EndedAt) && !s.StartedAt.After(at.Late)
-	})
+	}
+
+	byLast := l.LastSuccess != nil && follows(*l.LastSuccess) // usually saves parsing the records
+	return r.EndedAt.Before(at.Early) && (byLast || slices.ContainsFunc(l.All(), follows))
 }
 
 // failuresInARow returns d.Streak.Count, or 0 if an older version has since recorded a success

@@ -118,6 +118,8 @@ var remedies = []struct {
 	{isReadOnly, "point the URL at the primary server, or turn off read-only mode only if this server is the primary", false},
 	{"1047 08S01", "restart or reconnect the database cluster nodes that are down", false},
 	{"1040 1203 1226 53300", "allow more connections on the server, or for this user", false},
+	{"1129", "this host has reached the server's max_connect_errors, which also blocks its other clients; " +
+		"see docs/backends/mysql.md#blocked-hosts", false},
 	{"1021 1030 1114 53100", "free some space on the server's disk", false},
 	{"1205 1213 55P03", "wait for the dump or end the transaction that locks the table", false},
 	{"57P03", "wait until the server has started", false},

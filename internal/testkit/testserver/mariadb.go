@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,6 +97,9 @@ func newDatabase(t TB, config MariaDBConfig, user, data string, argv []string) *
 			fmt.Sprintf("FAKETIME=%+.3f", time.Until(config.Clock).Seconds()))
 	}
 	m.argv = append(m.argv, config.Args...)
+	if slices.Contains(config.Args, "--skip-name-resolve=OFF") { // MySQL ignores the option's value
+		m.argv = slices.DeleteFunc(m.argv, func(arg string) bool { return strings.HasPrefix(arg, "--skip-name-resolve") })
+	}
 	m.fill = func() error { return os.CopyFS(m.data(), os.DirFS(data)) }
 	c := mysql.NewConfig()
 	c.User, c.Net, c.Addr, c.DBName, c.Timeout, c.ReadTimeout = "root", "unix", m.Socket(), Database, 5*time.Second, waitTimeout

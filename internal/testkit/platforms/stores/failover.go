@@ -104,7 +104,7 @@ func redisOf(start func(testserver.TB, testserver.RedisConfig) *testserver.Redis
 func failoverCells() (all []*cell) {
 	for _, s := range setups {
 		for _, k := range s.kinds {
-			all = append(all, &cell{store: store{name: s.name}, kind: k, failover: func(h *host) { s.play(h, k) }})
+			all = append(all, &cell{store: store{name: s.name}, kind: k, custom: func(h *host) { s.play(h, k) }})
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 // Command stores injects ordinary faults into each of the fourteen stores while jobs use them, and
 // prints a table of the results. It also stalls the replication of each replicated set-up that the
-// manual calls safe, and then promotes a replica.
+// manual calls safe, and then promotes a replica. Finally, it checks that a stalled MySQL or
+// MariaDB does not block the host.
 //
 //	make platforms PLATFORMSFLAGS='-on stores'
 //	make platforms PLATFORMSFLAGS='-on stores -run Kafka:.password'
@@ -79,7 +80,7 @@ type cell struct {
 	kind
 	result string
 
-	failover func(*host) // plays a failover cell, which is not part of the table; nil for the others
+	custom func(*host) // plays a cell that is not part of the table; nil for the others
 }
 
 func (c *cell) String() string { return fmt.Sprintf("%s: %s", c.name, c.kind) }
@@ -143,7 +144,7 @@ func playAll() (passed bool, err error) {
 	}
 	playing.Wait()
 
-	if slices.ContainsFunc(chosen, func(c *cell) bool { return c.failover == nil }) {
+	if slices.ContainsFunc(chosen, func(c *cell) bool { return c.custom == nil }) {
 		fmt.Print(table(all))
 	}
 	return errors.Join(failures...) == nil, nil
@@ -184,7 +185,7 @@ func choose() (all, chosen []*cell, err error) {
 		}
 	}
 
-	for _, c := range failoverCells() {
+	for _, c := range append(failoverCells(), stallCells()...) {
 		if wanted.MatchString(c.String()) {
 			chosen = append(chosen, c)
 		}
@@ -208,13 +209,17 @@ func (c *cell) playRounds(h *host) {
 
 // play runs the cell, sets c.result, and prints the verdict.
 func (c *cell) play() error {
+	if c.kind == serverStall && os.Getenv(isolatedVariable) == "" {
+		return c.playIsolated()
+	}
+
 	began := time.Now()
 	var h *host
 	err := testserver.Run(func(t testserver.TB) {
 		h = newHost(t)
 		switch {
-		case c.failover != nil:
-			c.failover(h)
+		case c.custom != nil:
+			c.custom(h)
 		case c.kind == network:
 			playNetworkFaults(h, c.store)
 		case c.kind == switchover:

@@ -126,6 +126,7 @@ func testDelivery(h *host, shell string) {
 
 	hookShell{h, shell}.wantTextAsTyped()
 	hookShell{h, shell}.wantRetries()
+	hookShell{h, shell}.wantRedirectsToFail()
 }
 
 // wantTextAsTyped checks that a mail's subject and a syslog message have no JSON escapes, and that
@@ -283,6 +284,29 @@ func (s hookShell) wantRetries() {
 		}
 		if deadline, err := strconv.Atoi(strings.TrimSpace(s.read(s.file("deadline")))); err != nil || deadline >= 10 {
 			s.t.Errorf("%+v: the last request could last until second %d, %v", c, deadline, err)
+		}
+	}
+}
+
+// wantRedirectsToFail checks that the chat hooks neither follow nor repeat a redirected request, and
+// do not print the response, which can contain the webhook's secret URL.
+func (s hookShell) wantRedirectsToFail() {
+	for _, service := range []string{"slack", "dingtalk", "wecom", "feishu"} {
+		for _, status := range []int{301, 302, 303, 307, 308} {
+			var requests atomic.Int32
+			file := s.webhook(func(w http.ResponseWriter, r *http.Request) {
+				requests.Add(1)
+				target := "http://" + r.Host + "/moved" + r.URL.Path
+				w.Header().Set("Location", target)
+				w.WriteHeader(status)
+				fmt.Fprintf(w, `{"code":0,"errcode":0,"location":%q}`, target)
+			})
+			testutil.WriteFile(s.t, file, strings.TrimSpace(s.read(file))+"/SECRET\n", 0o600)
+
+			output, err := s.post(backends.Record{Key: "pay", Outcome: backends.Failed}, service, file)
+			if err == nil || requests.Load() != 1 || !strings.Contains(output, "redirect") || strings.Contains(output, "SECRET") {
+				s.t.Errorf("%s, status %d: after %d requests, the hook printed %q, %v", service, status, requests.Load(), output, err)
+			}
 		}
 	}
 }

@@ -76,6 +76,12 @@ post() (
 		sleep "$delay"
 	done
 
+	# curl --fail accepts a redirect. Do not print its body, which can contain the URL.
+	if printf '%s\n' "$response" | grep -Eq '^HTTP/[0-9.]+ 3[0-9][0-9]'; then
+		echo "${0##*/}: the webhook returned a redirect, so the message may be lost; check the webhook's URL" >&2
+		exit 1
+	fi
+
 	# Print the body or curl's error, without the headers.
 	[ "$result" -eq 0 ] || exec >&2
 	printf '%s\n' "$response" | tr -d '\r' | sed '/^HTTP\//,/^$/{/^curl: /!d;}'

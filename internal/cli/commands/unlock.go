@@ -6,9 +6,13 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/messages"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 var unlockRow = &config.Command{
@@ -51,5 +55,33 @@ func unlock(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) 
 	for _, s := range broken {
 		inv.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
 	}
+	if len(broken) > 0 && !isAutomatic(broken[0].Pause) {
+		warnIfPaused(ctx, inv, set, key)
+	}
 	return err
 }
+
+// warnIfPaused warns if --pause-after has paused key. It ignores a store that it cannot read,
+// because the unlock has already taken effect.
+func warnIfPaused(ctx context.Context, inv *invocation.Invocation, set *storeset.Set, key string) {
+	for _, m := range set.With(storeset.Backend) {
+		b, err := m.Open()
+		if err != nil {
+			continue
+		}
+
+		ctx, cancel := dial.WithTimeout(ctx, set.Timeout)
+		states, _ := b.Status(ctx, key)
+		cancel()
+		if len(states) == 0 {
+			continue
+		}
+
+		if pause := health.PauseOf(&backends.Entry{States: states}); isAutomatic(pause) {
+			messages.WarnPaused(inv, key, pause.Reason)
+			return
+		}
+	}
+}
+
+func isAutomatic(p *backends.State) bool { return p != nil && p.Holder == reason.PauseAfter }

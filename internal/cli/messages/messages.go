@@ -236,8 +236,11 @@ func (l *Listener) released(e run.Ending) {
 	}
 }
 
-func (l *Listener) PausedItself(why string) {
-	l.UI.Alarm("%q is now paused because %s (--pause-after)%s", l.Cfg.Key, why, terminal.Then("; to let it run again", l.advise().Resume(l.Cfg.Key)))
+func (l *Listener) PausedItself(why string) { WarnPaused(l.Invocation, l.Cfg.Key, why) }
+
+// WarnPaused reports that --pause-after has paused key.
+func WarnPaused(inv *invocation.Invocation, key, why string) {
+	inv.UI.Alarm("%q is now paused because %s (--pause-after)%s", key, why, terminal.Then("; to let it run again", terminal.AdviserFor(inv.Cfg).Resume(key)))
 }
 
 func (l *Listener) Missed(step run.Step, err error) {

@@ -72,13 +72,15 @@ func (d *Document) mayReturnAttempt(r Report, live bool) bool {
 	switch final := d.finalAttemptRecord(l.RunID, l.Attempt); {
 	case l.RunID != "" && runState.Attempts < l.Attempt: // recordEnd restores the attempt first
 		return true
-	case live:
+	case live: // the attempt is its own, unless a failover restored the lease after another run
 		return !r.Reused
-	case r.Reused, runState.Failed == l.Attempt:
+	case r.Reused, runState.Failed == l.Attempt: // another run started or failed under this number
 		return false
-	case final != nil:
+	case final != nil: // a last attempt is listed with the token of the lease that used it
 		return final.Token == l.Token
 	}
+	// An earlier copy of r would have replaced the expired lease and its crash record, so either
+	// one shows that the attempt has not been returned yet.
 	return l.copyIn(d) != nil || r.Known != nil
 }
 

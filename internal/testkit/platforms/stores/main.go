@@ -1,7 +1,7 @@
 // Command stores injects ordinary faults into each of the fourteen stores while jobs use them, and
 // prints a table of the results. It also stalls the replication of each replicated set-up that the
 // manual calls safe, and then promotes a replica. Finally, it checks that a stalled MySQL or
-// MariaDB does not block the host.
+// MariaDB does not block the host, and that a locked table does not exhaust MySQL's connections.
 //
 //	make platforms PLATFORMSFLAGS='-on stores'
 //	make platforms PLATFORMSFLAGS='-on stores -run Kafka:.password'
@@ -185,7 +185,7 @@ func choose() (all, chosen []*cell, err error) {
 		}
 	}
 
-	for _, c := range append(failoverCells(), stallCells()...) {
+	for _, c := range slices.Concat(failoverCells(), stallCells(), tableLockCells()) {
 		if wanted.MatchString(c.String()) {
 			chosen = append(chosen, c)
 		}

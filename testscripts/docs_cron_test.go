@@ -11,7 +11,7 @@ import (
 )
 
 // crontabProgram is a fake crontab command that stores the crontab in ~/installed.
-const crontabProgram = `if test "$1" = -l; then cat ~/installed; else cat "${1:--}" >~/installed; fi`
+const crontabProgram = `if test "$1" = -l; then cat ~/installed; else cat "${1:--}" >~/installed.new && mv ~/installed.new ~/installed; fi`
 
 // recipeDefaults is the first line that the README's recipe writes.
 const recipeDefaults = "# lockrun: defaults --prefix shop/ -b prod --ttl 10m --timeout 1h --standby 2h --keep-output 16KB\n"

@@ -62,9 +62,11 @@ func (d *document) operating() {
 		d.t.Errorf("the crontab still uses lockrun:\n%s", installed)
 	}
 	d.failedUndo()
+	d.uninstallAllJobs()
 }
 
-// failedUndo checks that the uninstall commands leave the crontab unchanged if the first one fails.
+// failedUndo checks that if the first uninstall command fails, the crontab is unchanged and a script
+// with set -e stops before it can remove the binary.
 func (d *document) failedUndo() {
 	commands := manualBlocks(d.t, d.name, "Uninstall lockrun", 1)[0]
 
@@ -79,9 +81,25 @@ func (d *document) failedUndo() {
 		// An interactive shell continues after an error.
 		d.shell("set +e +o pipefail\n" + fault + "\n" + commands + "true")
 
+		script := "set +e +o pipefail\n(set -e\n" + fault + "\n" + commands + "echo continued)\ntrue"
+		if strings.Contains(d.shell(script), "continued") {
+			d.t.Errorf("with %s, a script with set -e continued", name)
+		}
+
 		if after := d.shell("crontab -l"); after != before {
 			d.t.Errorf("with %s, uninstalling changed the crontab to %q", name, after)
 		}
+	}
+}
+
+// uninstallAllJobs checks that the uninstall commands install a file from which the user has removed
+// every job. Otherwise the host would keep jobs that another host now runs without a lock.
+func (d *document) uninstallAllJobs() {
+	undo, install, _ := strings.Cut(manualBlocks(d.t, d.name, "Uninstall lockrun", 1)[0], "\n")
+
+	d.install(operatedJobs)
+	if left := d.shell(undo + "\n: >plain.cron\n" + install + "crontab -l"); left != "" {
+		d.t.Errorf("after installing an empty plain.cron, the crontab is %q", left)
 	}
 }
 

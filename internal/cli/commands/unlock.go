@@ -12,7 +12,6 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
-	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 var unlockRow = &config.Command{
@@ -70,9 +69,7 @@ func warnIfPaused(ctx context.Context, inv *invocation.Invocation, set *storeset
 			continue
 		}
 
-		ctx, cancel := dial.WithTimeout(ctx, set.Timeout)
-		states, _ := b.Status(ctx, key)
-		cancel()
+		states, _ := backends.Within(ctx, set.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, key) })
 		if len(states) == 0 {
 			continue
 		}

@@ -52,7 +52,15 @@ func TestUnlockSucceedsSilentlyIfPauseCannotBeRead(t *testing.T) {
 				}
 
 				inv := &invocation.Invocation{Cfg: &config.Config{Keys: []string{"k"}}, UI: printer}
-				testutil.Check(t, unlock(t.Context(), inv, storeset.New(storeset.Opened(storeset.Backend, core.Of(b)))))
+				set := storeset.New(storeset.Opened(storeset.Backend, core.Of(b)))
+				set.Timeout = time.Second
+
+				start := time.Now()
+				testutil.Check(t, unlock(t.Context(), inv, set))
+				// The unlock's remaining requests can use one timeout, and reading the pause another.
+				if took := time.Since(start); took > 2*set.Timeout {
+					t.Errorf("unlock took %s, with a timeout of %s", took, set.Timeout)
+				}
 				if !unlocked.Load() {
 					t.Error("the store never failed")
 				}

@@ -26,7 +26,7 @@ type held struct {
 	mayOverlap bool                      // see core.Request.MayOverlap
 	firstPage  atomic.Int64              // the oldest history page that can hold this run's record
 
-	interrupted, repeats *backends.Record
+	interrupted, repeats, previous *backends.Record
 }
 
 func (l *held) Grant() backends.Grant { return l.grant }
@@ -42,6 +42,9 @@ func (l *held) Interrupted() *backends.Record { return l.interrupted }
 
 // FirstRepeat implements core.Lease.
 func (l *held) FirstRepeat() *backends.Record { return l.repeats }
+
+// PreviousRun implements core.Lease.
+func (l *held) PreviousRun() *backends.Record { return l.previous }
 
 // Syncers implements core.Lease.
 func (l *held) Syncers() []backends.Syncer {

@@ -89,6 +89,7 @@ func TestUnderCron(t *testing.T) {
 	healthy := add(3, "")
 	noConfig := add(3, "")
 	otherZone := add(3, "")
+	otherTzdata := add(2, "")
 	changedLine := add(3, "")
 	original := add(1, "")
 	converted := add(3, "")
@@ -101,6 +102,8 @@ func TestUnderCron(t *testing.T) {
 
 	testutil.Check(t, os.Remove(noConfig.hosts[2].file("etc/lockrun/config.toml")))
 	otherZone.hosts[2].mustRun("ln -sf /usr/share/zoneinfo/Asia/Tokyo /etc/localtime")
+	otherTzdata.hosts[0].liveInTown("Etc/GMT-1")
+	otherTzdata.hosts[1].liveInTown("Etc/GMT")
 	original.mustRun("echo SETTING=on >/etc/settings")
 	converted.mustRun("echo SETTING=on >/etc/settings")
 
@@ -129,6 +132,11 @@ func TestUnderCron(t *testing.T) {
 		inTokyo := tick.Add(9 * time.Hour)
 		otherZone.install(cronAt(inTokyo, line))
 		otherZone.hosts[0].mustRun(cronAt(inTokyo, command) + "rm ~root/ran")
+
+		// By the first host's tzdata, the line was due an hour before tick.
+		otherTzdata.install(cronAt(tick, "0 2 * * * /usr/local/bin/nightly\n"))
+		otherTzdata.mustRun(convert)
+		otherTzdata.hosts[0].mustRun(`rm -f ~root/ran; crontab -l | grep '^[0-9]' | cut -d' ' -f6- | sh`)
 
 		original.install(cronAt(tick, sampleCrontab))
 		converted.install(cronAt(tick, sampleCrontab))
@@ -182,6 +190,10 @@ func TestUnderCron(t *testing.T) {
 
 	t.Run("a host in another time zone warns", func(t *testing.T) {
 		otherZone.wants(t, 1, `lockrun: warning: .*UTC.*Asia/Tokyo.*\n`)
+	})
+
+	t.Run("a host with different tzdata warns", func(t *testing.T) {
+		otherTzdata.wants(t, 2, `lockrun: warning: .* last ran on web-1 .*Test/Town.* different tzdata.*\n`)
 	})
 
 	t.Run("a changed line warns that nothing ran", func(t *testing.T) {

@@ -35,6 +35,7 @@ mount --bind sbin /usr/sbin
 mount --bind bin /usr/local/bin
 mount --bind lib /var/lib
 mount --bind spool /var/spool/cron
+test ! -d zoneinfo || mount --bind zoneinfo /usr/share/zoneinfo
 mount -t tmpfs tmpfs /run
 hostname "$1"
 exec env -i PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin sh -ec "$2"`
@@ -76,6 +77,12 @@ func (h *cronHost) mustRun(line string) {
 	if err != nil || len(out) > 0 {
 		h.t.Fatalf("%s on %s: %v: %s", line, h.name, err, out)
 	}
+}
+
+// liveInTown sets the host's time zone to Test/Town, and gives that zone the rules of another zone.
+func (h *cronHost) liveInTown(rules string) {
+	h.bash(`mkdir -p zoneinfo/Test; cp "/usr/share/zoneinfo/$1" zoneinfo/Test/Town
+ln -sf /usr/share/zoneinfo/Test/Town etc/localtime`, rules).wants(0)
 }
 
 // boot starts cron, with an extra crontab line that creates the file "fired" at the given minute.

@@ -109,6 +109,7 @@ func (l foreignLease) Request() backends.Request { return l.request }
 
 func (foreignLease) Interrupted() *backends.Record { return nil }
 func (foreignLease) FirstRepeat() *backends.Record { return nil }
+func (foreignLease) PreviousRun() *backends.Record { return nil }
 func (foreignLease) Syncers() []backends.Syncer    { return nil }
 
 func (foreignLease) HasRival(context.Context) bool { return false }

@@ -76,6 +76,7 @@ func (l *Listener) Granted() {
 		l.warn(l.repeatWarning())
 		l.warn(r.Lease.Warning)
 		l.warn(zoneWarning(r.Request, r.Lease.LastZone))
+		l.warn(tzdataWarning(r.Request, r.Lease.PreviousRun()))
 	}
 	if r.Outage != nil {
 		l.announceOutage()

@@ -2,10 +2,12 @@ package compat
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
 // bothWays runs test twice for each of releases.Fleets, on a store that the release shares with the
@@ -89,6 +91,29 @@ func TestAStandbyInAMixedFleet(t *testing.T) {
 		standby.end().wants(0).contains("started")
 		first.exits(76, "-k k --run-id 1 --standby 2m -- true")
 	})
+}
+
+func TestTzdataIsComparedWithTheRunsOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	tzdata := func(rules string) string {
+		dir := t.TempDir()
+		testutil.WriteFile(t, dir+"/Town", testutil.ReadFile(t, "/usr/share/zoneinfo/"+rules), 0o644)
+		return "ZONEINFO=" + dir
+	}
+	same, different := tzdata("Etc/GMT+7"), tzdata("Etc/GMT+8")
+
+	for _, r := range releases.Fleets() {
+		for rules, warns := range map[string]bool{same: false, different: true} {
+			old, today := hosts(t, r, sqliteURL(t))
+			job := []string{"CRON_TZ=Town 30 4 * * *", "--", "true"}
+
+			old.with(rules).exits(0, "-k k --schedule", job...)
+			got := today.with(same).exits(0, "-k k --rerun --schedule", job...)
+			if (got.stderr != "") != warns || strings.Contains(got.stderr, "tzdata") != warns {
+				t.Errorf("after a run of %s, want a warning: %v; got %v", r.Version, warns, got)
+			}
+		}
+	}
 }
 
 func TestRangesOfTicks(t *testing.T) {

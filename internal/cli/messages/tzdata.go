@@ -1,0 +1,37 @@
+package messages
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
+)
+
+// tzdataWarning warns if the previous run's id is not a tick on this host, which means that the
+// hosts have different rules for the same time zone. It suggests no remedy, because it cannot tell
+// which host is out of date, and because an update can itself repeat or skip a run.
+func tzdataWarning(req backends.Request, previous *backends.Record) string {
+	if previous == nil {
+		return ""
+	}
+	tick, err := time.Parse(time.RFC3339, previous.RunID)
+	if err != nil {
+		return ""
+	}
+
+	// Both schedules must reject the tick, because either can do so although the hosts agree. A copy
+	// of /etc/localtime is recorded as the file's last POSIX rule, which may not apply to the tick.
+	// This run's schedule may use another notation, which differs at a daylight saving transition.
+	recorded := schedule.Recorded(previous.Schedule, previous.Zone)
+	if recorded == nil || recorded.Has(tick) {
+		return ""
+	}
+	if own, err := schedule.Parse(req.Schedule); err != nil || own.Has(tick) {
+		return ""
+	}
+
+	return fmt.Sprintf("%q last ran on %s for the tick %s, which is not a scheduled time by this host's rules for %s, so the job may run twice; "+
+		"either the hosts have different tzdata, or tzdata was updated after that run; see docs/time-zones.md#keep-tzdata-up-to-date",
+		req.Key, previous.Holder, previous.RunID, req.Zone)
+}

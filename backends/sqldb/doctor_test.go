@@ -240,6 +240,58 @@ func (p lonePrimary) testHungDoctor(t *testing.T, checks string) {
 	}
 }
 
+// The user has only the privileges that a job needs.
+func TestDoctorWarnsOfConnectionControlWithALimit(t *testing.T) {
+	t.Parallel()
+	m := testserver.StartMySQL(t, testserver.MariaDBConfig{Args: []string{"--skip-log-bin", "--innodb-flush-log-at-trx-commit=1"}})
+	url := limitedAccount(t, m)
+	const advice = "^advice limit: Connection Control is active, .* limited to %d connections; .*mysql.md#set-it-up$"
+
+	wantNoLimitCheck(t, url)
+	m.Exec("INSTALL PLUGIN connection_control SONAME 'connection_control.so'")
+	backendtest.Findings(t, driver.Open(t, url), fmt.Sprintf(advice, 80))
+
+	m.Exec("ALTER USER clerk WITH MAX_USER_CONNECTIONS 0")
+	wantNoLimitCheck(t, url)
+
+	m.Exec("SET GLOBAL max_user_connections = 60")
+	backendtest.Findings(t, driver.Open(t, url), fmt.Sprintf(advice, 60))
+
+	m.Exec("SET GLOBAL connection_control_failed_connections_threshold = 0")
+	wantNoLimitCheck(t, url)
+
+	if !strings.Contains(testutil.ReadFile(t, "../../docs/backends/mysql.md"), "\n## Set it up\n") {
+		t.Error("the manual lacks the section that the advice cites")
+	}
+}
+
+func TestDoctorAcceptsALimitOnMariaDB(t *testing.T) {
+	t.Parallel()
+	wantNoLimitCheck(t, limitedAccount(t, testserver.StartMariaDB(t, testserver.MariaDBConfig{})))
+}
+
+// limitedAccount returns the URL of a new table, with a user who is limited to 80 connections.
+func limitedAccount(t *testing.T, m *testserver.MariaDB) string {
+	m.Exec("CREATE USER clerk IDENTIFIED BY 'secret' WITH MAX_USER_CONNECTIONS 80")
+	m.Exec("GRANT SELECT, INSERT, UPDATE, DELETE ON lockrun.* TO clerk")
+	return strings.Replace(createTable(t, m.URL()), "root@", "clerk:secret@", 1)
+}
+
+// wantNoLimitCheck expects Doctor to finish its other checks, and to report nothing about the limit.
+func wantNoLimitCheck(t *testing.T, url string) {
+	t.Helper()
+
+	var names []string
+	for _, c := range driver.Open(t, url).(backends.Doctor).Doctor(t.Context()) {
+		names = append(names, c.Check)
+	}
+
+	const want = "table schema index writing rights read_only replicas durability binlog version engine size"
+	if got := strings.Join(names, " "); got != want {
+		t.Errorf("got the checks %q, want %q", got, want)
+	}
+}
+
 func TestDoctorChecksTheBinaryLog(t *testing.T) {
 	t.Parallel()
 

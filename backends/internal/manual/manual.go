@@ -16,6 +16,10 @@ const (
 	MySQLFailover    = "docs/backends/mysql.md#failover"
 	RedisFailover    = "docs/backends/redis.md#two-masters"
 
+	// MySQLLimit says when to limit the connections of lockrun's account, and what omitting the
+	// limit costs.
+	MySQLLimit = "docs/backends/mysql.md#set-it-up"
+
 	// Init is the remedy for a missing table, topic, bucket or path.
 	Init = "run lockrun init if the store is new; if it has lost its data, see " + Replace
 )

@@ -68,7 +68,10 @@ func TestDifferentTzdataWarnsDespiteLaterRecords(t *testing.T) {
 	c.otherSucceeds(10)
 	c.lockrun("done k --run-id 2026-10-09T04:30:00Z").wantStdout(t, 0, "")
 	c.at("10 04:00:00").lockrun("--key k -- /bin/true").want(t, 0)
-	c.at("10 04:30:01").start(inTokyo, "").want(t, 0, tzdataWarning)
+
+	unused := c.at("10 04:30:01").otherRun(c.store, inTokyo, "Asia/Tokyo")
+	testutil.Check(t, unused.Release(t.Context(), backends.End{Outcome: backends.NotStarted}))
+	c.start(inTokyo, "").want(t, 0, tzdataWarning)
 }
 
 func TestLateTzdataUpdateWarnsOnce(t *testing.T) {
@@ -84,6 +87,20 @@ func TestLateTzdataUpdateWarnsOnce(t *testing.T) {
 		c.at("09 04:30:01").start(inTokyo, "--catch-up 7d").want(t, 0, tzdataWarning)
 		c.at("11 04:30:01").start(inTokyo, "--catch-up 7d").wantDays(t, "10 11 ").want(t, 0)
 		silentAfterwards(c, "--catch-up 7d")
+	})
+
+	t.Run("the fallback store has no newer run", func(t *testing.T) {
+		c := newCalendar(t)
+		c.otherSucceeds(8)
+
+		openFallback := c.open
+		c.open = func(cfg *config.Config) (core.Backend, error) {
+			if strings.Contains(cfg.Backends[0].Shown(), "main") {
+				return unreachable(cfg)
+			}
+			return openFallback(cfg)
+		}
+		c.at("20 04:30:01").start(inTokyo, "-b redis://main --on-unavailable fallback --fallback redis://local").want(t, 0, "using the fallback")
 	})
 
 	t.Run("an earlier run is recorded later", func(t *testing.T) {

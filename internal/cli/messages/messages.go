@@ -76,7 +76,9 @@ func (l *Listener) Granted() {
 		l.warn(l.repeatWarning())
 		l.warn(r.Lease.Warning)
 		l.warn(zoneWarning(r.Request, r.Lease.LastZone))
-		l.warn(tzdataWarning(r.Request, r.Lease.PreviousRun()))
+		if r.Outage == nil { // otherwise the job's latest run may be known only to the unavailable store
+			l.warn(tzdataWarning(r.Request, r.Lease.PreviousRun()))
+		}
 	}
 	if r.Outage != nil {
 		l.announceOutage()

@@ -2,9 +2,9 @@ package messages
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -15,19 +15,22 @@ func tzdataWarning(req backends.Request, previous *backends.Record) string {
 	if previous == nil {
 		return ""
 	}
-	tick, err := time.Parse(time.RFC3339, previous.RunID)
-	if err != nil {
+
+	own, err := schedule.Parse(req.Schedule)
+	recorded := schedule.Recorded(previous.Schedule, previous.Zone)
+	previousTick, isTime := config.TimeOfTick(previous.RunID)
+	if err != nil || recorded == nil || !isTime {
 		return ""
 	}
 
 	// Both schedules must reject the tick, because either can do so although the hosts agree. A copy
 	// of /etc/localtime is recorded as the file's last POSIX rule, which may not apply to the tick.
 	// This run's schedule may use another notation, which differs at a daylight saving transition.
-	recorded := schedule.Recorded(previous.Schedule, previous.Zone)
-	if recorded == nil || recorded.Has(tick) {
+	if own.Has(previousTick) || recorded.Has(previousTick) {
 		return ""
 	}
-	if own, err := schedule.Parse(req.Schedule); err != nil || own.Has(tick) {
+	// After an update, --catch-up can run ticks of the old rules. Warn only when the new rules begin.
+	if tick, _ := config.TimeOfTick(req.RunID); !own.Has(tick) {
 		return ""
 	}
 

@@ -23,13 +23,13 @@ func tzdataWarning(req backends.Request, previous *backends.Record) string {
 		return ""
 	}
 
-	// Both schedules must reject the tick, because either can do so although the hosts agree. A copy
-	// of /etc/localtime is recorded as the file's last POSIX rule, which may not apply to the tick.
-	// This run's schedule may use another notation, which differs at a daylight saving transition.
+	// Even with equal tzdata, one of the two schedules can lack previousTick: recorded, because a
+	// copy of /etc/localtime is stored as only its last POSIX rule, and own, because equivalent
+	// expressions such as "*" and "0-23" differ at a daylight saving transition.
 	if own.Has(previousTick) || recorded.Has(previousTick) {
 		return ""
 	}
-	// After an update, --catch-up can run ticks of the old rules. Warn only when the new rules begin.
+	// After an update, --catch-up can run ticks of the old rules. Only the first new tick warns.
 	if tick, _ := config.TimeOfTick(req.RunID); !own.Has(tick) {
 		return ""
 	}

@@ -79,6 +79,12 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, "# lockrun: defaults --prefix eu/\n" + pair + " --with a", `write "eu/a", and add --wait 1h to both jobs`,
 			"# lockrun: defaults --prefix eu/\n0 1 * * * a # lockrun: -k a --wait 1h\n0 1 * * * b # lockrun: -k b --with eu/a --wait 1h", false},
 		{debian, "# lockrun: defaults --with db\n" + pair, "add --wait 1h", "# lockrun: defaults --with db --wait 1h\n" + pair, false},
+		{debian, "* * * * * flock -n l a\n@daily flock l b",
+			`add "# lockrun: --with NAME --wait 2m" to this job and "# lockrun: --with NAME --wait 1h" to line 2, where`,
+			"* * * * * flock -n l a # lockrun: --with l --wait 2m\n@daily flock l b # lockrun: --with l --wait 1h", false},
+		{debian, "# lockrun: defaults --prefix eu/\n*/5 * * * * a # lockrun: -k a\n@daily b # lockrun: -k b --with a",
+			`write "eu/a", and add --wait 1h to this job and --wait 10m to line 2`,
+			"# lockrun: defaults --prefix eu/\n*/5 * * * * a # lockrun: -k a --wait 10m\n@daily b # lockrun: -k b --with eu/a --wait 1h", false},
 		{debian, "@daily a # lockrun: --with db,cdn", "repeat the option", "@daily a # lockrun: --with db --with cdn", false},
 
 		{debian, keyed("work && grep ERROR /dev/null"), `write "{ grep ... || test $? = 1; }"`, keyed("work && { grep ERROR /dev/null || test $? = 1; }"), true},

@@ -20,7 +20,22 @@ type Sighting interface {
 	// Blocker returns the lease or pause that blocked the run at the latest read, or nil. Its Left
 	// is how long it can last after an outage begins.
 	Blocker() *backends.HeldError
+
+	// Reservation returns what became of the provisional leases that other runs held for this run's
+	// tick or run id.
+	Reservation() Reservation
 }
+
+// Reservation is the state of another run's provisional lease for the same tick or run id. If a
+// run's stores disagree, the greatest value applies.
+type Reservation int
+
+const (
+	NoReservation Reservation = iota // the run has seen no such lease
+	Withdrawn                        // the lease has ended without starting a job
+	Pending                          // the lease was still provisional at the latest read
+	Confirmed                        // the tick has started since, although its lease may have ended
+)
 
 // Of returns the sighting that is stored under id. If there is none, Of stores and returns fresh.
 func (s *Sightings) Of(id any, fresh Sighting) Sighting {
@@ -45,6 +60,17 @@ func (s *Sightings) Blocker() (longest *backends.HeldError) {
 		longest = Longest(longest, sighting.Blocker())
 	}
 	return longest
+}
+
+// Reservation combines the reservations of all keys and stores.
+func (s *Sightings) Reservation() (greatest Reservation) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	for _, sighting := range s.all {
+		greatest = max(greatest, sighting.Reservation())
+	}
+	return greatest
 }
 
 // Longest returns the lease or pause that can last longest, ignoring nil. The result does not depend

@@ -214,6 +214,8 @@ func (a *acquirer) remembering(r backends.Request) core.Request {
 
 func (a *acquirer) lastSeen() *backends.HeldError { return a.sightings.Blocker() }
 
+func (a *acquirer) reservation() core.Reservation { return a.sightings.Reservation() }
+
 // leave removes the run's queue entry and releases its leases. Errors are ignored, because both
 // expire on their own.
 func (a *acquirer) leave() { _ = abandon(a.store, a.req, quickAbandon) }

@@ -154,9 +154,18 @@ func (a *advisory) withoutResponse(r core.Request) (backends.Lease, error) {
 // delay the switch to this store if a required store fails. This store then refuses the run itself.
 func (a *advisory) remembering(r core.Request) core.Request {
 	own, _ := a.sightings.LoadOrStore(r.Owner, new(core.Sightings))
+	if r.Sightings != nil {
+		r.Sightings.Of(own, onlyReservation{own.(*core.Sightings)})
+	}
+
 	r.Sightings = own.(*core.Sightings)
 	return r
 }
+
+// onlyReservation lets a standby learn that its tick has started in the fallback store.
+type onlyReservation struct{ *core.Sightings }
+
+func (onlyReservation) Blocker() *backends.HeldError { return nil }
 
 // isLasting reports whether the refusal err can block a run for long. It is false for the brief
 // refusals that runs cause each other in a required store while they all wait for the fallback.

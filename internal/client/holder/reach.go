@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -97,6 +98,7 @@ func (r reading) ask(ctx context.Context, _ waiting.Step) waiting.Answer {
 func (reading) queue(context.Context, waiting.Step) waiting.Answer { return waiting.Answer{} }
 func (reading) keyBusy(context.Context, *backends.HeldError)       {}
 func (reading) lastSeen() *backends.HeldError                      { return nil }
+func (reading) reservation() core.Reservation                      { return core.NoReservation }
 func (reading) leave()                                             {}
 func (reading) giveUp(error)                                       {}
 func (reading) withdraw() error                                    { return nil }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
@@ -35,6 +36,9 @@ type operation interface {
 	// lastSeen returns the longest lease or pause that blocked the run at the latest read of each
 	// key, or nil.
 	lastSeen() *backends.HeldError
+
+	// reservation returns what became of other runs' provisional leases for the same tick.
+	reservation() core.Reservation
 
 	// These three methods release anything that the requests have acquired. leave is called before
 	// a retry, giveUp when the run stops waiting, and withdraw when the context is cancelled.
@@ -113,6 +117,7 @@ func withdrawn(op operation, errs ...error) error {
 }
 
 func (w *waiter) next(answer waiting.Answer, op operation) (step waiting.Step) {
+	answer.Reservation = op.reservation()
 	if w.Continues {
 		answer.LastSeen = op.lastSeen()
 	}

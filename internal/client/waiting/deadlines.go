@@ -10,7 +10,12 @@ import (
 // This file computes the deadlines that the package comment lists.
 
 // keyDeadline returns the time at which the run stops waiting for its key.
-func (m *moment) keyDeadline() time.Duration { return later(m.KeyWaitStart, m.limit) }
+func (m *moment) keyDeadline() time.Duration {
+	if m.awaitsConfirmation() {
+		return later(m.KeyWaitStart, m.Standby)
+	}
+	return later(m.KeyWaitStart, m.limit)
+}
 
 // limitFor returns how long, in total, the run may wait for the key. The limit depends on why the
 // store refused the lease.
@@ -22,8 +27,15 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 		return m.replacer.limitFor(refusal, m.now-m.KeyWaitStart)
 	case m.Replace:
 		return m.Wait
-	case refusal.SameRun:
+	case refusal.SameRun && !refusal.Transient:
 		return max(m.Wait, m.Standby)
+	}
+
+	// If the tick's provisional lease outlasts --wait, the run still gets longestTransient for the
+	// next blocker, which may be the queue entry of the host that is about to start the tick.
+	limit := m.limit
+	if refusal.SameRun {
+		limit = max(limit, min(m.Standby, m.now-m.KeyWaitStart))
 	}
 
 	// A run with --standby can use up its whole --wait period during a store outage. Restart that
@@ -35,9 +47,9 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	// now waits another 30 seconds for the key instead of giving up immediately.
 	awaitedStore := m.IfDown == Awaits && (m.Refusal == nil || m.now < m.storeDeadline())
 	if m.failedSince && awaitedStore && m.Wait < m.Standby {
-		return max(m.limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
+		return max(limit, min(m.Standby, m.now-m.KeyWaitStart+max(m.Wait, lateReleaseTime)))
 	}
-	return m.limit
+	return limit
 }
 
 // storeDeadline returns the time at which the run stops waiting for an unavailable store to

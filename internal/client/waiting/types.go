@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
@@ -64,6 +65,7 @@ type Seen struct {
 	hasQueued          bool // the run has no queue position to restore after an outage, so it skips the requeueTime delay
 	vetoed             bool // Refusal came only from an additional store
 	failedSince        bool // the store has failed since the latest refusal
+	withdrawn          bool // the latest provisional lease for the run's tick has ended without starting a job
 	failuresAtSettling int  // the value of Store.failures when a request last had the result Settling
 }
 
@@ -79,6 +81,9 @@ type Answer struct {
 	// the job must not start until LastSeen has expired, even if --on-unavailable is set to "run"
 	// or "fallback".
 	LastSeen *backends.HeldError
+
+	// Reservation is what became of other runs' provisional leases for the same tick or run id.
+	Reservation core.Reservation
 }
 
 // Kind classifies the result of a request for the lease.

@@ -16,10 +16,10 @@
 // run. A run that reaches the limit is skipped.
 //
 //	another run, or a pause          --wait
-//	a run of the same tick or id     the longer of --wait and --standby, even if the blocker later changes
+//	a job of the same tick or id     the longer of --wait and --standby, even if the blocker later changes
 //	a holder that --replace stops    --wait if set; otherwise until the holder stops, if it honours stop requests
 //	a dead waiter's queue entry      one extra minute regardless of options, because otherwise no host might run the job
-//	a provisional lease              the same as for a dead waiter
+//	a provisional lease              the same as for a dead waiter, unless it is for the same tick; see reservation.go
 //
 // # Waiting during an outage
 //
@@ -129,6 +129,7 @@ func Acquiring(run Run, waited, askedAt time.Duration) Seen {
 // Pass the returned Seen to the next call.
 func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	m := &moment{Run: run, Seen: seen, answer: answer, now: now}
+	m.noteReservation()
 
 	var step Step
 	switch seen.step.Do {
@@ -258,6 +259,9 @@ func (m *moment) queue(until time.Duration) Step {
 	until = min(until, settledAt)
 	if m.waitsOnlyForStop() {
 		until = min(until, m.now+replacerRecheck)
+	}
+	if m.awaitsConfirmation() {
+		until = min(until, m.now+confirmationRecheck)
 	}
 	if until <= m.now {
 		return m.ask()

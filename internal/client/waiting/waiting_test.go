@@ -20,6 +20,7 @@ var (
 	free       error
 	otherRun   = &backends.HeldError{Key: "k", Token: 1, Until: time.Unix(1, 0), Left: 10 * m}
 	ownTick    = &backends.HeldError{Key: "k", Token: 1, SameRun: true}
+	reserved   = &backends.HeldError{Key: "k", Token: 1, SameRun: true, Transient: true}
 	oldHolder  = &backends.HeldError{Key: "k", Token: 1, Unstoppable: true}
 	deadWaiter = &backends.HeldError{Key: "k", Transient: true}
 
@@ -98,6 +99,9 @@ func TestLimits(t *testing.T) {
 		{"--wait forever", Run{Wait: Forever}, timeline{{0, otherRun}, {20 * h, free}}, 20 * h, free},
 		{"--standby for its own tick", Run{Standby: 2 * h}, timeline{{0, ownTick}}, 2 * h, ownTick},
 		{"--standby not for another tick", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, otherRun}}, 30 * s, otherRun},
+		{"--standby not for a provisional lease", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, reserved}, {s, otherRun}}, 30 * s, otherRun},
+		{"--standby once that lease is confirmed", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, reserved}, {s, ownTick}, {5 * s, otherRun}}, 2 * h, otherRun},
+		{"a minute for the waiter behind a slow provisional lease", Run{Standby: 2 * h}, timeline{{0, reserved}, {5 * m, deadWaiter}}, 6*m - s, deadWaiter},
 		{"--wait restarts after an outage", Run{Standby: 2 * h, Wait: 30 * s}, timeline{{0, errDown}, {h, otherRun}}, h + 30*s, otherRun},
 		{"--replace until the holder has stopped", Run{Replace: true}, timeline{{0, otherRun}, {h, free}}, h, free},
 		{"--replace not for a holder that ignores stop requests", Run{Replace: true}, timeline{{0, oldHolder}}, 0, oldHolder},

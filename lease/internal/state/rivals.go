@@ -55,7 +55,7 @@ func (d *Document) HasDuplicate(r Report, exclusiveUntil time.Time) bool {
 	})
 
 	// After a long outage, the record of a later attempt may already have been archived.
-	attemptedAgain := succeeded && l.RunID != "" && d.startedAttempts(l.RunID) > l.Attempt
+	attemptedAgain := succeeded && l.RunID != "" && d.StartedAttempts(l.RunID) > l.Attempt
 
 	return running != nil || finished != nil || attemptedAgain
 }

@@ -151,13 +151,13 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 
 // hasStarted reports whether a job with this run id may have started.
 func (d *Document) hasStarted(id string) bool {
-	return d.startedAttempts(id) > 0 || !d.Runs[id].Done.IsZero()
+	return d.StartedAttempts(id) > 0 || !d.Runs[id].Done.IsZero()
 }
 
-// startedAttempts returns how many jobs with this run id may have started. It ignores an attempt
+// StartedAttempts returns how many jobs with this run id may have started. It ignores an attempt
 // whose lease is still provisional, because a run starts its job only after confirming its leases
 // on all of its stores and keys.
-func (d *Document) startedAttempts(id string) int {
+func (d *Document) StartedAttempts(id string) int {
 	if d.FindSlot(func(l *Slot) bool { return l.RunID == id && l.Provisional && !l.Released }) != nil {
 		return d.Runs[id].Attempts - 1
 	}

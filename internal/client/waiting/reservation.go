@@ -1,0 +1,38 @@
+package waiting
+
+import (
+	"time"
+
+	"github.com/lockrun/lockrun/internal/core"
+)
+
+// Hosts that start a tick together meet each other's provisional leases. Such a lease does not show
+// whether the tick will start, because its holder may be refused another key or store.
+//
+// A run therefore waits like a standby only until it knows the result. If the lease is confirmed,
+// the run keeps its whole --standby period, regardless of what blocks it later. If the lease is
+// withdrawn, --wait applies again, so that runs do not pile up behind a busy shared key.
+//
+// The run does not give up while the result is unknown, because the lease expires within one request
+// timeout of its holder, and the tick may already have started if the store is unavailable.
+
+// confirmationRecheck is how often a run repeats its request while it awaits that result. Waiting
+// in the queue is not enough, because the wait would continue if another tick took the key next.
+const confirmationRecheck = time.Second
+
+// noteReservation applies what the run's latest reads have shown of such a lease.
+func (m *moment) noteReservation() {
+	m.withdrawn = m.answer.Reservation == core.Withdrawn
+
+	if m.answer.Reservation == core.Confirmed && m.standbyWouldExtend() {
+		m.limit, m.phase = m.Standby, max(m.phase, queued)
+	}
+}
+
+// awaitsConfirmation reports whether the run's limit depends on a provisional lease that is still
+// unresolved. After a refusal by a confirmed lease, the limit already includes --standby.
+func (m *moment) awaitsConfirmation() bool {
+	return m.blockedBySameRun() && m.standbyWouldExtend() && !m.withdrawn
+}
+
+func (m *moment) standbyWouldExtend() bool { return m.limit < m.Standby && !m.Replace }

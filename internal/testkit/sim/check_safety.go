@@ -55,6 +55,8 @@ func (w *world) checkRuns() {
 		w.checkRefusal(r, rivals)
 		w.checkSkippedSuccess(r, rivals)
 		w.checkWait(r)
+		w.checkWaitEnds(r, rivals)
+		w.checkStandbyStays(r, rivals)
 		w.checkReserve(r, rivals)
 		w.checkCatchUp(r)
 		w.observeRun(r)

@@ -47,7 +47,7 @@ func Generate(seed uint64) Plan {
 	case 5:
 		d.recipeOrOrdinaryEvent()
 	case 6:
-		d.severalKeys()
+		d.severalKeysOrSharedKey()
 	case 3:
 		d.crontab()
 	case 2:

@@ -110,6 +110,23 @@ func TestAStandbyOutwaitsAnOutageThatHidesWhetherItsTickHasStarted(t *testing.T)
 	}
 }
 
+func TestAPauseInAnotherStoreDoesNotEndTheWaitWhileTheResultIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		second := newServer()
+		c := collide(t, func(b core.Backend) core.Backend { return Combine(b, second.open()) })
+		c.standby.Others = []core.Backend{second.open()}
+
+		const pause = 10 * time.Minute
+		got, err := c.waited(c.startAndInterrupt, func() {
+			testutil.Check(t, second.open().Pause(t.Context(), "shop", backends.Pause{For: pause}))
+			c.server.goDown(pause / 2)
+		})
+		if err != nil || got < pause {
+			t.Errorf("the run ends after %v with %v, want a takeover after the pause", got, err)
+		}
+	})
+}
+
 func TestAWithdrawnLeaseDoesNotLengthenTheWaitForAnotherStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		second := newServer()

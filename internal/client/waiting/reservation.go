@@ -22,17 +22,21 @@ const confirmationRecheck = time.Second
 
 // noteReservation applies what the run's latest reads have shown of such a lease.
 func (m *moment) noteReservation() {
-	m.withdrawn = m.answer.Reservation == core.Withdrawn
+	m.pending = m.answer.Reservation == core.Pending
 
 	if m.answer.Reservation == core.Confirmed && m.standbyWouldExtend() {
 		m.limit, m.phase = m.Standby, max(m.phase, queued)
 	}
 }
 
-// awaitsConfirmation reports whether the run's limit depends on a provisional lease that is still
-// unresolved. After a refusal by a confirmed lease, the limit already includes --standby.
+// awaitsConfirmation reports whether --standby applies for now, because another host may be about to
+// start the tick, or may have started it unseen.
 func (m *moment) awaitsConfirmation() bool {
-	return m.blockedBySameRun() && m.standbyWouldExtend() && !m.withdrawn
+	// If a store fails, --on-unavailable could start the job concurrently with a host that has taken
+	// the withdrawn lease's place. Such a run therefore remains a standby until its next refusal.
+	mayDuplicate := m.IfDown == Continues && m.blockedBySameRun()
+
+	return (m.pending || mayDuplicate) && m.standbyWouldExtend()
 }
 
 func (m *moment) standbyWouldExtend() bool { return m.limit < m.Standby && !m.Replace }

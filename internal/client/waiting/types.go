@@ -65,7 +65,7 @@ type Seen struct {
 	hasQueued          bool // the run has no queue position to restore after an outage, so it skips the requeueTime delay
 	vetoed             bool // Refusal came only from an additional store
 	failedSince        bool // the store has failed since the latest refusal
-	withdrawn          bool // the latest provisional lease for the run's tick has ended without starting a job
+	pending            bool // another host's lease for the run's tick was still provisional at the latest read
 	failuresAtSettling int  // the value of Store.failures when a request last had the result Settling
 }
 

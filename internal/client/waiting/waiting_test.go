@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 const (
@@ -78,6 +79,10 @@ func simulate(run Run, store timeline) (now time.Duration, result error) {
 		case Sleep:
 			now = min(now+s, step.Until)
 		}
+
+		if state == reserved {
+			answer.Reservation = core.Pending
+		}
 	}
 	return now, nil
 }
@@ -123,6 +128,8 @@ func TestLimits(t *testing.T) {
 		{"--on-unavailable run waits for the last seen lease", Run{Wait: h, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 11*m + timeout, errDown},
 		{"--on-unavailable run never overlaps the last seen lease", Run{Wait: 5 * m, IfDown: Continues}, timeline{{0, otherRun}, {m, errDown}}, 5 * m, ErrLastSeen},
 		{"--on-unavailable run never overlaps its own tick", Run{Standby: 2 * h, IfDown: Continues}, timeline{{0, ownTick}, {m, errDown}}, 2 * h, errDown},
+		{"--on-unavailable run never overlaps the successor of a provisional lease", Run{Standby: 2 * h, IfDown: Continues},
+			timeline{{0, reserved}, {s, errDown}}, 2 * h, errDown},
 
 		{"an error ends a plain run immediately", Run{}, timeline{{0, errDenied}}, 0, errDenied},
 		{"an error ends a run that is not yet waiting", Run{Wait: h}, timeline{{0, errDenied}}, 0, errDenied},

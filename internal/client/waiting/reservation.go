@@ -13,8 +13,9 @@ import (
 // the run keeps its whole --standby period, regardless of what blocks it later. If the lease is
 // withdrawn, --wait applies again, so that runs do not pile up behind a busy shared key.
 //
-// The run does not give up while the result is unknown, because the lease expires within one request
-// timeout of its holder, and the tick may already have started if the store is unavailable.
+// The run does not give up while the result is unknown, because the tick may already have started.
+// Except during an outage, that state ends within the holder's request timeout, when the lease is
+// confirmed or expires.
 
 // confirmationRecheck is how often a run repeats its request while it awaits that result. Waiting
 // in the queue is not enough, because the wait would continue if another tick took the key next.
@@ -29,11 +30,11 @@ func (m *moment) noteReservation() {
 	}
 }
 
-// awaitsConfirmation reports whether --standby applies for now, because another host may be about to
-// start the tick, or may have started it unseen.
+// awaitsConfirmation reports whether --standby applies for now, because another host may be about
+// to start the tick, or may have started it unseen.
 func (m *moment) awaitsConfirmation() bool {
-	// If a store fails, --on-unavailable could start the job concurrently with a host that has taken
-	// the withdrawn lease's place. Such a run therefore remains a standby until its next refusal.
+	// If a store fails, --on-unavailable could start the job concurrently with a host that has
+	// taken the withdrawn lease's place. Such a run remains a standby until its next refusal.
 	mayDuplicate := m.IfDown == Continues && m.blockedBySameRun()
 
 	return (m.pending || mayDuplicate) && m.standbyWouldExtend()

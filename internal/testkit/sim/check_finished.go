@@ -92,7 +92,7 @@ func (w *world) checkPileUp(o Outage) {
 		w.reach("a lockrun outlasts a long outage")
 		ran := func(first *run) bool { return first.sameRun(r) && first.started() && first.job.ran.from < end }
 		if !slices.ContainsFunc(w.runs, ran) {
-			exemptions := []exemption{w.standsByForPartialLease(r, o), w.standsByForUnusedLease(r, o)}
+			exemptions := []exemption{w.standsByForUnusedLease(r, o)}
 			w.violateUnless(exemptions, NoPileUp, "%s, started at %v, still waits at %v, although its tick has no job", r.name, r.life.from, end)
 		}
 	}

@@ -61,20 +61,6 @@ func (s *server) tooSlowFor(r *run) exemption {
 	return exemptIf(s.Role == storeset.Fallback && !r.outage && r.faulted() && 14*s.Latency > time.Second, slowFallback)
 }
 
-// standsByForPartialLease applies if, during the outage, r may have met both a pause and the lease
-// of another run of its tick in a healthy store. The lease extends r's limit to --standby, and the
-// pause queues r, so that the next tick no longer ends its wait.
-func (w *world) standsByForPartialLease(r *run, o Outage) exemption {
-	during := span{max(o.At, r.life.from), o.At + o.For}
-	leased := func(twin *run) bool {
-		return twin != r && twin.sameRun(r) && twin.sentAcquire && slices.ContainsFunc(w.servers, func(s *server) bool {
-			return s.index != o.Store && s.Role != storeset.Record && twin.firstWrite(s, ofKeys+"/", during) != never
-		})
-	}
-	standsBy := during.to <= r.life.from+r.Standby
-	return exemptIf(standsBy && w.mayBePausedFor(r, during) && slices.ContainsFunc(w.runs, leased), provisionalLease)
-}
-
 // standsByForUnusedLease applies if r was waiting when the outage began, and a fault had just kept
 // another run of its tick from using its lease. r cannot tell that no job has started.
 func (w *world) standsByForUnusedLease(r *run, o Outage) exemption {

@@ -51,7 +51,7 @@ func (w *world) checkPauseAfter(r *run, rivals []*run) {
 	earlier := slices.DeleteFunc(slices.Clone(rivals), func(o *run) bool { return !o.started() || o.grantedAt > r.grantedAt })
 	slices.SortFunc(earlier, func(a, b *run) int { return cmp.Compare(b.grantedAt, a.grantedAt) })
 
-	failures := 0
+	failures, crashUndetected := 0, false
 	for _, o := range earlier {
 		switch {
 		case o.outage, o.job.outcome == backends.Succeeded:
@@ -60,6 +60,10 @@ func (w *world) checkPauseAfter(r *run, rivals []*run) {
 			continue
 		}
 
+		// A crash counts once its lease has expired by the store's clock.
+		expiry := span{o.life.to + o.TTL, o.life.to + o.TTL + w.tolerance()}
+		crashUndetected = crashUndetected || (w.setBack() > 0 && !o.released() && expiry.has(r.askedAt))
+
 		failures++
 		if failures < r.PauseAfter {
 			continue
@@ -67,7 +71,8 @@ func (w *world) checkPauseAfter(r *run, rivals []*run) {
 
 		since := span{o.life.from, r.grantedAt}
 		if !w.commanded(Resume, r.Key, since) {
-			exemptions := []exemption{w.lostData(since, r.grantedAt), w.jumped(span{0, r.grantedAt}), w.pruned(since)}
+			exemptions := []exemption{w.lostData(since, r.grantedAt), w.jumped(span{0, r.grantedAt}), w.pruned(since),
+				exemptIf(crashUndetected, clockSetBack)}
 			w.violateUnless(exemptions, PausesItself, "%s starts after %d runs without success, the first of them %s", r.name, failures, o.name)
 		}
 		return

@@ -121,3 +121,15 @@ func TestStandbysOutwaitAnOutageOfTheSecondStore(t *testing.T) {
 		}
 	}
 }
+
+func TestWaitLimitScenarios(t *testing.T) {
+	runScenarios(t, []scenario{
+		{"a run that met a provisional lease and a pause gives up on the second store at its next tick", "unavailable unavailable",
+			Plan{Stores: twoStores, Strict: true, Steps: []Step{
+				Outage{At: 30 * s, Store: 1, For: time.Hour, Silent: true},
+				Run{At: 60 * s, Schedule: "* * * * *", TTL: 600 * s, Wait: 30 * s, Standby: 7200 * s},
+				Run{At: 60900 * ms, Host: "b", Schedule: "* * * * *", TTL: 600 * s, Wait: 30 * s, Standby: 7200 * s},
+				Command{At: 66 * s, Verb: Pause, For: 2 * s},
+			}}},
+	})
+}

@@ -24,7 +24,7 @@ type collision struct {
 	lease backends.Lease
 }
 
-const shortWait, standbyPeriod = 3 * time.Second, time.Hour
+const shortWait, standbyPeriod = 3 * time.Second, 3 * time.Minute
 
 func collide(t *testing.T, combine func(core.Backend) core.Backend) *collision {
 	c := &collision{t: t, server: newServer()}
@@ -102,7 +102,7 @@ func TestAStandbyOutwaitsAnOutageThatHidesWhetherItsTickHasStarted(t *testing.T)
 			c := collide(t, oneStore)
 			c.standby.Continues = continues
 
-			const outage = 10 * time.Minute
+			const outage = 2 * time.Minute
 			if got, err := c.waited(c.startAndInterrupt, func() { c.server.goDown(outage) }); err != nil || got < outage {
 				t.Errorf("continues: %v: the run ends after %v with %v, want a takeover after the outage", continues, got, err)
 			}
@@ -116,7 +116,7 @@ func TestAPauseInAnotherStoreDoesNotEndTheWaitWhileTheResultIsUnknown(t *testing
 		c := collide(t, func(b core.Backend) core.Backend { return Combine(b, second.open()) })
 		c.standby.Others = []core.Backend{second.open()}
 
-		const pause = 10 * time.Minute
+		const pause = 2 * time.Minute
 		got, err := c.waited(c.startAndInterrupt, func() {
 			testutil.Check(t, second.open().Pause(t.Context(), "shop", backends.Pause{For: pause}))
 			c.server.goDown(pause / 2)

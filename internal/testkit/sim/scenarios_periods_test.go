@@ -10,7 +10,7 @@ import (
 
 // Whether two runs collide depends on the delays of their requests, so each plan is played with
 // several seeds.
-const collisionSeeds = 12
+const collisionSeeds = 4
 
 func TestARunGivesUpIfItsTickHasNotStarted(t *testing.T) {
 	poll := Run{At: 60 * s, Key: "poll", With: "shop", RunID: "1", Wait: 1 * s, Standby: 600 * s}

@@ -15,7 +15,7 @@ func TestTheKeyThatIsTwoDashesSurvivesConversion(t *testing.T) {
 	if source, _ := Adopt(line, bare()); !strings.Contains(source, "# lockrun: --key=--\n") {
 		t.Errorf("the source file is %s", source)
 	}
-	if _, findings := Undo(line, options); len(findings) != 1 || !strings.Contains(findings[0].Text, `"# lockrun: --key=--"`) {
+	if _, findings := Undo(line, options); len(findings) != 1 || !strings.Contains(findings[0].Text, "would change its key") {
 		t.Errorf("--undo reports %v", findings)
 	}
 }

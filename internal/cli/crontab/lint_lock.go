@@ -113,14 +113,15 @@ func checkQuotedDirective(p *plan, _ *jobIndex) string {
 	if _, tail := cutDirective(p.command); p.locked == nil || tail == "" {
 		return ""
 	}
-	return `the "# lockrun:" comment is inside the quoted command, where it has no effect; run lockrun crontab --undo, then convert the crontab again`
+	return `the "# lockrun:" comment is inside the quoted command, where it has no effect; move it to a line of its own above the job`
 }
 
 func checkSkippedButLocked(p *plan, _ *jobIndex) string {
 	if p.locked == nil {
 		return ""
 	}
-	return `the job is marked "# lockrun: skip" but still takes a lock, because its line already calls lockrun; run lockrun crontab --undo, then convert the crontab again`
+	return `the job is marked "# lockrun: skip" but still takes a lock, because its line already calls lockrun; ` +
+		"if every host must run the job, remove lockrun, its options and the quotes around the command from this line only"
 }
 
 // checkUnappliedOptions warns about an existing lockrun line whose options differ from those now
@@ -130,9 +131,9 @@ func checkUnappliedOptions(p *plan, _ *jobIndex) string {
 		return ""
 	}
 
-	requested, remedy := p.requested, "edit the line, or run lockrun crontab --undo and convert the crontab again"
+	requested := p.requested
 	if p.byHand {
-		requested, remedy = p.directive.flags, "edit the line"
+		requested = p.directive.flags
 	}
 
 	var names []string
@@ -157,7 +158,19 @@ func checkUnappliedOptions(p *plan, _ *jobIndex) string {
 		return ""
 	}
 	slices.Sort(names)
-	return fmt.Sprintf("the job already calls lockrun, so changes to its options (%s) are not applied; %s", strings.Join(names, ", "), remedy)
+	return fmt.Sprintf("the job already calls lockrun, so changes to its options (%s) are not applied; %s", strings.Join(names, ", "), p.howToApplyOptions())
+}
+
+// howToApplyOptions must not lead the user to delete an option such as --attempts from a converted
+// line, although that would also silence the warning.
+func (p *plan) howToApplyOptions() string {
+	switch {
+	case p.byHand:
+		return "edit the line"
+	case p.restorable():
+		return "create a source file with lockrun crontab --adopt, which keeps every job's key and options, and make any change there"
+	}
+	return `keep the job's key, and write each option that it needs both in its lockrun call and in a "# lockrun:" comment`
 }
 
 // checkInvalidSettings warns about an invalid setting in the crontab's variables or in an edited

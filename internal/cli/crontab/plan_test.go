@@ -213,12 +213,14 @@ func TestLongLineOmitsExtras(t *testing.T) {
 }
 
 func TestUndo(t *testing.T) {
+	const newKey = "would change its key"
+
 	for _, c := range []struct{ text, want, finding string }{
-		{text: "@daily lockrun -k k --schedule @daily -- a 'b c' | d", want: "@daily a 'b c' | d"},
-		{text: "@daily cd x && nice lockrun -k k a -- b%in", want: "@daily cd x && nice a -- b%in"},
-		{text: "L=lockrun -b x\n@daily $L -k a -- a; $L -k b -- b", want: "L=lockrun -b x\n@daily a; b"},
-		{text: `@daily lockrun -c "a $B" -k k >>log`, want: `@daily /bin/sh -c "a $B" >>log`},
-		{text: "@daily lockrun -k mine -c 'a | b'", want: "@daily a | b", finding: "--key mine"},
+		{text: "@daily lockrun -k k --schedule @daily -- a 'b c' | d", want: "@daily a 'b c' | d", finding: newKey},
+		{text: "@daily cd x && nice lockrun -k k a -- b%in", want: "@daily cd x && nice a -- b%in", finding: newKey},
+		{text: "L=lockrun -b x\n@daily $L -k a -- a; $L -k b -- b", want: "L=lockrun -b x\n@daily a; b", finding: newKey},
+		{text: `@daily lockrun -c "a $B" -k k >>log`, want: `@daily /bin/sh -c "a $B" >>log`, finding: newKey},
+		{text: "@daily lockrun -k mine -c 'a | b'", want: "@daily a | b", finding: newKey},
 		{text: "@daily lockrun -k mine -c a # lockrun: --key mine", want: "@daily a # lockrun: --key mine"},
 		{text: "# lockrun skip\n0~5 * * * * a\n@daily b"},
 		{text: "@daily t=$(lockrun acquire -k k) && a", finding: "lockrun was not removed"},

@@ -2,7 +2,6 @@ package crontab
 
 import (
 	"cmp"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -17,22 +16,27 @@ import (
 func Undo(text string, o Options) (string, []Finding) {
 	c := &converter{Options: o, lenient: true}
 	lines, jobs := c.parse(text)
-	had := map[*job]string{}
+	had := map[*job]config.Flags{} // the options of each removed call
 
 	for i, j := range jobs {
 		if inner, flags := c.unwrap(j); inner != nil {
-			jobs[i], had[inner] = inner, flags.Last("key")
+			jobs[i], had[inner] = inner, flags
 			lines[j.line-1] = j.head + inner.command + inner.input + j.tail
 		} else if j.shell.wrapped() {
-			lines[j.line-1] = j.head + c.cutCalls(j) + j.input + j.tail
+			if command := c.cutCalls(j); command != j.command {
+				lines[j.line-1], had[j] = j.head+command+j.input+j.tail, j.shell.calls[0].Flags
+			}
 		}
 	}
 
-	// Users change options by undoing and converting again, so warn if that would change a key.
+	// Users change options by undoing and converting again, so warn if that could repeat a run.
+	const remedy = "; if you are not uninstalling lockrun, use --adopt instead of --undo"
 	for j, key := range keysOf(jobs) {
-		if old := had[j]; old != "" && !strings.HasSuffix(old, key) {
-			c.warn(j.line, fmt.Sprintf(`converting this job again would change its key; to keep the key, write "%s" above the job`,
-				formatDirective("", config.Flags{"key": {old}})))
+		switch old := had[j].Last("key"); {
+		case old != "" && !strings.HasSuffix(old, key):
+			c.warn(j.line, `converting this job again would change its key, and drop options such as --attempts unless a "# lockrun:" comment sets them`+remedy)
+		case had[j]["attempts"] != nil && j.requested["attempts"] == nil:
+			c.warn(j.line, `converting this job again would drop its --attempts, and any other option that no "# lockrun:" comment sets`+remedy)
 		}
 	}
 	return c.result(lines)

@@ -308,3 +308,34 @@ func TestDateAdvice(t *testing.T) {
 		t.Error("the job succeeds although date rejects the run id, as BusyBox's does")
 	}
 }
+
+// A line holds its keys while it sleeps, so per-minute runs would join the queue faster than they
+// leave it.
+func TestSharedKeyIsNotAdvisedForFrequentSleepers(t *testing.T) {
+	const hazard = `see "Script's own lock" in docs/cron.md#convert-a-crontab`
+
+	for other, sleeps := range map[string]bool{
+		"* * * * * sleep 25; flock -n l b":               true,
+		"*/1 * * * * (/bin/sleep 25 && flock -n l b)":    true,
+		"* 9-17 * * 1-5 flock -n l sh -c 'sleep 25; b'":  true,
+		"* * * * * flock -n l b":                         false,
+		"* * * * * flock -n l b --mode sleep # sleep 25": false,
+		"*/5 * * * * sleep 25; flock -n l b":             false,
+		"@daily sleep $(shuf -i 1-600 -n 1); flock l b":  false,
+	} {
+		_, findings := Wrap("* * * * * flock -n l a\n"+other, options)
+		if len(findings) != 2 {
+			t.Fatalf("%s: got %v, want a warning for each line", other, findings)
+		}
+
+		for _, f := range findings {
+			if strings.Contains(f.Text, hazard) != sleeps || strings.Contains(f.Text, "--with NAME") == sleeps {
+				t.Errorf("%s: got %s", other, f.Text)
+			}
+		}
+	}
+
+	if !strings.Contains(testutil.ReadFile(t, "../../../docs/cron.md"), "**Script's own lock,**") {
+		t.Error("docs/cron.md lacks the row that the warning cites")
+	}
+}

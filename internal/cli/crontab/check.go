@@ -105,17 +105,40 @@ func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 		return
 	}
 
-	zone := cmp.Or(j.vars.get("CRON_TZ"), c.Zone)
-	right := "CRON_TZ=" + zone + " " + j.times
+	zone, isKnown := c.startZone(j)
+	right := "--schedule 'CRON_TZ=" + zone + " " + j.times + "'"
 
-	switch {
+	switch variable := j.vars.get("CRON_TZ"); {
 	case catchesUp && !schedule.Same(expr, j.times):
 	case !schedule.Same(expr, j.times):
-		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; write --schedule '%s'",
-			ui.Quoted(expr), right)
-	case !c.Host.Cron.supportsCronTZ() && schedule.HasZone(expr) && schedule.SameZone(s.Zone(), c.Zone):
-	case !schedule.SameZone(s.Zone(), zone):
-		c.reportProblem(j.line, "--schedule uses the time zone %s, but cron uses %s; write --schedule '%s'",
-			s.Zone(), zone, right)
+		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; write %s%s",
+			ui.Quoted(expr), right, c.zoneCondition(j))
+	case schedule.SameZone(s.Zone(), zone):
+	case isKnown:
+		c.reportProblem(j.line, "--schedule uses the time zone %s, but cron uses %s; write %s", s.Zone(), zone, right)
+	case variable != "" && schedule.SameZone(s.Zone(), variable): // checkIgnoredCronTZ warns
+	default:
+		source := "this machine's time zone"
+		if c.Host.zoneFromTZ {
+			source = "TZ in your environment"
+		}
+		c.reportProblem(j.line, "--schedule uses the time zone %s, but %s is %s; write %s%s", s.Zone(), source, zone, right, c.zoneCondition(j))
 	}
+}
+
+// startZone returns the time zone in which cron starts j. Unless cron obeys j's CRON_TZ, the result
+// is only an assumption, because the check may run with another TZ or on another machine.
+func (o *Options) startZone(j *job) (zone string, isKnown bool) {
+	if zone := j.vars.get("CRON_TZ"); zone != "" && o.Host.Cron.supportsCronTZ() {
+		return zone, true
+	}
+	return o.Zone, false
+}
+
+// zoneCondition completes a remedy that names j's startZone.
+func (o *Options) zoneCondition(j *job) string {
+	if _, isKnown := o.startZone(j); isKnown {
+		return ""
+	}
+	return " (only if cron's time zone is " + o.Zone + " on every host)"
 }

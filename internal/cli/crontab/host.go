@@ -53,8 +53,9 @@ type Host struct {
 	NoMailer bool
 	Sh       string // the target of /bin/sh, such as dash; "" if unknown
 
-	dirs    []string          // searched for programs
-	account func(string) bool // reports whether a user exists; may be nil
+	zoneFromTZ bool              // Options.Zone comes from TZ in lockrun's environment
+	dirs       []string          // searched for programs
+	account    func(string) bool // reports whether a user exists; may be nil
 }
 
 // ThisHost inspects the local host. It searches for programs in path, a PATH-style list, and then
@@ -71,6 +72,7 @@ func ThisHost(path string) Host {
 
 	h.Name, _ = os.Hostname() // on error, only checkUnstableKey is affected
 	h.Cron = cronIn(h.dirs)
+	h.zoneFromTZ = os.Getenv("TZ") != ""
 	h.NoMailer = !h.hasProgram("sendmail") && !isProgram("/usr/lib/sendmail")
 	if sh, err := filepath.EvalSymlinks("/bin/sh"); err == nil {
 		h.Sh = filepath.Base(sh)

@@ -34,7 +34,7 @@ var lintRules = []lintRule{
 	{check: checkPercentSign, appliesTo: converted},
 	{check: checkHashSign, appliesTo: converted},
 	{check: checkDaySteps, appliesTo: converted},
-	{check: checkIgnoredCronTZ, appliesTo: converted, shared: true},
+	{check: checkIgnoredCronTZ, appliesTo: converted | byHand, shared: true},
 	{check: checkIgnoredVariables, appliesTo: converted | byHand, shared: true},
 	{check: checkRandomDelay, appliesTo: converted},
 	{check: checkUnknownShell, appliesTo: converted, shared: true},

@@ -64,14 +64,16 @@ func checkMissingSchedule(p *plan, _ *jobIndex) string {
 	if !p.gaps.schedule || p.missesDefaults() {
 		return ""
 	}
-	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add --schedule '%s'", p.suggestedSchedule())
+	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add %s", p.suggestedSchedule())
 }
 
 func (p *plan) suggestedSchedule() string {
 	if p.vars.get("TZ") == "" && p.vars.get("CRON_TZ") == "" {
-		return p.times
+		return "--schedule '" + p.times + "'"
 	}
-	return "CRON_TZ=" + p.cronZone() + " " + p.times
+
+	zone, _ := p.startZone(p.job)
+	return "--schedule 'CRON_TZ=" + zone + " " + p.times + "'" + p.zoneCondition(p.job)
 }
 
 func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
@@ -87,7 +89,7 @@ func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
 	}
 	if p.gaps.schedule {
 		lacks = append(lacks, "--schedule")
-		options = append(options, "--schedule '"+p.suggestedSchedule()+"'")
+		options = append(options, p.suggestedSchedule())
 	}
 
 	remedy := "add " + strings.Join(options, " ")

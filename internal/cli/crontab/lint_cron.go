@@ -112,13 +112,24 @@ func checkDaySteps(p *plan, _ *jobIndex) string {
 
 func checkIgnoredCronTZ(p *plan, _ *jobIndex) string {
 	zone := p.vars.get("CRON_TZ")
-	follows := strings.HasPrefix(p.flags.Last("schedule"), "CRON_TZ="+zone+" ")
-	if !follows || p.Host.Cron.supportsCronTZ() || schedule.SameZone(zone, p.Zone) {
+	if zone == "" || p.Host.Cron.supportsCronTZ() || !p.followsCronTZ(zone) || schedule.SameZone(zone, p.Zone) {
 		return ""
 	}
 
 	return fmt.Sprintf("the schedule follows CRON_TZ=%s, but cron on Debian, Ubuntu and BusyBox ignores that "+
-		"variable and uses %s; on those systems, remove CRON_TZ and convert the crontab again", zone, p.Zone)
+		"variable and uses its host's time zone (assumed to be %s); on those systems, remove CRON_TZ and convert the crontab again", zone, p.Zone)
+}
+
+// followsCronTZ reports whether the ticks of the job, or those that it is advised to get, depend on
+// whether cron obeys CRON_TZ=zone. A --schedule that names another zone has settled that question.
+func (p *plan) followsCronTZ(zone string) bool {
+	expr := cmp.Or(p.flags.Last("schedule"), p.vars.get("LOCKRUN_SCHEDULE"))
+	if !p.byHand && strings.HasPrefix(expr, "CRON_TZ="+zone+" ") {
+		return true
+	}
+
+	s, err := schedule.ParseIn(expr, zone)
+	return p.gaps.schedule || (err == nil && schedule.Same(expr, p.times) && schedule.SameZone(s.Zone(), zone))
 }
 
 func checkIgnoredVariables(p *plan, _ *jobIndex) string {

@@ -113,10 +113,24 @@ func TestTicksSkippedBehindALateRunWarnOncePerClockHour(t *testing.T) {
 	c.at("10 02:00:01").start(often, "").want(t, codeSkipped, "skipped tick 2026-10-10T02:00:00Z")
 }
 
+// A daily job needs a longer wait, but the runs of a frequent job would pile up without the limit.
+func TestCheckLimitsTheWaitBehindABusyKey(t *testing.T) {
+	for expr, checked := range map[string]string{"CRON_TZ=UTC * * * * *": "10 02:20:30", eachNight: "10 12:00:00"} {
+		c := newCalendar(t).at("10 01:59:00")
+		holdElsewhere(t, c.store, backends.Request{Key: "shop", Loose: true})
+		c.at("10 02:00:01").start(expr, "--with shop").want(t, codeSkipped)
+		if expr != eachNight {
+			c.at("10 02:20:01").start(expr, "--with shop").want(t, codeSkipped)
+		}
+
+		c.at(checked).lockrun("check").wantStdout(t, 1, "change the job's schedule, or increase its --wait to at most two intervals")
+	}
+}
+
 func TestSkipAfterStoreDataLossWarns(t *testing.T) {
 	store, _ := inMemory()
 
-	for kind, warnings := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held"}, refusal.Job: nil} {
+	for kind, warnings := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held.* TTL, unless that exceeds two intervals"}, refusal.Job: nil} {
 		held := refusal.With(&backends.HeldError{Key: "k", Holder: "ann"}, refusal.Cause{Kind: kind})
 		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(held)}}
 

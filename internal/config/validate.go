@@ -138,7 +138,8 @@ func (s *resolver) validateAttempts() {
 	case c.Schedule == "" && c.RunID == "" && !namedElsewhere:
 		s.conflict("%s needs --schedule or --run-id, because attempts are counted per scheduled time or run id", []string{"attempts"}, from)
 	case c.OnUnavailable == OnUnavailableRun || c.OnUnavailable == OnUnavailableFallback:
-		s.conflict("%s cannot be enforced with --on-unavailable %s, because runs are not counted while the store is down; use --on-unavailable fail, and add --wait to tolerate a store outage",
+		s.conflict("%s cannot be enforced with --on-unavailable %s, because runs are not counted while the store is down; "+
+			"use --on-unavailable fail, and add --wait to tolerate a store outage (for a scheduled job, at most two of its intervals)",
 			[]string{"attempts", "on-unavailable"}, from, c.OnUnavailable)
 	case c.Attempts == 1 && c.Retries > 0:
 		s.conflict("%s 1 allows the command to start only once, but --retries %d would run the command again; use --retries 0, or allow more attempts",

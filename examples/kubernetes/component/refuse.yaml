@@ -52,7 +52,9 @@ fieldSpecs:
   - kind: CronJob
     path: lockrun/days/lockrun and Kubernetes disagree on which days this schedule matches; write a range like 1-31 before each step in the day fields
   - kind: CronJob
-    path: lockrun/ttl/a replacement pod must wait until the lease of a crashed pod expires; set LOCKRUN_WAIT above LOCKRUN_TTL
+    path: >-
+      lockrun/ttl/a replacement pod must wait until the lease of a crashed pod expires;
+      set LOCKRUN_WAIT above LOCKRUN_TTL, or to two intervals of the schedule if that is shorter
   - kind: CronJob
     path: lockrun/windows/lockrun does not run on Windows; add the label lockrun=skip
 ---

@@ -30,6 +30,7 @@ patches:
                       - name: LOCKRUN_TTL
                         value: 10m
                       # The other cluster's pod waits. It takes over after a failure or a crash, and exits 0 after a success.
+                      # Keep the wait within two intervals of the schedule, or waiting pods can take all of the store's connections.
                       - name: LOCKRUN_WAIT
                         value: 3h
                       # Three attempts in total. backoffLimit alone would allow three in each cluster.

@@ -232,6 +232,23 @@ func TestLinksResolve(t *testing.T) {
 	}
 }
 
+// TestMessagesCiteExistingSections checks the paths of the manual that appear in Go code.
+func TestMessagesCiteExistingSections(t *testing.T) {
+	citation := regexp.MustCompile(`[ "](docs/[a-z/-]+\.md)(?:#([a-z0-9-]+))?`)
+
+	testutil.Check(t, filepath.WalkDir(".", func(file string, _ os.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
+			return err
+		}
+		for _, m := range citation.FindAllStringSubmatch(readFile(file), -1) {
+			if page, err := os.ReadFile(m[1]); err != nil || (m[2] != "" && !slices.Contains(headings(string(page)), m[2])) {
+				t.Errorf("%s cites%s, which does not exist", file, m[0])
+			}
+		}
+		return nil
+	}))
+}
+
 // headings returns the anchor names of the Markdown headings in text.
 func headings(text string) (names []string) {
 	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllStringSubmatch(text, -1) {

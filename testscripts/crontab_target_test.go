@@ -50,7 +50,7 @@ set +e
 			`lockrun: warning: /etc/cron.d/shop is a symbolic link and will be replaced by a regular file; its target /run/plain is left unchanged\n` + installed},
 
 		"the plain job in another file": {`printf '0 3 * * * root report\n0 3 * * * www  report\n' >/etc/crontab; $apply /etc/cron.d/shop`,
-			`lockrun: warning: line 2 of /etc/crontab runs the job "shop/report" too, .*\n` + installed},
+			`lockrun: warning: line 2 of /etc/crontab runs the job "shop/report" too, .*; if it does the same work, remove that line\n` + installed},
 
 		"a private program":     {`chmod 700 /run/lockrun; $apply /etc/cron.d/shop`, `.* line 2: "www" cannot start /run/lockrun, .*\n` + installed},
 		"a private config file": {`chmod 700 /etc/lockrun; $apply /etc/cron.d/shop`, `.* "www" cannot read /etc/lockrun/config.toml, .*\n` + installed},

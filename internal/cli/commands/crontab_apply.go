@@ -212,7 +212,8 @@ func listOf(changes []crontab.Change, sameText bool) string {
 		fmt.Fprintf(&list, "%-*s  %s  %s\n", actionWidth, change.Kind, name+ui.Padding(name, nameWidth), ui.OneLine(change.Detail))
 	}
 
-	intro := "\nOnce every host has this crontab, delete the removed jobs from the store, or lockrun check will report them as late:\n"
+	intro := "\nOnce every host has this crontab, delete the removed jobs from the store (unless another line in any crontab uses the key), " +
+		"or lockrun check will report them as late:\n"
 	for _, change := range changes {
 		if !change.Retired {
 			continue

@@ -25,7 +25,7 @@ type clash struct {
 
 func (k clash) String() string {
 	return fmt.Sprintf("the store already has the key %q with the description %q; if that is a different job, only one of the two would run, "+
-		"so give this crontab its own --prefix NAME/", k.Key, k.other)
+		"so give this crontab its own --prefix NAME/; that changes all of its keys, so if it is installed, first read docs/crontab.md#if-a-key-changes", k.Key, k.other)
 }
 
 // checkNewKeys refuses to give a previously unlocked job a key that belongs to another job in the
@@ -50,11 +50,9 @@ func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) error {
 	return invocation.ErrFailed
 }
 
-// warnOfClashes prints a warning for each clash. The warning mentions --force, because adding a
-// prefix to an installed crontab changes its keys.
 func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
 	for _, k := range clashes {
-		inv.UI.Warn("%s, and add --force", k)
+		inv.UI.Warn("%s", k)
 		inv.UI.Flush()
 	}
 }

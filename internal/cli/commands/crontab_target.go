@@ -46,7 +46,7 @@ func checkTarget(inv *invocation.Invocation, target installed.File, old installe
 			continue
 		}
 		for _, duplicate := range duplicatesIn(other.Text) {
-			warn("line %d of %s runs the job %q too, but without a lock; remove that line", duplicate.Line, other.Path, duplicate.Key)
+			warn("line %d of %s runs the job %q too, but without a lock; if it does the same work, remove that line", duplicate.Line, other.Path, duplicate.Key)
 		}
 	}
 

@@ -48,7 +48,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, "RANDOM_DELAY=45\n@daily a", "use --splay", "@daily a # lockrun: --splay 45m", false},
 		{debian, "SHELL=/usr/bin/php\n@daily a", "set SHELL=/bin/sh", "SHELL=/bin/sh\n@daily php a", false},
 		{debian, keyed("work &>>out"), ">>FILE 2>&1 for &>>", keyed("work >>out 2>&1"), true},
-		{debian, keyed("source ./env; a"), "set SHELL=/bin/bash", bash + keyed("source ./env; a"), false},
+		{debian, keyed("source ./env; a"), "set SHELL=/bin/bash if every host has bash", bash + keyed("source ./env; a"), false},
 
 		{debian, keyed("logrotate c"), "only if any one host can do all of the work", keyed("logrotate c") + ok, false},
 		{debian, keyed("pgrep -f worker || worker"), adviceTest, "", false},
@@ -58,7 +58,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, "# lockrun: skip\n" + byHand + "-c a", "from this line only", "# lockrun: skip\n@daily a", false},
 		{debian, byHand + "-c 'logrotate c'", "edit its source file", "# lockrun: skip\n@daily logrotate c", false},
 		{debian, "@daily lockrun -k k --schedule @daily -- a", "add -b NAME", byHand + "-- a", false},
-		{debian, "@daily lockrun -b prod -k k -- a", "add --schedule '@daily'", byHand + "-- a", false},
+		{debian, "@daily lockrun -b prod -k k -- a", "add --schedule '@daily', unless another line has the same key and times", byHand + "-- a", false},
 		{debian, "# lockrun: defaults -b prod\n@daily lockrun -k k -- a", `remove lockrun and its options from the line, and write "# lockrun: --key k"`,
 			"# lockrun: defaults -b prod\n" + keyed("a"), false},
 		{debian, "# lockrun: defaults -b prod\n@daily test -e /etc/primary && lockrun -k k -- a", "again; add --schedule '@daily'",
@@ -66,6 +66,8 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, "@daily ./leads && lockrun -b prod -k k --schedule @daily -- a", "keep any test that picks the host in front of lockrun",
 			"# lockrun: skip\n@daily ./leads && lockrun -b prod -k k --schedule @daily -- a", false},
 		{debian, byHand + "-- a >out", "pass the whole command line", byHand + "-c 'a >out'", false},
+		{debian, byHand + "-- work || echo failed", `first read "hides the job's failure"`,
+			byHand + "-c '{ work; rc=$?; (exit $rc); } || echo failed; exit $rc'", false},
 		{debian, keyed("php artisan schedule:run"), "--slots 60", keyed("php artisan schedule:run # lockrun: --slots 60"), false},
 
 		{debian, "@daily flock l a\n@daily flock l b", "--with NAME --wait 1h",
@@ -89,7 +91,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, "@daily a # lockrun: --with db,cdn", "repeat the option", "@daily a # lockrun: --with db --with cdn", false},
 
 		{debian, keyed("work && grep ERROR /dev/null"), `write "{ grep ... || test $? = 1; }"`, keyed("work && { grep ERROR /dev/null || test $? = 1; }"), true},
-		{debian, keyed("work | grep -v fine"), `other commands can still fail, set SHELL=/bin/bash, and start the command with "set -o pipefail;"`,
+		{debian, keyed("work | grep -v fine"), `other commands must still be able to fail, so if every host has bash, set SHELL=/bin/bash, and start the command with "set -o pipefail;"`,
 			bash + keyed("set -o pipefail; work | { grep -v fine || test $? = 1; }"), true},
 		{debian, keyed("work && [ -s dump ] && upload"), `add "# lockrun: ok"; then, unless a false condition is a real failure`, keyed("work && [ -s dump ] && upload") + ok, false},
 		{debian, keyed("test -s /etc/passwd && work"), `add "# lockrun: ok"; then, unless a false condition is a real failure`, keyed("test -s /etc/passwd && work") + ok, true},

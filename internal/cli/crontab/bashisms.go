@@ -16,9 +16,9 @@ func checkBashisms(p *plan, _ *jobIndex) string {
 			shell = p.Host.Sh
 		}
 
-		remedy := "set SHELL=/bin/bash"
+		remedy := "set SHELL=/bin/bash if every host has bash"
 		if b.Shell != "" {
-			remedy = "use bash -c"
+			remedy = "use bash -c if every host has bash"
 		}
 
 		switch {

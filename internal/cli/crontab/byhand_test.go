@@ -62,7 +62,7 @@ func TestAdoptWarnsOfLinesThatIgnoreDefaults(t *testing.T) {
 			`remove lockrun and its options from the line, and write "# lockrun: --key order-reconcile --prefix '' --ttl 45m" above it`,
 		"@daily lockrun -b redis://:hunter2@h -k shop/a -c 'a hunter2'": `no --schedule, so a host whose cron fires late would run the job again; ` +
 			`remove lockrun and its options from the line, and write "# lockrun: --key a -b ..." above it`,
-		"@daily lockrun -k a -- a; lockrun -k b -- b":        "; add -b prod --schedule '@daily'",
+		"@daily lockrun -k a -- a; lockrun -k b -- b":        "; add -b prod --schedule '@daily', but omit --schedule if another line has the same key and times",
 		"@daily lockrun -k a --run-id $(date +\\%F) -- a":    "; add -b prod",
 		"@daily lockrun -b prod -k a --schedule @daily -- a": "",
 		keyOnlyLine + " # lockrun: ok":                       "",

@@ -67,6 +67,8 @@ func (c *converter) checkWrapped(j *job) {
 	if hasTestBeforeLock(shellscript.Read(j.forShell(c.Host.Cron), j.vars.get)) {
 		remedy = `pass the work to lockrun with -c '...', but keep any test that picks the host in front of lockrun, and write "# lockrun: skip" above such a line`
 	}
+	remedy += `; the last command's exit code then counts, so for a line like "job || alert" or "job; cleanup", ` +
+		`first read "hides the job's failure" in docs/crontab.md#warnings`
 
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():
@@ -111,7 +113,7 @@ func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 	switch variable := j.vars.get("CRON_TZ"); {
 	case catchesUp && !schedule.Same(expr, j.times):
 	case !schedule.Same(expr, j.times):
-		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; write %s%s",
+		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; if each start should run the job, write %s%s",
 			ui.Quoted(expr), right, c.zoneCondition(j))
 	case schedule.SameZone(s.Zone(), zone):
 	case isKnown:

@@ -64,7 +64,8 @@ func checkMissingSchedule(p *plan, _ *jobIndex) string {
 	if !p.gaps.schedule || p.missesDefaults() {
 		return ""
 	}
-	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add %s", p.suggestedSchedule())
+	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; "+
+		"add %s, unless another line has the same key and times", p.suggestedSchedule())
 }
 
 func (p *plan) suggestedSchedule() string {
@@ -93,6 +94,9 @@ func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
 	}
 
 	remedy := "add " + strings.Join(options, " ")
+	if p.gaps.schedule {
+		remedy += ", but omit --schedule if another line has the same key and times"
+	}
 	if directive := p.equivalentDirective(); directive != "" && !hasTestBeforeLock(p.script) {
 		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, directive)
 	}

@@ -33,7 +33,7 @@ func checkFalseFailure(p *plan, _ *jobIndex) string {
 		if at < 0 { // the braces keep an earlier command's exit code 1 from being ignored too
 			text := problem + okIfFailure + fmt.Sprintf(`write "{ %s ... || test $? = 1; }"`, c.Name())
 			if slices.ContainsFunc(p.script.Pipes, canHideFailure) {
-				text += "; so that the pipeline's other commands can still fail, " + p.pipefailRemedy()
+				text += "; the pipeline's other commands must still be able to fail, so " + p.pipefailRemedy()
 			}
 			return text
 		}
@@ -102,9 +102,9 @@ func canHideFailure(pipe shellscript.Pipe) bool {
 func (p *plan) pipefailRemedy() string {
 	pipes := p.script.Pipes
 
-	text := `set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
+	text := `if every host has bash, set SHELL=/bin/bash, and start the command with "set -o pipefail;"`
 	if slices.ContainsFunc(pipes, func(pipe shellscript.Pipe) bool { return pipe.Nested }) {
-		text = `run the pipeline with "bash -o pipefail -c", because a nested shell does not inherit that option`
+		text = `if every host has bash, run the pipeline with "bash -o pipefail -c", because a nested shell does not inherit that option`
 	}
 	if i := slices.IndexFunc(pipes, func(pipe shellscript.Pipe) bool { return among(matchTools, pipe.From.Name()) }); i >= 0 {
 		text += fmt.Sprintf(`; %[1]s can exit 1 in normal operation, which pipefail treats as a failure, `+

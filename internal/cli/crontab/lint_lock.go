@@ -64,7 +64,7 @@ func checkKeyIgnoresEnvironment(p *plan, _ *jobIndex) string {
 		}
 		if notProduction().MatchString(value) || !p.System && userRelativePath().MatchString(p.command) {
 			return fmt.Sprintf("crontabs that differ only in the variable %s (such as staging and production) would share this job's lock; "+
-				"add --prefix NAME/ with a different name for each crontab", name)
+				"add --prefix NAME/ with a different name for each crontab; if it is installed, first read docs/crontab.md#if-a-key-changes", name)
 		}
 	}
 	return ""

@@ -157,7 +157,8 @@ func howToKeep(key string, p *plan) string {
 	if rest, hasPrefix := strings.CutPrefix(key, p.prefix); hasPrefix && rest != "" {
 		directive = config.Flags{"key": {rest}}
 	}
-	return fmt.Sprintf(`to keep the old key, write "%s" above the job`, formatDirective("", directive))
+	return fmt.Sprintf(`to keep the old key, move the job's "# lockrun:" comment back if it is now above another job; `+
+		`otherwise write "%s" above the job, and add the job's previous options, such as --attempts, to that comment`, formatDirective("", directive))
 }
 
 // checkStore warns if a job's old and new lines have no store in common.

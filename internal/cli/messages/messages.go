@@ -103,7 +103,7 @@ func (l *Listener) announceTick() {
 
 	if tick := r.Lease.Uncounted; !tick.IsZero() && r.Outage == nil {
 		l.UI.Alarm("scheduled runs from %s onwards were not tracked while the key %q was used without the schedule %q, "+
-			"so they will not be reported as missed and --catch-up will not run them; give each job its own key",
+			"so they will not be reported as missed and --catch-up will not run them; give each job its own key"+ifExclusive,
 			tick.Format(time.RFC3339), req.Key, req.Schedule)
 	}
 }

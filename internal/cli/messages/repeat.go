@@ -25,5 +25,5 @@ func (l *Listener) repeatWarning() string {
 
 	return fmt.Sprintf("%q is running a second time: host %s started it in the same minute and succeeded; "+
 		"a lock only prevents overlapping runs; to run the job once per scheduled time, "+
-		"add --schedule with the job's cron expression (in quotes) on each host", l.Cfg.Key, host)
+		"add --schedule with the job's cron expression (in quotes) on each host, unless another line has the same key and times", l.Cfg.Key, host)
 }

@@ -23,7 +23,7 @@ func TestRemediesForConvertedLinesKeepKeysAndOptions(t *testing.T) {
 		source, _ := Adopt(text, withoutFlags())
 		return source
 	}}
-	const inBoth = `both in its lockrun call and in a "# lockrun:" comment`
+	const inBoth = `keep the key with --key pay in the job's "# lockrun:" comment, and write each option that the job needs both there and`
 
 	for name, c := range map[string]struct {
 		lines string
@@ -31,11 +31,13 @@ func TestRemediesForConvertedLinesKeepKeysAndOptions(t *testing.T) {
 	}{
 		"an option that the defaults lack": {payCall + "-c pay\n", []step{adopt}},
 		"a new directive, with which --adopt leaves the line unchanged": {"# lockrun: --ttl 5m\n" + payCall + "-c pay\n",
-			[]step{{inBoth, replacing("--ttl 5m", "--ttl 5m --attempts 1", "-c pay", "--ttl 5m -c pay")}}},
+			[]step{{inBoth, replacing("--ttl 5m", "--key pay --ttl 5m --attempts 1", "-c pay", "--ttl 5m -c pay")}}},
+		"a new prefix": {"# lockrun: defaults --prefix eu/\n# lockrun: --key pay --attempts 1\n" + payCall + "-c pay\n",
+			[]step{{"keep the key with --key shop/pay --prefix '' in", replacing("--key pay", "--key shop/pay --prefix ''")}}},
 		"a quoted directive": {payCall + "-c 'pay # lockrun: --attempts 1'\n",
 			[]step{{"move it to a line of its own above the job", replacing(payCall, "# lockrun: --attempts 1\n"+payCall, "'pay # lockrun: --attempts 1'", "pay")}}},
 		"skip above another line": {payCall + "-c pay\n# lockrun: skip\n@daily lockrun -k tidy --schedule @daily -c tidy\n",
-			[]step{{"from this line only", replacing("lockrun -k tidy --schedule @daily -c ", "")}, adopt}},
+			[]step{{"on this line only", replacing("lockrun -k tidy --schedule @daily -c ", "")}, adopt}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			text := shopDefaults + c.lines + refundLine

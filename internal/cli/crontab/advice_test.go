@@ -55,7 +55,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, keyed("pgrep -f bill.py || bill.py"), "move the whole command into a script", keyed("./nightly"), false},
 		{debian, "# lockrun: --key bill\n" + `@daily [ -n "$(ps ax | grep bill | grep -v grep)" ] || bill`,
 			"a script name, key and prefix that the search does not match", keyed("./nightly"), false},
-		{debian, "# lockrun: skip\n" + byHand + "-c a", "from this line only", "# lockrun: skip\n@daily a", false},
+		{debian, "# lockrun: skip\n" + byHand + "-c a", "on this line only", "# lockrun: skip\n@daily a", false},
 		{debian, byHand + "-c 'logrotate c'", "edit its source file", "# lockrun: skip\n@daily logrotate c", false},
 		{debian, "@daily lockrun -k k --schedule @daily -- a", "add -b NAME", byHand + "-- a", false},
 		{debian, "@daily lockrun -b prod -k k -- a", "add --schedule '@daily', unless another line has the same key and times", byHand + "-- a", false},

@@ -88,11 +88,14 @@ func TestLocalZoneIsOnlyAnAssumption(t *testing.T) {
 	for tz, source := range map[string]string{"": "this machine's time zone is", "Europe/Berlin": "TZ in your environment is"} {
 		t.Setenv("TZ", tz)
 		h := ThisHost("")
+		h.Cron = Vixie
 
 		for text, want := range map[string]string{
-			officeHours + writeTokyo + " -- job":          "but " + source + " Europe/Berlin; write " + writeBerlin + condition,
-			officeHours + "--schedule '0 9 * * *' -- job": condition,
-			"TZ=UTC\n" + officeHours + "-- job":           condition,
+			officeHours + writeTokyo + " -- job":                             "but " + source + " Europe/Berlin; write " + writeBerlin + condition,
+			belowTokyo + officeHours + "--schedule '0 9 * * *' -- job":       condition,
+			officeHours + "--schedule '0 9 * * *' -- job":                    "write --schedule '0 9-17 * * *' ",
+			officeHours + "--schedule 'CRON_TZ=Asia/Tokyo 0 9 * * *' -- job": "write " + writeTokyo,
+			"TZ=UTC\n" + officeHours + "-- job":                              condition,
 		} {
 			if report, _ := zoneReport(text, h); !strings.Contains(report, want) || strings.Contains(report, "cron uses") {
 				t.Errorf("TZ=%s, %s\ngot  %s\nwant %s", tz, text, report, want)

@@ -108,13 +108,19 @@ func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 	}
 
 	zone, isKnown := c.startZone(j)
-	right := "--schedule 'CRON_TZ=" + zone + " " + j.times + "'"
+	right := c.zonedSchedule(j)
 
 	switch variable := j.vars.get("CRON_TZ"); {
 	case catchesUp && !schedule.Same(expr, j.times):
 	case !schedule.Same(expr, j.times):
-		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; if each start should run the job, write %s%s",
-			ui.Quoted(expr), right, c.zoneCondition(j))
+		if variable == "" { // the line's own zone is more reliable than the local zone
+			right = "--schedule '" + j.times + "'"
+			if schedule.HasZone(expr) {
+				right = "--schedule 'CRON_TZ=" + s.Zone() + " " + j.times + "'"
+			}
+		}
+		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; "+
+			"if each start should run the job, even after an earlier start on any host has succeeded, write %s", ui.Quoted(expr), right)
 	case schedule.SameZone(s.Zone(), zone):
 	case isKnown:
 		c.reportProblem(j.line, "--schedule uses the time zone %s, but cron uses %s; write %s", s.Zone(), zone, right)
@@ -124,7 +130,7 @@ func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 		if c.Host.zoneFromTZ {
 			source = "TZ in your environment"
 		}
-		c.reportProblem(j.line, "--schedule uses the time zone %s, but %s is %s; write %s%s", s.Zone(), source, zone, right, c.zoneCondition(j))
+		c.reportProblem(j.line, "--schedule uses the time zone %s, but %s is %s; write %s", s.Zone(), source, zone, right)
 	}
 }
 
@@ -137,10 +143,13 @@ func (o *Options) startZone(j *job) (zone string, isKnown bool) {
 	return o.Zone, false
 }
 
-// zoneCondition completes a remedy that names j's startZone.
-func (o *Options) zoneCondition(j *job) string {
-	if _, isKnown := o.startZone(j); isKnown {
-		return ""
+// zonedSchedule returns the --schedule option for j's time fields and startZone, as a remedy.
+func (o *Options) zonedSchedule(j *job) string {
+	zone, isKnown := o.startZone(j)
+
+	option := "--schedule 'CRON_TZ=" + zone + " " + j.times + "'"
+	if !isKnown {
+		option += " (only if cron's time zone is " + zone + " on every host)"
 	}
-	return " (only if cron's time zone is " + o.Zone + " on every host)"
+	return option
 }

@@ -60,21 +60,22 @@ func checkMissingStore(p *plan, _ *jobIndex) string {
 	return "neither this crontab line nor a config file on this host specifies a shared store, so every host would run the job; add -b NAME"
 }
 
+// unlessStaggered excludes lines that start one job several times a minute, each after its own
+// sleep. With --schedule, only one of them would run.
+const unlessStaggered = ", unless another line has the same key and times"
+
 func checkMissingSchedule(p *plan, _ *jobIndex) string {
 	if !p.gaps.schedule || p.missesDefaults() {
 		return ""
 	}
-	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; "+
-		"add %s, unless another line has the same key and times", p.suggestedSchedule())
+	return fmt.Sprintf("the job could run twice if one host finishes it before another host's cron starts it; add %s", p.suggestedSchedule()+unlessStaggered)
 }
 
 func (p *plan) suggestedSchedule() string {
 	if p.vars.get("TZ") == "" && p.vars.get("CRON_TZ") == "" {
 		return "--schedule '" + p.times + "'"
 	}
-
-	zone, _ := p.startZone(p.job)
-	return "--schedule 'CRON_TZ=" + zone + " " + p.times + "'" + p.zoneCondition(p.job)
+	return p.zonedSchedule(p.job)
 }
 
 func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
@@ -94,11 +95,14 @@ func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
 	}
 
 	remedy := "add " + strings.Join(options, " ")
-	if p.gaps.schedule {
-		remedy += ", but omit --schedule if another line has the same key and times"
-	}
 	if directive := p.equivalentDirective(); directive != "" && !hasTestBeforeLock(p.script) {
 		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, directive)
+	}
+	if p.gaps.schedule {
+		remedy += unlessStaggered
+	}
+	if p.gaps.schedule && p.gaps.store {
+		remedy += " (then add only " + options[0] + ")"
 	}
 	return fmt.Sprintf("the crontab's default options do not apply to a line that already calls lockrun; this line has no %s, so %s; %s",
 		strings.Join(lacks, " and no "), harm, remedy)

@@ -117,7 +117,8 @@ func checkIgnoredCronTZ(p *plan, _ *jobIndex) string {
 	}
 
 	return fmt.Sprintf("the schedule follows CRON_TZ=%s, but cron on Debian, Ubuntu and BusyBox ignores that "+
-		"variable and uses its host's time zone (assumed to be %s); on those systems, remove CRON_TZ and convert the crontab again", zone, p.Zone)
+		"variable and uses its host's time zone (assumed to be %s); "+
+		"on those systems, remove CRON_TZ, change any zone in --schedule to the host's, and convert the crontab again", zone, p.Zone)
 }
 
 // followsCronTZ reports whether the ticks of the job, or those that it is advised to get, depend on

@@ -121,7 +121,7 @@ func checkSkippedButLocked(p *plan, _ *jobIndex) string {
 		return ""
 	}
 	return `the job is marked "# lockrun: skip" but still takes a lock, because its line already calls lockrun; ` +
-		"if every host must run the job, remove lockrun, its options and the quotes around the command from this line only"
+		"if every host must run the job, replace the lockrun call with the job's original command, on this line only"
 }
 
 // checkUnappliedOptions warns about an existing lockrun line whose options differ from those now
@@ -168,9 +168,13 @@ func (p *plan) howToApplyOptions() string {
 	case p.byHand:
 		return "edit the line"
 	case p.restorable():
-		return "create a source file with lockrun crontab --adopt, which keeps every job's key and options, and make any change there"
+		return `create a source file with lockrun crontab --adopt, which keeps each job's key and current options in its "# lockrun:" comments, ` +
+			"and make any change in those comments"
 	}
-	return `keep the job's key, and write each option that it needs both in its lockrun call and in a "# lockrun:" comment`
+
+	// --adopt would leave this line unchanged.
+	key := strings.TrimPrefix(p.directiveForKey(p.key()), formatDirective("", nil))
+	return `keep the key with ` + key + ` in the job's "# lockrun:" comment, and write each option that the job needs both there and in its lockrun call`
 }
 
 // checkInvalidSettings warns about an invalid setting in the crontab's variables or in an edited

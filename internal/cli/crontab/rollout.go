@@ -150,15 +150,19 @@ func shareMostWords(a, b string) bool {
 
 func howToKeep(key string, p *plan) string {
 	if p.byHand {
-		return "keep the job's previous --key"
+		return "keep the job's previous --key, unless you meant to change it"
 	}
+	return fmt.Sprintf(`to keep the old key (unless you meant to change it), move the job's "# lockrun:" comment back if it is now above another job, `+
+		`or else write "%s" above the job, and add the job's previous options, such as --attempts, to that comment`, p.directiveForKey(key))
+}
 
+// directiveForKey returns the directive that gives the job exactly key, whatever its prefix is.
+func (p *plan) directiveForKey(key string) string {
 	directive := config.Flags{"key": {key}, "prefix": {""}}
 	if rest, hasPrefix := strings.CutPrefix(key, p.prefix); hasPrefix && rest != "" {
 		directive = config.Flags{"key": {rest}}
 	}
-	return fmt.Sprintf(`to keep the old key, move the job's "# lockrun:" comment back if it is now above another job; `+
-		`otherwise write "%s" above the job, and add the job's previous options, such as --attempts, to that comment`, formatDirective("", directive))
+	return formatDirective("", directive)
 }
 
 // checkStore warns if a job's old and new lines have no store in common.

@@ -175,7 +175,7 @@ func review(inv *invocation.Invocation, old, next string, o crontab.Options) ([]
 	}
 
 	changes, findings := crontab.Compare(old, next, o)
-	return changes, printRisks(inv, findings, "if the change is intended")
+	return changes, printRisks(inv, findings, "if the change is intended and you have read docs/crontab.md#if-a-key-changes")
 }
 
 // printRisks prints the findings. If any is risky and --force is not set, it returns

@@ -134,7 +134,8 @@ func findLine(inv *invocation.Invocation, key string) (cronLine, installed.Job, 
 		return found, job, obstacle
 	case len(places) > 1:
 		return found, job, fmt.Errorf("%s use the same key %q, so lockrun cannot determine which line to retry; "+
-			"run one of the lines manually; if they are different jobs, give each job its own key (if they must not overlap, read docs/several-keys.md first)",
+			"run one of the lines manually, adding --standby 0 and any --run-id or --attempts that you gave to retry after its other lockrun options; "+
+			"if they are different jobs, give each job its own key (if they must not overlap, read docs/several-keys.md first)",
 			strings.Join(places, " and "), key)
 	case elsewhere != nil:
 		return found, job, elsewhere

@@ -59,7 +59,7 @@ func adviceCases(t *testing.T) []adviceCase {
 		{debian, byHand + "-c 'logrotate c'", "edit its source file", "# lockrun: skip\n@daily logrotate c", false},
 		{debian, "@daily lockrun -k k --schedule @daily -- a", "add -b NAME", byHand + "-- a", false},
 		{debian, "@daily lockrun -b prod -k k -- a", "add --schedule '@daily', unless another line has the same key and times", byHand + "-- a", false},
-		{debian, "# lockrun: defaults -b prod\n@daily lockrun -k k -- a", `remove lockrun and its options from the line, and write "# lockrun: --key k"`,
+		{debian, "# lockrun: defaults -b prod\n@daily lockrun -k k -- a", `replace the lockrun call with the job's command, without the quotes that -c needed, and write "# lockrun: --key k"`,
 			"# lockrun: defaults -b prod\n" + keyed("a"), false},
 		{debian, "# lockrun: defaults -b prod\n@daily test -e /etc/primary && lockrun -k k -- a", "again; add --schedule '@daily'",
 			"@daily test -e /etc/primary && lockrun -k k -b prod --schedule '@daily' -- a", false},

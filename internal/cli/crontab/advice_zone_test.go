@@ -93,7 +93,7 @@ func TestLocalZoneIsOnlyAnAssumption(t *testing.T) {
 		for text, want := range map[string]string{
 			officeHours + writeTokyo + " -- job":                             "but " + source + " Europe/Berlin; write " + writeBerlin + condition,
 			belowTokyo + officeHours + "--schedule '0 9 * * *' -- job":       condition,
-			officeHours + "--schedule '0 9 * * *' -- job":                    "write --schedule '0 9-17 * * *' ",
+			officeHours + "--schedule '0 9 * * *' -- job":                    "write --schedule '0 9-17 * * *'; if you are moving a daily job",
 			officeHours + "--schedule 'CRON_TZ=Asia/Tokyo 0 9 * * *' -- job": "write " + writeTokyo,
 			"TZ=UTC\n" + officeHours + "-- job":                              condition,
 		} {

@@ -120,7 +120,8 @@ func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 			}
 		}
 		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; "+
-			"if each start should run the job, even after an earlier start on any host has succeeded, write %s", ui.Quoted(expr), right)
+			"if each start should run the job, even after an earlier start on any host has succeeded, write %s; "+
+			"if you are moving a daily job, first read docs/cron.md#move-a-daily-job", ui.Quoted(expr), right)
 	case schedule.SameZone(s.Zone(), zone):
 	case isKnown:
 		c.reportProblem(j.line, "--schedule uses the time zone %s, but cron uses %s; write %s", s.Zone(), zone, right)

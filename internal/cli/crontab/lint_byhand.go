@@ -96,7 +96,7 @@ func checkUnappliedDefaults(p *plan, _ *jobIndex) string {
 
 	remedy := "add " + strings.Join(options, " ")
 	if directive := p.equivalentDirective(); directive != "" && !hasTestBeforeLock(p.script) {
-		remedy = fmt.Sprintf(`remove lockrun and its options from the line, and write "%s" above it`, directive)
+		remedy = fmt.Sprintf(`replace the lockrun call with the job's command, without the quotes that -c needed, and write "%s" above it`, directive)
 	}
 	if p.gaps.schedule {
 		remedy += unlessStaggered

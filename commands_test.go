@@ -279,7 +279,7 @@ func TestDoctorChecksJobSettings(t *testing.T) {
 		{"risky options", jobStore(t, time.Hour), nil, "", "--ttl 2h --schedule @hourly --on-lost continue --on-unavailable run", 0,
 			[]string{"ok job schedule the next tick is ", "advice job on-lost ", "advice job on-unavailable the command runs without a lock"}, nil},
 		{"ticks that overlap and wait", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly --wait 5m", 0, []string{"delays the next run"}, []string{"use a --wait"}},
-		{"ticks that overlap", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can outlast the schedule's interval", "or use a --wait of at most two intervals"}, nil},
+		{"ticks that overlap", jobStore(t, 61*time.Minute), nil, "", "--ttl 2h --schedule @hourly", 0, []string{"advice job schedule the next tick is ", "a run can outlast the schedule's interval", "or use a --wait of at most two intervals; see docs/waiting.md#prevent-repeated-runs"}, nil},
 		{"skipping", jobStore(t), nil, "", "--on-unavailable skip", 0, []string{"the run is skipped if the store is down; monitor"}, nil},
 		{"three stores", jobStore(t), nil, "", "-b redis://a --record redis://b --on-unavailable fallback", 0,
 			[]string{"record open the store is reachable", "fallback open the store is reachable", "the lock is acquired in the fallback store if the primary store is down; during an outage, hosts"}, nil},

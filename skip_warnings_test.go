@@ -123,7 +123,8 @@ func TestCheckLimitsTheWaitBehindABusyKey(t *testing.T) {
 			c.at("10 02:20:01").start(expr, "--with shop").want(t, codeSkipped)
 		}
 
-		c.at(checked).lockrun("check").wantStdout(t, 1, "change the job's schedule, or increase its --wait to at most two intervals")
+		c.at(checked).lockrun("check").wantStdout(t, 1, "change the job's schedule, or increase its --wait to at most two intervals of its schedule\n"+
+			"    either change can repeat a run, so first read docs/cron.md#move-a-daily-job or docs/waiting.md#prevent-repeated-runs\n")
 	}
 }
 

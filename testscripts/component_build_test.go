@@ -129,7 +129,7 @@ func TestComponentErrorsNameTheCronJob(t *testing.T) {
 		"work queue":     {inJob("parallelism: 3"), "completionMode Indexed"},
 		"interval":       {edited("0 6 * * *", "@every 48h"), "five standard cron fields"},
 		"days":           {edited("0 6 * * *", "0 0 */2 * 1"), "a range like 1-31"},
-		"long lease":     {edited("args: [--yesterday]", "env: [{name: LOCKRUN_TTL, value: 10m}]"), "set LOCKRUN_WAIT above LOCKRUN_TTL, or to two intervals"},
+		"long lease":     {edited("args: [--yesterday]", "env: [{name: LOCKRUN_TTL, value: 10m}]"), "set LOCKRUN_WAIT above LOCKRUN_TTL, with both within two intervals"},
 		"Windows":        {inPod("nodeSelector: {kubernetes.io/os: windows}"), "Windows"},
 		"two namespaces": {manifest + "---\n" + edited("metadata:", "metadata:\n  namespace: staging"), "set LOCKRUN_KEY"},
 	} {

@@ -54,7 +54,7 @@ fieldSpecs:
   - kind: CronJob
     path: >-
       lockrun/ttl/a replacement pod must wait until the lease of a crashed pod expires;
-      set LOCKRUN_WAIT above LOCKRUN_TTL, or to two intervals of the schedule if that is shorter
+      set LOCKRUN_WAIT above LOCKRUN_TTL, with both within two intervals of the schedule unless concurrencyPolicy is already Forbid
   - kind: CronJob
     path: lockrun/windows/lockrun does not run on Windows; add the label lockrun=skip
 ---

@@ -38,7 +38,8 @@ func (c *Checker) checkJob() {
 	if s, err := schedule.Parse(c.Cfg.Schedule); err == nil {
 		next := s.After(time.Now())
 		gap := s.After(next).Sub(next)
-		advice := "a run can outlast the schedule's interval, which causes the next run to be skipped; run the job less often, or use a --wait of at most two intervals"
+		advice := "a run can outlast the schedule's interval, which causes the next run to be skipped; " +
+			"run the job less often, or use a --wait of at most two intervals; see docs/waiting.md#prevent-repeated-runs"
 		if c.Cfg.Wait != 0 {
 			advice = "a run can outlast the schedule's interval, which delays the next run or causes it to be skipped; run the job less often"
 		}

@@ -81,7 +81,7 @@ func silenceLibraries() {
 
 // newInvocation returns an invocation that still has to be configured with options.
 func newInvocation(std invocation.IO, open drivers.Opener) *invocation.Invocation {
-	return &invocation.Invocation{IO: std, Manual: manual(), Stores: open.Stores, Open: open.One, ExitCode: exitCode}
+	return &invocation.Invocation{IO: std, Manual: manual(), Stores: open.Stores, Open: open.One, CheckURL: drivers.CheckURL, ExitCode: exitCode}
 }
 
 // leaseCommands are the subcommands that acquire, renew or release a lease. Package commands

@@ -14,6 +14,8 @@ type Call struct {
 	Subcommand, Key, Schedule string
 	Flags                     Flags
 	Command                   []string
+
+	line commandLine
 }
 
 // Inspect parses a lockrun command line found in a crontab. argv excludes the program name.
@@ -21,7 +23,7 @@ func Inspect(subcommands Commands, argv []string) (Call, error) {
 	cl, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: cl}
 
-	return Call{Subcommand: cl.subcommand.Name, Key: s.rawValue("key"), Schedule: s.rawValue("schedule"), Flags: cl.options, Command: cl.args}, err
+	return Call{Subcommand: cl.subcommand.Name, Key: s.rawValue("key"), Schedule: s.rawValue("schedule"), Flags: cl.options, Command: cl.args, line: cl}, err
 }
 
 // Flags holds the raw values of a run's options, by Option.Name.
@@ -143,9 +145,40 @@ var wrappedRun = &Command{Name: "run", Access: Writes, RunOptions: WrapsRuns, sc
 // Resolve returns the settings of a run with the given flags and environment. If they are invalid,
 // it also returns the first problem as an error.
 func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
+	return j.resolve(commandLine{subcommand: wrappedRun, options: flags}, env)
+}
+
+// CheckRun returns the stores of a run of call with the environment env, or the first reason why
+// the run would be refused. It reads no password file, and accepts an undefined store name.
+func (j Jobs) CheckRun(call Call, env []string) ([]Store, error) {
+	in, err := j.resolve(call.line, env)
+	if err != nil {
+		return nil, err
+	}
+	return in.Backends, nil
+}
+
+// CheckValues returns an error if flags has a value that no run accepts, whatever its other
+// settings are.
+func (j Jobs) CheckValues(flags Flags) error {
+	s := &resolver{commandLine: commandLine{subcommand: RunCommand, options: flags}, codes: j.codes, chosen: layer{}, cfg: defaults()}
+	for _, o := range RunCommand.Flags() {
+		for _, set := range s.settings(o) {
+			s.chosen[o.Name] = set
+			s.apply(o, set)
+		}
+	}
+
+	s.validateKeys()
+	s.cfg.Heartbeat, s.cfg.Grace = 0, 0 // their limits depend on the TTL, which may be set elsewhere
+	s.validateTimes()
+	return s.firstProblem()
+}
+
+func (j Jobs) resolve(line commandLine, env []string) (*Input, error) {
 	s := &resolver{
-		commandLine: commandLine{subcommand: wrappedRun, options: flags},
-		env:         env, variables: variableSettings(env), files: j.files, codes: j.codes,
+		commandLine: line, inCrontab: true,
+		env: env, variables: variableSettings(env), files: j.files, codes: j.codes,
 		chosen: layer{}, cfg: defaults(),
 	}
 
@@ -153,12 +186,14 @@ func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 	if len(s.problems) == 0 {
 		s.validate()
 	}
+	return &Input{Config: s.cfg, s: s}, s.firstProblem()
+}
 
-	in := &Input{Config: s.cfg, s: s}
+func (s *resolver) firstProblem() error {
 	if len(s.problems) > 0 {
-		return in, errors.New(s.problems[0].Text)
+		return errors.New(s.problems[0].Text)
 	}
-	return in, nil
+	return nil
 }
 
 // StoresOf returns the stores of a run with the given flags and environment, which may be another

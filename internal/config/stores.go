@@ -157,7 +157,7 @@ func (s *resolver) store(option, raw string) Store {
 		return Store{URL: raw}
 	}
 
-	if s.subcommand.RunOptions == WrapsRuns && !strings.ContainsAny(raw, "=@") { // the crontab may be for other hosts
+	if s.mayRunElsewhere() && !strings.ContainsAny(raw, "=@") {
 		s.warnSerious("no config file on this host defines [backends.%s]; define it on each host that gets this crontab", raw)
 		return Store{URL: raw}
 	}
@@ -212,7 +212,7 @@ func (s *resolver) rejectAddress(exit, from, raw string) bool {
 
 // readPassword reads the backend's password file, and strips the line breaks that editors add.
 func (s *resolver) readPassword(b namedBackend) string {
-	if b.passwordFile == "" || s.subcommand.RunOptions == WrapsRuns {
+	if b.passwordFile == "" || s.mayRunElsewhere() {
 		return ""
 	}
 

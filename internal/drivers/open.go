@@ -80,12 +80,9 @@ func Open(cfg *config.Config) (_ core.Backend, err error) {
 	if err != nil {
 		return nil, err
 	}
-	open, ok := ByScheme[u.Scheme]
-	if !ok {
-		return nil, &backends.UsageError{
-			What: u.String(), Why: "unknown store type " + u.Scheme,
-			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(ByScheme)), ", "),
-		}
+	open, err := driverOf(u)
+	if err != nil {
+		return nil, err
 	}
 	if !u.HasPassword {
 		u.Password = st.Password
@@ -104,6 +101,30 @@ func Open(cfg *config.Config) (_ core.Backend, err error) {
 		lease.Upgrade(context.Background(), b)
 	}
 	return core.Of(b), nil
+}
+
+// CheckURL returns the error with which [Open] would reject the syntax or scheme of st.URL. It does
+// not call the driver, which reads files that may exist only on other hosts.
+func CheckURL(st config.Store) error {
+	u, err := backends.ParseURL(st.URL)
+	if err == nil {
+		_, err = driverOf(u)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", st.From, err)
+	}
+	return nil
+}
+
+func driverOf(u *backends.URL) (backends.OpenFunc, error) {
+	open, ok := ByScheme[u.Scheme]
+	if !ok {
+		return nil, &backends.UsageError{
+			What: u.String(), Why: "unknown store type " + u.Scheme,
+			Remedy: "use one of " + strings.Join(slices.Sorted(maps.Keys(ByScheme)), ", "),
+		}
+	}
+	return open, nil
 }
 
 // urlOf returns the parsed URL of st, which defaults to the embedded store.

@@ -236,6 +236,7 @@ func crontabOptions(inv *invocation.Invocation) (crontab.Options, error) {
 		Program: installedPath(), Commands: inv.Manual.Commands, Jobs: inv.Cfg.Jobs, Prefix: inv.Cfg.Prefix,
 
 		CheckStores: func(stores []config.Store) error { return checkURLs(inv, stores) },
+		CheckURL:    inv.CheckURL,
 	}
 
 	if strings.ContainsAny(o.Prefix+strings.Join(o.Jobs.Flags.Words(), ""), "\r\n") {

@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -70,11 +71,12 @@ func (c *converter) checkWrapped(j *job) {
 	remedy += `; the last command's exit code then counts, so for a line like "job || alert" or "job; cleanup", ` +
 		`first read "hides the job's failure" in docs/crontab.md#warnings`
 
+	j.isRefused = j.shell.err != nil
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():
-		c.reportProblem(j.line, `%v; cron ends the command at the first %%, so escape each one as \%%`, sh.err)
+		c.reportProblem(j.line, `%s; cron ends the command at the first %%, so escape each one as \%%`, withoutURLs(sh.err.Error()))
 	case sh.err != nil:
-		c.reportProblem(j.line, "%v", sh.err)
+		c.reportProblem(j.line, "%s", withoutURLs(sh.err.Error()))
 	case sh.acquires: // with lockrun acquire, the script decides what the lock covers
 	case len(sh.outside) > 0:
 		c.reportProblem(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
@@ -103,7 +105,13 @@ func needsShell(word string) bool {
 func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), c.Zone))
 	if err != nil {
-		c.reportProblem(j.line, "--schedule %s %v", ui.Quoted(expr), err)
+		reason := fmt.Sprintf("--schedule %s %v", ui.Quoted(expr), err)
+		isExpanded := strings.Contains(j.command, "$") && !strings.Contains(j.command, expr) && expr != j.vars.get("LOCKRUN_SCHEDULE")
+		if isExpanded || strings.Contains(expr, "://") {
+			reason = withoutValues(reason)
+		}
+		c.reportProblem(j.line, "%s", reason)
+		j.isRefused = true
 		return
 	}
 

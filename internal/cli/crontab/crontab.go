@@ -54,6 +54,7 @@ type Options struct {
 	Prefix   string          // prepended to every key
 
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
+	CheckURL    func(config.Store) error   // like CheckStores, but opens nothing; may be nil
 	adopting    bool                       // also warn about programs that follow a wrapper's option values
 }
 
@@ -72,6 +73,7 @@ type converter struct {
 	lenient  bool // report errors only in lines that call lockrun
 	findings []Finding
 	warned   map[string]bool // texts that warnOnce has reported
+	atReboot []*plan         // the @reboot lines, which are only validated
 }
 
 // Wrap returns the crontab with each job wrapped in a lockrun call, or "" if a finding is fatal.

@@ -3,6 +3,7 @@ package crontab
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -14,6 +15,7 @@ const (
 	converted lineKind = 1 << iota // already converted, or about to be
 	byHand
 	skipped
+	atReboot
 )
 
 // lintRule detects one way in which locking may change a job's behaviour.
@@ -29,6 +31,10 @@ type lintRule struct {
 
 // lintRules lists all rules, grouped by the kind of problem.
 var lintRules = []lintRule{
+	// The job never starts. These rules come first, because no other warning matters until then.
+	{check: checkInvalidSettings, appliesTo: converted | byHand | atReboot, shared: true},
+	{check: checkUndefinedStore, appliesTo: converted | byHand | atReboot, shared: true, always: true},
+
 	// The host's cron or shell interprets the line differently.
 	{check: checkUserColumn, appliesTo: converted},
 	{check: checkPercentSign, appliesTo: converted},
@@ -85,8 +91,6 @@ var lintRules = []lintRule{
 	{check: checkQuotedDirective, appliesTo: converted},
 	{check: checkOmittedAdditions, appliesTo: converted, always: true},
 	{check: checkUnappliedOptions, appliesTo: converted | byHand, always: true},
-	{check: checkInvalidSettings, appliesTo: converted, shared: true},
-	{check: checkUndefinedStore, appliesTo: converted, shared: true, always: true},
 
 	// A password or a reporting destination is copied into every line.
 	{check: checkPasswordInURL, appliesTo: converted, shared: true},
@@ -101,6 +105,8 @@ func (p *plan) kind() lineKind {
 	switch {
 	case p.directive.skip:
 		return skipped
+	case p.times == "@reboot":
+		return atReboot
 	case p.byHand:
 		return byHand
 	}
@@ -118,14 +124,18 @@ func (c *converter) lint(plans []*plan) {
 	texts := map[*plan][]string{}
 	later := map[string][]int{} // for each shared warning, the lines after the first
 
-	for i, p := range plans {
+	for i, p := range slices.Concat(plans, c.atReboot) {
+		if p.locked != nil && !p.directive.skip {
+			c.checkStarts(p)
+		}
+
 		for _, rule := range lintRules {
 			if p.directive.ok && !rule.always || rule.appliesTo&p.kind() == 0 {
 				continue
 			}
 
 			text := rule.check(p, all)
-			if c.adopting {
+			if i < len(rereads) {
 				text = cmp.Or(rule.check(rereads[i], allRereads), text)
 			}
 			if lines, seen := later[text]; seen {
@@ -142,7 +152,7 @@ func (c *converter) lint(plans []*plan) {
 	for p, list := range texts {
 		for i, text := range list {
 			if lines := later[text]; len(lines) > 0 {
-				list[i] += " (also " + lineNumbers(lines) + ")"
+				list[i] += " (also " + lineNumbers(slices.Sorted(slices.Values(lines))) + ")"
 			}
 		}
 

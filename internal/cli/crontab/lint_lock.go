@@ -177,19 +177,22 @@ func (p *plan) howToApplyOptions() string {
 	return `keep the key with ` + key + ` in the job's "# lockrun:" comment, and write each option that the job needs both there and in its lockrun call`
 }
 
-// checkInvalidSettings warns about an invalid setting in the crontab's variables or in an edited
-// line. An invalid schedule is left to checkSchedule.
+// checkInvalidSettings warns if lockrun would refuse the line's settings.
 func checkInvalidSettings(p *plan, _ *jobIndex) string {
-	if p.settingsErr == nil || strings.HasPrefix(p.settingsErr.Error(), "--schedule") {
+	if p.settingsErr == nil {
 		return ""
 	}
-	return "lockrun would not start the job: " + ui.OneLine(p.settingsErr.Error())
+	return wouldNotStart + ui.OneLine(withoutURLs(p.settingsErr.Error())) + " (assuming this host's configuration)"
 }
 
 // checkUndefinedStore warns about a store name that no local config file defines, if the crontab is
 // for this host.
 func checkUndefinedStore(p *plan, _ *jobIndex) string {
-	for _, st := range p.settings.Backends {
+	if p.byHand && p.directive.ok {
+		return ""
+	}
+
+	for _, st := range p.stores {
 		// A store named on the command line gets a separate warning.
 		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) {
 			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", st.URL)

@@ -36,8 +36,9 @@ type job struct {
 	requested config.Flags // common, overridden by the job's directive
 	prefix    string       // the key prefix
 
-	name  string // the first part of a generated key
-	shell shellLine
+	name      string // the first part of a generated key
+	shell     shellLine
+	isRefused bool // a finding already gives a reason why lockrun would refuse the line
 }
 
 // parseState holds the settings that the preceding lines establish for the next job.
@@ -170,6 +171,10 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 	c.mergeFlags(j)
 	if j.directive.skip {
 		return j
+	}
+
+	if j.times == "@reboot" {
+		c.atReboot = append(c.atReboot, &plan{job: j, Options: &c.Options, locked: j, byHand: true})
 	}
 
 	var err error

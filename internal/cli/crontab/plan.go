@@ -28,7 +28,8 @@ type plan struct {
 	// settings combines flags with the crontab's variables and the config files. It is nil for a
 	// skipped or hand-written line.
 	settings    *config.Input
-	settingsErr error // why lockrun would reject the settings
+	settingsErr error          // why lockrun would reject the settings
+	stores      []config.Store // the backends, as far as they are known
 	script      shellscript.Script
 	claim       claim
 }
@@ -74,6 +75,7 @@ func (c *converter) resolve(p *plan) {
 	env := p.vars.forLockrun()
 
 	p.settings, p.settingsErr = c.Jobs.Resolve(p.flags, env)
+	p.stores = p.settings.Backends
 	namesStore := p.directive.flags["backend"] != nil || p.defaults.flags["backend"] != nil
 	if p.settingsErr == nil && namesStore && c.CheckStores != nil {
 		p.settingsErr = c.CheckStores(p.settings.Backends)
@@ -82,9 +84,13 @@ func (c *converter) resolve(p *plan) {
 	switch {
 	case p.settingsErr == nil, p.locked != nil:
 	case p.defaults.flags != nil && (p.directive.flags == nil || c.defaultsCauseError(p, env)):
-		c.fail(p.defaults.line, "%v", p.settingsErr)
+		c.fail(p.defaults.line, "%s", withoutURLs(p.settingsErr.Error()))
 	case p.directive.flags != nil:
-		c.fail(p.directive.line, "%v", p.settingsErr)
+		c.fail(p.directive.line, "%s", withoutURLs(p.settingsErr.Error()))
+	}
+
+	if p.settingsErr != nil && strings.HasPrefix(p.settingsErr.Error(), "--schedule") {
+		p.settingsErr = nil // left to wrap, checkSchedule and checkStarts
 	}
 }
 

@@ -45,6 +45,9 @@ type Invocation struct {
 	// network.
 	Open func(*config.Config, config.Store) (core.Backend, error)
 
+	// CheckURL validates the syntax and scheme of a store's URL, without opening the store.
+	CheckURL func(config.Store) error
+
 	// ExitCode returns lockrun's exit code for a subcommand that returned err, which must be nil or
 	// satisfy [IsReported]. Package main exits with that code; subcommands need it only for other
 	// purposes, such as the result file.

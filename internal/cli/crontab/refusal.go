@@ -1,0 +1,93 @@
+package crontab
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
+)
+
+const wouldNotStart = "lockrun would not start the job: "
+
+// checkStarts validates p's lockrun calls as a run would. A value that no run accepts is an error.
+// Another host's configuration may cure any other refusal, so that is left in p for a lint warning.
+func (c *converter) checkStarts(p *plan) {
+	if p.locked.isRefused {
+		p.settingsErr = nil
+		return
+	}
+
+	for _, s := range c.startsOf(p.locked) {
+		call, err := config.Inspect(c.Commands, s.argv)
+		if call.Subcommand != "run" || call.Flags["help"] != nil || !s.showsOptions(call, err) {
+			continue
+		}
+
+		literal := maps.Clone(call.Flags)
+		maps.DeleteFunc(literal, func(name string, values []string) bool {
+			return name != "command" && slices.ContainsFunc(values, isComputed)
+		})
+		if err == nil {
+			err = c.Jobs.CheckValues(literal)
+		}
+		if err != nil {
+			c.reportProblem(p.line, wouldNotStart+"%s", withoutURLs(err.Error()))
+			p.settingsErr = nil
+			return
+		}
+
+		if len(literal) == len(call.Flags) && s.usesHostSettings(call) {
+			stores, err := c.Jobs.CheckRun(call, s.vars.forLockrun())
+			for _, st := range stores {
+				if err == nil && c.CheckURL != nil && st.URL != "" && !st.IsUndefined() {
+					err = c.CheckURL(st)
+				}
+			}
+			if p.stores = append(p.stores, stores...); err != nil {
+				p.settingsErr = err
+			}
+		}
+	}
+}
+
+// showsOptions reports whether call, which s.argv was parsed into with the error err, has all the
+// options that lockrun receives, and no others.
+func (s start) showsOptions(call config.Call, err error) bool {
+	options := s.argv[:len(s.argv)-len(call.Command)]
+	mayContinue := len(call.Command) > 0 && !slices.Contains(options, "--") && strings.HasPrefix(call.Command[0], shellscript.Unknown)
+	if err != nil {
+		return !slices.ContainsFunc(options, isComputed)
+	}
+	return !mayContinue && !strings.Contains(strings.Join(options, " "), anyWords)
+}
+
+// usesHostSettings reports whether the crontab's variables and this host's usual config files are
+// all that can complete call's options. The time zone decides whether a run id is a tick.
+func (s start) usesHostSettings(call config.Call) bool {
+	hasOtherFile := call.Flags["config"] != nil || s.vars.get("LOCKRUN_CONFIG")+s.vars.get("HOME")+s.vars.get("XDG_CONFIG_HOME") != ""
+	hasOtherTicks := call.Flags["run-id"] != nil && s.vars.get("TZ") != ""
+	return s.vars != nil && !hasOtherFile && !hasOtherTicks
+}
+
+var (
+	quotedText  = pattern(`"([^"\\]|\\.)*"`)
+	quotedURL   = pattern(`://[^"]*"|\.\.\."`) // a shortened value may continue with a URL
+	bareURL     = pattern(`\S*://\S*`)
+	adviceStart = pattern(`; | like |$`)
+)
+
+// withoutURLs omits every value that contains a URL from the reason for a refusal, but keeps the
+// example URLs of its advice.
+func withoutURLs(reason string) string {
+	if quotedURL().MatchString(reason) {
+		return bareURL().ReplaceAllString(withoutValues(reason), "...")
+	}
+
+	end := adviceStart().FindStringIndex(reason)[0]
+	return bareURL().ReplaceAllString(reason[:end], "...") + reason[end:]
+}
+
+// withoutValues omits all quoted text, because a reason may quote both a value and a part of it.
+func withoutValues(reason string) string { return quotedText().ReplaceAllString(reason, `"..."`) }

@@ -82,9 +82,11 @@ type generatedLine struct {
 	corrections []string // other values of the line's options
 }
 
-func generateLine(r *rand.Rand, first *config.Option, shape lineShape, dir, server string) generatedLine {
+// generateLine returns a line with the nth shape. It has the option first, whose value also depends
+// on n so that every value occurs, and up to two random options.
+func generateLine(r *rand.Rand, first *config.Option, n int, dir, server string) generatedLine {
 	all := slices.DeleteFunc(config.RunCommand.Flags(), func(o *config.Option) bool { return o.Name == "help" })
-	g := generatedLine{lineShape: shape, variables: []string{"LOCKRUN_BACKEND=sqlite://" + dir + "/store.db"}}
+	g := generatedLine{lineShape: lineShapes[n], variables: []string{"LOCKRUN_BACKEND=sqlite://" + dir + "/store.db"}}
 
 	var options []string
 	if r.IntN(10) > 0 {
@@ -94,6 +96,9 @@ func generateLine(r *rand.Rand, first *config.Option, shape lineShape, dir, serv
 	for i, o := range []*config.Option{first, all[r.IntN(len(all))], all[r.IntN(len(all))]}[:1+r.IntN(3)] {
 		values := candidateValues(o, dir, server)
 		value := values[r.IntN(len(values))]
+		if i == 0 {
+			value = values[n%len(values)]
+		}
 		variable := "LOCKRUN_" + strings.ToUpper(strings.ReplaceAll(o.Name, "-", "_"))
 
 		// Another config file may cure any conflict, and --check does not read it.
@@ -129,10 +134,10 @@ func TestCheckAgreesWithRealStarts(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	counts := map[string]int{}
 	for _, o := range config.RunCommand.Flags() {
-		for _, shape := range lineShapes {
+		for n := range lineShapes {
 			if o.Name != "help" {
 				h := newHost(t, "", "")
-				counts[h.compareWithStart(generateLine(r, o, shape, h.dir, server.URL))]++
+				counts[h.compareWithStart(generateLine(r, o, n, h.dir, server.URL))]++
 			}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"maps"
+	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -119,8 +121,9 @@ func (f Flags) Words() (words []string) {
 type Jobs struct {
 	Flags Flags
 
-	files []*configFile
-	codes []ExitCode
+	files      []*configFile
+	codes      []ExitCode
+	userConfig string // as in resolver
 }
 
 // ForJobs returns the run options given on the command line, together with the config files.
@@ -135,7 +138,7 @@ func (in *Input) ForJobs() Jobs {
 		}
 	}
 
-	return Jobs{Flags: flags, files: in.s.files, codes: in.s.codes}
+	return Jobs{Flags: flags, files: in.s.files, codes: in.s.codes, userConfig: in.s.userConfig}
 }
 
 // wrappedRun describes a run that may execute on another host, so its named store need not be
@@ -148,14 +151,41 @@ func (j Jobs) Resolve(flags Flags, env []string) (*Input, error) {
 	return j.resolve(commandLine{subcommand: wrappedRun, options: flags}, env)
 }
 
-// CheckRun returns the stores of a run of call with the environment env, or the first reason why
+// CheckRun returns all stores of a run of call with the environment env, or the first reason why
 // the run would be refused. It reads no password file, and accepts an undefined store name.
 func (j Jobs) CheckRun(call Call, env []string) ([]Store, error) {
 	in, err := j.resolve(call.line, env)
 	if err != nil {
 		return nil, err
 	}
-	return in.Backends, nil
+
+	stores := in.Backends
+	for _, st := range []*Store{in.Record, in.Fallback} {
+		if st != nil {
+			stores = append(stores, *st)
+		}
+	}
+	return stores, nil
+}
+
+// HasFilesOf reports whether the jobs of the named user read the same config files as j. The empty
+// name means the current user.
+func (j Jobs) HasFilesOf(name string) bool {
+	if name == "" {
+		return true
+	}
+
+	account, err := user.Lookup(name)
+	if err != nil {
+		return isAbsent(j.userConfig)
+	}
+	theirs := configIn(func(variable string) string { return Variable([]string{"HOME=" + account.HomeDir}, variable) })
+	return theirs == j.userConfig || (isAbsent(theirs) && isAbsent(j.userConfig))
+}
+
+func isAbsent(path string) bool {
+	_, err := os.Stat(path)
+	return errors.Is(err, os.ErrNotExist)
 }
 
 // CheckValues returns an error if flags has a value that no run accepts, whatever its other

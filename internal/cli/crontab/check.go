@@ -74,9 +74,9 @@ func (c *converter) checkWrapped(j *job) {
 	j.isRefused = j.shell.err != nil
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():
-		c.reportProblem(j.line, `%s; cron ends the command at the first %%, so escape each one as \%%`, withoutURLs(sh.err.Error()))
+		c.reportProblem(j.line, `%s; cron ends the command at the first %%, so escape each one as \%%`, j.shellError())
 	case sh.err != nil:
-		c.reportProblem(j.line, "%s", withoutURLs(sh.err.Error()))
+		c.reportProblem(j.line, "%s", j.shellError())
 	case sh.acquires: // with lockrun acquire, the script decides what the lock covers
 	case len(sh.outside) > 0:
 		c.reportProblem(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)

@@ -29,7 +29,7 @@ type plan struct {
 	// skipped or hand-written line.
 	settings    *config.Input
 	settingsErr error          // why lockrun would reject the settings
-	stores      []config.Store // the backends, as far as they are known
+	stores      []config.Store // as far as they are known
 	script      shellscript.Script
 	claim       claim
 }
@@ -85,8 +85,10 @@ func (c *converter) resolve(p *plan) {
 	case p.settingsErr == nil, p.locked != nil:
 	case p.defaults.flags != nil && (p.directive.flags == nil || c.defaultsCauseError(p, env)):
 		c.fail(p.defaults.line, "%s", withoutURLs(p.settingsErr.Error()))
+		p.settingsErr = nil
 	case p.directive.flags != nil:
 		c.fail(p.directive.line, "%s", withoutURLs(p.settingsErr.Error()))
+		p.settingsErr = nil
 	}
 
 	if p.settingsErr != nil && strings.HasPrefix(p.settingsErr.Error(), "--schedule") {

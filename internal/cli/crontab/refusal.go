@@ -24,21 +24,22 @@ func (c *converter) checkStarts(p *plan) {
 		if call.Subcommand != "run" || call.Flags["help"] != nil || !s.showsOptions(call, err) {
 			continue
 		}
+		if err != nil { // only a warning, because an unrelated tool is also called lockrun
+			p.settingsErr = err
+			return
+		}
 
 		literal := maps.Clone(call.Flags)
 		maps.DeleteFunc(literal, func(name string, values []string) bool {
 			return name != "command" && slices.ContainsFunc(values, isComputed)
 		})
-		if err == nil {
-			err = c.Jobs.CheckValues(literal)
-		}
-		if err != nil {
+		if err := c.Jobs.CheckValues(literal); err != nil {
 			c.reportProblem(p.line, wouldNotStart+"%s", withoutURLs(err.Error()))
 			p.settingsErr = nil
 			return
 		}
 
-		if len(literal) == len(call.Flags) && s.usesHostSettings(call) {
+		if len(literal) == len(call.Flags) && s.usesHostSettings(call) && c.Jobs.HasFilesOf(p.user) {
 			stores, err := c.Jobs.CheckRun(call, s.vars.forLockrun())
 			for _, st := range stores {
 				if err == nil && c.CheckURL != nil && st.URL != "" && !st.IsUndefined() {
@@ -72,11 +73,22 @@ func (s start) usesHostSettings(call config.Call) bool {
 }
 
 var (
-	quotedText  = pattern(`"([^"\\]|\\.)*"`)
-	quotedURL   = pattern(`://[^"]*"|\.\.\."`) // a shortened value may continue with a URL
-	bareURL     = pattern(`\S*://\S*`)
-	adviceStart = pattern(`; | like |$`)
+	quotedText    = pattern(`"([^"\\]|\\.)*"`)
+	quotedURL     = pattern(`://[^"]*"|\.\.\."`) // a shortened value may continue with a URL
+	bareURL       = pattern(`\S*://\S*`)
+	unknownOption = pattern(`^unknown option -+(\S+);`)
+	adviceStart   = pattern(`; | like |$`)
 )
+
+// shellError returns the text of j.shell.err without secrets. An unknown option may contain the
+// value of a variable, as in -p$PASSWORD.
+func (j *job) shellError() string {
+	reason := j.shell.err.Error()
+	if m := unknownOption().FindStringSubmatch(reason); m != nil && !strings.Contains(j.command, m[1]) {
+		reason = "unknown option ...;" + reason[len(m[0]):]
+	}
+	return withoutURLs(reason)
+}
 
 // withoutURLs omits every value that contains a URL from the reason for a refusal, but keeps the
 // example URLs of its advice.

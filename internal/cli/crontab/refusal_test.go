@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -71,7 +72,8 @@ func TestCheckReportsRefusedLines(t *testing.T) {
 		`1 error: .*--on-lost "stop" is not one of`:  {"@daily lockrun -k a --on-lost stop -- job"},
 		`1 error: .*--ttl 10ms is too short`:         {"@daily lockrun -k a --ttl 10ms -- job"},
 		`1 error: .*key: the value is 256 bytes`:     {"@daily lockrun -k " + strings.Repeat("k", 256) + " -- job"},
-		`1 error: .*unknown option --tll`:            {"@daily lockrun -k a --tll 1m -- job", "@reboot lockrun -k a --tll 1m -- job"},
+		`1 error: .*unknown option --tll`:            {"@daily lockrun -k a --tll 1m -- job"},
+		`1 ` + refused + `unknown option --tll`:      {"@reboot lockrun -k a --tll 1m -- job"},
 		`1 error: .*--schedule "61 .* is not a cron`: {"@daily lockrun -k a --schedule '61 * * * *' -c job", "@reboot lockrun -k a --schedule '61 * * * *' -- job"},
 
 		`1 ` + noSchedule: {
@@ -159,6 +161,41 @@ func TestCheckAcceptsLinesThatMayWork(t *testing.T) {
 	}
 }
 
+func TestInvalidDirectiveIsReportedOnce(t *testing.T) {
+	for _, text := range []string{"# lockrun: --ttl 45x\n@daily job", "# lockrun: defaults --ttl 45x\n@daily job"} {
+		if report := reportOf(Check(text, options)); strings.Count(report, "45x") != 1 {
+			t.Errorf("%s\ngot %s", text, report)
+		}
+	}
+}
+
+func TestOwnConfigFileDoesNotApplyToOtherUsers(t *testing.T) {
+	home := t.TempDir()
+	check := func(text string, isSystem bool) string {
+		cfg, _ := config.Read(options.Commands, []string{"crontab"}, []string{"XDG_CONFIG_HOME=" + home}, nil)
+		o := withoutFlags()
+		o.Jobs, o.System = cfg.Jobs, isSystem
+		return reportOf(Check(text, o))
+	}
+
+	if report := check("@daily no-such-user lockrun -k a --standby 1h -- job", true); !strings.Contains(report, wouldNotStart) {
+		t.Errorf("without a config file: got %s", report)
+	}
+
+	testutil.Check(t, os.Mkdir(home+"/lockrun", 0o755))
+	testutil.WriteFile(t, home+"/lockrun/config.toml", "retries = 2\n", 0o600)
+	const call = "lockrun -k a --run-id 1 --attempts 1 -- job"
+
+	if report := check("@daily "+call, false); !strings.Contains(report, wouldNotStart) {
+		t.Errorf("the user's own line: got %s", report)
+	}
+	for _, user := range []string{"nobody", "no-such-user"} {
+		if report := check("@daily "+user+" "+call, true); strings.Contains(report, wouldNotStart) {
+			t.Errorf("a line of %s: got %s", user, report)
+		}
+	}
+}
+
 func TestRefusalFollowsTheHostsCron(t *testing.T) {
 	for text, refusedBy := range map[string]Cron{
 		"@daily lockrun -k a --ttl 10m%x -- job":     BusyBox,
@@ -186,6 +223,7 @@ func TestApplyWarnsOfUndefinedStoreInHandWrittenLine(t *testing.T) {
 	for text, want := range map[string]bool{
 		"@daily lockrun -k a -b nosuch -- job":               true,
 		"@reboot lockrun -k a -b nosuch -- job":              true,
+		"@daily lockrun -k a --record nosuch -- job":         true,
 		"@daily lockrun -k a -b prod -- job":                 false,
 		`@daily lockrun -k a -b "$STORE" -- job`:             false,
 		"@daily sudo -u shop lockrun -k a -b nosuch -- job":  false,
@@ -204,6 +242,7 @@ func TestRefusalOmitsSecrets(t *testing.T) {
 
 	for text, want := range map[string]string{
 		"STORE=hunter2\n@daily lockrun -k a --wait 1m --on-unavailable $STORE -- job": "",
+		"P=hunter2\n@daily lockrun -k a -p$P -- job":                                  "unknown option ...; ",
 		"S=hunter2\n@daily lockrun -k a --schedule $S -- job":                         `--schedule "..." is not a cron expression`,
 
 		"@daily lockrun -k a --wait --record=" + url + " -- job":                                     `--wait "..." is not a duration`,

@@ -116,6 +116,13 @@ func (p *plan) kind() lineKind {
 // lint applies lintRules and adds at most one finding per job. A shared warning is reported for the
 // first affected job, with the line numbers of the others.
 func (c *converter) lint(plans []*plan) {
+	linted := slices.Concat(plans, c.atReboot)
+	for _, p := range linted {
+		if p.locked != nil && !p.directive.skip {
+			c.checkStarts(p)
+		}
+	}
+
 	var rereads []*plan
 	if c.adopting {
 		rereads = rereadPastOptions(plans)
@@ -124,18 +131,14 @@ func (c *converter) lint(plans []*plan) {
 	texts := map[*plan][]string{}
 	later := map[string][]int{} // for each shared warning, the lines after the first
 
-	for i, p := range slices.Concat(plans, c.atReboot) {
-		if p.locked != nil && !p.directive.skip {
-			c.checkStarts(p)
-		}
-
+	for i, p := range linted {
 		for _, rule := range lintRules {
 			if p.directive.ok && !rule.always || rule.appliesTo&p.kind() == 0 {
 				continue
 			}
 
 			text := rule.check(p, all)
-			if i < len(rereads) {
+			if c.adopting && p.kind() != atReboot {
 				text = cmp.Or(rule.check(rereads[i], allRereads), text)
 			}
 			if lines, seen := later[text]; seen {

@@ -169,6 +169,14 @@ func TestInvalidDirectiveIsReportedOnce(t *testing.T) {
 	}
 }
 
+func TestAdoptReportsRefusalOnce(t *testing.T) {
+	// --rerun keeps the line from becoming a plain line with a directive.
+	_, findings := Adopt("@daily lockrun --key a --ttl 45x --rerun --schedule @daily -c job", options)
+	if report := reportOf(findings); strings.Count(report, "45x") != 1 {
+		t.Errorf("got %s", report)
+	}
+}
+
 func TestOwnConfigFileDoesNotApplyToOtherUsers(t *testing.T) {
 	home := t.TempDir()
 	check := func(text string, isSystem bool) string {

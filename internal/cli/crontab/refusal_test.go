@@ -127,6 +127,7 @@ func TestCheckAcceptsLinesThatMayWork(t *testing.T) {
 		"@daily nice xargs -IT lockrun -k a --timeout T -- job",
 		"@daily sudo -i lockrun -k a --ttl '$T' -- job",
 		`@daily sh -c "lockrun -k a --ttl 45x $OPTIONS -- job"`,
+		"@reboot lockrun() { job; }; lockrun -k a --ttl 45x",
 		"SHELL=/usr/bin/fish\n@daily lockrun -k a --ttl 45x -- job",
 
 		// The shell computes a value, or further options.
@@ -145,6 +146,7 @@ func TestCheckAcceptsLinesThatMayWork(t *testing.T) {
 		// The run may have other variables or config files.
 		"@daily . ~/.profile; lockrun --standby 1h -- job",
 		"@daily export LOCKRUN_KEY=a; lockrun -- job",
+		"LOCKRUN_KEY=''\n@daily : ${LOCKRUN_KEY:=a}; lockrun -- job",
 		"@daily LOCKRUN_KEY=a lockrun -- job",
 		"@daily env LOCKRUN_KEY=a lockrun -- job",
 		"@daily sudo -u shop lockrun -- job",

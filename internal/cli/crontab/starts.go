@@ -53,9 +53,12 @@ func (c *converter) startsIn(line string, vars *variables) (starts []start) {
 		return nil
 	}
 
+	definesFunction := false
 	syntax.Walk(file, func(node syntax.Node) bool {
 		switch n := node.(type) {
-		case *syntax.DeclClause, *syntax.ForClause, *syntax.FuncDecl:
+		case *syntax.FuncDecl: // it may replace lockrun or a launcher
+			definesFunction = true
+		case *syntax.DeclClause, *syntax.ForClause:
 			vars = nil
 		case *syntax.CallExpr:
 			if len(n.Assigns) > 0 {
@@ -63,14 +66,18 @@ func (c *converter) startsIn(line string, vars *variables) (starts []start) {
 			}
 			if len(n.Args) > 0 {
 				starts = append(starts, c.startsOfCommand(line, n.Args, vars)...)
-				if !among("cd sleep test [ true : umask ulimit lockrun", path.Base(n.Args[0].Lit())) {
+				if !among("cd sleep test [ true umask ulimit lockrun", path.Base(n.Args[0].Lit())) {
 					vars = nil
 				}
 			}
 			return false
 		}
-		return true
+		return !definesFunction
 	})
+
+	if definesFunction {
+		return nil
+	}
 	return starts
 }
 

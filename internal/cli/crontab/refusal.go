@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -41,20 +42,23 @@ func (c *converter) checkStarts(p *plan) {
 
 		if len(literal) == len(call.Flags) && s.usesHostSettings(call) && c.Jobs.HasFilesOf(p.user) {
 			stores, err := c.Jobs.CheckRun(call, s.vars.forLockrun())
-			for _, st := range stores {
-				if err == nil && c.CheckURL != nil && st.URL != "" && !st.IsUndefined() {
-					err = c.CheckURL(st)
-				}
-			}
-			if p.stores = append(p.stores, stores...); err != nil {
-				p.settingsErr = err
-			}
+			p.stores = append(p.stores, stores...)
+			p.settingsErr = cmp.Or(err, c.checkURLs(stores), p.settingsErr)
 		}
 	}
 }
 
-// showsOptions reports whether call, which s.argv was parsed into with the error err, has all the
-// options that lockrun receives, and no others.
+func (c *converter) checkURLs(stores []config.Store) (err error) {
+	for _, st := range stores {
+		if c.CheckURL != nil && st.URL != "" && !st.IsUndefined() {
+			err = cmp.Or(err, c.CheckURL(st))
+		}
+	}
+	return err
+}
+
+// showsOptions reports whether no computed word can add or remove an option. call and err are the
+// result of parsing s.argv.
 func (s start) showsOptions(call config.Call, err error) bool {
 	options := s.argv[:len(s.argv)-len(call.Command)]
 	mayContinue := len(call.Command) > 0 && !slices.Contains(options, "--") && strings.HasPrefix(call.Command[0], shellscript.Unknown)
@@ -64,8 +68,8 @@ func (s start) showsOptions(call config.Call, err error) bool {
 	return !mayContinue && !strings.Contains(strings.Join(options, " "), anyWords)
 }
 
-// usesHostSettings reports whether the crontab's variables and this host's usual config files are
-// all that can complete call's options. The time zone decides whether a run id is a tick.
+// usesHostSettings reports whether call gets its other settings only from the crontab's variables
+// and this host's usual config files. TZ counts too, because it decides whether a run id is a tick.
 func (s start) usesHostSettings(call config.Call) bool {
 	hasOtherFile := call.Flags["config"] != nil || s.vars.get("LOCKRUN_CONFIG")+s.vars.get("HOME")+s.vars.get("XDG_CONFIG_HOME") != ""
 	hasOtherTicks := call.Flags["run-id"] != nil && s.vars.get("TZ") != ""

@@ -280,7 +280,7 @@ func TestRefusalOmitsSecrets(t *testing.T) {
 func TestDocumentedLinesAreNotRefused(t *testing.T) {
 	jobLine, count := regexp.MustCompile(`(?m)^(# lockrun: .*\n)?(@[a-z]+|[\d*]\S*( +[\w*,/-]+){4}) +[/.a-z].*`), 0
 
-	for _, glob := range []string{"README.md", "docs/*.md", "examples/crontab", "examples/*/*cron*"} {
+	for _, glob := range []string{"README.md", "docs/*.md", "examples/*cron*", "examples/*/*cron*"} {
 		for _, file := range testutil.Must(filepath.Glob("../../../" + glob)) {
 			for _, text := range jobLine.FindAllString(testutil.ReadFile(t, file), -1) {
 				count++

@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -20,6 +21,9 @@ type start struct {
 // anyWords begins a computed word that the shell may remove, or split into further options.
 const anyWords = shellscript.Unknown + shellscript.Unknown
 
+// keepEnvironment lists commands that do not change the environment of a later command.
+const keepEnvironment = "cd sleep test [ true umask ulimit lockrun"
+
 var (
 	// launchers matches a sequence of programs that do not rewrite the arguments that follow.
 	launchers = pattern(`^((\S*/)?(exec|(nice|ionice|nohup|setsid|time|timeout|chronic)( -\S+| \d\S*)*|flock( -\S+| \d\S*)* \S+|` +
@@ -33,9 +37,9 @@ var (
 
 // startsOf returns the lockrun calls in j whose arguments no other program rewrites.
 func (c *converter) startsOf(j *job) []start {
-	vars, shell := j.vars, path.Base(j.vars.get("SHELL"))
+	vars, shell := j.vars, path.Base(cmp.Or(j.vars.get("SHELL"), "sh"))
 	switch {
-	case shell != "." && shell != "ash" && !slices.Contains(shellscript.Shells, shell):
+	case shell != "ash" && !slices.Contains(shellscript.Shells, shell):
 		return nil
 	case c.Host.Cron == BusyBox: // it does not pass the crontab's variables to jobs
 		vars = vars.above(0)
@@ -66,7 +70,7 @@ func (c *converter) startsIn(line string, vars *variables) (starts []start) {
 			}
 			if len(n.Args) > 0 {
 				starts = append(starts, c.startsOfCommand(line, n.Args, vars)...)
-				if !among("cd sleep test [ true umask ulimit lockrun", path.Base(n.Args[0].Lit())) {
+				if !among(keepEnvironment, path.Base(n.Args[0].Lit())) {
 					vars = nil
 				}
 			}
@@ -88,7 +92,7 @@ func (c *converter) startsOfCommand(line string, args []*syntax.Word, vars *vari
 	}
 
 	at := shellscript.ProgramIn(words)
-	prefix := strings.Join(append(words[:at:at], ""), " ")
+	prefix := strings.Join(append(words[:at:at], ""), " ") // each word is followed by a space
 	if changesEnvironment().MatchString(prefix) {
 		vars = nil
 	}

@@ -2,8 +2,6 @@ package crontab
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
@@ -34,33 +32,6 @@ func Check(text string, o Options) []Finding {
 	c.lint(c.plan(jobs))
 	return c.sorted()
 }
-
-// IsSource reports whether text is a source file for --apply: it has a defaults or key directive,
-// and no converted line.
-func IsSource(text string, o Options) bool {
-	plans := plansOf(text, o)
-
-	return !slices.ContainsFunc(plans, (*plan).isConverted) && slices.ContainsFunc(plans, func(p *plan) bool {
-		return p.locked == nil && (p.defaults.line > 0 || p.directive.flags["key"] != nil)
-	})
-}
-
-// IsSystem reports whether text looks like a system crontab: it has at least one job, and every job
-// has time fields, a user and a command.
-func IsSystem(text string) bool {
-	for line := range strings.Lines(toUnixText(text)) {
-		times, rest := cutTimes(strings.TrimPrefix(line, "-"))
-		user, command := cutFields(rest, 1)
-
-		fits := timesStart().MatchString(times) && userName().MatchString(user) && strings.TrimSpace(command) != ""
-		if isJob(line) && !fits {
-			return false
-		}
-	}
-	return HasJobs(text)
-}
-
-var timesStart = pattern(`^(@[a-z]|[\d*~]\S* [\d*~]\S* [\d*~])`)
 
 // checkWrapped checks a line that already calls lockrun.
 func (c *converter) checkWrapped(j *job) {
@@ -105,12 +76,7 @@ func needsShell(word string) bool {
 func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), c.Zone))
 	if err != nil {
-		reason := fmt.Sprintf("--schedule %s %v", ui.Quoted(expr), err)
-		isExpanded := strings.Contains(j.command, "$") && !strings.Contains(j.command, expr) && expr != j.vars.get("LOCKRUN_SCHEDULE")
-		if isExpanded || strings.Contains(expr, "://") {
-			reason = withoutValues(reason)
-		}
-		c.reportProblem(j.line, "%s", reason)
+		c.reportProblem(j.line, "%s", j.scheduleError(expr, err))
 		j.isRefused = true
 		return
 	}

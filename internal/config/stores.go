@@ -38,7 +38,7 @@ func (st Store) Shown() string {
 
 // IsUndefined reports whether the store is a name that no config file defines. That is allowed only
 // in a crontab, which may be meant for other hosts.
-func (st Store) IsUndefined() bool { return st.URL != "" && !isURL(st.URL) }
+func (st Store) IsUndefined() bool { return st.Name == "" && st.URL != "" && !isURL(st.URL) }
 
 // Same reports whether both URLs point to the same store, ignoring credentials.
 func (st Store) Same(o Store) bool { return st.place() == o.place() }

@@ -45,7 +45,7 @@ func (c *converter) checkWrapped(j *job) {
 	j.isRefused = j.shell.err != nil
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():
-		c.reportProblem(j.line, `%s; cron ends the command at the first %%, so escape each one as \%%`, j.shellError())
+		c.reportProblem(j.line, "%s; %s", j.shellError(), cutAtPercent)
 	case sh.err != nil:
 		c.reportProblem(j.line, "%s", j.shellError())
 	case sh.acquires: // with lockrun acquire, the script decides what the lock covers

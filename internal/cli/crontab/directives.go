@@ -107,7 +107,7 @@ func mergeOverEarlier(flags, earlier config.Flags) (config.Flags, error) {
 func optionsIn(text string) (config.Flags, error) {
 	flags, err := flagsIn(text)
 	if err != nil {
-		return nil, fmt.Errorf(`cannot parse the "# lockrun:" comment: %w`, err)
+		return nil, fmt.Errorf(`cannot parse the "# lockrun:" comment: %s`, withoutSecrets(err.Error()))
 	}
 
 	for _, name := range []string{"command", "schedule", "run-id", "rerun", "help"} {

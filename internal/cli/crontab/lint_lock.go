@@ -182,7 +182,7 @@ func checkInvalidSettings(p *plan, _ *jobIndex) string {
 	if p.settingsErr == nil {
 		return ""
 	}
-	return wouldNotStart + ui.OneLine(withoutURLs(p.settingsErr.Error())) + " (assuming this host's configuration)"
+	return wouldNotStart + ui.OneLine(withoutSecrets(p.settingsErr.Error())) + " (assuming this host's configuration)"
 }
 
 // checkUndefinedStore warns about a store name that no local config file defines, if the crontab is
@@ -195,7 +195,7 @@ func checkUndefinedStore(p *plan, _ *jobIndex) string {
 	for _, st := range p.stores {
 		// A store named on the command line gets a separate warning.
 		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) {
-			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", st.URL)
+			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", unlessCommand(st.URL))
 		}
 	}
 	return ""

@@ -84,13 +84,16 @@ func (c *converter) resolve(p *plan) {
 	switch {
 	case p.settingsErr == nil, p.locked != nil:
 	case p.defaults.flags != nil && (p.directive.flags == nil || c.defaultsCauseError(p, env)):
-		c.fail(p.defaults.line, "%s", withoutURLs(p.settingsErr.Error()))
+		c.fail(p.defaults.line, "%s", withoutSecrets(p.settingsErr.Error()))
 		p.settingsErr = nil
 	case p.directive.flags != nil:
-		c.fail(p.directive.line, "%s", withoutURLs(p.settingsErr.Error()))
+		c.fail(p.directive.line, "%s", withoutSecrets(p.settingsErr.Error()))
 		p.settingsErr = nil
 	}
 
+	if p.settingsErr == nil && p.ForThisHost { // only a warning, because the config file may be at fault
+		p.settingsErr = c.checkURLs(p.stores)
+	}
 	if p.settingsErr != nil && strings.HasPrefix(p.settingsErr.Error(), "--schedule") {
 		p.settingsErr = nil // left to wrap, checkSchedule and checkStarts
 	}

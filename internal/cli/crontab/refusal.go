@@ -2,6 +2,7 @@ package crontab
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -10,7 +11,10 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-const wouldNotStart = "lockrun would not start the job: "
+const (
+	wouldNotStart = "lockrun would not start the job: "
+	cutAtPercent  = `cron ends the command at the first %, so escape each one as \%`
+)
 
 // checkStarts validates p's lockrun calls as a run would. A value that no run accepts is an error.
 // Another host's configuration may cure any other refusal, so that is left in p for a lint warning.
@@ -35,17 +39,28 @@ func (c *converter) checkStarts(p *plan) {
 			return name != "command" && slices.ContainsFunc(values, isComputed)
 		})
 		if err := c.Jobs.CheckValues(literal); err != nil {
-			c.reportProblem(p.line, wouldNotStart+"%s", withoutURLs(err.Error()))
+			c.reportProblem(p.line, wouldNotStart+"%s", withoutSecrets(err.Error()))
 			p.settingsErr = nil
 			return
 		}
 
 		if len(literal) == len(call.Flags) && s.usesHostSettings(call) && c.Jobs.HasFilesOf(p.user) {
 			stores, err := c.Jobs.CheckRun(call, s.vars.forLockrun())
+			if c.isCutShort(p.locked, s, call) {
+				err = errors.New(cutAtPercent)
+			}
 			p.stores = append(p.stores, stores...)
 			p.settingsErr = cmp.Or(err, c.checkURLs(stores), p.settingsErr)
 		}
 	}
+}
+
+// isCutShort reports whether cron ends j's command within the options of call, the result of parsing
+// s.argv.
+func (c *converter) isCutShort(j *job, s start, call config.Call) bool {
+	command, input := c.Host.Cron.split(j.command + j.input)
+	endsLine := len(s.argv) > 0 && strings.HasSuffix(strings.TrimRight(command, `'" `), s.argv[len(s.argv)-1])
+	return input != "" && endsLine && len(call.Command) == 0 && call.Flags["command"] == nil
 }
 
 func (c *converter) checkURLs(stores []config.Store) (err error) {

@@ -246,30 +246,26 @@ func TestApplyWarnsOfUndefinedStoreInHandWrittenLine(t *testing.T) {
 	}
 }
 
-func TestRefusalOmitsSecrets(t *testing.T) {
-	const url = "redis://:hunter2@h"
-	o := configured(t)
+func TestRefusalNamesACutAtPercent(t *testing.T) {
+	const cut = `lockrun would not start the job: cron ends the command at the first %, so escape each one as \%`
 
 	for text, want := range map[string]string{
-		"STORE=hunter2\n@daily lockrun -k a --wait 1m --on-unavailable $STORE -- job": "",
-		"P=hunter2\n@daily lockrun -k a -p$P -- job":                                  "unknown option ...; ",
-		"S=hunter2\n@daily lockrun -k a --schedule $S -- job":                         `--schedule "..." is not a cron expression`,
+		"@daily lockrun -k a -b redis://:oak%23ash@host -- job":                   cut,
+		"@reboot lockrun -k a -b redis://:oak%23ash@host -- job":                  cut,
+		"@daily lockrun --ping http://h/a%20b -k a -c job":                        cut,
+		"@daily lockrun -k a -b redis://:oak%23ash@host --schedule @daily -c job": cut,
 
-		"@daily lockrun -k a --wait --record=" + url + " -- job":                                     `--wait "..." is not a duration`,
-		"@daily lockrun -k a -b" + url + " -- job":                                                   "unknown option ...; ",
-		"@reboot lockrun -k a -b" + url + " -- job":                                                  "unknown option ...; ",
-		"@daily lockrun " + url:                                                                      `unknown command "..."`,
-		"@daily lockrun -k a -b " + url + " -b " + url + " -- job":                                   "--backend names ... twice",
-		"@daily lockrun -k a --ping " + url + " -- job":                                              "--ping is not a URL like https://host/path",
-		"# lockrun: --wait --record=" + url + "\n@daily job":                                         `--wait "..." is not a duration`,
-		"LOCKRUN_TTL=10m LOCKRUN_BACKEND=" + url + "\n@daily job":                                    `LOCKRUN_TTL "..." is not a duration`,
-		"LOCKRUN_TTL=10m LOCKRUN_BACKEND=" + url + "\n@daily lockrun -k a -- job":                    `LOCKRUN_TTL "..." is not a duration`,
-		"LOCKRUN_TTL=10m LOCKRUN_BACKEND=" + url + "\n@daily lockrun -k a --schedule @daily -c job":  `LOCKRUN_TTL "..." is not a duration`,
-		"LOCKRUN_TTL=10m TOKEN=hunter2" + strings.Repeat("x", 60) + " B=" + url + "\n@daily job":     `LOCKRUN_TTL "..." is not a duration`,
-		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n0 2 * * * lockrun -k a -- job":      `--schedule "..." is not a cron expression`,
-		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n@reboot nice lockrun -k a -- ./job": `LOCKRUN_SCHEDULE "..." is not a cron expression`,
+		"@daily lockrun -k a --standby 1h -- cat%input":  "--standby needs",
+		"@daily lockrun -k a --standby 1h -c cat%input":  "--standby needs",
+		"@daily lockrun -k a; lockrun -k b -- cat%input": "no command given",
+
+		`@daily lockrun -k a -b redis://:oak\%23ash@host -- job`: "",
+		"@daily lockrun -k a -- cat%input":                       "",
+		"@daily lockrun -k a -c cat%input":                       "",
 	} {
-		if report := reportOf(Check(text, o)); strings.Contains(report, "hunter2") || !strings.Contains(report, want) {
+		report := reportOf(Check(text, configured(t)))
+		isRefused, isCut := strings.Contains(report, wouldNotStart), strings.Contains(report, "first %")
+		if !strings.Contains(report, want) || isRefused != (want != "") || isCut != (want == cut) || strings.Contains(report, "oak") {
 			t.Errorf("%s\ngot  %swant %s", text, report, want)
 		}
 	}

@@ -13,8 +13,14 @@ var (
 	quotedText    = pattern(`"([^"\\]|\\.)*"`)
 	quotedURL     = pattern(`://[^"]*"|\.\.\."`) // a shortened value may continue with a URL
 	bareURL       = pattern(`\S*://\S*`)
-	unknownOption = pattern(`^unknown option -+(\S+);`)
+	unknownOption = pattern(`^unknown option -+(.*?)(; (if you are migrating.*|[^;]*))$`)
 	adviceStart   = pattern(`; | like |$`)
+
+	// A value with a blank or an equals sign may be a misplaced command or assignment. Quoting turns
+	// other white space into an escape sequence.
+	commandLike   = pattern(`[\s=\\]`)
+	quotedCommand = pattern(`^[^;"]*"[^"]*[\s=\\]`) // text after a semicolon is advice
+	shellWord     = pattern(`('[^']*'|[^\s'])+`)
 )
 
 // shellError returns the text of j.shell.err without secrets. An unknown option may contain the
@@ -22,19 +28,44 @@ var (
 func (j *job) shellError() string {
 	reason := j.shell.err.Error()
 	if m := unknownOption().FindStringSubmatch(reason); m != nil && !strings.Contains(j.command, m[1]) {
-		reason = "unknown option ...;" + reason[len(m[0]):]
+		reason = "unknown option ..." + m[2]
 	}
-	return withoutURLs(reason)
+	return withoutSecrets(reason)
 }
 
 // scheduleError describes err, the fault of j's --schedule value expr, without secrets.
 func (j *job) scheduleError(expr string, err error) string {
 	reason := fmt.Sprintf("--schedule %s %v", ui.Quoted(expr), err)
-	isExpanded := strings.Contains(j.command, "$") && !strings.Contains(j.command, expr) && expr != j.vars.get("LOCKRUN_SCHEDULE")
-	if isExpanded || strings.Contains(expr, "://") {
+	isVariable := expr == j.vars.get("LOCKRUN_SCHEDULE")
+	mayBeSecret := (isVariable && commandLike().MatchString(expr)) || (!isVariable && strings.Contains(j.command, "$"))
+	if (mayBeSecret && !strings.Contains(j.command, expr)) || strings.Contains(expr, "://") {
 		return withoutValues(reason)
 	}
 	return reason
+}
+
+// withoutSecrets omits from the reason for a refusal, and from its advice, every value that contains
+// a URL, a blank or an equals sign. A --schedule needs its blanks, and is kept.
+func withoutSecrets(reason string) string {
+	if m := unknownOption().FindStringSubmatch(reason); m != nil && commandLike().MatchString(m[1]) {
+		return "unknown option ..." + m[2]
+	}
+
+	if quotedCommand().MatchString(reason) && !strings.HasPrefix(reason, "--schedule ") {
+		reason = withoutValues(reason)
+	}
+	if strings.HasPrefix(reason, "unknown command ") { // the advice repeats the command as shell words
+		reason = shellWord().ReplaceAllStringFunc(reason, unlessCommand)
+	}
+	return withoutURLs(reason)
+}
+
+// unlessCommand returns value, or an ellipsis if value may be a misplaced command.
+func unlessCommand(value string) string {
+	if commandLike().MatchString(value) {
+		return "..."
+	}
+	return value
 }
 
 // withoutURLs omits every value that contains a URL from the reason for a refusal, but keeps the

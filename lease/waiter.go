@@ -120,7 +120,7 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 	ticket := d.NextTicket(r.Owner, newest, at)
 	switch {
 	case r.Replace:
-		ticket, ahead = q.memoryOf(r.Owner).ticket, nil
+		ticket, ahead = q.memoryOf(r.Owner).seen.ticket, nil
 	case r.Ticket != 0:
 		ticket, ahead = state.Ticket(r.Ticket, r.Owner), nil
 	case r.Caution.Unordered:
@@ -137,7 +137,7 @@ func (q *queue) join(ctx context.Context, d *state.Document, r backends.Request,
 		front: front, seen: at.Now, moved: time.Now(), left: make(chan struct{})}
 	w.entry = state.QueueEntry{Holder: r.Holder, Host: r.Host, PID: r.PID, RunID: r.RunID, Slots: r.Slots,
 		Rerun: r.Rerun, Standby: r.Standby, Attempts: r.Attempts, Replace: r.Replace, Since: at.Now, Ticket: ticket,
-		SeveralKeys: state.HasSeveralKeys(r)}
+		SeveralKeys: state.HasSeveralKeys(r), Schedule: r.Schedule}
 
 	q.mu.Lock()
 	q.waiters[r.Owner] = w

@@ -16,8 +16,9 @@ import (
 //   - Among runs with --replace, the newest one wins. Such a run must remember its original queue
 //     position, or after a delay it would wrongly consider itself the newest.
 type waiterMemory struct {
-	ticket string // for a run with --replace, the ticket assigned at its first request
-	seen   *sighting
+	seen *sighting
+
+	outranks []string // core.Request.Outranks of the latest call to Acquire
 
 	reserve reserve
 
@@ -31,11 +32,11 @@ type waiterMemory struct {
 // that explains why r cannot be granted now, or nil if it can be. It does not check whether other
 // runs are ahead in the queue.
 func (m *waiterMemory) see(d *state.Document, r backends.Request, own *state.QueueEntry, at state.Moment) error {
-	if r.Replace && m.ticket == "" {
-		m.ticket = d.ReplacerTicket(r, at)
+	if r.Replace && m.seen.ticket == "" {
+		m.seen.ticket = d.ReplacerTicket(r, at)
 	}
-	if own == nil && r.Replace {
-		own = &state.QueueEntry{Replace: true, Ticket: m.ticket}
+	if r.Replace {
+		own = &state.QueueEntry{Replace: true, Ticket: m.seen.ticket, Outranks: m.outranks}
 	}
 
 	return m.seen.update(d, r, d.RefusalInQueue(r, own, at), own != nil, at)

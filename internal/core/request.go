@@ -38,6 +38,14 @@ type Request struct {
 	// zero.
 	MissedTick time.Time
 
+	// Outranks lists the owner IDs that the run's earlier stores have passed to OnOutranked. It is
+	// nil in the first store, and without Replace.
+	Outranks []string
+
+	// OnOutranked is called before Acquire returns a lease, with the owner IDs of the key's leases
+	// and recent runs. The store regards none of those runs as newer than this one.
+	OnOutranked func(owners []string)
+
 	// OnReserve, if set, allows a standby to wait in reserve, which means polling the key
 	// occasionally instead of watching it. The waiting goroutine calls OnReserve before each period
 	// in which it does not watch the store.

@@ -46,6 +46,11 @@ func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, e
 		extra = advisoryTime
 	}
 
+	var outranks []string
+	if r.Replace {
+		r.OnOutranked = func(owners []string) { outranks = append(outranks, owners...) }
+	}
+
 	for i, store := range s.parts {
 		if isAdvisory(store) {
 			var cancel context.CancelFunc
@@ -54,6 +59,7 @@ func (s *stores) Acquire(ctx context.Context, r core.Request) (backends.Lease, e
 		}
 
 		part := r
+		part.Outranks = outranks
 		if i > 0 {
 			part.PauseAfter, part.OnCrash = 0, nil // only the first store sees all runs of the job
 		}

@@ -25,6 +25,10 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	switch {
 	case m.waitsOnlyForStop() && !refusal.Paused && !additionalKey:
 		return m.replacer.limitFor(refusal, m.now-m.KeyWaitStart)
+	case m.waitsOnlyForStop() && refusal.Transient:
+		// A run that has waited for its own key may have stopped the holder, whose lock delay can
+		// end later on an additional key. Giving up now would leave the job undone.
+		return m.limit
 	case m.Replace:
 		return m.Wait
 	case refusal.SameRun && !refusal.Transient:

@@ -212,12 +212,13 @@ func (m *moment) afterRefusal(refusal *backends.HeldError) Step {
 	// When its wait ends, a run normally sends one final request (Step.Last), and a refusal is
 	// recorded as a skipped run. Do not send it during the --standby period: another host may have
 	// just started the same tick, and this run must then keep waiting, ready to take over.
+	// Likewise, a run with --replace may still have to wait for a holder of its own key.
 	mayStandBy := !m.Replace && m.now-m.KeyWaitStart < m.Standby
 
 	switch {
 	case m.now < m.keyDeadline():
 		return m.awaitTurn()
-	case mayStandBy && refusal.Transient:
+	case (mayStandBy || m.waitsOnlyForStop()) && refusal.Transient:
 		return m.extendWait(refusal)
 	case mayStandBy:
 		return Step{Do: GiveUp, Err: m.answer.Err}

@@ -81,8 +81,8 @@ func TestWhichWaitersBlockARequest(t *testing.T) {
 
 	older, newer := place("2-b", "", 1), place("4-d", "", 1)
 	older.Replace, newer.Replace = true, true
-	d.Announce(new(place("5-e", "", 1)), 0)
-	d.Announce(&newer, 0)
+	d.Announce(new(place("5-e", "", 1)), 0, clock(0))
+	d.Announce(&newer, 0, clock(0))
 	want(t, "did", d.Did, "awaited by ann")
 	want(t, "blocked by an older replacer, a plain waiter, the newest replacer",
 		slices.Equal([]bool{blocked(older), blocked(place("3-c", "", 1)), blocked(newer)}, []bool{false, true, true}), true)

@@ -10,23 +10,61 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
-// overtaken reports whether waiter p is a --replace run that must give up because a newer --replace
-// run has arrived.
+// overtaken reports whether waiter p is a --replace run, and a newer --replace run has arrived.
 //
 // A run with --replace stops the current holders and then starts its own job. Only the newest such
 // run may proceed. d.Queue.Replacer stores that run's ticket (queue position), even if the run
 // never had to wait.
 func (d *Document) overtaken(p *QueueEntry) bool { return p.Replace && p.Ticket < d.Queue.Replacer }
 
-// replacerAhead returns a refusal if r must yield to a waiting run with --replace, and nil
-// otherwise.
+// leads reports whether waiter p is to be announced as the newest run with --replace. A run that is
+// about to be refused for good does not overtake a waiting one, which may have stopped the holder.
+func (d *Document) leads(p *QueueEntry, at Moment) bool {
+	if !p.Replace || d.overtaken(p) {
+		return false
+	}
+
+	r := backends.Request{RunID: p.RunID, Schedule: p.Schedule, Rerun: p.Rerun, Attempts: p.Attempts, Replace: true}
+	anotherWaits := p.Ticket != d.Queue.Replacer && at.Now.Before(d.Queue.First.Until)
+	return !anotherWaits || !IsFinal(d.asConfirmed(at).RunRefusal(r, at))
+}
+
+// yields reports whether p must give up because it is overtaken.
 //
-// The newest --replace run goes before ordinary waiters, because it would stop them as soon as they
+// A run's first store decides which run is newer. Each later store dates its tickets separately,
+// so it may disagree, and p would then yield to a run that it has stopped or overtaken. In a later
+// store, p therefore yields only to a run that was granted the key there without being outranked
+// in an earlier store, which that run may have been unable to reach.
+func (d *Document) yields(p *QueueEntry) bool {
+	if !d.overtaken(p) || p.Outranks == nil {
+		return d.overtaken(p)
+	}
+
+	_, newest := splitTicket(d.Queue.Replacer)
+	return slices.Contains(d.RecentOwners(), newest) && !slices.Contains(p.Outranks, newest)
+}
+
+// RecentOwners returns the owner IDs of the key's leases and recent runs.
+func (d *Document) RecentOwners() (owners []string) {
+	for _, l := range d.Slots {
+		owners = append(owners, l.Owner)
+	}
+	for _, line := range d.Log.Recent {
+		owners = append(owners, ParseRecord(line).Owner)
+	}
+	return owners
+}
+
+// replacerAhead returns a refusal if r must let a waiting run with --replace go first, and nil
+// otherwise. own is r's queue entry, or nil.
+//
+// The newest --replace run goes before other waiters, because it would stop them as soon as they
 // started. Waiters watch only the queue entries ahead of their own, so they learn of that run from
 // d.Queue.First.
-func (d *Document) replacerAhead(r backends.Request, at Moment) *backends.HeldError {
+func (d *Document) replacerAhead(r backends.Request, own *QueueEntry, at Moment) *backends.HeldError {
 	first := d.Queue.First
-	if r.Replace || !at.Now.Before(first.Until) || d.passesPause(r, at) {
+	isNewest := r.Replace && (own == nil || !d.overtaken(own))
+	if isNewest || !at.Now.Before(first.Until) || d.passesPause(r, at) {
 		return nil
 	}
 
@@ -102,6 +140,18 @@ func (d *Document) stopSupportOf(l *Slot) stopSupport {
 	return ignores
 }
 
+// asConfirmed returns a copy of d in which no live lease is provisional. A run with --replace must
+// act on that copy, because confirming a lease of the same run id can refuse the run for good. If
+// the run had already stopped or overtaken another run, nobody would be left to do the job.
+func (d *Document) asConfirmed(at Moment) *Document {
+	c := *d
+	c.Slots = slices.Clone(d.Slots)
+	for i, l := range c.Slots {
+		c.Slots[i].Provisional = l.Provisional && !l.Live(at)
+	}
+	return &c
+}
+
 // ToReplace returns the leases whose holders must stop before the --replace request r can be
 // granted.
 //
@@ -117,8 +167,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	// that do not need to stop.
 	r.Caution = backends.Caution{}
 
-	rest := *d
-	rest.Slots = slices.DeleteFunc(slices.Clone(d.Slots), func(l Slot) bool { return !l.Live(at) })
+	rest := d.asConfirmed(at)
+	rest.Slots = slices.DeleteFunc(rest.Slots, func(l Slot) bool { return !l.Live(at) })
 
 	for len(rest.Slots) > 0 {
 		held, isHeld := errors.AsType[*backends.HeldError](rest.refusal(r, at))

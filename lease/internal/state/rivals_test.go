@@ -67,7 +67,7 @@ func TestRefusalOfFullKeyReflectsAllHolders(t *testing.T) {
 func TestAWaitingReplacerGoesFirst(t *testing.T) {
 	d, at, replacer := blank(), clock(0), request("")
 	replacer.Replace = true
-	d.Announce(replacerAt("2-b", time.Minute), 0)
+	d.Announce(replacerAt("2-b", time.Minute), 0, clock(0))
 
 	want(t, "a plain run waits for", heldError(t, d.RefusalInQueue(request(""), nil, at)).Holder, "ann")
 	want(t, "a plain run after the replacer's entry has expired", d.RefusalInQueue(request(""), nil, clock(time.Minute)), nil)
@@ -82,7 +82,7 @@ func TestAWaitingReplacerGoesFirst(t *testing.T) {
 	want(t, "did", d.Did, "no longer awaited by ann")
 	want(t, "the replacer withdraws again", d.WithdrawReplacer("2-b"), false)
 
-	d.Announce(replacerAt("3-c", time.Minute), 0)
+	d.Announce(replacerAt("3-c", time.Minute), 0, clock(0))
 	d.ServeReplacer("4-d")
 	want(t, "after a replacer was served", d.Queue, QueueNote{Until: clock(time.Minute).Now, Replacer: "4-d"})
 }
@@ -99,10 +99,10 @@ func TestOnlyTheNewestReplacerIsAnnounced(t *testing.T) {
 		"a newer one":          {place: replacerAt("3-c", time.Minute), unannounced: true, newest: "3-c"},
 	} {
 		d := blank()
-		d.Announce(replacerAt("2-b", time.Minute), time.Hour)
-		want(t, name, d.Unannounced(c.place), c.unannounced)
+		d.Announce(replacerAt("2-b", time.Minute), time.Hour, clock(0))
+		want(t, name, d.Unannounced(c.place, clock(0)), c.unannounced)
 
-		d.Announce(c.place, 0)
+		d.Announce(c.place, 0, clock(0))
 		want(t, name, d.Queue.Replacer, c.newest)
 	}
 }

@@ -53,6 +53,7 @@ func (w *world) checkRuns() {
 		w.checkOutage(r)
 		w.checkOnUnavailable(r, rivals)
 		w.checkRefusal(r, rivals)
+		w.checkOneFinishes(r, rivals)
 		w.checkSkippedSuccess(r, rivals)
 		w.checkWait(r)
 		w.checkWaitEnds(r, rivals)

@@ -93,7 +93,7 @@ func (w *world) checkReplacement(r, by *run) {
 		w.violate(UndisturbedRun, "%s is stopped by %s, which has no --replace", r.name, by.name)
 	case r.outage || by.outage || w.disturbed(span{by.life.from, r.grantedAt}): // they may have met in different stores
 	case r.Replace && r.Key == by.Key && by.waitingAt+w.tolerance() < r.life.from:
-		w.violateUnless(exemptions, NewestWins, "%s stops %s, which is newer", by.name, r.name)
+		w.violateUnless(append(exemptions, w.frozenOutsideQueue(by, r.life.from)), NewestWins, "%s stops %s, which is newer", by.name, r.name)
 	case by.With != "": // while by waited for an additional key, others could take its own key
 	case !by.faulted() && !r.faulted() && by.waitingAt+w.reaction() < r.askedAt && len(w.plan.Stores) == 1 && !r.Replace:
 		w.violateUnless(exemptions, NewestWins, "%s is started only to be stopped by %s", r.name, by.name)

@@ -32,7 +32,10 @@ type generator struct {
 	ids   int           // the number of run ids used before that period
 }
 
-// Generate returns the plan for a seed.
+// Plans returns the plans for a seed.
+func Plans(seed uint64) []Plan { return []Plan{Generate(seed), generateReplacers(seed)} }
+
+// Generate returns the main plan for a seed.
 func Generate(seed uint64) Plan {
 	d := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), odds: map[string]int{}, plan: Plan{Seed: seed}}
 	d.ticks = d.IntN(2) == 0

@@ -133,7 +133,7 @@ func (x *exchange[T]) travel(late bool, arrive func()) {
 		most = pick(x.p.random, 200*time.Millisecond, 2*time.Second, longestDelay)
 	}
 
-	x.p.w.after(between(x.p.random, most/8, most), arrive)
+	x.p.w.after(x.p.far+between(x.p.random, most/8, most), arrive)
 }
 
 func (x *exchange[T]) arrive() {

@@ -204,12 +204,14 @@ func TestUntilBroken(t *testing.T) {
 
 	others := map[Rule]int{}
 	for seed := range uint64(fixedSeeds) {
-		for _, v := range Play(t, Generate(seed)).Violations {
-			if v.Rule == Rule(*until) {
-				fmt.Printf("seed %d: %v\n", seed, v)
-				return
+		for _, plan := range Plans(seed) {
+			for _, v := range Play(t, plan).Violations {
+				if v.Rule == Rule(*until) {
+					fmt.Printf("seed %d: %v\n", seed, v)
+					return
+				}
+				others[v.Rule]++
 			}
-			others[v.Rule]++
 		}
 	}
 	t.Errorf("no seed violates the rule %q; other violations: %v", *until, others)

@@ -53,6 +53,8 @@ type Run struct {
 	Host string // default "a"
 	Key  string // default "db"
 
+	Far time.Duration // added to the one-way latency of each of the run's requests
+
 	With string // additional keys, such as "web heavy=2"
 
 	Holder string // a unique name for a Drain to refer to; default "runN"

@@ -17,6 +17,8 @@ type world struct {
 	plan   Plan
 	calmAt time.Duration // no fault begins later
 
+	farthest time.Duration // the greatest Run.Far
+
 	servers    []*server
 	processes  []*process
 	living     int
@@ -43,6 +45,10 @@ func newWorld(plan Plan) *world {
 	for _, step := range plan.Steps {
 		w.calmAt = max(w.calmAt, faultsEnd(step))
 		w.after(step.start(), func() { step.play(w) })
+
+		if r, isRun := step.(Run); isRun {
+			w.farthest = max(w.farthest, r.Far)
+		}
 	}
 
 	return w

@@ -81,6 +81,18 @@ func TestStopAndReplaceInAMixedFleet(t *testing.T) {
 	})
 }
 
+func TestReplaceWithSeveralKeysAndStoresInAMixedFleet(t *testing.T) {
+	bothWaysWith(t, []releases.Release{releases.Latest()}, func(t *testing.T, first, second host) {
+		line := "-k k --with shop --replace -b " + first.store() + " -b " + sqliteURL(t)
+		replaced := first.start(line + " --run-id 1").running()
+		replacer := second.start(line + " --run-id 2 --attempts 1").running()
+		replaced.stopped().wants(80)
+
+		first.exits(75, line+" --run-id 2 --attempts 1 -- true")
+		replacer.end().wants(0)
+	})
+}
+
 func TestAStandbyInAMixedFleet(t *testing.T) {
 	bothWays(t, func(t *testing.T, first, second host) {
 		dying := first.start("-k k --run-id 1").running()

@@ -39,14 +39,17 @@ type link struct {
 	first  []byte // the first request
 	dead   bool   // discard all traffic
 	losing *fault // if set, discard replies until the next request
+
+	held chan struct{} // if set, the latest request is forwarded only once this is closed
 }
 
-// fault is a pending instruction to drop one request or reply.
+// fault is a pending instruction to drop one request or reply, or to hold one request.
 type fault struct {
 	match []byte // the request must contain this
 	reply bool   // drop the reply instead of the request
 	after After
-	taken bool // a connection is waiting for the reply to drop
+	hold  chan struct{} // if set, forward the request once this is closed
+	taken bool          // a connection is waiting for the reply to drop
 	done  bool
 }
 
@@ -97,6 +100,15 @@ func (p *Proxy) LoseReply(match string, after After) func() bool {
 // returned function reports whether a request has been dropped.
 func (p *Proxy) LoseRequest(match string, after After) func() bool {
 	return p.arm(&fault{match: []byte(match), after: after})
+}
+
+// HoldRequest keeps the next request that contains match from the server until resume is called or
+// the test ends. isHeld reports whether such a request has arrived.
+func (p *Proxy) HoldRequest(match string) (isHeld func() bool, resume func()) {
+	hold := make(chan struct{})
+	resume = sync.OnceFunc(func() { close(hold) })
+	p.t.Cleanup(resume)
+	return p.arm(&fault{match: []byte(match), hold: hold}), resume
 }
 
 func (p *Proxy) arm(f *fault) func() bool {
@@ -236,7 +248,14 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 	for {
 		n, err := from.Read(buf)
 		pass, delay := false, time.Duration(0)
-		p.set(func() { pass, delay = n > 0 && !l.dead && passes(p, buf[:n]), p.delay })
+		var held chan struct{}
+		p.set(func() {
+			pass, delay = n > 0 && !l.dead && passes(p, buf[:n]), p.delay
+			held, l.held = l.held, nil
+		})
+		if held != nil {
+			<-held
+		}
 		if pass {
 			time.Sleep(delay)
 			_, err = to.Write(buf[:n])
@@ -262,6 +281,10 @@ func (l *link) request(p *Proxy, b []byte) bool {
 		return !p.discards(l)
 	}
 	f := p.faults[i]
+	if f.hold != nil {
+		l.held, f.done = f.hold, true
+		return true
+	}
 	if f.reply {
 		l.losing, f.taken = f, true
 		return true

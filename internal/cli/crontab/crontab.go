@@ -16,7 +16,6 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/schedule"
-	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // Limits on the size of a crontab. Debian's cron accepts 10,000 lines, and cronie accepts 10,000
@@ -106,7 +105,7 @@ func (c *converter) result(lines []string) (string, []Finding) {
 // wrap returns the job's converted line.
 func (c *converter) wrap(p *plan) string {
 	if _, err := schedule.Parse(p.flags.Last("schedule")); err != nil {
-		c.fail(p.line, "%s %v", ui.Quoted(p.flags.Last("schedule")), err)
+		c.fail(p.line, "%s", p.timesError(p.flags.Last("schedule"), err))
 	}
 
 	command := p.text(slices.Concat(p.aboutFlag(), p.extras()), p.logRedirection())

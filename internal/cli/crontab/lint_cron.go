@@ -118,7 +118,7 @@ func checkIgnoredCronTZ(p *plan, _ *jobIndex) string {
 
 	return fmt.Sprintf("the schedule follows CRON_TZ=%s, but cron on Debian, Ubuntu and BusyBox ignores that "+
 		"variable and uses its host's time zone (assumed to be %s); "+
-		"on those systems, remove CRON_TZ, change any zone in --schedule to the host's, and convert the crontab again", zone, p.Zone)
+		"on those systems, remove CRON_TZ, change any zone in --schedule to the host's, and convert the crontab again", unlessCommand(zone), p.Zone)
 }
 
 // followsCronTZ reports whether the ticks of the job, or those that it is advised to get, depend on
@@ -169,5 +169,5 @@ func checkUnknownShell(p *plan, _ *jobIndex) string {
 		return ""
 	}
 	return fmt.Sprintf("SHELL is %s, which may not understand the generated line's quoting; "+
-		"set SHELL=/bin/sh and call your interpreter in the command", ui.Quoted(name))
+		"set SHELL=/bin/sh and call your interpreter in the command", ui.Quoted(unlessCommand(name)))
 }

@@ -188,7 +188,7 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 	case strings.Contains(j.times, "~") && err != nil:
 		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or ` + markSkip)
 	case err != nil:
-		err = fmt.Errorf("%s %w", ui.Quoted(j.times), err)
+		err = errors.New(j.timesError(j.times, err))
 	default:
 		err = cmp.Or(j.checkLength(), c.checkColumns(j))
 	}

@@ -18,9 +18,10 @@ var (
 
 	// A value with a blank or an equals sign may be a misplaced command or assignment. Quoting turns
 	// other white space into an escape sequence.
-	commandLike   = pattern(`[\s=\\]`)
-	quotedCommand = pattern(`^[^;"]*"[^"]*[\s=\\]`) // text after a semicolon is advice
-	shellWord     = pattern(`('[^']*'|[^\s'])+`)
+	commandLike    = pattern(`[\s=\\]`)
+	quotedCommand  = pattern(`^[^;"]*"[^"]*[\s=\\]`) // text after a semicolon is advice
+	shellWord      = pattern(`('[^']*'|\\.|[^\s'])+`)
+	commandInTimes = pattern(`^[^\d*~@]|\s-|=|://`)
 )
 
 // shellError returns the text of j.shell.err without secrets. An unknown option may contain the
@@ -36,9 +37,20 @@ func (j *job) shellError() string {
 // scheduleError describes err, the fault of j's --schedule value expr, without secrets.
 func (j *job) scheduleError(expr string, err error) string {
 	reason := fmt.Sprintf("--schedule %s %v", ui.Quoted(expr), err)
-	isVariable := expr == j.vars.get("LOCKRUN_SCHEDULE")
-	mayBeSecret := (isVariable && commandLike().MatchString(expr)) || (!isVariable && strings.Contains(j.command, "$"))
-	if (mayBeSecret && !strings.Contains(j.command, expr)) || strings.Contains(expr, "://") {
+	isVariable, isLiteral := expr == j.vars.get("LOCKRUN_SCHEDULE"), strings.Contains(j.command, expr)
+	isExpanded := !isLiteral && !isVariable && strings.Contains(j.command, "$")
+	hidesCommand := (!isLiteral && isVariable && commandLike().MatchString(expr)) || commandLike().MatchString(j.vars.get("TZ"))
+	if isExpanded || hidesCommand || strings.Contains(expr, "://") {
+		return withoutValues(reason)
+	}
+	return reason
+}
+
+// timesError describes err, the fault of expr, which derives from j's time fields. If fields are
+// missing, words of the command take their place.
+func (j *job) timesError(expr string, err error) string {
+	reason := fmt.Sprintf("%s %v", ui.Quoted(expr), err)
+	if commandInTimes().MatchString(j.times) || commandLike().MatchString(j.vars.get("CRON_TZ")) {
 		return withoutValues(reason)
 	}
 	return reason

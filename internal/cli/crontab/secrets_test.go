@@ -61,7 +61,7 @@ func TestRefusalOmitsMisplacedCommands(t *testing.T) {
 	} {
 		for _, value := range []string{
 			"mysqldump -phunter2 db", "notify --token hunter2", "PGPASSWORD=hunter2", "dump\thunter2", "cd; dump hunter2; echo",
-			`dump "hunter2"`, "curl -u admin:hunter2 http://host/",
+			`dump "hunter2"`, "curl -u admin:hunter2 http://host/", `ssh db '\''dump -u root -phunter2 shop'\''`,
 		} {
 			text := strings.Replace(place, "VALUE", value, 1)
 			_, converting := Wrap(text, o)
@@ -74,6 +74,25 @@ func TestRefusalOmitsMisplacedCommands(t *testing.T) {
 	}
 }
 
+func TestInvalidTimesOmitSecrets(t *testing.T) {
+	for _, text := range []string{
+		"export PGPASSWORD=hunter2",
+		"0 3 * * PGPASSWORD=hunter2 psql -c vacuum",
+		"0 3 * mysqldump -phunter2 db",
+		"@daily mysqldump -u root \\\n  -phunter2 db",
+		"redis-cli redis://:hunter2@h save",
+		"CRON_TZ=UTC PGPASSWORD=hunter2\n@daily job",
+		"TZ=UTC PGPASSWORD=hunter2\n@daily lockrun -k a --schedule @daily -- job",
+		"SHELL=/bin/bash PGPASSWORD=hunter2\n@daily job",
+	} {
+		_, converting := Wrap(text, configured(t))
+		report := reportOf(Check(text, configured(t))) + reportOf(converting)
+		if strings.Contains(report, "hunter2") || !strings.Contains(report, `"..."`) {
+			t.Errorf("%s\ngot %s", text, report)
+		}
+	}
+}
+
 func TestRefusalKeepsHarmlessValuesAndExamples(t *testing.T) {
 	for text, want := range map[string]string{
 		"@daily lockrun -k a --ttl 45x -- job":                     `--ttl "45x" is not a duration; use a value such as 90s`,
@@ -81,6 +100,7 @@ func TestRefusalKeepsHarmlessValuesAndExamples(t *testing.T) {
 		"@reboot lockrun -k a --schedule 'TZ=No 0 * * * *' -- job": `--schedule "TZ=No 0 * * * *" `,
 		"LOCKRUN_SCHEDULE=@dayly\n@daily lockrun -k a -- job":      `--schedule "@dayly" is not a cron expression`,
 		"@daily lockrun -k a --hook notify -- job":                 `such as failed='mail -s "$LOCKRUN_KEY failed" ops'`,
+		"0 25 * * mon-fri job":                                     `"0 25 * * mon-fri" is not a cron expression`,
 		"@daily lockrun job":                                       `unknown command "job"; to run it as a job: lockrun --key KEY -- job`,
 		"@daily lockrun -k a --tll 1m -- job":                      "unknown option --tll; did you mean --ttl?",
 		"@daily lockrun -k a --nonblock -- job":                    "unknown option --nonblock; if you are migrating from flock",

@@ -21,6 +21,9 @@
 //	a dead waiter's queue entry      one extra minute regardless of options, because otherwise no host might run the job
 //	a provisional lease              the same as for a dead waiter, unless it is for the same tick; see reservation.go
 //
+// A run that has waited without limit for a holder to stop also outwaits temporary blockers of its
+// additional keys without limit, including that holder's lock delay.
+//
 // # Waiting during an outage
 //
 // An outage means that the store does not respond, throttles requests or rejects writes. A run that

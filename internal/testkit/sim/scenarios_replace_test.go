@@ -161,3 +161,17 @@ func TestScenariosOfReplacersThatMeet(t *testing.T) {
 			}}},
 	})
 }
+
+// The two runs may each get one of the keys. The replacer must not then send its final request,
+// because the plain run can have both keys by the time that request arrives.
+func TestReplacerOutlastsAPlainRunThatContendsForItsKeys(t *testing.T) {
+	for seed := range uint64(100) {
+		result := Play(t, Plan{Seed: seed, Stores: []Store{{Watches: true, Latency: 5 * ms}}, Steps: []Step{
+			Run{Far: 60 * ms, With: "shop", Replace: true},
+			Run{At: 177 * ms, Host: "b", With: "shop", Wait: 60 * s, Job: 30 * s},
+		}})
+		if len(result.Violations) > 0 || result.Outcomes[0] != "succeeded" {
+			t.Fatalf("%sgot %v", result.Trace, result.Outcomes)
+		}
+	}
+}

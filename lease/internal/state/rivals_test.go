@@ -185,3 +185,32 @@ func TestARefusalByARememberedLease(t *testing.T) {
 		want(t, "left", held.Left, time.Minute)
 	}
 }
+
+func TestWhomAReplacerYieldsToInALaterStore(t *testing.T) {
+	for name, c := range map[string]struct {
+		slots    []Slot
+		outranks []string
+		yields   bool
+	}{
+		"in the first store":           {yields: true},
+		"a holder that it outranks":    {slots: []Slot{live(Slot{Owner: "b"})}, outranks: []string{"a", "b"}},
+		"a holder of this store alone": {slots: []Slot{live(Slot{Owner: "b"})}, outranks: []string{"a"}, yields: true},
+		"a run that has given up":      {outranks: []string{"a"}},
+	} {
+		d, own := withSlots(c.slots...), replacerAt("1-a", time.Minute)
+		d.ServeReplacer("2-b")
+		own.Outranks = c.outranks
+		want(t, name, d.yields(own), c.yields)
+	}
+}
+
+func TestAReplacerOfAReservedTickOvertakesNobody(t *testing.T) {
+	d, at := withSlots(live(Slot{RunID: "tick", Provisional: true})), clock(0)
+	newer := replacerAt("2-b", time.Minute)
+	newer.RunID, newer.Schedule = "tick", "@daily"
+	want(t, "it goes before plain waiters", d.leads(newer, at), true)
+
+	d.Announce(replacerAt("1-a", time.Minute), 0, at)
+	want(t, "it goes before another replacer", d.leads(newer, at), false)
+	want(t, "it does so once the provisional lease has expired", d.leads(newer, clock(time.Hour)), true)
+}

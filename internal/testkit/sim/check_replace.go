@@ -27,8 +27,7 @@ func (w *world) checkOneFinishes(r *run, rivals []*run) {
 
 	var exemptions []exemption
 	for _, o := range met {
-		seemsNewer := w.blur() > 0 && r.life.from-o.life.from < 2*w.blur()+w.reaction()
-		exemptions = append(exemptions, w.mayGiveUp(o), exemptIf(seemsNewer && o.isCompletedBy(rivals), impreciseClock))
+		exemptions = append(exemptions, w.mayGiveUp(o))
 	}
 	w.violateUnless(exemptions, OneFinishes, "%s ends as %s, and no run finishes in its place", r.name, r.outcome)
 }

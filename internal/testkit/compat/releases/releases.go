@@ -62,6 +62,7 @@ var All = []Release{
 	{Version: "1.7.9", Commit: "9bbe01c", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
 	{Version: "1.7.10", Commit: "3054d4f", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
 	{Version: "1.7.11", Commit: "6ccbae7", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
+	{Version: "1.7.12", Commit: "f56a49c", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
 }
 
 // Latest returns the newest release.

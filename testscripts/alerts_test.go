@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -33,8 +34,7 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 	for _, code := range []int{1, 0, 0, 0} {
 		runAndPrint(code)
 	}
-	second := time.Now().Unix()
-	h.await("the next second begins", func() bool { return time.Now().Unix() > second })
+	h.awaitNextSecond()
 	runAndPrint(1) // evicts the last old failure
 
 	for i, count := range []int{3, 3, 2, 1, 1} {
@@ -45,15 +45,60 @@ func TestAlertsOnPrintedMetrics(t *testing.T) {
 
 	// Each output is scraped for 15 minutes. The alert must fire for the failures in the first
 	// output, and then only for the new failure in the last.
-	type object = map[string]any
-	failed := func(at string, samples ...object) object {
-		return object{"eval_time": at, "expr": `count(ALERTS{alertname="LockrunFailed"})`, "exp_samples": samples}
+	failed := func(at string, fires bool) object { return alertCase("LockrunFailed", at, fires) }
+	h.checkAlerts(printed, failed("2m", true), failed("17m", false), failed("32m", false), failed("47m", false), failed("62m", true))
+}
+
+// A scheduler ends the job at each tick, and the next run has always taken over by the next scrape.
+func TestAlertsFireForAJobThatNeverFinishes(t *testing.T) {
+	tier.Only(t, tier.Tools)
+	t.Parallel()
+	testserver.Need(t, "promtool")
+	h := exampleHost(t)
+
+	var printed []string
+	for year := 2020; year <= 2022; year++ {
+		tick := fmt.Sprint(year, "-01-01T00:00:00Z")
+		r := h.start("--key", "k", "--schedule", "TZ=UTC 0 0 1 1 *", "--run-id", tick, "-c", "echo ready; exec sleep 1000")
+		h.await("the job starts", func() bool { return r.stdout() != "" })
+
+		printed = append(printed, h.lockrun(0, "metrics").stdout())
+		h.awaitNextSecond()
+		r.signal(syscall.SIGTERM)
+		r.wants(143)
 	}
-	firing := object{"labels": "{}", "value": 1}
+
+	h.checkAlerts(printed,
+		alertCase("LockrunUnhealthy", "20m", false), alertCase("LockrunFailed", "20m", false),
+		alertCase("LockrunUnhealthy", "35m", true), alertCase("LockrunFailed", "35m", true))
+}
+
+// awaitNextSecond separates the ends of two runs, which the metrics show in whole seconds.
+func (h *host) awaitNextSecond() {
+	second := time.Now().Unix()
+	h.await("the next second begins", func() bool { return time.Now().Unix() > second })
+}
+
+type object = map[string]any
+
+// alertCase returns a promtool test of whether an alert fires at a given time.
+func alertCase(name, at string, fires bool) object {
+	var samples []object
+	if fires {
+		samples = []object{{"labels": "{}", "value": 1}}
+	}
+	return object{"eval_time": at, "expr": fmt.Sprintf(`count(ALERTS{alertname=%q,alertstate="firing"})`, name), "exp_samples": samples}
+}
+
+// checkAlerts runs promtool's tests on successive outputs of "lockrun metrics", each of which is
+// scraped for 15 minutes.
+func (h *host) checkAlerts(printed []string, tests ...object) {
+	t := h.t
+	t.Helper()
 
 	cases, err := json.Marshal(object{"rule_files": []string{filepath.Join(repo, rulesFile)}, "tests": []object{{
 		"interval": "1m", "input_series": seriesOf(printed, 15),
-		"promql_expr_test": []object{failed("2m", firing), failed("17m"), failed("32m"), failed("47m"), failed("62m", firing)},
+		"promql_expr_test": tests,
 	}}})
 	testutil.Check(t, err)
 	testutil.WriteFile(t, h.file("cases.yml"), string(cases), 0o644)

@@ -25,10 +25,12 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 	switch {
 	case m.waitsOnlyForStop() && !refusal.Paused && !additionalKey:
 		return m.replacer.limitFor(refusal, m.now-m.KeyWaitStart)
+	case m.waitsOnlyForStop() && refusal.Transient && m.isStoppedJobsDelay(refusal):
+		return Forever // the delay ends by itself, and giving up would leave the job undone
 	case m.waitsOnlyForStop() && refusal.Transient:
-		// A run that has waited for its own key may have stopped the holder, whose lock delay can
-		// end later on an additional key. Giving up now would leave the job undone.
-		return m.limit
+		// End the wait for the run's own key now, so that longestTransient counts from here. The
+		// blocker may be a waiter that stays queued for hours, and runs would pile up behind it.
+		return min(m.limit, m.now-m.KeyWaitStart)
 	case m.Replace:
 		return m.Wait
 	case refusal.SameRun && !refusal.Transient:

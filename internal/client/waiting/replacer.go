@@ -1,9 +1,11 @@
 package waiting
 
 import (
+	"errors"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 const (
@@ -20,6 +22,8 @@ const (
 
 // replacer tracks, for a run with --replace, whether the current holder honours stop requests.
 type replacer struct {
+	awaitedStop bool // the run has waited for a running job to stop
+
 	stoppable int64 // the token of a holder that is known to honour stop requests
 
 	unconfirmed      int64         // the token of a holder that has not yet confirmed that it honours stop requests
@@ -42,4 +46,31 @@ func (r *replacer) limitFor(holder *backends.HeldError, waited time.Duration) ti
 		r.unconfirmed, r.unconfirmedAfter = holder.Token, waited
 	}
 	return r.unconfirmedAfter + stopNotice
+}
+
+// awaitsStop reports whether the run has --replace, and its own key is held by a running job that
+// may honour a stop request.
+func (m *moment) awaitsStop() bool {
+	held := m.Refusal
+	isRunningJob := held.Key == m.Key && refusal.Of(held).Kind == refusal.Job && !held.Transient
+
+	return m.Replace && isRunningJob && (!held.Unstoppable || held.MayObey)
+}
+
+// isStoppedJobsDelay reports whether an additional key is held only by the lock delay of a job that
+// the run has stopped. With --slots, the run's own key can have room long before that delay ends.
+func (m *moment) isStoppedJobsDelay(held *backends.HeldError) bool {
+	cause := refusal.Of(held)
+	return m.replacer.awaitedStop && cause.For == m.Key && cause.Kind != refusal.Job
+}
+
+// UnreplacedError wraps the refusal of a run with --replace that waited for a running job to stop,
+// and then gave up on an additional key. Unlike an ordinary skip, it may leave the job unfinished.
+type UnreplacedError struct{ error }
+
+func (e UnreplacedError) Unwrap() error { return e.error }
+
+func (m *moment) leavesUnreplaced(err error) bool {
+	held, refused := errors.AsType[*backends.HeldError](err)
+	return m.replacer.awaitedStop && refused && held.Key != m.Key
 }

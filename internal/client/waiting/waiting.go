@@ -21,8 +21,8 @@
 //	a dead waiter's queue entry      one extra minute regardless of options, because otherwise no host might run the job
 //	a provisional lease              the same as for a dead waiter, unless it is for the same tick; see reservation.go
 //
-// A run that has waited without limit for a holder to stop also outwaits temporary blockers of its
-// additional keys without limit, including that holder's lock delay.
+// With --replace and no --wait, the extra minute for temporary blockers of additional keys counts
+// from the end of the wait for the run's own key, or for the lock delay of the job that it stopped.
 //
 // # Waiting during an outage
 //
@@ -149,6 +149,9 @@ func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	if m.displacedBy(step.Err) {
 		step.Err = DisplacedError{step.Err}
 	}
+	if m.leavesUnreplaced(step.Err) {
+		step.Err = UnreplacedError{step.Err}
+	}
 
 	m.step = step
 	return m.Seen, step
@@ -249,6 +252,7 @@ func (m *moment) awaitTurn() (step Step) {
 		step = Step{Do: Sleep, Until: m.keyDeadline(), Leave: true}
 	} else {
 		step = m.queue(m.keyDeadline())
+		m.replacer.awaitedStop = m.replacer.awaitedStop || m.awaitsStop()
 	}
 
 	step.Notice = KeyBusy

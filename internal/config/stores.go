@@ -159,7 +159,7 @@ func (s *resolver) store(option, raw string) Store {
 
 	if s.mayRunElsewhere() && !strings.ContainsAny(raw, "=@") {
 		s.warnSerious("no config file on this host defines [backends.%s]; define it on each host that gets this crontab", raw)
-		return Store{URL: raw}
+		return Store{URL: raw, From: set.from}
 	}
 
 	known := "no config file defines any backend, so add that section to " + strings.TrimPrefix(s.userConfig+" or "+SystemFile, " or ")

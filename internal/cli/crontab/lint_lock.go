@@ -195,6 +195,9 @@ func checkUndefinedStore(p *plan, _ *jobIndex) string {
 	for _, st := range p.stores {
 		// A store named on the command line gets a separate warning.
 		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) {
+			if commandLike().MatchString(st.URL) && config.IsVariable(st.From) {
+				return "the value of " + st.From + " is neither a URL nor the name of a store, so the job would not start; " + oneValuePerLine
+			}
 			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", unlessCommand(st.URL))
 		}
 	}

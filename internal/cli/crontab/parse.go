@@ -270,7 +270,7 @@ func (c *converter) checkColumns(j *job) error {
 
 	switch {
 	case strings.ContainsAny(j.user, "*?=(){[;&|<>'\"`") || isCommand:
-		return fmt.Errorf("%s is not a user name; add a user name before the command, or omit --system", ui.Quoted(j.user))
+		return fmt.Errorf("%s is not a user name; add a user name before the command, or omit --system", ui.Quoted(withoutAssignedValue(j.user)))
 	case first == "":
 		return errors.New("the line has no command; add one after the time fields")
 	case j.user == "" && surelyUser:

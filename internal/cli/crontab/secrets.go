@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -24,6 +25,9 @@ var (
 	commandInTimes = pattern(`^[^\d*~@]|\s-|=|://`)
 )
 
+// oneValuePerLine is the remedy for a variable whose value matches commandLike, and is omitted.
+const oneValuePerLine = "a value extends to the end of its line, so move any comment or second assignment to another line"
+
 // shellError returns the text of j.shell.err without secrets. An unknown option may contain the
 // value of a variable, as in -p$PASSWORD.
 func (j *job) shellError() string {
@@ -36,21 +40,34 @@ func (j *job) shellError() string {
 
 // scheduleError describes err, the fault of j's --schedule value expr, without secrets.
 func (j *job) scheduleError(expr string, err error) string {
-	reason := fmt.Sprintf("--schedule %s %v", ui.Quoted(expr), err)
+	if commandLike().MatchString(j.vars.get("TZ")) { // err may quote TZ, so look for a fault of expr itself
+		if _, err = schedule.ParseIn(expr, "UTC"); err == nil {
+			return "the value of TZ is not a time zone; " + oneValuePerLine
+		}
+	}
+
+	reason := fmt.Sprintf("%s %v", ui.Quoted(expr), err)
 	isVariable, isLiteral := expr == j.vars.get("LOCKRUN_SCHEDULE"), strings.Contains(j.command, expr)
 	isExpanded := !isLiteral && !isVariable && strings.Contains(j.command, "$")
-	hidesCommand := (!isLiteral && isVariable && commandLike().MatchString(expr)) || commandLike().MatchString(j.vars.get("TZ"))
-	if isExpanded || hidesCommand || strings.Contains(expr, "://") {
-		return withoutValues(reason)
+
+	switch {
+	case !isLiteral && isVariable && commandLike().MatchString(expr):
+		return "LOCKRUN_SCHEDULE " + withoutValues(reason)
+	case isExpanded, strings.Contains(expr, "://"):
+		reason = withoutValues(reason)
 	}
-	return reason
+	return "--schedule " + reason
 }
 
 // timesError describes err, the fault of expr, which derives from j's time fields. If fields are
 // missing, words of the command take their place.
 func (j *job) timesError(expr string, err error) string {
+	if zone := j.vars.get("CRON_TZ"); commandLike().MatchString(zone) && strings.Contains(expr, zone) {
+		return "the value of CRON_TZ is not a time zone; " + oneValuePerLine
+	}
+
 	reason := fmt.Sprintf("%s %v", ui.Quoted(expr), err)
-	if commandInTimes().MatchString(j.times) || commandLike().MatchString(j.vars.get("CRON_TZ")) {
+	if commandInTimes().MatchString(j.times) {
 		return withoutValues(reason)
 	}
 	return reason
@@ -70,6 +87,14 @@ func withoutSecrets(reason string) string {
 		reason = shellWord().ReplaceAllStringFunc(reason, unlessCommand)
 	}
 	return withoutURLs(reason)
+}
+
+// withoutAssignedValue omits the value from a word that is an assignment.
+func withoutAssignedValue(word string) string {
+	if name, _, found := strings.Cut(word, "="); found {
+		return name + "=..."
+	}
+	return word
 }
 
 // unlessCommand returns value, or an ellipsis if value may be a misplaced command.

@@ -25,7 +25,7 @@ func TestRefusalOmitsSecrets(t *testing.T) {
 		"LOCKRUN_TTL=10m LOCKRUN_BACKEND=" + url + "\n@daily lockrun -k a -- job":                    `LOCKRUN_TTL "..." is not a duration`,
 		"LOCKRUN_TTL=10m LOCKRUN_BACKEND=" + url + "\n@daily lockrun -k a --schedule @daily -c job":  `LOCKRUN_TTL "..." is not a duration`,
 		"LOCKRUN_TTL=10m TOKEN=hunter2" + strings.Repeat("x", 60) + " B=" + url + "\n@daily job":     `LOCKRUN_TTL "..." is not a duration`,
-		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n0 2 * * * lockrun -k a -- job":      `--schedule "..." is not a cron expression`,
+		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n0 2 * * * lockrun -k a -- job":      `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 		"LOCKRUN_SCHEDULE=0 2 * * * LOCKRUN_BACKEND=" + url + "\n@reboot nice lockrun -k a -- ./job": `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 	} {
 		if report := reportOf(Check(text, o)); strings.Contains(report, "hunter2") || !strings.Contains(report, want) {
@@ -54,7 +54,7 @@ func TestRefusalOmitsMisplacedCommands(t *testing.T) {
 		"# lockrun: defaults --wait 'VALUE'\n@daily job":             `--wait "..." is not a duration`,
 		"LOCKRUN_TTL=10m VALUE\n@daily job":                          `LOCKRUN_TTL "..." is not a duration`,
 		"LOCKRUN_TTL=10m VALUE\n@daily lockrun -k a -- job":          `LOCKRUN_TTL "..." is not a duration`,
-		"LOCKRUN_SCHEDULE=VALUE\n@daily lockrun -k a -- job":         `--schedule "..." is not a cron expression`,
+		"LOCKRUN_SCHEDULE=VALUE\n@daily lockrun -k a -- job":         `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 		"LOCKRUN_SCHEDULE=VALUE\n@reboot lockrun -k a -- job":        `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 
 		"@daily lockrun -k a --schedule @daily --run-id 'VALUE' -- job": `"..." `,
@@ -81,8 +81,6 @@ func TestInvalidTimesOmitSecrets(t *testing.T) {
 		"0 3 * mysqldump -phunter2 db",
 		"@daily mysqldump -u root \\\n  -phunter2 db",
 		"redis-cli redis://:hunter2@h save",
-		"CRON_TZ=UTC PGPASSWORD=hunter2\n@daily job",
-		"TZ=UTC PGPASSWORD=hunter2\n@daily lockrun -k a --schedule @daily -- job",
 		"SHELL=/bin/bash PGPASSWORD=hunter2\n@daily job",
 	} {
 		_, converting := Wrap(text, configured(t))
@@ -106,6 +104,43 @@ func TestRefusalKeepsHarmlessValuesAndExamples(t *testing.T) {
 		"@daily lockrun -k a --nonblock -- job":                    "unknown option --nonblock; if you are migrating from flock",
 	} {
 		if report := reportOf(Check(text, configured(t))); !strings.Contains(report, want) {
+			t.Errorf("%s\ngot  %swant %s", text, report, want)
+		}
+	}
+}
+
+func TestMissingUserOmitsAnAssignment(t *testing.T) {
+	o := configured(t)
+	o.System = true
+
+	for command, want := range map[string]string{
+		"PGPASSWORD=hunter2 pg_dump shop": `"PGPASSWORD=..." is not a user name`,
+		"/bin/job shop":                   `"/bin/job" is not a user name`,
+	} {
+		_, converting := Wrap("0 3 * * * "+command, o)
+		if report := reportOf(converting); !strings.Contains(report, want) {
+			t.Errorf("%s\ngot  %swant %s", command, report, want)
+		}
+	}
+}
+
+func TestRefusalNamesTheVariableWhoseValueItOmits(t *testing.T) {
+	o := configured(t)
+	o.ForThisHost = true
+
+	for text, want := range map[string]string{
+		"CRON_TZ=UTC PGPASSWORD=hunter2\n@daily job":                              "the value of CRON_TZ is not a time zone",
+		"TZ=UTC PGPASSWORD=hunter2\n@daily lockrun -k a --schedule @daily -- job": "the value of TZ is not a time zone",
+		"CRON_TZ=Europe/Paris # hunter2\n0 3 * * * job":                           "the value of CRON_TZ is not a time zone",
+		"TZ=Europe/Paris # hunter2\n@daily lockrun -k a --schedule @daily -- job": "the value of TZ is not a time zone",
+		"LOCKRUN_SCHEDULE=0 3 * * * # hunter2\n0 3 * * * lockrun -k a -- job":     `LOCKRUN_SCHEDULE "..." is not a cron expression`,
+		"LOCKRUN_BACKEND=prod # hunter2\n0 3 * * * job":                           "the value of LOCKRUN_BACKEND is neither a URL nor",
+		"LOCKRUN_RECORD=prod # hunter2\n0 3 * * * lockrun -k a -- job":            "the value of LOCKRUN_RECORD is neither a URL nor",
+		"CRON_TZ=Europe/Paris # hunter2\n0 25 * * * job":                          `"0 25 * * *" is not a cron expression`,
+		"TZ=Europe/Paris # hunter2\n@daily lockrun -k a --schedule @dayly -- job": `--schedule "@dayly" is not a cron expression`,
+	} {
+		_, converting := Wrap(text, o)
+		if report := reportOf(Check(text, o)) + reportOf(converting); strings.Contains(report, "hunter2") || !strings.Contains(report, want) {
 			t.Errorf("%s\ngot  %swant %s", text, report, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // ErrLost means that the caller definitely no longer holds the lease, because it has expired, been
@@ -164,7 +165,10 @@ func (e *Error) Error() string {
 	if e.Remedy != "" {
 		s += "; " + e.Remedy
 	}
-	return s
+	if strings.HasPrefix(e.Backend, "sqlite:") { // a file's path is no secret
+		return s
+	}
+	return secret.MaskInMessage(s)
 }
 
 // trimPeriod removes the final period from a server's message, because a remedy may follow.

@@ -42,7 +42,8 @@ type hiddenOrigin = secret.Hidden
 // a *UsageError that contains nothing that could be a secret.
 //
 // ParseURL rejects passwords with unencoded special characters. They make the URL ambiguous, and
-// part of the password could be sent to a DNS server as a host name.
+// part of the password could be sent to a DNS server as a host name. For PostgreSQL and MySQL, it
+// also rejects a secret parameter after the wrong separator, as in /database&password=SECRET.
 //
 // Scheme aliases are normalised: valkey becomes redis, mariadb becomes mysql, and jdbc:postgresql
 // and postgresql+psycopg2 become postgresql. These three stores also accept credentials in the user
@@ -77,6 +78,10 @@ func ParseURL(raw string) (*URL, error) {
 	if !decoded || strayAt || strings.ContainsFunc(rest, neverRaw) {
 		return nil, u.wrong("a special character is not percent-encoded",
 			"use %40 for '@', %23 for '#', %2F for '/' and %25 for '%' in the user name, password and path, or keep the password in a password_file")
+	}
+
+	if (u.isPostgres() || u.Scheme == "mysql") && u.hasMisplacedSecret(hosts) { // the server's errors would repeat it
+		return nil, u.wrong("a password or token follows the wrong separator", "begin the parameters with '?', and separate them with '&'")
 	}
 
 	if u.isDatabase() {
@@ -148,6 +153,17 @@ func (u *URL) isPostgres() bool { return u.Scheme == "postgres" || u.Scheme == "
 // lockrun accepts.
 func (u *URL) isDatabase() bool {
 	return u.isPostgres() || u.Scheme == "mysql" || strings.HasPrefix(u.Scheme, "redis")
+}
+
+// hasMisplacedSecret reports whether any part of u but a secret contains a secret parameter.
+func (u *URL) hasMisplacedSecret(hosts string) bool {
+	parts := []string{u.User, hosts, u.Path}
+	for name, values := range u.Query {
+		if !secret.IsParameter(name) {
+			parts = append(parts, values...)
+		}
+	}
+	return slices.ContainsFunc(parts, secret.IsMisplacedIn)
 }
 
 // takeLoginParameters moves credentials from u.Query to u.User and u.Password. As in libpq, they
@@ -277,15 +293,33 @@ func (u *URL) Param(name string) string { return url.Values(u.Query).Get(name) }
 func (u *URL) String() string {
 	s := u.Scheme + "://"
 	if u.User != "" && !u.userMayBeSecret() {
-		s += url.PathEscape(u.User) + "@"
+		s += url.PathEscape(secret.Mask(u.User)) + "@"
 	}
 
-	path := (&url.URL{Path: u.Path}).EscapedPath()
+	path := u.Path
+	if u.Scheme != "sqlite" {
+		path = secret.Mask(path)
+	}
+
+	path = (&url.URL{Path: path}).EscapedPath()
 	if u.User != "" || u.Hosts != nil { // a raw "@" could then be read as the end of a password
 		path = strings.ReplaceAll(path, "@", "%40")
 	}
 
-	return s + strings.Join(u.Hosts, ",") + path
+	s += strings.Join(u.maskedHosts(), ",")
+	if secret.IsMisplacedIn(s) {
+		return secret.Mask(s)
+	}
+	return s + path
+}
+
+// maskedHosts returns u.Hosts without misplaced secrets. A host that contains one cannot be
+// resolved either way, but the other hosts of a list still work.
+func (u *URL) maskedHosts() (all []string) {
+	for _, h := range u.Hosts {
+		all = append(all, secret.Mask("," + h)[1:])
+	}
+	return all
 }
 
 // userMayBeSecret reports whether WORD in scheme://WORD@host may be a password or token. That is
@@ -296,7 +330,8 @@ func (u *URL) userMayBeSecret() bool {
 }
 
 // WithoutSecrets returns raw without its passwords and tokens, for use in the job's environment.
-// The rest is preserved, so the result names the same store. It returns "" if raw cannot be parsed.
+// The rest is preserved, so the result names the same store. That includes a secret that the wrong
+// separator has made part of the host, path or prefix. It returns "" if raw cannot be parsed.
 func WithoutSecrets(raw string) string {
 	u, err := ParseURL(raw)
 	if err != nil {
@@ -331,22 +366,20 @@ func withoutSecretParameters(query string) string {
 		rawName, rawValue, _ := strings.Cut(pair, "=")
 		name, _ := url.QueryUnescape(rawName)
 		value, _ := url.QueryUnescape(rawValue)
-		if isSecretParameter(strings.ToLower(name)) {
+		if secret.IsParameter(name) {
 			continue
 		}
 
-		if name == "endpoint" && strings.ContainsAny(value, "@?") { // a nested URL may contain secrets too
-			pair = rawName + "=" + url.QueryEscape(cmp.Or(WithoutSecrets(value), "..."))
+		switch {
+		case name == "endpoint" && strings.ContainsAny(value, "@?"): // a nested URL may contain secrets too
+			pair = rawName + "=" + url.QueryEscape(secret.Mask(cmp.Or(WithoutSecrets(value), "...")))
+		case name != "prefix" && secret.IsMisplacedIn(value):
+			pair = rawName + "=" + url.QueryEscape(secret.Mask(value))
 		}
 		kept = append(kept, pair)
 	}
 
 	return strings.Join(kept, "&")
-}
-
-func isSecretParameter(name string) bool {
-	endings := []string{"password", "pwd", "secret", "token", "sig", "signature"}
-	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
 }
 
 // Redact returns raw without its password and query, for use in messages. If raw cannot be parsed,
@@ -365,7 +398,7 @@ func Redact(raw string) string {
 // Addrs returns the URL's hosts as host:port addresses, using port as the default.
 func (u *URL) Addrs(port string) []string {
 	all := make([]string, len(u.Hosts))
-	for i, h := range u.Hosts {
+	for i, h := range u.maskedHosts() {
 		h = strings.TrimSuffix(h, ":")
 		if _, _, err := net.SplitHostPort(h); err != nil {
 			h = net.JoinHostPort(strings.Trim(h, "[]"), port)
@@ -379,5 +412,5 @@ func (u *URL) Addrs(port string) []string {
 func (u *URL) Wrong(why, example string) error { return u.wrong(why, "use "+example) }
 
 func (u *URL) wrong(why, remedy string) error {
-	return &UsageError{What: u.Scheme + " URL", Why: why, Remedy: remedy}
+	return &UsageError{What: u.Scheme + " URL", Why: secret.MaskInMessage(why), Remedy: remedy}
 }

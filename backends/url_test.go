@@ -217,7 +217,12 @@ func FuzzParseURL(f *testing.F) {
 			return
 		}
 
-		for _, public := range []string{u.String(), WithoutSecrets(raw)} {
+		forms := []string{WithoutSecrets(raw), u.String()}
+		if strings.Contains(u.String(), "=...") { // a misplaced secret is omitted, even from a host or path
+			forms = forms[:1]
+		}
+
+		for _, public := range forms {
 			again, err := ParseURL(public)
 			if err != nil || again.HasPassword || again.Path != u.Path || !slices.Equal(again.Hosts, u.Hosts) {
 				t.Fatalf("%q became %q, which parses as %#v, %v", raw, public, again, err)
@@ -235,6 +240,24 @@ func TestARNErrorSuggestsAURL(t *testing.T) {
 	for _, raw := range []string{arn, "dynamodb://" + arn} {
 		if _, err := ParseURL(raw); err == nil || !strings.Contains(err.Error(), "dynamodb://TABLE?region=") {
 			t.Errorf("%s: %v", raw, err)
+		}
+	}
+}
+
+func TestTextLikeASecretParameterKeepsItsMeaning(t *testing.T) {
+	for _, c := range []struct{ raw, shown, inherited string }{
+		{"postgres://app:a;password=b@h/ops", "postgres://app@h/ops", "postgres://app@h/ops"},
+		{"mysql://app@h/ops?password=a,token=b", "mysql://app@h/ops", "mysql://app@h/ops"},
+		{"postgres://h/ops?sslpassword=a?pwd=b", "postgres://h/ops", "postgres://h/ops"},
+		{"postgres://h/ops,user=a?options=a,passwords=b", "postgres://h/ops,user=a", "postgres://h/ops,user=a?options=a,passwords=b"},
+		{"sqlite:///a&password=b", "sqlite:///a&password=b", "sqlite:///a&password=b"},
+		{"s3://bucket/token=a", "s3://bucket/token=a", "s3://bucket/token=a"},
+		{"etcd://h/a&password=b", "etcd://h/a&password=...", "etcd://h/a&password=b"},
+		{"redis://h?prefix=a,token=b", "redis://h", "redis://h?prefix=a,token=b"},
+		{"redis://h?client_name=a?password=b&db=1", "redis://h", "redis://h?client_name=a%3Fpassword%3D...&db=1"},
+	} {
+		if shown, inherited := Redact(c.raw), WithoutSecrets(c.raw); shown != c.shown || inherited != c.inherited {
+			t.Errorf("%s is shown as %s, and inherited as %s", c.raw, shown, inherited)
 		}
 	}
 }

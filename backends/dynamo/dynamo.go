@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/awsauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // Store is a [backends.Store] that uses a DynamoDB table.
@@ -71,7 +72,7 @@ const never = "never"
 func (s *Store) Billed() bool { return cloudauth.IsVendor(s.url) }
 
 // Name implements backends.Store.
-func (s *Store) Name() string { return "dynamodb://" + s.table }
+func (s *Store) Name() string { return "dynamodb://" + secret.Mask(s.table) }
 
 const notOurs = "use another table, because this table does not have lockrun's schema"
 

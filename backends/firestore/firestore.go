@@ -21,6 +21,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/googleauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // Store is a [backends.Store] that uses a Firestore collection.
@@ -52,7 +53,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	last, database := len(path)-1, cmp.Or(u.Param("database"), "(default)")
 	s := &Store{name: u.String(), project: u.Hosts[0], collection: path[last]}
 	if database != "(default)" {
-		s.name += "?database=" + database
+		s.name += "?database=" + secret.Mask(database)
 	}
 	s.root = "projects/" + s.project + "/databases/" + database + "/documents"
 	s.parent = strings.Join(append([]string{s.root}, path[:last]...), "/")

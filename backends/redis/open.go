@@ -104,7 +104,7 @@ func (s *Store) readHosts(u *backends.URL) error {
 		s.seeds = u.Addrs("26379")
 	}
 	if socket := u.Param("socket"); socket != "" {
-		s.name = "redis://" + socket
+		s.name = "redis://" + secret.Mask(socket)
 		s.seeds = append(s.seeds, socket)
 	}
 	if s.kind == "" && len(s.seeds) == 0 && u.Query["socket"] == nil {

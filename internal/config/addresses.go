@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // adviceForAddress suggests the lockrun URL for a store address written in another program's
@@ -79,8 +81,8 @@ func fromSocketURL(raw string) (same string, hasPassword bool) {
 		return "redis:///?socket=/PATH", false
 	}
 
-	socket := url.Values{"socket": {from.Path}}
-	u := url.URL{Scheme: "redis", Path: "/" + from.Query().Get("db"), RawQuery: readableQuery(socket)}
+	socket := url.Values{"socket": {secret.Mask(from.Path)}}
+	u := url.URL{Scheme: "redis", Path: "/" + secret.Mask(from.Query().Get("db")), RawQuery: readableQuery(socket)}
 	return u.String(), from.User != nil || from.Query().Has("password")
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -48,6 +49,12 @@ func (c *Checker) Checks() []backends.Check {
 	c.checkHost()
 	c.checkHooks()
 	c.checkJob()
+
+	for i, k := range c.checks {
+		if !strings.HasPrefix(k.Backend, "sqlite:") { // findings repeat parts of the store's URL
+			c.checks[i].Cause, c.checks[i].Remedy = secret.MaskInMessage(k.Cause), secret.MaskInMessage(k.Remedy)
+		}
+	}
 	return c.checks
 }
 

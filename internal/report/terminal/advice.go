@@ -3,6 +3,7 @@ package terminal
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -71,10 +73,13 @@ func AdviserOfLine(flags config.Flags) Adviser {
 }
 
 // storeOption returns flag and the store without its secrets, or nil if the store is an invalid
-// URL.
+// URL. It gives a placeholder for a URL that would name another store without its misplaced secret.
 func storeOption(flag, nameOrURL string) []string {
 	if strings.ContainsAny(nameOrURL, ":/") {
 		nameOrURL = backends.WithoutSecrets(nameOrURL)
+	}
+	if decoded, _ := url.PathUnescape(nameOrURL); secret.IsMisplacedIn(decoded) && !strings.HasPrefix(nameOrURL, "sqlite:") {
+		nameOrURL = "URL"
 	}
 	if nameOrURL == "" {
 		return nil

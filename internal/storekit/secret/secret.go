@@ -1,5 +1,5 @@
 // Package secret reads and rereads credentials and CA certificates, so that a long run survives
-// their rotation.
+// their rotation. It also keeps the secrets in URLs out of messages.
 package secret
 
 import (

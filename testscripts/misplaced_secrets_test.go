@@ -1,0 +1,61 @@
+package testscripts
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+const misplaced = "&password=" + password
+
+// checkKeepsSecret runs a job and the reports on h's store, and requires that h.secret reaches
+// neither their output, a hook, the result file nor a --record store.
+func (h *host) checkKeepsSecret(code int) {
+	h.t.Helper()
+	record := "sqlite://" + h.file("record.db")
+
+	h.lockrun(code, "-b", h.backend, "--key", "k", "-v", "--record", record, "--result-file", "result", "--hook", "problem=cat >hook", "--", "false")
+	for _, command := range []string{"doctor", "status", "history", "check"} {
+		r := h.start(command, "-b", h.backend)
+		h.await(command+" exits", r.exited)
+		if text := r.stdout() + r.stderr(); text == "" || strings.Contains(text, h.secret) {
+			h.t.Errorf("%s prints %q", command, text)
+		}
+	}
+	h.lockrun(0, "history", "-b", record, "--json")
+
+	if code == 64 {
+		return
+	}
+	for _, name := range []string{"result", "hook"} {
+		if text := h.read(h.file(name)); text == "" || strings.Contains(text, h.secret) {
+			h.t.Errorf("the %s file contains %q", name, text)
+		}
+	}
+}
+
+func TestMisplacedSecretOfABrokenURL(t *testing.T) {
+	t.Parallel()
+
+	for url, code := range map[string]int{
+		"postgres://app@127.0.0.1:9/ops" + misplaced:                          64,
+		"postgres://app@127.0.0.1:9/ops?sslmode=disable?password=" + password: 64,
+		"mysql://app@127.0.0.1:9/ops;user=app;password=" + password:           64,
+		"nats://127.0.0.1:9/ops" + misplaced:                                  69,
+		"etcd://127.0.0.1:9/ops" + misplaced:                                  69,
+	} {
+		newHost(t, url, password).with("LOCKRUN_BACKEND_TIMEOUT=100ms").checkKeepsSecret(code)
+	}
+}
+
+// The text is part of these stores' names for their keys, so a nested run needs it too.
+func TestURLWithAMisplacedSecretKeepsWorking(t *testing.T) {
+	t.Parallel()
+
+	for kind, suffix := range map[string]string{"redis": "?prefix=ops?password=" + password, "etcd": misplaced} {
+		h := newHost(t, testserver.StartStore(t, kind, "ops").URL+suffix, password)
+		h.checkKeepsSecret(1)
+		h.lockrun(0, "--key", "outer", "--", "lockrun", "status", "outer")
+	}
+}

@@ -66,11 +66,27 @@ func (m *moment) isStoppedJobsDelay(held *backends.HeldError) bool {
 
 // UnreplacedError wraps the refusal of a run with --replace that waited for a running job to stop,
 // and then gave up on an additional key. Unlike an ordinary skip, it may leave the job unfinished.
-type UnreplacedError struct{ error }
+type UnreplacedError struct {
+	error
+	Blocker *backends.HeldError // the refusal of the additional key
+}
 
 func (e UnreplacedError) Unwrap() error { return e.error }
 
-func (m *moment) leavesUnreplaced(err error) bool {
+// blockerAfterStop returns the refusal of the additional key on which a run gives up with err after
+// it has waited for a running job to stop. It returns nil for any other result.
+func (m *moment) blockerAfterStop(err error) *backends.HeldError {
 	held, refused := errors.AsType[*backends.HeldError](err)
-	return m.replacer.awaitedStop && refused && held.Key != m.Key
+	if !m.replacer.awaitedStop || !refused || held.Final {
+		return nil
+	}
+
+	// If the job is still stopping, the final request reports the run's own key, although the
+	// refusal before it is what ended the wait.
+	for _, blocker := range []*backends.HeldError{held, m.Refusal} {
+		if blocker.Key != m.Key {
+			return blocker
+		}
+	}
+	return nil
 }

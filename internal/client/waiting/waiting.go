@@ -149,8 +149,8 @@ func Next(run Run, seen Seen, answer Answer, now time.Duration) (Seen, Step) {
 	if m.displacedBy(step.Err) {
 		step.Err = DisplacedError{step.Err}
 	}
-	if m.leavesUnreplaced(step.Err) {
-		step.Err = UnreplacedError{step.Err}
+	if blocker := m.blockerAfterStop(step.Err); blocker != nil {
+		step.Err = UnreplacedError{step.Err, blocker}
 	}
 
 	m.step = step

@@ -174,7 +174,7 @@ func (s *resolver) store(option, raw string) Store {
 		shown = "the value"
 	}
 	s.reject(set.exit(), "%s: %s is neither a URL nor the name of a [backends.NAME] section in a config file; %s", set.from, shown, known)
-	return Store{URL: raw}
+	return Store{URL: raw, From: set.from}
 }
 
 // showsPassword reports whether a URL contains a secret. [backends.WithoutSecrets] also hides a

@@ -135,6 +135,7 @@ func TestRefusalNamesTheVariableWhoseValueItOmits(t *testing.T) {
 		"TZ=Europe/Paris # hunter2\n@daily lockrun -k a --schedule @daily -- job": "the value of TZ is not a time zone",
 		"LOCKRUN_SCHEDULE=0 3 * * * # hunter2\n0 3 * * * lockrun -k a -- job":     `LOCKRUN_SCHEDULE "..." is not a cron expression`,
 		"LOCKRUN_BACKEND=prod # hunter2\n0 3 * * * job":                           "the value of LOCKRUN_BACKEND is neither a URL nor",
+		"LOCKRUN_BACKEND=prod P=hunter2\n0 3 * * * job":                           "the value of LOCKRUN_BACKEND is neither a URL nor",
 		"LOCKRUN_RECORD=prod # hunter2\n0 3 * * * lockrun -k a -- job":            "the value of LOCKRUN_RECORD is neither a URL nor",
 		"CRON_TZ=Europe/Paris # hunter2\n0 25 * * * job":                          `"0 25 * * *" is not a cron expression`,
 		"TZ=Europe/Paris # hunter2\n@daily lockrun -k a --schedule @dayly -- job": `--schedule "@dayly" is not a cron expression`,

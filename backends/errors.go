@@ -165,10 +165,7 @@ func (e *Error) Error() string {
 	if e.Remedy != "" {
 		s += "; " + e.Remedy
 	}
-	if strings.HasPrefix(e.Backend, "sqlite:") { // a file's path is no secret
-		return s
-	}
-	return secret.MaskInMessage(s)
+	return secret.MaskInMessage(e.Backend, s)
 }
 
 // trimPeriod removes the final period from a server's message, because a remedy may follow.

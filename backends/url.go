@@ -43,7 +43,8 @@ type hiddenOrigin = secret.Hidden
 //
 // ParseURL rejects passwords with unencoded special characters. They make the URL ambiguous, and
 // part of the password could be sent to a DNS server as a host name. For PostgreSQL and MySQL, it
-// also rejects a secret parameter after the wrong separator, as in /database&password=SECRET.
+// also rejects a secret parameter after the wrong separator, as in /database&password=SECRET, with
+// an error that wraps a *UsageError.
 //
 // Scheme aliases are normalised: valkey becomes redis, mariadb becomes mysql, and jdbc:postgresql
 // and postgresql+psycopg2 become postgresql. These three stores also accept credentials in the user
@@ -81,7 +82,8 @@ func ParseURL(raw string) (*URL, error) {
 	}
 
 	if (u.isPostgres() || u.Scheme == "mysql") && u.hasMisplacedSecret(hosts) { // the server's errors would repeat it
-		return nil, u.wrong("a password or token follows the wrong separator", "begin the parameters with '?', and separate them with '&'")
+		err := u.wrong("a password or token follows the wrong separator", "begin the parameters with '?', and separate them with '&'")
+		return nil, secret.MisplacedError{Err: err}
 	}
 
 	if u.isDatabase() {
@@ -412,5 +414,5 @@ func (u *URL) Addrs(port string) []string {
 func (u *URL) Wrong(why, example string) error { return u.wrong(why, "use "+example) }
 
 func (u *URL) wrong(why, remedy string) error {
-	return &UsageError{What: u.Scheme + " URL", Why: secret.MaskInMessage(why), Remedy: remedy}
+	return &UsageError{What: u.Scheme + " URL", Why: secret.MaskInMessage(u.String(), why), Remedy: remedy}
 }

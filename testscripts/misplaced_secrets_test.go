@@ -16,8 +16,8 @@ func (h *host) checkKeepsSecret(code int) {
 	record := "sqlite://" + h.file("record.db")
 
 	h.lockrun(code, "-b", h.backend, "--key", "k", "-v", "--record", record, "--result-file", "result", "--hook", "problem=cat >hook", "--", "false")
-	for _, command := range []string{"doctor", "status", "history", "check"} {
-		r := h.start(command, "-b", h.backend)
+	for _, command := range []string{"doctor", "status", "history", "check", "init --print"} {
+		r := h.start(append(strings.Fields(command), "-b", h.backend)...)
 		h.await(command+" exits", r.exited)
 		if text := r.stdout() + r.stderr(); text == "" || strings.Contains(text, h.secret) {
 			h.t.Errorf("%s prints %q", command, text)
@@ -46,6 +46,17 @@ func TestMisplacedSecretOfABrokenURL(t *testing.T) {
 		"etcd://127.0.0.1:9/ops" + misplaced:                                  69,
 	} {
 		newHost(t, url, password).with("LOCKRUN_BACKEND_TIMEOUT=100ms").checkKeepsSecret(code)
+	}
+}
+
+// Such a store has never been reachable, and its job has always run without it.
+func TestRefusedSecondStoreStopsNoJob(t *testing.T) {
+	t.Parallel()
+	h := newHost(t, "sqlite://"+t.TempDir()+"/db", password)
+
+	for _, options := range []string{"--record", "--on-unavailable fallback --fallback"} {
+		args := append(strings.Fields(options), "postgres://app@127.0.0.1:9/ops"+misplaced, "--key", "k", "--", "true")
+		h.lockrun(0, args...).wantsMessage("lockrun: warning: ", "wrong separator")
 	}
 }
 

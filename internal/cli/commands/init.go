@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 var initRow = &config.Command{
@@ -48,7 +49,7 @@ func initStores(_ context.Context, inv *invocation.Invocation, set *storeset.Set
 
 func initPlan(b core.Backend) string {
 	if in, ok := b.(backends.Initer); ok {
-		return strings.TrimSuffix(in.InitPlan(), "\n") + "\n"
+		return strings.TrimSuffix(secret.MaskInMessage(b.Name(), in.InitPlan()), "\n") + "\n"
 	}
 	return b.Name() + " needs no initialisation\n"
 }

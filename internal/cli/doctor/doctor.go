@@ -50,10 +50,8 @@ func (c *Checker) Checks() []backends.Check {
 	c.checkHooks()
 	c.checkJob()
 
-	for i, k := range c.checks {
-		if !strings.HasPrefix(k.Backend, "sqlite:") { // findings repeat parts of the store's URL
-			c.checks[i].Cause, c.checks[i].Remedy = secret.MaskInMessage(k.Cause), secret.MaskInMessage(k.Remedy)
-		}
+	for i, k := range c.checks { // findings repeat parts of the store's URL
+		c.checks[i].Cause, c.checks[i].Remedy = secret.MaskInMessage(k.Backend, k.Cause), secret.MaskInMessage(k.Backend, k.Remedy)
 	}
 	return c.checks
 }

@@ -11,6 +11,12 @@ import (
 // omitted stands for a misplaced secret.
 const omitted = "..."
 
+// MisplacedError wraps the refusal of a URL because of a misplaced secret.
+type MisplacedError struct{ Err error }
+
+func (e MisplacedError) Error() string { return e.Err.Error() }
+func (e MisplacedError) Unwrap() error { return e.Err }
+
 // IsParameter reports whether a URL parameter with this name holds a secret.
 func IsParameter(name string) bool {
 	name = strings.ToLower(name)
@@ -49,18 +55,19 @@ func Mask(part string) string {
 	return part
 }
 
-// MaskInMessage omits the misplaced secrets from a message that may repeat parts of a URL. A secret
-// can contain blanks, so it extends to the end of its quotation or clause.
-func MaskInMessage(message string) string {
+// MaskInMessage omits the misplaced secrets from a message about the named store. A secret can
+// contain blanks, so it extends to the end of its quotation, clause or line.
+func MaskInMessage(store, message string) string {
 	before, rest, found := cut(message)
-	if !found {
+	if !found || strings.HasPrefix(store, "sqlite:") { // a file's path is no secret
 		return message
 	}
 
 	for i := range rest {
 		endsQuote := rest[i] == '"' && !strings.HasSuffix(rest[:i], `\`)
-		if rest[:i] == omitted || endsQuote || strings.HasPrefix(rest[i:], ": ") || strings.HasPrefix(rest[i:], "; ") {
-			return before + omitted + MaskInMessage(rest[i:])
+		endsClause := rest[i] == '\n' || strings.HasPrefix(rest[i:], ": ") || strings.HasPrefix(rest[i:], "; ")
+		if rest[:i] == omitted || endsQuote || endsClause {
+			return before + omitted + MaskInMessage(store, rest[i:])
 		}
 	}
 	return before + omitted

@@ -179,7 +179,7 @@ func (h *host) compareWithStart(g generatedLine) string {
 	verdict, code := check.code, start.code
 
 	report := check.stdout() + check.stderr()
-	refusals := regexp.MustCompile(`(?m)(?:would not start the job: |: (?P<old>--schedule "(?:61|\.\.\.)))(.*?)(?: \(assuming .*)?$`).FindAllStringSubmatch(report, -1)
+	refusals := regexp.MustCompile(`(?m)(?:would not start the job: |: (?P<old>(?:--schedule|LOCKRUN_SCHEDULE) "(?:61|\.\.\.)))(.*?)(?: \(assuming .*)?$`).FindAllStringSubmatch(report, -1)
 	reasons := reasonsIn(start.stderr())
 	fail := func(problem string) {
 		h.t.Errorf("%s\n%s--check exits %d:\n%sthe start exits %d:\n%s", problem, crontab, verdict, report, code, start.stderr())

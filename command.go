@@ -123,7 +123,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 		}
 
 		last = try{number: n, startedAt: startedAt, Result: c.wait(tree)}
-		if c.Cfg.LiveOutput || (c.Cfg.KeepOutput > 0 && last.Code != 0) { // otherwise the output is not stored
+		if c.Cfg.LiveOutput || (c.Cfg.KeepOutput > 0 && (last.Code != 0 || last.Signal != 0)) { // otherwise the output is not stored
 			tree.AwaitFilters()
 		}
 		c.output.Collect()
@@ -158,6 +158,14 @@ func (c *command) resultOf(t try) run.Result {
 		Failed: t.Code != 0, Cause: stopCauses[t.Cause], StopDenied: t.StopDenied, Survivors: !t.Gone,
 		Signal: supervise.SignalName(t.Signal), Signalled: t.Cause == supervise.CauseSignal,
 		KeepsOutput: c.Cfg.KeepOutput > 0, Output: c.output.String(), DiskFull: c.output.MetFullDisk(),
+	}
+
+	switch {
+	case t.Unfinished:
+		result.Cancellation = run.Cancellation{Signal: int(t.Signal), EndedWorkers: true}
+	case t.Cancelled != 0:
+		result.Cancellation = run.Cancellation{Signal: int(t.Cancelled)}
+		result.Signal = supervise.SignalName(t.Cancelled)
 	}
 
 	if t.Ended {
@@ -215,6 +223,7 @@ func (c *command) notStarted(earlier try, err error) run.Result {
 }
 
 var descendantPolicies = [...]supervise.Policy{
+	config.DescendantsAuto:  supervise.Auto,
 	config.DescendantsLeave: supervise.Leave,
 	config.DescendantsWait:  supervise.Wait,
 	config.DescendantsKill:  supervise.Kill,
@@ -232,6 +241,9 @@ func (c *command) job(try int, timeout time.Duration) supervise.Job {
 		Retried:     try <= c.Cfg.Retries,
 		Warn:        func(s string) { c.UI.Warn("%s", s) },
 		Notice:      func(s string) { c.UI.Notice("%s", s) },
+		Progress:    func(s string) { c.Progress("%s", s) },
+
+		DoubtsCancelled: c.run.DoubtsCancelledJob(),
 	}
 
 	if lease := c.run.Lease; lease != nil {

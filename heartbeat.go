@@ -14,9 +14,10 @@ import (
 type heartbeat struct {
 	deadline supervise.Deadline
 
-	lost    latch // the job must stop because the lease is lost
-	stopped latch // the job must stop because of lockrun stop or --replace
-	noRetry latch // no more tries: either of the above, or the job continues without its lease
+	lost     latch // the job must stop because the lease is lost
+	stopped  latch // the job must stop because of lockrun stop or --replace
+	unleased latch // the job continues without its lease
+	noRetry  latch // no more tries: any of the above
 }
 
 // latch is a one-way flag that any goroutine can raise. Raising it cancels the context.
@@ -33,7 +34,7 @@ func newLatch() latch {
 func (l latch) raised() bool { return l.Err() != nil }
 
 func newHeartbeat() *heartbeat {
-	return &heartbeat{lost: newLatch(), stopped: newLatch(), noRetry: newLatch()}
+	return &heartbeat{lost: newLatch(), stopped: newLatch(), unleased: newLatch(), noRetry: newLatch()}
 }
 
 // Deadlines implements run.Job.
@@ -46,6 +47,8 @@ func (h *heartbeat) Stop(cause run.Cause, _ error) {
 		h.lost.raise()
 	case run.StopAsked:
 		h.stopped.raise()
+	case run.NoNewStart:
+		h.unleased.raise()
 	}
 
 	h.noRetry.raise()
@@ -55,6 +58,7 @@ func (h *heartbeat) Stop(cause run.Cause, _ error) {
 func (h *heartbeat) wait(tree *supervise.Tree) supervise.Result {
 	defer context.AfterFunc(h.stopped, func() { tree.Stop(supervise.CauseStopped) })()
 	defer context.AfterFunc(h.lost, func() { tree.Stop(supervise.CauseLost) })()
+	defer context.AfterFunc(h.unleased, tree.Unleased)()
 
 	return tree.Wait()
 }

@@ -74,14 +74,18 @@ var readingJobs = []realJob{
 	{name: "has another descriptor", callerSetup: `seq 3 >ids; exec 7<ids 8>audit`, script: `cat <&7 >&8; ls /proc/self/fd >open`},
 }
 
+// leaveWorkers is for jobs whose workers continue only after the caller has seen the exit. By
+// default, lockrun would wait for those workers.
+const leaveWorkers = `export LOCKRUN_DESCENDANTS=leave`
+
 var lingeringJobs = []realJob{
-	{name: "uploads in the background", everywhere: true, script: `(later; echo uploading; echo slowly >&2; touch later/uploaded) &`},
-	{name: "fails and leaves an upload", script: `echo broken; (later; seq 30000; touch later/uploaded) & exit 2`},
+	{name: "uploads in the background", callerSetup: leaveWorkers, everywhere: true, script: `(later; echo uploading; echo slowly >&2; touch later/uploaded) &`},
+	{name: "fails and leaves an upload", callerSetup: leaveWorkers, script: `echo broken; (later; seq 30000; touch later/uploaded) & exit 2`},
 	{name: "logs through tee", shell: "bash", script: `exec > >(tee -a tee.log) 2>&1; seq 31`},
-	{name: "logs through a slow filter", shell: "bash",
+	{name: "logs through a slow filter", callerSetup: leaveWorkers, shell: "bash",
 		script: `exec > >(later; sed 's/^/stamp /' | tee -a later/log) 2>&1; seq 31; echo failed >&2; exit 1`},
 	{name: "starts a daemon", script: `setsid sh -c 'read -r _ <&3; echo serving; touch later/served' &`},
-	{name: "starts a daemon that redirects its streams", script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
+	{name: "starts a daemon that redirects its streams", callerSetup: leaveWorkers, script: `(exec </dev/null >daemon.log 2>&1; later; echo serving; touch later/served) &`},
 	{name: "uses nohup", script: `nohup sh -c 'read -r _ <&3; touch later/worked' >work.log 2>&1 & echo started`,
 		differs: difference{rowLeftovers, []aspect{ofFiles, ofLater}, func(p *destination, _ wrapping) bool { return p == inDeadPipe }}},
 	{name: "cleans up at its exit", script: `trap 'kill $!; rm scratch; echo cleaned' EXIT; touch scratch; sleep 60 & exit 5`},

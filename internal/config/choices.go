@@ -23,13 +23,14 @@ type Descendants int
 
 // These are the values of --descendants.
 const (
-	DescendantsLeave Descendants = iota
+	DescendantsAuto Descendants = iota
+	DescendantsLeave
 	DescendantsWait
 	DescendantsKill
 )
 
 func (Descendants) names() []string {
-	return []string{DescendantsLeave: "leave", DescendantsWait: "wait", DescendantsKill: "kill"}
+	return []string{DescendantsAuto: "auto", DescendantsLeave: "leave", DescendantsWait: "wait", DescendantsKill: "kill"}
 }
 
 func (d Descendants) String() string { return d.names()[d] }

@@ -61,6 +61,7 @@ type Config struct {
 	Retries        int
 	RetryDelay     time.Duration
 	Descendants    Descendants
+	TrustExitCode  bool
 	OnLost         OnLost
 	OnUnavailable  OnUnavailable
 

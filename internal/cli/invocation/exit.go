@@ -42,7 +42,8 @@ type Status run.Exit
 func (s Status) Error() string { return "exit status " + string(s) }
 func (Status) reported()       {}
 
-// Signalled means that a signal interrupted lockrun itself. For signal N, the exit code is 128+N.
+// Signalled means that a signal interrupted lockrun itself, or cut short a job that exited with 0.
+// For signal N, the exit code is 128+N.
 type Signalled syscall.Signal
 
 func (Signalled) Error() string { return "ended by a signal" }
@@ -63,6 +64,8 @@ func ErrorOf(e run.Ending) error {
 		return sig
 	case e.Exit != run.JobsOwn:
 		return Status(e.Exit)
+	case e.KilledBy != 0:
+		return Signalled(e.KilledBy)
 	case e.Job.ExitCode != nil:
 		return Exited(*e.Job.ExitCode)
 	}

@@ -79,7 +79,7 @@ func (inv *Invocation) NewRun(shutdown run.Shutdown, traceID string) *run.Run {
 		Holder: cfg.Holder, Host: host, PID: os.Getpid(), TraceID: traceID,
 		TTL: cfg.TTL, Heartbeat: cfg.Heartbeat, Grace: cfg.Grace, HoldAtLeast: cfg.HoldAtLeast, LockDelay: cfg.LockDelay,
 		RunID: cfg.RunID, Schedule: cfg.Schedule, Zone: cfg.BackfillZone,
-		Attempts: cfg.Attempts, PauseAfter: cfg.PauseAfter, Rerun: cfg.Rerun, Replace: cfg.Replace,
+		Attempts: cfg.Attempts, PauseAfter: cfg.PauseAfter, Rerun: cfg.Rerun, Replace: cfg.Replace, TrustExitCode: cfg.TrustExitCode,
 		Wait: cfg.Wait, Standby: cfg.Standby, CatchUp: cfg.CatchUp, Splay: cfg.Splay,
 		OnUnavailable: outagePolicies[cfg.OnUnavailable], ContinueIfLost: cfg.OnLost == config.OnLostContinue,
 		Script: cfg.Subcommand != "run", AutoRenewed: cfg.WhilePID != 0, Noun: "the command", OnTerminal: inv.UI.OnTerminal(),

@@ -20,6 +20,10 @@ type Ending struct {
 	Reason  string // a human-readable explanation; "" if the outcome and exit code are sufficient
 	Exit    Exit
 
+	// KilledBy, if not 0, is the number of the signal that counts as having killed a job that
+	// exited with 0.
+	KilledBy int
+
 	Refusal error  // why the lease was not granted; nil if it was granted or never requested
 	Job     Result // zero if the job was not tried
 
@@ -49,7 +53,7 @@ func (e Ending) Message() string {
 // CutShort reports whether the job failed after being interrupted by a signal, a stop request, a
 // timeout or the loss of its lease.
 func (e Ending) CutShort() bool {
-	return e.Job.Failed && (e.Job.Cause != NotStopped || e.Job.Signalled)
+	return e.KilledBy != 0 || (e.Job.Failed && (e.Job.Cause != NotStopped || e.Job.Signalled))
 }
 
 // Taken reports whether the run was refused because another run is executing, or has executed, the
@@ -123,12 +127,24 @@ func (r *Run) ownEnd(e Ending) Ending {
 		return e.as(backends.Failed, job.Exit, r.about(job.Detail))
 	case job.Failed:
 		return e.as(backends.Failed, JobsOwn, "")
+	case job.Cancellation.EndedWorkers:
+		e.KilledBy = job.Cancellation.Signal
+		return e.as(backends.Failed, JobsOwn, r.about(fmt.Sprintf("%s exited with 0, but %s ended its background processes, "+
+			"so the work may be unfinished", r.Spec.Noun, job.Signal)))
+	case job.Cancellation.Signal != 0 && r.DoubtsCancelledJob():
+		e.KilledBy = job.Cancellation.Signal
+		return e.as(backends.Failed, JobsOwn, r.about(fmt.Sprintf("%s exited with 0 after %s, so the work may be unfinished, "+
+			"and %q does not count as done", r.Spec.Noun, job.Signal, r.Request.RunID)))
 	case job.Signal != "" && r.Request.RunID != "":
 		return e.as(backends.Succeeded, JobsOwn, r.about(fmt.Sprintf("%s exited with 0 after %s, so %q counts as done; "+
 			"check that it has finished, since %s", r.Spec.Noun, job.Signal, r.Request.RunID, OnlyRerun)))
 	}
 	return e.as(backends.Succeeded, JobsOwn, "")
 }
+
+// DoubtsCancelledJob reports whether a cancelled job fails even if it exits with 0. Many programs
+// do that after stopping early, and a success would mark the rest of the run id's work as done.
+func (r *Run) DoubtsCancelledJob() bool { return r.Request.RunID != "" && !r.Spec.TrustExitCode }
 
 // withoutLease adds a warning to e.Reason that the lease was lost before the job finished. The
 // outcome is unchanged.

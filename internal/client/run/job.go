@@ -65,6 +65,8 @@ type Result struct {
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal
 
+	Cancellation Cancellation
+
 	// Detail explains a failure if the exit code is not sufficient. If Cause is TimeIsUp, Detail
 	// names the timeout.
 	Detail string
@@ -80,6 +82,16 @@ type Result struct {
 	Redirected  bool   // the job's command line redirects its output to a file
 	OutputFile  string // the name of that file; "" if unknown
 	DiskFull    bool   // the job's output was written to a full disk
+}
+
+// Cancellation describes a forwarded signal that may have cut the job's work short even if the job
+// did not fail. The zero value means that there was none.
+type Cancellation struct {
+	Signal int // the number of the signal that Result.Signal names
+
+	// EndedWorkers means that the signal ended background processes that the run was waiting for.
+	// Otherwise it reached the job itself, which may have caught it and finished its work.
+	EndedWorkers bool
 }
 
 // StartError explains why a job cannot be started. Job.Check may return it.

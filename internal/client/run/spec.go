@@ -38,6 +38,8 @@ type Spec struct {
 	OnUnavailable  OnUnavailable
 	ContinueIfLost bool // --on-lost continue
 
+	TrustExitCode bool
+
 	// Script is true if the lease is acquired on behalf of another process, typically a shell
 	// script. That process does the work, and can renew or release the lease by passing its fencing
 	// token to lockrun. AutoRenewed is true if the current process also keeps renewing the script's

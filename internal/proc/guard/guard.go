@@ -86,6 +86,7 @@ type watcher struct {
 	job         job
 	deadline    time.Duration // when to kill the job; Never once the guard has killed it
 	leaseEnd    time.Duration // the last deadline that lockrun has sent
+	spares      bool          // the deadline does not apply; see Spare
 	retired     bool          // lockrun has reported that the job is finished
 }
 
@@ -192,7 +193,7 @@ func (w *watcher) watch() {
 	for !w.job.orphaned {
 		// Wake at least once a second, because poll timeouts do not advance while the host is
 		// suspended.
-		w.listen(min(min(w.deadline, nextScan)-boottime.Now(), time.Second))
+		w.listen(min(min(w.killAt(), nextScan)-boottime.Now(), time.Second))
 
 		// Read the clock first and then drain the socket, so that the check below sees every
 		// deadline extension that lockrun sent before that reading.
@@ -203,7 +204,7 @@ func (w *watcher) watch() {
 		case w.job.orphaned: // lockrun has died, so the loop ends
 		case w.retired:
 			w.listen(time.Hour)
-		case now >= w.deadline:
+		case now >= w.killAt():
 			w.killJob()
 		case now >= nextScan:
 			if delay == firstScan {
@@ -214,6 +215,14 @@ func (w *watcher) watch() {
 			nextScan = now + delay
 		}
 	}
+}
+
+// killAt returns when the guard must kill the job although lockrun is alive.
+func (w *watcher) killAt() time.Duration {
+	if w.spares {
+		return Never
+	}
+	return w.deadline
 }
 
 // processorTimeOf calls f and returns the CPU time used. Unlike wall-clock time, CPU time does not
@@ -246,6 +255,8 @@ func (w *watcher) listen(timeout time.Duration) {
 			w.job.scan()
 		case kind == CommandEnded:
 			w.job.commandEnded()
+		case kind == Spare, kind == Enforce:
+			w.spares = kind == Spare
 		case kind == Retire:
 			w.retired = true
 		case kind == Revoke:

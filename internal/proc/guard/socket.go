@@ -33,11 +33,13 @@ const (
 	crashOrders  // CrashOrders follow; the value is their length in bytes
 	Retire       // the job has finished; stop watching it, but keep the CrashOrders
 	Revoke       // discard the CrashOrders
+	Spare        // do not kill the job at its deadline, but only if lockrun dies
+	Enforce      // undo Spare
 )
 
 // Version is the protocol version, and must be incremented when the protocol changes. A helper can
 // be newer than its parent if the binary is upgraded while lockrun waits for a lease.
-const Version = 4
+const Version = 5
 
 const (
 	numberSize  = 8

@@ -18,6 +18,9 @@ import (
 // findDaemons skips the scan of /proc.
 var leftDaemons atomic.Bool
 
+// NoteDaemon makes later jobs exclude a child that lockrun has started in a new process group.
+func NoteDaemon() { leftDaemons.Store(true) }
+
 // findDaemons records in t.daemons the process groups that earlier --catch-up jobs left running, so
 // that they are not mistaken for part of this job. It ignores the PIDs in `helpers`. Call it before
 // the command starts.

@@ -34,6 +34,9 @@ func (t *Tree) assign(g helper) {
 	}
 
 	t.guard = g
+	if t.workers.active {
+		t.tellGuardOfWorkers()
+	}
 	t.deadline.attach(g)
 }
 

@@ -128,7 +128,7 @@ func (s *stage) report() (rep report) {
 func (s *stage) want(code int, cause Cause) report {
 	s.t.Helper()
 	rep := s.report()
-	if rep.Result != (Result{Code: code, Cause: cause, Ended: true, Gone: true, Signal: rep.Signal}) {
+	if rep.Result != (Result{Code: code, Cause: cause, Ended: true, Gone: true, Signal: rep.Signal, Cancelled: rep.Cancelled, Unfinished: rep.Unfinished}) {
 		s.t.Errorf("%+v, want code %d and cause %v", rep, code, cause)
 	}
 	if err := s.Wait(); err != nil {

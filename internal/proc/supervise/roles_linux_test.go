@@ -37,6 +37,7 @@ type plan struct {
 	Descendants Policy
 	Grace       time.Duration // an hour by default
 	Deadline    time.Duration // relative to the start; an hour by default
+	WorkerWait  time.Duration // replaces longestWorkerWait
 	Keep        bool          // lock the file "lock", and hand it to the guard
 	CrashOrders string        // passed to SetCrashOrders
 
@@ -74,6 +75,8 @@ func roleRun(args []string) {
 		os.WriteFile("warning", []byte(s), 0o600)
 	}
 	j.Notice = func(s string) { rep.Notices = append(rep.Notices, s) }
+	j.Progress = func(s string) { os.WriteFile("progress", []byte(s), 0o600) }
+	longestWorkerWait = cmp.Or(p.WorkerWait, longestWorkerWait)
 	if p.Argv != nil {
 		j.Argv = p.Argv
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
 // forwarded lists the signals that lockrun forwards to the job. It must not include SIGURG, which
@@ -19,6 +21,9 @@ var forwarded = append([]syscall.Signal{unix.SIGUSR1, unix.SIGUSR2, unix.SIGWINC
 
 // isTermination reports whether sig is a request to terminate, such as SIGTERM or SIGINT.
 func isTermination(sig syscall.Signal) bool { return slices.Contains(terminationSignals, sig) }
+
+// isCancellation reports whether programs commonly react to sig by exiting early with code 0.
+func isCancellation(sig syscall.Signal) bool { return sig == unix.SIGTERM || sig == unix.SIGINT }
 
 // queueSize is the maximum number of queued signals. Further signals are dropped.
 const queueSize = 256
@@ -163,6 +168,9 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 		}
 	case sig == unix.SIGTSTP: // sent by kill(2), or by Ctrl-Z while lockrun is in the foreground
 		t.signalGroup(sig)
+		if t.workers.active { // no command remains whose stop would suspend lockrun
+			t.suspend(sig)
+		}
 	case sig == unix.SIGCONT:
 		t.resume()
 	case isForwarded(sig):
@@ -174,9 +182,20 @@ func (t *Tree) receive(sig syscall.Signal, now time.Duration) {
 // If the command exits after a termination signal, isFinished terminates any remaining descendants,
 // after the delay that waitsForCleanup describes.
 func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
+	// The command may have exited just now because it received the same signal directly, as under
+	// systemd. Only t.lingering shows that it had exited before.
+	if isCancellation(sig) && t.cancelled == 0 && !t.lingering && !t.commandIgnores(sig) {
+		t.cancelled = sig
+	}
+
 	t.signalGroup(sig)
 	if !isTermination(sig) {
 		return
+	}
+
+	if t.workers.active || (t.lingering && t.job.Descendants == Wait) {
+		t.unfinished = true
+		t.endWorkerWait()
 	}
 	if t.stopped {
 		t.signalGroup(unix.SIGCONT)
@@ -191,4 +210,14 @@ func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 	if sig == unix.SIGTERM && !t.cleaningUp { // repeated signals must not postpone SIGKILL
 		t.cleanupUntil = now + t.job.Grace
 	}
+}
+
+// commandIgnores reports whether /proc shows that the command ignores sig.
+func (t *Tree) commandIgnores(sig syscall.Signal) bool {
+	if t.ended || !t.seesProcesses {
+		return false
+	}
+
+	ignores, _ := proctable.Process{PID: t.pid}.Ignores(sig)
+	return ignores
 }

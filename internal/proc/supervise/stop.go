@@ -21,7 +21,7 @@ func (t *Tree) stopIfDue(now time.Duration) {
 	if due != CauseNone && !t.ended {
 		t.reapCommand() // check again, because the command may have exited while lockrun was frozen
 	}
-	if due != CauseNone && t.needsStop() {
+	if due != CauseNone && t.needsStop(due) {
 		if !t.keepsSuccess(due) {
 			t.recordCause(due)
 		}
@@ -46,13 +46,16 @@ func (t *Tree) due(now, term time.Duration) Cause {
 	return CauseNone
 }
 
-// needsStop reports whether the job still has processes that must be terminated. There may be none
-// even after the deadline for SIGTERM, because the job can exit while lockrun is frozen.
-func (t *Tree) needsStop() bool {
+// needsStop reports whether the job still has processes that must be terminated for the given
+// cause. There may be none even after the deadline for SIGTERM, because the job can exit while
+// lockrun is frozen.
+func (t *Tree) needsStop(cause Cause) bool {
 	if !t.ended || t.stopping || t.cleaningUp {
 		return true
 	}
-	return t.job.Descendants != Leave && t.countLeft() > 0
+
+	endsWorkers := t.workers.active && cause == CauseStopped
+	return (endsWorkers || !t.job.Descendants.leaves()) && t.countLeft() > 0
 }
 
 // keepsSuccess reports whether stopping the job for the given cause only shortens the cleanup after
@@ -60,7 +63,8 @@ func (t *Tree) needsStop() bool {
 // With the Wait policy, the remaining processes are part of the job's work.
 func (t *Tree) keepsSuccess(cause Cause) bool {
 	holdsLease := cause != CauseDeadline && !t.lost.Load()
-	return t.cleaningUp && t.status == 0 && t.job.Descendants != Wait && holdsLease
+	doubtful := t.unfinished || (t.cancelled != 0 && t.job.DoubtsCancelled)
+	return t.cleaningUp && t.status == 0 && t.job.Descendants != Wait && holdsLease && !doubtful
 }
 
 // recordCause records why the job was stopped. It does not overwrite an earlier cause, unless that
@@ -90,6 +94,7 @@ func (t *Tree) stop(now time.Duration) {
 		return
 	}
 	t.stopping, t.stopAt = true, now
+	t.endWorkerWait()
 	t.untouched = !t.signalTree(unix.SIGTERM)
 	t.signalTree(unix.SIGCONT) // a stopped process cannot handle SIGTERM
 	t.stopped = false
@@ -130,7 +135,8 @@ func (t *Tree) isFinished(now time.Duration) bool {
 			t.beginCleanup()
 			return false
 		}
-		if t.stopsDescendants() {
+		if t.stopsDescendants() && !t.stopping {
+			t.noteUnfinishedWork()
 			t.stop(now)
 		}
 	}
@@ -139,7 +145,7 @@ func (t *Tree) isFinished(now time.Duration) bool {
 	case t.stopping:
 		t.checkPermission()
 		return t.givesUp(now)
-	case t.ended && t.job.Descendants == Leave:
+	case t.ended && t.job.Descendants.leaves() && !t.awaitsWorkers(now):
 		t.leaveDescendants()
 		return true
 	}
@@ -152,7 +158,7 @@ func (t *Tree) isFinished(now time.Duration) bool {
 func (t *Tree) waitsForFilters(now time.Duration) bool {
 	failedByItself := t.status.Exited() && t.status != 0 && !reportsKill(t.status)
 	undisturbed := t.cause == CauseNone && !t.mustStop(now)
-	onlyForRetry := t.job.Retried && t.job.Descendants == Leave
+	onlyForRetry := t.job.Retried && t.job.Descendants.leaves()
 
 	return failedByItself && undisturbed && onlyForRetry && !t.groupEnded && now < t.endedAt+filterTime
 }
@@ -187,11 +193,23 @@ func (t *Tree) stopsDescendants() bool {
 		return true
 	}
 
-	// The Leave policy normally leaves background processes running, on the assumption that they
-	// are daemons. If the command was killed or will be retried, treat them as unfinished work and
-	// terminate them.
+	// Background processes are normally left running or waited for. If the command was killed or
+	// will be retried, treat them as unfinished work and terminate them.
 	retrying := t.job.Retried && t.status != 0
-	return t.job.Descendants == Leave && (retrying || reportsKill(t.status))
+	return t.job.Descendants.leaves() && (retrying || reportsKill(t.status))
+}
+
+// noteUnfinishedWork is called before lockrun terminates the processes that have outlived the
+// command. If a forwarded signal is the reason, it records whether they were part of the work.
+func (t *Tree) noteUnfinishedWork() {
+	switch {
+	case t.signal != 0 && t.job.Descendants == Wait:
+		t.unfinished = true
+	case isCancellation(t.signal) && t.cancelled == 0 && t.job.Descendants == Auto:
+		if _, found := t.findWorker(); found {
+			t.cancelled = t.signal
+		}
+	}
 }
 
 // reportsKill reports whether the exit code is 128+N for a common termination signal N, which is
@@ -208,25 +226,19 @@ func (t *Tree) leaveDescendants() {
 	t.gone = true
 	leftDaemons.Store(true)
 
-	say := t.job.Notice // not a warning, because a deliberately started daemon should not trigger cron mail
-	if t.self == 1 {
-		say = t.job.Warn
-	}
-	if say != nil {
-		say(fmt.Sprintf("%s that the command started %s (use --descendants kill to terminate background processes)", plural(t.left), t.remainingStatus()))
-	}
-}
-
-// remainingStatus describes, for use in a message, what happens to the job's remaining processes
-// when lockrun exits.
-func (t *Tree) remainingStatus() string {
-	if t.self == 1 {
-		return "will be killed, because lockrun is PID 1"
-	}
+	verb := "are"
 	if t.left == 1 {
-		return "is still running"
+		verb = "is"
 	}
-	return "are still running"
+
+	switch {
+	case t.self == 1:
+		t.warnf("%s that the command started will be killed, because lockrun is PID 1 "+
+			"(use --descendants wait to let background processes finish)", plural(t.left))
+	case t.job.Notice != nil: // not a warning, because a deliberately started daemon should not trigger cron mail
+		t.job.Notice(fmt.Sprintf("%s that the command started %s still running "+
+			"(use --descendants kill to terminate background processes)", plural(t.left), verb))
+	}
 }
 
 // checkPermission warns once if all of the job's remaining processes reject signals with EPERM.

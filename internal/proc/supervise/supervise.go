@@ -48,6 +48,9 @@ type Job struct {
 	Descendants Policy        // what happens to processes that outlive the command
 	Retried     bool          // a failed command will be retried, so background processes may be left running only after a success
 
+	// DoubtsCancelled means that exit code 0 is no success if Result.Cancelled is set.
+	DoubtsCancelled bool
+
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
@@ -59,9 +62,9 @@ type Job struct {
 	// guard.
 	Keep []*os.File
 
-	// Warn and Notice each print a one-line message, and may be nil. They must not block, because
-	// blocking would delay killing the job.
-	Warn, Notice func(string)
+	// Warn, Notice and Progress each print a one-line message, and may be nil. They must not block,
+	// because blocking would delay killing the job.
+	Warn, Notice, Progress func(string)
 }
 
 // Policy determines what happens to background processes after the command exits on its own.
@@ -71,7 +74,11 @@ const (
 	Leave Policy = iota // leave the processes running, and print a notice
 	Wait                // wait for the processes; signals, the timeout and the deadline still apply
 	Kill                // send SIGTERM, then SIGKILL after the grace period
+	Auto                // like Leave, but first wait for processes that look like workers; see workers.go
 )
+
+// leaves reports whether the policy may leave processes running.
+func (p Policy) leaves() bool { return p == Leave || p == Auto }
 
 // Cause is the reason why lockrun terminated a job.
 type Cause int
@@ -97,6 +104,15 @@ type Result struct {
 
 	Signal     syscall.Signal // first termination signal that lockrun forwarded, or 0
 	StopDenied bool           // lockrun lacked permission to signal the job, which later exited on its own
+
+	// Cancelled is the forwarded SIGTERM or SIGINT that may have made the command exit early, or 0.
+	// It is 0 if the command was seen to ignore the signal, unless lockrun then had to end its
+	// workers.
+	Cancelled syscall.Signal
+
+	// Unfinished is true if Signal ended processes that lockrun was waiting for. The command's exit
+	// code says nothing about their work.
+	Unfinished bool
 
 	// Gone is true if every descendant is dead or was left running on purpose. Do not release the
 	// lease if Gone is false, because a process that survived SIGKILL may still be working.

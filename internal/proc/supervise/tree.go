@@ -43,6 +43,7 @@ type Tree struct {
 	wakeUp   chan struct{}
 	wanted   atomic.Int32 // the Cause passed to the first call of Stop
 	lost     atomic.Bool  // Stop has been called with CauseLost
+	unleased atomic.Bool  // Unleased has been called
 
 	// Only the goroutine that calls Wait may access the remaining fields.
 	self, pid     int
@@ -69,6 +70,10 @@ type Tree struct {
 	groupEnded      bool             // the command's process group was found to be empty
 	groupIDReusable bool             // the guard has been notified that the process group ID may be reused
 
+	workers    workerWait
+	cancelled  syscall.Signal // see Result.Cancelled
+	unfinished bool           // see Result.Unfinished
+
 	cleanupUntil time.Duration // end of the grace period after a forwarded SIGTERM, or 0
 	cleaningUp   bool          // the command has exited, and lockrun has begun to wait for its group
 
@@ -94,6 +99,13 @@ func (t *Tree) Stop(c Cause) {
 	if t.wanted.CompareAndSwap(int32(CauseNone), int32(c)) {
 		t.wake()
 	}
+}
+
+// Unleased notifies Wait that the job continues without its lease, so that there is no reason to
+// wait for workers. It does not block and is safe for concurrent use.
+func (t *Tree) Unleased() {
+	t.unleased.Store(true)
+	t.wake()
 }
 
 // wake triggers another iteration of the loop in Wait. It never blocks.
@@ -137,14 +149,14 @@ func (t *Tree) Wait() Result {
 // host is suspended.
 func (t *Tree) sleep() syscall.Signal {
 	now := boottime.Now()
-	until := min(now+time.Second, t.nextRoundAt(), t.tty.dueAt())
+	until := min(now+time.Second, t.nextRoundAt(), t.tty.dueAt(), t.nextWorkerCheck(now))
 	if t.ended && !t.seesProcesses {
 		until = min(until, now+groupPoll)
 	} else if t.ended && t.watchesGroup() {
 		until = min(until, now+scanPoll)
 	}
 
-	if t.ended && t.job.Retried && !t.stopping && t.job.Descendants == Leave { // poll while output filters finish; see waitsForFilters
+	if t.ended && t.job.Retried && t.status != 0 && !t.stopping && t.job.Descendants.leaves() { // poll while output filters finish; see waitsForFilters
 		until = min(until, now+groupPoll)
 	}
 
@@ -194,6 +206,7 @@ func (t *Tree) finish() Result {
 	t.detach()
 
 	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal}
+	r.Cancelled, r.Unfinished = t.cancelled, t.unfinished
 	r.StopDenied = t.runsOn() && t.gone && t.status.Exited()
 	if t.ended {
 		r.Code = exitCode(t.status)

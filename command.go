@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/cli/crashrelease"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/laterelease"
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
@@ -49,7 +49,7 @@ func newCommand(inv *invocation.Invocation, r *run.Run, signals *invocation.Sign
 	owner := r.Request.Owner
 	cmd.instructGuard = sync.OnceFunc(func() {
 		cmd.starter.Prepare()
-		cmd.starter.SetCrashOrders(crashrelease.EncodeOrders(inv.Cfg, r.Stores, owner))
+		cmd.starter.SetCrashOrders(laterelease.EncodeOrders(inv.Cfg, r.Stores, owner))
 	})
 	return cmd
 }

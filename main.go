@@ -35,9 +35,9 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/cli/commands"
-	"github.com/lockrun/lockrun/internal/cli/crashrelease"
 	"github.com/lockrun/lockrun/internal/cli/help"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/laterelease"
 	"github.com/lockrun/lockrun/internal/cli/pod"
 	"github.com/lockrun/lockrun/internal/cli/script"
 	"github.com/lockrun/lockrun/internal/config"
@@ -59,7 +59,9 @@ func main() {
 	case observe.HookHelper:
 		err = observe.HookMain()
 	case guard.Name:
-		err = crashrelease.ExpireLease(guard.Orders(), inv.Stores)
+		err = laterelease.ExpireLease(guard.Orders(), inv.Stores)
+	case laterelease.RepeaterName:
+		err = laterelease.RepeaterMain(inv.Stores)
 	case script.RenewerName:
 		err = script.RenewerMain(inv)
 	default:

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/laterelease"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
@@ -25,7 +26,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Args[0] == guard.Name { // this is a guard that outlived a crashed test
+	// A guard that outlived a crashed test, or the repeater of a release, cannot reach the test's store.
+	if os.Args[0] == guard.Name || os.Args[0] == laterelease.RepeaterName {
 		return
 	}
 	// Hooks re-execute this binary, which must not run the tests again.

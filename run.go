@@ -6,6 +6,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/cli/laterelease"
 	"github.com/lockrun/lockrun/internal/cli/messages"
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/run"
@@ -54,6 +55,7 @@ func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *ca
 
 	e := r.Do(job)
 	job.starter.Discard() // kills the idle guard if the job never started
+	laterelease.Repeat(inv, r)
 
 	if e.IsRun() {
 		// Ignore the error: an observer that needs the path reports it.

@@ -59,6 +59,26 @@ func (l *held) Report(ctx context.Context, end backends.End, ago time.Duration) 
 	return r.receipt, l.b.store.Explain("report the end of the job", err)
 }
 
+// ReportFor implements core.Backend.
+func (b *backend) ReportFor(ctx context.Context, key, owner string, end backends.End, ago time.Duration) error {
+	endedAt := boottime.Now() - ago
+
+	var found *held
+	err := b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
+		if own := d.LeaseOf(owner, at); own != nil {
+			found = &held{b: b, key: key, slot: *own}
+			found.firstPage.Store(int64(d.Log.Next))
+		}
+		return storage.ErrUnchanged
+	})
+	if err != nil || found == nil {
+		return b.store.Explain("find the lease", err)
+	}
+
+	_, err = found.Report(ctx, end, boottime.Now()-endedAt)
+	return err
+}
+
 func (c *reportCall) send(ctx context.Context) error {
 	// Try the cached document first. A hedged attempt cannot, because it uses a second connection
 	// with an empty cache.

@@ -200,22 +200,23 @@ func (l advisoryLease) Renew(ctx context.Context, ttl time.Duration) error {
 }
 
 func (l advisoryLease) Release(ctx context.Context, end backends.End) error {
-	l.store.try(ctx, func(ctx context.Context) error { return l.Lease.Release(ctx, l.store.noted(end)) })
+	l.store.try(ctx, func(ctx context.Context) error { return l.Lease.Release(ctx, Noted(end, l.store.note)) })
 	return nil
 }
 
 func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Duration) (receipt core.Receipt, _ error) {
 	l.store.try(ctx, func(ctx context.Context) (err error) {
-		receipt, err = l.Lease.Report(ctx, l.store.noted(end), ago)
+		receipt, err = l.Lease.Report(ctx, Noted(end, l.store.note), ago)
+		receipt.Unanswered = isUnanswered(err)
 		return err
 	})
-	return core.Receipt{Repeated: receipt.Repeated, Duplicate: receipt.Duplicate}, nil
+	return core.Receipt{Repeated: receipt.Repeated, Duplicate: receipt.Duplicate, Unanswered: receipt.Unanswered}, nil
 }
 
-// noted returns end with a.note prepended to its Reason. The note explains to readers of the
-// history why the run used this store.
-func (a *advisory) noted(end backends.End) backends.End {
-	end.Reason = strings.TrimSuffix(a.note+"; "+end.Reason, "; ")
+// Noted returns end with note prepended to its Reason. The note explains to readers of the history
+// why the run used an optional store.
+func Noted(end backends.End, note string) backends.End {
+	end.Reason = strings.TrimSuffix(note+"; "+end.Reason, "; ")
 	return end
 }
 

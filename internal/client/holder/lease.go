@@ -63,6 +63,8 @@ type Lease struct {
 	duplicated atomic.Bool // see Duplicated
 	paused     atomic.Bool // see Paused
 
+	pending atomic.Pointer[PendingRelease] // see Pending
+
 	wake      atomic.Pointer[context.CancelFunc] // ends the current sleep of renewLoop
 	stopWatch context.CancelFunc                 // ends watchRivals; nil if it was not started
 

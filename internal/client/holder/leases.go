@@ -214,6 +214,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	receipt.Gone, receipt.Paused = len(gone) > 0, receipts[0].Paused
 	for _, r := range receipts {
 		receipt.Gone, receipt.Repeated = receipt.Gone || r.Gone, receipt.Repeated || r.Repeated
+		receipt.Unanswered = receipt.Unanswered || r.Unanswered
 	}
 	return receipt, lossOrFailure(answers)
 }

@@ -69,10 +69,12 @@ func (r *report) deliver(ctx context.Context) (time.Time, error) {
 	if r.end.Outcome == backends.Lost { // a lost run may be repeated anyway, so try only briefly
 		result := r.try(ctx, min(r.options.timeout(), 2*time.Second))
 		r.duplicated.Store(result.Duplicate)
+		r.notePending(result)
 		return result.at, result.err
 	}
 
 	result := r.send(ctx)
+	r.notePending(result)
 
 	r.repeated.Store(result.Repeated)
 	r.duplicated.Store(result.Duplicate)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/core"
 )
 
@@ -47,6 +48,20 @@ func (r *Run) release(e Ending) Ending {
 	}
 
 	return e
+}
+
+// Unreleased returns what another process needs to repeat the run's release, if a store has not
+// answered it. A lease that the run has kept on purpose is never pending.
+func (r *Run) Unreleased() (_ storeset.Unreleased, pending bool) {
+	if r.Lease == nil {
+		return storeset.Unreleased{}, false
+	}
+
+	p := r.Lease.Pending()
+	if p == nil {
+		return storeset.Unreleased{}, false
+	}
+	return storeset.Unreleased{PendingRelease: *p, Key: r.Spec.Key, Owner: r.Request.Owner, With: holder.Names(r.Spec.With), Outage: r.Outage != nil}, true
 }
 
 // onLateReport returns a callback that runs each time writing the job's result to the store fails

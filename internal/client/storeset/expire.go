@@ -11,16 +11,22 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 )
 
-// headStart is how long Expire waits for one store before it also contacts the next.
+// headStart is how long eachLease waits for one store before it also contacts the next.
 const headStart = 300 * time.Millisecond
 
 // Expire ends a run's leases on key and on the additional keys. All of the run's processes must be
 // dead. If a store stays unavailable for longer than limit, its leases are left to expire on their
 // own.
-//
-// Runs acquire leases from the first store to the last. Expire works in the opposite order, so that
-// a run that acquires the first lease finds the others already free.
 func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration, additional ...string) error {
+	return s.eachLease(ctx, key, owner, additional, func(m *Member, key, owner string) error { return m.expire(ctx, key, owner, limit) })
+}
+
+// eachLease calls end concurrently for each of a run's leases, with the lease's store, key and
+// owner.
+//
+// Runs acquire leases from the first store to the last. eachLease works in the opposite order, so
+// that a run that acquires the first lease finds the others already free.
+func (s *Set) eachLease(ctx context.Context, key, owner string, additional []string, end func(m *Member, key, owner string) error) error {
 	owners := map[string]string{key: owner}
 	for _, name := range additional {
 		owners[name] = holder.AdditionalOwner(owner, name)
@@ -36,7 +42,7 @@ func (s *Set) Expire(ctx context.Context, key, owner string, limit time.Duration
 
 		go func() {
 			defer done()
-			answers[i] <- backends.Each(len(keys), func(n int) error { return m.expire(ctx, keys[n], owners[keys[n]], limit) })
+			answers[i] <- backends.Each(len(keys), func(n int) error { return end(m, keys[n], owners[keys[n]]) })
 		}()
 		backends.Sleep(answered, headStart)
 	}

@@ -229,6 +229,10 @@ func (f *fallback) Expire(ctx context.Context, key, owner string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.Expire(ctx, name, owner) })
 }
 
+func (f *fallback) ReportFor(ctx context.Context, key, owner string, end backends.End, ago time.Duration) error {
+	return f.with(ctx, key, func(name string) error { return f.store.ReportFor(ctx, name, owner, end, ago) })
+}
+
 func (f *fallback) RequestStop(ctx context.Context, key string, token int64, reason string) (asked []backends.State, err error) {
 	err = f.with(ctx, key, func(name string) (err error) {
 		asked, err = f.store.RequestStop(ctx, name, token, reason)

@@ -69,11 +69,7 @@ func startCopier(pipe, to int) error {
 func runCopier() {
 	signal.Ignore(unix.SIGHUP, unix.SIGINT, unix.SIGQUIT, unix.SIGTERM, unix.SIGABRT, unix.SIGTSTP, unix.SIGTTOU) // the processes writing to the pipe may survive these signals
 	process.ShowName()
-
-	_ = os.Chdir("/")
-	for _, fd := range process.Inherited() {
-		unix.Close(fd)
-	}
+	process.LeaveCaller()
 
 	to := outletOf(unix.Stdout)
 	buf := make([]byte, usualPipeSize)

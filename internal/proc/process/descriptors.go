@@ -46,6 +46,15 @@ func hideFiles(list string) {
 	}
 }
 
+// LeaveCaller changes to the root directory and closes the inherited descriptors above 2, so that a
+// background process does not prevent an unmount, or hold a pipe or lock file open.
+func LeaveCaller() {
+	_ = os.Chdir("/")
+	for _, fd := range Inherited() {
+		unix.Close(fd)
+	}
+}
+
 // Inherited returns the descriptors above 2 that are not close-on-exec. They must have come from
 // the parent process, because Go opens all files with close-on-exec.
 func Inherited() []int {

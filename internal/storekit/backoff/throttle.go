@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// Servers lock accounts, so a rejected password is sent at most maxAttempts times in any
-	// window.
+	// Window is the period in which a rejected password is sent at most maxAttempts times, because
+	// servers lock accounts.
+	Window      = 2 * time.Minute
 	maxAttempts = 3
-	window      = 2 * time.Minute
 
 	// leadTime is how long before a deadline an attempt may be made ahead of schedule. Because of
 	// Limit, a retry loop makes that attempt with at least half of leadTime left for connecting,
@@ -41,7 +41,7 @@ func (t *Throttle) Allows(ctx context.Context) bool {
 	now := time.Now()
 
 	switch {
-	case now.Sub(t.recent[maxAttempts-1]) < window:
+	case now.Sub(t.recent[maxAttempts-1]) < Window:
 		return false
 	case !now.Before(t.due):
 		return true

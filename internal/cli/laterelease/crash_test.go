@@ -1,4 +1,4 @@
-package crashrelease
+package laterelease
 
 import (
 	"cmp"

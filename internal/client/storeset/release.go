@@ -1,0 +1,50 @@
+package storeset
+
+import (
+	"context"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/holder"
+)
+
+// Unreleased describes a finished run whose release got no response.
+type Unreleased struct {
+	holder.PendingRelease
+
+	Key, Owner string
+	With       []string
+	Outage     bool // the run continued without one of its backends
+}
+
+// RepeatRelease repeats the release in each store until the store responds or the lease has
+// expired. now is the clock that the times in u refer to.
+func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.Duration) error {
+	if !backends.Sleep(ctx, u.From-now()) {
+		return backends.Ended(ctx)
+	}
+
+	return s.eachLease(ctx, u.Key, u.Owner, u.With, func(m *Member, key, owner string) (err error) {
+		end := u.End
+		if m.Is(Fallback) && !u.Outage {
+			end = holder.Noted(end, BesideNote+s.Name())
+		}
+
+		report := func(ctx context.Context) (none struct{}, _ error) {
+			store, err := m.Open()
+			if err != nil {
+				return none, err
+			}
+			return none, store.ReportFor(ctx, key, owner, end, now()-u.EndedAt)
+		}
+
+		delays := backends.Backoff{First: 100 * time.Millisecond, Most: 2 * time.Second}
+		for now() < u.Until {
+			_, err = holder.Call(ctx, s.Timeout, report)
+			if err == nil || backends.Positive(err) || !backends.Sleep(ctx, delays.Next()) {
+				break
+			}
+		}
+		return err
+	})
+}

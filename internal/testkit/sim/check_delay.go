@@ -54,7 +54,7 @@ func (w *world) delayBegins(r *run) time.Duration {
 	return end - r.TTL
 }
 
-// delayedUntil returns the latest end of the lock delay that r or its guard started, or 0 if there
+// delayedUntil returns the latest end of the lock delay that r or its releaser started, or 0 if there
 // is none.
 func (w *world) delayedUntil(r *run) time.Duration {
 	// A script's release reads the lock delay from the store. If an old host dropped that field,
@@ -66,8 +66,8 @@ func (w *world) delayedUntil(r *run) time.Duration {
 	switch {
 	case r.Delay == 0 || !r.sentAcquire:
 		return 0
-	case r.guard.releaser != nil:
-		return r.guard.releaser.life.to + longestDelay + longest
+	case r.releaser() != nil:
+		return r.releaser().life.to + longestDelay + longest
 	case r.job.cutShort() || forgotten || unlocked:
 		return r.life.to + longest
 	}

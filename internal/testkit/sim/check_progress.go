@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ func (w *world) holding(r *run) span {
 
 	unreleased := r.Script && r.outcome == backends.Lost // the script may still hold additional keys or stores
 
-	switch ended := r.guard.endedBy(r); {
+	switch ended := min(r.guard.endedBy(r), w.repeatedBy(cmp.Or(r.whole, r))); {
 	case ended != never:
 		s.to = max(ended+w.reaction(), r.grantedAt+r.Hold+w.tolerance())
 	case (r.faulted() && r.sentAcquire) || unreleased:

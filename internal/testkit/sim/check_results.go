@@ -63,7 +63,7 @@ func (w *world) checkExit(r *run) {
 	}
 
 	if want == "" {
-		want = fmt.Sprint(r.job.exitCode())
+		want = fmt.Sprint(r.job.expectedExit())
 	}
 	if got == "" && r.exitCode != nil {
 		got = fmt.Sprint(*r.exitCode)

@@ -38,6 +38,7 @@ func (w *world) checkRuns() {
 			w.checkAcknowledged(r)
 			w.checkFinished(r, rivals)
 			w.checkLingering(r)
+			w.checkRepeater(r)
 			w.checkPromptHooks(r)
 			w.checkOrderAfterOutage(r, rivals)
 		}

@@ -69,6 +69,8 @@ func Generate(seed uint64) Plan {
 	d.doneMarks()
 	d.liveOutput()
 	d.oldRecords()
+	d.outageAtRelease()
+	d.obligingJobs()
 
 	slices.SortStableFunc(d.plan.Steps, func(a, b Step) int { return cmp.Compare(a.start(), b.start()) })
 	return d.plan

@@ -133,16 +133,17 @@ func (j *job) end(finished bool) {
 		return
 	}
 
+	j.ran.to, j.finished = now(), finished
+
 	switch {
 	case j.cause != "" && !j.outOfReach:
 		j.outcome = j.cause
-	case finished && !j.r.Fails:
+	case j.expectedExit() == 0:
 		j.outcome = backends.Succeeded
 	default:
 		j.outcome = backends.Failed
 	}
 
-	j.ran.to, j.finished = now(), finished
 	j.r.w.log(j.r.name, "the job ends: %s", j.outcome)
 	close(j.ended)
 }
@@ -165,12 +166,27 @@ func (j *job) die() {
 // exitCode returns the exit code of a job that has ended.
 func (j *job) exitCode() int {
 	switch {
+	case !j.finished && j.r.Obliging && j.cause == "":
+		return 0
 	case !j.finished:
 		return 128 + int(syscall.SIGTERM)
 	case j.r.Fails:
 		return 3
 	}
 	return 0
+}
+
+// cancelled reports whether lockrun forwarded SIGTERM to a job that does not ignore it.
+func (j *job) cancelled() bool { return j.signal != "" && !j.r.Stubborn && !j.r.Script }
+
+// expectedExit returns the exit code that lockrun must pass on. According to the manual, a cancelled
+// job with a run id counts as killed if it exits 0, unless the run has --trust-exit-code.
+func (j *job) expectedExit() int {
+	if j.exitCode() == 0 && j.cancelled() && j.r.RunID != "" && !j.r.Trusts {
+		j.r.w.reach("a cancelled job exits 0")
+		return 128 + int(syscall.SIGTERM)
+	}
+	return j.exitCode()
 }
 
 // result returns what the real supervisor would report for a job that has ended.
@@ -188,6 +204,9 @@ func (j *job) result() product.Result {
 
 	result.Tries, result.StartedAt, result.Duration = 1, j.ran.from, j.ran.length()
 	result.ExitCode, result.Failed = new(j.exitCode()), j.exitCode() != 0
+	if j.cancelled() {
+		result.Cancellation.Signal = int(syscall.SIGTERM)
+	}
 	if j.r.Fails {
 		result.Output = "it went wrong"
 	}

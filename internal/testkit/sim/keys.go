@@ -30,7 +30,7 @@ func (r *run) parts() []*run {
 	}
 
 	for i, key := range r.additionalKeys() {
-		part := &run{process: r.process, whole: r, job: r.job, guard: guard{releaser: r.guard.releaser}, outage: r.outage,
+		part := &run{process: r.process, whole: r, job: r.job, guard: guard{releaser: r.guard.releaser}, repeater: r.repeater, outage: r.outage,
 			waitingAt: r.waitingAt, refusedAt: r.refusedAt, askedAt: r.askedAt, grantedAt: r.grantedAt,
 			outcome: r.outcome, releasedAt: r.releasedAt}
 		part.Run = Run{Key: key.Name, Slots: key.Slots, TTL: r.TTL, Delay: r.Delay, Wait: max(r.Wait, r.Standby), Script: r.Script}

@@ -76,6 +76,7 @@ type Run struct {
 	Replace    bool
 	Anyway     bool // --on-unavailable run, unless the plan has a fallback store
 	Continues  bool // --on-lost continue
+	Trusts     bool // --trust-exit-code
 	Hooks      bool // also has a hook for the recovered event
 	Script     bool // lockrun acquire --while-pid, and lockrun release
 	Old        bool // simulates release 0.2.0; the run must not wait or replace
@@ -84,6 +85,7 @@ type Run struct {
 	Fails    bool          // the job prints output and exits with an error
 	Step     string        // the key of a nested run that the job starts halfway through, if any
 	Stubborn bool          // the job ignores SIGTERM
+	Obliging bool          // the job stops at a forwarded SIGTERM, but exits 0
 
 	Snapshots Snapshots
 	Mishap    Mishap

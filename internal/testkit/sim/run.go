@@ -27,6 +27,8 @@ type run struct {
 	job   job
 	guard guard
 
+	repeater *process // repeats an unanswered release; nil if there is none
+
 	namedByClock bool          // the run has a schedule and no explicit run id
 	storeDownAt  time.Duration // when it reported that it was waiting for the store
 
@@ -102,7 +104,7 @@ func (r *run) spec() product.Spec {
 		TTL: r.TTL, Grace: r.Grace, HoldAtLeast: r.Hold, LockDelay: r.Delay,
 		RunID: r.RunID, Schedule: r.Schedule, Attempts: r.Attempts, PauseAfter: r.PauseAfter, Rerun: r.Rerun, Replace: r.Replace,
 		Wait: r.Wait, Standby: r.Standby, CatchUp: r.CatchUp, Splay: r.Splay,
-		ContinueIfLost: r.Continues, Script: r.Script, AutoRenewed: r.Script, Noun: "the job",
+		ContinueIfLost: r.Continues, TrustExitCode: r.Trusts, Script: r.Script, AutoRenewed: r.Script, Noun: "the job",
 	}
 
 	if r.Schedule != "" {
@@ -132,7 +134,9 @@ func (r *run) main(set *storeset.Set, spec product.Spec) {
 		return
 	}
 
-	r.endTurn(u.run, u.run.Do(u))
+	e := u.run.Do(u)
+	r.startRepeater(u.run)
+	r.endTurn(u.run, e)
 }
 
 // interrupted is the outcome of a run that received SIGTERM before its job could start.

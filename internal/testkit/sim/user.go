@@ -163,6 +163,9 @@ func (u *user) Ended(e product.Ending) {
 	r.sync(func() {
 		r.outage = u.run.Outage != nil
 		r.outcome, r.exit, r.exitCode = outcomeOf(e), e.Exit, e.Job.ExitCode
+		if e.KilledBy != 0 {
+			r.exitCode = new(128 + e.KilledBy)
+		}
 
 		if e.Refusal != nil {
 			r.refusal, r.refusedAt = e.Refusal, now()

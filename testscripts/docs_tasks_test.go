@@ -127,3 +127,9 @@ func (d *document) rowsThatQuote() (rows [][]string) {
 	}
 	return rows
 }
+
+func (d *document) options() {
+	// The worker ends once lockrun has had time to say that it waits.
+	testutil.WriteFile(d.t, filepath.Join(d.dir, "work", "import.sh"), "#!/bin/sh\nsleep 4\nexit\n", 0o755)
+	d.run()
+}

@@ -43,6 +43,7 @@ var documents = map[string]func(*document){
 	"docs/choosing.md":            (*document).choosing,
 	"docs/troubleshooting.md":     (*document).troubleshooting,
 	"docs/time-zones.md":          (*document).timeZones,
+	"docs/options.md":             (*document).options,
 	"docs/scripts.md":             (*document).scripts,
 	"docs/ci.md":                  (*document).ci,
 	"docs/cron.md":                (*document).cron,
@@ -194,7 +195,7 @@ func (d *document) exits(block string, codes []string) {
 
 // variableText matches the parts of a transcript that change between runs, such as timestamps,
 // durations and tokens.
-var variableText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+| +`)
+var variableText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[0-9:]+Z|\d\d-\d\d [0-9:]{8}|\b[0-9.]+(ms|s|m)\b|\b\d{16}\b|crontab-\d{4}\S+|\(PID \d+\)| +`)
 
 // console runs a transcript's commands, the lines that start with "$ ", in a pseudo-terminal and
 // compares their output with the remaining lines.

@@ -37,6 +37,7 @@ func cronCases(start cron) []testCase {
 	return []testCase{
 		{"examples/jobs.cron runs each tick once on two hosts", func(t *trial) { exampleCrontab(t, start) }},
 		{"a converted crontab runs each tick once on two hosts", func(t *trial) { convertedCrontab(t, start) }},
+		{"the README's line keeps its key for a background worker", func(t *trial) { lineWithWorker(t, start) }},
 		{"after kill -9 of a cron job's lockrun, the guard frees the key", func(t *trial) { killedLine(t, start) }},
 		{"a job behaves the same with and without lockrun", func(t *trial) { sameJobs(t, start, "true") }},
 		{"a job behaves the same when /tmp is full", func(t *trial) { sameJobs(t, start, fillTmp) }},
@@ -102,6 +103,22 @@ func wantEachTickOnce(t *trial, hosts []*host) (last *job) {
 		}
 	}
 	return last
+}
+
+func lineWithWorker(t *trial, start cron) {
+	line := documented("README.md", "(?m)^(lockrun --key order-reconcile .*?)$")
+
+	h := t.newHost("a")
+	h.put("/root/job.sh", "#!/bin/sh\n/usr/local/bin/order-reconcile &\n")
+	h.put("/root/source", "PATH=/usr/local/bin:/usr/bin:/bin\nLOCKRUN_BACKEND=prod\n* * * * * cd /root && "+line+"\n")
+	start(h, "chmod 755 /root/job.sh && cat /root/source")
+	j := t.nextJob()
+
+	await("the next start is skipped", func() bool { return t.history(j.Key, "skipped") != "" })
+	t.wantNoNewJob()
+
+	j.exit(0)
+	await("the run succeeds", func() bool { return t.history(j.Key, "succeeded") != "" })
 }
 
 func killedLine(t *trial, start cron) {

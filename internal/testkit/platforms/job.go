@@ -35,6 +35,7 @@ const (
 	cmdPing    = "answer"
 	cmdHang    = "hang"    // stop notifying systemd's watchdog
 	cmdMainPID = "mainpid" // send MAINPID= to become the unit's main process, as HAProxy does
+	cmdOblige  = "oblige"  // exit 0 after SIGTERM, although the work is unfinished
 )
 
 // Messages that a job sends after its greeting.
@@ -71,6 +72,7 @@ func jobMain() int {
 	feeding := watchdogTicks()
 
 	var cleanedUp <-chan time.Time
+	afterShutdown := 128 + int(syscall.SIGTERM)
 	for {
 		select {
 		case <-feeding:
@@ -79,11 +81,13 @@ func jobMain() int {
 			terminated, cleanedUp = nil, time.After(cleanUpTime)
 		case <-cleanedUp:
 			fmt.Fprintln(conn, msgShutDown)
-			return 128 + int(syscall.SIGTERM)
+			return afterShutdown
 		case command := <-commands:
 			switch command {
 			case cmdPing:
 				fmt.Fprintln(conn, msgAlive)
+			case cmdOblige:
+				afterShutdown = 0
 			case cmdHang:
 				feeding = nil
 			case cmdMainPID:

@@ -41,6 +41,7 @@ func deletedJobPod(t *trial) {
 	await("the pod is running", func() bool { return n.pod(first.Host).is("Ready") })
 	wantText(n.kubectl("exec", first.Host, "--", "lockrun", "doctor", "--key", first.Key).output, "needs up to 1m2s")
 
+	first.oblige()
 	n.kubectl("delete", "pod", "--wait=false", first.Host).must()
 	first.awaitShutdown()
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"os/exec"
 	"strings"
 	"time"
 )
@@ -8,6 +9,8 @@ import (
 var systemdCases = []testCase{
 	{"the timer runs a tick once on two hosts", timerRunsOnce},
 	{"a stopped unit shuts its job down, and frees the key", stoppedUnit},
+	{"a unit keeps the key for a background worker, until it is stopped", unitWithWorker},
+	{"a unit does not wait for the repetition of its release", unitWithoutStore},
 	{"after kill -9 of a unit's lockrun, the guard frees the key", killedUnit},
 	{"lockrun survives a system call filter", filteredLockrun},
 	{"the guard survives a system call filter", filteredGuard},
@@ -70,13 +73,50 @@ func startReconciling(t *trial) (*host, *job) {
 func stoppedUnit(t *trial) {
 	h, j := startReconciling(t)
 
+	j.oblige()
+	t.stopReconciling(h, j)
+}
+
+// stopReconciling stops the unit, and checks that its tick is unfinished but the unit has not failed.
+func (t *trial) stopReconciling(h *host, j *job) {
 	h.sh("systemctl stop " + reconcileUnit).must()
 	j.awaitShutdown()
 
-	wantText(t.history(j.Key, "failed"), `"exit_code":143`)
+	wantText(t.history(j.Key, "failed"), `"signal":"TERM"`)
+	wantText(h.awaitEnd(reconcileUnit), "success")
 	if !t.isFree(j.Key) {
 		fail("the key is still held")
 	}
+}
+
+func unitWithWorker(t *trial) {
+	h := t.newHost("a")
+	h.put(unitDir+reconcileUnit, example("systemd/"+reconcileUnit, "-- /usr/local/bin/order-reconcile", "-v -c '/usr/local/bin/order-reconcile &'"))
+	h.boot().sh("systemctl start --no-block " + reconcileUnit).must()
+	j := t.nextJob()
+
+	await("lockrun waits for the worker", func() bool { return strings.Contains(h.sh("journalctl -q").output, `waiting for "order-reconcile"`) })
+	t.stopReconciling(h, j)
+}
+
+// unitWithoutStore has its own store, which is down when the job ends.
+func unitWithoutStore(t *trial) {
+	const line = "ExecStart=lockrun -b redis://127.0.0.1:6390 --key k --ttl 45m -- /usr/local/bin/order-reconcile\n#"
+
+	store := exec.Command("redis-server", "--port", "6390", "--bind", "127.0.0.1", "--save", "")
+	check(store.Start())
+
+	h := t.newHost("a")
+	h.put(unitDir+reconcileUnit, example("systemd/"+reconcileUnit, "ExecStart=", line))
+	h.boot().sh("systemctl start --no-block " + reconcileUnit).must()
+	j := t.nextJob()
+
+	check(store.Process.Kill())
+	_ = store.Wait() // reports the signal
+	j.exit(0)
+
+	wantText(h.awaitEnd(reconcileUnit), "success") // after TimeoutStopSec, the result would be timeout
+	wantText(h.sh("journalctl -q").output, "cannot release the lock")
 }
 
 func killedUnit(t *trial) {

@@ -149,6 +149,13 @@ func (j *job) isAlive() bool {
 	}
 }
 
+// oblige makes the job exit 0 after SIGTERM.
+func (j *job) oblige() {
+	if j.send(cmdOblige); !j.isAlive() {
+		fail("the job on %s has exited", j.Host)
+	}
+}
+
 func (j *job) exit(code int) {
 	j.send(fmt.Sprint(code))
 	j.awaitEnd()

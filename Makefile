@@ -205,10 +205,8 @@ race: ci-needs ## run all tiers of the packages with concurrent code, under the 
 		$(call packages,./internal/testkit/sim ./internal/report/web ./lease $(SLOWEST) ./...,$(WITHOUT_RACE))
 
 # The tests invoke go themselves. Pass the C compiler that built the releases, so that SQLite is not
-# compiled again. The tests take longer with each release, and several times as long on a slow runner
-# with empty caches.
+# compiled again. The tests take several times as long on a slow runner with empty caches.
 releases: ci-needs ## test compatibility with the earlier releases, including a short torture test
-	$(GO) tool -modfile=tools/go.mod -n apidiff >/dev/null
 	$(TEST) -timeout 1h -count=1 -exec "env $(if $(BUILD_CC),'CC=$(BUILD_CC)')" $(TESTFLAGS) $(addprefix ./,$(WITH_RELEASES))
 
 # Build static-pure first, because compiling SQLite in Go can take minutes, which would otherwise

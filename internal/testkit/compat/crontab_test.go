@@ -23,7 +23,7 @@ func TestKeysOfConvertedCrontabs(t *testing.T) {
 	t.Parallel()
 	jobs := testutil.ReadFile(t, "testdata/crontab")
 
-	for _, r := range releases.Fleets() {
+	for _, r := range releases.Since("0.3.0") {
 		old, today := hosts(t, r, sqliteURL(t))
 		for _, c := range []struct{ line, text string }{
 			{line: "crontab", text: jobs},

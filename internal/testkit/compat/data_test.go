@@ -100,18 +100,10 @@ func TestLongHistories(t *testing.T) {
 		runAll(today, 0, 40, 80)
 		runAll(today, 76, 0, 40)
 
-		// Read the history with the oldest and the newest release that can share a store with the
-		// current build, and with r if it can too.
-		for i, sharing := range releases.Sharing() {
-			if sharing != r && i > 0 && sharing != releases.Latest() {
-				continue
-			}
-
-			reader, _ := hosts(t, sharing, "", today.env...)
-			runAll(reader, 76, 20, 60)
-			if runs := reader.exits(0, "history --json --outcome succeeded").objects(); len(runs) != 80 {
-				t.Errorf("%s reads %d of 80 runs", reader.name, len(runs))
-			}
+		reader, _ := hosts(t, releases.Latest(), "", today.env...)
+		runAll(reader, 76, 20, 60)
+		if runs := reader.exits(0, "history --json --outcome succeeded").objects(); len(runs) != 80 {
+			t.Errorf("%s reads %d of 80 runs", reader.name, len(runs))
 		}
 	}
 }

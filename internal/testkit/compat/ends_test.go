@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -26,7 +25,7 @@ func (h host) checkInterruptedRun() {
 }
 
 func TestAnInterruptedRunInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		first.seedInterruptedRun()
 		second.checkInterruptedRun()
 		first.exits(76, "-k payment --run-id 7 -- true")
@@ -36,7 +35,7 @@ func TestAnInterruptedRunInAMixedFleet(t *testing.T) {
 // The job ends before its first heartbeat, so lockrun detects the lost lease only when releasing
 // it.
 func TestAnUnlockedAdditionalKeyInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		deploy := first.start("-k deploy --with db --ttl 1h").running()
 		second.exits(0, "unlock db --force")
 		deploy.end().wants(79)
@@ -44,7 +43,7 @@ func TestAnUnlockedAdditionalKeyInAMixedFleet(t *testing.T) {
 }
 
 func TestASystemCrontabInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.WithEnds(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		first.write("source", "# lockrun: defaults --prefix shop/ --ttl 10m\n# lockrun: --key report\n0 3 * * * root /bin/true\n")
 		apply := "crontab --apply --system source --to " + filepath.Join(first.dir, "shop")
 

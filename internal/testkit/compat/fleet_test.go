@@ -10,25 +10,25 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-// bothWays runs test twice for each of releases.Fleets, on a store that the release shares with the
-// current build. The release is the first host in one run, and the second in the other.
-func bothWays(t *testing.T, test func(t *testing.T, first, second host)) {
-	bothWaysWith(t, releases.Fleets(), test)
+// mixedFleet returns a host on the previous release and one on the current build, which share a new
+// SQLite store.
+func mixedFleet(t *testing.T) (old, today host) {
+	t.Helper()
+	return hosts(t, releases.Latest(), sqliteURL(t))
 }
 
-// bothWaysWith is like bothWays, but uses the chosen releases.
-func bothWaysWith(t *testing.T, chosen []releases.Release, test func(t *testing.T, first, second host)) {
+// bothWays runs test twice on a mixed fleet. The previous release is the first host in one run, and
+// the second in the other.
+func bothWays(t *testing.T, test func(t *testing.T, first, second host)) {
 	t.Parallel()
-	for _, r := range chosen {
-		t.Run(r.Commit+" first", func(t *testing.T) {
-			old, today := hosts(t, r, sqliteURL(t))
-			test(t, old, today)
-		})
-		t.Run(r.Commit+" second", func(t *testing.T) {
-			old, today := hosts(t, r, sqliteURL(t))
-			test(t, today, old)
-		})
-	}
+	t.Run("release first", func(t *testing.T) {
+		old, today := mixedFleet(t)
+		test(t, old, today)
+	})
+	t.Run("release second", func(t *testing.T) {
+		old, today := mixedFleet(t)
+		test(t, today, old)
+	})
 }
 
 func TestAMixedQueue(t *testing.T) {
@@ -82,7 +82,7 @@ func TestStopAndReplaceInAMixedFleet(t *testing.T) {
 }
 
 func TestReplaceWithSeveralKeysAndStoresInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, []releases.Release{releases.Latest()}, func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		line := "-k k --with shop --replace -b " + first.store() + " -b " + sqliteURL(t)
 		replaced := first.start(line + " --run-id 1").running()
 		replacer := second.start(line + " --run-id 2 --attempts 1").running()
@@ -105,7 +105,7 @@ func TestAStandbyInAMixedFleet(t *testing.T) {
 	})
 }
 
-func TestTzdataIsComparedWithTheRunsOfEarlierReleases(t *testing.T) {
+func TestTzdataIsComparedWithTheRunsOfThePreviousRelease(t *testing.T) {
 	t.Parallel()
 	tzdata := func(rules string) string {
 		dir := t.TempDir()
@@ -114,16 +114,14 @@ func TestTzdataIsComparedWithTheRunsOfEarlierReleases(t *testing.T) {
 	}
 	same, different := tzdata("Etc/GMT+7"), tzdata("Etc/GMT+8")
 
-	for _, r := range releases.Fleets() {
-		for rules, warns := range map[string]bool{same: false, different: true} {
-			old, today := hosts(t, r, sqliteURL(t))
-			job := []string{"CRON_TZ=Town 30 4 * * *", "--", "true"}
+	for rules, warns := range map[string]bool{same: false, different: true} {
+		old, today := mixedFleet(t)
+		job := []string{"CRON_TZ=Town 30 4 * * *", "--", "true"}
 
-			old.with(rules).exits(0, "-k k --schedule", job...)
-			got := today.with(same).exits(0, "-k k --rerun --schedule", job...)
-			if (got.stderr != "") != warns || strings.Contains(got.stderr, "tzdata") != warns {
-				t.Errorf("after a run of %s, want a warning: %v; got %v", r.Version, warns, got)
-			}
+		old.with(rules).exits(0, "-k k --schedule", job...)
+		got := today.with(same).exits(0, "-k k --rerun --schedule", job...)
+		if (got.stderr != "") != warns || strings.Contains(got.stderr, "tzdata") != warns {
+			t.Errorf("after a run of %s, want a warning: %v; got %v", old.name, warns, got)
 		}
 	}
 }
@@ -155,50 +153,38 @@ func TestRangesOfTicks(t *testing.T) {
 		second.exits(0, "-k k "+tick(failed)+" -- printenv LOCKRUN_ATTEMPT").prints("2")
 		first.exits(0, "forget k "+tick(1))
 		second.exits(0, "-k k "+tick(1)+" -- true")
-
-		// Confirm that the ticks were stored as ranges: a release that cannot read ranges runs them
-		// again.
-		unaware, _ := hosts(t, firstOfLayout1, "", first.env...)
-		unaware.exits(0, "-k k "+tick(0)+" -- true")
-		unaware.exits(0, "-k k "+tick(ticks+1)+" -- true")
 	})
 }
 
-func TestEarlierReleasesHonourAnAdditionalKey(t *testing.T) {
+func TestThePreviousReleaseHonoursAnAdditionalKey(t *testing.T) {
 	t.Parallel()
 
-	for _, r := range releases.Sharing() {
-		t.Run(r.Commit, func(t *testing.T) {
-			old, today := hosts(t, r, sqliteURL(t))
+	old, today := mixedFleet(t)
 
-			deploy := today.start("-k deploy --with cdn").running()
-			old.exits(75, "-k cdn -- true")
-			deploy.kill()
+	deploy := today.start("-k deploy --with cdn").running()
+	old.exits(75, "-k cdn -- true")
+	deploy.kill()
 
-			// The crash belongs to the key deploy, so the old host must not record a crash for cdn
-			// when it takes that key over.
-			purge := old.start("-k cdn --wait 2m").running()
-			today.exits(75, "-k deploy --with cdn -- true")
-			purge.end().wants(0)
+	// The crash belongs to the key deploy, so the old host must not record a crash for cdn
+	// when it takes that key over.
+	purge := old.start("-k cdn --wait 2m").running()
+	today.exits(75, "-k deploy --with cdn -- true")
+	purge.end().wants(0)
 
-			if runs := today.exits(0, "history --json --outcome succeeded,crashed cdn").objects(); len(runs) != 1 {
-				t.Errorf("the additional key has the runs %v, want exactly one", runs)
-			}
-		})
+	if runs := today.exits(0, "history --json --outcome succeeded,crashed cdn").objects(); len(runs) != 1 {
+		t.Errorf("the additional key has the runs %v, want exactly one", runs)
 	}
 }
 
-func TestEarlierReleasesHonourALockDelay(t *testing.T) {
+func TestThePreviousReleaseHonoursALockDelay(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases.Sharing() {
-		old, today := hosts(t, r, sqliteURL(t))
+	old, today := mixedFleet(t)
 
-		today.exits(0, "-k k --lock-delay 1h -- true")
-		old.exits(0, "-k k -- true")
+	today.exits(0, "-k k --lock-delay 1h -- true")
+	old.exits(0, "-k k -- true")
 
-		today.exits(137, "-k k --lock-delay 1h -c", "kill -9 $$")
-		old.exits(75, "-k k -- true")
-		old.exits(0, "unlock k --force")
-		today.exits(0, "-k k -- true")
-	}
+	today.exits(137, "-k k --lock-delay 1h -c", "kill -9 $$")
+	old.exits(75, "-k k -- true")
+	old.exits(0, "unlock k --force")
+	today.exits(0, "-k k -- true")
 }

@@ -31,7 +31,7 @@ func (h host) checkDelayAndStreak() {
 }
 
 func TestDelaysAndStreaksInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.WithKeys(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		first.seedDelayAndStreak()
 		second.checkDelayAndStreak()
 
@@ -42,7 +42,7 @@ func TestDelaysAndStreaksInAMixedFleet(t *testing.T) {
 }
 
 func TestSeveralKeysInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.WithKeys(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		deploy := first.start("-k deploy --with db --with-slot heavy=2").running()
 		second.exits(75, "-v -k backup --with db -- true").contains("deploy")
 
@@ -62,7 +62,7 @@ func TestKeysOfAdoptedCrontabs(t *testing.T) {
 	t.Parallel()
 	jobs := testutil.ReadFile(t, "testdata/crontab")
 
-	for _, r := range releases.WithKeys() {
+	for _, r := range releases.Since("1.1.0") {
 		old, today := hosts(t, r, sqliteURL(t))
 		old.write("plain", jobs)
 		old.write("system", withUsers(jobs))

@@ -9,7 +9,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/testkit/backdate"
-	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -61,7 +60,7 @@ func (h host) store() (url string) {
 }
 
 func TestTheLedgerInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		job := newDaily()
 		first.ranDaysAgo(job, 5)
 		first.exits(0, "-k k", job.args()...).prints(job.id(0))
@@ -79,7 +78,7 @@ func TestTheLedgerInAMixedFleet(t *testing.T) {
 }
 
 func TestCountedAttemptsInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		first.exits(1, "-k k --run-id pay --attempts 2 -- false")
 		second.exits(1, "-k k --run-id pay --attempts 2 -- false")
 		first.exits(75, "-k k --run-id pay --attempts 2 -- true")
@@ -88,7 +87,7 @@ func TestCountedAttemptsInAMixedFleet(t *testing.T) {
 
 // None of these keys has its own document, so only the shared pause rules can refuse the runs.
 func TestSharedPausesInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		first.exits(0, "pause --prefix team/ --reason Umzüge")
 		second.exits(0, "pause --host web-1 --reason kernel")
 		second.exits(75, "-v -k team/new -- true").contains("Umzüge")
@@ -104,7 +103,7 @@ func TestSharedPausesInAMixedFleet(t *testing.T) {
 }
 
 func TestHostsInAMixedFleet(t *testing.T) {
-	bothWaysWith(t, releases.Ledgers(), func(t *testing.T, first, second host) {
+	bothWays(t, func(t *testing.T, first, second host) {
 		job := newDaily()
 		runAs := func(h host, holder string, daysAgo int) {
 			h.exits(0, fmt.Sprintf("-k k --holder %s --run-id %s --exit-code done=0", holder, job.id(daysAgo)), job.args()...)

@@ -64,12 +64,6 @@ func built(t *testing.T, r releases.Release) releases.Built {
 	return b
 }
 
-// source returns the source directory of a release.
-func source(t *testing.T, r releases.Release) string {
-	t.Helper()
-	return built(t, r).Source
-}
-
 // host runs one version of lockrun.
 type host struct {
 	t            *testing.T

@@ -115,7 +115,7 @@ func (h host) refusesUnmigrated() {
 		"-k busy --on-unavailable run -- true",
 		"-k busy --on-unavailable skip -- true",
 		"-k busy --on-unavailable fallback --fallback " + sqliteURL(h.t) + " -- true",
-		"acquire -k busy", "pause busy", "status busy", "history",
+		"acquire -k busy --ttl 1m", "pause busy", "status busy", "history",
 	} {
 		h.exits(69, line).contains("run lockrun migrate")
 	}

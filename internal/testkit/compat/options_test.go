@@ -13,19 +13,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-// These patterns extract a release's subcommands and options from its completion script and its
-// help. The tests check that the current build still accepts them.
+// These patterns extract the previous release's subcommands and options from its completion script
+// and its help. The tests check that the current build still accepts them.
 
 var (
 	subcommandList = regexp.MustCompile(`(?m)^set -l verbs (.*)$`)
 	optionLine     = regexp.MustCompile(`(?m)^    (?:(-\w), )?--([a-z-]+)(?: (\S+))?`)
 
-	// Since 1.1.0, the help of a subcommand that accepts the options of run lists only their names.
-	// The list's heading was reworded in 1.4.0.
+	// The help of a subcommand that accepts the options of run lists only their names.
 	optionsOfARun = regexp.MustCompile(`(?m)^.* lockrun help run(?: explains|\)):\n(    .*\n)+`)
 )
 
@@ -92,11 +90,10 @@ func (o option) values() []string {
 	return strings.Split(cmp.Or(samples[o.name], samples[o.argument], o.argument), "|")
 }
 
-// trial tests options on the current build and on every release. Each has its own stores.
+// trial tests options on the current build and on the previous release. Each has its own stores.
 type trial struct {
-	today    host
-	olds     []host // oldest first
-	usedAddr string // the address of a test web server, so lockrun cannot listen on it
+	old, today host
+	usedAddr   string // the address of a test web server, so lockrun cannot listen on it
 }
 
 func newTrial(t *testing.T, env ...string) trial {
@@ -104,14 +101,11 @@ func newTrial(t *testing.T, env ...string) trial {
 	t.Cleanup(web.Close)
 	tr := trial{usedAddr: web.Listener.Addr().String()}
 
-	_, tr.today = hosts(t, releases.Latest(), sqliteURL(t), "LOCKRUN_FALLBACK="+sqliteURL(t))
-	tr.today = tr.today.with(env...)
-	for _, r := range releases.All {
-		old, _ := hosts(t, r, sqliteURL(t), "LOCKRUN_FALLBACK="+sqliteURL(t))
-		tr.olds = append(tr.olds, old.with(env...))
-	}
+	tr.old, _ = mixedFleet(t)
+	_, tr.today = mixedFleet(t)
 
-	for _, h := range append([]host{tr.today}, tr.olds...) {
+	for _, h := range []*host{&tr.old, &tr.today} {
+		*h = h.with("LOCKRUN_FALLBACK=" + sqliteURL(t)).with(env...)
 		h.write("empty.toml", "")
 		h.write("empty.cron", "")
 		h.exits(0, "-k k -- true")
@@ -156,26 +150,15 @@ func (tr trial) works(u invocation) (bool, result) {
 	return !rejected && r.code >= 0 && r.code != 70, r
 }
 
-// newestAccepting returns the newest release that accepts u.
-func (tr trial) newestAccepting(u invocation) (name string, found bool) {
-	for _, old := range slices.Backward(tr.olds) {
-		if rejected, _ := tr.rejects(old, u); !rejected {
-			return old.name, true
-		}
-	}
-	return "", false
-}
-
-// stillWorks checks that the current build accepts u if any release did. It runs the releases only
-// if u fails in the current build, which saves thousands of process starts.
+// stillWorks checks that the current build accepts u if the previous release does.
 func (tr trial) stillWorks(u invocation) {
 	works, r := tr.works(u)
 	if works {
 		return
 	}
 
-	if name, found := tr.newestAccepting(u); found {
-		r.t.Errorf("%s accepted %.200q, but %v", name, u, r)
+	if rejected, _ := tr.rejects(tr.old, u); !rejected {
+		r.t.Errorf("%s accepted %.200q, but %v", tr.old.name, u, r)
 	}
 }
 
@@ -185,19 +168,17 @@ func (tr trial) mustWork(u invocation) {
 	}
 }
 
-// isRead checks that u's environment variable is not ignored: if one of olds rejects its value, the
-// current build must reject it too or mention the variable on stderr.
-func (tr trial) isRead(u invocation, olds []host) {
+// isRead checks that u's environment variable is not ignored: if the previous release rejects its
+// value, the current build must reject it too or mention the variable on stderr.
+func (tr trial) isRead(u invocation) {
 	name, _, _ := strings.Cut(u.variable, "=")
 	rejected, r := tr.rejects(tr.today, u)
 	if rejected || strings.Contains(r.stderr, name) {
 		return
 	}
 
-	for _, old := range olds {
-		if rejected, _ := tr.rejects(old, u); rejected {
-			r.t.Errorf("%s read %q, but %v", old.name, u.variable, r)
-		}
+	if rejected, _ := tr.rejects(tr.old, u); rejected {
+		r.t.Errorf("%s read %q, but %v", tr.old.name, u.variable, r)
 	}
 }
 
@@ -231,7 +212,7 @@ func (o option) key() string      { return strings.ReplaceAll(o.name, "-", "_") 
 func (o option) variable() string { return "LOCKRUN_" + strings.ToUpper(o.key()) }
 
 // settings tests the option as an environment variable and in a configuration file. Not every
-// option is allowed there, so only the forms that a release accepted must work.
+// option is allowed there, so only the forms that the release accepts must work.
 func (tr trial) settings(subcommand string, o option) {
 	line, value := commandLine(subcommand, o, ""), o.values()[0]
 	if subcommand == "serve" { // without --listen, serve would run forever on its default address
@@ -245,70 +226,41 @@ func (tr trial) settings(subcommand string, o option) {
 	}
 }
 
-// listing is an option in the help of a subcommand.
-type listing struct {
-	subcommand string
-	option
-}
-
-// listings returns every option in any release's help, in order, and the releases that list each.
-func (tr trial) listings() (all []listing, by map[listing][]host) {
-	by = map[listing][]host{}
-	for _, old := range tr.olds {
-		subcommands := subcommandList.FindStringSubmatch(old.exits(0, "completion fish").stdout)[1]
-
-		names := map[string]bool{}
-		for subcommand := range strings.FieldsSeq(subcommands) {
-			for _, o := range old.options(subcommand) {
-				l := listing{subcommand, o}
-				if by[l] == nil {
-					all = append(all, l)
-				}
-				by[l] = append(by[l], old)
-				names[o.name] = true
-			}
-		}
-
-		if len(names) < 40 {
-			old.t.Errorf("found only %d options in the help of %s", len(names), old.name)
-		}
-	}
-	return all, by
-}
-
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	tr := newTrial(t)
-	listings, by := tr.listings()
+	subcommands := subcommandList.FindStringSubmatch(tr.old.exits(0, "completion fish").stdout)[1]
 
 	seen := map[option]bool{}
-	for _, l := range listings {
-		tr.flags(l.subcommand, l.option)
-		tr.isRead(invocation{line: commandLine(l.subcommand, l.option, ""), variable: l.variable() + "=\x01"}, by[l])
-		if !seen[l.option] {
-			tr.settings(l.subcommand, l.option)
+	for subcommand := range strings.FieldsSeq(subcommands) {
+		for _, o := range tr.old.options(subcommand) {
+			tr.flags(subcommand, o)
+			tr.isRead(invocation{line: commandLine(subcommand, o, ""), variable: o.variable() + "=\x01"})
+			if !seen[o] {
+				tr.settings(subcommand, o)
+			}
+			seen[o] = true
 		}
-		seen[l.option] = true
+	}
+	if len(seen) < 40 {
+		t.Errorf("found only %d options in the help of %s", len(seen), tr.old.name)
 	}
 
 	for _, name := range []string{"history-keep", "history-days", "done-days"} { // settings that have no flag
 		o := option{name: name, argument: "N"}
 		tr.settings("run", o)
-		tr.isRead(invocation{line: "-k k -- true", variable: o.variable() + "=\x01"}, tr.olds)
+		tr.isRead(invocation{line: "-k k -- true", variable: o.variable() + "=\x01"})
 	}
 }
 
-// The help does not list these forms, but at least one release accepted each. After an option, the
-// name of a subcommand is a job's command, which the tests' PATH does not contain.
+// The help does not list these forms, but the previous release accepts each.
 func TestFormsThatTheHelpDoesNotList(t *testing.T) {
 	t.Parallel()
 	const run = "-k k -- true"
 	uses := []invocation{
 		{line: "-version"}, {line: "--version"}, {line: "help man"}, {line: "-key=k -ttl=1d12h --wait forever true"},
 		{line: "-k k --heartbeat 5ms -- true"}, {line: "-k k --ttl auto -- true"}, {line: "acquire -k auto --ttl auto"},
-		{line: "-k k check"}, {line: "-k k logs"}, {line: "-k k serve"}, {line: "-k k migrate"},
-		{line: "-k k stop"}, {line: "-k k forget"}, {line: "-k k prune"}, {line: "-k k crontab"}, {line: "check"},
-		{line: "-k k hosts"}, {line: "-k k install"}, {line: "-k k retry"},
+		{line: "check"},
 		{line: "-k k --ttl PT25M --timeout 30min --backend-timeout 2w -- true"},
 		{line: run, variable: "LOCKRUN_SCHEDULE=0 0 3 L * ?"}, {line: run, variable: "LOCKRUN_SCHEDULE=0 3 15W * *"},
 		{line: run, variable: "LOCKRUN_SCHEDULE=CRON_TZ=Europe/Berlin 0 3 * * MON#2"},
@@ -318,14 +270,14 @@ func TestFormsThatTheHelpDoesNotList(t *testing.T) {
 		{line: run, file: strings.Repeat("# a long comment\n", 60_000)},
 		{line: "init --print -b prod", file: "[backends.prod]\nurl = 'redis://TAKEN'\npassword_file = 'trial.toml'"},
 	}
-	tryOnAllReleases(t, uses)
+	tryOnBoth(t, uses)
 }
 
-func tryOnAllReleases(t *testing.T, uses []invocation) {
+func tryOnBoth(t *testing.T, uses []invocation) {
 	tr := newTrial(t, cloudCredentials...)
 	for _, u := range uses {
-		if _, found := tr.newestAccepting(u); !found {
-			t.Errorf("%.200q is a bad sample: no release accepts it", u)
+		if rejected, _ := tr.rejects(tr.old, u); rejected {
+			t.Errorf("%.200q is a bad sample: the previous release rejects it", u)
 		}
 		tr.mustWork(u)
 	}

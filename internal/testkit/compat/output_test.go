@@ -41,35 +41,29 @@ func keepsNames(t *testing.T, what string, pattern *regexp.Regexp, released, tod
 // variables, metrics and alerts.
 func TestNamesInOutput(t *testing.T) {
 	t.Parallel()
-	for i, r := range releases.All {
-		t.Run(r.Commit, func(t *testing.T) {
-			tr := newTrial(t)
-			printed := func(pattern *regexp.Regexp, line string) {
-				old, today := tr.olds[i].exits(0, line), tr.today.exits(0, line)
-				keepsNames(t, line, pattern, old.stdout+old.stderr, today.stdout+today.stderr)
-			}
-			written := func(pattern *regexp.Regexp, variable, file string) {
-				tr.olds[i].with(variable+file).exits(0, "-k k -- true")
-				tr.today.with(variable+file).exits(0, "-k k -- true")
-				keepsNames(t, variable, pattern, testutil.ReadFile(t, tr.olds[i].dir, file), testutil.ReadFile(t, tr.today.dir, file))
-			}
-
-			printed(fieldNames, "status --json")
-			printed(fieldNames, "history --json")
-			printed(fieldNames, "doctor --json")
-			printed(fieldNames, "-k k -v --log-format json -- true")
-			printed(checkNames, "doctor --json")
-			printed(variableNames, "-k k --run-id 1 -- env")
-			printed(seriesNames, "metrics")
-
-			written(fieldNames, "LOCKRUN_RESULT_FILE=", "result.json")
-			written(variableNames, "LOCKRUN_HOOK=succeeded=env >", "hook.env")
-			if slices.ContainsFunc(tr.olds[i].options("run"), func(o option) bool { return o.name == "metrics-file" }) {
-				written(seriesNames, "LOCKRUN_METRICS_FILE=", "lockrun.prom")
-			}
-
-			const rules = "examples/prometheus/lockrun.rules.yml"
-			keepsNames(t, rules, alertNames, testutil.ReadFile(t, source(t, r), rules), testutil.ReadFile(t, "../../..", rules))
-		})
+	tr := newTrial(t)
+	printed := func(pattern *regexp.Regexp, line string) {
+		old, today := tr.old.exits(0, line), tr.today.exits(0, line)
+		keepsNames(t, line, pattern, old.stdout+old.stderr, today.stdout+today.stderr)
 	}
+	written := func(pattern *regexp.Regexp, variable, file string) {
+		tr.old.with(variable+file).exits(0, "-k k -- true")
+		tr.today.with(variable+file).exits(0, "-k k -- true")
+		keepsNames(t, variable, pattern, testutil.ReadFile(t, tr.old.dir, file), testutil.ReadFile(t, tr.today.dir, file))
+	}
+
+	printed(fieldNames, "status --json")
+	printed(fieldNames, "history --json")
+	printed(fieldNames, "doctor --json")
+	printed(fieldNames, "-k k -v --log-format json -- true")
+	printed(checkNames, "doctor --json")
+	printed(variableNames, "-k k --run-id 1 -- env")
+	printed(seriesNames, "metrics")
+
+	written(fieldNames, "LOCKRUN_RESULT_FILE=", "result.json")
+	written(variableNames, "LOCKRUN_HOOK=succeeded=env >", "hook.env")
+	written(seriesNames, "LOCKRUN_METRICS_FILE=", "lockrun.prom")
+
+	const rules = "examples/prometheus/lockrun.rules.yml"
+	keepsNames(t, rules, alertNames, testutil.ReadFile(t, built(t, releases.Latest()).Source, rules), testutil.ReadFile(t, "../../..", rules))
 }

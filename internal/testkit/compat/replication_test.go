@@ -26,7 +26,7 @@ func TestReplicatedStoresGetNoMoreRequestsThanBefore(t *testing.T) {
 			"a run": func(h host, key string) { h.exits(0, "--run-id 1 --attempts 1 -k "+key+" -- true") },
 			"done":  func(h host, key string) { h.exits(0, "done --run-id 1 "+key) },
 			"a script": func(h host, key string) {
-				h.exits(0, "release -k "+key+" --token "+h.exits(0, "acquire --run-id 1 -k "+key).stdout)
+				h.exits(0, "release -k "+key+" --token "+h.exits(0, "acquire --ttl 1m --run-id 1 -k "+key).stdout)
 			},
 		} {
 			// A slow run starts background requests, and a connection's last message may be counted
@@ -49,29 +49,27 @@ func TestReplicatedStoresGetNoMoreRequestsThanBefore(t *testing.T) {
 	}
 }
 
-func TestEarlierStandbysSkipASuccessThatWasRewritten(t *testing.T) {
+func TestAStandbyOfThePreviousReleaseSkipsASuccessThatWasRewritten(t *testing.T) {
 	t.Parallel()
 	servers := testserver.ReplicateRedis(t, testserver.StartRedis)
 	proxy := testserver.StartProxy(t, servers.Primary)
 
-	for _, r := range releases.WithEnds() {
-		old, today := hosts(t, r, servers.URL)
-		options := "--run-id 1 --standby 2h -k " + r.Version
+	old, today := hosts(t, releases.Latest(), servers.URL)
+	options := "--run-id 1 --standby 2h -k k"
 
-		holder := today.with("LOCKRUN_BACKEND=" + strings.Replace(servers.URL, servers.Primary, proxy.Addr(), 1)).start(options).running()
-		standby := old.start(options)
-		today.await(`"waiters":1`, "status --json "+r.Version)
+	holder := today.with("LOCKRUN_BACKEND=" + strings.Replace(servers.URL, servers.Primary, proxy.Addr(), 1)).start(options).running()
+	standby := old.start(options)
+	today.await(`"waiters":1`, "status --json k")
 
-		resume := servers.Pause()
-		before := proxy.Accepted()
-		holder.stdin.Close()
-		testutil.Await(t, "the holder retries on a new connection", func() bool { return proxy.Accepted() > before })
-		resume()
+	resume := servers.Pause()
+	before := proxy.Accepted()
+	holder.stdin.Close()
+	testutil.Await(t, "the holder retries on a new connection", func() bool { return proxy.Accepted() > before })
+	resume()
 
-		holder.end().wants(0)
-		standby.end().wants(76)
-		if runs := old.exits(0, "history --json "+r.Version).stdout; strings.Count(runs, `"outcome":"succeeded"`) != 1 {
-			t.Errorf("%s reads this history, want one success:\n%s", r.Version, runs)
-		}
+	holder.end().wants(0)
+	standby.end().wants(76)
+	if runs := old.exits(0, "history --json k").stdout; strings.Count(runs, `"outcome":"succeeded"`) != 1 {
+		t.Errorf("%s reads this history, want one success:\n%s", old.name, runs)
 	}
 }

@@ -8,12 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-// routes maps each path that a release serves to a pattern for the names in the response that other
-// programs depend on.
+// routes maps each path that the previous release serves to a pattern for the names in the response
+// that other programs depend on.
 var routes = map[string]*regexp.Regexp{
 	"": nil, "job?key=k&last=7d": nil, "healthz": nil, "style.css": nil,
 	"metrics": seriesNames, "api/status": fieldNames, "api/history?key=k&n=1": fieldNames, "any/prefix/api/status": fieldNames,
@@ -52,23 +51,17 @@ func get(t *testing.T, url string) (status int, kind, body string) {
 
 func TestRoutes(t *testing.T) {
 	t.Parallel()
-	for i, r := range releases.All {
-		subcommand, paths := "serve", routes
-		if r == oldest {
-			subcommand, paths = "metrics", map[string]*regexp.Regexp{"metrics": seriesNames}
-		}
-		tr := newTrial(t)
-		old, today := tr.olds[i].listen(subcommand), tr.today.listen(subcommand)
+	tr := newTrial(t)
+	old, today := tr.old.listen("serve"), tr.today.listen("serve")
 
-		for path, names := range paths {
-			wantStatus, wantKind, want := get(t, old+path)
-			status, kind, got := get(t, today+path)
-			if wantStatus != http.StatusOK || status != wantStatus || kind != wantKind {
-				t.Errorf("/%s was %d %s in %s, and is %d %s", path, wantStatus, wantKind, r.Commit, status, kind)
-			}
-			if names != nil {
-				keepsNames(t, "/"+path, names, want, got)
-			}
+	for path, names := range routes {
+		wantStatus, wantKind, want := get(t, old+path)
+		status, kind, got := get(t, today+path)
+		if wantStatus != http.StatusOK || status != wantStatus || kind != wantKind {
+			t.Errorf("/%s was %d %s in %s, and is %d %s", path, wantStatus, wantKind, tr.old.name, status, kind)
+		}
+		if names != nil {
+			keepsNames(t, "/"+path, names, want, got)
 		}
 	}
 }

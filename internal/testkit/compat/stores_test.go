@@ -42,7 +42,7 @@ var stores = []struct {
 	{name: "nats", since: 1, start: defaultStore("nats", "")},
 	{name: "kubernetes", since: 1, start: func(t *testing.T) store {
 		k := testserver.StartKubernetes(t)
-		for _, r := range releases.Sharing() {
+		for _, r := range releases.OfLayout1() {
 			k.Kubectl("create", "namespace", spaceOf(r))
 		}
 		return store{pattern: "kubernetes://SPACE", env: []string{"KUBECONFIG=" + k.Admin()}}
@@ -83,8 +83,8 @@ func TestStores(t *testing.T) {
 			t.Parallel()
 			s := kind.start(t)
 
-			for _, r := range releases.Sharing() {
-				t.Run(r.Commit, func(t *testing.T) { testSharing(t, s, r) })
+			for _, r := range releases.OfLayout1() {
+				t.Run(r.Commit, func(t *testing.T) { testData(t, s, r) })
 			}
 			if kind.since == 0 {
 				t.Run("migration", func(t *testing.T) { testMigration(t, s) })
@@ -97,9 +97,9 @@ func TestStores(t *testing.T) {
 	}
 }
 
-// testSharing checks that the current build can read the data of release r, and can share the store
-// with it.
-func testSharing(t *testing.T, s store, r releases.Release) {
+// testData checks that the current build can read the data of release r, and can share the store
+// with r if that is the previous release.
+func testData(t *testing.T, s store, r releases.Release) {
 	old, today := hosts(t, r, s.url(spaceOf(r)), s.env...)
 	old.exits(0, "init")
 	old.seedData()
@@ -109,39 +109,33 @@ func testSharing(t *testing.T, s store, r releases.Release) {
 	today.exits(0, "logs noisy").contains("last words")
 	today.checkData()
 
-	if r.Ledger {
+	if r.AtLeast("1.0.0") {
 		old.exits(0, "pause --host drained --reason kernel")
 		today.exits(75, "-v -k unknown --holder drained -- true").contains("kernel")
 	}
-	if r.Keys {
+	if r.AtLeast("1.1.0") {
 		old.seedDelayAndStreak()
 		today.checkDelayAndStreak()
 	}
-	if r.Ends {
+	if r.AtLeast("1.2.0") {
 		old.seedInterruptedRun()
 		today.checkInterruptedRun()
 	}
 
-	// Every release in between uses the servers in the same way as one of these two. fleet_test.go
-	// runs those releases concurrently with the current build, on SQLite only.
-	if r == releases.Sharing()[0] || r == releases.Latest() {
-		testSideBySide(r, old, today)
+	if r == releases.Latest() {
+		testSideBySide(old, today)
 	}
 }
 
 // testSideBySide hands a key over from each host to the other.
-func testSideBySide(r releases.Release, old, today host) {
+func testSideBySide(old, today host) {
 	for _, pair := range [][2]host{{old, today}, {today, old}} {
 		first, second := pair[0], pair[1]
 		job := first.start("-k shared --heartbeat 200ms --run-id " + first.name).running()
 		second.exits(75, "-k shared -- true")
 
 		waiter := second.start("-k shared --wait 2m")
-		if r.Fleet {
-			first.await(`"waiters":1`, "status --json shared")
-		} else if second.name == today.name { // on some stores, a waiter of 0.2.0 is invisible
-			today.await(`"waiters":1`, "status --json shared")
-		}
+		first.await(`"waiters":1`, "status --json shared")
 		job.end().wants(0).prints("")
 		waiter.end().wants(0).prints("started")
 		second.exits(76, "-k shared --run-id "+first.name+" -- true")

@@ -10,7 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-// urls covers every URL scheme and parameter that a release supported.
+// urls covers every URL scheme and parameter that the previous release supports.
 var urls = []string{
 	"sqlite://DIR/a%20b.db",
 	"redis://user:secret@TAKEN/1?prefix=p:&client_name=cron&wait_replicas=1&tls=true&CERTS",
@@ -102,5 +102,5 @@ func TestURLs(t *testing.T) {
 	for _, url := range urls {
 		uses = append(uses, invocation{line: "init --print -b " + files.Replace(url)})
 	}
-	tryOnAllReleases(t, uses)
+	tryOnBoth(t, uses)
 }

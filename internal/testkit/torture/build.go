@@ -27,25 +27,10 @@ func (b *builder) buildJob() (string, error) {
 	return to, b.run("go", "build", "-o", to, "./internal/testkit/torture/job")
 }
 
-// release is an earlier version of lockrun. The zero value means the current build.
-type release struct {
-	program            string
-	commit             string
-	lacksFleet         bool // lacks the features of releases.Release.Fleet
-	ignoresLateReports bool // may repeat a run id without waiting for a late result report
-	skipsAfterOutage   bool // may skip a job with an unused key after an outage
-}
-
-// earlierReleases returns the releases that can share a store with the current build.
-func earlierReleases() (all []release, err error) {
-	for _, r := range releases.Sharing() {
-		built, err := r.Built()
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, release{program: built.Program, commit: r.Commit, lacksFleet: !r.Fleet, ignoresLateReports: !r.Keys, skipsAfterOutage: !r.Ends})
-	}
-	return all, nil
+// previousRelease returns the binary of the release that may share a store with the current build.
+func previousRelease() (string, error) {
+	built, err := releases.Latest().Built()
+	return built.Program, err
 }
 
 func (b *builder) run(program string, args ...string) error {

@@ -70,7 +70,7 @@ func (tr *trial) check() *checker {
 
 func (k *checker) violated(rule, what string, rs ...*run) {
 	for _, r := range rs {
-		what += fmt.Sprintf("; run %d of %s on %s with a TTL of %v", r.n, cmp.Or(r.older.commit, "the current build"), r.key, r.ttl)
+		what += fmt.Sprintf("; run %d of %s on %s with a TTL of %v", r.n, cmp.Or(r.older, "the current build"), r.key, r.ttl)
 		if r.job != nil {
 			what += fmt.Sprintf(", token %d, slot %s, from %v to %v", r.job.token, r.job.slot, r.job.start, r.job.seen)
 		}
@@ -122,7 +122,7 @@ func (k *checker) checkRun(r *run) {
 	if r.code == 64 || r.code == 70 || r.code == 99 { // usage error, internal error, job's error
 		k.violated(ruleWorks, "", r)
 	}
-	if r.code == 75 && strings.HasPrefix(r.key, "lonely") && !r.older.skipsAfterOutage {
+	if r.code == 75 && strings.HasPrefix(r.key, "lonely") {
 		k.violated(ruleSkip, "no other run requested this key", r)
 	}
 	if r.follows != 0 {
@@ -249,7 +249,6 @@ func (k *checker) checkRepeats(rs []*run) {
 		for _, r := range rs {
 			switch outcome := first.confirmed(); {
 			case outcome == "" || r.job == nil || r.job.start <= first.job.start || k.forgotten(first, r):
-			case r.older.ignoresLateReports && strings.Contains(first.stderr, "has run twice"): // first's result was reported late
 			case outcome == backends.Succeeded:
 				k.violated(ruleOnce, "the job ran again", first, r)
 			case r.key == "standby" && first.applied.kind != storm && !k.lostSince(first, true):

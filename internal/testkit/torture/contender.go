@@ -126,11 +126,11 @@ func (tr *trial) contend(p plan) {
 }
 
 func (tr *trial) program(r *run) string {
-	return cmp.Or(r.older.program, tr.lockrun)
+	return cmp.Or(r.older, tr.lockrun)
 }
 
 func (tr *trial) isLockrun(program string) bool {
-	return program == tr.lockrun || slices.ContainsFunc(tr.older, func(r release) bool { return r.program == program })
+	return program == tr.lockrun || (tr.older != "" && program == tr.older)
 }
 
 func (tr *trial) args(r *run) []string {

@@ -93,7 +93,7 @@ func (k *checker) lostSince(r *run, cleaning bool) bool {
 }
 
 // stillReporting reports whether stderr warns that lockrun is still trying to record the job's
-// result. Earlier releases, which also take part, use the second wording.
+// result.
 func stillReporting(stderr string) bool {
-	return strings.Contains(stderr, "keeps trying to record its result") || strings.Contains(stderr, "goes on reporting")
+	return strings.Contains(stderr, "keeps trying to record its result")
 }

@@ -4,7 +4,7 @@
 //	go run ./internal/testkit/torture                               # every store, 5,000 grants each
 //	go run ./internal/testkit/torture -on sqlite,redis -grants 500  # a short test
 //	go run ./internal/testkit/torture -on mariadb -seed 7           # repeat an earlier schedule
-//	go run ./internal/testkit/torture -mixed                        # include earlier releases
+//	go run ./internal/testkit/torture -mixed                        # include the previous release
 //	go run ./internal/testkit/torture -mutants                      # check that bugs are detected
 //
 // Each store takes several minutes. Real lockrun processes compete for keys. Their jobs take a
@@ -51,7 +51,7 @@ func main() {
 	flag.IntVar(&o.workers, "workers", 8, "number of concurrent runs")
 	flag.StringVar(&o.faultFilter, "fault", "", "inject only the store faults whose name contains this text; \"none\" disables them")
 	flag.StringVar(&o.source, "source", ".", "directory of lockrun's source code")
-	flag.BoolVar(&o.mixed, "mixed", false, "run earlier releases on a third of the hosts")
+	flag.BoolVar(&o.mixed, "mixed", false, "run the previous release on a third of the hosts")
 	flag.BoolVar(&o.mutants, "mutants", false, "build lockrun with deliberate bugs, and check that each is detected")
 	flag.StringVar(&o.mutant, "mutant", "", "test only the mutants whose name contains this text")
 	flag.Parse()
@@ -79,7 +79,7 @@ func (o *options) run() (code int, err error) {
 		return 2, err
 	}
 	if o.mixed {
-		if o.older, err = earlierReleases(); err != nil {
+		if o.older, err = previousRelease(); err != nil {
 			return 2, err
 		}
 	}

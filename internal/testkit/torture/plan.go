@@ -12,7 +12,7 @@ import (
 // number, so the same seed produces the same plans regardless of timing.
 type plan struct {
 	host    int
-	older   release
+	older   string // the previous release's binary; empty for the current build
 	options []string
 	key     string
 	with    []string // additional keys
@@ -68,11 +68,11 @@ var shared = []sharedKey{
 	{key: "tick", slots: 3, share: 12, runIDs: true},
 	{key: "warm", slots: 1, share: 8},
 	{key: "replaced", slots: 1, share: 8},
-	{key: "alone-or-not", slots: 3, share: 8, fleet: true},
-	{key: "standby", slots: 1, share: 10, runIDs: true, fleet: true},
-	{key: severalStores, slots: 2, share: 8, runIDs: true, fleet: true},
+	{key: "alone-or-not", slots: 3, share: 8},
+	{key: "standby", slots: 1, share: 10, runIDs: true},
+	{key: severalStores, slots: 2, share: 8, runIDs: true},
 	{key: overlappingSets, slots: 1, share: 6},
-	{key: withFallback, slots: 1, share: 4, fleet: true},
+	{key: withFallback, slots: 1, share: 4},
 }
 
 type sharedKey struct {
@@ -80,7 +80,6 @@ type sharedKey struct {
 	slots  int
 	share  int // percentage of runs that use the key
 	runIDs bool
-	fleet  bool // releases without Release.Fleet would violate this key's rules
 }
 
 // severalStores is the key whose runs use two stores: a SQLite file per host, and then the store
@@ -88,7 +87,7 @@ type sharedKey struct {
 const severalStores = "several-stores"
 
 // overlappingSets stands for the four keysOfSets, of which each run requests one to three in random
-// order. An earlier release requests only one.
+// order.
 const overlappingSets = "overlapping-sets"
 
 var keysOfSets = []string{overlappingSets, "set-b", "set-c", "set-d"}
@@ -113,10 +112,10 @@ func (c *config) newPlan(worker, n int) plan {
 	p := plan{key: fmt.Sprintf("lonely-%d-%d", worker, n), slots: 1, ttl: c.ttls[r.IntN(len(c.ttls))], mode: "plain"}
 	p.clock = time.Duration(worker%3-1) * c.skew
 	p.host = worker
-	// Only the hosts without clock skew run earlier releases, because those are built without the
+	// Only the hosts without clock skew run the previous release, because it is built without the
 	// WRONG_CLOCK overlay.
-	if len(c.older) > 0 && worker%3 == 1 {
-		p.older = c.older[n%len(c.older)]
+	if worker%3 == 1 {
+		p.older = c.older
 	}
 	if key, ok := c.pickKey(r); ok {
 		p.contendFor(key, n, r)
@@ -151,10 +150,10 @@ func (c *config) newPlan(worker, n int) plan {
 	if r.IntN(100) < c.faultPercent {
 		p.pickFault(r)
 	}
-	if p.fault.kind == killJob && !p.older.lacksFleet {
+	if p.fault.kind == killJob {
 		p.mode = "script"
 	}
-	p.liveOutput = p.older.program == "" && r.IntN(4) == 0
+	p.liveOutput = p.older == "" && r.IntN(4) == 0
 
 	return p
 }
@@ -179,9 +178,6 @@ func (c *config) pickKey(r *rand.Rand) (sharedKey, bool) {
 func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 	p.key = s.key
 	p.slots = s.slots
-	if s.fleet && p.older.lacksFleet {
-		p.older = release{}
-	}
 	if s.runIDs {
 		p.runID = strconv.Itoa(n / perID)
 	}
@@ -193,7 +189,7 @@ func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 		p.pickSet(r)
 	case s.key == "standby":
 		p.options = []string{"--standby", "3s"}
-	case s.key == "replaced" && !p.older.lacksFleet:
+	case s.key == "replaced":
 		p.options = []string{"--replace"}
 	case s.key == "alone-or-not" && r.IntN(2) == 0:
 		p.slots = 1
@@ -202,9 +198,6 @@ func (p *plan) contendFor(s sharedKey, n int, r *rand.Rand) {
 
 func (p *plan) pickSet(r *rand.Rand) {
 	order, additional := r.Perm(len(keysOfSets)), r.IntN(3)
-	if p.older.program != "" {
-		additional = 0
-	}
 
 	p.key = keysOfSets[order[0]]
 	for _, i := range order[1 : 1+additional] {

@@ -20,7 +20,7 @@ func TestTorture(t *testing.T) {
 	if testing.Short() {
 		t.Skip("skipped with -short: builds lockrun twice")
 	}
-	older, err := earlierReleases()
+	older, err := previousRelease()
 	if err != nil {
 		testserver.Missing(t, err.Error())
 	}
@@ -54,7 +54,7 @@ func TestTorture(t *testing.T) {
 	t.Run("mutant", func(t *testing.T) {
 		t.Parallel()
 		c := c
-		c.older = nil
+		c.older = ""
 		c.grants, c.workers, c.slack = 10_000, 6, time.Second
 		if err := mutants[0].checkDetected(mutants[0].runTrial(t, c, b)); err != nil {
 			t.Error(err)

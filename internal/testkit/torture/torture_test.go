@@ -38,26 +38,24 @@ func TestChecker(t *testing.T) {
 		"a run id succeeds once":                {change: func(a, b *run) { a.runID, b.runID, a.code = "id", "id", 3 }},
 		"a skip":                                {change: func(a, b *run) { b.code, b.job = 75, nil }},
 		"a skip without a holder":               {change: func(a, b *run) { b.code, b.job, b.key = 75, nil, "lonely-1-1" }, want: []string{ruleSkip}},
-		"a skip by an old release":              {change: func(a, b *run) { b.code, b.job, b.key, b.older.skipsAfterOutage = 75, nil, "lonely-1-1", true }},
 		"a job outlives lockrun":                {change: func(a, b *run) { a.gone = 9 * time.Second }, want: []string{ruleGone}},
 		"missing failover":                      {change: stranded, window: window{key: "l"}, want: []string{ruleFailover}},
 		"no failover in an outage":              {change: stranded, window: window{fault: "x", from: 50 * ms, to: 160 * ms}},
 
-		"overlap, another key lost":              {change: overlapBriefly, window: window{to: 160 * ms, losesData: true, key: "l"}, want: []string{ruleOverlap}},
-		"long overlap, data lost":                {change: overlapLong(appliedFault{}), window: window{fault: "x", to: 160 * ms, losesData: true}, want: []string{ruleOverlap}},
-		"long overlap, data lost, frozen":        {change: overlapLong(appliedFault{freezeRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, losesData: true}},
-		"entry lost, no warning":                 {change: overlapBriefly, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}, want: []string{ruleOverlap}},
-		"entry lost, warning at exit":            {change: overlapAndWarn, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}},
-		"warning at exit, nothing lost":          {change: overlapAndWarn, want: []string{ruleOverlap}},
-		"overlap after forget":                   {change: overlapBriefly, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
-		"repeat after forget":                    {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
-		"repeat after prune":                     {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
-		"repeat before a late report":            {change: reportedLate(release{}), want: []string{ruleOnce}},
-		"repeat before a late report, pre-1.1.0": {change: reportedLate(release{ignoresLateReports: true})},
-		"stop returns early":                     {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
-		"an accurate history":                    {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
-		"a run is missing":                       {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
-		"a falsely recorded crash":               {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded", "crashed"}, want: []string{ruleHistory, ruleHistory}},
+		"overlap, another key lost":       {change: overlapBriefly, window: window{to: 160 * ms, losesData: true, key: "l"}, want: []string{ruleOverlap}},
+		"long overlap, data lost":         {change: overlapLong(appliedFault{}), window: window{fault: "x", to: 160 * ms, losesData: true}, want: []string{ruleOverlap}},
+		"long overlap, data lost, frozen": {change: overlapLong(appliedFault{freezeRun, 20 * ms, 9 * time.Second}), window: window{fault: "x", to: 160 * ms, losesData: true}},
+		"entry lost, no warning":          {change: overlapBriefly, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}, want: []string{ruleOverlap}},
+		"entry lost, warning at exit":     {change: overlapAndWarn, window: window{fault: "x", to: 160 * ms, losesData: true, key: "k"}},
+		"warning at exit, nothing lost":   {change: overlapAndWarn, want: []string{ruleOverlap}},
+		"overlap after forget":            {change: overlapBriefly, window: window{to: 160 * ms, dropsMarks: true}, want: []string{ruleOverlap}},
+		"repeat after forget":             {change: sameID, window: window{to: 160 * ms, dropsMarks: true}},
+		"repeat after prune":              {change: sameID, window: window{to: 160 * ms, dropsHistory: true}, want: []string{ruleOnce}},
+		"repeat before a late report":     {change: reportedLate, want: []string{ruleOnce}},
+		"stop returns early":              {change: func(a, b *run) { a.stopped = 50 * ms }, want: []string{ruleStop}},
+		"an accurate history":             {change: func(a, b *run) { b.code = 3 }, history: []backends.Outcome{"succeeded", "failed"}},
+		"a run is missing":                {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded"}, want: []string{ruleHistory}},
+		"a falsely recorded crash":        {change: func(a, b *run) {}, history: []backends.Outcome{"succeeded", "crashed"}, want: []string{ruleHistory, ruleHistory}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := run{n: 1, plan: plan{key: "k", ttl: time.Second}, began: 5 * ms, ended: 100 * ms, gone: 100 * ms,
@@ -110,13 +108,10 @@ func overlapAndWarn(a, b *run) {
 	a.stderr = "the command has succeeded, but its lease was gone by then"
 }
 
-// reportedLate makes run b, which uses the given lockrun release, repeat a's run id before a's
-// report arrives.
-func reportedLate(by release) func(a, b *run) {
-	return func(a, b *run) {
-		sameID(a, b)
-		a.stderr, b.older = `"id" of "k" has run twice`, by
-	}
+// reportedLate makes run b repeat a's run id before a's report arrives.
+func reportedLate(a, b *run) {
+	sameID(a, b)
+	a.stderr = `"id" of "k" has run twice`
 }
 
 func TestACrashMayBeShownOnlyUntilTheLateReport(t *testing.T) {
@@ -143,22 +138,6 @@ func TestASlowReleaseMayShowACrashWithoutAWarning(t *testing.T) {
 
 		if len(k.found) != want {
 			t.Errorf("run ended at %v: wrong violations: %v", ended, k.found)
-		}
-	}
-}
-
-func TestEachReleaseGetsOnlyTheKeysThatItSupports(t *testing.T) {
-	c := config{seed: 1, ttls: []time.Duration{time.Second}, older: []release{{program: "basic", lacksFleet: true}, {program: "fleet"}}}
-	used := map[[2]string]bool{}
-	for n := range 1000 {
-		p := c.newPlan(1, n)
-		used[[2]string{p.older.program, p.key}] = true
-	}
-
-	for _, s := range shared {
-		basic, fleet := used[[2]string{"basic", s.key}], used[[2]string{"fleet", s.key}]
-		if basic == s.fleet || !fleet {
-			t.Errorf("key %s: used by the basic release: %v, by the fleet release: %v", s.key, basic, fleet)
 		}
 	}
 }

@@ -20,8 +20,8 @@ import (
 
 // config holds the parameters of a trial.
 type config struct {
-	lockrun       string    // absolute path of the binary
-	older         []release // releases that a third of the hosts run in rotation
+	lockrun       string // absolute path of the binary
+	older         string // the previous release's binary, which a third of the hosts run; empty for none
 	job           string
 	seed          uint64
 	grants        int           // the trial ends after this many jobs have started

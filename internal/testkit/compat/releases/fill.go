@@ -20,7 +20,7 @@ func FillLayout0(url string, keys, runs int) error {
 		return err
 	}
 
-	fill, err := All[0].Cached(fmt.Sprintf("fill-%.4x", sha256.Sum256(fillSource)), func(to string) error {
+	fill, err := All[0].cached(fmt.Sprintf("fill-%.4x", sha256.Sum256(fillSource)), func(to string) error {
 		if err := os.WriteFile(to+".go", fillSource, 0o644); err != nil {
 			return err
 		}

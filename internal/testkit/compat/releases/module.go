@@ -10,8 +10,8 @@ import (
 // Module is the module path of the current source.
 const Module = "github.com/lockrun/lockrun"
 
-// setModulePath moves the source tree in dir to the module path to. The tests compare APIs and
-// build the same programs in several trees, which requires all trees to have the same path.
+// setModulePath moves the source tree in dir to the module path to. Linker flags and
+// testdata/fill.go name a release's packages by the current path.
 func setModulePath(dir, to string) error {
 	from, err := run(dir, "sed", "-n", "s/^module //p", "go.mod") // go list could download a toolchain
 	if err != nil || from == to {

@@ -18,15 +18,10 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 )
 
-// Release describes a published version of lockrun and its features.
+// Release describes a published version of lockrun.
 type Release struct {
 	Version string
 	Commit  string
-	Layout  int  // storage format; releases with the same layout can share a store
-	Fleet   bool // has the queue, tick ranges, stop, --standby and crontab
-	Ledger  bool // has the tick ledger, shared pauses and hosts
-	Keys    bool // has --with, --lock-delay, --pause-after, late reports and crontab --adopt
-	Ends    bool // records jobs that end without a lease, warns of reruns, has crontab --to
 
 	systemFile string // the Go variable that holds the path of the system config file
 }
@@ -36,63 +31,35 @@ const (
 	inCLI    = Module + "/internal/cli/config.SystemFile"
 )
 
-// All lists the releases, oldest first. Add each new release here.
+// All lists the releases that changed what lockrun stores, oldest first, and then the latest
+// release. A new release replaces the last entry, unless that entry changed what lockrun stores.
 var All = []Release{
-	{Version: "0.1.0", Commit: "73b7790", Layout: 0, systemFile: "main.systemConfig"},
-	{Version: "0.2.0", Commit: "388f6f7", Layout: 1, systemFile: inConfig},
-	{Version: "0.3.0", Commit: "ee1233c", Layout: 1, Fleet: true, systemFile: inConfig},
-	{Version: "1.0.0", Commit: "217808a", Layout: 1, Fleet: true, Ledger: true, systemFile: inConfig},
-	{Version: "1.1.0", Commit: "06c17a6", Layout: 1, Fleet: true, Ledger: true, Keys: true, systemFile: inCLI},
-	{Version: "1.2.0", Commit: "d342b91", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
-	{Version: "1.3.0", Commit: "3f57808", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
-	{Version: "1.4.0", Commit: "6245403", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inCLI},
-	{Version: "1.4.1", Commit: "b2d0739", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.5.0", Commit: "e47d0d4", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.6.0", Commit: "c79114a", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.6.1", Commit: "059fd2f", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.0", Commit: "683fc9a", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.1", Commit: "e3b2a40", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.2", Commit: "6e78c3f", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.3", Commit: "d1e0431", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.4", Commit: "fc8cb9c", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.5", Commit: "41be2be", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.6", Commit: "e73b426", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.7", Commit: "8a1c249", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.8", Commit: "f62cb8a", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.9", Commit: "9bbe01c", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.10", Commit: "3054d4f", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.11", Commit: "6ccbae7", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
-	{Version: "1.7.12", Commit: "f56a49c", Layout: 1, Fleet: true, Ledger: true, Keys: true, Ends: true, systemFile: inConfig},
+	{"0.1.0", "73b7790", "main.systemConfig"}, // layout 0
+	{"0.2.0", "388f6f7", inConfig},            // layout 1
+	{"0.3.0", "ee1233c", inConfig},            // ranges of ticks and the queue
+	{"1.0.0", "217808a", inConfig},            // the ledger of ticks, shared pauses and hosts
+	{"1.1.0", "06c17a6", inCLI},               // additional keys and lock delays
+	{"1.2.0", "d342b91", inCLI},               // results of jobs that end without a lease
+	{"1.4.0", "6245403", inCLI},               // output snapshots and unresolved runs
+	{"1.5.0", "e47d0d4", inConfig},            // duplicates in a record's reason
+	{"1.6.0", "c79114a", inConfig},            // notes of acknowledged duplicates and last attempts
+	{"1.7.0", "683fc9a", inConfig},            // awaited queues
+	{"1.7.13", "aa633b3", inConfig},
 }
 
-// Latest returns the newest release.
+// Latest returns the newest release, the only one whose hosts may share a store with this build.
 func Latest() Release { return All[len(All)-1] }
 
-// Sharing returns the releases that can share a store with the current version.
-func Sharing() []Release {
-	return slices.DeleteFunc(slices.Clone(All), func(r Release) bool { return r.Layout != Latest().Layout })
+// OfLayout1 returns the releases whose data this build reads without a migration.
+func OfLayout1() []Release { return All[1:] }
+
+// Since returns the release with the given version and those after it.
+func Since(version string) []Release {
+	return All[slices.IndexFunc(All, func(r Release) bool { return r.Version == version }):]
 }
 
-// Fleets returns the releases that have the features of [Release.Fleet].
-func Fleets() []Release {
-	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Fleet })
-}
-
-// Ledgers returns the releases that keep a ledger of ticks, shared pauses and hosts.
-func Ledgers() []Release {
-	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Ledger })
-}
-
-// WithKeys returns the releases that can hold several keys, and have the other features of 1.1.0.
-func WithKeys() []Release {
-	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Keys })
-}
-
-// WithEnds returns the releases that record the result of a job that ends without its lease, and
-// have the other features of 1.2.0.
-func WithEnds() []Release {
-	return slices.DeleteFunc(Sharing(), func(r Release) bool { return !r.Ends })
-}
+// AtLeast reports whether r is the release with the given version, or a later one.
+func (r Release) AtLeast(version string) bool { return slices.Contains(Since(version), r) }
 
 // Built is a release that is ready to run.
 type Built struct {
@@ -107,7 +74,7 @@ const programPath = "sandboxed/lockrun"
 
 // Built returns the cached result of [Release.Build], or an error if there is none.
 func (r Release) Built() (Built, error) {
-	program, err := r.Cached(programPath, func(string) error {
+	program, err := r.cached(programPath, func(string) error {
 		return errors.New("the earlier releases are missing here: run make ci-needs")
 	})
 	if err != nil {
@@ -129,7 +96,7 @@ func (r Release) Build() error {
 		return err
 	}
 
-	_, err = r.Cached(programPath, func(to string) error {
+	_, err = r.cached(programPath, func(to string) error {
 		fmt.Println("building for the tests: release", r.Commit)
 
 		flags := fmt.Sprintf("LDFLAGS=-s -w -X main.version=%s -X %s=%s", r.Commit, r.systemFile, sandbox.NoSystemFile)
@@ -143,7 +110,7 @@ func (r Release) Build() error {
 
 // source returns a directory with the release's source code, extracting it from git on first use.
 func (r Release) source() (string, error) {
-	return r.Cached("source", func(to string) error {
+	return r.cached("source", func(to string) error {
 		top, err := run("", "git", "rev-parse", "--show-toplevel")
 		if err == nil {
 			_, err = run("", "git", "cat-file", "-e", r.Commit+"^{commit}")
@@ -169,9 +136,9 @@ func (r Release) source() (string, error) {
 	})
 }
 
-// Cached returns the path of a file or directory in the release's cache. If the path does not
-// exist, Cached calls create, under a file lock that excludes other processes.
-func (r Release) Cached(name string, create func(path string) error) (string, error) {
+// cached returns the path of a file or directory in the release's cache. If the path does not
+// exist, cached calls create, under a file lock that excludes other processes.
+func (r Release) cached(name string, create func(path string) error) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err

@@ -96,6 +96,7 @@ func (c *command) Prepare() { c.instructGuard() }
 
 // Work runs the command, and retries it up to --retries times if it fails.
 func (c *command) Work(started func(), ended func(run.Result)) {
+	c.RemoveResult() // again, because the previous holder may have written it during the wait
 	began := boottime.Now()
 	// Double the delay, because jitter subtracts up to half of it.
 	delays := backends.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)}

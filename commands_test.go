@@ -184,8 +184,8 @@ func TestARunHasOneIdentityInAllStores(t *testing.T) {
 		t.Errorf("history: got %+v, want four runs and no owner", got)
 	}
 
-	invoke(t, drivers.Open, nil, "acquire", "--key", "held", "-b", a).want(t, 0)
-	invoke(t, drivers.Open, nil, "acquire", "--key", "held", "-b", b).want(t, 0)
+	invoke(t, drivers.Open, nil, "acquire", "--ttl", "1m", "--key", "held", "-b", a).want(t, 0)
+	invoke(t, drivers.Open, nil, "acquire", "--ttl", "1m", "--key", "held", "-b", b).want(t, 0)
 	got = invoke(t, drivers.Open, nil, "status", "held", "--json", "-b", a, "-b", b)
 	if strings.Count(got.out, "\n") != 2 || strings.Contains(got.out, "owner") {
 		t.Errorf("status: got %+v, want two holders and no owner", got)

@@ -33,7 +33,7 @@ var exitCodes = []config.ExitCode{
 	{Name: "internal", Code: codeInternal, Help: "a bug in lockrun"},
 	{Name: "skipped", Code: codeSkipped, Help: "another run holds the lock, the job is paused, or the --attempts limit was reached"},
 	{Name: "done", Code: codeDone, Help: "a run with the same scheduled time or --run-id has already succeeded"},
-	{Name: "config", Code: codeConfig, Help: "a configuration file is invalid or unreadable"},
+	{Name: "config", Code: codeConfig, Help: "a configuration file is invalid or unreadable, or a shared store seems intended but is not selected"},
 	{Name: "lost", Code: codeLost, Help: "the command was stopped because its lock was lost or was removed with lockrun unlock"},
 	{Name: "stopped", Code: codeStopped, Help: "the command was stopped by lockrun stop or by a run with --replace"},
 	{Name: "timeout", Code: codeTimeout, Help: "the command took longer than --timeout"},

@@ -40,6 +40,7 @@ func doRun(inv *invocation.Invocation) error {
 // traces). It waits for the observers last, so that they can neither change the exit code nor delay
 // killing the job.
 func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
+	inv.RemoveResult()
 	span := observe.StartSpan(inv.Cfg, inv.Env)
 
 	r := messages.Attach(inv, inv.NewRun(signals, span.TraceID()))

@@ -449,7 +449,7 @@ func TestAFailedSyncOnlyWarnsUnlessQuiet(t *testing.T) {
 		return core.Of(lease.New(failingSyncs{memory.New(nil)}, backends.Options{})), nil
 	}
 
-	const line = "acquire --key k --run-id 1 --attempts 1"
+	const line = "acquire --ttl 1m --key k --run-id 1 --attempts 1"
 	invoke(t, open, nil, strings.Fields(line)...).want(t, 0, "cannot sync the attempt to disk: .*disk error")
 	invoke(t, open, nil, strings.Fields(line+" --quiet")...).want(t, 0)
 }

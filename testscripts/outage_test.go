@@ -17,10 +17,10 @@ func TestOutageAtTheEndDoesNotRepeatARun(t *testing.T) {
 	redis := testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
 	h := newHost(t, redis.URL(), "").with("LOCKRUN_RUN_ID=tonight", "LOCKRUN_TTL=10m")
 	job := h.hold("job", 0)
-	token := strings.TrimSpace(h.lockrun(0, "acquire", "--key", "script").stdout())
+	token := strings.TrimSpace(h.lockrun(0, "acquire", "--ttl", "1m", "--key", "script").stdout())
 
 	redis.Kill()
-	script := h.start("release", "--key", "script", "--token", token)
+	script := h.start("release", "--status", "0", "--key", "script", "--token", token)
 	job.release().awaitReaped()
 	time.Sleep(backends.DefaultTimeout + time.Second) // the length of the outage
 	redis.Restart()

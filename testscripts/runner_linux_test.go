@@ -384,7 +384,7 @@ func TestActionOptions(t *testing.T) {
 
 	t.Run("env wins over a default, and an input over env", func(t *testing.T) {
 		j := newRunnerJob(t, "slots=2")
-		j.outside(0, "acquire", "--key", "k", "--slots", "2")
+		j.outside(0, "acquire", "--ttl", "1m", "--key", "k", "--slots", "2")
 		j.main("LOCKRUN_TTL=1h", "LOCKRUN_HOLDER=me", "LOCKRUN_SLOTS=1").wants(0)
 
 		lease := j.outside(0, "status", "--json", "--mine", "--holder", "me", "k")

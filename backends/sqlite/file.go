@@ -21,20 +21,18 @@ import (
 // DefaultPath returns the path of the database to use if no store is configured: a host-wide file
 // for root, and a per-user file otherwise. It does not use a HOME that belongs to another user.
 func DefaultPath(getenv func(string) string, uid int) (string, error) {
-	dir := home.StateDir(home.Own(getenv, uid))
+	path := home.Database(getenv, uid)
 
 	switch {
-	case uid == 0:
-		dir = "/var/lib/lockrun"
-	case dir == "" && home.StateDir(getenv) != "":
+	case path == "" && home.StateDir(getenv) != "":
 		return "", &backends.UsageError{What: "default backend",
 			Why:    fmt.Sprintf("%s is in another user's home directory", home.StateDir(getenv)),
 			Remedy: "set HOME to a directory owned by this user, or specify a database with --backend sqlite:///path"}
-	case dir == "":
+	case path == "":
 		return "", &backends.UsageError{What: "default backend", Why: "neither XDG_STATE_HOME nor HOME is set to an absolute path",
 			Remedy: "set XDG_STATE_HOME or HOME, or specify a database with --backend sqlite:///path"}
 	}
-	return filepath.Join(dir, home.DatabaseName), nil
+	return path, nil
 }
 
 type opResult struct {

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 type commandLine struct {
@@ -49,8 +51,6 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 		cl.args = append(rest, tail...)
 	case strings.IndexAny(rest[0], typographicDashes) == 0:
 		return cl, dashError(rest[0])
-	case !named && cl.options["key"] != nil && reserved(subcommands.Find(rest[0])):
-		return cl, fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", rest[0])
 	case !named && cl.options["key"] == nil && subcommands.Find(rest[0]) != nil:
 		options := head[:len(head)-len(rest)]
 		return parseArgs(subcommands, slices.Concat(rest[:1], options, rest[1:], argv[len(head):]))
@@ -60,8 +60,9 @@ func parseArgs(subcommands Commands, argv []string) (commandLine, error) {
 		}
 		cl.args, cl.dashesLater = argv[end-len(rest):], end < len(argv)
 		if cl.lastOption != nil && cl.lastOption.Arg == "" {
-			return cl, checkWordAfterSwitch(argv[end-len(rest)-1], cl.args)
+			err = checkWordAfterSwitch(argv[end-len(rest)-1], cl.args)
 		}
+		return cl, cmp.Or(err, cl.checkProgram(rest))
 	}
 	return cl, nil
 }
@@ -98,9 +99,23 @@ func checkWordAfterSwitch(flag string, command []string) error {
 	return fmt.Errorf("%s takes no value, so %q would run as the command; remove the word, or write %[1]s=%[3]s", flag, command[0], value)
 }
 
-// reserved reports whether cmd has been a subcommand since the first release. After --key, any
-// other word is taken as the job's program.
-func reserved(cmd *Command) bool { return cmd != nil && cmd.Since == FirstRelease }
+// checkProgram rejects a job's program that no "--" precedes, if the word probably has another
+// meaning. words runs from that program to "--" or to the end of the line.
+func (cl *commandLine) checkProgram(words []string) error {
+	switch program := words[0]; {
+	case cl.subcommands.Find(program) != nil:
+		return fmt.Errorf("%q is also a lockrun command; put -- before it if you meant your own program, or move it before the options if you meant lockrun %[1]s", program)
+	case !cl.dashesLater || len(words) > 1 || strings.Contains(program, "/"):
+		return nil
+	}
+
+	// The word may be the rest of an unquoted hook or URL, and so part of a secret.
+	shown := "the word"
+	if cl.options["hook"] == nil && (cl.lastOption == nil || !strings.Contains(cl.lastOption.Arg, "URL")) {
+		shown = ui.Quoted(words[0])
+	}
+	return fmt.Errorf("%s before -- would run as the command; quote the value that it belongs to, or put -- before it if it is the command", shown)
+}
 
 // read collects the options and returns the positional arguments. For run, it stops at the first
 // positional argument, which starts the job's command.

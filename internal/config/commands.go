@@ -55,14 +55,14 @@ const (
 )
 
 // Release identifies the release that introduced a subcommand. With older releases, the same name
-// could run a program as a job, and such command lines must keep working.
+// could run a program as a job, so such command lines are ambiguous.
 type Release int
 
 // A new subcommand leaves Command.Since at its zero value.
 const (
-	LaterRelease  Release = iota // names the job's program if a key is set
+	LaterRelease  Release = iota // may name the job's program if a key is set
 	FirstRelease                 // 0.1.0: never named a job's program
-	SecondRelease                // 0.2.0: names the job's program after --key
+	SecondRelease                // 0.2.0: named the job's program only after --key
 )
 
 // RunOptions specifies why a subcommand accepts the options of run although it starts no job.

@@ -1,34 +1,22 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 )
 
-// reinterpretAsJob preserves the meaning of a line like "LOCKRUN_KEY=db lockrun migrate up", which
-// ran the program migrate before lockrun had a subcommand of that name. It reparses argv as a run
-// if a variable or a config file sets the key and the program is in PATH.
-func (s *resolver) reinterpretAsJob(subcommands Commands, argv []string) (kept bool) {
+// checkSubcommandIsNoJob rejects a line like "LOCKRUN_KEY=db lockrun migrate up" if migrate is also
+// a program in PATH, because the line may mean that program as a job.
+func (s *resolver) checkSubcommandIsNoJob() error {
 	name := s.subcommand.Name
 	if s.subcommand.Since != LaterRelease || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
-		return false
+		return nil
 	}
 
-	run, err := parseArgs(subcommands, append([]string{"run"}, argv...))
-	if err != nil {
-		return false
-	}
-
-	if !slices.Equal(run.options["config"], s.options["config"]) { // that --config belongs to the program
-		s.commandLine, s.files, s.problems = run, nil, nil
-		s.readFiles()
-	}
-	s.commandLine = run
-
-	s.cfg.Warnings = append(s.cfg.Warnings, "running the program "+name+" as a job, because an environment variable or config file sets a key; "+
-		"if you meant the program, put -- before its name; if you meant lockrun "+name+", unset the key")
-	return true
+	return fmt.Errorf("%q is both a lockrun command and a program, and an environment variable or config file sets a key; "+
+		"put -- before it if you meant the program, or unset the key if you meant lockrun %[1]s", name)
 }
 
 func inPath(env []string, program string) bool {

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -164,19 +165,19 @@ func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, 
 	s := &resolver{commandLine: cl, env: env, codes: codes, chosen: layer{}, cfg: defaults()}
 
 	// A LaterRelease subcommand needs the variables and files even if it uses no store, because
-	// reinterpretAsJob looks for a key in them.
+	// checkSubcommandIsNoJob looks for a key in them.
 	if s.subcommand.Access != NoStore || s.subcommand.Since == LaterRelease {
 		s.variables = variableSettings(env)
 		s.readFiles()
 	}
 
-	isJob := s.reinterpretAsJob(subcommands, argv)
+	err = cmp.Or(s.checkSubcommandIsNoJob(), err)
 	s.resolve()
 
 	switch {
 	case len(argv) == 0:
 		return s.cfg, []Problem{{exitUsage, "nothing to do; use lockrun --key KEY -- COMMAND, or see lockrun help"}}
-	case err != nil && !isJob:
+	case err != nil:
 		return s.cfg, []Problem{{exitUsage, err.Error()}}
 	case len(s.problems) == 0 && !s.cfg.Help:
 		s.validate()

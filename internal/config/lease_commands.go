@@ -16,8 +16,8 @@ var (
 	AcquireCommand = &Command{
 		Name: "acquire", Needs: "--key KEY",
 		Help: "acquire a lock for a shell script and print its fencing token",
-		Long: "With --while-pid $$, the lease is renewed until the script exits. Otherwise the lease expires after its TTL.\n" +
-			"Release the lease with: lockrun release --key KEY --token TOKEN\n" +
+		Long: "With --while-pid $$, the lease is renewed until the script exits. Otherwise --ttl is required, and the lease expires after that time.\n" +
+			"Release the lease with: lockrun release --key KEY --token TOKEN --status $?\n" +
 			"lockrun cannot stop your script if the lease is lost, so call lockrun renew before each step that must not run twice. " +
 			"renew exits 79 if the lease is no longer held.\n" +
 			"If the lease is not granted, acquire exits 75 (held or paused), 76 (already done) or 69 (store unavailable).",
@@ -25,7 +25,7 @@ var (
 		Options: "result-file", FlagsOnly: "result-file",
 		Variants: map[string]Variant{
 			"ttl": {Help: "how long the lease lasts after each renewal. Without `--while-pid`, " +
-				"the script must finish or renew the lease within this time"},
+				"this option is required, and the script must finish or renew the lease within this time", Default: "60s with --while-pid"},
 			"result-file": {Help: "write the result to this file as JSON: the lease with its token and slot, or the reason why it was not granted"},
 		},
 		Check: checkAcquire,
@@ -46,8 +46,9 @@ var (
 
 	ReleaseCommand = &Command{
 		Name: "release", Needs: "--key KEY --token N",
-		Help:   "release a lease obtained with acquire",
-		Long:   "Add --status $? so that a failed script is recorded as failed. Exits 79 if the lease was no longer held.",
+		Help: "release a lease obtained with acquire",
+		Long: "Add --status $? so that a failed script is recorded as failed. Exits 79 if the lease was no longer held.\n" +
+			"A lease with a run id or schedule requires --status. Without it, release frees the lock, records a failure and exits 64.",
 		Access: Writes, Since: FirstRelease, scope: ofHolder,
 		Options: "status",
 		Check:   checkHolder,
@@ -85,6 +86,9 @@ func checkAcquire(in *Input) {
 		in.Reject(noKey)
 	case !in.Given("while-pid") && in.Flagged("heartbeat"):
 		in.Reject("--heartbeat needs --while-pid, which enables automatic lease renewal")
+	case !in.Given("while-pid") && !in.Given("ttl"):
+		in.Reject("acquire needs --while-pid or --ttl, because nothing else renews the lock; " +
+			"pass --while-pid $$ to hold the lock until the script exits, or a --ttl that is longer than the work")
 	}
 }
 

@@ -155,7 +155,7 @@ var Options = []Option{
 		Help: "show the newest run, not the newest failed run"},
 	{Name: "status", at: func(c *Config) any { return &c.Status },
 		Arg: "N", Def: "0", flagOnly: true,
-		Help: "the script's exit code. If non-zero, the run is recorded as failed and can be retried"},
+		Help: "the script's exit code. If non-zero, the run is recorded as failed and can be retried. Required with a run id or schedule"},
 	{Name: "force", at: func(c *Config) any { return &c.Force }, flagOnly: true,
 		Help: "break the lock regardless of its holder"},
 	{Name: "while-pid", at: func(c *Config) any { return &c.WhilePID }, scope: ofAcquire, Arg: "PID", min: 1, Def: "none", flagOnly: true,

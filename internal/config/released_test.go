@@ -3,7 +3,6 @@ package config
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -19,7 +18,7 @@ func TestCommandLinesOfTheFirstRelease(t *testing.T) {
 	}
 
 	for _, subcommand := range []string{
-		"status", "history", "unlock k --force", "acquire -k k", "renew -k k --token 1", "release -k k --token 1",
+		"status", "history", "unlock k --force", "acquire --ttl 1m -k k", "renew -k k --token 1", "release -k k --token 1",
 		"init", "pause k", "resume k", "metrics",
 	} {
 		if good(t, subcommand+" --record redis://r").Record == nil {
@@ -48,23 +47,19 @@ func TestPushgatewayIsKeptFromTheJob(t *testing.T) {
 	}
 }
 
-func TestLaterSubcommandsStayJobCommands(t *testing.T) {
-	for _, word := range []string{"check", "logs", "serve", "stop", "crontab", "migrate", "forget", "prune"} {
-		if c := good(t, "-k k "+word+" --up"); !slices.Equal(c.Command, []string{word, "--up"}) {
-			t.Errorf("%s: got %s %q", word, c.Subcommand, c.Command)
-		}
-	}
-
+func TestASubcommandThatMayBeAJobIsRefused(t *testing.T) {
 	program := file(t, "migrate", "")
 	if err := os.Chmod(program, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	path := "PATH=" + filepath.Dir(program)
 
-	if c := good(t, "--ttl 5m migrate -path db up", "LOCKRUN_KEY=k", path); c.Subcommand != "run" || len(c.Command) != 4 {
-		t.Errorf("with a key in a variable: got %s %q", c.Subcommand, c.Command)
+	for _, line := range []string{"migrate", "--ttl 5m migrate -path db up"} {
+		if _, problems := resolved(t, line, "LOCKRUN_KEY=k", path); len(problems) != 1 || !strings.Contains(problems[0].Text, "put -- before it") {
+			t.Errorf("%s: got %q", line, problems)
+		}
 	}
-	good(t, "migrate --config its-own.yaml", "LOCKRUN_KEY=k", path)
+	good(t, "-- migrate up", "LOCKRUN_KEY=k", path)
 
 	for _, env := range [][]string{{path}, {"LOCKRUN_KEY=k"}, {path, "LOCKRUN_KEY=k", "LOCKRUN_OWNER=x"}} {
 		if c := good(t, "migrate", env...); c.Subcommand != "migrate" {

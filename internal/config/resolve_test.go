@@ -63,7 +63,7 @@ func TestDefaults(t *testing.T) {
 func TestEveryOptionCanBeSetByFlagVariableAndFile(t *testing.T) {
 	values := map[string]string{
 		"key": "k2", "backend": "sqlite:///x/y.db", "record": "sqlite:///x/z.db", "fallback": "sqlite:///x/f.db", "ttl": "5m", "heartbeat": "7s", "wait": "forever", "hold-at-least": "3s", "timeout": "1h", "grace": "2s",
-		"holder": "me", "about": "a job", "schedule": "@daily", "run-id": "r", "slots": "3", "descendants": "wait", "trust-exit-code": "true", "on-lost": "continue", "on-unavailable": "skip",
+		"holder": "me", "about": "backups", "schedule": "@daily", "run-id": "r", "slots": "3", "descendants": "wait", "trust-exit-code": "true", "on-lost": "continue", "on-unavailable": "skip",
 		"backend-timeout": "9s", "exit-code": "skipped=3", "result-file": "r.json", "json": "true", "limit": "7", "quiet": "true", "verbose": "true",
 		"log-format": "json", "hook": "lost=true", "ping": "https://h/uuid", "hook-timeout": "3s", "listen": ":9469", "history-keep": "5", "history-days": "6", "done-days": "8", "token": "42", "succeeded-within": "26h", "retries": "3", "keep-output": "16KB", "splay": "2m", "retry-delay": "5s",
 		"lock-delay": "4s", "with": "db", "with-slot": "heavy=2", "replace": "true", "rerun": "true", "standby": "1h", "attempts": "2", "pause-after": "3", "catch-up": "2d", "metrics-file": "m.prom", "pushgateway": "http://h", "trace": "http://h",

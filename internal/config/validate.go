@@ -36,7 +36,7 @@ func (s *resolver) validate() {
 
 	s.fillDefaults()
 	s.resolveLiveOutput()
-	s.warnAboutEmbedded()
+	s.validateEmbedded()
 	s.warnAboutSchedule()
 }
 

@@ -94,6 +94,9 @@ func (c *converter) resolve(p *plan) {
 	if p.settingsErr == nil && p.ForThisHost { // only a warning, because the config file may be at fault
 		p.settingsErr = c.checkURLs(p.stores)
 	}
+	if isNew := p.locked == nil; p.settingsErr == nil && isNew && (start{vars: p.vars}).usesHostSettings(p.flags) && c.Jobs.HasFilesOf(p.user) {
+		p.settingsErr = p.settings.CheckStoreSelected()
+	}
 	if p.settingsErr != nil && strings.HasPrefix(p.settingsErr.Error(), "--schedule") {
 		p.settingsErr = nil // left to wrap, checkSchedule and checkStarts
 	}

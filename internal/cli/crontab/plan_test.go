@@ -217,7 +217,7 @@ func TestUndo(t *testing.T) {
 
 	for _, c := range []struct{ text, want, finding string }{
 		{text: "@daily lockrun -k k --schedule @daily -- a 'b c' | d", want: "@daily a 'b c' | d", finding: newKey},
-		{text: "@daily cd x && nice lockrun -k k a -- b%in", want: "@daily cd x && nice a -- b%in", finding: newKey},
+		{text: "@daily cd x && nice lockrun -k k ./a -- b%in", want: "@daily cd x && nice ./a -- b%in", finding: newKey},
 		{text: "L=lockrun -b x\n@daily $L -k a -- a; $L -k b -- b", want: "L=lockrun -b x\n@daily a; b", finding: newKey},
 		{text: `@daily lockrun -c "a $B" -k k >>log`, want: `@daily /bin/sh -c "a $B" >>log`, finding: newKey},
 		{text: "@daily lockrun -k mine -c 'a | b'", want: "@daily a | b", finding: newKey},

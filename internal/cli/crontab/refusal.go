@@ -25,7 +25,7 @@ func (c *converter) checkStarts(p *plan) {
 	}
 
 	for _, s := range c.startsOf(p.locked) {
-		call, err := config.Inspect(c.Commands, s.argv)
+		call, err := inspect(c.Commands, s.argv)
 		if call.Subcommand != "run" || call.Flags["help"] != nil || !s.showsOptions(call, err) {
 			continue
 		}
@@ -44,7 +44,7 @@ func (c *converter) checkStarts(p *plan) {
 			return
 		}
 
-		if len(literal) == len(call.Flags) && s.usesHostSettings(call) && c.Jobs.HasFilesOf(p.user) {
+		if len(literal) == len(call.Flags) && s.usesHostSettings(call.Flags) && c.Jobs.HasFilesOf(p.user) {
 			stores, err := c.Jobs.CheckRun(call, s.vars.forLockrun())
 			if c.isCutShort(p.locked, s, call) {
 				err = errors.New(cutAtPercent)
@@ -53,6 +53,16 @@ func (c *converter) checkStarts(p *plan) {
 			p.settingsErr = cmp.Or(err, c.checkURLs(stores), p.settingsErr)
 		}
 	}
+}
+
+// inspect is like config.Inspect, but does not take a computed word before "--" for a stray one,
+// because in "lockrun $OPTIONS -- job" that word stands for options.
+func inspect(subcommands config.Commands, argv []string) (config.Call, error) {
+	call, err := config.Inspect(subcommands, argv)
+	if len(call.Command) > 0 && isComputed(call.Command[0]) {
+		err = nil
+	}
+	return call, err
 }
 
 // isCutShort reports whether cron ends j's command within the options of call, the result of parsing
@@ -83,10 +93,11 @@ func (s start) showsOptions(call config.Call, err error) bool {
 	return !mayContinue && !strings.Contains(strings.Join(options, " "), anyWords)
 }
 
-// usesHostSettings reports whether call gets its other settings only from the crontab's variables
-// and this host's usual config files. TZ counts too, because it decides whether a run id is a tick.
-func (s start) usesHostSettings(call config.Call) bool {
-	hasOtherFile := call.Flags["config"] != nil || s.vars.get("LOCKRUN_CONFIG")+s.vars.get("HOME")+s.vars.get("XDG_CONFIG_HOME") != ""
-	hasOtherTicks := call.Flags["run-id"] != nil && s.vars.get("TZ") != ""
+// usesHostSettings reports whether a run with flags gets its other settings only from the
+// crontab's variables and this host's usual config files. TZ counts too, because it decides whether
+// a run id is a tick.
+func (s start) usesHostSettings(flags config.Flags) bool {
+	hasOtherFile := flags["config"] != nil || s.vars.get("LOCKRUN_CONFIG")+s.vars.get("HOME")+s.vars.get("XDG_CONFIG_HOME") != ""
+	hasOtherTicks := flags["run-id"] != nil && s.vars.get("TZ") != ""
 	return s.vars != nil && !hasOtherFile && !hasOtherTicks
 }

@@ -89,7 +89,7 @@ func (r *shellReader) command(words []string) {
 
 		// As an argument of an unknown program, "lockrun" may be a file name, so there it counts as
 		// a call only if a key follows.
-		call, err := config.Inspect(r.subcommands, words[i+1:])
+		call, err := inspect(r.subcommands, words[i+1:])
 		if (call.Subcommand == "run" || call.Subcommand == "acquire") && (i == at || call.Key != "") {
 			r.calls = append(r.calls, call)
 			r.acquires = r.acquires || call.Subcommand == "acquire"

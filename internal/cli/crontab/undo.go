@@ -134,7 +134,7 @@ func (c *converter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*synt
 		return nil, config.Call{}
 	}
 
-	call, err := config.Inspect(c.Commands, wordsOf(args[start:], vars)[1:])
+	call, err := inspect(c.Commands, wordsOf(args[start:], vars)[1:])
 	if err != nil || call.Subcommand != "run" {
 		return nil, config.Call{}
 	}

@@ -3,6 +3,7 @@
 package invocation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -52,6 +53,8 @@ type Invocation struct {
 	// satisfy [IsReported]. Package main exits with that code; subcommands need it only for other
 	// purposes, such as the result file.
 	ExitCode func(cfg *config.Config, err error) int
+
+	removedResult os.FileInfo // gives the next result file its permissions; may be nil
 }
 
 // Configure sets the invocation's options, and creates a printer from them.
@@ -141,13 +144,21 @@ func (inv *Invocation) StoreFailure(err error) string {
 	return "store unavailable: " + text
 }
 
+// RemoveResult removes an earlier --result-file, which would pass for this run's result if lockrun
+// were killed.
+func (inv *Invocation) RemoveResult() {
+	if inv.Cfg.ResultFile != "" {
+		inv.removedResult = cmp.Or(observe.RemoveResult(inv.Cfg.ResultFile), inv.removedResult)
+	}
+}
+
 // WriteResult writes the --result-file, if one is configured.
 func (inv *Invocation) WriteResult(rec backends.Record, code int, message string) {
 	if inv.Cfg.ResultFile == "" {
 		return
 	}
 
-	if err := observe.WriteResult(inv.Cfg.ResultFile, rec, code, message); err != nil {
+	if err := observe.WriteResult(inv.Cfg.ResultFile, inv.removedResult, rec, code, message); err != nil {
 		inv.UI.Warn("cannot write the result file: %v", err)
 	}
 }

@@ -95,7 +95,7 @@ func failAcquire(inv *invocation.Invocation, exit run.Exit, format string, a ...
 // because the script might read an earlier lease's slot from it.
 func handOver(inv *invocation.Invocation, lease backends.Record) acquireResult {
 	if inv.Cfg.ResultFile != "" {
-		if err := observe.WriteResult(inv.Cfg.ResultFile, lease, 0, ""); err != nil {
+		if err := observe.WriteResult(inv.Cfg.ResultFile, nil, lease, 0, ""); err != nil {
 			inv.Cfg.ResultFile = "" // avoids a second attempt and a second error message
 			return failAcquire(inv, run.No, "cannot write the result file, so the lease was released: %v", err)
 		}
@@ -132,10 +132,14 @@ func Renew(inv *invocation.Invocation) error {
 }
 
 // Release releases a script's lease, and records the outcome that corresponds to the exit code in
-// --status. Without --status, it records a success.
+// --status. Without --status, it records a success, or a failure if the lease has a run id.
 func Release(inv *invocation.Invocation) error {
-	end := backends.End{Outcome: backends.Succeeded, ExitCode: inv.Cfg.Status}
-	if inv.Cfg.Status != nil && *inv.Cfg.Status != 0 {
+	end := backends.End{ExitCode: inv.Cfg.Status}
+	switch {
+	case end.ExitCode == nil:
+	case *end.ExitCode == 0:
+		end.Outcome = backends.Succeeded
+	default:
 		end.Outcome = backends.Failed
 	}
 
@@ -164,8 +168,13 @@ func withLease(inv *invocation.Invocation, do func(*run.Run, core.Backend) error
 	err = do(r, store)
 	held, isHeld := errors.AsType[*backends.HeldError](err)
 	additional, lostAdditional := errors.AsType[*holder.LostKeyError](err)
+	unknown, noStatus := errors.AsType[*holder.NoStatusError](err)
 
 	switch {
+	case noStatus:
+		inv.UI.Err("released the lock %q, but recorded the run id %q as failed, because a success needs --status, as in --status $?%s",
+			inv.Cfg.Key, unknown.RunID, terminal.Then("; if the work did succeed", terminal.AdviserFor(inv.Cfg).MarkDone(inv.Cfg.Key, unknown.RunID)))
+		return invocation.Status(run.Usage)
 	case lostAdditional:
 		inv.UI.Err("the lease of %q with token %d is no longer held, because its additional key %q was unlocked or has expired; "+
 			"stop the work that depends on the lock",

@@ -33,11 +33,18 @@ func RenewDetached(ctx context.Context, store core.Backend, key string, token in
 	})
 }
 
+// NoStatusError reports that a lease was released, but that its run id was recorded as failed
+// because the script gave no outcome.
+type NoStatusError struct{ RunID string }
+
+func (e *NoStatusError) Error() string { return "no outcome was given for the run id " + e.RunID }
+
 // ReleaseDetached releases a lease that another process acquired, and returns how long the lease
-// was held.
+// was held. An empty end.Outcome counts as a success only if the lease has no run id, because a
+// run id that has succeeded never runs again. Otherwise the error is a *NoStatusError.
 func ReleaseDetached(ctx context.Context, store core.Backend, key string, token int64, end backends.End, o Options) (time.Duration, error) {
 	limit := o.timeout()
-	if end.Outcome == backends.Succeeded {
+	if end.Outcome == backends.Succeeded || end.Outcome == "" {
 		limit = cmp.Or(o.Timeout, longestAttach)
 	}
 
@@ -53,11 +60,18 @@ func ReleaseDetached(ctx context.Context, store core.Backend, key string, token 
 		return 0, err
 	}
 
+	var noStatus error
+	if runID := granted.Request().RunID; end.Outcome == "" && runID != "" {
+		end.Outcome, end.Reason = backends.Failed, "released without --status"
+		noStatus = &NoStatusError{RunID: runID}
+	}
+	end.Outcome = cmp.Or(end.Outcome, backends.Succeeded)
+
 	end.Duration = max(now.Sub(granted.Grant().AcquiredAt), 0)
 	ctx = backoff.WithDeadline(ctx, limit)
 	_, err = retryAnyError(ctx, limit, func(ctx context.Context) (none struct{}, _ error) { return none, granted.Release(ctx, end) })
 
-	return end.Duration, err
+	return end.Duration, cmp.Or(err, noStatus)
 }
 
 // firstContact calls f, the process's first request to the store, and retries it for up to limit.

@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -23,19 +24,21 @@ func (r *Run) RenewScript(store core.Backend, token int64, ttl time.Duration) (t
 
 // ReleaseScript releases a lease that a script acquired through an earlier lockrun process, and
 // returns how long it was held. token identifies the lease. store must combine all of the job's
-// backends.
+// backends. See [holder.ReleaseDetached] for an end without an outcome.
 func (r *Run) ReleaseScript(store core.Backend, token int64, end backends.End) (time.Duration, error) {
 	r.Store = store
 
 	held, err := holder.ReleaseDetached(context.Background(), store, r.Spec.Key, token, end, r.Spec.options())
-	if err != nil {
+	if _, noStatus := errors.AsType[*holder.NoStatusError](err); noStatus {
+		end.Outcome = backends.Failed
+	} else if err != nil {
 		return 0, err
 	}
 
-	if err := r.CopyScriptRecord(token, end.Outcome); err != nil {
+	if err := r.CopyScriptRecord(token, cmp.Or(end.Outcome, backends.Succeeded)); err != nil {
 		r.Listener.Missed(CopyRecord, err)
 	}
-	return held, nil
+	return held, err
 }
 
 // CopyScriptRecord copies a run's record to the --record store, if there is one. It is for scripts

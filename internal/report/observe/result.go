@@ -16,8 +16,8 @@ import (
 
 // WriteResult writes the run record, lockrun's exit code and its message to path as one JSON
 // object. It replaces a symbolic link instead of following it, so that another user cannot make
-// root overwrite an arbitrary file.
-func WriteResult(path string, rec backends.Record, code int, message string) error {
+// root overwrite an arbitrary file. removed is the result of an earlier [RemoveResult], or nil.
+func WriteResult(path string, removed os.FileInfo, rec backends.Record, code int, message string) error {
 	if err := checkTarget(path); err != nil {
 		return err
 	}
@@ -28,9 +28,22 @@ func WriteResult(path string, rec backends.Record, code int, message string) err
 	record, err := ui.JSON(rec)
 	if err == nil {
 		text, _ := ui.JSON(message)
-		err = replaceFile(path, fmt.Appendf(record[:len(record)-1], `,"lockrun_exit_code":%d,"message":%s}`+"\n", code, text))
+		err = replaceFile(path, removed, fmt.Appendf(record[:len(record)-1], `,"lockrun_exit_code":%d,"message":%s}`+"\n", code, text))
 	}
 	return explain(path, err)
+}
+
+// RemoveResult removes the regular file at path, unless WriteResult would refuse to overwrite it.
+// It returns the removed file's description, or nil. It reports no error, because WriteResult will
+// report the same one.
+func RemoveResult(path string) os.FileInfo {
+	info, err := os.Lstat(path)
+	if err != nil || !info.Mode().IsRegular() || protectedKind(path) != "" {
+		return nil
+	}
+
+	_ = os.Remove(path)
+	return info
 }
 
 // protectedKind describes the file at path if it is a SQLite database or a lockrun metrics file,
@@ -90,8 +103,13 @@ func checkTarget(path string) error {
 
 // replaceFile replaces a file atomically, even across a power failure. The temporary file is
 // created in the same directory, so it gets that directory's access control and group. Its name
-// does not include the target's name, which may already have the maximum length.
-func replaceFile(path string, data []byte) error {
+// does not include the target's name, which may already have the maximum length. If the
+// target is missing, old describes its predecessor, or is nil.
+func replaceFile(path string, old os.FileInfo, data []byte) error {
+	if current, err := os.Lstat(path); err == nil {
+		old = current
+	}
+
 	name := filepath.Join(filepath.Dir(path), ".lockrun-"+rand.Text())
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
@@ -101,7 +119,7 @@ func replaceFile(path string, data []byte) error {
 	defer f.Close()
 	// Preserve the mode only if this user owns the old file, so that another user cannot choose who
 	// may write the new one.
-	if old, err := os.Lstat(path); err == nil && old.Mode().IsRegular() && int(old.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
+	if old != nil && old.Mode().IsRegular() && int(old.Sys().(*syscall.Stat_t).Uid) == os.Geteuid() {
 		if err := f.Chmod(old.Mode().Perm()); err != nil {
 			return err
 		}

@@ -43,6 +43,17 @@ func Own(getenv func(string) string, uid int) func(string) string {
 // DatabaseName is the file name of the default store.
 const DatabaseName = "lockrun.db"
 
+// Database returns the path of the default store of uid, or "" if that user has no state directory.
+func Database(getenv func(string) string, uid int) string {
+	if uid == 0 {
+		return filepath.Join("/var/lib/lockrun", DatabaseName)
+	}
+	if dir := StateDir(Own(getenv, uid)); dir != "" {
+		return filepath.Join(dir, DatabaseName)
+	}
+	return ""
+}
+
 // StateDir returns lockrun's directory under XDG_STATE_HOME or HOME, or "" if neither is an
 // absolute path.
 func StateDir(getenv func(string) string) string {

@@ -243,7 +243,7 @@ func TestSQLiteIsUpgradedWhileAScriptHoldsALease(t *testing.T) {
 
 		today.exits(0, "renew -v"+lease).contains("for 1h")
 		today.exits(75, "-k k -- true")
-		today.exits(0, "release"+lease)
+		today.exits(0, "release --status 0"+lease)
 
 		today.exits(76, "-k k --run-id 1 -- true")
 		today.exits(0, "-k k -- true").prints("")

@@ -26,7 +26,7 @@ func TestReplicatedStoresGetNoMoreRequestsThanBefore(t *testing.T) {
 			"a run": func(h host, key string) { h.exits(0, "--run-id 1 --attempts 1 -k "+key+" -- true") },
 			"done":  func(h host, key string) { h.exits(0, "done --run-id 1 "+key) },
 			"a script": func(h host, key string) {
-				h.exits(0, "release -k "+key+" --token "+h.exits(0, "acquire --ttl 1m --run-id 1 -k "+key).stdout)
+				h.exits(0, "release --status 0 -k "+key+" --token "+h.exits(0, "acquire --ttl 1m --run-id 1 -k "+key).stdout)
 			},
 		} {
 			// A slow run starts background requests, and a connection's last message may be counted

@@ -48,7 +48,7 @@ func TestReportsOfAFailedStartNameOnlyTheProgram(t *testing.T) {
 		{[]string{"--", "postgres://u:" + secret + "@h/db"}, 127, "postgres…: no such file", "postgres://"},
 		{[]string{"-c", "'dump " + secret + "' shop"}, 127, "dump…: not found in PATH; install it", "dump "},
 		{[]string{"-c", "exec PASS=" + secret + " dump"}, 127, "PASS…: not found in PATH; install it", "PASS…: "},
-		{[]string{"--hook", "lost=notify", secret, "--", "true"}, 127, "not found in PATH; use its full path, or add its directory to PATH; if the command is what follows --", secret},
+		{[]string{"--hook", "lost=notify", secret, "now", "--", "true"}, 127, "not found in PATH; use its full path, or add its directory to PATH; if the command is what follows --", secret},
 
 		{[]string{"--", "./sauvegarde-été_2.sh", secret}, 127, "execute ./sauvegarde-été_2.sh: no such file or directory; correct its path", "./sauvegarde-été_2.sh: "},
 		{[]string{"--", "./My Jobs/missing.sh"}, 127, "./My Jobs/missing.sh: no such file", "./My Jobs/missing.sh: "},

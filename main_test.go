@@ -126,7 +126,7 @@ func addRuns(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
 
 func TestUnreachableStoreIs69(t *testing.T) {
 	for _, line := range []string{"status", "history", "unlock k --force", "pause k", "resume k", "init", "check k --succeeded-within 1h",
-		"--key k -- true", "acquire --key k", "renew --key k --token 1", "release --key k --token 1"} {
+		"--key k -- true", "acquire --ttl 1m --key k", "renew --key k --token 1", "release --key k --token 1"} {
 		got := invoke(t, unreachable, nil, strings.Fields(line)...)
 		got.want(t, codeUnavailable, "nobody there; start it")
 		// A crontab has many jobs, so the message that cron mails must name the key.
@@ -139,7 +139,7 @@ func TestUnreachableStoreIs69(t *testing.T) {
 // The cases share one store and depend on their order.
 func TestMessagesOfCommands(t *testing.T) {
 	_, open := inMemory()
-	token := strings.TrimSpace(invoke(t, open, nil, "acquire", "--key", "k").out)
+	token := strings.TrimSpace(invoke(t, open, nil, "acquire", "--ttl", "1m", "--key", "k").out)
 	for _, c := range []struct {
 		line string
 		code int
@@ -150,7 +150,7 @@ func TestMessagesOfCommands(t *testing.T) {
 		{"release --key k --token " + token, 0, `released the lease of "k" \(token \d+\) on memory: after `},
 		{"release --key k --token " + token, codeLost, `the lease of "k" with token \d+ is no longer held: .*; stop the work that depends on the lock`},
 		{"unlock k --force", codeFailed, `nothing to unlock: "k" is not held`},
-		{"acquire --key k --holder ann", 0, `acquired token \d+ for the lock "k" on memory:`},
+		{"acquire --ttl 1m --key k --holder ann", 0, `acquired token \d+ for the lock "k" on memory:`},
 		{"unlock k --force", 0, `unlocked "k"; the job on ann will be stopped at its next heartbeat`},
 		{"pause k", 0, `runs of "k" are skipped until it is resumed`},
 		{"resume k", 0, `"k" can run again`},
@@ -292,7 +292,7 @@ func TestAnOlderGoFetchesAPatchedToolchain(t *testing.T) {
 func TestConfigWarningsArePrintedWithoutTerminal(t *testing.T) {
 	_, open := inMemory()
 
-	invoke(t, open, []string{"LOCKRUN_BACKEND="}, "acquire", "--key", "k").want(t, 0, "warning: using the embedded store")
+	invoke(t, open, []string{"LOCKRUN_BACKEND="}, "status").want(t, 0, "warning: using the embedded store")
 }
 
 // net/http logs stray bytes from a server through the standard logger.

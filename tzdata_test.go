@@ -16,6 +16,7 @@ import (
 
 const (
 	inTokyo       = "CRON_TZ=Asia/Tokyo 30 13 * * *" // 04:30 UTC
+	twinWarning   = `warning: nothing ran: tick .* repeats the tick .* different tzdata.*time-zones.md#keep-tzdata-up-to-date`
 	tzdataWarning = `warning: "k" last ran on other for the tick .* different tzdata.*time-zones.md#keep-tzdata-up-to-date`
 )
 
@@ -30,12 +31,73 @@ func (c *calendar) succeed(l backends.Lease) {
 	testutil.Check(c.t, l.Release(c.t.Context(), backends.End{Outcome: backends.Succeeded}))
 }
 
-// otherSucceeds completes a run on a host whose tzdata puts Tokyo an hour further east.
+// otherSucceeds completes a run on a host whose tzdata puts Tokyo three hours further east, which is
+// too far for the two ticks to be twins.
 func (c *calendar) otherSucceeds(day int) {
-	c.succeed(c.at(fmt.Sprintf("%02d 03:30:01", day)).otherRun(c.store, inTokyo, "Asia/Tokyo"))
+	c.succeed(c.at(fmt.Sprintf("%02d 01:30:01", day)).otherRun(c.store, inTokyo, "Asia/Tokyo"))
 }
 
-func TestDifferentTzdataWarnsOfEachRepeat(t *testing.T) {
+// twin starts a run on a host whose tzdata puts Tokyo an hour further east.
+func (c *calendar) twin(day int) backends.Lease {
+	return c.at(fmt.Sprint(day, " 03:30:01")).otherRun(c.store, inTokyo, "Asia/Tokyo")
+}
+
+func TestDifferentTzdataStartsATickOnce(t *testing.T) {
+	for _, options := range []string{"", "--quiet", "--attempts 1 --standby 1h", "--slots 3", "--with db", "--catch-up 7d"} {
+		c := newCalendar(t)
+		for day := 10; day <= 12; day++ {
+			c.succeed(c.twin(day))
+			c.at(fmt.Sprint(day, " 04:30:01")).start(inTokyo, options).wantDays(t, "").want(t, codeDone, twinWarning)
+		}
+		c.lockrun("check").want(t, 0)
+
+		// Hosts that do not know about twins rely on the done-mark.
+		c.lockrun("--key k --run-id 2026-10-12T04:30:00Z -- /bin/true").want(t, codeDone)
+		c.start(inTokyo, "--rerun").wantDays(t, "12 ").want(t, 0, tzdataWarning)
+	}
+}
+
+func TestATwinIsRecognisedDespiteAnotherNotation(t *testing.T) {
+	c := newCalendar(t)
+	c.succeed(c.twin(10))
+	c.at("10 04:30:01").start("CRON_TZ=Japan 30 13 * * 0-6", "").want(t, codeDone, twinWarning)
+}
+
+func TestALaterTwinPreventsABackfill(t *testing.T) {
+	c := newCalendar(t)
+	c.succeed(c.at("10 05:30:01").otherRun(c.store, inTokyo, "Asia/Tokyo"))
+	c.start(inTokyo, "--run-id 2026-10-10T04:30:00Z").wantDays(t, "").want(t, codeDone, twinWarning)
+}
+
+func TestARunningTwinBlocksTheOtherSlots(t *testing.T) {
+	c := newCalendar(t)
+	c.at("10 04:00:01").otherRun(c.store, inTokyo, "Asia/Tokyo")
+	for _, options := range []string{"--slots 2", "--replace"} {
+		c.at("10 04:30:01").start(inTokyo, options).wantDays(t, "").want(t, codeSkipped, twinWarning)
+	}
+}
+
+func TestTwinsShareTheirAttempts(t *testing.T) {
+	c := newCalendar(t)
+	testutil.Check(t, c.twin(10).Release(t.Context(), backends.End{Outcome: backends.Failed}))
+
+	c.at("10 04:30:01").start(inTokyo, "--attempts 1").wantDays(t, "").want(t, codeSkipped, twinWarning)
+	c.start(inTokyo, "--attempts 2", `test $LOCKRUN_RUN_ID = 2026-10-10T04:30:00Z && exit 3`).want(t, 3, tzdataWarning)
+	c.start(inTokyo, "--attempts 2").wantDays(t, "").want(t, codeSkipped, twinWarning)
+	c.start(inTokyo, "--attempts 3").wantDays(t, "10 ").want(t, 0)
+}
+
+// The copied zone's last rule is not yet in force, and has a tick at only one of the two times.
+func TestCopiedZoneFileHasNoTwins(t *testing.T) {
+	t.Setenv("TZ", copiedZone(t, time.Date(2026, 10, 13, 0, 0, 0, 0, time.UTC)))
+
+	c := newCalendar(t)
+	for _, when := range []string{"10 12:30:01", "10 13:30:01"} {
+		c.at(when).start("30 4,5 * * *", "").wantDays(t, "10 ")
+	}
+}
+
+func TestDistantTicksOfDifferentTzdataWarnOfEachRepeat(t *testing.T) {
 	for _, options := range []string{"", "--quiet", "--attempts 1 --standby 1h", "--slots 3", "--with db"} {
 		c := newCalendar(t)
 		for day := 10; day <= 12; day++ {
@@ -53,12 +115,12 @@ func TestDifferentTzdataWarnsDespiteAnotherNotation(t *testing.T) {
 }
 
 func TestDifferentTzdataWarnsIfTheOtherRunHasNotReported(t *testing.T) {
-	for name, started := range map[string]string{"running": "10 04:00:01", "crashed": "10 02:30:01"} {
+	for name, started := range map[string]string{"running": "10 07:00:01", "crashed": "10 02:30:01"} {
 		t.Run(name, func(t *testing.T) {
 			c := newCalendar(t)
 			c.at("09 04:30:01").start(inTokyo, "").want(t, 0)
 			c.at(started).otherRun(c.store, inTokyo, "Asia/Tokyo")
-			c.at("10 04:30:01").start(inTokyo, "--slots 2").want(t, 0, tzdataWarning)
+			c.at("10 07:30:01").start(inTokyo, "--slots 2").want(t, 0, tzdataWarning)
 		})
 	}
 }
@@ -105,8 +167,8 @@ func TestLateTzdataUpdateWarnsOnce(t *testing.T) {
 
 	t.Run("an earlier run is recorded later", func(t *testing.T) {
 		c := newCalendar(t)
-		slow := c.at("11 04:00:01").otherRun(c.store, inTokyo, "Asia/Tokyo")
-		c.at("11 04:30:01").start(inTokyo, "--slots 2").want(t, 0, tzdataWarning)
+		slow := c.at("11 07:00:01").otherRun(c.store, inTokyo, "Asia/Tokyo")
+		c.at("11 07:30:01").start(inTokyo, "--slots 2").want(t, 0, tzdataWarning)
 		c.succeed(slow)
 		silentAfterwards(c, "--slots 2")
 	})
@@ -140,13 +202,16 @@ func TestDifferentTzdataWithSeveralStores(t *testing.T) {
 	c.at("08 04:30:01").start(inTokyo, both).want(t, 0)
 	c.at("09 04:30:01").start(inTokyo, both).want(t, 0)
 
-	c.succeed(c.at("10 03:30:01").otherRun(second, inTokyo, "Asia/Tokyo"))
+	c.succeed(c.at("10 01:30:01").otherRun(second, inTokyo, "Asia/Tokyo"))
 	c.at("10 04:30:01").start(inTokyo, both).want(t, 0, tzdataWarning)
 
 	// The second store's latest run is not the job's latest run.
 	c.succeed(c.at("11 03:30:01").otherRun(second, inTokyo, "Asia/Tokyo"))
 	c.at("11 04:30:01").start(inTokyo, "-b redis://first").want(t, 0)
 	c.at("12 04:30:01").start(inTokyo, both).want(t, 0)
+
+	c.succeed(c.at("13 03:30:01").otherRun(second, inTokyo, "Asia/Tokyo"))
+	c.at("13 04:30:01").start(inTokyo, both).wantDays(t, "").want(t, codeDone, twinWarning)
 }
 
 func TestTicksThatDifferentTzdataDoesNotMoveAreSilent(t *testing.T) {
@@ -189,7 +254,7 @@ func TestCopiedZoneFileIsSilent(t *testing.T) {
 	c.at("15 11:30:01").start(expr, "").want(t, 0)
 
 	c.succeed(c.at("16 10:30:01").otherRun(c.store, expr, "YST7"))
-	c.at("16 11:30:01").start(expr, "").want(t, 0, tzdataWarning)
+	c.at("16 11:30:01").start(expr, "").want(t, codeDone, twinWarning)
 }
 
 func TestDaylightSavingTimeIsSilent(t *testing.T) {
@@ -223,6 +288,8 @@ func TestOtherCausesDoNotBlameTzdata(t *testing.T) {
 		"no stored zone":     {"10 00:00:01", "0 2 * * *", "", "10 02:00:01", eachNight},
 		"a notation that runs in the repeated hour": {
 			"25 01:30:01", "CRON_TZ=Europe/Berlin 30 * * * *", "Europe/Berlin", "25 02:30:01", "CRON_TZ=Europe/Berlin 30 0-23 * * *"},
+		"the same, twice an hour": {
+			"25 01:30:01", "CRON_TZ=Europe/Berlin 0,30 * * * *", "Europe/Berlin", "25 02:00:01", "CRON_TZ=Europe/Berlin 0,30 0-23 * * *"},
 	} {
 		c := newCalendar(t)
 		c.succeed(c.at(s.when).otherRun(c.store, s.expr, s.zone))

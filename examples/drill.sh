@@ -165,7 +165,7 @@ drill_unlock() {
 	say "unlock: an operator breaks the lease of a running job"
 	begin unlock
 	lockrun -b "$url" unlock unlock --force
-	until_ "the job is stopped" 60 dead && promised "the job was stopped at its next heartbeat"
+	until_ "the job is stopped" 60 dead && promised "the job was stopped"
 	ended_with 79
 }
 

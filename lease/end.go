@@ -161,6 +161,8 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 		return c.decideGoneAdditionalKey(report)
 	}
 
+	d.EndUnlockDelay(c.slot.Owner)
+
 	duplicate := !c.mayOverlap && d.HasDuplicate(report, c.exclusiveUntil())
 
 	report.Known, err = c.findRecord(ctx, c.via, d, c.isOwnRecord)
@@ -197,6 +199,9 @@ func (c *reportCall) decideGone(ctx context.Context, report state.Report) (err e
 func (c *reportCall) decideGoneAdditionalKey(report state.Report) error {
 	if slices.Contains(c.d.Broken, c.slot.Token) {
 		c.broken = &core.BrokenError{By: "broken by an operator"}
+	}
+	if c.d.EndUnlockDelay(c.slot.Owner) {
+		return nil
 	}
 	if c.d.FindSlot(func(s *state.Slot) bool { return s.Token == c.slot.Token && !s.Released }) == nil {
 		return storage.ErrUnchanged

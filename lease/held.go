@@ -20,7 +20,7 @@ type held struct {
 	key   string
 	slot  state.Slot
 	grant backends.Grant
-	asked atomic.Bool // true once a stop request has been seen
+	asked atomic.Pointer[string] // the reason of the stop request, once one has been seen
 
 	expires    atomic.Pointer[time.Time] // set by the last confirmed renewal; nil before the first
 	mayOverlap bool                      // see core.Request.MayOverlap
@@ -165,7 +165,7 @@ func (l *held) finish(ctx context.Context, via *backend, end backends.End, r rec
 	l.disown()
 	l.b.queue.leaveQueue(ctx, l.slot.Owner)
 
-	if l.asked.Load() || end.Outcome == backends.Stopped {
+	if l.asked.Load() != nil || end.Outcome == backends.Stopped {
 		// Ignore the error: a later cleanup deletes the stop request.
 		_ = via.store.DeleteAll(ctx, storage.StopName(l.key, l.slot.Token))
 	}

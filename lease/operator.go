@@ -4,22 +4,39 @@ import (
 	"context"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 func (b *backend) Break(ctx context.Context, key string, token int64, by string) (broken []backends.State, err error) {
-	var d *state.Document
-	var at state.Moment
-	err = b.legacy.Operate(ctx, key, func(current *state.Document, now state.Moment) (err error) {
-		d, at = current, now
+	err = b.unlock(ctx, key, func(d *state.Document, at state.Moment) (err error) {
 		broken, err = d.Unlock(token, by, b.store.Retention, at)
 		return err
+	})
+	return broken, err
+}
+
+// Unlock implements core.Backend.
+func (b *backend) Unlock(ctx context.Context, key string, token int64, by string) (unlocked core.Unlocked, err error) {
+	err = b.unlock(ctx, key, func(d *state.Document, at state.Moment) (err error) {
+		unlocked, err = d.UnlockWithDelay(token, by, paceOf(b.store).stopNotice, b.store.Retention, at)
+		return err
+	})
+	return unlocked, err
+}
+
+func (b *backend) unlock(ctx context.Context, key string, decide storage.Decision) error {
+	var d *state.Document
+	var at state.Moment
+	err := b.legacy.Operate(ctx, key, func(current *state.Document, now state.Moment) error {
+		d, at = current, now
+		return decide(d, at)
 	})
 	if err == nil {
 		b.cleaner.AfterRecord(ctx, d, at)
 	}
-	return broken, b.store.Explain("unlock a key", err)
+	return b.store.Explain("unlock a key", err)
 }
 
 // Expire implements backends.Expirer. It leaves cleanup to the run that next acquires the key.

@@ -83,7 +83,7 @@ func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backend
 	}
 
 	why, found, err := b.loadStop(ctx, storage.StopName(r.Key, token))
-	if !found {
+	if !found || reason.IsUnlock(why) {
 		return err
 	}
 	return &backends.HeldError{Key: r.Key, Final: true, Since: at.Now, Until: at.Now, Reason: "before its job could start, this run was " + why}
@@ -102,21 +102,22 @@ func (l *held) AwaitStop(ctx context.Context) (string, error) {
 
 		reason, found := l.b.readStop(ctx, name)
 		if found {
-			l.asked.Store(true)
+			l.asked.Store(&reason)
 			return reason, nil
 		}
 	}
 	return "", cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 }
 
-// StopRequested implements backends.StopChecker.
+// StopRequested implements backends.StopChecker. It ignores the stop request of an unlock, which
+// ends only this lease and not the remaining runs of --catch-up.
 func (l *held) StopRequested(ctx context.Context) bool {
-	if l.asked.Load() { // releasing the lease may already have deleted the stop request
-		return true
+	if why := l.asked.Load(); why != nil { // releasing the lease may already have deleted the stop request
+		return !reason.IsUnlock(*why)
 	}
 
-	_, found := l.b.readStop(ctx, storage.StopName(l.key, l.slot.Token))
-	return found
+	why, found := l.b.readStop(ctx, storage.StopName(l.key, l.slot.Token))
+	return found && !reason.IsUnlock(why)
 }
 
 // awaitCreation waits for a notification that the named document has been created. It can return

@@ -27,6 +27,16 @@ func (b *backend) EndedTicks(ctx context.Context, key string, within []backends.
 	return b.reports.EndedTicks(ctx, key, within)
 }
 
+// CloseTwin implements core.TickKeeper.
+func (b *backend) CloseTwin(ctx context.Context, r backends.Request) error {
+	return b.store.Explain("record a repeated tick", b.store.Change(ctx, r.Key, r.RunID, func(d *state.Document, at state.Moment) error {
+		if !d.CloseTwin(r, at) {
+			return storage.ErrUnchanged
+		}
+		return nil
+	}))
+}
+
 // CloseTicks implements core.TickKeeper.
 func (b *backend) CloseTicks(ctx context.Context, key string, ticks []time.Time) error {
 	return b.store.Explain("record completed ticks", b.store.Change(ctx, key, "", func(d *state.Document, _ state.Moment) error {

@@ -20,13 +20,14 @@ type pace struct {
 	life             time.Duration // the TTL of a queue entry
 	fastest, slowest time.Duration // bounds of the first waiter's polling interval, on stores without notifications
 	stop             time.Duration // polling interval for stop requests, on stores without notifications
+	stopNotice       time.Duration // the time within which a holder finds a stop request
 }
 
 var (
 	freePace = pace{beat: 5 * time.Second, life: 12 * time.Second,
-		fastest: 25 * time.Millisecond, slowest: 250 * time.Millisecond, stop: 2 * time.Second}
+		fastest: 25 * time.Millisecond, slowest: 250 * time.Millisecond, stop: 2 * time.Second, stopNotice: 5 * time.Second}
 	billedPace = pace{beat: 15 * time.Second, life: 40 * time.Second,
-		fastest: 250 * time.Millisecond, slowest: 5 * time.Second, stop: 20 * time.Second}
+		fastest: 250 * time.Millisecond, slowest: 5 * time.Second, stop: 20 * time.Second, stopNotice: 30 * time.Second}
 )
 
 func paceOf(store *storage.Client) pace {

@@ -192,8 +192,8 @@ func TestUnderCron(t *testing.T) {
 		otherZone.wants(t, 1, `lockrun: warning: .*UTC.*Asia/Tokyo.*\n`)
 	})
 
-	t.Run("a host with different tzdata warns", func(t *testing.T) {
-		otherTzdata.wants(t, 2, `lockrun: warning: .* last ran on web-1 .*Test/Town.* different tzdata.*\n`)
+	t.Run("a host with different tzdata warns, and does not repeat the job", func(t *testing.T) {
+		otherTzdata.wants(t, 1, `lockrun: warning: nothing ran: tick .* different tzdata for Test/Town.*\n`)
 	})
 
 	t.Run("a changed line warns that nothing ran", func(t *testing.T) {

@@ -121,8 +121,7 @@ func (d *document) duplicateInvoices() {
 	d.shell(`export LOCKRUN_HOLDER=web-1
 lockrun -b prod --key invoices --run-id dec --ttl 45m -c 'touch began; until test -e end; do sleep 0.05; done' &
 until test -e began; do sleep 0.05; done
-lockrun unlock -b prod invoices --force
-lockrun forget -b prod invoices
+sqlite3 -cmd '.timeout 30000' ` + filepath.Join(d.dir, "prod.db") + ` "DELETE FROM lockrun1 WHERE name = 'k/invoices'"
 lockrun -b prod --key invoices --run-id dec -- true
 touch end
 wait $!`)

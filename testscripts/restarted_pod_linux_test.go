@@ -20,7 +20,7 @@ func TestRestartedPodIsNotReady(t *testing.T) {
 	key := rand.Text() // status --mine considers every process on this machine that has the key
 	store := testserver.StartRedis(t, testserver.RedisConfig{}).URL()
 	h := exampleHost(t).at(store).with("KUBERNETES_SERVICE_HOST=127.0.0.1", "LOCKRUN_HOLDER=pod-1")
-	service := []string{"--key", key, "--ttl", "1h", "--wait", "forever", "--", "sh", "-c", "echo started; exec sleep 1000"}
+	service := []string{"--key", key, "--ttl", "1h", "--grace", "1s", "--wait", "forever", "--", "sh", "-c", "echo started; exec sleep 1000"}
 	probe := []string{"status", "--mine", key}
 
 	first := h.start(service...)

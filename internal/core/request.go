@@ -24,6 +24,9 @@ type Request struct {
 	// is not recorded as a duplicate.
 	MayOverlap bool
 
+	// Grace is how long the job has to stop before it is killed, or 0 for [DefaultGrace].
+	Grace time.Duration
+
 	// JobGivesUp replaces Last in a request for an additional key, whose refusal is not recorded.
 	JobGivesUp bool
 
@@ -64,6 +67,9 @@ type Request struct {
 	// record of this request as skipped instead.
 	OnCrash func(backends.Record)
 }
+
+// DefaultGrace returns the grace period of a lease with this TTL, unless the user sets one.
+func DefaultGrace(ttl time.Duration) time.Duration { return min(10*time.Second, ttl/6) }
 
 // Plain returns a Request with none of the internal fields set.
 func Plain(r backends.Request) Request { return Request{Request: r} }

@@ -9,16 +9,19 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/messages"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 var unlockRow = &config.Command{
 	Name: "unlock", Args: "KEY --token N|--force", MinArgs: 1, MaxArgs: 1,
 	Help: "forcibly release the lock of a dead host",
-	Long: "After unlock, a running job is stopped at its next heartbeat. Another host may start the job before then, " +
-		"so use lockrun stop if the host is alive. Unlocking also cancels the job's --lock-delay. Exits 1 if there was no lock to release.",
+	Long: "If the holder has not missed a heartbeat, unlock stops its job, and the key stays blocked until the job has ended or has had time to end " +
+		"(20s by default). Unlike after lockrun stop, a standby may then restart the job. " +
+		"Unlocking also cancels the job's --lock-delay. Exits 1 if there was no lock to release.",
 
 	Access: config.Writes, Since: config.FirstRelease,
 	Options: "holder token force",
@@ -40,7 +43,10 @@ func doUnlock(inv *invocation.Invocation) error { return withStores(inv, unlock)
 
 func unlock(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	key := inv.Cfg.Keys[0]
-	broken, err := set.Unlock(ctx, key, inv.Cfg.Token, "broken by "+inv.Operator())
+	unconfirmed, err := set.Unlock(ctx, storeset.UnlockRequest{
+		Key: key, Token: inv.Cfg.Token, Reason: "broken by " + inv.Operator(),
+		Broken: func(broken []core.Unlocked) { announceUnlock(ctx, inv, set, broken) },
+	})
 
 	switch notHeld := errors.Is(err, backends.ErrNotHeld); {
 	case notHeld && inv.Cfg.Token == 0:
@@ -51,13 +57,24 @@ func unlock(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) 
 		return invocation.ErrFailed
 	}
 
-	for _, s := range broken {
-		inv.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
-	}
-	if len(broken) > 0 && !isAutomatic(broken[0].Pause) {
-		warnIfPaused(ctx, inv, set, key)
+	for _, s := range unconfirmed {
+		inv.UI.Warn("%s has not reported that the job of %q has ended; if that host is alive, check its processes", s.Holder, key)
 	}
 	return err
+}
+
+func announceUnlock(ctx context.Context, inv *invocation.Invocation, set *storeset.Set, broken []core.Unlocked) {
+	key := inv.Cfg.Keys[0]
+	for _, s := range broken {
+		if s.Delay > 0 {
+			inv.UI.Notice("unlocked %q; waiting up to %s for the job on %s to stop", key, ui.Duration(s.Delay), s.Holder)
+		} else {
+			inv.UI.Notice("unlocked %q; the job on %s will be stopped at its next heartbeat if it is still running", key, s.Holder)
+		}
+	}
+	if !isAutomatic(broken[0].Pause) {
+		warnIfPaused(ctx, inv, set, key)
+	}
 }
 
 // warnIfPaused warns if --pause-after has paused key. It ignores a store that it cannot read,

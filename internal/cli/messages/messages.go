@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/schedule"
@@ -184,6 +185,8 @@ func (l *Listener) refused(e run.Ending) {
 		l.UI.Err("%s; the command was not started (key %q)%s", l.StoreFailure(err), l.Cfg.Key, l.nextStep(l.advise().Doctor()))
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		l.PrintError(err)
+	case errors.As(err, new(*core.TwinError)):
+		l.warn(twinWarning(e.Reason))
 	case errors.Is(err, catchup.ErrNotOwed):
 		l.Progress("nothing to do: %v; %s; to run that tick anyway, add --run-id %s", err, schedule.RetryCaution, l.run.Request.RunID)
 	default:

@@ -133,9 +133,12 @@ func (s *Series) oldestOwed(ctx context.Context, acq *storeset.Acquisition, l le
 			return tick
 		}
 
-		if !over(s.probe(ctx, acq, tick)) { // unlike the ledger, a probe takes attempt counts and the other stores into account
+		refusal := s.probe(ctx, acq, tick) // unlike the ledger, a probe takes attempt counts and the other stores into account
+		if !over(refusal) {
 			return tick
 		}
+
+		acq.Set.CloseTwin(ctx, s.requestFor(tick, acq.Request), refusal) // or the tick would run once its twin is archived
 		after = tick
 	}
 }

@@ -111,7 +111,7 @@ func (o Options) Now() time.Duration {
 // request returns r extended with the internal fields from o.
 func (o Options) request(r backends.Request) core.Request {
 	return core.Request{Request: r, ShowsPlace: o.OnWait != nil, MayOverlap: o.MayOverlap, MissedTick: o.MissedTick,
-		OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
+		Grace: o.Grace, OnFront: o.OnFront, OnFree: o.OnFree, OnCrash: o.OnCrash}
 }
 
 // ErrNoAnswer means that a call to a store did not return.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
@@ -45,17 +46,22 @@ func (l *Lease) StopRenewing() State {
 	return was
 }
 
-// relayStop waits for a stop request, and forwards it to the listener.
+// relayStop waits for a stop request, and forwards it to the listener. The request that follows an
+// unlock is a loss of the lease instead, so that --on-lost applies and a standby may take over.
 func (l *Lease) relayStop(ctx context.Context) {
 	if l.listener.Stop == nil {
 		return
 	}
 
-	reason, err := l.granted.AwaitStop(ctx)
+	why, err := l.granted.AwaitStop(ctx)
 	if err != nil {
 		return
 	}
-	l.listener.Stop(reason)
+	if reason.IsUnlock(why) {
+		l.enter(Lost, backends.ErrLost)
+		return
+	}
+	l.listener.Stop(why)
 
 	// A run with --replace reads the lease's Stoppable field to learn that this job will stop on
 	// request. lockrun 0.2.0 erases that field whenever it writes the key, so renew the lease once

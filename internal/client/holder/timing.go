@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Defaults and limits of a lease.
 const (
-	DefaultTTL   = time.Minute
-	DefaultGrace = 10 * time.Second
+	DefaultTTL = time.Minute
 
 	// MinTTL is the shortest usable lease, since a renewal takes tens of milliseconds on a busy
 	// host.
@@ -20,7 +20,7 @@ const (
 // ForTTL returns a copy of o in which an unset Heartbeat or Grace has its default for ttl.
 func (o Options) ForTTL(ttl time.Duration) Options {
 	o.Heartbeat = cmp.Or(o.Heartbeat, ttl/3)
-	o.Grace = cmp.Or(o.Grace, min(DefaultGrace, ttl/6))
+	o.Grace = cmp.Or(o.Grace, core.DefaultGrace(ttl))
 	return o
 }
 

@@ -110,6 +110,8 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 		return &NestedError{Refusal: err, Key: blocked}
 	case err == nil:
 		r.syncAttempt(ctx)
+	default:
+		r.Stores.CloseTwin(ctx, r.Request, err)
 	}
 	return err
 }

@@ -225,6 +225,15 @@ func (f *fallback) Break(ctx context.Context, key string, token int64, by string
 	return statesAs(key, broken), err
 }
 
+func (f *fallback) Unlock(ctx context.Context, key string, token int64, by string) (unlocked core.Unlocked, err error) {
+	err = f.with(ctx, key, func(name string) (err error) {
+		unlocked, err = f.store.Unlock(ctx, name, token, by)
+		return err
+	})
+	unlocked.Key = key
+	return unlocked, err
+}
+
 func (f *fallback) Expire(ctx context.Context, key, owner string) error {
 	return f.with(ctx, key, func(name string) error { return f.store.Expire(ctx, name, owner) })
 }

@@ -145,8 +145,6 @@ func (s *Set) fateOf(ctx context.Context, h runLeases) Stopped {
 }
 
 func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ error) {
-	const latest = 64 // with multiple slots, other runs may have finished after this one
-
 	b, err := l.member.Open()
 	if err != nil {
 		return Running, "", err
@@ -158,25 +156,33 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 		return Running, "", err
 	}
 
-	// isRun reports whether r is the record of the run that held lease l. A run can lock additional
-	// keys (--with), but is recorded only under its main key. For a lease on an additional key,
-	// l.Job names that main key, and the record is matched by owner instead of by token.
-	isRun := func(r backends.Record) bool {
-		return (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner)
+	rec, err := s.recordOf(ctx, b, l)
+	switch {
+	case rec == nil:
+		return Vanished, "", err
+	case rec.Outcome == backends.Unlocked:
+		return Unlocked, rec.Reason, nil
+	case rec.Outcome == backends.Crashed:
+		return Crashed, rec.Reason, nil
 	}
+	return Ended, rec.Reason, nil
+}
+
+// recordOf returns the record in b of the run that held lease l, or nil.
+func (s *Set) recordOf(ctx context.Context, b core.Backend, l lease) (*backends.Record, error) {
+	const latest = 64 // with multiple slots, other runs may have finished after this one
 
 	records, err := backends.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.Record, error) {
 		return b.History(ctx, backends.Query{Key: cmp.Or(l.Job, l.Key), Outcomes: backends.Runs, Limit: latest})
 	})
 
-	i := slices.IndexFunc(records, isRun)
-	switch {
-	case i < 0:
-		return Vanished, "", err
-	case records[i].Outcome == backends.Unlocked:
-		return Unlocked, records[i].Reason, nil
-	case records[i].Outcome == backends.Crashed:
-		return Crashed, records[i].Reason, nil
+	// A run can lock additional keys (--with), but is recorded only under its main key. For a lease
+	// on an additional key, l.Job names that main key, and the record is matched by owner instead
+	// of by token.
+	for _, r := range records {
+		if (l.Job == "" && r.Token == l.Token) || (l.Job != "" && holder.AdditionalOwner(r.Owner, l.Key) == l.Owner) {
+			return &r, nil
+		}
 	}
-	return Ended, records[i].Reason, nil
+	return nil, err
 }

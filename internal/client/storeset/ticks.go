@@ -2,6 +2,7 @@ package storeset
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -42,6 +43,19 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 	return v.Err()
 }
 
+// CloseTwin records in every store given with --backend that r's tick need not run, if the refusal
+// of r is due to the tick's twin. It ignores a store that fails, because the twin still refuses the
+// tick there.
+func (s *Set) CloseTwin(ctx context.Context, r backends.Request, refusal error) {
+	if !errors.As(refusal, new(*core.TwinError)) {
+		return
+	}
+
+	s.Visit(Backend).Each(Backend, func(_ *Member, b core.Backend) error {
+		return s.retry(ctx, func(ctx context.Context) error { return b.CloseTwin(ctx, r) })
+	})
+}
+
 // endedElsewhere returns the ticks that are missed or unfinished according to the store `own`, but
 // have finished according to another store. e is the key's entry in `own`.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
@@ -77,4 +91,11 @@ func (f *fallback) EndedTicks(ctx context.Context, key string, within []backends
 
 func (f *fallback) CloseTicks(ctx context.Context, key string, ticks []time.Time) error {
 	return f.with(ctx, key, func(name string) error { return f.store.CloseTicks(ctx, name, ticks) })
+}
+
+func (f *fallback) CloseTwin(ctx context.Context, r backends.Request) error {
+	return f.with(ctx, r.Key, func(name string) error {
+		r.Key = name
+		return f.store.CloseTwin(ctx, r)
+	})
 }

@@ -3,62 +3,148 @@ package storeset
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// Unlock forcibly releases a run's leases in every available store. token is the run's fencing
-// token, or 0 to unlock all holders of key.
+// UnlockRequest says which leases to break.
+type UnlockRequest struct {
+	Key    string
+	Token  int64 // the fencing token of the run to unlock, or 0 for all holders of the key
+	Reason string
+
+	// Broken, if not nil, is called before the wait with one lease for each run that was unlocked.
+	Broken func([]core.Unlocked)
+}
+
+// unlockedRun tracks one run whose leases are being broken.
+type unlockedRun struct {
+	delayed runLeases     // the leases whose slots stay blocked while the job stops
+	delay   time.Duration // the longest delay of those slots
+}
+
+// Unlock forcibly releases a run's leases in every available store. If the run's job may be running,
+// Unlock notifies the holder, and returns once the job has ended or has had time to end. The key
+// stays blocked until then, even if Unlock is interrupted.
 //
-// Unlock returns one lease for each run that it unlocked, even if it also returns an error because
-// a required store is unavailable. If no run matches, it returns ErrNotHeld.
-func (s *Set) Unlock(ctx context.Context, key string, token int64, reason string) (broken []backends.State, _ error) {
+// Unlock returns the runs that did not report their job's end in that time. If no run matches, it
+// returns ErrNotHeld.
+func (s *Set) Unlock(ctx context.Context, r UnlockRequest) (unconfirmed []backends.State, _ error) {
 	v := s.Visit(Backend)
 
-	for _, h := range v.holders(ctx, key, token) {
-		ended := v.breakLeases(ctx, h, reason)
-		if len(ended) > 0 {
-			broken = append(broken, ended[0].State)
-			v.recordUnlock(ctx, ended, reason)
-			v.breakAdditional(ctx, ended[0].State, reason)
+	var broken []core.Unlocked
+	var stopping []unlockedRun
+	for _, h := range v.holders(ctx, r.Key, r.Token) {
+		var run unlockedRun
+		ended := v.breakLeases(ctx, h, r.Reason, &run)
+		if len(ended) == 0 {
+			continue
 		}
+
+		// Notify the holder last, or it could release a lease that has not been broken yet, and
+		// record another outcome.
+		v.breakAdditional(ctx, ended[0].State, r.Reason, &run)
+		if v.askToStop(ctx, run.delayed, reason.Unlock(r.Reason)) || (run.delay > 0 && v.Err() == nil) {
+			stopping = append(stopping, run)
+		}
+
+		v.recordUnlock(ctx, ended, r.Reason)
+		broken = append(broken, core.Unlocked{State: ended[0].State, Delay: run.delay})
 	}
 
 	if len(broken) == 0 && v.Err() == nil {
 		return nil, backends.ErrNotHeld
 	}
-	return broken, v.Err()
+	if len(broken) > 0 && r.Broken != nil {
+		r.Broken(broken)
+	}
+
+	unconfirmed = v.awaitUnlocked(ctx, stopping, r.Reason)
+	return unconfirmed, v.Err()
 }
 
-// breakLeases breaks a run's leases, and returns those that it broke. It visits the stores in
+// breakLeases breaks the leases h of run, and returns those that it broke. It visits the stores in
 // reverse order, so that the next holder of the first store's lease finds the others free.
-func (v *Visit) breakLeases(ctx context.Context, h runLeases, reason string) (ended runLeases) {
+func (v *Visit) breakLeases(ctx context.Context, h runLeases, why string, run *unlockedRun) (ended runLeases) {
+	var delayed runLeases
 	for _, l := range slices.Backward(h) {
 		v.Ask(l.member, func(b core.Backend) error {
 			return v.set.request(ctx, func(ctx context.Context) error {
-				states, err := b.Break(ctx, l.Key, l.Token, reason)
+				unlocked, err := b.Unlock(ctx, l.Key, l.Token, why)
 				if err == nil {
-					ended = slices.Insert(ended, 0, lease{states[0], l.member})
+					ended = slices.Insert(ended, 0, lease{unlocked.State, l.member})
+				}
+				if err == nil && unlocked.Delay > 0 {
+					delayed, run.delay = slices.Insert(delayed, 0, l), max(run.delay, unlocked.Delay)
 				}
 				return answered(err)
 			})
 		})
 	}
 
+	run.delayed = append(run.delayed, delayed...)
 	return ended
 }
 
-// breakAdditional forcibly releases the additional keys that a run has locked with --with. If the
-// run's host is dead, those keys would otherwise stay held until their leases expire.
-func (v *Visit) breakAdditional(ctx context.Context, run backends.State, reason string) {
-	for _, key := range run.With {
+// breakAdditional forcibly releases the additional keys that the holder of main has locked with
+// --with. If the run's host is dead, those keys would otherwise stay held until their leases expire.
+func (v *Visit) breakAdditional(ctx context.Context, main backends.State, why string, run *unlockedRun) {
+	for _, key := range main.With {
 		for _, h := range v.holders(ctx, key, 0) {
-			if h[0].Owner == holder.AdditionalOwner(run.Owner, key) {
-				v.breakLeases(ctx, h, reason)
+			if h[0].Owner == holder.AdditionalOwner(main.Owner, key) {
+				v.breakLeases(ctx, h, why, run)
 			}
 		}
+	}
+}
+
+// awaitUnlocked frees each run's slots when its job has ended or its delay is over, and returns the
+// runs whose delay ran out. A holder frees its own slots unless it runs an older version of lockrun.
+func (v *Visit) awaitUnlocked(ctx context.Context, runs []unlockedRun, why string) (unconfirmed []backends.State) {
+	began := time.Now()
+
+	for delays := pollDelays(); len(runs) > 0 && backends.Sleep(ctx, delays.Next()); {
+		runs = slices.DeleteFunc(runs, func(run unlockedRun) bool {
+			ended := v.hasReported(ctx, run.delayed)
+			if !ended && time.Since(began) < run.delay {
+				return false
+			}
+			if !ended {
+				unconfirmed = append(unconfirmed, run.delayed[0].State)
+			}
+
+			v.endDelays(ctx, run.delayed, why)
+			return true
+		})
+	}
+	return unconfirmed
+}
+
+// hasReported reports whether the holder of h has recorded its job's end. Only the holder knows the
+// job's duration.
+func (v *Visit) hasReported(ctx context.Context, h runLeases) bool {
+	b, err := h[0].member.Open()
+	if err != nil {
+		return false
+	}
+
+	rec, _ := v.set.recordOf(ctx, b, h[0]) // on error, the next poll retries
+	return rec != nil && rec.Duration != nil
+}
+
+// endDelays frees the slots of the leases h. Their tokens ensure that no later lease is affected.
+func (v *Visit) endDelays(ctx context.Context, h runLeases, why string) {
+	for _, l := range slices.Backward(h) {
+		v.Ask(l.member, func(b core.Backend) error {
+			return v.set.retry(ctx, func(ctx context.Context) error {
+				_, err := b.Break(ctx, l.Key, l.Token, why)
+				return answered(err)
+			})
+		})
 	}
 }
 

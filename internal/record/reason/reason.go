@@ -14,6 +14,7 @@ const (
 	heldBy      = "held by "
 	pausedBy    = "paused by "
 	replacedBy  = "replaced by "
+	unlock      = "unlocked: "
 	newSchedule = " came before the store first saw this schedule, so it is not owed"
 	interrupted = "interrupted while waiting; "
 	noAttempt   = "no attempt left"
@@ -51,6 +52,12 @@ func ReplacedBy(holder string) string { return replacedBy + holder }
 
 // IsReplaced reports whether a reason contains [ReplacedBy].
 func IsReplaced(reason string) bool { return strings.Contains(reason, replacedBy) }
+
+// Unlock returns the reason of a stop request that notifies a holder that its lease was unlocked.
+func Unlock(why string) string { return unlock + why }
+
+// IsUnlock reports whether reason came from [Unlock].
+func IsUnlock(reason string) bool { return strings.HasPrefix(reason, unlock) }
 
 // NewSchedule returns the reason for declining a --catch-up run whose tick predates the store's
 // first record of the schedule.

@@ -87,7 +87,8 @@ func (s *sweeper) needsPage(name string) bool { return numberIn(name) >= int64(s
 // because it was granted after cleanup read the key's document.
 func (s *sweeper) needsStop(name string) bool {
 	token := numberIn(name)
-	return token > s.d.Token || s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil
+	isLive := s.d.FindSlot(func(l *state.Slot) bool { return l.Token == token && l.Live(s.at) }) != nil
+	return token > s.d.Token || isLive || s.d.RunsJob(token, s.at) // an unlocked job may still be running
 }
 
 // needsOutput reports whether the named saved output must be kept because its run ended within the

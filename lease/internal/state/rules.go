@@ -25,9 +25,10 @@ func (d *Document) LeaseOf(owner string, at Moment) *Slot {
 
 // RunsJob reports whether a job may be running under the lease with this token. The lease must be
 // live. It must also not be provisional (awaiting confirmation), because the job starts only after
-// confirmation.
+// confirmation. A job may also be running during an unlock delay.
 func (d *Document) RunsJob(token int64, at Moment) bool {
-	return d.FindSlot(func(l *Slot) bool { return l.Token == token && l.Live(at) && !l.Provisional }) != nil
+	l := d.FindSlot(func(l *Slot) bool { return l.Token == token })
+	return l != nil && ((l.Live(at) && !l.Provisional) || (l.IsUnlockDelay() && l.occupied(at)))
 }
 
 func (d *Document) free(n int) {
@@ -77,9 +78,13 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 	d.noteSchedule(r.RunID, r.Schedule, r.Zone)
 
 	d.Did = "acquired by " + r.Holder
+	return d.insert(l), nil
+}
+
+func (d *Document) insert(l Slot) *Slot {
 	i, _ := slices.BinarySearchFunc(d.Slots, l.N, func(l Slot, n int) int { return l.N - n })
 	d.Slots = slices.Insert(d.Slots, i, l)
-	return &d.Slots[i], nil
+	return &d.Slots[i]
 }
 
 // NextToken returns a fencing token higher than all earlier tokens of the key.
@@ -220,8 +225,10 @@ func (d *Document) Abandon(owner string, at Moment) {
 // attempt of the same run id reports success. Returning the existing lease to r would now run the
 // job a second time.
 func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
-	isDone := r.RunID != "" && !r.Rerun && !d.Runs[r.RunID].Done.IsZero()
-	if !isDone || d.LeaseOf(r.Owner, at) == nil {
+	if r.RunID == "" || r.Rerun || d.LeaseOf(r.Owner, at) == nil {
+		return false
+	}
+	if twin := d.twinOf(r); d.Runs[r.RunID].Done.IsZero() && d.Runs[twin].Done.IsZero() {
 		return false
 	}
 
@@ -303,7 +310,7 @@ func (d *Document) Unlock(token int64, by string, k backends.Keep, at Moment) (b
 			rec.Outcome, rec.Reason, rec.EndedAt, rec.LastSeen = backends.Unlocked, by, at.Now, l.Renewed
 			d.Log.add(rec, d.Retention(k), at)
 		}
-		if l.Job != "" {
+		if l.Job != "" && !l.IsUnlockDelay() {
 			d.Broken = append(d.Broken[max(0, len(d.Broken)-maxBroken+1):], l.Token)
 		}
 		d.free(l.N)

@@ -46,6 +46,15 @@ func (d *Document) RunRefusal(r backends.Request, at Moment) error {
 		return nil
 	}
 
+	own := d.ownRunRefusal(r, at)
+	if err := d.twinRefusal(r, own, at); err != nil {
+		return err
+	}
+	return own
+}
+
+// ownRunRefusal is like RunRefusal, but ignores the twin of a tick.
+func (d *Document) ownRunRefusal(r backends.Request, at Moment) error {
 	runState := d.Runs[r.RunID]
 	if !runState.Done.IsZero() && !r.Rerun {
 		return &backends.DoneError{Key: d.Key, RunID: r.RunID, At: runState.Done, Schedule: runState.Schedule, Zone: runState.Zone}

@@ -56,6 +56,8 @@ type Terms struct {
 
 	MaxAttempts int `json:"max_attempts,omitempty"` // copied from backends.Request.Attempts
 
+	Grace time.Duration `json:"grace,omitempty"` // the holder's --grace, or 0 for the default; see UnlockWithDelay
+
 	// LockDelay is how long the slot stays occupied after the job is killed or crashes. HoldAtLeast
 	// is how long it stays occupied after being acquired, even if the job ends sooner.
 	//

@@ -31,7 +31,7 @@ func (w *world) holding(r *run) span {
 		s.to = max(s.to, r.grantedAt+r.Hold+w.tolerance())
 	}
 
-	s.to = max(s.to, w.delayedUntil(r))
+	s.to = max(s.to, w.delayedUntil(r), w.unlockedUntil(r))
 
 	if r.sentAcquire && (w.lostData(r.life, never) != "" || w.jumped(r.sinceOpened()) != "") { // its lease may have been restored, or a waiter may remember it
 		s = span{r.life.from, max(s.to, w.lastRestart(r.life.to)+w.deadWaiter()+max(r.TTL, r.Hold, r.Delay)+w.tolerance())}

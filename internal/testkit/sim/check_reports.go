@@ -125,6 +125,7 @@ func (w *world) checkCommands() {
 		}
 
 		w.checkStop(c)
+		w.checkUnlock(c)
 		w.checkIdle(c)
 		w.checkMark(c)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // stopWait is the --wait of lockrun stop.
@@ -19,9 +20,10 @@ type command struct {
 
 	answered bool
 	err      error
-	resumed  bool     // there was a pause to end
-	keys     []string // the keys that pause listed or prune removed
-	broken   []string // the holders whose leases unlock ended
+	resumed  bool          // there was a pause to end
+	keys     []string      // the keys that pause listed or prune removed
+	broken   []string      // the holders whose leases unlock ended
+	brokenAt time.Duration // when unlock reported them, before its wait
 	stopped  []storeset.Stopped
 	records  []backends.Record
 
@@ -35,7 +37,7 @@ func (w *world) startCommand(spec Command) *command {
 		spec.Key = cmp.Or(spec.Key, defaultKey)
 	}
 
-	c := &command{process: newProcess(w, "op", spec.Host, spec.Mishap), Command: spec}
+	c := &command{process: newProcess(w, "op", spec.Host, spec.Mishap), Command: spec, brokenAt: never}
 	w.commands = append(w.commands, c)
 	w.log(c.name, "%s", literal(spec))
 
@@ -45,7 +47,7 @@ func (w *world) startCommand(spec Command) *command {
 
 		c.sync(func() {
 			c.answered, c.err, c.keys, c.stopped, c.records = true, told.err, told.keys, told.stopped, told.records
-			c.resumed, c.broken, c.foundDone = told.resumed, told.broken, told.foundDone
+			c.resumed, c.foundDone = told.resumed, told.foundDone
 			w.log(c.name, "ends; done: %t, refused: %t", c.succeeded(), c.refused())
 		})
 	})
@@ -71,11 +73,7 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 	case Stop:
 		told.stopped, err = set.Stop(c.ctx, storeset.StopRequest{Key: c.Key, Reason: "by " + c.name, Wait: stopWait})
 	case Unlock:
-		var broken []backends.State
-		broken, err = set.Unlock(c.ctx, c.Key, 0, "by "+c.name)
-		for _, lease := range broken {
-			told.broken = append(told.broken, lease.Holder)
-		}
+		_, err = set.Unlock(c.ctx, storeset.UnlockRequest{Key: c.Key, Reason: "by " + c.name, Broken: c.noteBroken})
 	case Forget:
 		err = set.Forget(c.ctx, storeset.ForgetRequest{Key: c.Key, RunID: c.RunID})
 	case Done:
@@ -89,6 +87,15 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 		told.records, err = c.history(set)
 	}
 	return err
+}
+
+func (c *command) noteBroken(leases []core.Unlocked) {
+	c.sync(func() {
+		c.brokenAt = now()
+		for _, lease := range leases {
+			c.broken = append(c.broken, lease.Holder)
+		}
+	})
 }
 
 func (c *command) history(set *storeset.Set) (all []backends.Record, _ error) {

@@ -33,7 +33,16 @@ type generator struct {
 }
 
 // Plans returns the plans for a seed.
-func Plans(seed uint64) []Plan { return []Plan{Generate(seed), generateReplacers(seed)} }
+func Plans(seed uint64) []Plan {
+	plans := []Plan{Generate(seed), generateReplacers(seed)}
+	switch seed % 4 {
+	case 0:
+		return append(plans, generateUnlock(seed))
+	case 2:
+		return append(plans, generateTzdata(seed))
+	}
+	return plans
+}
 
 // Generate returns the main plan for a seed.
 func Generate(seed uint64) Plan {

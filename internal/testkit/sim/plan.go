@@ -16,6 +16,8 @@ type Plan struct {
 	Strict bool    // the runs follow a recipe, so lockrun is at fault if their options prove insufficient
 	Sturdy bool    // the plan has one ordinary event, which must not lose a run
 	Steps  []Step
+
+	MixedTzdata bool // some runs have a Shift, and only the rule OneTwin is checked
 }
 
 // Store describes a store's role and capabilities.
@@ -54,6 +56,8 @@ type Run struct {
 	Key  string // default "db"
 
 	Far time.Duration // added to the one-way latency of each of the run's requests
+
+	Shift time.Duration // how much later the host's tzdata puts the tick; RunID must include it
 
 	With string // additional keys, such as "web heavy=2"
 

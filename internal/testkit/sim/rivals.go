@@ -92,7 +92,7 @@ func (w *world) checkRivals(r *run) {
 	}
 
 	stoppedEarly := r.job.cause == backends.Lost && r.job.ran.to < r.askedAt+r.heartbeat() && r.heartbeat() > overlapLimit
-	if stoppedEarly && !mayHaveRival {
+	if stoppedEarly && !mayHaveRival && w.maybeUnlocked(r, r.job.ran.to) == "" {
 		w.violate(UndisturbedRun, "%s has no rival, but is stopped before its first heartbeat", r.name)
 	}
 }

@@ -45,7 +45,7 @@ func TestRivalScenarios(t *testing.T) {
 		{"another run takes the same slot", "succeeded succeeded", 0, nil, []Step{edit(first, slots), flush, edit(second, slots)}},
 		{"another job takes the same slot of an additional key", "succeeded succeeded", 0, nil, []Step{
 			edit(first, func(r *Run) { r.With = "web=3" }), flush, edit(second, func(r *Run) { r.Key, r.With = "job", "web=3" })}},
-		{"an unlocked job without a successor runs to its end", "lost", 0, nil, []Step{first, Command{At: 10 * s, Verb: Unlock}}},
+		{"an unlocked job has no successor", "lost", 0, nil, []Step{first, Command{At: 10 * s, Verb: Unlock}}},
 		{"an operator unlocks a run and restarts it", "lost succeeded", 0, nil,
 			[]Step{edit(first, named), Command{At: 10 * s, Verb: Unlock}, edit(second, named)}},
 		{"an operator marks a run whose lease is missing as done", "succeeded", 0, nil,

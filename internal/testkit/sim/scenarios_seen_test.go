@@ -336,8 +336,8 @@ func TestSeenAttemptScenarios(t *testing.T) {
 				Run{RunID: "x", Attempts: 1, TTL: 60 * s, Job: 60 * s, Mishap: Mishap{Harm: FreezeHost, After: 5 * s, For: 3600 * s}},
 				Run{At: 1 * s, Host: "b", RunID: "x", Attempts: 1, Standby: 3600 * s},
 				Command{At: 10 * s, Verb: Unlock},
-				Command{At: 20 * s, Verb: Forget},
-				Run{At: 30 * s, Host: "b", RunID: "x", Attempts: 1},
+				Command{At: 40 * s, Verb: Forget},
+				Run{At: 50 * s, Host: "b", RunID: "x", Attempts: 1},
 			}}},
 	})
 }

@@ -305,7 +305,7 @@ func TestScenariosThatTheCheckerMustAccept(t *testing.T) {
 
 		{"a run id starts again after an unlock, before its first job has ended", "succeeded succeeded",
 			Plan{Seed: 9403208, Keep: 1, Steps: []Step{
-				Run{At: 1 * ms, RunID: tick(0), Job: 1062 * ms},
+				Run{At: 1 * ms, RunID: tick(0), Job: 21 * s, TTL: 10 * time.Minute, Continues: true},
 				Run{At: 6 * ms, RunID: tick(0), Wait: 3600 * s},
 				Command{At: 10 * ms, Verb: Unlock},
 			}}},

@@ -116,7 +116,11 @@ func (w *world) play() {
 	w.pass(w.calmAt)
 
 	w.log("judge", "the faults are over")
-	if w.recovers() {
+	switch {
+	case !w.recovers():
+	case w.plan.MixedTzdata:
+		w.checkTzdata()
+	default:
 		w.checkRuns()
 		w.checkOrdinaryEvent()
 		w.checkStores()

@@ -90,27 +90,87 @@ func (s *Schedule) matchSecond(t time.Time, step time.Duration) time.Time {
 	return t
 }
 
-// search steps through the minutes until it finds a tick. It skips days and hours that do not
-// match.
+// longestGap exceeds the time between any two ticks. The rarest tick is February 29 on a given
+// weekday, and its longest gap spans 2100, which is not a leap year.
+const longestGap = 40 * 366 * day
+
+// search returns the nearest minute that has a tick, starting with the minute of from. step is a
+// minute, and is negative for a backward search.
 func (s *Schedule) search(from time.Time, step time.Duration) time.Time {
-	// The rarest tick is February 29 on a given weekday. Its longest gap spans 2100, which is not a
-	// leap year.
-	const longestGap = 40 * 366 * day
-	for t := from.Truncate(time.Minute).In(s.loc); t.Sub(from).Abs() < longestGap; t = t.Add(step) {
+	for t := from.Truncate(time.Minute).In(s.loc); t.Sub(from).Abs() < longestGap; t = t.Add(step * s.stride(t, step)) {
 		if s.isTick(t) {
 			return t
 		}
-		wall := wallClock(t)
-		unit := max(s.mismatch(wall), time.Minute)
-		skip := wall.Truncate(unit).Sub(wall) // to the first minute of the unit
-		if step > 0 {
-			skip += unit - time.Minute // or, going forward, to the last minute
-		}
-		if offset(t.Add(skip+step)) == offset(t) { // never skip a clock change
-			t = t.Add(skip)
-		}
 	}
 	return time.Time{}
+}
+
+// stride returns how many steps a search can advance from t without passing a tick. It consults the
+// calendar first, because looking up a zone's offset is slow.
+func (s *Schedule) stride(t time.Time, step time.Duration) time.Duration {
+	const stepsPerDay = day / time.Minute
+	sameOffset := func(steps time.Duration) bool { return offset(t.Add(steps*step)) == offset(t) }
+
+	// A clock change shifts the wall clock by a day at most, so it only matters near either end.
+	steps := s.toMatch(wallClock(t).Truncate(time.Minute), step).Abs() / time.Minute
+	if steps > 3*stepsPerDay && sameOffset(stepsPerDay) {
+		return steps - 2*stepsPerDay
+	}
+
+	// Cross a clock change with a single step, because isTick must see the first minute after it.
+	steps = min(steps, stepsPerDay)
+	for steps > 1 && !sameOffset(steps) {
+		steps /= 2
+	}
+	return steps
+}
+
+// toMatch returns the distance from wall to the nearest other wall-clock minute that matches, in the
+// direction of step. It gives up after longestGap.
+func (s *Schedule) toMatch(wall time.Time, step time.Duration) time.Duration {
+	direction := int(step / time.Minute)
+
+	next := wall.Add(step)
+	for next.Sub(wall).Abs() < longestGap {
+		year, month, date := next.Date()
+		hour, minute, _ := next.Clock()
+
+		// Each case moves to the nearest time that its field allows. time.Date normalises a value
+		// that is out of range, which carries the search into the adjacent unit.
+		switch {
+		case !s.month.has(int(month)):
+			next = time.Date(year, time.Month(s.month.nearest(int(month), direction, months)), 1, 0, 0, 0, 0, time.UTC)
+			if step < 0 {
+				next = next.AddDate(0, 1, 0).Add(step)
+			}
+		case !s.days.match(next):
+			next = edge(time.Date(year, month, date+direction, 0, 0, 0, 0, time.UTC), day, step)
+		case !s.hour.has(hour):
+			next = edge(time.Date(year, month, date, s.hour.nearest(hour, direction, hours), 0, 0, 0, time.UTC), time.Hour, step)
+		case !s.minute.has(minute):
+			next = next.Add(time.Duration(s.minute.nearest(minute, direction, sixty)-minute) * time.Minute)
+		default:
+			return next.Sub(wall)
+		}
+	}
+	return longestGap
+}
+
+// edge returns the minute at which a search enters the unit that begins at start.
+func edge(start time.Time, unit, step time.Duration) time.Time {
+	if step < 0 {
+		return start.Add(unit + step)
+	}
+	return start
+}
+
+// nearest returns the first member of s from n on in the given direction, or else the first value
+// outside the range of f.
+func (s set) nearest(n, direction int, f field) int {
+	for f.min <= n && n <= f.max && !s.has(n) {
+		n += direction
+	}
+	return n
 }
 
 // isTick reports whether cron starts the job in the minute t. A job with a wildcard hour or minute

@@ -231,6 +231,10 @@ func TestUnresolvedDependsOnHowTheLastAttemptEnded(t *testing.T) {
 	}{
 		{backends.End{Outcome: backends.Succeeded}, 1, 0},
 		{backends.End{Outcome: backends.Failed}, 1, 0},
+		{backends.End{Outcome: backends.Failed, ExitCode: new(128)}, 1, 0},
+		{backends.End{Outcome: backends.Failed, ExitCode: new(255)}, 1, 0},
+		{backends.End{Outcome: backends.Failed, ExitCode: new(137)}, 1, 1},
+		{backends.End{Outcome: backends.Failed, ExitCode: new(137)}, 2, 0},
 		{backends.End{Outcome: backends.NotStarted}, 1, 0},
 		{backends.End{Outcome: backends.Lost}, 1, 0}, // before the job started
 		{backends.End{Outcome: backends.Lost, Tries: 1}, 1, 1},

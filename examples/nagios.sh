@@ -21,10 +21,16 @@ report() {
 }
 
 said=$(lockrun check "$@" 2>&1)
-case $? in
+status=$?
+
+# check also exits 1 if it finds no job. A job's own output is indented, so it cannot match.
+if printf '%s\n' "$said" | grep -q '^lockrun: warning: nothing was checked'; then
+	status=unknown
+fi
+
+case $status in
 0)
 	case $said in
-	*"nothing was checked"*) echo "UNKNOWN: $said"; exit 3 ;;
 	*"has an unresolved run"*) report WARNING; exit 1 ;;
 	esac
 	case ${1-} in

@@ -57,13 +57,13 @@ func TestAlertsFireForAJobThatNeverFinishes(t *testing.T) {
 	h := exampleHost(t)
 
 	var printed []string
-	for year := 2020; year <= 2022; year++ {
-		tick := fmt.Sprint(year, "-01-01T00:00:00Z")
-		r := h.start("--key", "k", "--schedule", "TZ=UTC 0 0 1 1 *", "--run-id", tick, "-c", "echo ready; exec sleep 1000")
+	for range 3 {
+		r := h.start("--key", "k", "--schedule", "TZ=UTC * * * * * *", "-c", "echo ready; exec sleep 1000")
 		h.await("the job starts", func() bool { return r.stdout() != "" })
 
 		printed = append(printed, h.lockrun(0, "metrics").stdout())
 		h.awaitNextSecond()
+		h.awaitNextSecond() // the next run is not for the next tick
 		r.signal(syscall.SIGTERM)
 		r.wants(143)
 	}
@@ -71,6 +71,29 @@ func TestAlertsFireForAJobThatNeverFinishes(t *testing.T) {
 	h.checkAlerts(printed,
 		alertCase("LockrunUnhealthy", "20m", false), alertCase("LockrunFailed", "20m", false),
 		alertCase("LockrunUnhealthy", "35m", true), alertCase("LockrunFailed", "35m", true))
+}
+
+func TestAlertFiresForATickThatAManualRunBlocked(t *testing.T) {
+	tier.Only(t, tier.Tools)
+	t.Parallel()
+	testserver.Need(t, "promtool")
+	h := exampleHost(t)
+
+	manual := h.start("--key", "k", "-c", "trap 'exit 0' USR1; echo ready; while sleep 0.1; do :; done")
+	h.await("the job starts", func() bool { return manual.stdout() != "" })
+	printed := []string{h.lockrun(0, "metrics").stdout()}
+
+	const tick = "2020-01-01T00:00:00Z"
+	h.lockrun(75, "--key", "k", "--schedule", "TZ=UTC 0 0 1 1 *", "--run-id", tick, "--", "true")
+	manual.signal(syscall.SIGUSR1)
+	manual.wants(0)
+	printed = append(printed, h.lockrun(0, "metrics").stdout())
+
+	h.lockrun(0, "done", "k", "--run-id", tick)
+	printed = append(printed, h.lockrun(0, "metrics").stdout())
+
+	unhealthy := func(at string, fires bool) object { return alertCase("LockrunUnhealthy", at, fires) }
+	h.checkAlerts(printed, unhealthy("10m", false), unhealthy("20m", true), unhealthy("35m", false))
 }
 
 // awaitNextSecond separates the ends of two runs, which the metrics show in whole seconds.

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -73,7 +74,7 @@ func doRetry(inv *invocation.Invocation) error {
 
 	job.Command, job.Input, err = line.With(retryOptions(inv, tick))
 	if err != nil {
-		inv.UI.Err("nothing ran: cannot run %s: %v; %s; run the job manually with --standby 0%s", line, err, schedule.RetryCaution, runIDOption(tick))
+		inv.UI.Err("nothing ran: cannot run %s: %v; %s; run the job manually with %s", line, err, schedule.RetryCaution, terminal.ToRepeat+runIDOption(tick))
 		return invocation.ErrFailed
 	}
 
@@ -134,9 +135,9 @@ func findLine(inv *invocation.Invocation, key string) (cronLine, installed.Job, 
 		return found, job, obstacle
 	case len(places) > 1:
 		return found, job, fmt.Errorf("%s use the same key %q, so lockrun cannot determine which line to retry; "+
-			"run one of the lines manually, adding --standby 0 and any --run-id or --attempts that you gave to retry after its other lockrun options; "+
+			"run one of the lines manually, adding %s and any --run-id or --attempts that you gave to retry after its other lockrun options; "+
 			"if they are different jobs, give each job its own key (if they must not overlap, read docs/several-keys.md first)",
-			strings.Join(places, " and "), key)
+			strings.Join(places, " and "), key, terminal.ToRepeat)
 	case elsewhere != nil:
 		return found, job, elsewhere
 	}
@@ -159,8 +160,8 @@ func missingLine(inv *invocation.Invocation, key string, all []cronLine, leftOut
 	if near := nearestKey(key, keys); near != "" {
 		return fmt.Errorf("%s; did you mean %q?", missing, near)
 	}
-	return fmt.Errorf("%s; %s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with --standby 0%s",
-		missing, schedule.RetryCaution, runIDOption(inv.Cfg.RunID))
+	return fmt.Errorf("%s; %s; run lockrun retry as the job's user on one of its hosts, or run the job's own command with %s",
+		missing, schedule.RetryCaution, terminal.ToRepeat+runIDOption(inv.Cfg.RunID))
 }
 
 func runIDOption(id string) string {

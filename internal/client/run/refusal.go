@@ -51,10 +51,14 @@ func (r *Run) refused(err error) Ending {
 func (r *Run) howToRunAgain(refusal *backends.HeldError) string {
 	switch spent := r.Spec.Attempts > 0 && refusal.Attempts >= r.Spec.Attempts; {
 	case spent:
+		options := fmt.Sprint("--attempts ", refusal.Attempts+1)
+		if r.Spec.Replace { // the attempt must not stop a newer run
+			options += " --replace=false"
+		}
+
 		// Always advise the user to check what the job has done. Even an ordinary failure can leave
 		// work half finished, and the store may no longer have a record of how the attempt ended.
-		return fmt.Sprintf("check what the job has done before you allow another attempt with --attempts %d (--rerun would also repeat a success)",
-			refusal.Attempts+1)
+		return "check what the job has done before you allow another attempt with " + options + " (--rerun would also repeat a success)"
 	case r.Series != nil:
 		return "to run it again, add --standby 0 --run-id " + r.Request.RunID
 	}

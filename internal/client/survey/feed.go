@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
@@ -59,6 +60,10 @@ type progress struct {
 	began, forgotten int64 // Entry.Began and the time of the last `lockrun forget`, in Unix microseconds
 	roster           *backends.Roster
 	silent           bool // one of the key's hosts has stopped requesting ticks (roster.Silent)
+
+	// skip is the refusal of the key's health.ManualSkip. Later polls do not read it again, so the
+	// feed adds it to their Entry.Records.
+	skip *backends.Record
 }
 
 type sighting struct {
@@ -133,7 +138,12 @@ func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*backe
 			e.Roster = roster.Merge(e.Roster, f.keys[e.Key].roster)
 		}
 
-		deliver(e, f.news(e))
+		news := f.news(e)
+		if skip := f.keys[e.Key].skip; skip != nil {
+			e.Records = append(slices.Clip(e.Records), *skip)
+		}
+
+		deliver(e, news)
 		f.advance(e)
 	}
 
@@ -247,6 +257,11 @@ func (f *Feed) advance(e *backends.Entry) {
 	if f.Hosts {
 		p.roster = roster.Of(e)
 		p.silent = slices.ContainsFunc(roster.Hosts(e), func(h roster.Host) bool { return h.State == roster.Silent })
+	}
+
+	p.skip = nil
+	if skip := health.ManualSkipOf(e); skip != nil {
+		p.skip = &skip.Refusal
 	}
 
 	for _, r := range e.Recent {

@@ -125,7 +125,8 @@ func Decisive(runs []backends.Record) []backends.Record {
 // runningOf converts the key's active leases to records of unfinished runs.
 func runningOf(e *backends.Entry) (runs []backends.Record) {
 	for _, s := range slices.Backward(e.Running()) {
-		runs = append(runs, backends.Record{Schedule: s.Schedule, Zone: s.Zone, RunID: s.RunID, StartedAt: *s.AcquiredAt})
+		runs = append(runs, backends.Record{Schedule: s.Schedule, Zone: s.Zone, RunID: s.RunID, StartedAt: *s.AcquiredAt,
+			Token: s.Token, Holder: s.Holder})
 	}
 
 	return runs

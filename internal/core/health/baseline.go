@@ -18,6 +18,7 @@ type baseline struct {
 	due            time.Time // when the next run is expected
 	cron           *schedule.Schedule
 	delay          time.Duration // between a tick and its run's start, as with --splay
+	service        bool          // runs without a schedule now, and has never finished
 }
 
 // maxManualRuns is how many consecutive runs may omit --schedule before the job is no longer
@@ -29,6 +30,7 @@ func baselineOf(e *backends.Entry) (b baseline) {
 
 	took := durations(runs)
 	b.usual, b.longest, b.successes = median(took), slices.Max(append(took, 0)), len(took)
+	b.service = b.successes == 0 && runsUnscheduled(e)
 
 	onTime := slices.DeleteFunc(slices.Clone(runs), func(r backends.Record) bool { return IsBackfill(&r) || IsMark(&r) })
 	b.every = inferInterval(onTime)
@@ -154,9 +156,11 @@ func (b *baseline) useSchedule(r *backends.Record, last time.Time) {
 	}
 }
 
+const minSlack = 2 * time.Minute
+
 // slack returns how long a job may be overdue before it is late.
 func (b *baseline) slack() time.Duration {
-	return b.delay + min(max(b.every/10, 2*time.Minute), time.Hour)
+	return b.delay + min(max(b.every/10, minSlack), time.Hour)
 }
 
 // next returns the next tick that pause does not cover, or the zero time if there is none.
@@ -182,7 +186,7 @@ func (b *baseline) tooLong(started, now time.Time) bool {
 		return false
 	case b.successes >= 3:
 		return true
-	case b.schedule == "", took < time.Hour:
+	case b.schedule == "", b.service, took < time.Hour:
 		return false
 	case b.cron == nil:
 		return b.every > 0 && took > 2*b.every

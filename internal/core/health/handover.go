@@ -6,7 +6,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/record/reason"
-	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 const (
@@ -15,14 +14,9 @@ const (
 	provenAfter = time.Hour
 )
 
-// handedOver reports whether the job has recovered from last through a handover. A handover usually
-// counts as a recovery, because a service never records a success.
+// handedOver reports whether another run has taken over from last, or is about to. That counts as a
+// recovery, because a service never records a success.
 func handedOver(e *backends.Entry, last *backends.Record) bool {
-	return hasSuccessor(e, last) && !failsEachTick(e)
-}
-
-// hasSuccessor reports whether another run has taken over from last, or is about to.
-func hasSuccessor(e *backends.Entry, last *backends.Record) bool {
 	askedToEnd := AskedToEnd(last)
 	// A killed waiter that is dated in the future stays queued until that date.
 	if askedToEnd && slices.ContainsFunc(e.States[0].Queue, func(q backends.Queued) bool { return !InFuture(q.Since, e.At) }) {
@@ -33,47 +27,44 @@ func hasSuccessor(e *backends.Entry, last *backends.Record) bool {
 
 	return slices.ContainsFunc(OwnRuns(e), func(s backends.State) bool {
 		prompt := s.AcquiredAt.Sub(last.EndedAt) < handoverTime
-		proven := last.Schedule == "" && e.At.Sub(last.EndedAt) > provenAfter
+		proven := (last.Schedule == "" || s.Schedule == "") && e.At.Sub(last.EndedAt) > provenAfter
 		tookOver := prompt && (cutOff || proven)
 		return s.Token > last.Token && (askedToEnd || tookOver)
 	})
 }
 
-// failsEachTick reports whether the runs of two consecutive ticks have ended unsuccessfully since
-// the last success, as when a scheduler ends the job at each tick. Such a pair stops counting two
-// ticks after the later run ended, so that a service that cron keeps alive recovers by running.
-func failsEachTick(e *backends.Entry) bool {
-	b := baselineOf(e)
-	if b.cron == nil || InFuture(e.Recent[0].EndedAt, e.At) { // future runs would hide a later success
-		return false
+// unfinishedTwice returns the newest unfinished run if two runs that were invoked at different ticks
+// have ended unfinished, as when a scheduler ends the job at each tick. It considers only the runs
+// since the last success or run without a schedule.
+func unfinishedTwice(e *backends.Entry) (newest *backends.Record) {
+	for _, r := range e.Recent {
+		switch {
+		case r.Outcome == backends.Succeeded, r.Schedule == "" && r.Outcome.Started():
+			return nil
+		case InFuture(r.EndedAt, e.At): // future runs would hide a later success
+			return nil
+		case r.Schedule == "", r.Outcome.Refusal(), !r.Outcome.Bad() && !reason.IsReplaced(r.Reason):
+		case newest == nil:
+			newest = &r
+		case !invokedAt(&r).Equal(invokedAt(newest)):
+			return newest
+		}
 	}
-
-	runs := unsuccessfulTicks(e.Recent, b)
-
-	return slices.ContainsFunc(runs, func(later backends.Record) bool {
-		precedes := func(r backends.Record) bool { return b.cron.After(tickOf(&r)).Equal(tickOf(&later)) }
-		lapsesAt := b.cron.After(b.cron.After(later.EndedAt))
-
-		return e.At.Before(lapsesAt) && slices.ContainsFunc(runs, precedes)
-	})
+	return nil
 }
 
-// unsuccessfulTicks returns the runs since the last success that failed or were replaced at a tick
-// of the job's current schedule. It omits repeats of a tick that has succeeded.
-func unsuccessfulTicks(runs []backends.Record, b baseline) (all []backends.Record) {
-	for _, r := range runs {
-		if r.Outcome == backends.Succeeded {
-			break
-		}
-
-		isTick := b.cron.Has(tickOf(&r)) && schedule.SameTicks(r.Schedule, r.Zone, b.schedule, b.zone)
-		failed := r.Outcome.Bad() && !r.Outcome.Refusal()
-		completes := func(other backends.Record) bool { return other.RunID == r.RunID && other.Outcome == backends.Succeeded }
-
-		if isTick && (failed || reason.IsReplaced(r.Reason)) && !slices.ContainsFunc(runs, completes) {
-			all = append(all, r)
-		}
+// invokedAt returns the tick that was current when the scheduled run r was invoked. For a catch-up
+// run, that is not the tick that it executes.
+func invokedAt(r *backends.Record) time.Time {
+	tick, cron := tickOf(r), parsed(r.Schedule, r.Zone)
+	if cron != nil && (tick.IsZero() || IsBackfill(r)) {
+		return cron.Tick(r.StartedAt.Add(-r.Waited))
 	}
+	return tick
+}
 
-	return all
+// runsUnscheduled reports whether a run without a schedule is in progress. The job may then have
+// become a service, of which no success is expected.
+func runsUnscheduled(e *backends.Entry) bool {
+	return slices.ContainsFunc(OwnRuns(e), func(s backends.State) bool { return s.Schedule == "" })
 }

@@ -117,8 +117,8 @@ func (a Adviser) Run(key, runID string, attempts int) string {
 	}
 
 	options := runOptions(runID, attempts)
-	if runID != "" { // a standby does not repeat a failure
-		options = append([]string{"--standby", "0"}, options...)
+	if runID != "" {
+		options = append(strings.Fields(ToRepeat), options...)
 	}
 	return shellLine(slices.Concat([]string{"lockrun"}, a.options(), []string{"--key", key}, options, []string{"--", "COMMAND"}))
 }
@@ -132,9 +132,13 @@ func (a Adviser) MarkDone(key, runID string) string {
 // ForgetRun returns the command that undoes [Adviser.MarkDone].
 func (a Adviser) ForgetRun(key, runID string) string { return a.line("forget", key, "--run-id", runID) }
 
+// ToRepeat holds the options with which a job's own command repeats an earlier run. A standby does
+// not repeat a failure, and --replace would stop the current run.
+const ToRepeat = "--standby 0 --replace=false"
+
 // OwnLine returns the options that make a job's own lockrun command run the given tick immediately.
 func OwnLine(tick string, attempts int) string {
-	return "--standby 0 " + shellLine(runOptions(tick, attempts))
+	return ToRepeat + " " + shellLine(runOptions(tick, attempts))
 }
 
 // runOptions returns --run-id and --attempts, omitting an option whose value is empty or zero.

@@ -31,7 +31,7 @@ func TestAdviceRepeatsTheStoresThatItsCommandAccepts(t *testing.T) {
 		{a.Resume("k"), "lockrun resume " + fallback + " k"},
 		{a.Check("k"), "lockrun check " + fallback + " --prefix k"},
 		{a.Run("k", "", 0), "lockrun " + fallback + " --key k -- COMMAND"},
-		{a.Run("k", "dec", 2), "lockrun " + record + " --key k --standby 0 --run-id dec --attempts 2 -- COMMAND"},
+		{a.Run("k", "dec", 2), "lockrun " + record + " --key k --standby 0 --replace=false --run-id dec --attempts 2 -- COMMAND"},
 		{a.Retry("k", "", 0), "lockrun retry " + main + " k"},
 		{unvalidated.Doctor(), "lockrun doctor -b prod --record URL --on-unavailable fallback --fallback URL"},
 	} {
@@ -94,7 +94,7 @@ func TestAdviceForACrontabLineNamesAllItsStores(t *testing.T) {
 func TestAdviceKeepsTheValueDoubleDash(t *testing.T) {
 	var a Adviser
 	for got, want := range map[string]string{
-		a.Run("--", "--", 0):                      "lockrun --key=-- --standby 0 --run-id=-- -- COMMAND",
+		a.Run("--", "--", 0):                      "lockrun --key=-- --standby 0 --replace=false --run-id=-- -- COMMAND",
 		a.Run("--key", "", 0):                     "lockrun --key --key -- COMMAND",
 		a.MarkDone("k", "--"):                     "lockrun done k --run-id=--",
 		a.MarkDone("--", "--run-id"):              "lockrun done --run-id --run-id -- --",
@@ -103,7 +103,7 @@ func TestAdviceKeepsTheValueDoubleDash(t *testing.T) {
 		a.Command("resume", "--host", "--"):       "lockrun resume --host=--",
 		AdviserOf([]string{"--"}).History("k"):    "lockrun history -b=-- k",
 		a.Command("status", "--json", "--", "-k"): "lockrun status --json -- -k",
-		OwnLine("--", 0):                          "--standby 0 --run-id=--",
+		OwnLine("--", 0):                          "--standby 0 --replace=false --run-id=--",
 	} {
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)

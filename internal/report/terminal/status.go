@@ -21,8 +21,11 @@ import (
 func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, match func(backends.State) bool) (bool, error) {
 	t := statusTable()
 
+	sel := backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}
+	sel.History = func(e *backends.Entry, _ int) backends.Depth { return health.WithManualSkips(e, backends.Depth{}) }
+
 	allHeld := true
-	for e, err := range from.Survey(ctx, backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}, core.SurveyOptions{}) {
+	for e, err := range from.Survey(ctx, sel, core.SurveyOptions{}) {
 		if err != nil {
 			return false, err
 		}

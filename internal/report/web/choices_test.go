@@ -48,6 +48,23 @@ func TestACrashHasNoDuration(t *testing.T) {
 	}
 }
 
+func TestABlockedTickOffersOnlyDone(t *testing.T) {
+	manual, skip := ago(backends.Succeeded, hour), scheduled(ago(backends.Skipped, hour))
+	manual[0].Holder, skip[0].Reason = "laptop", reason.HeldBy("laptop")
+
+	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}},
+		Recent: []backends.Record{*manual[0]}, Records: []backends.Record{*skip[0]}}
+	j := newJob(e, health.Evaluate(e))
+	j.addRecords(manual)
+	j.describe(morning)
+
+	pages := pagesOf(t, j)
+	wants(t, "the pages", pages, "the run without a schedule started on laptop", "lockrun done k --run-id "+skip[0].RunID)
+	if strings.Contains(pages, "lockrun retry") {
+		t.Errorf("the pages advise a retry:\n%s", pages)
+	}
+}
+
 func TestADoneMarkIsNotARun(t *testing.T) {
 	crash, mark := scheduled(ago(backends.Crashed, 5*hour+14*time.Minute)), scheduled(ago(backends.Succeeded, hour))
 	mark[0].Holder, mark[0].Reason, mark[0].EndedAt = "anna", reason.Marked("the bank has it"), mark[0].StartedAt

@@ -117,7 +117,7 @@ func testData(t *testing.T, s store, r releases.Release) {
 		old.seedDelayAndStreak()
 		today.checkDelayAndStreak()
 	}
-	if r.AtLeast("1.2.0") {
+	if r.AtLeast("1.3.0") {
 		old.seedInterruptedRun()
 		today.checkInterruptedRun()
 	}

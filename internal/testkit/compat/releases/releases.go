@@ -39,7 +39,7 @@ var All = []Release{
 	{"0.3.0", "ee1233c", inConfig},            // ranges of ticks and the queue
 	{"1.0.0", "217808a", inConfig},            // the ledger of ticks, shared pauses and hosts
 	{"1.1.0", "06c17a6", inCLI},               // additional keys and lock delays
-	{"1.2.0", "d342b91", inCLI},               // results of jobs that end without a lease
+	{"1.3.0", "3f57808", inCLI},               // results of jobs that end without a lease
 	{"1.4.0", "6245403", inCLI},               // output snapshots and unresolved runs
 	{"1.5.0", "e47d0d4", inConfig},            // duplicates in a record's reason
 	{"1.6.0", "c79114a", inConfig},            // notes of acknowledged duplicates and last attempts

@@ -123,7 +123,7 @@ func (job *series) remember(r *backends.Record) {
 
 	ended := seconds(r.EndedAt)
 	if r.ExitCode != nil && ended > job.exitedAt {
-		job.exitCode, job.exitedAt = *r.ExitCode, ended
+		job.exitCode, job.exitedAt = *health.ExitCode(r), ended
 	}
 	if r.Outcome == backends.Succeeded && !health.IsMark(r) {
 		job.succeededAt = max(job.succeededAt, ended)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 // Measures holds the measurements of a run that are not part of its record.
@@ -68,7 +69,7 @@ func (t *Totals) Count(rec backends.Record, m Measures) {
 		t.set(id, max(t.values[id], seconds(rec.EndedAt)))
 	}
 	if rec.ExitCode != nil {
-		t.set(sampleID{name: lastExitCode.Name, labels: key}, float64(*rec.ExitCode))
+		t.set(sampleID{name: lastExitCode.Name, labels: key}, float64(*health.ExitCode(&rec)))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 )
 
 // Caption identifies the run that printed l.Output, which must not be empty. essential is true if
@@ -78,7 +79,7 @@ func describeRun(r *backends.Record) string {
 	case r.Outcome == backends.NotStarted:
 		outcome = "could not start its command"
 	case r.Outcome == backends.Failed && r.ExitCode != nil:
-		outcome = fmt.Sprintf("failed with exit code %d", *r.ExitCode)
+		outcome = fmt.Sprintf("failed with exit code %d", *health.ExitCode(r))
 	}
 	return fmt.Sprintf("started at %s on %s and %s", utc(r.StartedAt), r.Holder, outcome)
 }

@@ -138,7 +138,7 @@ func lastRunCells(r *backends.Record, now time.Time) []string {
 
 	how := string(r.Outcome)
 	if r.Outcome == backends.Failed && r.ExitCode != nil {
-		how = fmt.Sprint("exit ", *r.ExitCode)
+		how = fmt.Sprint("exit ", *health.ExitCode(r))
 	}
 
 	when := r.EndedAt

@@ -237,6 +237,7 @@ func TestEndingTheCleanupKeepsASuccess(t *testing.T) {
 		"descendants are killed":     {plan{Stop: true, Cause: CauseStopped, Descendants: Kill}, CauseSignal},
 		"descendants are waited for": {plan{Stop: true, Cause: CauseStopped, Descendants: Wait}, CauseStopped},
 		"lost lease":                 {plan{Stop: true}, CauseLost},
+		"exit code 0 is doubted":     {plan{Stop: true, Cause: CauseStopped, Doubts: true}, CauseStopped},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

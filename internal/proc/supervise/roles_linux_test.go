@@ -35,6 +35,7 @@ type plan struct {
 	Script      string   // shell script; its PID is first written to the file "command", and its parent's PID to "lockrun"
 	Argv        []string // command to run instead of Script
 	Descendants Policy
+	Doubts      bool          // see Job.DoubtsCancelled
 	Grace       time.Duration // an hour by default
 	Deadline    time.Duration // relative to the start; an hour by default
 	WorkerWait  time.Duration // replaces longestWorkerWait
@@ -70,6 +71,7 @@ func roleRun(args []string) {
 	os.Setenv("LOCKRUN_OWNER", owner)
 	j := shell("echo $PPID >lockrun; echo $$ >command; " + p.Script)
 	j.Owner, j.Descendants, j.Grace, j.Timeout = owner, p.Descendants, cmp.Or(p.Grace, time.Hour), p.Timeout
+	j.DoubtsCancelled = p.Doubts
 	j.Warn = func(s string) {
 		rep.Warnings = append(rep.Warnings, s)
 		os.WriteFile("warning", []byte(s), 0o600)

@@ -48,6 +48,9 @@ func (t *Tree) awaitsWorkers(now time.Duration) bool {
 	if limit := t.workerLimit(now); limit != "" {
 		t.warnf("%s, so lockrun no longer waits for %s, which the command left in the background; "+
 			"it keeps running without the lock", limit, worker)
+		if t.tty.suspended { // Ctrl-Z has stopped the workers, and nobody else would resume them
+			t.resume()
+		}
 		return false
 	}
 

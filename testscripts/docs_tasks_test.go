@@ -131,5 +131,8 @@ func (d *document) rowsThatQuote() (rows [][]string) {
 func (d *document) options() {
 	// The worker ends once lockrun has had time to say that it waits.
 	testutil.WriteFile(d.t, filepath.Join(d.dir, "work", "import.sh"), "#!/bin/sh\nsleep 4\nexit\n", 0o755)
+	testutil.WriteFile(d.t, filepath.Join(d.dir, "db.pass"), "secret\n", 0o600)
+	d.replacements = append(d.replacements, "/etc/lockrun/db.pass", filepath.Join(d.dir, "db.pass"),
+		"postgres://lockrun@db.example/ops", "sqlite://"+filepath.Join(d.dir, "prod.db"))
 	d.run()
 }

@@ -166,7 +166,7 @@ func TestCheckAfterAFailedAttempt(t *testing.T) {
 
 	for key, attempts := range map[string]string{"last": "1", "first": "2"} {
 		own := []string{"--key", key, "--run-id", "dec", "--attempts", attempts, "--standby", "1h"}
-		h.lockrun(137, append(own, "--hook", `problem=echo "[$LOCKRUN_REASON]" >`+key, "--", "sh", "-c", "kill -9 $$")...)
+		h.lockrun(3, append(own, "--hook", `problem=echo "[$LOCKRUN_REASON]" >`+key, "--", "sh", "-c", "exit 3")...)
 
 		report := h.lockrun(1, "check", "--prefix", key).stdout()
 		if cautions := strings.Contains(report, "no attempt left and may be incomplete"); cautions != (key == "last") {

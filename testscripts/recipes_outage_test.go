@@ -10,19 +10,18 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-func TestRecipeDeploymentLeavesNoWorker(t *testing.T) {
+func TestRecipeDeploymentWaitsForItsWorker(t *testing.T) {
 	t.Parallel()
 	line := manualBlocks(t, "docs/choosing.md", "A deployment", 1)[0]
 	h := recipeHost(t)
 
 	h.program("job", `lockrun status --json deploy >status
-(trap 'echo stopped >>log; exit' TERM; touch started; while sleep 0.05; do :; done) >/dev/null 2>&1 &
-until test -e started; do sleep 0.05; done
+(while kill -0 $$; do sleep 0.05; done; lockrun status deploy && echo locked >>log) >/dev/null 2>&1 &
 exit 3`)
 	h.touch("log")
 	h.bash(line).wants(3)
 
-	h.wantLog("stopped\n")
+	h.wantLog("locked\n")
 	if status := h.read(h.file("status")); !regexp.MustCompile(`"expires_in_s":[56]\d\d\b`).MatchString(status) {
 		t.Errorf("the deployment's lease does not survive a restart of the store: %s", status)
 	}

@@ -111,7 +111,7 @@ var differingJobs = []realJob{
 		differs: difference{row: "Parent and group", in: []aspect{ofFiles}}},
 	{name: "starts a session", argv: []string{"perl", "-MPOSIX", "-e", `exit(setsid() < 0)`},
 		differs: difference{row: "Parent and group", in: []aspect{ofExit}}},
-	{name: "leaves a process on a terminal", only: onTerminal, script: `later &`,
+	{name: "leaves a process on a terminal", only: onTerminal, callerSetup: leaveWorkers, script: `later &`,
 		differs: difference{row: rowMessages, in: []aspect{ofStdout}}},
 	{name: "is killed", script: `echo dying >last; kill -KILL $$`,
 		differs: difference{row: rowSignals, in: []aspect{ofExit}}},

@@ -23,7 +23,7 @@ func checkBashisms(p *plan, _ *jobIndex) string {
 
 		switch {
 		case shell == "dash" && b.Text == shellscript.AllOutput:
-			return "dash reads &> as \"run in the background\", so lockrun would release the lock and record a success while the job is still running; " +
+			return "dash reads &> as \"run in the background\", " + ignoresFailure +
 				"write >FILE 2>&1 for &> and >>FILE 2>&1 for &>>, or " + remedy
 		case shell == "dash", among("busybox ash", shell) && among("<<< |& (( {a,b}", b.Text):
 			return fmt.Sprintf("this host runs the line with %s, which does not interpret %s as bash does; %s", shell, b.Text, remedy)

@@ -139,13 +139,14 @@ func testsForProgram(c shellscript.Command) bool {
 }
 
 const (
+	ignoresFailure    = "so lockrun would record a success even if the job fails; "
 	releasesEarly     = "so lockrun would release the lock and record a success before the work has finished; "
 	detachedContainer = "the container client hands the work to a background process, " + releasesEarly + skipIfService +
 		"; otherwise, remove -d, and because lockrun cannot stop the container, " + lockElsewhere
 )
 
-// checkBackgroundWork warns about a line that exits before its work has finished. It does not
-// suggest --descendants wait or the shell's wait, because both ignore the work's exit code.
+// checkBackgroundWork warns about a line that exits before its work has finished. lockrun keeps
+// the lock for a command that ends in &, but ignores its exit code, as does the shell's wait.
 func checkBackgroundWork(p *plan, _ *jobIndex) string {
 	for _, c := range p.script.Commands {
 		switch {
@@ -158,7 +159,7 @@ func checkBackgroundWork(p *plan, _ *jobIndex) string {
 	}
 
 	if p.script.Background && p.settings.Descendants != config.DescendantsWait {
-		return "the job runs in the background, " + releasesEarly + skipIfService + "; otherwise, remove the &, and give concurrent commands separate lines"
+		return "the job runs in the background, " + ignoresFailure + skipIfService + "; otherwise, remove the &, and give concurrent commands separate lines"
 	}
 	return ""
 }

@@ -64,10 +64,11 @@ func TestAdoptWarnsOfLinesThatIgnoreDefaults(t *testing.T) {
 			`replace the lockrun call with the job's command, without the quotes that -c needed, and write "# lockrun: --key order-reconcile --prefix '' --ttl 45m" above it` + unless + " (then add only -b prod)",
 		"@daily lockrun -b redis://:hunter2@h -k shop/a -c 'a hunter2'": `no --schedule, so a host whose cron fires late would run the job again; ` +
 			`replace the lockrun call with the job's command, without the quotes that -c needed, and write "# lockrun: --key a -b ..." above it` + unless,
-		"@daily lockrun -k a -- a; lockrun -k b -- b":        "; add -b prod --schedule '@daily'" + unless + " (then add only -b prod)",
-		"@daily lockrun -k a --run-id $(date +\\%F) -- a":    "; add -b prod",
-		"@daily lockrun -b prod -k a --schedule @daily -- a": "",
-		keyOnlyLine + " # lockrun: ok":                       "",
+		"@daily lockrun -k a --hook 'failed=page -t hunter2' -- a": "; add -b prod --schedule '@daily'" + unless + " (then add only -b prod)",
+		"@daily lockrun -k a -- a; lockrun -k b -- b":              "; add -b prod --schedule '@daily'" + unless + " (then add only -b prod)",
+		"@daily lockrun -k a --run-id $(date +\\%F) -- a":          "; add -b prod",
+		"@daily lockrun -b prod -k a --schedule @daily -- a":       "",
+		keyOnlyLine + " # lockrun: ok":                             "",
 	} {
 		source, adopted := Adopt(line, o)
 		_, applied := Wrap(source, withoutFlags())

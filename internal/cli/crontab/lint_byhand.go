@@ -123,14 +123,15 @@ func (p *plan) asAdvised() *plan {
 }
 
 // equivalentDirective returns a directive with the key and options of the line's lockrun call, or
-// "" if a directive cannot express them.
+// "" if a directive cannot express them. It also returns "" if the call has a --hook, because a
+// hook's command may contain a token.
 func (p *plan) equivalentDirective() string {
 	flags := maps.Clone(p.flags)
 	delete(flags, "command")
 	delete(flags, "schedule")
 
 	onlyForLines := flags["run-id"] != nil || flags["rerun"] != nil || strings.Contains(strings.Join(flags.Words(), " "), shellscript.Unknown)
-	if len(p.shell.calls) > 1 || flags["key"] == nil || onlyForLines {
+	if len(p.shell.calls) > 1 || flags["key"] == nil || flags["hook"] != nil || onlyForLines {
 		return ""
 	}
 

@@ -188,7 +188,7 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 	case strings.Contains(j.times, "~") && err != nil:
 		err = errors.New(`with ~ in the schedule, each host picks a different random time; use a fixed time with --splay, or ` + markSkip)
 	case err != nil:
-		err = errors.New(j.timesError(j.times, err))
+		err = cmp.Or(checkFieldCount(j.times), errors.New(j.timesError(j.times, err)))
 	default:
 		err = cmp.Or(j.checkLength(), c.checkColumns(j))
 	}
@@ -201,6 +201,25 @@ func (c *converter) parseJob(number int, line string, above parseState) *job {
 
 	c.readCommand(j)
 	return j
+}
+
+// checkFieldCount returns an error if the start of the command seems to have taken the place of a
+// missing time field. It does not quote the word, which may be secret.
+func checkFieldCount(times string) error {
+	names := []string{"a minute", "an hour", "a day of the month", "a month", "a day of the week"}
+
+	for i, field := range strings.Fields(times) {
+		alone := strings.Repeat("* ", i) + field + strings.Repeat(" *", len(names)-1-i)
+		if _, err := schedule.ParseIn(alone, "UTC"); err == nil || strings.IndexAny(field, "0123456789*?") == 0 {
+			continue
+		}
+		if i == 0 || strings.HasSuffix(times, " *") { // not a job at all, or only a misspelt name
+			return nil
+		}
+		return fmt.Errorf("the line seems to have only %d of the 5 time fields, because field %d is not %s; "+
+			"write the minute, hour, day of the month, month and day of the week before the command", i, i+1, names[i])
+	}
+	return nil
 }
 
 func (c *converter) readTail(j *job) {

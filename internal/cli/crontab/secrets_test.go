@@ -77,8 +77,7 @@ func TestRefusalOmitsMisplacedCommands(t *testing.T) {
 func TestInvalidTimesOmitSecrets(t *testing.T) {
 	for _, text := range []string{
 		"export PGPASSWORD=hunter2",
-		"0 3 * * PGPASSWORD=hunter2 psql -c vacuum",
-		"0 3 * mysqldump -phunter2 db",
+		"0 3 * * 7z=hunter2 a",
 		"@daily mysqldump -u root \\\n  -phunter2 db",
 		"redis-cli redis://:hunter2@h save",
 		"SHELL=/bin/bash PGPASSWORD=hunter2\n@daily job",

@@ -39,7 +39,12 @@ func Adopt(text string, o Options) (string, []Finding) {
 	if converted == "" {
 		return "", findings
 	}
-	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), findings)
+
+	// warnChangedMeaning needs the warnings of each line, but the user sees each warning once.
+	bare.grouping = true
+	_, grouped := Wrap(source, bare)
+
+	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), grouped)
 }
 
 // plansOf returns the plans of all jobs that are not marked "skip".

@@ -55,6 +55,7 @@ type Options struct {
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
 	CheckURL    func(config.Store) error   // like CheckStores, but opens nothing; may be nil
 	adopting    bool                       // also warn about programs that follow a wrapper's option values
+	grouping    bool                       // report each lint warning once, as if its rule were shared
 }
 
 // Finding is an error or a warning about one line.

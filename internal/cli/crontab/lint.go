@@ -145,7 +145,7 @@ func (c *converter) lint(plans []*plan) {
 				later[text] = append(lines, p.line)
 			} else if text != "" {
 				texts[p] = append(texts[p], text)
-				if rule.shared {
+				if rule.shared || c.grouping {
 					later[text] = nil
 				}
 			}

@@ -44,7 +44,8 @@ func Adopt(text string, o Options) (string, []Finding) {
 	bare.grouping = true
 	_, grouped := Wrap(source, bare)
 
-	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), grouped)
+	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), a.reportAddedOptions(plans),
+		warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), grouped)
 }
 
 // plansOf returns the plans of all jobs that are not marked "skip".
@@ -61,7 +62,7 @@ func sourceOf(text string, o Options) (string, *adoption) {
 	plans := slices.DeleteFunc(c.plan(jobs), func(p *plan) bool { return p.directive.skip })
 
 	hasDefaults := slices.ContainsFunc(lines, isDefaults)
-	a := &adoption{taken: keysInUse(plans), generated: map[string]bool{}, numbered: map[string]bool{}, numbers: map[string]int{}}
+	a := &adoption{taken: keysInUse(plans), generated: map[string]bool{}, numbered: map[string]bool{}, numbers: map[string]int{}, added: map[[2]string]bool{}}
 	a.converted = slices.ContainsFunc(plans, (*plan).isConverted)
 	if !hasDefaults {
 		a.shared = sharedOptions(plans)
@@ -125,6 +126,8 @@ type adoption struct {
 	generated map[string]bool // keys that newKey returned
 	numbered  map[string]bool // generated keys that needed a numeric suffix
 	numbers   map[string]int  // the last suffix used for each name
+
+	added map[[2]string]bool // the key and name of each option that addNeededOptions wrote
 }
 
 // warnUnprefixedKeys warns about generated keys without a prefix. Such keys are short, so they are
@@ -142,11 +145,14 @@ func (a *adoption) warnUnprefixedKeys(plans []*plan) []Finding {
 
 // adopt returns the job's line for the source file, preceded by a directive if the job needs one.
 func (a *adoption) adopt(p *plan, line string) string {
-	var directive config.Flags
+	directive := config.Flags{}
 
 	switch {
-	case p.locked == nil && p.directive.flags["key"] == nil:
-		directive = config.Flags{"key": {a.newKey(p)}}
+	case p.locked == nil:
+		if p.directive.flags["key"] == nil {
+			directive["key"] = []string{a.newKey(p)}
+		}
+		a.addNeededOptions(p, directive)
 	case p.restorable():
 		line = p.head + p.command + p.input + p.tail
 		directive = p.preservingDirective(p.directive.flags.Over(p.common.Over(a.shared)))

@@ -136,8 +136,8 @@ func adviceCases(t *testing.T) []adviceCase {
 
 		{debian, keyed("tar czf /b/etc.tgz /etc"), adviceSkip, "", false},
 		{debian, keyed("restic backup /mnt"), "only if the files are on shared storage", keyed("restic backup /mnt") + ok, false},
-		{debian, keyed("ssh db a"), `add "# lockrun: --attempts 1"`, keyed("ssh db a # lockrun: --attempts 1"), false},
-		{debian, keyed("docker exec web a"), "(with -b, --key and --schedule; for ssh, quote the whole remote command; see docs/containers.md) and " + adviceSkip,
+		{debian, keyed("ssh db a # lockrun: --attempts 2"), `add "# lockrun: --attempts 1"`, keyed("ssh db a # lockrun: --attempts 1"), false},
+		{debian, keyed("docker exec web a # lockrun: --attempts 2"), "(with -b, --key and --schedule; for ssh, quote the whole remote command; see docs/containers.md) and " + adviceSkip,
 			"# lockrun: skip\n@daily docker exec web lockrun -b prod --key k --schedule @daily -- a", false},
 	}
 

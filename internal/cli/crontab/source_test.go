@@ -65,7 +65,7 @@ func TestAdoptedKeys(t *testing.T) {
 	for command, want := range map[string]string{
 		"cd /srv/shop && venv/bin/python manage.py send_invoices": "send_invoices",
 		"python3.11 /srv/manage.py clearsessions --days 3":        "clearsessions",
-		"php /srv/artisan schedule:run":                           "schedule-run",
+		"php /srv/artisan schedule:run":                           "schedule-run --slots 60",
 		"bash -lc 'bundle exec rake reports:send'":                "reports-send",
 		"cd ~/bot && npm run digest":                              "npm-digest",
 		"restic backup /srv/shared":                               "restic-backup",

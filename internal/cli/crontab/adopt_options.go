@@ -1,0 +1,57 @@
+package crontab
+
+import (
+	"slices"
+
+	"github.com/lockrun/lockrun/internal/config"
+)
+
+// neededOptions lists the options without which a lock makes a job lose or repeat work. --adopt
+// writes such an option where the line shows the need, and explains it with reason.
+var neededOptions = []struct {
+	name, value string
+	isNeeded    func(*plan) bool
+	reason      string
+}{
+	{"slots", "60", (*plan).startsScheduler,
+		"this command is itself a scheduler, whose tasks would be lost while an earlier run holds the lock; see docs/choosing.md#a-frameworks-own-scheduler"},
+	{"attempts", "1", (*plan).worksElsewhere,
+		"lockrun cannot stop work that runs in a container or through ssh; no host will restart an interrupted run; see docs/containers.md"},
+}
+
+// addNeededOptions adds the options that the plain job p needs to directive, its new directive. It
+// omits an option that is set already or conflicts with p's settings, so that a warning remains.
+func (a *adoption) addNeededOptions(p *plan, directive config.Flags) {
+	key := p.key()
+	if directive["key"] != nil { // a config file may have settings for the new key
+		key = p.prefix + directive.Last("key")
+	}
+	flags, env := config.Flags{"key": {key}}.Over(p.flags), p.vars.forLockrun()
+	reread := rereadPastOptions([]*plan{p})[0]
+
+	for _, option := range neededOptions {
+		if p.directive.ok || !option.isNeeded(p) && !option.isNeeded(reread) {
+			continue
+		}
+
+		without, _ := p.Jobs.Resolve(flags, env) // an invalid value counts as given
+		_, conflict := p.Jobs.Resolve(config.Flags{option.name: {option.value}}.Over(flags), env)
+		if !without.Given(option.name) && conflict == nil {
+			directive[option.name] = []string{option.value}
+			a.added[[2]string{key, option.name}] = true
+		}
+	}
+}
+
+// reportAddedOptions names each option that addNeededOptions wrote, and its lines.
+func (a *adoption) reportAddedOptions(plans []*plan) (findings []Finding) {
+	for _, option := range neededOptions {
+		affected := slices.DeleteFunc(slices.Clone(plans), func(p *plan) bool {
+			return !a.added[[2]string{p.key(), option.name}] || p.directive.flags[option.name] == nil
+		})
+		if len(affected) > 0 {
+			findings = append(findings, adviseOnce(affected, "added --"+option.name+" "+option.value+", because "+option.reason)...)
+		}
+	}
+	return findings
+}

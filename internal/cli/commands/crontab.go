@@ -91,6 +91,14 @@ func doCrontab(inv *invocation.Invocation) error {
 		return invocation.ErrUsage
 	}
 
+	if strings.Trim(text, "\ufeff \t\r\n") == "" && !inv.Cfg.Check {
+		inv.UI.Err("the input is empty; check the file or the command that should provide the crontab")
+		if inv.Cfg.Apply {
+			return invocation.ErrFailed
+		}
+		return invocation.ErrUsage
+	}
+
 	o, err := crontabOptions(inv)
 	if err != nil {
 		inv.UI.Err("%v", err)
@@ -136,11 +144,20 @@ func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Opt
 	if printFindings(inv, findings) {
 		return invocation.ErrUsage
 	}
-
-	if result == "" {
-		inv.UI.Warn("the crontab is empty; installing it would remove all jobs")
-	}
 	return inv.Print(result)
+}
+
+// SpoilPipe must be called after any invocation has failed. If a conversion was writing to a pipe,
+// it prints a line that cron rejects, because "| crontab -" would install an empty input.
+func SpoilPipe(inv *invocation.Invocation) {
+	if inv.Cfg.Subcommand != crontabRow.Name || inv.Cfg.Apply || inv.Cfg.Check {
+		return
+	}
+
+	// Some shells and ssh connect processes with sockets.
+	if info, err := inv.Out.Stat(); err == nil && info.Mode()&(os.ModeNamedPipe|os.ModeSocket) != 0 {
+		_, _ = inv.Out.WriteString("lockrun crontab failed, so this is not a crontab\n") // the exit code is a failure already
+	}
 }
 
 // printFindings prints the findings and reports whether any is fatal.

@@ -25,9 +25,12 @@ func TestAnsibleExample(t *testing.T) {
 	// directory.
 	testutil.WriteFile(t, h.file("ansible.cfg"), "[defaults]\ninternal_poll_interval = 0.05\nremote_tmp = "+h.file("ansible")+"\n", 0o644)
 
+	// The first play replaces unlocked lines, and must also remove a retired per-host job.
+	h.bash(`mkdir cron.d; printf '%s\n' "0 2 * * * $(id -un) $PWD/manage.py send_invoices" "@daily $(id -un) tidy # lockrun: skip" >cron.d/shop`).wants(0)
+
 	// Mount the target directory on /etc/cron.d, because lockrun warns about a file that cron does
 	// not read, and the playbook fails on any warning.
-	const play = `mkdir cron.d; unshare --mount --propagation private sh -ec 'mount --bind cron.d /etc/cron.d; exec "$@"' sh \
+	const play = `unshare --mount --propagation private sh -ec 'mount --bind cron.d /etc/cron.d; exec "$@"' sh \
 		ansible-playbook -i localhost, -c local -e "app_user=$(id -un) app_folder=$PWD cron_file=$PWD/cron.d/shop" \
 		-e 'ansible_become=false ansible_pipelining=true ansible_python_interpreter=python3' "$1/examples/ansible/playbook.yml"`
 	if output := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(output, "shop/invoices") || !strings.Contains(output, "changed=1") {

@@ -97,6 +97,7 @@ func TestUnderCron(t *testing.T) {
 	logging := add(3, "ttl = '10s'\nattempts = 1\n").withLoggingJobs()
 	fromExample := add(2, "")
 	fromSource := add(2, "")
+	differing := add(2, "")
 	originalBusyBox := add(1, "").withBusyBox()
 	convertedBusyBox := add(2, "").withBusyBox()
 
@@ -141,6 +142,14 @@ func TestUnderCron(t *testing.T) {
 		original.install(cronAt(tick, sampleCrontab))
 		converted.install(cronAt(tick, sampleCrontab))
 		converted.mustRun(convert)
+
+		// The second host has a job of its own, which it must move before it can apply the file.
+		first, second := differing.hosts[0], differing.hosts[1]
+		differing.install(cronAt(tick, "0 2 * * * /usr/local/bin/nightly\n"))
+		second.mustRun(cronAt(tick, `{ crontab -l; echo '0 2 * * * hostname >>own'; } | crontab -`))
+		first.mustRun(convert)
+		second.mustRun("export XDG_STATE_HOME=/var/lib; cp " + first.file("jobs.cron") + " .\n" + apply + " 2>&1 | grep -q 'would be deleted'\n" +
+			`crontab -l | sed -n 's/hostname/root &/p' >/etc/cron.d/local; crontab -l | grep -v hostname | crontab -; ` + apply + " --quiet >list")
 
 		originalBusyBox.install(cronAt(tick, busyBoxCrontab))
 		convertedBusyBox.install(cronAt(tick, busyBoxCrontab))
@@ -219,6 +228,13 @@ func TestUnderCron(t *testing.T) {
 
 		if files, _ := os.ReadDir(convertedBusyBox.home); len(files) != 7 {
 			t.Errorf("the jobs wrote %v, want 7 files", files)
+		}
+	})
+
+	t.Run("a host keeps a job of its own", func(t *testing.T) {
+		differing.wants(t, 1, "")
+		if own, _ := os.ReadFile(differing.home + "/own"); string(own) != "web-2\n" {
+			t.Errorf("the job ran on %q", own)
 		}
 	})
 

@@ -3,7 +3,8 @@
 #
 # Generate jobs.cron once with:
 #     lockrun crontab --adopt -b prod --prefix shop/ --timeout 1h --keep-output 16KB --system /etc/cron.d/shop
-# The play fails before modifying a host if a job's key appears to have changed, or if lockrun warns about a job.
+# The play fails before modifying a host if lockrun warns about a job, or refuses the file: for example, because a job's
+# key appears to have changed, or because cron_file has an unlocked job that never came from jobs.cron.
 # lockrun keeps a copy of each file that it replaces.
 #
 # Do not convert a crontab that Ansible's cron module writes: the next play would remove the locks.

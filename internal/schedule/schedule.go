@@ -48,6 +48,14 @@ func (s *Schedule) Before(now time.Time) time.Time { return s.find(now, -time.Se
 // After returns the first tick after now, or the zero time.
 func (s *Schedule) After(now time.Time) time.Time { return s.find(now.Add(time.Second), time.Second) }
 
+// AtMostDaily reports whether all ticks have the same wall-clock time.
+func (s *Schedule) AtMostDaily() bool { return s.hour.size()*s.minute.size()*s.second.size() == 1 }
+
+// SameDay reports whether a and b are on the same date in the schedule's time zone.
+func (s *Schedule) SameDay(a, b time.Time) bool {
+	return a.In(s.loc).Format(time.DateOnly) == b.In(s.loc).Format(time.DateOnly)
+}
+
 // Meets reports whether the two schedules have a wall-clock time in common. It checks only the days
 // of one leap year.
 func (s *Schedule) Meets(other *Schedule) bool {

@@ -78,7 +78,7 @@ func installCrontab(inv *invocation.Invocation, place installed.Place, next stri
 		}
 	}
 
-	changes, err := review(inv, old.Text, next, o)
+	changes, err := review(inv, old, next, o)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Optio
 			inv.UI.Announce("compared with %s", old.Path)
 		}
 
-		changes, err := review(inv, old.Text, next, o)
+		changes, err := review(inv, old, next, o)
 		if err != nil {
 			return err
 		}
@@ -167,14 +167,16 @@ func crontabsSharingAKey(inv *invocation.Invocation, next string, o crontab.Opti
 
 // review returns the changes from old to next. Without --force, it rejects changes that are
 // probably unintended.
-func review(inv *invocation.Invocation, old, next string, o crontab.Options) ([]crontab.Change, error) {
-	removesAll := strings.TrimSpace(next) == "" || crontab.HasJobs(old) && !crontab.HasJobs(next)
-	if removesAll && !inv.Cfg.Force {
+func review(inv *invocation.Invocation, old installed.Crontab, next string, o crontab.Options) ([]crontab.Change, error) {
+	if crontab.HasJobs(old.Text) && !crontab.HasJobs(next) && !inv.Cfg.Force {
 		inv.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
 		return nil, invocation.ErrFailed
 	}
 
-	changes, findings := crontab.Compare(old, next, o)
+	changes, findings := crontab.Compare(old.Text, next, o)
+	if err := refuseHarm(inv, old, changes); err != nil { // before printRisks can advise --force
+		return nil, err
+	}
 	return changes, printRisks(inv, findings, "if the change is intended and you have read docs/crontab.md#if-a-key-changes")
 }
 

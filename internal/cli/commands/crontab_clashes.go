@@ -74,14 +74,17 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 	for st, wanted := range newKeys {
 		keys := slices.Sorted(maps.Keys(wanted))
 
-		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]string { return descriptionsIn(ctx, inv, st, keys) })
+		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*backends.Entry { return entriesIn(ctx, inv, st, keys) })
 		if known == nil {
 			inv.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
 				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Unvalidated().Doctor())
 		}
 
 		for _, key := range keys {
-			if other := known[key]; other != "" && !wanted[key].IsDescribedAs(other) {
+			if known[key] == nil {
+				continue
+			}
+			if other := health.Evaluate(known[key]).About; other != "" && !wanted[key].IsDescribedAs(other) {
 				clashes = append(clashes, clash{Change: wanted[key], other: other})
 			}
 		}
@@ -89,8 +92,8 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 	return clashes
 }
 
-// descriptionsIn returns the job descriptions that st has for keys, or nil if the store fails.
-func descriptionsIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]string {
+// entriesIn returns the entries that st has for keys, or nil if the store fails.
+func entriesIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]*backends.Entry {
 	store, err := inv.Open(inv.Cfg, st.WithPassword())
 	if err != nil {
 		return nil
@@ -99,12 +102,12 @@ func descriptionsIn(ctx context.Context, inv *invocation.Invocation, st config.S
 	set := storeset.New(storeset.Opened(storeset.Backend, store))
 	defer set.Close()
 
-	abouts := map[string]string{}
+	entries := map[string]*backends.Entry{}
 	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}, core.SurveyOptions{}) {
 		if err != nil {
 			return nil
 		}
-		abouts[e.Key] = health.Evaluate(e).About
+		entries[e.Key] = e
 	}
-	return abouts
+	return entries
 }

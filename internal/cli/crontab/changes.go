@@ -29,6 +29,11 @@ type Change struct {
 	Kind   ChangeKind
 	Name   string // the key, the variable's name, or a description of the line
 	Detail string
+	Line   int // in the installed crontab for a removed job, and otherwise in the new crontab
+
+	Stray    bool  // a removed job that seems to belong to this host alone
+	Detaches bool  // the job gains a lock that has the problem [DetachedWork]
+	Move     *Move // nil for most jobs
 
 	Key, About string // "" for a line without a lock
 	NewKey     bool   // Key is not in the installed crontab
@@ -53,8 +58,11 @@ func (c Change) IsDescribedAs(about string) bool {
 type entry struct {
 	line                      int
 	text                      string
-	key, user, times, command string // command excludes the lockrun call
-	about                     string // generated from command
+	key, user, times, command string   // command excludes the lockrun call
+	about                     string   // generated from command
+	steps                     string   // see stepsOf
+	operands                  []string // see operandsOf
+	hasDirective              bool
 	variables                 uint64 // digest of the variables set above the line
 	plan                      *plan  // nil for @reboot and invalid lines
 }
@@ -88,8 +96,12 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 		}
 	}
 
+	strays := 0
 	for _, e := range r.gone {
 		c := e.change(Removed, e.when())
+		if c.Stray = strays < maxCandidates && r.isStray(e); c.Stray { // each search reads all of after
+			strays++
+		}
 		c.Retired = e.key != "" && e.isUnder(prefixes)
 		changes = append(changes, c)
 	}
@@ -122,6 +134,11 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 		plans[p.line] = p
 	}
 
+	directives := map[int]bool{}
+	for _, p := range slices.AppendSeq(slices.Clone(c.atReboot), maps.Values(plans)) {
+		directives[p.line] = p.directive.line > 0
+	}
+
 	vars = map[string][]string{}
 	var digest uint64
 	for i, line := range lines {
@@ -136,7 +153,7 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 			vars[name] = append(vars[name], value)
 		case content != "" && content[0] != '#':
 			e := c.entryOf(i+1, content, plans[i+1])
-			e.variables = digest
+			e.variables, e.hasDirective = digest, directives[i+1]
 			all = append(all, e)
 		}
 	}
@@ -167,9 +184,13 @@ func (c *converter) entryOf(line int, text string, p *plan) *entry {
 	}
 
 	e.command = strings.TrimRight(e.command, blanks)
+	e.steps = stepsOf(e.command)
+	if p != nil && p.byHand { // include the commands around the lockrun call
+		e.steps += stepsOf(p.command)
+	}
 	if len(e.command) <= maxCommand {
 		code, _ := cutInput(e.command)
-		e.about = about(shellscript.Read(unescape(code), nil), nil)
+		e.about, e.operands = about(shellscript.Read(unescape(code), nil), nil), operandsOf(e.command)
 	}
 	return e
 }
@@ -179,15 +200,17 @@ func (e *entry) replacing(was *entry) Change {
 	c := e.change(Added, e.when())
 	if was != nil {
 		c = e.change(Changed, differences(was, e))
+		c.Move = moveOf(was, e)
 	}
 
+	c.Detaches = e.locksDetachedWork() && !was.locksDetachedWork()
 	c.NewKey = e.key != "" && (was == nil || was.key == "")
 	c.Adopted = c.NewKey && was != nil && !was.isSkipped() && e.plan.explicitFlags()["about"] == nil
 	return c
 }
 
 func (e *entry) change(kind ChangeKind, detail string) Change {
-	c := Change{Kind: kind, Name: cmp.Or(e.key, e.about, "a line"), Detail: detail, Key: e.key}
+	c := Change{Kind: kind, Name: cmp.Or(e.key, e.about, "a line"), Detail: detail, Line: e.line, Key: e.key}
 	if e.key == "" {
 		return c
 	}

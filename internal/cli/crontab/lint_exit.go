@@ -164,6 +164,17 @@ func checkBackgroundWork(p *plan, _ *jobIndex) string {
 	return ""
 }
 
+// DetachedWork is the problem of a line for which detachesWork is true, and its remedy.
+const DetachedWork = "the line detaches its work with nohup or setsid, so a lock would not prevent overlapping runs; " +
+	skipIfService + "; otherwise, run the command in the foreground, without & or setsid"
+
+// detachesWork reports whether the job's work looks like a daemon, for which lockrun does not keep
+// the lock. It is not a lint rule, because a crontab that is installed already must apply silently.
+func (p *plan) detachesWork() bool {
+	return p.kind() == converted && !p.directive.ok && p.settings.Descendants != config.DescendantsWait &&
+		shellscript.ReadPastOptions(p.forShell(p.Host.Cron), p.vars.get).Detaches
+}
+
 // detaches misses a container client's -d after an option's value. Only --adopt reports that form,
 // through detachesContainer, because a new warning from --apply would stop users' automation.
 func detaches(c shellscript.Command) bool {

@@ -22,7 +22,9 @@ type rollout struct {
 	byCommand                           map[string][]*entry
 	goneByKey, goneByTimes, goneByAbout map[string][]*entry
 
-	losesSkip bool // a job marked "skip" was removed
+	after     []*entry // the entries of the new crontab
+	losesSkip bool     // a job marked "skip" was removed
+	hadLock   bool     // the installed crontab has a job with a lock
 }
 
 func newRollout(before, after []*entry, o Options) *rollout {
@@ -36,6 +38,7 @@ func newRollout(before, after []*entry, o Options) *rollout {
 	r.goneByTimes = keyedBy(r.gone, func(was *entry) string { return was.times })
 	r.goneByAbout = keyedBy(r.gone, func(was *entry) string { return was.about })
 	r.losesSkip = slices.ContainsFunc(r.gone, (*entry).isSkipped)
+	r.after, r.hadLock = after, slices.ContainsFunc(before, (*entry).isLocked)
 
 	return r
 }
@@ -80,6 +83,11 @@ func (r *rollout) pairUp(before, after []*entry) {
 }
 
 func (e *entry) isSkipped() bool { return e.key == "" && e.plan != nil && e.plan.directive.skip }
+
+func (e *entry) isLocked() bool { return e.plan != nil && e.plan.locked != nil }
+
+// locksDetachedWork reports whether e has a lock that does not cover its work.
+func (e *entry) locksDetachedWork() bool { return e != nil && e.isLocked() && e.plan.detachesWork() }
 
 func (r *rollout) check(e *entry) {
 	switch {

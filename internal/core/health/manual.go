@@ -43,7 +43,7 @@ func ManualSkipOf(e *backends.Entry) *ManualSkip {
 		return nil
 	}
 
-	runs := startedRuns(e)
+	runs := StartedRuns(e)
 	for _, skip := range e.Records {
 		if skip.Outcome != backends.Skipped || tickOf(&skip).IsZero() || isAhead(&skip) || InFuture(skip.EndedAt, e.At) {
 			continue
@@ -84,7 +84,7 @@ func blocks(run, skip *backends.Record) bool {
 // A key without a known schedule may be a new job that is being tested by hand. After a few runs it
 // is taken for an unscheduled job, which spares reports from reading the refusals of every busy key.
 func possibleBlockers(e *backends.Entry) (manual []backends.Record) {
-	for _, r := range startedRuns(e) {
+	for _, r := range StartedRuns(e) {
 		if r.Schedule != "" && !IsMark(&r) && !IsBackfill(&r) {
 			break
 		}
@@ -99,8 +99,8 @@ func possibleBlockers(e *backends.Entry) (manual []backends.Record) {
 	return manual
 }
 
-// startedRuns returns the job's runs in progress, followed by its recent runs and marks.
-func startedRuns(e *backends.Entry) []backends.Record {
+// StartedRuns returns the job's runs in progress, followed by its recent runs and marks.
+func StartedRuns(e *backends.Entry) []backends.Record {
 	own := runningOf(&backends.Entry{States: OwnRuns(e)})
 	return append(own, slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })...)
 }

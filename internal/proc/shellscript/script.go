@@ -32,8 +32,11 @@ type Script struct {
 	RedirectsErrors        bool     // Output is the stderr target
 	Mute                   bool     // the last command's stderr goes to /dev/null
 	Background             bool     // a background process outlives the line
+	Detaches               bool     // work outlives the line through "nohup ... &" or setsid
 	NamesHost              bool     // the host name is used other than in a message
 	Unreadable             bool
+
+	isolates bool // a command runs under nohup or setsid
 }
 
 // Pipe is a pair of adjacent commands in a pipeline.
@@ -100,6 +103,9 @@ type scriptReader struct {
 	pipeOps    []*syntax.BinaryCmd       // pipe operators outside substitutions
 	pipefail   bool
 
+	backgroundEnd        syntax.Pos // the end of the last statement that ends in &
+	isolatedInBackground bool       // a command runs in the background, under nohup or setsid
+
 	starts      []syntax.Pos             // the position of each element of Commands
 	assignments map[string][]syntax.Node // by variable name
 }
@@ -129,6 +135,7 @@ func read(line string, variable func(name string) string, pastOptions bool) Scri
 	r.findGuards(file.Stmts)
 	r.findConditions(file)
 	r.Background = r.Background && !r.Runs("wait")
+	r.Detaches = r.Detaches || r.Background && r.isolatedInBackground
 	if len(file.Stmts) > 0 {
 		r.findLog(line, file.Stmts[len(file.Stmts)-1])
 	}
@@ -152,6 +159,9 @@ func (r *scriptReader) visit(node syntax.Node) bool {
 		}
 	case *syntax.Stmt:
 		r.Background = r.Background || n.Background
+		if n.Background && n.End().After(r.backgroundEnd) {
+			r.backgroundEnd = n.End()
+		}
 	case *syntax.CallExpr:
 		r.call(n)
 	case *syntax.Assign:
@@ -199,6 +209,8 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 
 	line := c.line()
 	if line == "" {
+		r.findDetaching(call, words[:c.At], Script{})
+
 		// If the word is inline code, the interpreter is the program.
 		if c.At > 0 && slices.Contains([]string{"-c", "-e", "-r", "-E"}, words[c.At-1]) {
 			c.At = max(c.At-2, 0)
@@ -219,6 +231,7 @@ func (r *scriptReader) call(call *syntax.CallExpr) {
 	}
 
 	inner := read(line, nil, r.pastOptions) // expand no variables: a self-referencing one would recurse forever
+	r.findDetaching(call, words[:c.At], inner)
 	r.add(call, Command{Words: words[:slices.Index(words, line)+1], Substituted: true})
 	r.add(call, inner.Commands...)
 	r.decidersOf[call], r.nested[call] = inner.Deciders, inner

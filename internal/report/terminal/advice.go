@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
@@ -160,6 +161,11 @@ func (a Adviser) Stop(key string, token int64) string {
 
 // StopRisk is the warning that accompanies the command from [Adviser.Stop].
 const StopRisk = "this may leave its work incomplete"
+
+// Pause returns the command that pauses a job for length, for use within a sentence.
+func (a Adviser) Pause(key string, length time.Duration) string {
+	return cmp.Or(a.line("pause", key, "--for", ui.Duration(length)), "lockrun pause")
+}
 
 // Forget returns the command that removes a retired job.
 func (a Adviser) Forget(key string) string { return a.line("forget", key) }

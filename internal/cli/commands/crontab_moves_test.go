@@ -1,0 +1,81 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
+)
+
+func TestMovedJobStartsAgain(t *testing.T) {
+	at := func(dayAndTime string) time.Time {
+		return testutil.Must(time.Parse("2006-01-02T15:04", "2030-01-"+dayAndTime))
+	}
+	now := at("10T12:00")
+
+	// ran returns the entry of a job that has run the given ticks, newest first.
+	ran := func(ticks ...string) *backends.Entry {
+		e := &backends.Entry{States: []backends.State{{State: backends.Free}}}
+		for _, tick := range ticks {
+			e.Recent = append(e.Recent, backends.Record{RunID: at(tick).Format(time.RFC3339), Outcome: backends.Succeeded})
+		}
+		return e
+	}
+	paused := func(until *time.Time) *backends.Entry {
+		e := ran("10T02:00")
+		e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until}
+		return e
+	}
+
+	pay := func(times, options string) string { return times + " pay # lockrun: --key pay " + options }
+	early, late := pay("0 2 * * *", "--attempts 1"), pay("0 15 * * *", "--attempts 1")
+	byHand := func(times string) string {
+		return times + " lockrun -b prod -k pay --attempts 1 --schedule '" + times + "' -- pay"
+	}
+
+	for name, c := range map[string]struct {
+		old, next string
+		entry     *backends.Entry
+		want      bool
+	}{
+		"later today":         {early, late, ran("10T02:00", "09T02:00"), true},
+		"hand-written":        {byHand("0 2 * * *"), byHand("0 15 * * *"), ran("10T02:00"), true},
+		"weekly":              {pay("0 2 * * thu", "--attempts 2"), pay("0 15 * * thu", "--attempts 2"), ran("10T02:00"), true},
+		"another zone":        {early, "CRON_TZ=Pacific/Pago_Pago\n" + early, ran("10T02:00"), true},
+		"moved again":         {late, pay("0 18 * * *", "--attempts 1"), ran("10T02:00"), true},
+		"moved back":          {early, late, ran("10T02:00", "09T15:00", "08T09:00"), true},
+		"store unavailable":   {early, late, nil, true},
+		"pause too short":     {early, late, paused(new(at("10T14:59"))), true},
+		"first lock":          {"0 2 * * * pay # lockrun: skip", late, ran(), true},
+		"old run is waiting":  {pay("0 11 * * *", "--attempts 1 --splay 2h"), late + " --splay 2h", ran(), true},
+		"pause until later":   {early, late, paused(new(at("10T15:01"))), false},
+		"pause without end":   {early, late, paused(nil), false},
+		"other hosts moved":   {early, late, ran("10T02:00", "09T15:00", "09T02:00"), false},
+		"others have a lock":  {"0 2 * * * pay # lockrun: skip", late, ran("09T15:00"), false},
+		"did not run today":   {early, late, ran("09T02:00"), false},
+		"old time is to come": {late, pay("0 18 * * *", "--attempts 1"), nil, false},
+		"new time has passed": {early, pay("0 11 * * *", "--attempts 1"), ran("10T02:00"), false},
+		"not due today":       {early, pay("0 15 * * fri", "--attempts 1"), ran("10T02:00"), false},
+		"no --attempts":       {pay("0 2 * * *", ""), pay("0 15 * * *", ""), ran("10T02:00"), false},
+		"now twice a day":     {early, pay("0 2,15 * * *", "--attempts 1"), ran("10T02:00"), false},
+		"was twice a day":     {pay("0 2,14 * * *", "--attempts 1"), late, ran("10T02:00"), false},
+		"only another option": {late, late + " --ttl 5m", ran("10T02:00"), false},
+	} {
+		o := crontab.Options{Zone: "UTC", Program: "lockrun", Commands: Rows()}
+		convert := func(text string) string {
+			converted, _ := crontab.Wrap("# lockrun: defaults -b prod\n"+text, o)
+			if !strings.Contains(converted, "pay") {
+				t.Fatalf("%s: cannot convert %s", name, text)
+			}
+			return converted
+		}
+
+		changes, _ := crontab.Compare(convert(c.old), convert(c.next), o)
+		if m := changes[0].Move; (m != nil && startsAgain(m, c.entry, now)) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
+}

@@ -45,6 +45,8 @@ func (d *document) cron() {
 
 	d.setups = map[string]func(){"run": func() {
 		d.shell("for job in charge_cards clearsessions; do lockrun -b prod --key shop/$job -- true; done")
+	}, "own-job": func() {
+		d.shell("echo '30 3 * * * ./backup.sh' >>~/installed")
 	}}
 
 	// A temporary file stands in for /etc/cron.d/wiki, so drop the warning about its location.

@@ -251,7 +251,7 @@ func differences(was, e *entry) string {
 	case moved:
 		parts = append(parts, "times, now "+e.times)
 	case was.key != "" && was.times == e.times && was.plan.flags.Last("schedule") != e.plan.flags.Last("schedule"):
-		parts = append(parts, "schedule, now "+e.plan.flags.Last("schedule"))
+		parts = append(parts, "schedule, now "+cmp.Or(e.plan.flags.Last("schedule"), "none"))
 	}
 
 	return cmp.Or(strings.Join(parts, ", "), "text of the line")

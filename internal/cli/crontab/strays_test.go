@@ -103,3 +103,12 @@ func TestLockOnDetachedWork(t *testing.T) {
 		}
 	}
 }
+
+func TestServiceMayLoseItsSchedule(t *testing.T) {
+	const byHand = "# lockrun: ok\n* * * * * lockrun -b prod --key worker -- ./worker"
+
+	changes, findings := Compare(mustWrap(t, "* * * * * ./worker # lockrun: --key worker", options), mustWrap(t, byHand, options), options)
+	if len(changes) != 1 || changes[0].Detail != "schedule, now none" || len(findings) > 0 {
+		t.Errorf("got %+v, %v", changes, findings)
+	}
+}

@@ -108,6 +108,9 @@ func dispatch(argv []string, std invocation.IO, open drivers.Opener) (code int) 
 	if err != nil && !invocation.IsReported(err) {
 		err = inv.Fail(err)
 	}
+	if err != nil {
+		commands.SpoilPipe(inv)
+	}
 	return exitCode(inv.Cfg, err)
 }
 

@@ -30,6 +30,7 @@ const kafkaPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 type KafkaConfig struct {
 	TLS        *Certs            // require TLS for clients
 	Users      map[string]string // SASL passwords by user; names ending in 256 lack SCRAM-SHA-512
+	OnlyPlain  bool              // with Users: do not offer SCRAM
 	ACL        bool              // with Users: deny everything not granted by KafkaCluster.Allow
 	AutoCreate bool              // create topics on first use
 	Proxied    bool              // clients reach each broker through its Proxy
@@ -194,6 +195,9 @@ func (c *KafkaConfig) secure() (text string) {
 			text += fmt.Sprintf(" user_%s=%q", name, password)
 		}
 		text += ";\n"
+	}
+	if c.OnlyPlain {
+		text += "listener.name.client.sasl.enabled.mechanisms=PLAIN\n"
 	}
 	if c.ACL { // this package and the brokers connect anonymously
 		text += "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n"

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -18,6 +19,7 @@ import (
 type Proxy struct {
 	t        TB
 	upstream string
+	ip       string
 	port     int
 
 	mu       sync.Mutex
@@ -30,6 +32,7 @@ type Proxy struct {
 	delay    time.Duration // applied to all forwarded data
 	accepted int
 	requests int
+	traffic  *bytes.Buffer // nil unless the proxy records
 }
 
 // link is one proxied connection. Proxy.mu guards it.
@@ -67,9 +70,14 @@ const (
 // ends.
 func StartProxy(t TB, upstream string) *Proxy {
 	t.Helper()
-	p := &Proxy{t: t, upstream: upstream, port: freePort(t), links: map[*link]bool{}}
+	return startProxy(&Proxy{t: t, upstream: upstream, ip: "127.0.0.1"})
+}
+
+func startProxy(p *Proxy) *Proxy {
+	p.t.Helper()
+	p.port, p.links = freePort(p.t), map[*link]bool{}
 	p.Heal()
-	t.Cleanup(p.Refuse)
+	p.t.Cleanup(p.Refuse)
 	return p
 }
 
@@ -80,7 +88,7 @@ func (p *Proxy) set(change func()) {
 }
 
 // Addr returns the address for clients.
-func (p *Proxy) Addr() string { return addr(p.port) }
+func (p *Proxy) Addr() string { return net.JoinHostPort(p.ip, strconv.Itoa(p.port)) }
 
 // Accepted counts the connections so far.
 func (p *Proxy) Accepted() (n int) { p.set(func() { n = p.accepted }); return n }
@@ -252,6 +260,9 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 		p.set(func() {
 			pass, delay = n > 0 && !l.dead && passes(p, buf[:n]), p.delay
 			held, l.held = l.held, nil
+			if pass && p.traffic != nil {
+				p.traffic.Write(buf[:n])
+			}
 		})
 		if held != nil {
 			<-held

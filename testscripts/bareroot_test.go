@@ -62,7 +62,7 @@ func TestBareRoot(t *testing.T) {
 				}
 			}
 		}
-		if fi, err := os.Stat(root + "/var/lib/lockrun/lockrun.db"); err != nil || fi.Mode().Perm() != 0o644 {
+		if fi, err := os.Stat(root + "/var/lib/lockrun/lockrun.db"); err != nil || fi.Mode().Perm() != 0o640 {
 			t.Errorf("root's default store: %v, %v", fi, err)
 		}
 	}

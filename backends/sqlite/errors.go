@@ -79,6 +79,9 @@ func (s *Store) explain(err error) error {
 		}
 		e.Remedy = "make the file, its -wal and -shm files and its directory writable by the group that runs the jobs " +
 			"(chgrp GROUP on all, chmod g+rw on the files, chmod g+rwxs on the directory)"
+		if s.readOnly {
+			e.Remedy = s.adviceForReader()
+		}
 	}
 	return e
 }

@@ -111,6 +111,9 @@ func (s *Store) connect() error {
 	if err := checkLocation(s.file()); err != nil {
 		return err
 	}
+	if !s.readOnly && os.Geteuid() == 0 && s.isDefault() {
+		home.RestrictRootDir()
+	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && st.Size == 0 {
 		if s.readOnly {
 			return nil // a nil connection reads as an empty store
@@ -196,8 +199,8 @@ func (s *Store) disconnect() {
 }
 
 // create builds the database under a temporary name, so that no process sees it partly initialised.
-// The file inherits the directory's read and write permissions for group and others, unless the
-// directory is world-writable. An existing empty file keeps its permissions.
+// The file inherits the read and write permissions of the directory's group, unless the directory
+// is world-writable. An existing empty file keeps its permissions.
 //
 // Any -wal and -shm files of a deleted database must be removed first, or SQLite would use them
 // with the new database. A lock on the directory serialises these steps between processes.
@@ -205,7 +208,7 @@ func (s *Store) create() error {
 	path := s.file()
 	dir := filepath.Dir(path)
 	if s.isDefault() {
-		if err := createDir(dir); err != nil {
+		if err := home.CreateDir(dir); err != nil {
 			return err
 		}
 	}
@@ -227,8 +230,8 @@ func (s *Store) create() error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	mode := dirInfo.Mode()&0o666 | 0o600
-	if mode&0o002 != 0 {
+	mode := dirInfo.Mode()&0o660 | 0o600
+	if dirInfo.Mode()&0o002 != 0 {
 		mode = 0o600
 	}
 	if err := errors.Join(f.Chmod(mode), f.Close(), createTable(f.Name())); err != nil {
@@ -262,15 +265,4 @@ func createTable(path string) error {
 func (s *Store) isDefault() bool {
 	path, err := DefaultPath(os.Getenv, os.Geteuid())
 	return err == nil && path == s.file()
-}
-
-func createDir(dir string) error {
-	if _, err := os.Stat(dir); err == nil {
-		return nil
-	}
-	if os.Geteuid() != 0 {
-		return os.MkdirAll(dir, 0o700)
-	}
-	// Override the umask, so that all users can see which jobs are running.
-	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755))
 }

@@ -109,6 +109,9 @@ func TestDoctorNoticesReadableOutput(t *testing.T) {
 	path := filepath.Join(dir, "lockrun.db")
 	s := opened(t, path, backends.Options{})
 	backendtest.Acquire(t, s, "k")
+	for _, name := range namedFiles(path, "-wal -shm") { // as earlier releases created them
+		testutil.Check(t, os.Chmod(name, 0o644))
+	}
 	backendtest.Findings(t, s, "^$")
 
 	_, _, err := s.Swap(t.Context(), "o/k/1", "", []byte("output"))

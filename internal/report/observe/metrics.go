@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/report/metrics"
+	"github.com/lockrun/lockrun/internal/sys/home"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -58,11 +58,8 @@ func (o *Observers) totalsFile(defaultStore string) (totalsFile, error) {
 		return totalsFile{}, errors.New("there is no directory in which to store the Pushgateway counters; set HOME, or add --metrics-file")
 	}
 
-	dir, mode := filepath.Dir(defaultStore), os.FileMode(0o700)
-	if os.Geteuid() == 0 {
-		mode = 0o755 // other users may read root's store
-	}
-	if err := os.MkdirAll(dir, mode); err != nil {
+	dir := filepath.Dir(defaultStore)
+	if err := home.CreateDir(dir); err != nil {
 		return totalsFile{}, fmt.Errorf("cannot create a directory for the Pushgateway counters: %w; use --metrics-file to store them elsewhere", err)
 	}
 	return findTotals(filepath.Join(dir, "pushed.prom"))

@@ -46,7 +46,7 @@ const DatabaseName = "lockrun.db"
 // Database returns the path of the default store of uid, or "" if that user has no state directory.
 func Database(getenv func(string) string, uid int) string {
 	if uid == 0 {
-		return filepath.Join("/var/lib/lockrun", DatabaseName)
+		return filepath.Join(RootDir, DatabaseName)
 	}
 	if dir := StateDir(Own(getenv, uid)); dir != "" {
 		return filepath.Join(dir, DatabaseName)

@@ -22,7 +22,11 @@ type latencyProxy struct {
 }
 
 func startLatencyProxy(t tb, server string, delay time.Duration) *latencyProxy {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	return startLatencyProxyOn(t, "127.0.0.1", server, delay)
+}
+
+func startLatencyProxyOn(t tb, ip, server string, delay time.Duration) *latencyProxy {
+	l, err := net.Listen("tcp", ip+":0")
 	must(t, err)
 	t.Cleanup(func() { l.Close() })
 

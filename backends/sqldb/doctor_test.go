@@ -286,7 +286,7 @@ func wantNoLimitCheck(t *testing.T, url string) {
 		names = append(names, c.Check)
 	}
 
-	const want = "table schema index writing rights read_only replicas durability binlog version engine size"
+	const want = "table schema index writing rights read_only replicas durability binlog version engine size tls"
 	if got := strings.Join(names, " "); got != want {
 		t.Errorf("got the checks %q, want %q", got, want)
 	}

@@ -2,47 +2,40 @@ package sqldb
 
 import (
 	"context"
-	"io"
-	"net"
-
-	"github.com/jackc/pgx/v5/pgproto3"
+	"crypto/tls"
 
 	"github.com/lockrun/lockrun/backends"
 )
 
-// onThisHost is a variable because tests can only reach loopback addresses.
-var onThisHost = func(local, remote net.IP) bool { return remote.IsLoopback() || remote.Equal(local) }
+// checkTLS reports whether the connection is encrypted. The client's view counts, because the
+// server's own would describe its connection to a pooler or proxy.
+func (s *Store) checkTLS(ctx context.Context) backends.Check {
+	const encrypted, local, exposed = "the connection is encrypted", "the connection is local, and not encrypted", "the connection is not encrypted"
 
-// checkTLS advises TLS if the connection to PostgreSQL on another host is needlessly unencrypted.
-func (s *Store) checkTLS(ctx context.Context) []backends.Check {
-	addrs, err := s.request(ctx, func(_ context.Context, c conn) ([][][]byte, error) {
-		plain, isPlainTCP := c.(*postgresConn).Conn().(*net.TCPConn)
-		if !isPlainTCP || onThisHost(plain.LocalAddr().(*net.TCPAddr).IP, plain.RemoteAddr().(*net.TCPAddr).IP) {
-			return nil, nil
+	rows, err := s.request(ctx, func(_ context.Context, c conn) ([][][]byte, error) {
+		finding := local
+		if isTLS, addr := s.transportOf(c); isTLS {
+			finding = encrypted
+		} else if isRemote(addr) {
+			finding = exposed
 		}
-		return [][][]byte{{[]byte(plain.RemoteAddr().String())}}, nil
+		return [][][]byte{{[]byte(finding)}}, nil
 	})
-	if err != nil || addrs == nil || !offersTLS(ctx, string(addrs[0][0])) {
-		return nil
+	if err != nil {
+		return s.notChecked("tls", err)
 	}
 
-	return []backends.Check{{Backend: s.name, Check: "tls", OK: true,
-		Cause:  "the connection is not encrypted, although the server offers TLS",
-		Remedy: "set sslmode=verify-full in the URL, and also sslrootcert=FILE if the server's certificate is from a private CA"}}
+	check := backends.Checked(s, "tls", string(rows[0][0]), nil)
+	if check.Cause == exposed {
+		check.Remedy = "unless you trust the network, enable TLS on the server, and remove any setting that disables it for lockrun"
+	}
+	return check
 }
 
-// offersTLS sends an SSLRequest. The server's ssl setting would not describe a connection pooler.
-func offersTLS(ctx context.Context, addr string) bool {
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return false
+func (s *Store) transportOf(c conn) (isTLS bool, addr string) {
+	if p, ok := c.(*postgresConn); ok {
+		_, isTLS = p.Conn().(*tls.Conn)
+		return isTLS, p.Conn().RemoteAddr().String()
 	}
-	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.Close() })()
-
-	request, _ := new(pgproto3.SSLRequest).Encode(nil)
-	_, _ = c.Write(request) // a failure also fails the read
-	response, _ := io.ReadAll(io.LimitReader(c, 1))
-
-	return string(response) == "S"
+	return c.(*mysqlConn).encrypted, s.addr
 }

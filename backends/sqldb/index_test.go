@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
-	"github.com/lockrun/lockrun/backends/sqldb"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -101,18 +100,4 @@ func TestPostgresTableWithoutItsKey(t *testing.T) {
 			backendtest.Release(t, backendtest.Acquire(t, s, key))
 		}
 	})
-}
-
-// This test is not parallel, because it replaces a function of the package.
-func TestDoctorNoticesUnusedTLS(t *testing.T) {
-	plain := testserver.StartPostgres(t, testserver.PostgresConfig{})
-	secured := testserver.StartPostgres(t, testserver.PostgresConfig{TLS: testserver.NewCerts(t)})
-	url := createTable(t, secured.URL())
-	backendtest.Findings(t, driver.Open(t, url), "^$")
-
-	sqldb.TreatServersAsRemote(t)
-	backendtest.Findings(t, driver.Open(t, url), "^advice tls: .*not encrypted.*sslmode=verify-full.*$")
-	for _, url := range []string{url + "&sslmode=require", url + "&socket=" + secured.Socket(), createTable(t, plain.URL())} {
-		backendtest.Findings(t, driver.Open(t, url), "^$")
-	}
 }

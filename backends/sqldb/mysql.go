@@ -3,6 +3,7 @@ package sqldb
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"database/sql/driver"
 	"errors"
 	"io"
@@ -44,6 +45,7 @@ const shortLockWait = "SET innodb_lock_wait_timeout = 2"
 
 type mysqlConn struct {
 	driver.Conn
+	encrypted  bool
 	configured bool // the session settings have been sent
 }
 
@@ -54,6 +56,19 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 		c.TLS = trace.BeginHandshake(c.TLS)
 	}
 
+	// The driver does not reveal whether it has fallen back to clear text.
+	made := &mysqlConn{}
+	if c.TLS != nil {
+		verify := c.TLS.VerifyConnection
+		c.TLS.VerifyConnection = func(state tls.ConnectionState) error {
+			made.encrypted = true
+			if verify == nil {
+				return nil
+			}
+			return verify(state)
+		}
+	}
+
 	connector, err := mysql.NewConnector(c)
 	if err != nil {
 		return nil, err
@@ -61,17 +76,20 @@ func connectMySQL(ctx context.Context, c *mysql.Config) (conn, error) {
 
 	// c.DialFunc must stay unset, because it would override a dialer that the program has
 	// registered with the driver.
-	raw, err := connector.Connect(ctx)
+	made.Conn, err = connector.Connect(ctx)
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		if errors.As(err, new(*net.DNSError)) {
 			return nil, dial.During(dial.Lookup, err)
 		}
 		return nil, dial.During(dial.Connect, err)
 	}
+	if c.TLS != nil && isHandshakeFailure(err) {
+		return nil, handshakeError{err}
+	}
 	if err != nil {
 		return nil, dial.During(dial.Login, trace.Attribute(ctx, mysqlError(err)))
 	}
-	return &mysqlConn{Conn: raw}, nil
+	return made, nil
 }
 
 func (c *mysqlConn) close() { c.Close() }

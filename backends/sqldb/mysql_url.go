@@ -88,6 +88,11 @@ func mysqlServer(u *backends.URL, _ time.Duration) (*server, error) {
 		return nil, err
 	}
 
+	open := connectMySQL
+	if c.TLS == nil && u.Param("tls") == "" && isRemote(c.Addr) {
+		open = new(mysqlTLSOffer).connect
+	}
+
 	gate := logins.New(u)
 	connect := func(ctx context.Context) (made conn, err error) {
 		current := c.Clone()
@@ -98,7 +103,7 @@ func mysqlServer(u *backends.URL, _ time.Duration) (*server, error) {
 
 		err = gate.Do(ctx, c.Addr, func(login secret.Login) (err error) {
 			current.Passwd = login.Password
-			made, err = connectMySQL(ctx, current)
+			made, err = open(ctx, current)
 			return err
 		})
 

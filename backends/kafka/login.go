@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -90,6 +91,11 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string, as sec
 		return err
 	}
 
+	if mechanism == "PLAIN" && l.account.named == "" && !l.isPrivate() {
+		return backends.Permanent(broker+": the broker offers only SASL PLAIN, which would send the password without verified TLS",
+			"if you trust the network, add sasl=plain to the URL")
+	}
+
 	l.authenticating = true
 	defer func() { l.authenticating = false }()
 
@@ -107,4 +113,15 @@ func (l *link) connectWith(ctx context.Context, broker, mechanism string, as sec
 	}
 
 	return l.explain(ctx, err)
+}
+
+// isPrivate reports whether only the broker can read the connection. With a CA certificate in the
+// URL, the chain is verified even if the host name is not.
+func (l *link) isPrivate() bool {
+	if c := l.dialer.TLS; c != nil && (!c.InsecureSkipVerify || c.RootCAs != nil) {
+		return true
+	}
+
+	addr, isTCP := l.conn.RemoteAddr().(*net.TCPAddr)
+	return isTCP && addr.IP.IsLoopback()
 }

@@ -110,7 +110,8 @@ type Config struct {
 	Jobs      Jobs          // crontab
 	Conflicts []Problem     // doctor: why a run would reject these settings
 
-	AllowHosts []string // serve
+	AllowHosts []string // serve, metrics
+	AllowUsers []string // serve
 	StoreNames []string // completions
 
 	ConfigFile           string

@@ -228,6 +228,8 @@ var Options = []Option{
 	{Name: "allow-host", at: func(c *Config) any { return &c.AllowHosts },
 		Many: true, check: checkHostName, Arg: "NAME",
 		Help: "extra host name to accept in HTTP requests when listening on loopback. Repeatable"},
+	{Name: "allow-user", at: func(c *Config) any { return &c.AllowUsers }, Many: true, Arg: "NAME",
+		Help: "local user, by name or ID, who may also see stored output when listening on loopback. Repeatable"},
 	{Group: "General", Name: "config", at: func(c *Config) any { return &c.ConfigFile }, scope: ofAll, Arg: "FILE", notInFile: true,
 		Help: "read options from this TOML file"},
 	{Name: "quiet", Short: "q", at: func(c *Config) any { return &c.Quiet }, scope: ofAll,

@@ -67,7 +67,7 @@ func TestEveryOptionCanBeSetByFlagVariableAndFile(t *testing.T) {
 		"backend-timeout": "9s", "exit-code": "skipped=3", "result-file": "r.json", "json": "true", "limit": "7", "quiet": "true", "verbose": "true",
 		"log-format": "json", "hook": "lost=true", "ping": "https://h/uuid", "hook-timeout": "3s", "listen": ":9469", "history-keep": "5", "history-days": "6", "done-days": "8", "token": "42", "succeeded-within": "26h", "retries": "3", "keep-output": "16KB", "splay": "2m", "retry-delay": "5s",
 		"lock-delay": "4s", "with": "db", "with-slot": "heavy=2", "replace": "true", "rerun": "true", "standby": "1h", "attempts": "2", "pause-after": "3", "catch-up": "2d", "metrics-file": "m.prom", "pushgateway": "http://h", "trace": "http://h",
-		"prefix": "p", "group": "g", "allow-host": "jobs.example", "follow": "true", "live-output": "true",
+		"prefix": "p", "group": "g", "allow-host": "jobs.example", "allow-user": "www-data", "follow": "true", "live-output": "true",
 	}
 	for i := range Options {
 		o := &Options[i]

@@ -15,7 +15,7 @@ var metricsRow = &config.Command{
 		"A running lockrun serve keeps cumulative counts instead.",
 
 	Access: config.Reads, Since: config.FirstRelease,
-	Options: "prefix group listen",
+	Options: "prefix group listen allow-host",
 	Variants: map[string]config.Variant{
 		"listen": {Help: "keep serving the metrics at http://ADDR/metrics", Default: "print them once"},
 	},

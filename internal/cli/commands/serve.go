@@ -10,6 +10,9 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"os/user"
+	"runtime"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -19,6 +22,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/report/web"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 var serveRow = &config.Command{
@@ -28,12 +32,34 @@ var serveRow = &config.Command{
 		"Prometheus metrics are at /metrics.",
 
 	Access: config.Reads, Since: config.SecondRelease,
-	Options: "prefix group listen allow-host",
+	Options: "prefix group listen allow-host allow-user",
 	Check:   func(in *config.Input) { in.Listen = cmp.Or(in.Listen, config.DefaultListen) },
 }
 
 // doServe serves the web dashboard until it receives SIGTERM or SIGINT.
-func doServe(inv *invocation.Invocation) error { return serveUntilStopped(inv, pageOptions(inv)) }
+func doServe(inv *invocation.Invocation) (err error) {
+	page := pageOptions(inv)
+	if page.Viewers, err = viewers(inv.Cfg.AllowUsers); err != nil {
+		return err
+	}
+	return serveUntilStopped(inv, page)
+}
+
+// viewers returns the IDs of root, this user and the named users.
+func viewers(names []string) (web.Viewers, error) {
+	all := web.Viewers{"0", strconv.Itoa(os.Geteuid())}
+	for _, name := range names {
+		if account, err := user.Lookup(name); err == nil {
+			all = append(all, account.Uid)
+		} else if uid, err := strconv.ParseUint(name, 10, 32); err == nil {
+			all = append(all, strconv.FormatUint(uid, 10))
+		} else {
+			return nil, &backends.UsageError{What: "--allow-user", Why: "there is no user " + ui.Quoted(name) + " in /etc/passwd",
+				Remedy: "give the user's numeric ID, which id -u NAME prints"}
+		}
+	}
+	return all, nil
+}
 
 func serveUntilStopped(inv *invocation.Invocation, page web.Options) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -65,6 +91,9 @@ func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) er
 	announce(inv, page, l.Addr())
 
 	page.Hosts = allowedHosts(inv, l.Addr())
+	if !isLoopback(l.Addr()) || runtime.GOOS != "linux" { // the client's user cannot be identified
+		page.Viewers = nil
+	}
 
 	s := &http.Server{
 		Handler: web.New(ctx, page), BaseContext: func(net.Listener) context.Context { return ctx }, // so that SIGTERM cancels all requests
@@ -77,16 +106,17 @@ func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) er
 	return s.Serve(l)
 }
 
+func isLoopback(addr net.Addr) bool { return addr.(*net.TCPAddr).IP.IsLoopback() }
+
 // allowedHosts restricts the accepted Host headers if the server listens on loopback. This host's
 // name and the name in --listen are always allowed.
 func allowedHosts(inv *invocation.Invocation, addr net.Addr) web.AllowedHosts {
-	a, ok := addr.(*net.TCPAddr)
-	if !ok || !a.IP.IsLoopback() {
+	if !isLoopback(addr) {
 		return web.AllowedHosts{}
 	}
 
 	self, _ := os.Hostname()
-	return web.AllowedHosts{Port: a.Port, Names: append([]string{self, inv.Cfg.Listen}, inv.Cfg.AllowHosts...)}
+	return web.AllowedHosts{Port: addr.(*net.TCPAddr).Port, Names: append([]string{self, inv.Cfg.Listen}, inv.Cfg.AllowHosts...)}
 }
 
 func announce(inv *invocation.Invocation, page web.Options, addr net.Addr) {
@@ -95,7 +125,7 @@ func announce(inv *invocation.Invocation, page web.Options, addr net.Addr) {
 		return
 	}
 
-	if a, ok := addr.(*net.TCPAddr); !ok || !a.IP.IsLoopback() {
+	if !isLoopback(addr) {
 		inv.UI.Warn("anyone who can reach %s can view the dashboard, because it has no authentication", addr)
 	}
 	inv.UI.Notice("the page is at http://%s/", addr)

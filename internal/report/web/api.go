@@ -40,6 +40,9 @@ func (s *server) api(w http.ResponseWriter, r *http.Request, name string) {
 		}
 
 		records := v.history(r.URL.Query().Get("key"), q)
+		if s.reader.o.Viewers.check(r) != nil {
+			records = withoutOutputs(records)
+		}
 		send(w, r, http.StatusOK, lines, func(w io.Writer) { terminal.JSONLines(w, records) })
 	}
 }

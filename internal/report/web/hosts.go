@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -14,9 +13,9 @@ import (
 // allows every host.
 //
 // In a DNS rebinding attack, a website resolves its own name to 127.0.0.1 so that its scripts can
-// read from a local port. Such a request has the website's name and this server's port in its Host
-// header. A reverse proxy is unaffected, because it sends either its own port or this server's
-// address.
+// read from a local port. Such a request has the website's name in its Host header, with the port
+// of this server or of a tunnel to it. A header without a port comes from a reverse proxy on port 80
+// or 443, unless this server itself listens on port 80.
 type AllowedHosts struct {
 	Port  int      // the listening port if the server is bound to loopback; otherwise 0
 	Names []string // allowed in addition to localhost and IP addresses
@@ -25,11 +24,8 @@ type AllowedHosts struct {
 // admits reports whether a request with this Host header is allowed.
 func (h AllowedHosts) admits(header string) bool {
 	authority := url.URL{Host: header}
-	port, err := strconv.Atoi(authority.Port())
-	if err != nil {
-		port = 80
-	}
-	if h.Port == 0 || port != h.Port {
+	fromProxy := authority.Port() == "" && h.Port != 80
+	if h.Port == 0 || fromProxy {
 		return true
 	}
 
@@ -55,5 +51,5 @@ func normalizeHost(host string) string {
 // refuseHost responds with 403. It does not echo the host name, which is untrusted input.
 func refuseHost(w http.ResponseWriter) {
 	http.Error(w, "lockrun: this server listens on loopback and rejects requests for this host name; "+
-		"use localhost, or start lockrun serve with --allow-host NAME", http.StatusForbidden)
+		"use localhost, or start lockrun with --allow-host NAME", http.StatusForbidden)
 }

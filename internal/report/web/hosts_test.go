@@ -12,11 +12,11 @@ func TestAllowedHosts(t *testing.T) {
 		"127.0.0.1:9170": true, "[::1]:9170": true, "192.0.2.1:9170": true, "": true,
 		"localhost:9170": true, "LOCALHOST.:9170": true, "jobs.localhost:9170": true,
 		"jobs.example:9170": true, "jobs.example.:9170": true, "other.example:9170": true,
-		"proxy.example": true, "proxy.example:8443": true,
+		"proxy.example": true, "jobs.example:8443": true, "localhost:8080": true,
 
 		"rebind.example:9170": false, "rebind.example.:9170": false, "rebind.example:09170": false,
 		"localhost.rebind.example:9170": false, "127.0.0.1.rebind.example:9170": false,
-		"notlocalhost:9170": false, "a.jobs.example:9170": false,
+		"notlocalhost:9170": false, "a.jobs.example:9170": false, "rebind.example:8080": false, "rebind.example:80": false,
 	} {
 		if hosts.admits(header) != want {
 			t.Errorf("admits(%q) = %v, want the opposite", header, !want)
@@ -31,13 +31,13 @@ func TestAllowedHosts(t *testing.T) {
 	}
 }
 
-func TestOnlyMetricsAndHealthzAcceptAnyHost(t *testing.T) {
+func TestOnlyHealthzAcceptsAnyHost(t *testing.T) {
 	o := optionsFor(newShop(morning))
 	o.Hosts = AllowedHosts{Port: 9170}
 	h := New(t.Context(), o)
 
 	for path, want := range map[string]int{
-		"/metrics": 200, "/healthz": 200, "/prefix/metrics": 200,
+		"/healthz": 200, "/prefix/healthz": 200, "/metrics": 403, "/prefix/metrics": 403,
 		"/": 403, "/job?key=a": 403, "/api/status": 403, "/api/history": 403, "/events": 403, "/metrics/../api/history": 403,
 	} {
 		w := httptest.NewRecorder()

@@ -37,6 +37,7 @@ type Options struct {
 	Prefix  string                        // show only keys with this prefix
 	Groups  []string                      // key prefixes, each shown as one job
 	Hosts   AllowedHosts                  // the accepted Host headers
+	Viewers Viewers                       // the local users who may see stored output
 	Advise  terminal.Adviser              // builds the suggested commands
 
 	// MetricsOnly serves only /metrics and /healthz, because the page and the records can reveal
@@ -78,12 +79,12 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	_, name := path.Split(r.URL.Path)
 	switch {
-	case name == "metrics" || name == "healthz": // scrapers and probes may use any host name
-	case s.reader.o.MetricsOnly:
-		pointToMetrics(w, name)
-		return
+	case name == "healthz": // probes may use any host name
 	case !s.reader.o.Hosts.admits(r.Host):
 		refuseHost(w)
+		return
+	case s.reader.o.MetricsOnly && name != "metrics":
+		pointToMetrics(w, name)
 		return
 	}
 
@@ -111,8 +112,13 @@ func pointToMetrics(w http.ResponseWriter, name string) {
 
 // page renders an HTML page.
 func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
-	p := newPage(s.reader.view(r.Context()), name, r.URL.Query())
-	p.loadSnapshots(r.Context(), &s.reader.snapshots)
+	v, hidden := s.viewFor(r)
+	p := newPage(v, name, r.URL.Query())
+	if hidden != nil {
+		p.hideOutputs(hidden)
+	} else {
+		p.loadSnapshots(r.Context(), &s.reader.snapshots)
+	}
 
 	var b bytes.Buffer
 	if err := s.pages.ExecuteTemplate(&b, p.Name+".html", p); err != nil {

@@ -1,0 +1,96 @@
+package web
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os/user"
+	"slices"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/proc/proctable"
+)
+
+// Viewers lists the IDs of the local users who may see stored output. If it is nil, everyone may.
+type Viewers []string
+
+// check returns an error, for display in place of the output, unless the user who sent r may see
+// stored output.
+func (v Viewers) check(r *http.Request) error {
+	if v == nil {
+		return nil
+	}
+
+	uid, found := senderOf(r)
+	switch {
+	case !found:
+		return errors.New("stored output is hidden, because lockrun serve cannot identify the local user who opened this page; " +
+			"read the output with lockrun logs")
+	case slices.Contains(v, uid):
+		return nil
+	}
+
+	name := uid
+	if account, err := user.LookupId(uid); err == nil {
+		name = account.Username
+	}
+	return fmt.Errorf("stored output is hidden from the local user %s; to allow it, start lockrun serve with --allow-user %[1]s", name)
+}
+
+// senderOf returns the ID of the user who owns the client's end of r's connection.
+func senderOf(r *http.Request) (uid string, found bool) {
+	server, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	client, err := netip.ParseAddrPort(r.RemoteAddr)
+	if !isTCP || err != nil {
+		return "", false
+	}
+
+	return proctable.SocketOwner(client, server.AddrPort())
+}
+
+// viewFor returns the latest View as the sender of r may see it. If the View lacks the stored
+// output, hidden gives the reason.
+func (s *server) viewFor(r *http.Request) (v *View, hidden error) {
+	v = s.reader.view(r.Context())
+	if hidden = s.reader.o.Viewers.check(r); hidden == nil {
+		return v, nil
+	}
+
+	v = new(*v)
+	v.Jobs = slices.Clone(v.Jobs)
+	for i, j := range v.Jobs {
+		j = new(*j)
+		j.Output, j.Last, j.Duplicated = "", withoutOutput(j.Last), withoutOutput(j.Duplicated)
+		j.Runs, j.Skips = withoutOutputs(j.Runs), withoutOutputs(j.Skips)
+		v.Jobs[i] = j
+	}
+
+	return v, hidden
+}
+
+func withoutOutputs(records []*backends.Record) []*backends.Record {
+	records = slices.Clone(records)
+	for i, r := range records {
+		records[i] = withoutOutput(r)
+	}
+	return records
+}
+
+func withoutOutput(r *backends.Record) *backends.Record {
+	if r == nil || r.Output == "" {
+		return r
+	}
+
+	r = new(*r) // other requests share the original
+	r.Output = ""
+	return r
+}
+
+// hideOutputs makes the page show why in place of each run's output.
+func (p *Page) hideOutputs(why error) {
+	for _, o := range p.outputs {
+		o.Err = why
+	}
+}

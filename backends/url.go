@@ -159,13 +159,22 @@ func (u *URL) isDatabase() bool {
 
 // hasMisplacedSecret reports whether any part of u but a secret contains a secret parameter.
 func (u *URL) hasMisplacedSecret(hosts string) bool {
-	parts := []string{u.User, hosts, u.Path}
 	for name, values := range u.Query {
-		if !secret.IsParameter(name) {
-			parts = append(parts, values...)
+		misplaced := func(value string) bool { return isMisplacedInParameter(name, value) }
+		if !secret.IsParameter(name) && slices.ContainsFunc(values, misplaced) {
+			return true
 		}
 	}
-	return slices.ContainsFunc(parts, secret.IsMisplacedIn)
+	return slices.ContainsFunc([]string{u.User, hosts, u.Path}, secret.IsMisplacedIn)
+}
+
+// isMisplacedInParameter reports whether a parameter's value contains a misplaced secret. In
+// PostgreSQL's options, as in "-c app.token=1", a blank is the correct separator.
+func isMisplacedInParameter(name, value string) bool {
+	if name == "options" {
+		return slices.ContainsFunc(strings.Fields(value), secret.IsMisplacedIn)
+	}
+	return secret.IsMisplacedIn(value)
 }
 
 // takeLoginParameters moves credentials from u.Query to u.User and u.Password. As in libpq, they
@@ -316,10 +325,18 @@ func (u *URL) String() string {
 }
 
 // maskedHosts returns u.Hosts without misplaced secrets. A host that contains one cannot be
-// resolved either way, but the other hosts of a list still work.
+// resolved either way, but the other hosts of a list still work. A later host without a port is
+// masked too, because it may be the rest of a secret that contains a comma.
 func (u *URL) maskedHosts() (all []string) {
+	inSecret := false
 	for _, h := range u.Hosts {
-		all = append(all, secret.Mask("," + h)[1:])
+		masked := secret.Mask("," + h)[1:]
+		if _, _, err := net.SplitHostPort(h); err != nil && inSecret {
+			masked = "..."
+		}
+
+		inSecret = inSecret || secret.IsMisplacedIn(","+h)
+		all = append(all, masked)
 	}
 	return all
 }
@@ -375,7 +392,7 @@ func withoutSecretParameters(query string) string {
 		switch {
 		case name == "endpoint" && strings.ContainsAny(value, "@?"): // a nested URL may contain secrets too
 			pair = rawName + "=" + url.QueryEscape(secret.Mask(cmp.Or(WithoutSecrets(value), "...")))
-		case name != "prefix" && secret.IsMisplacedIn(value):
+		case name != "prefix" && isMisplacedInParameter(name, value):
 			pair = rawName + "=" + url.QueryEscape(secret.Mask(value))
 		}
 		kept = append(kept, pair)

@@ -261,3 +261,10 @@ func TestTextLikeASecretParameterKeepsItsMeaning(t *testing.T) {
 		}
 	}
 }
+
+func TestBlanksSeparatePostgresOptions(t *testing.T) {
+	const url = "postgres://app@db/jobs?options=-c%20app.token%3D1"
+	if got := WithoutSecrets(url); got != url {
+		t.Errorf("got %q, want the URL unchanged", got)
+	}
+}

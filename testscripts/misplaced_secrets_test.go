@@ -39,11 +39,19 @@ func TestMisplacedSecretOfABrokenURL(t *testing.T) {
 	t.Parallel()
 
 	for url, code := range map[string]int{
-		"postgres://app@127.0.0.1:9/ops" + misplaced:                          64,
-		"postgres://app@127.0.0.1:9/ops?sslmode=disable?password=" + password: 64,
-		"mysql://app@127.0.0.1:9/ops;user=app;password=" + password:           64,
-		"nats://127.0.0.1:9/ops" + misplaced:                                  69,
-		"etcd://127.0.0.1:9/ops" + misplaced:                                  69,
+		"postgres://app@127.0.0.1:9/ops" + misplaced:                           64,
+		"postgres://app@127.0.0.1:9/ops?sslmode=disable?password=" + password:  64,
+		"mysql://app@127.0.0.1:9/ops;user=app;password=" + password:            64,
+		"postgres://app@127.0.0.1:9/ops;%20Password=" + password:               64,
+		"postgres://app@127.0.0.1:9/ops%20password%20=%20" + password:          64,
+		"mysql://app@127.0.0.1:9/ops?ssl-mode=required%20password=" + password: 64,
+		"nats://127.0.0.1:9,password=x," + password + "/ops":                   69,
+		"etcd://127.0.0.1:9,password=x," + password + "/ops":                   69,
+		"kafka://127.0.0.1:9,password=x," + password + "/ops":                  69,
+		"zookeeper://127.0.0.1:9,password=x," + password + "/ops":              69,
+		"redis+quorum://127.0.0.1:9,password=x," + password:                    69,
+		"nats://127.0.0.1:9/ops" + misplaced:                                   69,
+		"etcd://127.0.0.1:9/ops" + misplaced:                                   69,
 	} {
 		newHost(t, url, password).with("LOCKRUN_BACKEND_TIMEOUT=100ms").checkKeepsSecret(code)
 	}

@@ -43,6 +43,10 @@ func Of(open backends.OpenFunc) backends.OpenFunc {
 	return func(u *backends.URL, o backends.Options) (backends.Store, error) {
 		q := &Store{name: u.String(), readOnly: o.ReadOnly, id: rand.Text()}
 		for i, host := range u.Hosts {
+			if strings.HasPrefix(u.Addrs("")[i], "...") { // part of a misplaced secret
+				host = "..."
+			}
+
 			one := *u
 			one.Scheme, one.Hosts = strings.TrimSuffix(u.Scheme, "+quorum"), []string{host}
 			s, err := open(&one, o)

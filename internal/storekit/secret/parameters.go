@@ -25,17 +25,21 @@ func IsParameter(name string) bool {
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.HasSuffix(name, ending) })
 }
 
-// cut splits text after the first separator that is followed by a secret parameter's name and "=".
+// cut splits text after the first secret parameter's name and "=" that follow a separator or a
+// blank. text may be percent-encoded.
 func cut(text string) (before, secret string, found bool) {
-	nameAt := -1
 	for i, r := range text {
-		switch {
-		case strings.ContainsRune("&;,?", r):
-			nameAt = i + 1
-		case r == '=' && nameAt >= 0 && IsParameter(text[nameAt:i]):
+		if r != '=' {
+			continue
+		}
+
+		head := strings.TrimRight(text[:i], " \t")
+		at := strings.LastIndexAny(head, "&;,? \t=/")
+		name := head[at+1:]
+
+		separated := (at >= 0 && head[at] != '=' && head[at] != '/') || strings.Contains(name, "%20")
+		if separated && IsParameter(strings.TrimSuffix(name, "%20")) {
 			return text[:i+1], text[i+1:], true
-		case strings.ContainsRune("=/ ", r):
-			nameAt = -1
 		}
 	}
 	return text, "", false
@@ -71,4 +75,17 @@ func MaskInMessage(store, message string) string {
 		}
 	}
 	return before + omitted
+}
+
+// Cover returns as many "x" as text has bytes.
+func Cover(text string) string { return strings.Repeat("x", len(text)) }
+
+// CoverParameters applies [Cover] to the value of each secret parameter in a URL, misplaced or not.
+func CoverParameters(url string) string {
+	before, rest, _ := cut(url)
+	end := strings.IndexByte(rest, '&')
+	if end < 0 {
+		return before + Cover(rest)
+	}
+	return before + Cover(rest[:end]) + CoverParameters(rest[end:])
 }

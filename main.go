@@ -42,6 +42,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/script"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/drivers"
+	"github.com/lockrun/lockrun/internal/proc/cmdline"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	_ "github.com/lockrun/lockrun/internal/proc/mainstack" // for a quicker start
 	"github.com/lockrun/lockrun/internal/proc/supervise"
@@ -50,6 +51,7 @@ import (
 )
 
 func main() {
+	cmdline.Overwrite(maskArgument)
 	silenceLibraries()
 
 	inv := newInvocation(invocation.IO{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Env: os.Environ()}, drivers.Open)
@@ -72,6 +74,12 @@ func main() {
 	if err != nil {
 		os.Exit(codeUsage)
 	}
+}
+
+// maskArgument hides the password in a store's URL. It also covers the job's arguments, because the
+// job may be another lockrun.
+func maskArgument(arg string) string {
+	return config.MaskArgument(arg, func(scheme string) bool { return drivers.ByScheme[scheme] != nil })
 }
 
 // silenceLibraries stops net/http and go-redis from logging to stderr, which belongs to the job.

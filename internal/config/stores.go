@@ -134,7 +134,7 @@ func (s *resolver) store(option, raw string) Store {
 
 	if isURL(raw) {
 		if showsPassword(raw) && set.level == fromFlag && s.subcommand.RunOptions != WrapsRuns {
-			s.cfg.Warnings = append(s.cfg.Warnings, "any user on this host can run ps to read the password in --"+option+"; use a password_file")
+			s.cfg.Warnings = append(s.cfg.Warnings, "other users of this host may see the password in --"+option+" with ps; use a password_file")
 		}
 		return Store{URL: raw, From: set.from}
 	}

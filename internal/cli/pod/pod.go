@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/cmdline"
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
@@ -44,12 +45,12 @@ func Runs(env []string, key string, subcommands config.Commands, codes []config.
 	}
 
 	for _, p := range proctable.Living() {
-		argv := words(p.PID, "cmdline")
-		if p.PID == os.Getpid() || filepath.Base(argv[0]) != filepath.Base(os.Args[0]) { // helper processes have other names
+		program := words(p.PID, "cmdline")[0]
+		if p.PID == os.Getpid() || filepath.Base(program) != filepath.Base(os.Args[0]) { // helper processes have other names
 			continue
 		}
 
-		cfg, problems := config.Read(subcommands, argv[1:], words(p.PID, "environ"), codes)
+		cfg, problems := config.Read(subcommands, cmdline.Original(p.PID)[1:], words(p.PID, "environ"), codes)
 		if len(problems) == 0 && cfg.Subcommand == config.RunCommand.Name && cfg.Key == key {
 			runs = append(runs, Run{Process: p, Cfg: cfg})
 		}

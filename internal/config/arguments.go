@@ -1,0 +1,42 @@
+package config
+
+import (
+	"strings"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/secret"
+)
+
+// MaskArgument replaces each byte of a password or token with "x", if arg is a store's URL or an
+// option that is joined to one. isStore reports whether a URL scheme belongs to a store.
+func MaskArgument(arg string, isStore func(scheme string) bool) string {
+	scheme, rest, found := strings.Cut(arg, "://")
+	if !found {
+		return arg
+	}
+
+	raw := arg
+	if _, value, joined := strings.Cut(scheme, "="); joined { // --backend=URL
+		raw = value + "://" + rest
+	} else if _, value, joined := strings.Cut(scheme, "b"); joined && scheme[0] == '-' { // -bURL
+		raw = value + "://" + rest
+	}
+
+	u, err := backends.ParseURL(raw)
+	if err != nil || !isStore(u.Scheme) || u.Scheme == "sqlite" {
+		return arg
+	}
+
+	if login, place, found := strings.Cut(rest, "@"); found && !strings.Contains(login, "/") {
+		user, password, hasPassword := strings.Cut(login, ":")
+		if password == "" && showsPassword(u.Scheme+"://"+user+"@host") {
+			user = secret.Cover(user)
+		}
+		if hasPassword {
+			user += ":" + secret.Cover(password)
+		}
+		rest = user + "@" + place
+	}
+
+	return scheme + "://" + secret.CoverParameters(rest)
+}

@@ -50,24 +50,23 @@ func senderOf(r *http.Request) (uid string, found bool) {
 	return proctable.SocketOwner(client, server.AddrPort())
 }
 
-// viewFor returns the latest View as the sender of r may see it. If the View lacks the stored
-// output, hidden gives the reason.
-func (s *server) viewFor(r *http.Request) (v *View, hidden error) {
-	v = s.reader.view(r.Context())
-	if hidden = s.reader.o.Viewers.check(r); hidden == nil {
-		return v, nil
+// filter returns view as the sender of r may see it. If the result lacks the stored output, hidden
+// gives the reason.
+func (v Viewers) filter(r *http.Request, view *View) (_ *View, hidden error) {
+	if hidden = v.check(r); hidden == nil {
+		return view, nil
 	}
 
-	v = new(*v)
-	v.Jobs = slices.Clone(v.Jobs)
-	for i, j := range v.Jobs {
+	view = new(*view)
+	view.Jobs = slices.Clone(view.Jobs)
+	for i, j := range view.Jobs {
 		j = new(*j)
 		j.Output, j.Last, j.Duplicated = "", withoutOutput(j.Last), withoutOutput(j.Duplicated)
 		j.Runs, j.Skips = withoutOutputs(j.Runs), withoutOutputs(j.Skips)
-		v.Jobs[i] = j
+		view.Jobs[i] = j
 	}
 
-	return v, hidden
+	return view, hidden
 }
 
 func withoutOutputs(records []*backends.Record) []*backends.Record {

@@ -112,7 +112,7 @@ func pointToMetrics(w http.ResponseWriter, name string) {
 
 // page renders an HTML page.
 func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
-	v, hidden := s.viewFor(r)
+	v, hidden := s.reader.o.Viewers.filter(r, s.reader.view(r.Context()))
 	p := newPage(v, name, r.URL.Query())
 	if hidden != nil {
 		p.hideOutputs(hidden)

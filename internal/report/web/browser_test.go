@@ -1,6 +1,7 @@
 package web
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
@@ -20,14 +21,11 @@ func TestInChromium(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "chromium")
 	page := New(t.Context(), optionsFor(newShop(morning)))
-	store, options := newFlaky()
 	mux := http.NewServeMux()
 	mux.Handle("/ops/lockrun/", page)
-	// The browser script triggers events in a second store while it watches that store's page.
-	mux.Handle("/live/", New(t.Context(), options))
-	mux.HandleFunc("/live/news", func(http.ResponseWriter, *http.Request) { run(t, store, "fresh-trouble", backends.Failed) })
-	mux.HandleFunc("/live/die", func(http.ResponseWriter, *http.Request) { store.dead.Store(true) })
-	mux.HandleFunc("/live/recover", func(http.ResponseWriter, *http.Request) { store.dead.Store(false) })
+	mux.Handle("/outage/", New(t.Context(), Options{Timeout: time.Minute, Open: func() (survey.Source, error) {
+		return nil, errors.New("cannot read " + shopStore + ": connection refused")
+	}}))
 	mux.Handle("/output/", printingJob(t))
 	mux.Handle("/incident/", interruptedPayment(t))
 	s := httptest.NewServer(mux)
@@ -36,19 +34,13 @@ func TestInChromium(t *testing.T) {
 	testserver.Browser(t, "testdata/browser.js", s.URL+"/ops/lockrun/", link, os.Getenv("LOCKRUN_TEST_PICTURES"))
 }
 
-// printingJob serves the page of a running job with a snapshot. A request for /output/print updates
-// the snapshot.
+// printingJob serves the page of a running job with a snapshot.
 func printingJob(t *testing.T) http.Handler {
-	output := strings.Repeat("imported 500 rows\n", 40) + strings.Repeat("x", 300) + "\n"
-
 	store := newSnapshotStore()
 	_, save := store.start(t)
-	save(output)
+	save(strings.Repeat("imported 500 rows\n", 40) + strings.Repeat("x", 300) + "\n")
 
-	mux := http.NewServeMux()
-	mux.Handle("/", New(t.Context(), optionsFor(store)))
-	mux.HandleFunc("/output/print", func(http.ResponseWriter, *http.Request) { save(output + "waiting for <table> orders\n") })
-	return mux
+	return New(t.Context(), optionsFor(store))
 }
 
 // interruptedPayment serves the page of a job with an unresolved run, blocked ticks and a later

@@ -33,12 +33,14 @@ type holder struct {
 	runs    []*backends.Record
 	slow    []*backends.Record // the runs in progress that are slow
 	running []string           // names of the running jobs
+	jobs    []*Job             // the job of each run
 }
 
 // hostRows returns the rows of the overview by host. If there are many holders, the least active
 // ones share the last row unless showAll is set.
-func hostRows(v *View, w Window, showAll bool) (rows []HostRow) {
+func hostRows(v *View, w Window, find search, showAll bool) (rows []HostRow) {
 	holders, runs := holdersIn(v, w)
+	holders = slices.DeleteFunc(holders, func(h *holder) bool { return !find.matchesHost(h) })
 	w.Many = runs > 600
 
 	var folded []*holder
@@ -78,7 +80,9 @@ func holdersIn(v *View, w Window) (_ []*holder, runs int) {
 			if byName[r.Holder] == nil {
 				byName[r.Holder] = &holder{name: r.Holder}
 			}
-			byName[r.Holder].add(r, slices.Contains(j.slow, r))
+			h := byName[r.Holder]
+			h.add(r, slices.Contains(j.slow, r))
+			h.jobs = append(h.jobs, j)
 			runs++
 		}
 	}

@@ -21,9 +21,6 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// lastLines returns the excerpt of a run's output that the job's page shows.
-func lastLines(s string) string { return strings.Join(terminal.Excerpt(s, 8), "\n") }
-
 // lastHeartbeat describes the last heartbeat of a run whose end is unknown, or returns "".
 func lastHeartbeat(r *backends.Record, now time.Time) string {
 	if at := terminal.LastHeartbeat(r); !at.IsZero() {
@@ -61,7 +58,7 @@ func whenAndWhere(r *backends.Record, now time.Time) string {
 
 // runSummary returns the "Output or reason" cell of a run.
 func runSummary(r *backends.Record) string {
-	text := cmp.Or(terminal.Summary(r.Output), terminal.Reason(r))
+	text := cmp.Or(summaryOf(r.Output), terminal.Reason(r))
 	if text == "" && health.AskedToEnd(r) {
 		return upper(outcomePhrase(r))
 	}

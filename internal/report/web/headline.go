@@ -41,11 +41,8 @@ func (p *Page) headline() {
 	t, unresolved := tallyOf(p.Jobs), p.countUnresolved()
 
 	switch {
-	case p.Err != nil:
-		p.Tone, p.Head, p.Sub = toneFailing, "The store is unavailable", "Every attempt to read the store has failed since lockrun serve started."
-		if !p.At.IsZero() {
-			p.Sub = "This page shows the state as of " + p.At.Format("15:04:05") + ". Jobs may have run since."
-		}
+	case p.Stale():
+		p.Head = p.StaleHead()
 		return
 	case p.At.IsZero():
 		p.Head, p.Sub = "Reading the store", "The initial load can take a moment if there are many runs."
@@ -84,6 +81,9 @@ func (p *Page) headline() {
 	}
 	p.Sub = strings.TrimSpace(p.Sub + describeAbsentHosts(p.fleet))
 }
+
+// StaleHead returns the headline that replaces all others while the data is stale.
+func (*Page) StaleHead() string { return "Job health is unknown" }
 
 // Clauses splits the headline at its commas, which are the preferred line breaks.
 func (p *Page) Clauses() []string { return strings.SplitAfter(p.Head, ", ") }

@@ -66,7 +66,7 @@ func TestStandbysAreCountedSeparately(t *testing.T) {
 
 func TestAHungJobShowsOnItsHost(t *testing.T) {
 	j := jobWithLease(ago(backends.Succeeded, 3*hour, 4*hour, 5*hour, 6*hour, 7*hour), backends.State{Holder: "h"}, 2*hour)
-	row := hostRows(&View{At: morning, Jobs: []*Job{j}}, newWindow("24h", morning), true)[0]
+	row := hostRows(&View{At: morning, Jobs: []*Job{j}}, newWindow("24h", morning), "", true)[0]
 
 	wants(t, "the row", row.Running+string(row.Lane), "Running k (slow)", `<rect class="run slow"`)
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -26,6 +25,9 @@ type Page struct {
 	Tone    tone
 	Trouble int // number of jobs that need attention
 
+	Lifetime time.Duration // how much longer the data counts as current
+
+	Search     search
 	Look, Rest []*Job // rows that need attention, and the others
 	Folded     int    // number of hidden jobs
 	Hosts      []HostRow
@@ -55,7 +57,7 @@ func functions(advise terminal.Adviser) template.FuncMap {
 	return template.FuncMap{
 		"span": span, "frequency": frequency, "outcomePhrase": outcomePhrase, "upper": upper, "runURL": runURL, "took": took,
 		"jobLane": jobLane, "tookChart": tookChart, "clock": clock, "moment": moment, "windows": func() any { return windows },
-		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": runSummary, "lastLines": lastLines,
+		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": runSummary, "excerpt": excerptOf, "plain": plain,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastHeartbeat, "whenAndWhere": whenAndWhere,
 		"mayBeDead":    mayBeDead,
@@ -78,7 +80,8 @@ func functions(advise terminal.Adviser) template.FuncMap {
 
 func newPage(v *View, name string, q url.Values) *Page {
 	p := &Page{View: v, W: newWindow(q.Get("last"), v.At), Query: q, Name: "missing", Title: "Not found"}
-	p.W.Stale = v.Err != nil
+	p.Lifetime = v.lifetime()
+	p.W.Stale = p.Stale()
 
 	wanted, _ := v.groups.jobOf(q.Get("key"))
 	for _, j := range v.Jobs {
@@ -98,12 +101,18 @@ func newPage(v *View, name string, q url.Values) *Page {
 	case name == "run":
 		p.run()
 	}
+
+	// Only current data can show that a job or run does not exist.
+	isCurrent := !p.Stale() && !p.At.IsZero()
+	if p.Name == "missing" && (name == "job" || name == "run") && !isCurrent {
+		p.Name, p.Title = "unknown", "No data yet"
+	}
 	return p
 }
 
 // Bad reports whether the favicon should indicate a problem.
 func (p *Page) Bad() bool {
-	return p.Err != nil || p.Trouble > 0 || p.countUnresolved() > 0 || len(p.fleet.In(roster.Silent)) > 0
+	return p.Trouble > 0 || p.countUnresolved() > 0 || len(p.fleet.In(roster.Silent)) > 0
 }
 
 // With returns this page's URL with one parameter changed. An empty value removes the parameter.
@@ -116,11 +125,11 @@ func (p *Page) With(name, value string) string {
 }
 
 func (p *Page) overview() {
-	p.Name = "overview"
+	p.Name, p.Search = "overview", newSearch(p.Query.Get("q"))
 	p.headline()
 	p.Title = p.Head
 	if p.Query.Get("by") == "host" {
-		p.Hosts = hostRows(p.View, p.W, p.Query.Get("all") != "")
+		p.Hosts = hostRows(p.View, p.W, p.Search, p.Query.Get("all") != "")
 		return
 	}
 
@@ -131,11 +140,11 @@ func (p *Page) overview() {
 // rows selects the jobs to list. If there are many, it hides the healthy ones and limits the number
 // of rows, unless the request is a search or has the parameter "all".
 func (p *Page) rows() {
-	find, all := strings.ToLower(p.Query.Get("q")), p.Query.Get("all") != ""
+	all := p.Query.Get("all") != ""
 	for _, j := range p.Jobs {
 		switch {
-		case !strings.Contains(strings.ToLower(j.Key+"\n"+j.About), find):
-		case find == "" && !all && (len(p.Jobs) > 40 && j.State == stateFine && j.Remarks(p.W) == nil || len(p.Look) == 40 || len(p.Rest) == 100):
+		case !p.Search.matchesJob(j):
+		case p.Search == "" && !all && (len(p.Jobs) > 40 && j.State == stateFine && j.Remarks(p.W) == nil || len(p.Look) == 40 || len(p.Rest) == 100):
 			p.Folded++
 		case j.Trouble():
 			p.Look = append(p.Look, j)
@@ -150,7 +159,7 @@ func (p *Page) job() {
 	p.Name, p.Title = "job", p.Job.Name()
 	if p.Query.Get("last") == "" {
 		p.W = newWindow(windowFor(p.Job.Every), p.At)
-		p.W.Stale = p.Err != nil
+		p.W.Stale = p.Stale()
 	}
 
 	p.selectOutputs()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,8 @@ const (
 	// scanInterval is the time between scans for new refusals. It is below a minute, so that a
 	// scraper with a one-minute interval sees them.
 	scanInterval = 50 * time.Second
+	// probeInterval is the longest time without a store request between two polls.
+	probeInterval = staleAfter / 2
 )
 
 // View is an immutable copy of a store's state.
@@ -30,6 +33,7 @@ type View struct {
 	Err   error     // set if the last poll failed
 	Jobs  []*Job    // worst first
 
+	staleAt time.Time // when a newer View is overdue, on this host's clock; zero before the first poll
 	fleet   roster.Fleet
 	audit   []backends.Record // operator actions, newest first
 	groups  groups
@@ -38,14 +42,16 @@ type View struct {
 
 // reader polls the store for all viewers.
 type reader struct {
-	o       Options
-	timeout time.Duration // for the first request of a poll
-	source  survey.Source // nil until opened
-	cache   cache
-	metrics metrics.Set
-	feed    survey.Feed
-	wanted  chan struct{} // requests a poll
-	latest  atomic.Pointer[result]
+	o        Options
+	interval time.Duration // between polls; pollInterval except in tests
+	timeout  time.Duration // for the first request of a poll
+	source   survey.Source // nil until opened
+	file     sqliteFile
+	cache    cache
+	metrics  metrics.Set
+	feed     survey.Feed
+	wanted   chan struct{} // requests a poll
+	latest   atomic.Pointer[result]
 
 	snapshots snapshotCache
 }
@@ -53,14 +59,14 @@ type reader struct {
 // result is what a poll publishes.
 type result struct {
 	View
-	expires  time.Time     // when View becomes stale, on this host's clock
+	expires  time.Time     // when requests start to wait for the next poll, on this host's clock
 	replaced chan struct{} // closed after the next poll
 }
 
 func newReader(o Options) *reader {
 	// Use 4/5 of the timeout, so that by default the page reports an outage within 10 seconds,
 	// including the poll interval.
-	r := &reader{o: o, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
+	r := &reader{o: o, interval: pollInterval, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
 	r.snapshots.timeout = r.timeout
 	r.feed = survey.Feed{
 		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
@@ -78,25 +84,49 @@ func newReader(o Options) *reader {
 // run polls the store on demand. It backs off if the store is slow.
 func (r *reader) run(ctx context.Context) {
 	defer r.close()
+
+	previous := time.Duration(math.MaxInt64) // the duration of the last successful poll
 	for {
 		select {
 		case <-r.wanted:
 		case <-ctx.Done():
 			return
 		}
+
 		began := time.Now()
 		v, err := r.poll(ctx)
 		took := time.Since(began)
-		delay := max(pollInterval-took, 4*took)
-		if err != nil { // keep showing the last successful view
+		delay := r.interval - took
+
+		if err == nil {
+			// Ignore a single slow poll, during which the store or this process may have been frozen.
+			usual := min(took, previous)
+			previous, delay = took, max(delay, 4*usual)
+
+			// A slow store is polled every 5*usual, which must not make its data stale.
+			v.staleAt = began.Add(max(staleAfter, 10*usual))
+		} else { // keep showing the last successful view
 			r.close()
-			v, delay = r.latest.Load().View, pollInterval-took
+			v = r.latest.Load().View
 			v.Err = err
 		}
-		old := r.latest.Swap(&result{v, time.Now().Add(delay + pollInterval), make(chan struct{})})
+
+		old := r.latest.Swap(&result{v, time.Now().Add(delay + r.interval), make(chan struct{})})
 		close(old.replaced)
-		backends.Sleep(ctx, delay)
+		r.backOff(ctx, delay)
 	}
+}
+
+// backOff waits for delay. It probes the store during a long delay, and returns early if a probe
+// fails, so that the next poll reports the outage.
+func (r *reader) backOff(ctx context.Context, delay time.Duration) {
+	for ; delay > probeInterval; delay -= probeInterval {
+		backends.Sleep(ctx, probeInterval)
+		if _, err := backends.Within(ctx, r.timeout, r.source.Now); err != nil || r.file.check(r.source.Name()) != nil {
+			return
+		}
+	}
+	backends.Sleep(ctx, delay)
 }
 
 func (r *reader) close() {
@@ -117,10 +147,10 @@ func (r *reader) request() *result {
 	return latest
 }
 
-// view returns the latest View. If the View is stale, it first waits up to Options.Timeout for the
+// view returns the latest View. If the View has expired, it first waits up to Options.Timeout for the
 // next poll.
 func (r *reader) view(ctx context.Context) *View {
-	if latest := r.request(); time.Now().After(latest.expires) {
+	if latest := r.request(); until(latest.expires) < 0 {
 		select {
 		case <-latest.replaced:
 		case <-time.After(r.o.Timeout):
@@ -145,6 +175,10 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
+	if err := r.file.check(r.source.Name()); err != nil {
+		return View{}, err
+	}
+
 	audit, err := r.readAudit(ctx)
 	if err != nil {
 		return View{}, err
@@ -156,6 +190,9 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		now = e.At
 		r.add(jobs, hosts, e, news)
 	})
+	if err == nil { // the file may have appeared or disappeared during the poll
+		err = r.file.check(r.source.Name())
+	}
 	if err != nil {
 		return View{}, err
 	}

@@ -132,7 +132,7 @@ func TestADeadStoreIsReportedWithinTenSeconds(t *testing.T) {
 			if v.updates.Load() == before {
 				t.Error("the viewer got no update after the store failed")
 			}
-			wants(t, "the page of a dead store", text(get(t, h, "/").Body.String()), "The store is unavailable This page shows the state as of 00:", "store unavailable, last read at 00:", "Succeeded")
+			wants(t, "the page of a dead store", text(get(t, h, "/").Body.String()), "The store is unavailable. The data below is from 00:", "Job health is unknown", "Succeeded")
 			for _, path := range []string{"/healthz", "/metrics", "/api/status", "/api/history"} {
 				if w := get(t, h, path); w.Code != 503 || !strings.Contains(w.Body.String(), "no answer") {
 					t.Errorf("%s: got %d %s, want 503 with the store's error", path, w.Code, w.Body)
@@ -152,7 +152,7 @@ func TestAStoreThatWasNeverReachable(t *testing.T) {
 		store, o := newFlaky()
 		store.dead.Store(true)
 		page := text(get(t, New(ctx, o), "/").Body.String())
-		wants(t, "the page", page, "The store is unavailable Every attempt to read the store has failed")
+		wants(t, "the page", page, "The store is unavailable. Every attempt to read the store has failed")
 		if strings.Contains(page, "No runs") {
 			t.Errorf("the page shows an unreachable store as empty: %s", page)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -81,12 +80,6 @@ type Output struct {
 	Snapshot *snapshot.Snapshot // nil if there is none
 	Err      error              // set if the snapshot could not be read
 	Now      time.Time
-}
-
-// Text returns the snapshot with each carriage return as a line break, which keeps progress bars
-// readable.
-func (o *Output) Text() string {
-	return strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(o.Snapshot.Output)
 }
 
 // Running reports whether the run still holds its lease.

@@ -77,7 +77,7 @@ func TestPagesShowSnapshots(t *testing.T) {
 
 		save("ü"[1:] + "<b>card 2</b>\x1b[0m\r\n")
 		time.Sleep(time.Minute)
-		wants(t, "the refreshed job", body("/job?key=k"), "\uFFFD&lt;b&gt;card 2&lt;/b&gt;␛[0m\n")
+		wants(t, "the refreshed job", body("/job?key=k"), "\uFFFD&lt;b&gt;card 2&lt;/b&gt;\n")
 
 		time.Sleep(2 * time.Hour)
 		job := body("/job?key=k")

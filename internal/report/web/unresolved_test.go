@@ -31,7 +31,7 @@ func TestUnresolvedRunStaysOnThePage(t *testing.T) {
 		h := New(t.Context(), options)
 		body := func(path string) string { return get(t, h, path).Body.String() }
 
-		wants(t, "the overview", body("/"), "<h1><span>1 run is unresolved</span> </h1>", "1 unresolved run, started", "bad.svg")
+		wants(t, "the overview", body("/"), "><span>1 run is unresolved</span> </h1>", "1 unresolved run, started", "bad.svg")
 		wants(t, "/metrics", body("/metrics"), `lockrun_unresolved_runs{key="`+name+`"} 1`, `lockrun_job_healthy{key="`+name+`"} 1`)
 
 		job := body("/job?key=shop/pay")

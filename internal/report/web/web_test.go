@@ -77,7 +77,7 @@ func TestPagesDescribeProblems(t *testing.T) {
 		"tax-export Succeeded 6 h 19 min ago 15 1 * * *", "Missed 4 ticks, the last at 05:20")
 	wants(t, "the queue", text(get(t, h, "/job?key=search-index").Body.String()), "Waiting or standing by web-2 since 08:04")
 	wants(t, "the next run", text(get(t, h, "/job?key=backup").Body.String()), "Next run tomorrow at 03:00.")
-	wants(t, "the search", text(get(t, h, "/?q=nosuch").Body.String()), `No job has "nosuch" in its name`)
+	wants(t, "the search", text(get(t, h, "/?q=nosuch").Body.String()), `No job matches "nosuch"`)
 	wants(t, "the hosts", text(get(t, h, "/?by=host").Body.String()), "worker-2 Running settlement", "web-1 Running product-images")
 	job := get(t, h, "/job?key=supplier-invoices").Body.String()
 	wants(t, "the job", text(job), "Failing since 06:00, 2 times in a row. Exit code 2 on web-1. Usually takes", "failed 2", "06:45 failed 2 17 min web-1 supplier-invoices: gave up",
@@ -208,9 +208,13 @@ func TestUntrustedTextIsEscaped(t *testing.T) {
 // A reverse proxy may serve the page under any prefix, and may or may not strip that prefix.
 func TestAnyPrefixWorks(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
+	timeless := func(w *httptest.ResponseRecorder) string {
+		return regexp.MustCompile(`data-lifetime="\d+"`).ReplaceAllString(w.Body.String(), "")
+	}
+
 	for _, path := range []string{"/", "/job?key=backup", "/?by=host"} {
 		page := get(t, h, path)
-		if below := get(t, h, "/ops/lockrun"+path); below.Body.String() != page.Body.String() {
+		if timeless(get(t, h, "/ops/lockrun"+path)) != timeless(page) {
 			t.Errorf("%s is different below a prefix", path)
 		}
 		for _, m := range regexp.MustCompile(`(?:href|src|action)="([^"]*)"`).FindAllStringSubmatch(page.Body.String(), -1) {

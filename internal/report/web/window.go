@@ -13,7 +13,7 @@ type Window struct {
 	Name     string // value of the "last" parameter
 	From, To time.Time
 	Now      time.Time // in the page's time zone
-	Stale    bool      // the store has been unavailable since Now
+	Stale    bool      // Now is the time of stale data
 	Many     bool      // too many lanes to give each success a link
 }
 
@@ -127,10 +127,12 @@ func (w Window) Axis() template.HTML {
 		}
 		text(class, t, s)
 	}
-	if w.Stale {
-		text("now", w.Now, w.Now.Format("15:04"))
-	} else if !w.Now.After(w.To) {
-		text("now", w.Now, "now")
+	if !w.Now.After(w.To) {
+		label, staleLabel := "now", w.Now.Format("15:04")
+		if w.Stale {
+			label = staleLabel
+		}
+		fmt.Fprintf(&b, `<text class="now" x="%s" y="12" data-stale="%s">%s</text>`, percent(w.at(w.Now)), staleLabel, label)
 	}
 	b.WriteString(`</svg>`)
 	return template.HTML(b.String())

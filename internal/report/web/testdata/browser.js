@@ -5,26 +5,32 @@ const axe = require('axe-core').source;
 const [executablePath, url, run, folder] = process.argv.slice(2);
 const wrong = [];
 const patience = 120000;
+const screens = [[360, 'dark'], [1280, 'light'], ...folder ? [[360, 'light'], [1280, 'dark']] : []];
 
-// open returns a tab without live updates, which would replace the page's elements during a check.
+// open returns a tab without live updates, which would change the page during a check.
 async function open(browser, options) {
   const page = await browser.newPage(options);
   page.setDefaultTimeout(patience);
   page.on('pageerror', e => wrong.push(`${page.url()}: ${e}`));
-  page.on('console', m => m.type() === 'error' && wrong.push(`${page.url()}: ${m.text()}`));
+  page.on('console', m => {
+    const isErrorPage = m.location().url === page.url() && m.text().startsWith('Failed to load');
+    if (m.type() === 'error' && !isErrorPage) wrong.push(`${page.url()}: ${m.text()}`);
+  });
   await page.route('**/events', () => {});
+  await page.addInitScript(() => { window.setTimeout = (set => (f, delay) => delay >= 1000 ? 0 : set(f, delay))(setTimeout); window.setInterval = () => 0; });
   return page;
 }
 
-// look checks a page for horizontal overflow and serious accessibility violations.
-async function look(page, name, width, colorScheme) {
+// look checks a page for horizontal overflow and serious accessibility violations in the elements
+// that match selector.
+async function look(page, name, width, colorScheme, selector) {
   await page.setViewportSize({width, height: 900});
   await page.emulateMedia({colorScheme});
   if (folder) await page.screenshot({path: `${folder}/${name}-${width}-${colorScheme}.png`, fullPage: true});
   const wide = await page.evaluate('document.documentElement.scrollWidth');
   if (wide > width) wrong.push(`${name} is ${wide} px wide on a screen of ${width}`);
   // Describing the thousands of elements that pass would take most of the time.
-  for (const v of await page.evaluate('axe.run({resultTypes: ["violations"]}).then(r => r.violations)')) {
+  for (const v of await page.evaluate(s => axe.run(s, {resultTypes: ['violations']}).then(r => r.violations), selector)) {
     if (['serious', 'critical'].includes(v.impact)) wrong.push(`${name}, ${width}, ${colorScheme}: ${v.help}: ${v.nodes.slice(0, 3).map(n => n.html + n.failureSummary).join('\n')}`);
   }
 }
@@ -49,44 +55,24 @@ async function use(browser) {
   if (await page.locator('#tip').isHidden()) wrong.push('a run that was reached by keys is not explained');
 }
 
-// watch keeps a page open while a job fails, and the store dies and recovers.
-async function watch(browser) {
-  const page = await browser.newPage(), live = new URL('/live/', url).href;
-  page.setDefaultTimeout(patience);
-  await page.goto(live);
-  for (const [event, text] of [['news', 'fresh-trouble needs attention'], ['die', 'The store is unavailable'], ['recover', 'fresh-trouble needs attention']]) {
-    await page.request.get(live + event);
-    await says(page, `after ${event}`, text);
-  }
-}
-
-// readOutput scrolls up in a running job's output, and expects to stay there when a new snapshot arrives.
-async function readOutput(browser) {
-  const page = await browser.newPage({viewport: {width: 380, height: 900}}), base = new URL('/output/', url).href;
-  page.setDefaultTimeout(patience);
-  await page.goto(base + 'job?key=k');
-  await page.evaluate(() => { document.querySelector('.tail').scrollTop = -100; });
-  await page.request.get(base + 'print');
-  await says(page, 'after a new snapshot', 'waiting for <table> orders');
-  if (await page.evaluate(() => document.querySelector('.tail').scrollTop) !== -100) wrong.push('a refresh scrolled the output');
-  if (await page.evaluate(() => document.documentElement.scrollWidth) > 380) wrong.push('the output is wider than a phone');
-  await page.close();
-}
-
 async function main() {
   const browser = await chromium.launch({executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync']});
-  const watched = Promise.all([watch(browser), readOutput(browser)]); // run concurrently, because they mostly wait for polls
   const page = await open(browser, {bypassCSP: true, reducedMotion: 'reduce'}); // the CSP would block the injected axe script
-  for (const [name, path] of [['overview', ''], ['hosts', '?by=host'], ['job', 'job?key=search-index'], ['run', run], ['incident', '../../incident/job']]) {
+  const paths = {
+    overview: '', hosts: '?by=host', job: 'job?key=search-index', run, missing: 'nosuch',
+    incident: '../../incident/job', output: '../../output/job?key=k', outage: '../../outage/job?key=k',
+  };
+  for (const [name, path] of Object.entries(paths)) {
     await page.goto(url + path);
     await page.evaluate(axe);
-    for (const [width, scheme] of [[380, 'dark'], [1280, 'light'], [1600, 'dark']]) await look(page, name, width, scheme);
+    for (const [width, scheme] of screens) await look(page, name, width, scheme, 'html');
+    await page.evaluate('warn()');
+    for (const [width, scheme] of screens) await look(page, name + '-stale', width, scheme, '#warning, .lead');
   }
   const plain = await open(browser, {javaScriptEnabled: false});
   await plain.goto(url);
   await says(plain, 'without script', '3 jobs need attention');
   await use(browser);
-  await watched;
   await browser.close();
   if (wrong.length) throw new Error(wrong.join('\n'));
 }

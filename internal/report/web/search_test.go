@@ -1,0 +1,45 @@
+package web
+
+import (
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestSearch(t *testing.T) {
+	h := New(t.Context(), optionsFor(newShop(morning)))
+	rowName := regexp.MustCompile(`<th scope="row">.*?<(?:a [^>]*|b)>([^<]*)`)
+
+	for _, c := range []struct{ by, query, want string }{
+		{"", " Backup\t", "backup"},
+		{"", "all suppliers", "supplier-invoices"},
+		{"", "failed", "supplier-invoices"},
+		{"", "failing", "supplier-invoices"},
+		{"", "LATE ", "backup"},
+		{"", "slow", "search-index"},
+		{"", "paused", "price-import"},
+		{"", "running", "search-index product-images settlement"},
+		{"", "held", "search-index product-images settlement"},
+		{"", "lat", ""},
+		{"host", "web", "web-1 web-2"},
+		{"host", "failed", "web-1 worker-1"},
+	} {
+		var names []string
+		for _, m := range rowName.FindAllStringSubmatch(get(t, h, "/?by="+c.by+"&q="+url.QueryEscape(c.query)).Body.String(), -1) {
+			names = append(names, m[1])
+		}
+		if got := strings.Join(names, " "); got != c.want {
+			t.Errorf("%q finds %q, want %q", c.query, got, c.want)
+		}
+	}
+}
+
+func TestTheSearchBoxIsAlwaysPresent(t *testing.T) {
+	for jobs := range 2 {
+		h := New(t.Context(), optionsFor(newLargeShop(jobs, 1)))
+		for _, path := range []string{"/", "/?by=host"} {
+			wants(t, path, get(t, h, path).Body.String(), `<input type="search"`)
+		}
+	}
+}

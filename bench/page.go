@@ -1,0 +1,60 @@
+package main
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+// comparePageRefresh compares how long Chromium takes to refresh the overview of 2,000 jobs, from
+// sending the request until the next frame has been rendered.
+func (b *bench) comparePageRefresh(query string) func(tb) string {
+	return func(t tb) string {
+		const runs, interval = 16, 90 * time.Minute
+
+		now := time.Now().Add(-runs * interval)
+		original := memory.New(func() time.Time { return now })
+		for range runs {
+			now = now.Add(interval)
+			runWithRefusals(t, original, 0)
+		}
+		store := b.copiedStore(t, "SQLite", allDocuments(t, original), min(2000, b.jobs))
+
+		results := filepath.Join(tempDir(t), "results")
+		testserver.Browser(t, "bench/page.js", fmt.Sprint(b.pairs), results,
+			servePage(t, b.lockrun, store)+query, servePage(t, programOf(t, releases.Latest()), store)+query)
+
+		var ours, theirs float64
+		_, err := fmt.Fscan(open(t, results), &ours, &theirs)
+		must(t, err)
+		fmt.Fprintf(os.Stderr, "bench: a refresh of /%s takes %.1fms, and %.1fms in the previous release\n", query, ours, theirs)
+
+		return atMost(ours, theirs, 1)
+	}
+}
+
+// servePage starts lockrun serve, and returns the URL of its page.
+func servePage(t tb, program, store string) string {
+	serve := exec.Command(program, "serve", "--backend", store, "--listen", "127.0.0.1:0", "--verbose")
+	serve.Env = []string{"HOME=/"}
+	messages, err := serve.StderrPipe()
+	must(t, err)
+	must(t, serve.Start())
+	t.Cleanup(func() { _, _ = serve.Process.Kill(), serve.Wait() })
+
+	for lines := bufio.NewScanner(messages); lines.Scan(); {
+		if _, url, found := strings.Cut(lines.Text(), "the page is at "); found {
+			return url
+		}
+	}
+	t.Fatalf("%s serve exited without printing its address", program)
+	return ""
+}

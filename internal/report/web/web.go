@@ -9,6 +9,9 @@
 // fetches only new records and caches them (cache.go). job.go describes each job's health, and
 // pages.go and lane.go render the result. An HTTP request accesses the store only to read the
 // output snapshots that its page shows (snapshots.go).
+//
+// Each response states how long its data counts as current (freshness.go). page/script.js updates
+// the document in place, and shows a warning if that time passes without a newer response.
 package web
 
 import (
@@ -112,7 +115,7 @@ func pointToMetrics(w http.ResponseWriter, name string) {
 
 // page renders an HTML page.
 func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
-	v, hidden := s.reader.o.Viewers.filter(r, s.reader.view(r.Context()))
+	v, hidden := s.reader.o.Viewers.filter(r, s.reader.viewForPage(r.Context()))
 	p := newPage(v, name, r.URL.Query())
 	if hidden != nil {
 		p.hideOutputs(hidden)
@@ -125,11 +128,7 @@ func (s *server) page(w http.ResponseWriter, r *http.Request, name string) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	code := http.StatusOK
-	if p.Name == "missing" {
-		code = http.StatusNotFound
-	}
-	send(w, r, code, "text/html; charset=utf-8", func(w io.Writer) { _, _ = w.Write(bytes.Map(visible, b.Bytes())) })
+	send(w, r, p.status(), "text/html; charset=utf-8", func(w io.Writer) { _, _ = w.Write(bytes.Map(visible, b.Bytes())) })
 }
 
 // visible replaces control characters and bidirectional text controls with printable symbols, so

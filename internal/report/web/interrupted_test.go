@@ -37,6 +37,13 @@ func TestAnInterruptedTickIsRed(t *testing.T) {
 	wants(t, "the advice", adviceText(j), "may be incomplete; check its work before running it again")
 }
 
+func TestACancelledJobDoesNotFailWithExitCodeZero(t *testing.T) {
+	runs := ago(backends.Failed, hour, 2*hour)
+	runs[0].Signal, runs[0].ExitCode = "TERM", new(0)
+
+	wants(t, "the detail", jobWithRecords(runs).Detail, "Exit code 143 on ")
+}
+
 func TestTheAdviceAllowsOneMoreAttempt(t *testing.T) {
 	run, refusal := rebooted(), scheduled(ago(backends.Skipped, 5*hour))
 	refusal[0].Reason = `run "` + run[0].RunID + `" has no attempt left (1 of 1 used)`

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -14,9 +13,18 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
-// comparePageRefresh compares how long Chromium takes to refresh the overview of 2,000 jobs, from
-// sending the request until the next frame has been rendered.
-func (b *bench) comparePageRefresh(query string) func(tb) string {
+// comparePage compares how long Chromium takes to refresh the overview in the current build and in
+// the latest release.
+func comparePage(b *bench) {
+	jobs := min(2000, b.jobs)
+
+	b.header(fmt.Sprintf("a refresh with %d jobs", jobs), "lockrun", "release "+releases.Latest().Version, "ratio", "goal")
+	b.row("healthy jobs hidden (the default)", b.pageRefresh(jobs, ""))
+	b.row("all jobs listed", b.pageRefresh(jobs, "?all=1"))
+}
+
+// pageRefresh times a refresh, from sending the request until the next frame has been rendered.
+func (b *bench) pageRefresh(jobs int, query string) func(tb) string {
 	return func(t tb) string {
 		const runs, interval = 16, 90 * time.Minute
 
@@ -26,18 +34,17 @@ func (b *bench) comparePageRefresh(query string) func(tb) string {
 			now = now.Add(interval)
 			runWithRefusals(t, original, 0)
 		}
-		store := b.copiedStore(t, "SQLite", allDocuments(t, original), min(2000, b.jobs))
+		store := b.copiedStore(t, "SQLite", allDocuments(t, original), jobs)
 
 		results := filepath.Join(tempDir(t), "results")
 		testserver.Browser(t, "bench/page.js", fmt.Sprint(b.pairs), results,
 			servePage(t, b.lockrun, store)+query, servePage(t, programOf(t, releases.Latest()), store)+query)
 
-		var ours, theirs float64
+		var ours, theirs time.Duration
 		_, err := fmt.Fscan(open(t, results), &ours, &theirs)
 		must(t, err)
-		fmt.Fprintf(os.Stderr, "bench: a refresh of /%s takes %.1fms, and %.1fms in the previous release\n", query, ours, theirs)
 
-		return atMost(ours, theirs, 1)
+		return cells(show(ours), show(theirs), atMost(ours, theirs, 1))
 	}
 }
 

@@ -1,5 +1,5 @@
 // node page.js CHROMIUM SAMPLES FILE URL... refreshes the pages alternately, and writes the median
-// time of each to FILE, in milliseconds.
+// time of each to FILE, in nanoseconds.
 'use strict';
 const fs = require('node:fs');
 const {chromium} = require('playwright-core');
@@ -50,7 +50,7 @@ async function main() {
   }
 
   await browser.close();
-  fs.writeFileSync(file, sides.map(({times}) => times.sort((a, b) => a - b)[times.length >> 1]).join(' '));
+  fs.writeFileSync(file, sides.map(({times}) => Math.round(1e6 * times.sort((a, b) => a - b)[times.length >> 1])).join(' '));
 }
 
 main().catch(e => { console.error(e.message); process.exit(1); });

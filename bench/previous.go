@@ -48,9 +48,6 @@ func comparePrevious(b *bench) {
 		})
 	}
 
-	b.row("a refresh of the page with 2,000 jobs", b.comparePageRefresh(""))
-	b.row("a refresh of the page with 2,000 jobs, all listed", b.comparePageRefresh("?all=1"))
-
 	b.row("memory while a job runs", func(t tb) string {
 		memory := func(program string) float64 { return memoryOfHolder(t, lockrunOn(t, program, storeURL(t, "Redis"))) }
 		ours, theirs := memory(installed(t, b.lockrun)), memory(programOf(t, releases.Latest()))

@@ -115,14 +115,19 @@ func (w Window) Axis() template.HTML {
 		} else if midnight(t) {
 			s = t.Format("Mon 2")
 		}
-		switch x := w.at(t); {
-		case x > 92:
+
+		end := w.To
+		if t.Before(w.Now) && w.Now.Before(end) {
+			end = w.Now
+		}
+		switch room := w.at(end) - w.at(t); { // in percent, up to the label of Now or the axis's end
+		case room < 11:
 			continue
-		case x > 84:
+		case room < 19:
 			class = "near"
 		case i%2 == 1:
 			class = "odd"
-		case x > 74:
+		case room < 34:
 			class = "nearby"
 		}
 		text(class, t, s)

@@ -35,6 +35,16 @@ async function look(page, name, width, colorScheme, selector) {
   }
 }
 
+// checkAxis checks that no time labels overlap, at the narrowest width of each layout.
+async function checkAxis(page, name) {
+  for (const width of [360, 821, 901, 1101, 1201, 1501]) {
+    await page.setViewportSize({width, height: 900});
+    const boxes = await page.locator('.axis text').evaluateAll(all => all.map(e => e.getBoundingClientRect().toJSON()));
+    const shown = boxes.filter(box => box.width).sort((a, b) => a.left - b.left);
+    if (shown.some((box, i) => i && box.left < shown[i - 1].right)) wrong.push(`${name}, ${width}: time labels overlap`);
+  }
+}
+
 async function says(page, what, text) {
   await page.getByText(text).first().waitFor({timeout: patience}).catch(() => wrong.push(`${what}: the page does not say "${text}"`));
 }
@@ -68,6 +78,7 @@ async function main() {
     for (const [width, scheme] of screens) await look(page, name, width, scheme, 'html');
     await page.evaluate('warn()');
     for (const [width, scheme] of screens) await look(page, name + '-stale', width, scheme, '#warning, .lead');
+    await checkAxis(page, name);
   }
   const plain = await open(browser, {javaScriptEnabled: false});
   await plain.goto(url);

@@ -100,6 +100,7 @@ func serve(ctx context.Context, inv *invocation.Invocation, page web.Options) er
 		ReadTimeout:  5 * time.Second, // applies only to reading the request, not to an event stream
 		WriteTimeout: time.Minute, IdleTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 
+		ConnContext:    web.ConnContext,
 		MaxHeaderBytes: 64 << 10, // also limits the query string, which the page repeats many times
 	}
 	context.AfterFunc(ctx, func() { _ = s.Close() })

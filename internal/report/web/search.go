@@ -19,7 +19,7 @@ func (s search) isPartOf(text string) bool { return strings.Contains(strings.ToL
 // matchesJob reports whether s is part of the job's key or description, or names its health or
 // state. A state must match in full, or the first letters of a key would match unrelated jobs.
 func (s search) matchesJob(j *Job) bool {
-	if s.isPartOf(j.Key+"\n"+j.About) || string(s) == string(j.Health) {
+	if s == "" || s.isPartOf(j.Key+"\n"+j.About) || string(s) == string(j.Health) {
 		return true
 	}
 

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"net/netip"
 	"os/user"
 	"slices"
+	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
@@ -39,15 +41,33 @@ func (v Viewers) check(r *http.Request) error {
 	return fmt.Errorf("stored output is hidden from the local user %s; to allow it, start lockrun serve with --allow-user %[1]s", name)
 }
 
+// senderKey is the context key of a connection's *atomic.Pointer[string], which caches its sender.
+type senderKey struct{}
+
+// ConnContext is a value for [http.Server.ConnContext] that makes the handler identify the user of
+// each connection only once, because the lookup scans the kernel's whole table of sockets.
+func ConnContext(ctx context.Context, _ net.Conn) context.Context {
+	return context.WithValue(ctx, senderKey{}, new(atomic.Pointer[string]))
+}
+
 // senderOf returns the ID of the user who owns the client's end of r's connection.
 func senderOf(r *http.Request) (uid string, found bool) {
+	cached, canCache := r.Context().Value(senderKey{}).(*atomic.Pointer[string])
+	if canCache && cached.Load() != nil {
+		return *cached.Load(), true
+	}
+
 	server, isTCP := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	client, err := netip.ParseAddrPort(r.RemoteAddr)
 	if !isTCP || err != nil {
 		return "", false
 	}
 
-	return proctable.SocketOwner(client, server.AddrPort())
+	uid, found = proctable.SocketOwner(client, server.AddrPort())
+	if found && canCache {
+		cached.Store(new(uid))
+	}
+	return uid, found
 }
 
 // filter returns view as the sender of r may see it. If the result lacks the stored output, hidden

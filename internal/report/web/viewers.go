@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/sockets"
 )
 
 // Viewers lists the IDs of the local users who may see stored output. If it is nil, everyone may.
@@ -63,7 +63,7 @@ func senderOf(r *http.Request) (uid string, found bool) {
 		return "", false
 	}
 
-	uid, found = proctable.SocketOwner(client, server.AddrPort())
+	uid, found = sockets.Owner(client, server.AddrPort())
 	if found && canCache {
 		cached.Store(new(uid))
 	}

@@ -1,4 +1,4 @@
-package proctable
+package sockets
 
 import (
 	"net"
@@ -9,7 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-func TestSocketOwner(t *testing.T) {
+func TestOwner(t *testing.T) {
 	for _, addr := range []string{"127.0.0.1:0", "[::1]:0"} {
 		l, err := net.Listen("tcp", addr)
 		if err != nil {
@@ -21,12 +21,12 @@ func TestSocketOwner(t *testing.T) {
 		testutil.Check(t, err)
 		local, remote := client.LocalAddr().(*net.TCPAddr).AddrPort(), client.RemoteAddr().(*net.TCPAddr).AddrPort()
 
-		if uid, found := SocketOwner(local, remote); !found || uid != strconv.Itoa(os.Geteuid()) {
+		if uid, found := Owner(local, remote); !found || uid != strconv.Itoa(os.Geteuid()) {
 			t.Errorf("%s: the owner is %q, %v", addr, uid, found)
 		}
 
 		testutil.Check(t, client.Close())
-		if uid, found := SocketOwner(local, remote); found {
+		if uid, found := Owner(local, remote); found {
 			t.Errorf("%s: a closed socket belongs to %s", addr, uid)
 		}
 	}

@@ -1,4 +1,5 @@
-package proctable
+// Package sockets identifies the local user behind a TCP connection.
+package sockets
 
 import (
 	"bufio"
@@ -9,9 +10,9 @@ import (
 	"strings"
 )
 
-// SocketOwner returns the ID of the user who opened the TCP socket with the given local and remote
+// Owner returns the ID of the user who opened the TCP socket with the given local and remote
 // addresses. It finds only the sockets of this network namespace, and only on Linux.
-func SocketOwner(local, remote netip.AddrPort) (uid string, found bool) {
+func Owner(local, remote netip.AddrPort) (uid string, found bool) {
 	// The kernel can skip a row if other sockets close while the table is being read.
 	for range 3 {
 		if local.Addr().Unmap().Is4() {

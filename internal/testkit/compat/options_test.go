@@ -71,8 +71,8 @@ var companions = map[string]string{
 	"status holder": "--mine k", "status mine": "k",
 	"status interval": "--watch", "history interval": "--follow",
 	"acquire heartbeat": "--while-pid " + samples["while-pid"],
-	"crontab print":     "--apply empty.cron", "crontab force": "--apply empty.cron", "crontab apply": "empty.cron",
-	"crontab to": "--apply --system empty.cron",
+	"crontab print":     "--apply jobs.cron", "crontab force": "--apply jobs.cron", "crontab apply": "jobs.cron",
+	"crontab to": "--apply --system jobs.cron",
 	// Without a file, a run as root would write its totals to /var/lib/lockrun.
 	"pushgateway": "--metrics-file totals.prom",
 }
@@ -89,6 +89,9 @@ var samples = map[string]string{
 func (o option) values() []string {
 	return strings.Split(cmp.Or(samples[o.name], samples[o.argument], o.argument), "|")
 }
+
+// noJobs is a crontab without a job. Empty input would be a usage error.
+const noJobs = "MAILTO=ops\n"
 
 // trial tests options on the current build and on the previous release. Each has its own stores.
 type trial struct {
@@ -107,7 +110,7 @@ func newTrial(t *testing.T, env ...string) trial {
 	for _, h := range []*host{&tr.old, &tr.today} {
 		*h = h.with("LOCKRUN_FALLBACK=" + sqliteURL(t)).with(env...)
 		h.write("empty.toml", "")
-		h.write("empty.cron", "")
+		h.write("jobs.cron", noJobs)
 		h.exits(0, "-k k -- true")
 	}
 	return tr
@@ -137,7 +140,7 @@ func (tr trial) rejects(h host, u invocation) (bool, result) {
 	defer full.Close()
 
 	cmd := h.command(fill(u.line))
-	cmd.Stdout = full
+	cmd.Stdin, cmd.Stdout = strings.NewReader(noJobs), full
 	_ = cmd.Run()
 
 	r := h.result(cmd, nil)

@@ -86,6 +86,15 @@ func (b *initer) Init(ctx context.Context) error {
 
 func (b *initer) InitPlan() string { return b.store.Can.Initer.InitPlan() }
 
+// InitWarning returns the store's warning about a recommended setting that Init could not apply,
+// or "".
+func (b *initer) InitWarning() string {
+	if s, ok := b.store.Can.Initer.(interface{ InitWarning() string }); ok {
+		return s.InitWarning()
+	}
+	return ""
+}
+
 func (b *backend) Name() string { return b.store.Name() }
 
 // Doctor runs the store's own checks, if it has any.

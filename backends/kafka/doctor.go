@@ -77,6 +77,10 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 		}
 	}
 
+	if l.settings[flushMessages] != "" {
+		checks = append(checks, s.checkFlushing(l))
+	}
+
 	if unusable != nil {
 		return checks
 	}

@@ -22,6 +22,8 @@ const (
 	notAuthorized code = 29
 	noMechanism   code = 33
 	topicExists   code = 36
+	badSetting    code = 40
+	againstPolicy code = 44
 	badLogin      code = 58
 	badCodec      code = 76
 	badRecord     code = 87
@@ -55,19 +57,19 @@ var advice = map[code]struct {
 	notAuthorized: {"the user is not authorised to use this topic", "grant the user the Read, Write and Describe permissions on the topic", true},
 	31: {"the user is not authorised to create the topic",
 		"grant the user the Create permission on the topic, or have an administrator run the output of lockrun init --print", true},
-	noMechanism: {"the broker does not support this SASL mechanism", "set sasl= to a mechanism that the broker offers; lockrun supports only PLAIN and SCRAM", true},
-	34:          {"the broker does not accept SASL authentication on this port", "remove the user and sasl= from the URL, or use the broker's SASL port", true},
-	35:          {"the broker does not support this request", "use Kafka 2.1 or later", true},
-	38:          {"the cluster rejected the replication factor", createByHand, true},
-	40:          {"the cluster rejected a topic setting", createByHand, true},
-	44:          {"the request violates a cluster policy", createByHand, true},
-	56:          {"the broker cannot use its disk", "", false},
-	badLogin:    {"authentication failed", "check the user name, password and sasl=", true},
-	badCodec:    {"the broker rejected the compression type", "set compression.type=producer on the topic", false},
-	badRecord:   {"the broker rejected the record", ifDedicated + "set cleanup.policy=delete, and disable schema validation", false},
-	errNotKafka: {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
-	errEmpty:    {"the response is incomplete", "", false},
-	errOwnTimes: {"the topic uses the producers' timestamps instead of the broker's", ifDedicated + "set message.timestamp.type=LogAppendTime", true},
+	noMechanism:   {"the broker does not support this SASL mechanism", "set sasl= to a mechanism that the broker offers; lockrun supports only PLAIN and SCRAM", true},
+	34:            {"the broker does not accept SASL authentication on this port", "remove the user and sasl= from the URL, or use the broker's SASL port", true},
+	35:            {"the broker does not support this request", "use Kafka 2.1 or later", true},
+	38:            {"the cluster rejected the replication factor", createByHand, true},
+	badSetting:    {"the cluster rejected a topic setting", createByHand, true},
+	againstPolicy: {"the request violates a cluster policy", createByHand, true},
+	56:            {"the broker cannot use its disk", "", false},
+	badLogin:      {"authentication failed", "check the user name, password and sasl=", true},
+	badCodec:      {"the broker rejected the compression type", "set compression.type=producer on the topic", false},
+	badRecord:     {"the broker rejected the record", ifDedicated + "set cleanup.policy=delete, and disable schema validation", false},
+	errNotKafka:   {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
+	errEmpty:      {"the response is incomplete", "", false},
+	errOwnTimes:   {"the topic uses the producers' timestamps instead of the broker's", ifDedicated + "set message.timestamp.type=LogAppendTime", true},
 	errForeign: {"the topic was compacted, or is full of records that lockrun did not write",
 		"switch to another topic that only lockrun uses, by following " + manual.Replace, true},
 	errImpostor: {"the server could not prove its identity during SCRAM authentication, so it may be an impostor", "check host and port", true},

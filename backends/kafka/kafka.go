@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -33,6 +34,9 @@ type Store struct {
 	guess    backends.Guess
 	end      context.CancelFunc
 	watches  poll.Watches
+
+	initWarning atomic.Value // a string; see InitWarning
+
 	busy     backends.Turns // guards the fields below
 	view     view
 	syncedAt time.Time // when the end of the log was last read

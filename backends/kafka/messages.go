@@ -47,6 +47,8 @@ func (l *link) read(a any) (err error) {
 		for _, s := range a.Resources[0].Entries {
 			l.settings[s.Name] = s.Value
 		}
+	case *alterResponse:
+		c = a.Resources[0].Code
 	case *createResponse:
 		c, text = a.Topics[0].Code, ": "+a.Topics[0].Message
 	case *handshakeResponse:
@@ -83,7 +85,7 @@ func (l *link) describeRequests() []request {
 		return offsetsRequest{Replica: -1, Topics: inTopic(l.topic, offsetsPartition{Partition: l.number, Time: which})}
 	}
 
-	topic := configsResource{Type: 2, Name: l.topic, Names: []string{"max.message.bytes"}}
+	topic := configsResource{Type: topicResource, Name: l.topic, Names: []string{"max.message.bytes", flushMessages}}
 	for _, c := range settings(0, 0) {
 		topic.Names = append(topic.Names, c[0])
 	}

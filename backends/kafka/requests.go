@@ -16,6 +16,7 @@ func (offsetsRequest) api() api   { return api{protocol.ListOffsets, 1, new(offs
 func (metadataRequest) api() api  { return api{protocol.Metadata, 4, new(metadataResponse)} }
 func (configsRequest) api() api   { return api{protocol.DescribeConfigs, 1, new(configsResponse)} }
 func (createRequest) api() api    { return api{protocol.CreateTopics, 2, new(createResponse)} }
+func (alterRequest) api() api     { return api{protocol.IncrementalAlterConfigs, 0, new(alterResponse)} } // needs Kafka 2.3
 func (handshakeRequest) api() api { return api{protocol.SaslHandshake, 1, new(handshakeResponse)} }
 func (loginRequest) api() api     { return api{protocol.SaslAuthenticate, 0, new(loginResponse)} }
 
@@ -128,8 +129,11 @@ type configsRequest struct {
 	Synonyms  bool
 }
 
+// topicResource is the resource type of a topic.
+const topicResource = 2
+
 type configsResource struct {
-	Type  int8 // 2 is a topic
+	Type  int8
 	Name  string
 	Names []string
 }
@@ -151,6 +155,33 @@ type configsResponse struct {
 				Source      int8
 			}
 		}
+	}
+}
+
+type alterRequest struct {
+	Resources    []alterResource
+	OnlyValidate bool
+}
+
+type alterResource struct {
+	Type     int8
+	Name     string
+	Settings []alterSetting
+}
+
+type alterSetting struct {
+	Name      string
+	Operation int8 // 0 sets the value
+	Value     string
+}
+
+type alterResponse struct {
+	Throttle  int32
+	Resources []struct {
+		Code    int16
+		Message string
+		Type    int8
+		Name    string
 	}
 }
 

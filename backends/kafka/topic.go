@@ -71,40 +71,67 @@ func (t *target) newSettings(replicas int) [][2]string {
 // InitPlan implements backends.Initer.
 func (t *target) InitPlan() string {
 	plan := fmt.Sprintf("kafka-topics.sh --bootstrap-server %s --create --topic %s --partitions 1 --replication-factor 3", t.brokers[0], t.topic)
-	for _, s := range t.newSettings(3) {
+	for _, s := range append(t.newSettings(3), [2]string{flushMessages, "1"}) {
 		plan += " \\\n  --config " + s[0] + "=" + s[1]
 	}
 	return plan + "\n"
 }
 
-// Init implements backends.Initer. It waits until all brokers know about the topic.
+// Init implements backends.Initer. It creates the topic, or enables flushing on an existing topic.
 func (s *Store) Init(ctx context.Context) error {
 	return s.exclusive(ctx, func() error {
 		s.hangUp() // only a new connection fetches the topic's metadata
 		err := s.roundTrip(ctx)
-		if !errors.Is(err, noTopic) {
+
+		flushes := false
+		if errors.Is(err, noTopic) {
+			flushes, err = s.createTopic(ctx)
+		}
+		if err != nil {
 			return err
 		}
-		l := &link{target: s.target}
-		defer l.hangUp()
-		if err = l.connect(ctx, s.controller); err == nil {
-			err = l.send(ctx, l.create(min(3, len(s.nodes))))
+
+		var refusal error
+		if !flushes {
+			refusal = s.enableFlushing(ctx)
 		}
-		if err != nil && !errors.Is(err, topicExists) {
-			return err
-		}
-		for _, broker := range s.nodes {
-			for err = noTopic; errors.As(err, new(code)) && backends.Sleep(ctx, 10*time.Millisecond); {
-				l.hangUp()
-				err = l.bootstrap(ctx, broker)
-			}
-		}
-		return s.roundTrip(ctx)
+		s.initWarning.Store(s.flushingWarning(refusal))
+
+		return nil
 	})
 }
 
-func (t *target) create(replicas int) createRequest {
-	topic := newTopic{Name: t.topic, Partitions: 1, Replicas: int16(replicas)}
+// createTopic creates the topic, and waits until all brokers know about it. It reports whether it
+// has set flushMessages, which it omits if the cluster rejects that setting.
+func (s *Store) createTopic(ctx context.Context) (flushes bool, err error) {
+	l := &link{target: s.target}
+	defer l.hangUp()
+	if err := l.connect(ctx, s.controller); err != nil {
+		return false, err
+	}
+
+	replicas := min(3, len(s.nodes))
+	err = l.send(ctx, l.create(replicas, setting{Name: flushMessages, Value: "1"}))
+	flushes = err == nil
+	if errors.Is(err, badSetting) || errors.Is(err, againstPolicy) {
+		err = l.send(ctx, l.create(replicas))
+	}
+	if err != nil && !errors.Is(err, topicExists) {
+		return false, err
+	}
+
+	for _, broker := range s.nodes {
+		for err = noTopic; errors.As(err, new(code)) && backends.Sleep(ctx, 10*time.Millisecond); {
+			l.hangUp()
+			err = l.bootstrap(ctx, broker)
+		}
+	}
+
+	return flushes, s.roundTrip(ctx)
+}
+
+func (t *target) create(replicas int, extra ...setting) createRequest {
+	topic := newTopic{Name: t.topic, Partitions: 1, Replicas: int16(replicas), Settings: extra}
 	for _, s := range t.newSettings(replicas) {
 		topic.Settings = append(topic.Settings, setting{Name: s[0], Value: s[1]})
 	}

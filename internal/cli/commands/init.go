@@ -64,6 +64,9 @@ func initStore(inv *invocation.Invocation, b core.Backend) error {
 	if err := create(inv, b, in); err != nil {
 		return err
 	}
+	if w, ok := storeset.Whole(b).(interface{ InitWarning() string }); ok && w.InitWarning() != "" {
+		inv.UI.Alarm("%s: %s", b.Name(), w.InitWarning())
+	}
 	inv.UI.Notice("%s is ready", b.Name())
 
 	return nil

@@ -1,0 +1,75 @@
+package kafka
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/lockrun/lockrun/backends"
+)
+
+// flushMessages is the topic setting that, with the value 1, makes a broker sync each record to
+// disk before acknowledging it. Hosted brokers may forbid the setting, so it is not required.
+const flushMessages = "flush.messages"
+
+const withoutFlushing = "a power failure can lose acknowledged writes and repeat jobs"
+
+// lacksFlushing reports whether the topic's settings show that it does not sync each record.
+func (l *link) lacksFlushing() bool {
+	value := l.settings[flushMessages]
+	return value != "" && value != "1"
+}
+
+// enableFlushing sets flushMessages on the existing topic, and waits until the leader reports it.
+func (l *link) enableFlushing(ctx context.Context) error {
+	if len(l.settings) > 0 && !l.lacksFlushing() {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	defer l.hangUp()
+
+	// Do not retry with roundTrip, because a broker before Kafka 2.3 always disconnects.
+	topic := alterResource{Type: topicResource, Name: l.topic, Settings: []alterSetting{{Name: flushMessages, Value: "1"}}}
+	err := l.send(ctx, alterRequest{Resources: []alterResource{topic}})
+
+	for err == nil && l.lacksFlushing() {
+		backends.Sleep(ctx, 20*time.Millisecond)
+		err = l.send(ctx, l.describeRequests()...)
+	}
+
+	return err
+}
+
+// InitWarning returns a warning if the last Init could not set flush.messages=1, and otherwise "".
+func (s *Store) InitWarning() string {
+	warning, _ := s.initWarning.Load().(string)
+	return warning
+}
+
+func (s *Store) flushingWarning(err error) string {
+	if err == nil {
+		return ""
+	}
+
+	cause := backends.Checked(s, "", "", err).Cause
+	if errors.Is(err, notAuthorized) {
+		cause = "the user lacks the AlterConfigs permission"
+	}
+
+	return fmt.Sprintf("cannot set flush.messages=1 (%s); without that setting, %s; as an administrator, %s",
+		cause, withoutFlushing, s.alter(flushMessages+"=1"))
+}
+
+func (s *Store) checkFlushing(l *link) backends.Check {
+	if !l.lacksFlushing() {
+		return backends.Checked(s, flushMessages, "1", nil)
+	}
+
+	check := backends.Checked(s, flushMessages, "the brokers do not sync each record, so "+withoutFlushing, nil)
+	check.Remedy = "run lockrun init"
+
+	return check
+}

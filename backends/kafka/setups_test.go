@@ -1,0 +1,79 @@
+package kafka
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/segmentio/kafka-go"
+
+	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/testkit/testserver"
+)
+
+func TestSetups(t *testing.T) {
+	t.Parallel()
+	k := testserver.StartKafka(t, testserver.KafkaConfig{Proxied: true})
+
+	t.Run("init enables flushing", func(t *testing.T) { testFlushing(t, k) })
+	t.Run("flushing is forbidden", func(t *testing.T) { testForbiddenFlushing(t, k) })
+}
+
+// otherProgram returns a client that does not use lockrun's code.
+func otherProgram(t *testing.T, k *testserver.Kafka) *kafka.Client {
+	transport := &kafka.Transport{MetadataTTL: 100 * time.Millisecond}
+	t.Cleanup(transport.CloseIdleConnections)
+
+	return &kafka.Client{Addr: kafka.TCP(k.Addr()), Transport: transport, Timeout: time.Minute}
+}
+
+func flushes(t *testing.T, k *testserver.Kafka, topic string) bool {
+	t.Helper()
+
+	resource := kafka.DescribeConfigRequestResource{ResourceType: kafka.ResourceTypeTopic, ResourceName: topic, ConfigNames: []string{"flush.messages"}}
+	r, err := otherProgram(t, k).DescribeConfigs(t.Context(), &kafka.DescribeConfigsRequest{Resources: []kafka.DescribeConfigRequestResource{resource}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	return r.Resources[0].ConfigEntries[0].ConfigValue == "1"
+}
+
+func testFlushing(t *testing.T, k *testserver.Kafka) {
+	k.Cluster().CreateTopic("existing", map[string]string{"message.timestamp.type": "LogAppendTime", "retention.ms": "-1"})
+	backendtest.Findings(t, driver.Open(t, k.URL("existing")), "^advice flush.messages: .*power failure.*run lockrun init$")
+
+	for _, topic := range []string{"new", "existing"} {
+		s := driver.Init(t, k.URL(topic))
+		if !flushes(t, k, topic) || s.InitWarning() != "" || !strings.Contains(s.InitPlan(), "flush.messages=1") {
+			t.Errorf("the %s topic lacks flush.messages=1; the warning is %q", topic, s.InitWarning())
+		}
+		backendtest.Findings(t, s, "^$")
+
+		if age, _ := s.Retention(); topic == "existing" && age != 0 {
+			t.Errorf("init changed the retention to %v", age)
+		}
+	}
+}
+
+// A relay makes the setting's value invalid, so that the broker rejects it as a hosted one would.
+func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
+	direct := *k
+	direct.Proxy = nil
+	k.Proxy.Redirect(startRelay(t, &direct, func(r relay, request []byte) []byte {
+		for _, before := range []string{"flush.messages\x00\x01", "flush.messages\x00\x00\x01"} {
+			request = bytes.ReplaceAll(request, []byte(before+"1"), []byte(before+"x"))
+		}
+		return r.forward(request)
+	}))
+	defer k.Proxy.Redirect(direct.Addr())
+
+	for range 2 {
+		s := driver.Init(t, k.URL("hosted"))
+		if warning := s.InitWarning(); !strings.Contains(warning, "power failure") || !strings.HasSuffix(warning, "--add-config flush.messages=1") {
+			t.Errorf("the warning is %q", warning)
+		}
+		backendtest.Release(t, backendtest.Acquire(t, s, "k"))
+	}
+}

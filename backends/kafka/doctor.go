@@ -56,6 +56,10 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 		return []backends.Check{backends.Checked(s, "connection", "", unusable), backends.Checked(s, "topic", "", unusable)}
 	}
 
+	if unusable == nil {
+		unusable = s.exclusive(ctx, func() error { return s.checkOriginal(ctx) })
+	}
+
 	in, replicas := len(l.partition.InSync), len(l.partition.Replicas)
 	inSync := fmt.Sprintf("%d of %d replicas are in sync, and the cluster reports %d brokers", in, replicas, len(l.nodes))
 

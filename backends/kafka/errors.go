@@ -32,6 +32,7 @@ const (
 	errForeign    code = -102
 	errImpostor   code = -103
 	errEmpty      code = -104
+	errCopy       code = -105
 )
 
 const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
@@ -72,6 +73,8 @@ var advice = map[code]struct {
 	errOwnTimes:   {"the topic uses the producers' timestamps instead of the broker's", ifDedicated + "set message.timestamp.type=LogAppendTime", true},
 	errForeign: {"the topic was compacted, or is full of records that lockrun did not write",
 		"switch to another topic that only lockrun uses, by following " + manual.Replace, true},
+	errCopy: {"the topic is a copy whose records have other offsets, so its successes and pauses cannot be read",
+		"use the original topic; if that is gone, follow " + manual.Replace, true},
 	errImpostor: {"the server could not prove its identity during SCRAM authentication, so it may be an impostor", "check host and port", true},
 }
 

@@ -33,7 +33,10 @@ func (l *link) enableFlushing(ctx context.Context) error {
 
 	// Do not retry with roundTrip, because a broker before Kafka 2.3 always disconnects.
 	topic := alterResource{Type: topicResource, Name: l.topic, Settings: []alterSetting{{Name: flushMessages, Value: "1"}}}
-	err := l.send(ctx, alterRequest{Resources: []alterResource{topic}})
+	err := l.dial(ctx)
+	if err == nil {
+		err = l.send(ctx, alterRequest{Resources: []alterResource{topic}})
+	}
 
 	for err == nil && l.lacksFlushing() {
 		backends.Sleep(ctx, 20*time.Millisecond)

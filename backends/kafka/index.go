@@ -69,6 +69,7 @@ type view struct {
 
 	gap            span // a migration found no changes in the offsets [from, to)
 	needsMigration bool // root gave up because it found too many layout 0 records
+	isCopy         bool // root gave up because the topic is a copy with other offsets
 }
 
 // keep adds the fetched records to the cache.
@@ -105,8 +106,13 @@ func (v *view) valid(r *record) bool {
 	if r.name == "" || r.Read > r.at || r.at-r.Read > maxLag || r.data == nil && r.Read != r.at {
 		return false
 	}
-	if r.Read <= v.start {
-		return true
+	return r.Read <= v.start || v.seenInPlace(r)
+}
+
+// seenInPlace reports whether the last record that r's writer had read is still at the same offset.
+func (v *view) seenInPlace(r *record) bool {
+	if r.Read > r.at {
+		return false
 	}
 	last := v.get(r.Read - 1)
 	return last != nil && last.ID == r.Seen
@@ -158,6 +164,7 @@ func (v *view) dead(index map[fork]branch, level int) bool {
 
 // root returns the last valid record, from whose index all documents can be reached.
 func (v *view) root() *record {
+	var copies copyDetector
 	for at, old := v.end-1, 0; at >= v.start; at-- {
 		if v.gap.from <= at && at < v.gap.to {
 			at = v.gap.from
@@ -167,6 +174,11 @@ func (v *view) root() *record {
 		r := v.get(at)
 		if r != nil && v.valid(r) {
 			return v.resolve(at)
+		}
+		// Trust the detector only if no record is missing, because a change may yet prove valid.
+		if r != nil && copies.proves(v, r) && len(v.missing) == 0 {
+			v.isCopy = true
+			break
 		}
 		if r != nil && r.old {
 			old++
@@ -192,7 +204,9 @@ func (v *view) walk(name string) (steps []*record) {
 	for r := v.root(); r != nil; {
 		steps = append(steps, r)
 		next, ok := r.Index[forkOf(r.name, name)]
-		if !ok || next.At < v.start {
+		// After a data loss, an offset may hold another record, whose index could point forward and
+		// so form a cycle.
+		if !ok || next.At < v.start || next.At >= r.at {
 			break
 		}
 		r = v.resolve(next.At)

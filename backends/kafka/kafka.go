@@ -123,10 +123,13 @@ func (s *Store) sync(ctx context.Context, write *record) (now time.Time, err err
 // find calls f repeatedly, fetching the records that f was missing, until none is missing.
 func (s *Store) find(ctx context.Context, f func(v *view)) error {
 	for v := &s.view; ; {
-		v.missing, v.needsMigration = nil, false
+		v.missing, v.needsMigration, v.isCopy = nil, false, false
 		f(v)
 		if v.needsMigration {
 			return layout0.ErrUnmigrated
+		}
+		if v.isCopy {
+			return s.explain(ctx, errCopy)
 		}
 		if len(v.missing) == 0 {
 			return nil

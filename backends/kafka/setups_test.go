@@ -18,6 +18,7 @@ func TestSetups(t *testing.T) {
 
 	t.Run("init enables flushing", func(t *testing.T) { testFlushing(t, k) })
 	t.Run("flushing is forbidden", func(t *testing.T) { testForbiddenFlushing(t, k) })
+	t.Run("copies", func(t *testing.T) { testCopies(t, k) })
 }
 
 // otherProgram returns a client that does not use lockrun's code.
@@ -76,4 +77,43 @@ func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
 		}
 		backendtest.Release(t, backendtest.Acquire(t, s, "k"))
 	}
+}
+
+func testCopies(t *testing.T, k *testserver.Kafka) {
+	original := driver.Init(t, k.URL("original"))
+	for range 3 {
+		backendtest.Release(t, backendtest.Acquire(t, original, "k"))
+	}
+
+	var records []*record
+	for at := range original.view.end {
+		if err := original.find(t.Context(), func(v *view) { v.get(at) }); err != nil {
+			t.Fatal(err)
+		}
+		records = append(records, original.view.have[at])
+	}
+
+	mirror := func(topic string, parts ...[]*record) *Store {
+		s := driver.Init(t, k.URL(topic))
+		for _, part := range parts {
+			for _, r := range part {
+				if _, err := s.exchange(t.Context(), r, span{from: -1}); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		return driver.Open(t, k.URL(topic))
+	}
+
+	for _, s := range []*Store{mirror("headless", records[2:]), mirror("repeated", records[:4], records[3:])} {
+		for range 2 { // a rejected run must not make the copy look valid
+			backendtest.Refuses(t, s, backendtest.Permanent, "is a copy.*original topic")
+		}
+		backendtest.Findings(t, s, "^failed topic: .*is a copy")
+		backendtest.Fails(t, s.Init(t.Context()), backendtest.Permanent, "is a copy")
+	}
+
+	exact := mirror("exact", records)
+	backendtest.Sees(t, exact, 1)
+	backendtest.Acquire(t, exact, "k")
 }

@@ -26,15 +26,16 @@ var orders = flag.Uint64("orders", 6, "how many random orders of requests to sim
 // stores, delays and duplicates writes, and loses responses.
 type partition struct {
 	*rand.Rand
-	t        *testing.T
-	start    int64
-	records  []*record // as decoded, one per batch
-	delayed  []*record // writes that are still in flight
-	stores   []*Store
-	inCall   []*Store // stores with a call in progress
-	depth    int
-	noFaults bool
-	ahead    time.Duration // the broker's clock minus this host's
+	t         *testing.T
+	start     int64
+	records   []*record // as decoded, one per batch
+	delayed   []*record // writes that are still in flight
+	stores    []*Store
+	inCall    []*Store // stores with a call in progress
+	depth     int
+	noFaults  bool
+	reordered bool          // lost records were resent, so a write may replace a version that is gone
+	ahead     time.Duration // the broker's clock minus this host's
 }
 
 func (p *partition) append(r *record) {
@@ -137,7 +138,7 @@ func (p *partition) randomOperation() {
 		return
 	}
 	is, _, err := s.Swap(ctx, name, items[0].Version, fmt.Append(nil, p.Uint64()))
-	if err == nil && !slices.Contains(p.history(name), items[0].Version+" "+is.Version) {
+	if err == nil && !p.reordered && !slices.Contains(p.history(name), items[0].Version+" "+is.Version) {
 		p.t.Errorf("%s: %q was replaced by %q, but the log has the changes %q", name, items[0].Version, is.Version, p.history(name))
 	}
 }

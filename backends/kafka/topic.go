@@ -86,6 +86,8 @@ func (s *Store) Init(ctx context.Context) error {
 		flushes := false
 		if errors.Is(err, noTopic) {
 			flushes, err = s.createTopic(ctx)
+		} else if err == nil {
+			err = s.checkOriginal(ctx)
 		}
 		if err != nil {
 			return err

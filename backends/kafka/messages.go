@@ -217,7 +217,12 @@ func unpackBatches(data []byte) (all []*record) {
 			return all
 		}
 
-		for _, r := range unpack(set) {
+		records := unpack(set)
+		if set.Attributes.Control() { // the end of a transaction has an offset, but kafka-go hides it
+			records = []*record{{at: header.Offset}}
+		}
+
+		for _, r := range records {
 			r.appended, r.epoch = header.Time, header.Epoch
 			all = append(all, r)
 		}

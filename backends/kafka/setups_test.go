@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ func TestSetups(t *testing.T) {
 
 	t.Run("init enables flushing", func(t *testing.T) { testFlushing(t, k) })
 	t.Run("flushing is forbidden", func(t *testing.T) { testForbiddenFlushing(t, k) })
+	t.Run("another program's transactions", func(t *testing.T) { testTransactions(t, k) })
 	t.Run("copies", func(t *testing.T) { testCopies(t, k) })
 }
 
@@ -77,6 +79,49 @@ func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
 		}
 		backendtest.Release(t, backendtest.Acquire(t, s, "k"))
 	}
+}
+
+// transact commits or aborts a transaction, either of which appends a control batch to the topic.
+func transact(t *testing.T, k *testserver.Kafka, topic string, commit bool) {
+	c, id := otherProgram(t, k), fmt.Sprint("other-", commit)
+
+	var producer *kafka.ProducerSession
+	backendtest.Await(t, "the transaction coordinator", func() bool {
+		r, err := c.InitProducerID(t.Context(), &kafka.InitProducerIDRequest{TransactionalID: id, TransactionTimeoutMs: 60_000})
+		if err == nil && r.Error == nil {
+			producer = r.Producer
+		}
+		return producer != nil
+	})
+
+	before := k.LogSize(topic)
+	_, err := c.AddPartitionsToTxn(t.Context(), &kafka.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: producer.ProducerID,
+		ProducerEpoch: producer.ProducerEpoch, Topics: map[string][]kafka.AddPartitionToTxn{topic: {{Partition: 0}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	r, err := c.EndTxn(t.Context(), &kafka.EndTxnRequest{TransactionalID: id, ProducerID: producer.ProducerID,
+		ProducerEpoch: producer.ProducerEpoch, Committed: commit})
+	if err != nil || r.Error != nil {
+		t.Fatal(r, err)
+	}
+	backendtest.Await(t, "the control batch", func() bool { return k.LogSize(topic) > before })
+}
+
+func testTransactions(t *testing.T, k *testserver.Kafka) {
+	url := k.URL("transactions")
+	held := backendtest.Acquire(t, driver.Init(t, url), "k")
+
+	for _, commit := range []bool{true, false} {
+		transact(t, k, "transactions", commit)
+
+		if names, err := driver.Open(t, url).List(t.Context(), "k/"); err != nil || len(names) != 1 {
+			t.Fatalf("List = %v, %v", names, err)
+		}
+		backendtest.Renew(t, held)
+	}
+	backendtest.Release(t, held)
 }
 
 func testCopies(t *testing.T, k *testserver.Kafka) {

@@ -175,6 +175,9 @@ controller.quorum.election.timeout.ms=500
 controller.quorum.fetch.timeout.ms=1000
 replica.lag.time.max.ms=2000
 replica.fetch.backoff.ms=100
+transaction.state.log.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
 initial.broker.registration.timeout.ms=%d
 `, b.id, strings.Join(voters, ","), b.Process.Addr(), b.inner, b.control, b.Addr(), b.inner, protocol, b.data(), b.config.AutoCreate,
 		n, n/2+1, session, waitTimeout.Milliseconds())

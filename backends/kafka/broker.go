@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
+	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
 
 // link is a connection to the partition's leader. It is not safe for concurrent use.
@@ -18,6 +19,8 @@ type link struct {
 	target
 	session
 	first int // index of the broker to try first
+
+	throttledUntil time.Time // the end of the last delay that a quota imposed
 }
 
 // session is a connection to one broker.
@@ -41,6 +44,21 @@ type session struct {
 	challenge  []byte              // the broker's last SASL message
 }
 
+// throttle records the delay that a response announces.
+func (l *link) throttle(milliseconds int32) {
+	if milliseconds > 0 {
+		l.throttledUntil = time.Now().Add(time.Duration(milliseconds) * time.Millisecond)
+	}
+}
+
+// isThrottling reports whether a quota explains err. A broker responds to a throttled fetch without
+// any topic, and ignores the connection's further requests until the delay has passed.
+func (l *link) isThrottling(ctx context.Context, err error) bool {
+	recently := time.Since(l.throttledUntil) < time.Second
+
+	return recently && ctx.Err() != context.Canceled && (errors.Is(err, errEmpty) || dial.IsTimeout(err))
+}
+
 func (l *link) hangUp() {
 	if l.conn != nil {
 		l.conn.Close()
@@ -50,6 +68,9 @@ func (l *link) hangUp() {
 
 // roundTrip sends requests to the leader and reads the responses, retrying if the connection breaks
 // or the leader changes. It does not retry if no broker in the URL has ever responded.
+//
+// If a quota interrupts the requests, roundTrip succeeds with the results that have arrived, because
+// repeating all the requests would exceed the quota again. If none has arrived, it waits and retries.
 func (l *link) roundTrip(ctx context.Context, all ...request) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second) // a leader election takes seconds
 	defer cancel()
@@ -63,6 +84,10 @@ func (l *link) roundTrip(ctx context.Context, all ...request) error {
 		if err == nil {
 			l.exchangeResult = exchangeResult{}
 			err = l.send(ctx, all...)
+			if errors.Is(err, errThrottled) && (len(l.found) > 0 || !l.now.IsZero()) {
+				l.hangUp() // the broker delays the remaining responses
+				return nil
+			}
 			wrong := backends.IsPermanent(err) && !errors.Is(err, noTopic) // a new leader may not know the topic yet
 			final = wrong || errors.Is(err, outOfRange) || refusesRecord(err)
 		}
@@ -77,7 +102,12 @@ func (l *link) roundTrip(ctx context.Context, all ...request) error {
 			why = err
 		}
 
-		if final || !backends.Sleep(ctx, pause) {
+		delay := pause
+		if errors.Is(err, errThrottled) {
+			delay = max(pause, time.Until(l.throttledUntil))
+		}
+
+		if final || !backends.Sleep(ctx, delay) {
 			return why
 		}
 	}

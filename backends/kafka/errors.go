@@ -33,6 +33,7 @@ const (
 	errImpostor   code = -103
 	errEmpty      code = -104
 	errCopy       code = -105
+	errThrottled  code = -106
 )
 
 const createByHand = "create the topic with your provider's tools; lockrun init --print shows the settings"
@@ -70,6 +71,7 @@ var advice = map[code]struct {
 	badRecord:     {"the broker rejected the record", ifDedicated + "set cleanup.policy=delete, and disable schema validation", false},
 	errNotKafka:   {"the server does not speak Kafka's protocol", "check host and port, and whether that port needs tls=true", true},
 	errEmpty:      {"the response is incomplete", "", false},
+	errThrottled:  {"the broker is throttling requests because a client quota is exceeded", "raise the quota of this user or client_id", false},
 	errOwnTimes:   {"the topic uses the producers' timestamps instead of the broker's", ifDedicated + "set message.timestamp.type=LogAppendTime", true},
 	errForeign: {"the topic was compacted, or is full of records that lockrun did not write",
 		"switch to another topic that only lockrun uses, by following " + manual.Replace, true},
@@ -82,8 +84,10 @@ func (c code) Error() string {
 	return cmp.Or(advice[c].cause, fmt.Sprintf("the broker returned error %d", int16(c)))
 }
 
-// Is makes an authentication failure match backends.ErrLogin.
-func (c code) Is(target error) bool { return c == badLogin && target == backends.ErrLogin }
+// Is makes the codes match the corresponding errors of package backends.
+func (c code) Is(target error) bool {
+	return c == badLogin && target == backends.ErrLogin || c == errThrottled && target == backends.ErrThrottled
+}
 
 // refusesRecord reports whether err is a rejection of the record itself, which every broker would
 // repeat.
@@ -93,6 +97,10 @@ func refusesRecord(err error) bool {
 
 // explain adds the broker's address and a remedy to err.
 func (l *link) explain(ctx context.Context, err error) error {
+	if l.isThrottling(ctx, err) {
+		err = errThrottled
+	}
+
 	var c code
 	switch {
 	case errors.As(err, new(*backends.Error)):

@@ -29,12 +29,14 @@ func (l *link) read(a any) (err error) {
 	var text string
 	switch a := a.(type) {
 	case *produceResponse:
+		l.throttle(a.Throttle)
 		p := a.Topics[0].Partitions[0]
 		c, l.now, l.appended = p.Code, time.UnixMilli(p.Time).UTC(), p.Offset
 		if c == 0 && p.Time < 0 {
 			return errOwnTimes
 		}
 	case *fetchResponse:
+		l.throttle(a.Throttle)
 		p := a.Topics[0].Partitions[0]
 		c, l.start, l.end, l.found = p.Code, p.Start, p.End, append(l.found, unpackBatches(p.Records)...)
 	case *offsetsResponse:

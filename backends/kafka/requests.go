@@ -48,6 +48,7 @@ type produceResponse struct {
 		Code                int16
 		Offset, Time, Start int64
 	}]
+	Throttle int32
 }
 
 type fetchRequest struct {

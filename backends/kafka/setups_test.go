@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/segmentio/kafka-go"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -21,6 +23,7 @@ func TestSetups(t *testing.T) {
 	t.Run("flushing is forbidden", func(t *testing.T) { testForbiddenFlushing(t, k) })
 	t.Run("another program's transactions", func(t *testing.T) { testTransactions(t, k) })
 	t.Run("copies", func(t *testing.T) { testCopies(t, k) })
+	t.Run("quotas", func(t *testing.T) { testQuotas(t, k) })
 }
 
 // otherProgram returns a client that does not use lockrun's code.
@@ -161,4 +164,39 @@ func testCopies(t *testing.T, k *testserver.Kafka) {
 	exact := mirror("exact", records)
 	backendtest.Sees(t, exact, 1)
 	backendtest.Acquire(t, exact, "k")
+}
+
+func testQuotas(t *testing.T, k *testserver.Kafka) {
+	limited := func(client, quota string, bytesPerSecond float64) *Store {
+		r, err := otherProgram(t, k).AlterClientQuotas(t.Context(), &kafka.AlterClientQuotasRequest{Entries: []kafka.AlterClientQuotaEntry{{
+			Entities: []kafka.AlterClientQuotaEntity{{EntityType: "client-id", EntityName: client}},
+			Ops:      []kafka.AlterClientQuotaOps{{Key: quota, Value: bytesPerSecond}},
+		}}})
+		if err != nil || r.Entries[0].Error != nil {
+			t.Fatal(r, err)
+		}
+		return driver.Open(t, k.URL("quotas")+"?client_id="+client)
+	}
+	patient, hurried := limited("patient", "consumer_byte_rate", 8000), limited("hurried", "consumer_byte_rate", 100)
+	writer := limited("writer", "producer_byte_rate", 10)
+
+	s := driver.Init(t, k.URL("quotas"))
+	const documents = 250
+	for i := range documents {
+		put(t, s, fmt.Sprint("k/", i), "")
+	}
+
+	_, listErr := hurried.List(backendtest.Within(t, 2*time.Second), "k/")
+	_, _, writeErr := writer.Swap(backendtest.Within(t, 2*time.Second), "x/y", "", nil)
+	for _, err := range []error{listErr, writeErr} {
+		backendtest.Fails(t, err, backendtest.Temporary, "throttling.*quota")
+		if !errors.Is(err, backends.ErrThrottled) {
+			t.Errorf("%v is not ErrThrottled", err)
+		}
+	}
+
+	names, err := patient.List(backendtest.Within(t, 2*time.Minute), "k/")
+	if err != nil || len(names) != documents || patient.throttledUntil.IsZero() {
+		t.Errorf("List returned %d names and %v, and was throttled until %v", len(names), err, patient.throttledUntil)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ func TestSetups(t *testing.T) {
 
 	t.Run("init enables flushing", func(t *testing.T) { testFlushing(t, k) })
 	t.Run("flushing is forbidden", func(t *testing.T) { testForbiddenFlushing(t, k) })
+	t.Run("init while a broker is down", func(t *testing.T) { testInitNeedsBrokers(t, k) })
 	t.Run("another program's transactions", func(t *testing.T) { testTransactions(t, k) })
 	t.Run("copies", func(t *testing.T) { testCopies(t, k) })
 	t.Run("quotas", func(t *testing.T) { testQuotas(t, k) })
@@ -82,6 +84,23 @@ func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
 		}
 		backendtest.Release(t, backendtest.Acquire(t, s, "k"))
 	}
+}
+
+func testInitNeedsBrokers(t *testing.T, k *testserver.Kafka) {
+	down, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer down.Close()
+	url := "kafka://" + k.Addr() + "," + down.Addr().String() + "/weak"
+
+	backendtest.Fails(t, driver.Open(t, url).Init(t.Context()), backendtest.Temporary, "lists 2 brokers.*only 1.*start the brokers")
+	if k.Cluster().HasTopic("weak") {
+		t.Error("init created the topic")
+	}
+
+	driver.Init(t, "kafka://"+k.Addr()+","+k.Addr()+"/weak")
+	driver.Init(t, url) // the topic exists
 }
 
 // transact commits or aborts a transaction, either of which appends a control batch to the topic.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -106,13 +107,20 @@ func (s *Store) Init(ctx context.Context) error {
 // createTopic creates the topic, and waits until all brokers know about it. It reports whether it
 // has set flushMessages, which it omits if the cluster rejects that setting.
 func (s *Store) createTopic(ctx context.Context) (flushes bool, err error) {
+	// The cluster reports only its live brokers, and the topic would keep too few replicas forever.
+	replicas, listed := min(3, len(s.nodes)), len(slices.Compact(slices.Sorted(slices.Values(s.brokers))))
+	if replicas < min(3, listed) {
+		return false, &backends.Error{
+			Err:    fmt.Errorf("the URL lists %d brokers, but the cluster reports only %d, so the topic would have too few replicas", listed, replicas),
+			Remedy: "start the brokers that are down"}
+	}
+
 	l := &link{target: s.target}
 	defer l.hangUp()
 	if err := l.connect(ctx, s.controller); err != nil {
 		return false, err
 	}
 
-	replicas := min(3, len(s.nodes))
 	err = l.send(ctx, l.create(replicas, setting{Name: flushMessages, Value: "1"}))
 	flushes = err == nil
 	if errors.Is(err, badSetting) || errors.Is(err, againstPolicy) {

@@ -39,7 +39,7 @@ func (s *Store) Scope(ctx context.Context) (scope string, err error) {
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	_, err := s.withLink(ctx, func(l link) error {
-		if _, _, err := s.get(l, probe); err != nil {
+		if _, _, err := s.get(l, probe, false); err != nil {
 			return err
 		}
 

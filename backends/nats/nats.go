@@ -125,11 +125,11 @@ func (s *Store) recall(l link, name, version string) (number int64, known bool) 
 	return at.number, at.conn == l.Conn && at.version == version
 }
 
-// get returns a document and its sequence number.
-func (s *Store) get(l link, name string) (is backends.Item, number int64, err error) {
+// get returns a document and its sequence number. See lastMessage for eager.
+func (s *Store) get(l link, name string, eager bool) (is backends.Item, number int64, err error) {
 	is.Name = name
 
-	r, err := l.callAPI("STREAM.MSG.GET", object{"last_by_subj": s.subject(name)})
+	r, err := l.lastMessage(s.subject(name), eager)
 	if len(r.Message.Data) > 0 { // an empty message marks a deletion in progress
 		is.Version, is.Data = backends.Unstamp(r.Message.Data)
 		s.remember(name, place{conn: l.Conn, version: is.Version, number: r.Message.Seq})
@@ -162,7 +162,7 @@ func (s *Store) purge(l link, name string, number int64) error {
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	now, err = s.withLink(ctx, func(l link) (err error) {
 		items, _, err = backends.LoadEach(ctx, names, func(_ context.Context, name string) (backends.Item, time.Time, error) {
-			item, _, err := s.get(l, name)
+			item, _, err := s.get(l, name, len(names) <= maxEagerNames)
 			return item, time.Time{}, err
 		})
 
@@ -185,7 +185,7 @@ func (s *Store) replace(l link, name, version string, value []byte) (found backe
 			}
 		}
 
-		found, number, err = s.get(l, name)
+		found, number, err = s.get(l, name, true)
 		if err != nil || found.Version != version {
 			return found, number, cmp.Or(err, backends.ErrConflict)
 		}
@@ -239,7 +239,7 @@ func (s *Store) Delete(ctx context.Context, names ...string) error {
 		return backends.Each(len(names), func(i int) error {
 			number, err := s.put(l, names[i], nil, -1)
 			if _, refused := errors.AsType[*backends.Error](err); refused {
-				_, number, err = s.get(l, names[i])
+				_, number, err = s.get(l, names[i], false)
 			}
 
 			if err != nil || number == 0 {

@@ -74,7 +74,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	switch {
 	case err != nil:
 		return backends.Checked(s, "size", "", err)
-	case evicts(bucket.Config):
+	case evicts(bucket.Config.StreamConfig):
 		return backends.Checked(s, "size", "", backends.Permanent("the bucket drops leases when it is full", s.RetentionRemedy(0)))
 	case bucket.Config.MaxBytes > 0:
 		return s.fullness("bucket", bucket.State.Bytes, bucket.Config.MaxBytes)

@@ -70,9 +70,12 @@ type reply struct {
 	TS      time.Time // the stream leader's clock
 	Created time.Time
 	Cluster struct{ Name, Leader string }
-	Config  nats.StreamConfig
-	State   nats.StreamState
-	Total   int // number of matching subjects
+	Config  struct {
+		nats.StreamConfig
+		PersistMode string `json:"persist_mode"`
+	}
+	State nats.StreamState
+	Total int // number of matching subjects
 }
 
 func (l link) callAPI(what string, about object) (reply, error) {
@@ -132,6 +135,9 @@ func (l link) info() (reply, error) {
 			"remove the TTL if only lockrun uses the bucket; otherwise use a bucket without a TTL, by following "+manual.Replace)
 	case r.Config.Retention == nats.InterestPolicy:
 		err = backends.Permanent("the stream's retention policy drops entries that have no consumer", "choose a new bucket name, by following "+manual.Replace)
+	case r.Config.PersistMode == "async": // the mode of an existing stream cannot be changed
+		err = backends.Permanent("the stream has persist_mode async, so a crash of the server loses acknowledged writes",
+			"choose a new bucket name, by following "+manual.Replace)
 	}
 
 	return r, err
@@ -178,7 +184,7 @@ func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error
 
 	switch {
 	case err == nil, err == backends.ErrConflict:
-		s.evicting.Store(evicts(info.Config))
+		s.evicting.Store(evicts(info.Config.StreamConfig))
 		return info.TS, err
 	case errors.Is(err, context.Canceled), errors.As(err, new(refusal)): // other calls can still use the connection
 		return info.TS, s.explain(ctx, err)

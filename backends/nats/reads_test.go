@@ -54,3 +54,11 @@ func TestFailedReadIsNotAnAbsentDocument(t *testing.T) {
 		t.Errorf("after the fault, Load = %.20v, %v", items, err)
 	}
 }
+
+func TestAsynchronousStreamIsRejected(t *testing.T) {
+	t.Parallel()
+	s := driver.Open(t, "nats://"+testserver.StartNATS(t).Addr()+"/b")
+	administer(t, s, "$JS.API.STREAM.CREATE.KV_b", `{"name": "KV_b", "subjects": ["$KV.b.>"], "persist_mode": "async"}`)
+
+	backendtest.Refuses(t, s, backendtest.Permanent, "persist_mode.*new bucket")
+}

@@ -6,9 +6,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -35,6 +37,8 @@ type conn struct {
 	end   context.CancelCauseFunc
 	gone  chan struct{} // closed when nothing more will be sent
 	pings *time.Ticker  // keeps the session alive; the server disconnects if it expires
+
+	arrivals atomic.Int64 // counts the parts of long responses that have arrived
 
 	mu   sync.Mutex
 	sent []*batch // batches that still await responses
@@ -74,12 +78,14 @@ func connect(d dialer, host string, hello []byte, changed func()) *conn {
 }
 
 // roundTrip sends requests and waits for their responses. On a timeout it closes the connection, so
-// that the next request goes to another server.
+// that the next request goes to another server. It waits longer than patience while a long response
+// is arriving, because a server that has to repeat a long listing can run out of memory.
 func (c *conn) roundTrip(ctx context.Context, patience time.Duration, requests []request) ([]response, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
+	timer := time.NewTicker(max(patience, time.Millisecond))
+	defer timer.Stop()
+
 	b := &batch{requests: requests, done: make(chan struct{})}
-	for out := c.out; ; {
+	for out, arrivals := c.out, c.arrivals.Load(); ; {
 		select {
 		case out <- b:
 			out = nil
@@ -87,6 +93,11 @@ func (c *conn) roundTrip(ctx context.Context, patience time.Duration, requests [
 			return b.responses, nil
 		case <-c.life.Done():
 			return nil, context.Cause(c.life)
+		case <-timer.C:
+			before := arrivals
+			if arrivals = c.arrivals.Load(); arrivals == before {
+				c.end(c.trace.Attribute(ctx, context.DeadlineExceeded))
+			}
 		case <-ctx.Done():
 			if ctx.Err() == context.Canceled {
 				return nil, ctx.Err()
@@ -132,21 +143,19 @@ func (c *conn) write(nc net.Conn, out []byte) {
 // read dispatches responses until the connection ends. As in ZooKeeper's own client, an
 // out-of-order response ends the connection, because it would otherwise confirm the wrong request.
 func (c *conn) read(r io.Reader, changed func()) error {
-	for due := int32(1); ; {
+	// Until the handshake, a large size is more likely to be the greeting of another protocol.
+	for due, maxSize := int32(1), uint32(64<<20); ; {
 		var size [4]byte
 		if _, err := io.ReadFull(r, size[:]); err != nil {
 			return err
 		}
 		n := binary.BigEndian.Uint32(size[:])
-		if n < 16 || n > 64<<20 {
+		if n < 16 || n > maxSize {
 			return errNotZooKeeper
 		}
-		p, err := io.ReadAll(io.LimitReader(r, int64(n))) // allocates only as the bytes arrive
+		p, err := c.readPacket(r, int(n))
 		if err != nil {
 			return err
-		}
-		if len(p) < int(n) {
-			return io.ErrUnexpectedEOF
 		}
 		a := response{int64(binary.BigEndian.Uint64(p[4:])), code(binary.BigEndian.Uint32(p[12:])), p[16:]}
 		switch number := int32(binary.BigEndian.Uint32(p)); {
@@ -155,6 +164,7 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		case number == -1:
 			changed()
 		case number == 0: // the handshake response, with the session timeout in milliseconds
+			maxSize = math.MaxInt32
 			c.pings.Reset(max(time.Duration(binary.BigEndian.Uint32(p[4:]))*time.Millisecond/3, 100*time.Millisecond))
 		case number == due:
 			due++
@@ -164,6 +174,23 @@ func (c *conn) read(r io.Reader, changed func()) error {
 		case number > 0: // not -2 or -4, the responses to ping and authentication
 			return errOutOfTurn
 		}
+	}
+}
+
+// readPacket reads size bytes in parts, so that it allocates memory only as the bytes arrive.
+func (c *conn) readPacket(r io.Reader, size int) ([]byte, error) {
+	const partSize = 64 << 10
+
+	var packet []byte
+	for {
+		part := make([]byte, min(partSize, size-len(packet)))
+		if _, err := io.ReadFull(r, part); err != nil {
+			return nil, err
+		}
+		if packet = append(packet, part...); len(packet) == size {
+			return packet, nil
+		}
+		c.arrivals.Add(1)
 	}
 }
 

@@ -1,6 +1,7 @@
 package testserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 type ZooKeeperConfig struct {
 	TLS         *Certs // require TLS and a client certificate
 	RequireSASL bool   // close the sessions of clients that do not use SASL
+	Heap        string // the JVM's maximum heap size, such as "1g", if the default is too small
 }
 
 // ZooKeeper is one ZooKeeper server, alone or in an ensemble.
@@ -80,7 +82,7 @@ func (z *ZooKeeper) java() []string {
 		netty, _ := filepath.Glob(filepath.Join(filepath.Dir(jars[0]), "netty-*.jar"))
 		jars = append(jars, netty...)
 	}
-	return jvm("-Xms32m", "-Dzookeeper.4lw.commands.whitelist=*", "-Dzookeeper.admin.enableServer=false", "-Dzookeeper.jmx.log4j.disable=true",
+	return jvm("-Xms32m", "-Xmx"+cmp.Or(z.config.Heap, "256m"), "-Dzookeeper.4lw.commands.whitelist=*", "-Dzookeeper.admin.enableServer=false", "-Dzookeeper.jmx.log4j.disable=true",
 		"-Dzookeeper.cnxTimeout=500", "-Dzookeeper.enforceQuota=true",
 		"-cp", strings.Join(jars, ":"), "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(z.dir, "zoo.cfg"))
 }

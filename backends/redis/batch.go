@@ -2,8 +2,11 @@ package redis
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -19,6 +22,10 @@ type server struct {
 	*goredis.Client
 	turns backends.Turns
 	trace *dial.Trace
+
+	// checksRole makes each pipeline verify that the server is not a replica. Sentinels can name a
+	// replica, which would grant locks if it had replica-read-only set to no.
+	checksRole atomic.Bool
 
 	mu   sync.Mutex
 	open *batch // the batch that is waiting for a connection and still accepts requests
@@ -127,7 +134,17 @@ func (s *server) pipeline(requests []*request) error {
 		}
 	}
 
+	// Check in every pipeline, because go-redis does not reveal whether it will use a new connection.
+	var role *goredis.Cmd
+	if s.checksRole.Load() {
+		role = pipeline.Do(ctx, "INFO", "replication")
+	}
+
 	sent, err := pipeline.Exec(ctx)
+	if role != nil && s.isReplica(role) {
+		return &backends.Error{Err: fmt.Errorf("the Sentinels report %s as the master, but it is a replica", s.Options().Addr),
+			Remedy: "wait until the failover is over"}
+	}
 	if err == nil || err == goredis.Nil {
 		return nil
 	}
@@ -137,6 +154,17 @@ func (s *server) pipeline(requests []*request) error {
 	}
 
 	return err
+}
+
+// isReplica interprets the reply to INFO replication. If the user may not run that command, it
+// disables the check.
+func (s *server) isReplica(info *goredis.Cmd) bool {
+	if denied(info.Err()) || refused(info.Err(), "unknown command") {
+		s.checksRole.Store(false)
+	}
+
+	text, _ := info.Text()
+	return strings.Contains(text, "\nrole:slave\r")
 }
 
 // sharedContext returns a context that lasts until the latest of the requests' deadlines.

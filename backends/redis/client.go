@@ -22,8 +22,11 @@ import (
 type client struct {
 	goredis.Options
 	login login
-	mu    sync.Mutex
-	all   map[string]*server // by address
+
+	needsMaster bool // see server.checksRole
+
+	mu  sync.Mutex
+	all map[string]*server // by address
 
 	// idle maps an address to an unsubscribed *goredis.PubSub that is kept for reuse. Closing the
 	// go-redis client also closes the PubSub.
@@ -59,6 +62,7 @@ func (c *client) at(addr string) *server {
 		}
 		c.all[addr] = &server{Client: goredis.NewClient(&o), trace: trace, turns: backends.Turns{Limit: c.PoolSize, Unconnected: unconnected}}
 		c.all[addr].AddHook(skipHello{})
+		c.all[addr].checksRole.Store(c.needsMaster)
 	}
 	return c.all[addr]
 }

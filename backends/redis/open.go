@@ -91,6 +91,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	}
 
 	s.servers = newClient(s.login, config, o)
+	s.servers.needsMaster = kind == "sentinel" && !o.ReadOnly
 	for _, l := range logins {
 		s.sentinels = append(s.sentinels, newClient(l, config, o))
 	}

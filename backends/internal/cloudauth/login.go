@@ -27,15 +27,25 @@ type login struct {
 	name   string
 	source Source
 
+	// usesExpired makes requests use expired credentials if a fetch fails.
+	usesExpired bool
+
 	mu     sync.Mutex
 	sign   backends.Sign // nil until a fetch has succeeded
 	expiry time.Time
 	last   *fetch
+	failed bool // the last fetch that ended has failed
 }
 
 // NewLogin returns a login that gets its credentials from source. name appears in messages, for
 // example "the AWS login".
 func NewLogin(name string, source Source) backends.Login { return &login{name: name, source: source} }
+
+// NewLenientLogin is like [NewLogin], but keeps using expired credentials while it cannot fetch new
+// ones, and so leaves it to the store to reject them.
+func NewLenientLogin(name string, source Source) backends.Login {
+	return &login{name: name, source: source, usesExpired: true}
+}
 
 // WithFile wraps l so that authentication errors name the credentials file. file returns that
 // file's path, or "" if there is none.
@@ -67,28 +77,34 @@ func (f *fetch) recent(d time.Duration) bool {
 }
 
 func (l *login) Sign(r *http.Request, body []byte, now time.Time) error {
-	needed := l.renewIfDue(r.Context(), now)
-	if needed != nil {
-		if err := l.await(r.Context(), needed); err != nil {
-			return err
-		}
+	var err error
+	if needed := l.renewIfDue(r.Context(), now); needed != nil {
+		err = l.await(r.Context(), needed)
 	}
 
 	l.mu.Lock()
-	sign := l.sign
+	sign, fallsBack := l.sign, l.fallsBack()
 	l.mu.Unlock()
+
+	if err != nil && !fallsBack {
+		return err
+	}
 
 	return sign(r, body, now)
 }
 
+// fallsBack reports whether requests should use the old credentials even if those have expired. The
+// caller must hold mu.
+func (l *login) fallsBack() bool { return l.usesExpired && l.sign != nil && l.failed }
+
 // renewIfDue starts a fetch if the credentials are missing or about to expire. It returns the fetch
-// to wait for, or nil if the current credentials are still valid.
+// to wait for, or nil if the current credentials can be used.
 func (l *login) renewIfDue(ctx context.Context, now time.Time) *fetch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 
 	expires := !l.expiry.IsZero()
-	if l.sign == nil || expires && !l.expiry.After(now) {
+	if l.sign == nil || expires && !l.expiry.After(now) && !l.fallsBack() {
 		if !l.last.recent(retryDelay) {
 			l.start(ctx, now)
 		}
@@ -142,7 +158,7 @@ func (l *login) start(request context.Context, now time.Time) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 
-		f.ended, f.err = time.Now(), err
+		f.ended, f.err, l.failed = time.Now(), err, err != nil
 		if err == nil {
 			l.sign, l.expiry = sign, expiry
 		}

@@ -47,6 +47,35 @@ func TestAHangingTokenServiceDelaysNoRequest(t *testing.T) {
 	})
 }
 
+func TestOnlyALenientLoginUsesExpiredCredentials(t *testing.T) {
+	for lenient, want := range map[bool]string{true: "^1$", false: "did not finish in time"} {
+		synctest.Test(t, func(t *testing.T) {
+			var hangs atomic.Bool
+			l := countingLogin(t, time.Hour, func(ctx context.Context, _ int32) error {
+				if hangs.Load() {
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			})
+			l.usesExpired = lenient
+			authtest.SendNow(t, l)
+
+			hangs.Store(true)
+			for range 200 {
+				time.Sleep(20 * time.Second)
+				authtest.SendNow(t, l)
+			}
+			authtest.Matches(t, authtest.SendNow(t, l), want)
+
+			hangs.Store(false)
+			time.Sleep(time.Minute)
+			authtest.SendNow(t, l)
+			synctest.Wait()
+			authtest.Matches(t, authtest.SendNow(t, l), `^\d\d+$`)
+		})
+	}
+}
+
 func TestASlowFetchServesTheNextRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := countingLogin(t, time.Hour, func(ctx context.Context, _ int32) error {

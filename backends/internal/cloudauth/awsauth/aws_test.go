@@ -9,7 +9,9 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
@@ -189,4 +191,30 @@ func TestAWSCABundle(t *testing.T) {
 	if _, err := client.Do(t.Context(), "GET", service.Endpoint+"/security-credentials/", nil, nil); err != nil {
 		t.Error(err)
 	}
+}
+
+// During an outage of its metadata service, EC2 extends the validity of an instance's credentials.
+func TestExpiredCredentialsOutlastAnOutage(t *testing.T) {
+	var down atomic.Bool
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if down.Load() {
+			http.NotFound(w, r)
+			return
+		}
+		serveAWS(w, r)
+	}))
+	defer server.Close()
+	authtest.Setenv(t, "HOME="+t.TempDir()+" AWS_EC2_METADATA_SERVICE_ENDPOINT="+server.URL)
+
+	l := awsLogin("s3", "eu-north-1")
+	defer l.Close()
+	authtest.Matches(t, authtest.SendNow(t, l), "Credential=machine/")
+
+	down.Store(true)
+	afterExpiry := time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+	authtest.Matches(t, fmt.Sprint(l.Refresh(t.Context(), afterExpiry)), "AWS authentication failed")
+
+	r := httptest.NewRequestWithContext(t.Context(), "GET", "/", nil)
+	err := l.Sign(r, nil, afterExpiry)
+	authtest.Matches(t, fmt.Sprint(r.Header, err), "Credential=machine/")
 }

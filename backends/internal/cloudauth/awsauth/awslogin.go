@@ -48,7 +48,8 @@ func awsLogin(service, region string) backends.Login {
 		return awsSigner(keys, service, region), keys.Expires, err
 	}
 
-	return cloudauth.WithFile(cloudauth.NewLogin("the AWS login", fetch), func() string { return file.Load().(string) })
+	// EC2 extends the validity of an instance's credentials during an outage of its metadata service.
+	return cloudauth.WithFile(cloudauth.NewLenientLogin("the AWS login", fetch), func() string { return file.Load().(string) })
 }
 
 // fileOf returns the file that keys came from, or "".

@@ -41,8 +41,9 @@ func newClient(l login, secure *tls.Config, o backends.Options) *client {
 	return &client{login: l, all: map[string]*server{}, Options: goredis.Options{
 		TLSConfig: secure,
 		Protocol:  2, MaxRetries: 1, MinRetryBackoff: -1, DialerRetries: 1, ContextTimeoutEnabled: true, DisableIdentity: true,
-		PoolSize:    poll.ForRequests(o.Connections),
-		DialTimeout: o.Timeout, ReadTimeout: o.Timeout, // go-redis caps context deadlines at these
+		PoolSize:         poll.ForRequests(o.Connections),
+		PipelinePoolSize: -1,                                // otherwise pipelines get a second pool
+		DialTimeout:      o.Timeout, ReadTimeout: o.Timeout, // go-redis caps context deadlines at these
 		ReadBufferSize: 8 << 10, WriteBufferSize: 8 << 10,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled}}}
 }

@@ -13,7 +13,9 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/lease"
 )
 
 func TestSetups(t *testing.T) {
@@ -79,7 +81,8 @@ func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
 
 	for range 2 {
 		s := driver.Init(t, k.URL("hosted"))
-		if warning := s.InitWarning(); !strings.Contains(warning, "power failure") || !strings.HasSuffix(warning, "--add-config flush.messages=1") {
+		b := core.Of(lease.New(s, backends.Options{})).(interface{ InitWarning() string }) // as lockrun init sees the store
+		if warning := b.InitWarning(); !strings.Contains(warning, "power failure") || !strings.HasSuffix(warning, "--add-config flush.messages=1") {
 			t.Errorf("the warning is %q", warning)
 		}
 		backendtest.Release(t, backendtest.Acquire(t, s, "k"))

@@ -235,16 +235,6 @@ type Request struct {
 
 	// Caution lists reasons to refuse the request temporarily even if the key is free.
 	Caution Caution
-
-	// Detached makes the lease outlive this process.
-	//
-	// Deprecated: Use Loose.
-	Detached bool
-
-	// Token is the fencing token to grant, if it is higher than the key's last token.
-	//
-	// Deprecated: Let the store choose the token.
-	Token int64
 }
 
 // Caution delays a grant while the store's contents may be out of date, because after an outage
@@ -255,11 +245,6 @@ type Caution struct {
 	// Unreported refuses the request if the run id's last attempt has no result, because that
 	// attempt's host may be about to report it.
 	Unreported bool
-
-	// Empty has no effect.
-	//
-	// Deprecated: A key without a document is free, even after an outage.
-	Empty bool
 
 	// Unordered refuses the request so that other runs that waited through the outage can rejoin
 	// the queue.

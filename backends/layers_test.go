@@ -115,7 +115,7 @@ func TestDriversDoNotImportEachOther(t *testing.T) {
 		name, deps, _ := strings.Cut(line, ":")
 		driver, ok := strings.CutPrefix(name, module+"/backends/")
 		driver, _, _ = strings.Cut(driver, "/")
-		if !ok || driver == "backendtest" || driver == "internal" || driver == "mysql" { // mysql is a deprecated name of sqldb
+		if !ok || driver == "backendtest" || driver == "internal" {
 			continue
 		}
 

@@ -182,9 +182,6 @@ type Options struct {
 	// Connections limits the connections to each server, for a store that many goroutines share. 0
 	// selects the store's default.
 	Connections int
-
-	// Deprecated: Set URL.Password instead. Only mysql.Open reads this field.
-	Password string
 }
 
 // DefaultTimeout is the default timeout for one request to the store.

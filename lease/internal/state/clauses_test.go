@@ -47,7 +47,6 @@ func TestLeaseOperationsRequireMatchingToken(t *testing.T) {
 	want(t, "attach", err, backends.ErrLost)
 	want(t, "renew", d.Renew(r.Owner, token-1, time.Minute, at), backends.ErrLost)
 	want(t, "release", d.Release(r.Owner, token-1, backends.End{}, backends.Keep{}, at, nil), backends.ErrLost)
-	want(t, "a token too large for a float", blank().NextToken(1<<52, at), at.Now.UnixMicro())
 }
 
 func TestARepeatedAcquireRenews(t *testing.T) {

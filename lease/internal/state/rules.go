@@ -72,8 +72,7 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 	}
 	d.Log.recordDeaths(d.Key, d.Slots, k, at)
 
-	//lint:ignore SA1019 older programs set it
-	l.Token = d.NextToken(r.Token, at)
+	l.Token = d.NextToken(at)
 	l.Attempt = d.countStart(&l, at)
 	d.noteSchedule(r.RunID, r.Schedule, r.Zone)
 
@@ -95,12 +94,8 @@ func (d *Document) insert(l Slot) *Slot {
 //
 // Because the clock may be set back after a key is removed, a key's first token also exceeds the
 // tokens of all removed keys.
-func (d *Document) NextToken(wanted int64, at Moment) int64 {
-	if wanted <= 0 || wanted >= 1<<52 {
-		wanted = at.Now.UnixMicro()
-	}
-
-	d.Token = max(cmp.Or(d.Token, d.Rules.Token)+1, wanted)
+func (d *Document) NextToken(at Moment) int64 {
+	d.Token = max(cmp.Or(d.Token, d.Rules.Token)+1, at.Now.UnixMicro())
 	return d.Token
 }
 

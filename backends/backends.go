@@ -281,7 +281,7 @@ type Pause struct {
 	For    time.Duration // duration; 0 means until resumed
 
 	// Bulk marks a pause that was set on many keys together. It does not replace a pause that was
-	// set on the key individually; see [BulkResumer].
+	// set on the key individually.
 	Bulk bool
 
 	// Scope identifies the keys of a Bulk pause. Pauses with different scopes end independently.

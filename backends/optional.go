@@ -54,12 +54,6 @@ type StopChecker interface {
 	StopRequested(ctx context.Context) bool
 }
 
-// BulkResumer is implemented by backends that can end pauses that were set with [Pause.Bulk].
-type BulkResumer interface {
-	// ResumeBulk ends the key's Bulk pauses, or returns ErrNotHeld if there are none.
-	ResumeBulk(ctx context.Context, key string) error
-}
-
 // Cleaner is implemented by backends that can delete data. Runs may start concurrently, and their
 // fencing tokens still increase. Each method sends many requests, each bounded by Options.Timeout,
 // and is safe to retry after an error.

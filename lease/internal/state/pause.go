@@ -164,15 +164,6 @@ func (d *Document) Resume(at Moment) error {
 	return backends.ErrNotHeld
 }
 
-// ResumeBulk ends the bulk pauses (--all or --prefix) stored in the key's document, or returns
-// backends.ErrNotHeld if there are none.
-func (d *Document) ResumeBulk(at Moment) error {
-	if d.endOwn(Pause.bulk, at) {
-		return nil
-	}
-	return backends.ErrNotHeld
-}
-
 // ResumeScope applies "resume --all" or "resume --prefix" to this key, and reports whether a pause
 // ended.
 //

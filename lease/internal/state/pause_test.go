@@ -56,7 +56,6 @@ func together(steps ...pauseStep) pauseStep {
 }
 
 func resumed(d *Document, at Moment)     { _ = d.Resume(at) }
-func resumedBulk(d *Document, at Moment) { _ = d.ResumeBulk(at) }
 func copiedRules(d *Document, at Moment) { d.CopyRules(at) }
 func rulesLost(d *Document, _ Moment)    { d.Rules = PauseRules{} }
 func ignored(d *Document, _ Moment)      { d.IgnorePauses() }
@@ -113,7 +112,7 @@ func TestPausePrecedence(t *testing.T) {
 		"by name":                         {steps: steps{ann}, by: "ann", old: "ann", own: 1},
 		"replaced by a shorter one":       {steps: steps{ann, named("bob", hour)}, by: "bob", old: "bob", own: 1, past: "ann"},
 		"resumed":                         {steps: steps{ann, resumed}, past: "ann"},
-		"expired":                         {steps: steps{named("ann", time.Second), resumedBulk}, past: "ann"},
+		"expired":                         {steps: steps{named("ann", time.Second), resumedIn(everyKey)}, past: "ann"},
 		"expired, and still stored":       {steps: steps{named("ann", time.Second), aMinutePasses}, old: "ann", own: 1, past: "ann"},
 		"a copy lifted immediately":       {steps: steps{together(rule, copiedRules, oldResumed)}, past: "rule"},
 		"recent history stays":            {steps: steps{ann, together(resumed, expired)}, past: "ann"},
@@ -126,7 +125,7 @@ func TestPausePrecedence(t *testing.T) {
 		"resume keeps a scoped pause":     {steps: steps{bulk, resumed}, by: "bulk", old: "bulk", own: 1},
 		"resume of an older bulk":         {steps: steps{inBulk("bulk", 0, ""), resumed}, past: "bulk"},
 		"resume ends one at a time":       {steps: steps{ann, inBulk("bulk", 0, ""), resumed}, by: "bulk", old: "bulk", own: 1, past: "ann"},
-		"bulk resume keeps a named pause": {steps: steps{ann, bulk, resumedBulk}, by: "ann", old: "ann", own: 1, past: "bulk"},
+		"bulk resume keeps a named pause": {steps: steps{ann, bulk, resumedIn(everyKey)}, by: "ann", old: "ann", own: 1, past: "bulk"},
 		"also after an older write":       {steps: steps{ann, bulk, oldWrote, resumedIn(thisKey)}, by: "ann", old: "ann", own: 1, past: "bulk"},
 		"scopes have their own ends":      {steps: steps{bulk, inBulk("k", 0, thisKey), resumedIn(thisKey)}, by: "bulk", old: "bulk", own: 1, past: "k"},
 		"an older resume ends all":        {steps: steps{ann, bulk, oldResumed}, past: "ann"},
@@ -176,21 +175,20 @@ func TestResumeReportsWhetherItEndedAPause(t *testing.T) {
 	rule := setRule("rule", 0, everyKey)
 	for name, c := range map[string]struct {
 		steps []pauseStep
-		ended [3]bool // results of Resume, ResumeBulk and ResumeScope
+		ended [2]bool // results of Resume and ResumeScope
 	}{
 		"none":                      {},
-		"by name":                   {steps: []pauseStep{named("ann", 0)}, ended: [3]bool{true, false, false}},
+		"by name":                   {steps: []pauseStep{named("ann", 0)}, ended: [2]bool{true, false}},
 		"expired":                   {steps: []pauseStep{named("ann", time.Second), aMinutePasses}},
-		"in the scope":              {steps: []pauseStep{inBulk("bulk", 0, everyKey)}, ended: [3]bool{false, true, true}},
-		"by an older version":       {steps: []pauseStep{inBulk("bulk", 0, "")}, ended: [3]bool{true, true, true}},
-		"the copy of an ended rule": {steps: []pauseStep{rule, copiedRules, endRule(everyKey)}, ended: [3]bool{false, false, true}},
+		"in the scope":              {steps: []pauseStep{inBulk("bulk", 0, everyKey)}, ended: [2]bool{false, true}},
+		"by an older version":       {steps: []pauseStep{inBulk("bulk", 0, "")}, ended: [2]bool{true, true}},
+		"the copy of an ended rule": {steps: []pauseStep{rule, copiedRules, endRule(everyKey)}, ended: [2]bool{false, true}},
 		"the copy of another rule":  {steps: []pauseStep{setRule("k", 0, thisKey), copiedRules}},
 		"an expired copy":           {steps: []pauseStep{setRule("rule", 90*time.Second, everyKey), copiedRules, aMinutePasses}},
 	} {
 		first, at := afterSteps(c.steps...)
 		second, _ := afterSteps(c.steps...)
-		third, _ := afterSteps(c.steps...)
-		want(t, name, [3]bool{first.Resume(at) == nil, second.ResumeBulk(at) == nil, third.ResumeScope(everyKey, at)}, c.ended)
+		want(t, name, [2]bool{first.Resume(at) == nil, second.ResumeScope(everyKey, at)}, c.ended)
 	}
 }
 

@@ -20,7 +20,10 @@ type Command struct {
 	PlainArgs        bool // the arguments are not keys
 
 	Access Access
-	Since  Release
+
+	// MayBeProgram means that a job's program may have the same name. Such a subcommand reads the
+	// variables and config files even if it uses no store; see checkSubcommandIsNoJob.
+	MayBeProgram bool
 
 	// Options lists the options that the subcommand takes in addition to the general options and
 	// those implied by Access, separated by spaces.
@@ -52,17 +55,6 @@ const (
 	NoStore Access = iota
 	Reads
 	Writes
-)
-
-// Release identifies the release that introduced a subcommand. With older releases, the same name
-// could run a program as a job, so such command lines are ambiguous.
-type Release int
-
-// A new subcommand leaves Command.Since at its zero value.
-const (
-	LaterRelease  Release = iota // may name the job's program if a key is set
-	FirstRelease                 // 0.1.0: never named a job's program
-	SecondRelease                // 0.2.0: named the job's program only after --key
 )
 
 // RunOptions specifies why a subcommand accepts the options of run although it starts no job.

@@ -165,9 +165,7 @@ func Read(subcommands Commands, argv, env []string, codes []ExitCode) (*Config, 
 	cl, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: cl, env: env, codes: codes, chosen: layer{}, cfg: defaults()}
 
-	// A LaterRelease subcommand needs the variables and files even if it uses no store, because
-	// checkSubcommandIsNoJob looks for a key in them.
-	if s.subcommand.Access != NoStore || s.subcommand.Since == LaterRelease {
+	if s.subcommand.Access != NoStore || s.subcommand.MayBeProgram {
 		s.variables = variableSettings(env)
 		s.readFiles()
 	}

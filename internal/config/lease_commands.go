@@ -9,7 +9,7 @@ var (
 		Help: "run a command unless it is already running",
 		Long: "Always put -- before the command. lockrun executes the command directly, without a shell. The word \"run\" is optional.\n" +
 			"For pipes and redirections, pass a shell command line instead: lockrun --key KEY -c 'dump >new && mv new backup'",
-		Access: Writes, Since: FirstRelease, scope: ofRun,
+		Access: Writes, scope: ofRun,
 		Check: checkRun,
 	}
 
@@ -21,7 +21,7 @@ var (
 			"lockrun cannot stop your script if the lease is lost, so call lockrun renew before each step that must not run twice. " +
 			"renew exits 79 if the lease is no longer held.\n" +
 			"If the lease is not granted, acquire exits 75 (held or paused), 76 (already done) or 69 (store unavailable).",
-		Access: Writes, Since: FirstRelease, scope: ofAcquire,
+		Access: Writes, scope: ofAcquire,
 		Options: "result-file", FlagsOnly: "result-file",
 		Variants: map[string]Variant{
 			"ttl": {Help: "how long the lease lasts after each renewal. Without `--while-pid`, " +
@@ -35,7 +35,7 @@ var (
 		Name: "renew", Needs: "--key KEY --token N",
 		Help:   "extend a lease obtained with acquire",
 		Long:   "Exits 79 if the lease is no longer held. --ttl must be a duration; auto is not accepted.",
-		Access: Writes, Since: FirstRelease, scope: ofHolder,
+		Access: Writes, scope: ofHolder,
 		Options: "ttl",
 		Variants: map[string]Variant{
 			"ttl":    {Help: "how long the lease lasts from now on", Default: "the original TTL"},
@@ -49,7 +49,7 @@ var (
 		Help: "release a lease obtained with acquire",
 		Long: "Add --status $? so that a failed script is recorded as failed. Exits 79 if the lease was no longer held.\n" +
 			"A lease with a run id or schedule requires --status. Without it, release frees the lock, records a failure and exits 64.",
-		Access: Writes, Since: FirstRelease, scope: ofHolder,
+		Access: Writes, scope: ofHolder,
 		Options: "status",
 		Check:   checkHolder,
 	}

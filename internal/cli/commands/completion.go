@@ -9,8 +9,6 @@ import (
 var completionRow = &config.Command{
 	Name: "completion", Args: "bash|zsh|fish", MinArgs: 1, MaxArgs: 1, PlainArgs: true,
 	Help: "print a completion script for your shell",
-
-	Since: config.FirstRelease,
 }
 
 func doCompletion(inv *invocation.Invocation) error {

@@ -23,7 +23,7 @@ import (
 )
 
 var crontabRow = &config.Command{
-	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true,
+	Name: "crontab", Args: "[FILE]", MaxArgs: 1, PlainArgs: true, MayBeProgram: true,
 	Help: "add locking to the jobs in a crontab",
 	Long: "Use --adopt once to copy your crontab to a source file, with lock settings as comments:\n" +
 		"    crontab -l | lockrun crontab --adopt -b prod --prefix shop/ \\\n" +

@@ -20,7 +20,7 @@ var doctorRow = &config.Command{
 	Help: "diagnose problems with the store and this host",
 	Long: "Pass a job's key and options to check them too, without running the job. Exits 1 if a check fails.",
 
-	Access: config.Reads, Since: config.FirstRelease, RunOptions: config.ExaminesRun,
+	Access: config.Reads, RunOptions: config.ExaminesRun,
 	Options: "json",
 	Variants: map[string]config.Variant{
 		"key": {Default: "no job is checked"},

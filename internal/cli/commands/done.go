@@ -15,7 +15,7 @@ import (
 )
 
 var doneRow = &config.Command{
-	Name: "done", Args: "KEY [--run-id ID]", MinArgs: 1, MaxArgs: 1,
+	Name: "done", Args: "KEY [--run-id ID]", MinArgs: 1, MaxArgs: 1, MayBeProgram: true,
 	Help: "mark a tick or run id as succeeded without running it",
 	Long: "Use this command when the work was completed but no run recorded a success. All hosts will then skip that tick or run id. " +
 		"To undo this, use lockrun forget KEY --run-id ID.\n" +

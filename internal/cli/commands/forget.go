@@ -11,7 +11,7 @@ import (
 )
 
 var forgetRow = &config.Command{
-	Name: "forget", Args: "KEY|--host NAME", MaxArgs: 1,
+	Name: "forget", Args: "KEY|--host NAME", MaxArgs: 1, MayBeProgram: true,
 	Help: "remove a key and its history, or retire a host",
 	Long: "Exits 1 if the key is held, or if the key or the host is unknown.",
 

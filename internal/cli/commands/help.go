@@ -9,8 +9,6 @@ import (
 var helpRow = &config.Command{
 	Name: "help", Args: "[COMMAND|man]", MaxArgs: 1, PlainArgs: true,
 	Help: "show help for a command, or print the manual page",
-
-	Since: config.FirstRelease,
 }
 
 // doHelp prints the general help, the help for one subcommand, or the manual page.

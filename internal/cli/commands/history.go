@@ -12,7 +12,7 @@ var historyRow = &config.Command{
 	Long: "The table also shows missed ticks and operator actions (paused, resumed, forgotten). It omits runs that were skipped as already done.\n" +
 		"--json includes those skipped runs, but omits missed ticks and operator actions. Use --outcome to select any kind of entry.",
 
-	Access: config.Reads, Since: config.FirstRelease,
+	Access:   config.Reads,
 	Options:  "prefix json limit since outcome follow interval",
 	Variants: map[string]config.Variant{"interval": {Help: "how often `--follow` polls the store"}},
 	Check:    checkHistory,

@@ -12,7 +12,7 @@ import (
 )
 
 var hostsRow = &config.Command{
-	Name: "hosts",
+	Name: "hosts", MayBeProgram: true,
 	Help: "list the hosts that run jobs and when each was last seen",
 	Long: "A host is listed once it has tried to run a job at three consecutive ticks (scheduled times). If it later misses " +
 		"three ticks at which other hosts tried to run the job, it is reported as silent, and lockrun hosts exits 1.\n" +

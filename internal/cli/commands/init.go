@@ -17,7 +17,7 @@ var initRow = &config.Command{
 	Name: "init",
 	Help: "create the table, topic or bucket that a store needs",
 
-	Access: config.Writes, Since: config.FirstRelease,
+	Access:  config.Writes,
 	Options: "print",
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 var installRow = &config.Command{
-	Name: "install", Args: "DIR", MinArgs: 1, MaxArgs: 1, PlainArgs: true,
+	Name: "install", Args: "DIR", MinArgs: 1, MaxArgs: 1, PlainArgs: true, MayBeProgram: true,
 	Help: "copy the lockrun binary to DIR/lockrun",
 	Long: "install needs neither a shell nor cp, so an init container can use it to add lockrun to a pod.\n" +
 		"It creates DIR and atomically replaces any existing copy, even one that is running.",

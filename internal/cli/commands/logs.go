@@ -16,7 +16,7 @@ var logsRow = &config.Command{
 	Long: "By default, logs prints the output of the newest failed run (see --keep-output), or if there is none, " +
 		"the newest output snapshot (see --live-output). Exits 1 if there is no output.",
 
-	Access: config.Reads, Since: config.SecondRelease,
+	Access:  config.Reads,
 	Options: "token latest",
 	Check:   checkLogs,
 }

@@ -14,7 +14,7 @@ var metricsRow = &config.Command{
 	Long: "The counters are computed from the history, so they decrease when the store deletes old runs. " +
 		"A running lockrun serve keeps cumulative counts instead.",
 
-	Access: config.Reads, Since: config.FirstRelease,
+	Access:  config.Reads,
 	Options: "prefix group listen allow-host",
 	Variants: map[string]config.Variant{
 		"listen": {Help: "keep serving the metrics at http://ADDR/metrics", Default: "print them once"},

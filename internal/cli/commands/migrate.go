@@ -18,7 +18,7 @@ import (
 )
 
 var migrateRow = &config.Command{
-	Name: "migrate",
+	Name: "migrate", MayBeProgram: true,
 	Help: "migrate data written by an older version of lockrun",
 	Long: "After migration, the old binaries can never use the store again. migrate exits 75 if an old binary is running a job. " +
 		"Migration deletes nothing and is idempotent.",

@@ -18,7 +18,7 @@ var pauseRow = &config.Command{
 	Help: "skip future runs of a key; a running job continues",
 	Long: "With --host, pause drains one host instead: that host stops starting jobs, while the other hosts continue to run them.",
 
-	Access: config.Writes, Since: config.FirstRelease,
+	Access:  config.Writes,
 	Options: "wait holder all prefix host for reason", FlagsOnly: "wait prefix",
 	Variants: map[string]config.Variant{
 		"wait":   {Help: "how long to wait for running jobs to finish"},

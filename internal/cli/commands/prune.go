@@ -15,7 +15,7 @@ import (
 )
 
 var pruneRow = &config.Command{
-	Name: "prune",
+	Name: "prune", MayBeProgram: true,
 	Help: "delete data that is older than its retention period",
 	Long: "prune never removes a lease, a pause or a queue entry. " +
 		"The done_days setting determines how long the store remembers whether a tick or run id has succeeded, and how many times it was attempted.",

@@ -19,7 +19,7 @@ import (
 )
 
 var retryRow = &config.Command{
-	Name: "retry", Args: "KEY", MinArgs: 1, MaxArgs: 1,
+	Name: "retry", Args: "KEY", MinArgs: 1, MaxArgs: 1, MayBeProgram: true,
 	Help: "run a job's crontab line now",
 	Long: "retry finds the job's line in your crontab, /etc/crontab or /etc/cron.d, and runs it with the environment variables, " +
 		"working directory and user that cron would use. Only root can run another user's line.\n" +

@@ -31,7 +31,7 @@ var serveRow = &config.Command{
 	Long: "The page shows running, failed and late jobs on all hosts that use the store. It is read-only and has no authentication. " +
 		"Prometheus metrics are at /metrics.",
 
-	Access: config.Reads, Since: config.SecondRelease,
+	Access:  config.Reads,
 	Options: "prefix group listen allow-host allow-user",
 	Check:   func(in *config.Input) { in.Listen = cmp.Or(in.Listen, config.DefaultListen) },
 }

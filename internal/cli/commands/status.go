@@ -19,7 +19,7 @@ var statusRow = &config.Command{
 	Help: "show each lock's holder, start time and expiry",
 	Long: "Without KEY, status shows all keys. With KEY, it exits 0 if all of the given keys are held, and 1 otherwise.",
 
-	Access: config.Reads, Since: config.FirstRelease,
+	Access:   config.Reads,
 	Options:  "holder prefix json mine watch interval",
 	Variants: map[string]config.Variant{"interval": {Help: "how often `--watch` polls the store"}},
 	Check:    checkStatus,

@@ -15,7 +15,7 @@ import (
 )
 
 var stopRow = &config.Command{
-	Name: "stop", Args: "KEY", MinArgs: 1, MaxArgs: 1,
+	Name: "stop", Args: "KEY", MinArgs: 1, MaxArgs: 1, MayBeProgram: true,
 	Help: "stop a running job, on whichever host it runs",
 	Long: "The job receives SIGTERM, then SIGKILL after its --grace period. The lock is held until the job's processes exit.\n" +
 		"stop exits 1 if no job was running, or if the job did not stop in time.",

@@ -23,7 +23,7 @@ var unlockRow = &config.Command{
 		"(20s by default). Unlike after lockrun stop, a standby may then restart the job. " +
 		"Unlocking also cancels the job's --lock-delay. Exits 1 if there was no lock to release.",
 
-	Access: config.Writes, Since: config.FirstRelease,
+	Access:  config.Writes,
 	Options: "holder token force",
 	Check:   checkUnlock,
 }

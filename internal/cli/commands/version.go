@@ -10,8 +10,6 @@ import (
 var versionRow = &config.Command{
 	Name: "version",
 	Help: "print the version",
-
-	Since: config.FirstRelease,
 }
 
 func doVersion(inv *invocation.Invocation) error {

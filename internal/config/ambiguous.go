@@ -11,7 +11,7 @@ import (
 // a program in PATH, because the line may mean that program as a job.
 func (s *resolver) checkSubcommandIsNoJob() error {
 	name := s.subcommand.Name
-	if s.subcommand.Since != LaterRelease || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
+	if !s.subcommand.MayBeProgram || len(s.settings(optionByKey("key"))) == 0 || !inPath(s.env, name) {
 		return nil
 	}
 

@@ -43,8 +43,7 @@ type hiddenOrigin = secret.Hidden
 //
 // ParseURL rejects passwords with unencoded special characters. They make the URL ambiguous, and
 // part of the password could be sent to a DNS server as a host name. For PostgreSQL and MySQL, it
-// also rejects a secret parameter after the wrong separator, as in /database&password=SECRET, with
-// an error that wraps a *UsageError.
+// also rejects a secret parameter after the wrong separator, as in /database&password=SECRET.
 //
 // Scheme aliases are normalised: valkey becomes redis, mariadb becomes mysql, and jdbc:postgresql
 // and postgresql+psycopg2 become postgresql. These three stores also accept credentials in the user
@@ -82,8 +81,7 @@ func ParseURL(raw string) (*URL, error) {
 	}
 
 	if (u.isPostgres() || u.Scheme == "mysql") && u.hasMisplacedSecret(hosts) { // the server's errors would repeat it
-		err := u.wrong("a password or token follows the wrong separator", "begin the parameters with '?', and separate them with '&'")
-		return nil, secret.MisplacedError{Err: err}
+		return nil, u.wrong("a password or token follows the wrong separator", "begin the parameters with '?', and separate them with '&'")
 	}
 
 	if u.isDatabase() {

@@ -18,7 +18,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/storekit/secret"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -188,13 +187,10 @@ func (s *Set) Name() string { return s.Main().Name() }
 
 // Check validates the URL of each store by opening it, which does not use the network. If a store
 // cannot be opened for another reason, Check ignores the error, and the store is treated as
-// unavailable when it is used. So is a record or fallback store whose URL has a misplaced secret,
-// because existing jobs run with such a store, and must not stop after an upgrade.
+// unavailable when it is used.
 func (s *Set) Check() error {
 	for _, m := range s.Members {
-		_, err := m.Open()
-		isTolerated := !m.Is(Backend) && errors.As(err, new(secret.MisplacedError))
-		if errors.As(err, new(*backends.UsageError)) && !isTolerated {
+		if _, err := m.Open(); errors.As(err, new(*backends.UsageError)) {
 			return err
 		}
 	}

@@ -11,12 +11,6 @@ import (
 // omitted stands for a misplaced secret.
 const omitted = "..."
 
-// MisplacedError wraps the refusal of a URL because of a misplaced secret.
-type MisplacedError struct{ Err error }
-
-func (e MisplacedError) Error() string { return e.Err.Error() }
-func (e MisplacedError) Unwrap() error { return e.Err }
-
 // IsParameter reports whether a URL parameter with this name holds a secret.
 func IsParameter(name string) bool {
 	name = strings.ToLower(name)

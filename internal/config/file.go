@@ -108,11 +108,6 @@ func readHint(err error) string {
 func parseConfig(path, text string) *configFile {
 	text = strings.TrimPrefix(text, "\ufeff")
 	f := &configFile{path: path, jobs: map[string]layer{}, backends: map[string]namedBackend{}}
-	if isUTF16(text) {
-		f.reject("", "the file is in UTF-16; save it as UTF-8")
-		return f
-	}
-
 	if line, why := tooCostly(text); why != "" {
 		f.problems = []Problem{{exitConfig, fmt.Sprintf("%s:%d: %s", path, line, why)}}
 		return f
@@ -143,10 +138,6 @@ func parseConfig(path, text string) *configFile {
 func hasPastedCharacters(text string, line int) bool {
 	lines := strings.Split(text, "\n")
 	return line > 0 && line <= len(lines) && strings.ContainsAny(lines[line-1], "\u00a0“”‘’")
-}
-
-func isUTF16(text string) bool {
-	return strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff")
 }
 
 // tables calls read for each [kind.NAME] table, and removes them from top.

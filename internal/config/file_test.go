@@ -74,7 +74,7 @@ func TestConfigFileSyntax(t *testing.T) {
 		"record = ['a']":                "f.toml:1: record must be a string in quotes",
 		"ttl = 300":                     `f.toml:1: ttl must be a string in quotes with a unit, like "300s"`,
 		"ttl = 45m":                     "f.toml:1: unexpected text after the value",
-		"\xff\xfet\x00":                 "f.toml:1: the file is in UTF-16",
+		"\xff\xfet\x00":                 "f.toml:1: files cannot contain NULL bytes; probably using UTF-16",
 		"\ufeff[jobs.k]\nttk = 1":       "f.toml:2: unknown option ttk",
 		"ttl =\u00a0'1s'":               "f.toml:1: the line has a no-break space",
 		"jobs = 3":                      "f.toml:1: jobs is not a table",

@@ -227,7 +227,7 @@ func (s *resolver) readPassword(b namedBackend) string {
 		s.reject(exitConfig, "%s: cannot read the password_file %s: %v%s", b.from, b.passwordFile, ui.Cause(err), readHint(err))
 	case text == "":
 		s.reject(exitConfig, "%s: the password_file %s is empty; put the password in it", b.from, b.passwordFile)
-	case isUTF16(text):
+	case strings.HasPrefix(text, "\xff\xfe"): // the store would only report a wrong password
 		s.reject(exitConfig, "%s: the password_file %s is in UTF-16; save it as UTF-8", b.from, b.passwordFile)
 	case strings.TrimSpace(text) != text || strings.Contains(text, "\n"):
 		s.cfg.Warnings = append(s.cfg.Warnings, "the password in "+b.passwordFile+

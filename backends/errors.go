@@ -68,7 +68,6 @@ type HeldError struct {
 	Unstoppable bool
 
 	Slow    bool // the holder has been running for much longer than usual
-	MayObey bool // Unstoppable is uncertain, because an older release has rewritten the lease
 	SameRun bool // the holder has or had the requested run id
 
 	// Transient is true if the obstacle will disappear soon, possibly without any run starting. The

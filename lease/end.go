@@ -151,7 +151,6 @@ func (c *reportCall) decide(ctx context.Context, d *state.Document, at state.Mom
 }
 
 func (c *reportCall) decideLive(report state.Report) {
-	c.restoreTerms(c.d)
 	c.d.Report(report, c.b.store.Settings, c.at, c.outputName)
 }
 

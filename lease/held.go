@@ -64,14 +64,6 @@ func (l *held) Files() []*os.File {
 	return nil
 }
 
-// restoreTerms restores this lease's settings (state.Terms) in d if an older version of lockrun
-// dropped them when rewriting the document.
-func (l *held) restoreTerms(d *state.Document) {
-	if own := d.FindSlot(func(s *state.Slot) bool { return s.Token == l.slot.Token }); own != nil && own.Limit == 0 {
-		own.Terms = l.slot.Terms
-	}
-}
-
 // changeOrDisown updates the key's document by calling decide. If the lease turns out to be lost,
 // it also frees the resources that this process holds for the lease.
 //
@@ -79,10 +71,7 @@ func (l *held) restoreTerms(d *state.Document) {
 // detect that the holder is alive, so freeing them before the result is stored would look like a
 // crash, and a waiting run would repeat the job.
 func (l *held) changeOrDisown(ctx context.Context, store *storage.Client, decide storage.Decision) error {
-	err := store.ChangeCached(ctx, l.key, func(d *state.Document, at state.Moment) error {
-		l.restoreTerms(d)
-		return decide(d, at)
-	})
+	err := store.ChangeCached(ctx, l.key, decide)
 	if errors.Is(err, backends.ErrLost) {
 		l.disown()
 	}

@@ -14,8 +14,7 @@ import (
 )
 
 // stopRequest is a request for a lease holder to stop its job. Each request is a separate document,
-// named after the lease's token. If it were a field of the key's document, older versions of
-// lockrun would drop it on their next write.
+// named after the lease's token.
 //
 // The holder deletes the request after releasing its lease. Cleanup deletes any request written
 // after the release.
@@ -23,9 +22,7 @@ type stopRequest struct {
 	Reason string `json:"reason"`
 }
 
-// RequestStop implements backends.Stopper. It writes a stop request even if the holder's lease is
-// not marked Stoppable, because an older version of lockrun may have dropped that flag when
-// rewriting the document; see state.Terms.
+// RequestStop implements backends.Stopper.
 func (b *backend) RequestStop(ctx context.Context, key string, token int64, reason string) ([]backends.State, error) {
 	var holders []backends.State
 	err := b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {

@@ -58,17 +58,3 @@ func TestANewerFormatAsksForAnUpgrade(t *testing.T) {
 		}
 	}
 }
-
-func TestHolderRestoresFieldsDroppedByOlderVersion(t *testing.T) {
-	s := memory.New(nil)
-	l := Acquired(t, host(s), Request(""))
-	Rewritten(t, s, strings.NewReplacer(`,"limit":1`, "").Replace)
-
-	testutil.Check(t, l.Renew(t.Context(), time.Minute))
-
-	shared := Request("")
-	shared.Slots = 2
-	if _, err := host(s).Acquire(t.Context(), shared); err == nil {
-		t.Error("a second lease was granted although the first is exclusive")
-	}
-}

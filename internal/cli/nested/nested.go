@@ -62,9 +62,6 @@ func Enclosure(env []string, spec run.Spec) run.Enclosure {
 			e.keys = append(e.keys, key)
 		}
 	}
-	if key := config.Variable(env, "LOCKRUN_KEY"); e.has(holder.Key{Name: key}) { // lockrun 1.0.0 does not set keysVariable
-		e.keys = append(e.keys, key)
-	}
 
 	slices.Sort(e.keys)
 	e.keys = slices.Compact(e.keys)

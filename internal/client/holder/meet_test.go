@@ -2,7 +2,6 @@ package holder
 
 import (
 	"context"
-	"errors"
 	"regexp"
 	"strings"
 	"sync"
@@ -67,43 +66,6 @@ func TestAStandbyTakesOverFromAnOldHostThatGotTerm(t *testing.T) {
 		if _, err := standbyFor(store.Open(), "tonight", 0).Acquire(t.Context()); (err == nil) != takesOver {
 			t.Errorf("after exit code %d: %v", code, err)
 		}
-	}
-}
-
-func TestReplacerWaitsForTheHolderToConfirmItIsStoppable(t *testing.T) {
-	for _, honoursStop := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			store := newStore()
-			first := newAcquisition(store.Open(), time.Hour, 0)
-			first.Request.Stoppable = true
-			running, err := first.Acquire(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-
-			rewrite(t, store, `,"limit":1,"stoppable":true`, "")
-			time.Sleep(time.Second)
-			if err := store.Open().Record(t.Context(), backends.Record{Key: "k", Outcome: backends.NotStarted}); err != nil {
-				t.Fatal(err)
-			}
-
-			// The holder takes longer to stop than the replacer would wait for a holder that has
-			// not confirmed that it honours stop requests.
-			if honoursStop {
-				defer running.Lease.Keep(Listener{Stop: func(string) {
-					time.AfterFunc(2*time.Minute, func() { _, _ = running.Lease.Release(context.Background(), backends.End{Outcome: backends.Stopped}) })
-				}})()
-			}
-
-			replacer := newAcquisition(store.Open(), time.Minute, 0)
-			replacer.Request.Replace = true
-			_, err = replacer.Acquire(t.Context())
-
-			refusal, held := errors.AsType[*backends.HeldError](err)
-			if honoursStop && err != nil || !honoursStop && (!held || !refusal.Unstoppable || replacer.Now() > time.Minute) {
-				t.Errorf("holder honours stop requests: %t; got %v after %v", honoursStop, err, replacer.Now())
-			}
-		})
 	}
 }
 

@@ -62,15 +62,6 @@ func (l *Lease) relayStop(ctx context.Context) {
 		return
 	}
 	l.listener.Stop(why)
-
-	// A run with --replace reads the lease's Stoppable field to learn that this job will stop on
-	// request. lockrun 0.2.0 erases that field whenever it writes the key, so renew the lease once
-	// more to restore the field.
-	if backends.Sleep(ctx, time.Second) && l.State() < Lost {
-		ctx, cancel := context.WithTimeout(ctx, l.options.timeout())
-		defer cancel()
-		_ = l.granted.Renew(ctx, l.Timing.TTL) // ignore the result: only renewLoop updates the deadlines
-	}
 }
 
 // StopRequested queries the store to find out whether anyone has asked this run to stop. Stop

@@ -24,7 +24,10 @@ func (m *moment) limitFor(refusal *backends.HeldError) time.Duration {
 
 	switch {
 	case m.waitsOnlyForStop() && !refusal.Paused && !additionalKey:
-		return m.replacer.limitFor(refusal, m.now-m.KeyWaitStart)
+		if refusal.Unstoppable {
+			return 0
+		}
+		return Forever // the holder will either stop or lose its lease
 	case m.waitsOnlyForStop() && refusal.Transient && m.isStoppedJobsDelay(refusal):
 		return Forever // the delay ends by itself, and giving up would leave the job undone
 	case m.waitsOnlyForStop() && refusal.Transient:

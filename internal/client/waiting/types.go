@@ -54,12 +54,12 @@ type Seen struct {
 	Store   Contact
 	Refusal *backends.HeldError // the latest refusal, ignoring those of kind Settling; may be nil
 
-	phase    phase
-	step     Step          // the step in progress
-	latest   Kind          // the result of the latest request
-	limit    time.Duration // the total time to wait for the key, which depends on the blocker
-	wokeAt   time.Duration // when the latest sleep or wait ended; all requests since then share one timeout
-	replacer replacer
+	phase       phase
+	step        Step          // the step in progress
+	latest      Kind          // the result of the latest request
+	limit       time.Duration // the total time to wait for the key, which depends on the blocker
+	wokeAt      time.Duration // when the latest sleep or wait ended; all requests since then share one timeout
+	awaitedStop bool          // a run with --replace has waited for a running job to stop
 
 	waits              bool // the run has begun to wait for the key or the store
 	hasQueued          bool // the run has no queue position to restore after an outage, so it skips the requeueTime delay

@@ -252,7 +252,7 @@ func (m *moment) awaitTurn() (step Step) {
 		step = Step{Do: Sleep, Until: m.keyDeadline(), Leave: true}
 	} else {
 		step = m.queue(m.keyDeadline())
-		m.replacer.awaitedStop = m.replacer.awaitedStop || m.awaitsStop()
+		m.awaitedStop = m.awaitedStop || m.awaitsStop()
 	}
 
 	step.Notice = KeyBusy

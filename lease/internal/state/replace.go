@@ -114,30 +114,15 @@ type waitingReplacer struct {
 	Until  time.Time `json:"until"` // expiry time of the run's queue entry
 }
 
-// stopSupport ranks holders by how likely they are to honour a stop request.
-type stopSupport int
-
-const (
-	stops stopSupport = iota
-	mayStop
-	ignores
-)
-
-// stopSupportOf determines whether the holder of l honours stop requests. The answer can be unknown
-// (mayStop).
-//
-// A holder that runs lockrun 0.2.0 ignores stop requests, and its lease has neither l.Stoppable nor
-// l.Limit. However, a newer holder's lease also loses both fields when any 0.2.0 host writes the
-// document. The missing fields therefore identify a 0.2.0 holder only if the holder itself made the
-// last write.
-func (d *Document) stopSupportOf(l *Slot) stopSupport {
+// stoppableFirst orders the holders that honour stop requests before the others, and then by age.
+func stoppableFirst(a, b Slot) int {
 	switch {
-	case l.Stoppable:
-		return stops
-	case l.Limit == 0 && !l.Attachable && l.Renewed.UnixMicro() != d.Rev:
-		return mayStop
+	case a.Stoppable == b.Stoppable:
+		return cmp.Compare(a.Token, b.Token)
+	case a.Stoppable:
+		return -1
 	}
-	return ignores
+	return 1
 }
 
 // asConfirmed returns a copy of d in which no live lease is provisional. A run with --replace must
@@ -176,9 +161,7 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 			break
 		}
 
-		next := slices.MinFunc(rest.Slots, func(a, b Slot) int {
-			return cmp.Or(cmp.Compare(d.stopSupportOf(&a), d.stopSupportOf(&b)), cmp.Compare(a.Token, b.Token))
-		})
+		next := slices.MinFunc(rest.Slots, stoppableFirst)
 		if held.SameRun {
 			next = *rest.FindSlot(func(l *Slot) bool { return l.RunID == r.RunID })
 		}
@@ -189,20 +172,15 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 	return all
 }
 
-// unstoppable returns a refusal if r must replace a holder that may ignore stop requests, and nil
-// otherwise. The refusal names the holder that is least likely to stop.
+// unstoppable returns a refusal if r must replace a holder that ignores stop requests, and nil
+// otherwise.
 func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldError {
-	holders := d.ToReplace(r, at)
-	if len(holders) == 0 {
-		return nil
+	for _, l := range d.ToReplace(r, at) {
+		if !l.Stoppable {
+			held := refusal.With(l.heldError(d.Key, "", l.Expires, at), refusal.Cause{Kind: refusal.Job})
+			held.Unstoppable = true
+			return held
+		}
 	}
-
-	l := slices.MaxFunc(holders, func(a, b Slot) int { return cmp.Compare(d.stopSupportOf(&a), d.stopSupportOf(&b)) })
-	if l.Stoppable {
-		return nil
-	}
-
-	held := refusal.With(l.heldError(d.Key, "", l.Expires, at), refusal.Cause{Kind: refusal.Job})
-	held.Unstoppable, held.MayObey = true, d.stopSupportOf(&l) == mayStop
-	return held
+	return nil
 }

@@ -117,7 +117,6 @@ func TestAReplacerIsRankedByItsStart(t *testing.T) {
 }
 
 func TestWhichHoldersAReplacerStops(t *testing.T) {
-	rev := clock(0).Now
 	stoppable, unstoppable := live(Slot{Terms: Terms{Limit: 2, Stoppable: true}}), live(Slot{Terms: Terms{Limit: 2}})
 	for name, c := range map[string]struct {
 		slots   []Slot
@@ -130,12 +129,10 @@ func TestWhichHoldersAReplacerStops(t *testing.T) {
 		"nobody on a paused key":                 {slots: []Slot{stoppable}, limit: 1, paused: true, tokens: "[]"},
 		"a stoppable holder before an older one": {slots: []Slot{unstoppable, stoppable}, limit: 2, tokens: "[2]"},
 		"all holders, for an exclusive lease":    {slots: []Slot{unstoppable, stoppable}, limit: 1, tokens: "[2 1]", refusal: "ignores"},
-		"a holder whose terms were dropped":      {slots: []Slot{live(Slot{})}, limit: 1, tokens: "[1]", refusal: "may obey"},
-		"a holder that wrote no terms":           {slots: []Slot{live(Slot{Renewed: rev})}, limit: 1, tokens: "[1]", refusal: "ignores"},
 		"a detached lease":                       {slots: []Slot{live(Slot{Attachable: true})}, limit: 1, tokens: "[1]", refusal: "ignores"},
 	} {
 		d, r := withSlots(c.slots...), request("")
-		d.Rev, r.Replace, r.Slots = rev.UnixMicro(), true, c.limit
+		r.Replace, r.Slots = true, c.limit
 		if c.paused {
 			d.SetPause(backends.Pause{}, clock(0))
 		}
@@ -148,7 +145,6 @@ func TestWhichHoldersAReplacerStops(t *testing.T) {
 
 		held := d.unstoppable(r, clock(0))
 		want(t, name, held != nil && held.Unstoppable, c.refusal != "")
-		want(t, name, held != nil && held.MayObey, c.refusal == "may obey")
 	}
 }
 

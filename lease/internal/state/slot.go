@@ -41,13 +41,10 @@ type Slot struct {
 	unknown unknown
 }
 
-// Terms holds the lease settings that older versions of lockrun do not know about. Those versions
-// drop the settings when they rewrite the key's document, so the lease holder restores them on each
-// write.
+// Terms holds the lease settings that a stored lease may lack, because 0.2.0 did not write them.
 type Terms struct {
-	// Limit is this run's --slots value: how many runs may hold the key concurrently. It is 0 if an
-	// older version of lockrun dropped the field. 0 is treated as no limit, because assuming 1
-	// would wrongly skip runs.
+	// Limit is this run's --slots value: how many runs may hold the key concurrently. A missing value
+	// is treated as no limit, because assuming 1 would wrongly skip runs.
 	Limit     int    `json:"limit,omitempty"`
 	Zone      string `json:"zone,omitempty"`
 	Stoppable bool   `json:"stoppable,omitempty"`

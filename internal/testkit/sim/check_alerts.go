@@ -20,7 +20,7 @@ func (j *job) interrupted() bool {
 // false if the store may have a different view of that attempt.
 func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear bool, exemptions []exemption) {
 	isClear = !r.outage && !w.mayRerun(r) && len(w.plan.Stores) == 1
-	exemptions = []exemption{exemptIf(r.Old, oldHost), exemptIf(w.plan.Keep != 0, retention)}
+	exemptions = []exemption{exemptIf(w.plan.Keep != 0, retention)}
 
 	for _, o := range rivals {
 		if !r.sameRun(o) || !o.sentAcquire || o.life.from > r.acquiring().to {
@@ -34,7 +34,7 @@ func (w *world) lastAttemptBefore(r *run, rivals []*run) (last *run, isClear boo
 		startedLaterWithoutStore := o.outage && o.grantedAt > r.acquiring().to
 		unheardLease := o.faulted() && (!o.started() || startedLaterWithoutStore)
 		isClear = isClear && !unheardLease && !o.Script && o.job.outcome != backends.Succeeded
-		exemptions = append(exemptions, exemptIf(!o.started() && w.unlockedByName(o), unlocked), exemptIf(o.Old, oldHost))
+		exemptions = append(exemptions, exemptIf(!o.started() && w.unlockedByName(o), unlocked))
 
 		if o.started() && o.grantedAt < r.acquiring().to && (last == nil || o.grantedAt > last.grantedAt) {
 			last = o
@@ -119,11 +119,10 @@ func (w *world) checkCrashes() {
 		unreliable := func(o *run) bool {
 			return o.life.to > r.life.from && o.whole == nil && (o.faulted() || o.Script || o.outage)
 		}
-		old := func(o *run) bool { return o.life.to > r.life.from && o.whole == nil && o.Old }
 		whole := span{r.life.from, never}
 		isClear := !slices.ContainsFunc(rivals, unreliable) && !w.disturbed(whole)
 		exemptions := []exemption{w.forgot(r.Key, "", whole), w.pruned(whole), w.lostData(whole, never),
-			exemptIf(w.commandedAny(Unlock, r, whole), unlocked), exemptIf(slices.ContainsFunc(rivals, old), oldHost)}
+			exemptIf(w.commandedAny(Unlock, r, whole), unlocked)}
 
 		switch crashed := r.started() && r.job.outcome == backends.Crashed && !r.outage; {
 		case !isClear:

@@ -42,11 +42,8 @@ func (w *world) checkLockDelay(r *run, rivals []*run) {
 func (w *world) delayBegins(r *run) time.Duration {
 	end := r.job.ran.to
 
-	// A guard reads the lock delay from the store, where an old host may have dropped the field.
-	guardKnew := r.guard.endedBy(r) != never && w.oldWrote(r.Key, span{r.askedAt, r.guard.endedBy(r)}) == ""
-
 	switch {
-	case !r.faulted(), guardKnew:
+	case !r.faulted(), r.guard.endedBy(r) != never:
 		return end
 	case r.firstFaultAt >= end: // the renewals were on time
 		return end - r.heartbeat() - w.reaction()
@@ -57,9 +54,6 @@ func (w *world) delayBegins(r *run) time.Duration {
 // delayedUntil returns the latest end of the lock delay that r or its releaser started, or 0 if there
 // is none.
 func (w *world) delayedUntil(r *run) time.Duration {
-	// A script's release reads the lock delay from the store. If an old host dropped that field,
-	// the delay set by the last renewal stays in force.
-	forgotten := r.Script && w.oldWrote(r.Key, r.life) != ""
 	unlocked := r.outcome == backends.Lost && w.maybeUnlocked(cmp.Or(r.whole, r), r.life.to) != "" // unlocking any of its keys counts
 	longest := r.Delay + r.Delay/500 + w.tolerance()                                               // clocks may differ by a thousandth, in either direction
 
@@ -68,7 +62,7 @@ func (w *world) delayedUntil(r *run) time.Duration {
 		return 0
 	case r.releaser() != nil:
 		return r.releaser().life.to + longestDelay + longest
-	case r.job.cutShort() || forgotten || unlocked:
+	case r.job.cutShort() || unlocked:
 		return r.life.to + longest
 	}
 	return 0

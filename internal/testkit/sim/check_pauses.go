@@ -78,7 +78,6 @@ func (w *world) checkPauses(r *run) {
 			exemptions := []exemption{
 				w.lostWrites(c.process, r.grantedAt),
 				w.missedPause(c, r),
-				exemptIf(r.Old && !w.mustHaveListed(c, r.Key), oldHost),
 			}
 			w.violateUnless(exemptions, PausesHold, "%s starts during the pause of %s", r.name, c.name)
 		}

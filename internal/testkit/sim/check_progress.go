@@ -120,8 +120,7 @@ func (w *world) inTheWay(r *run) bool {
 		}
 
 		waits := o.mayWait() && o.acquiring().longer(w.reaction()).meets(last)
-		glimpsed := r.Old && o.sentAcquire && o.acquiring().longer(w.reaction()).meets(last) // 0.2.0 does not wait for a provisional lease to end
-		if waits || glimpsed || w.holding(o).meets(last) || w.staleEntry(o).meets(last) {
+		if waits || w.holding(o).meets(last) || w.staleEntry(o).meets(last) {
 			count++
 			slots = min(slots, o.Slots)
 			remembered := o.sentAcquire && w.lostData(r.acquiring(), last.to) != "" // a lease that r remembers after data loss blocks all slots

@@ -96,7 +96,7 @@ func (w *world) mayGiveUp(r *run) exemption {
 			case !w.holding(o).meets(r.life) && !o.life.meets(r.life):
 			case isOtherJob, isInOtherSlot:
 				return busySharedKey
-			case o.Script || o.Old:
+			case o.Script:
 				return ignoresStops
 			}
 		}

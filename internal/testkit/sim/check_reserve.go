@@ -17,7 +17,7 @@ const (
 // mayBeInReserve reports whether enough standbys with the same run id may have been ahead of r to
 // make r a reserve standby.
 func (w *world) mayBeInReserve(r *run) bool {
-	if r.Standby == 0 || r.Rerun || r.Old {
+	if r.Standby == 0 || r.Rerun {
 		return false
 	}
 

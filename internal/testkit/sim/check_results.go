@@ -156,7 +156,6 @@ func (w *world) failureBefore(r *run, rivals []*run) *run {
 // preceded r.
 func (w *world) recoveryExemptions(r, failed *run, rivals []*run) []exemption {
 	all, apart := span{0, r.life.to}, r.grantedAt-failed.life.to
-	old := func(o *run) bool { return o.Old && o.life.from <= r.life.to }
 
 	// The job's health orders runs by the store's clock. An imprecise clock cannot order two runs
 	// that are close together.
@@ -166,7 +165,6 @@ func (w *world) recoveryExemptions(r, failed *run, rivals []*run) []exemption {
 
 	return []exemption{
 		w.forgot(r.Key, "", all), w.pruned(all), w.maybeUnlocked(r, r.life.to),
-		exemptIf(r.Old || slices.ContainsFunc(rivals, old), oldHost),
 		exemptIf(apart >= historyAge-day, retention),
 		exemptIf(w.blur() > 0 && (apart < 2*w.blur() || slices.ContainsFunc(rivals, mayLookLater)), impreciseClock),
 	}

@@ -95,18 +95,6 @@ func (w *world) checkOverlap(r *run, rivals []*run) {
 	if !r.fitsWith(unexempted) {
 		exemptions = []exemption{w.tooFewKnown(r, unexempted)}
 	}
-	if !slices.ContainsFunc(unexempted, r.clashes) && len(unexempted) < r.Slots {
-		// Only another run's smaller --slots forbids this start, and 0.2.0 drops that field.
-		for _, o := range unexempted {
-			exemptions = append(exemptions, w.oldWrote(r.Key, span{o.askedAt, start}))
-		}
-	}
-
-	// 0.2.0 does not store its own slot limit either. Runs with a larger limit can therefore
-	// acquire the other slots between r's grant and the start of r's job. 0.2.0 does see a run that
-	// was granted earlier.
-	forbids := func(o *run) bool { return r.clashes(o) || len(unexempted) >= o.Slots || o.grantedAt < r.askedAt }
-	exemptions = append(exemptions, exemptIf(r.Old && !slices.ContainsFunc(unexempted, forbids), oldHost))
 
 	w.violateUnless(exemptions, NoOverlap, "%s runs concurrently with %s", r.name, append(unexempted, running...)[0].name)
 }
@@ -201,9 +189,6 @@ func (w *world) checkRepeat(r *run, rivals []*run) {
 		case o.outcome == backends.Succeeded:
 			w.violateUnless(exemptions, DoneOnce, "%s repeats %q, which %s completed", r.name, r.RunID, o.name)
 		case w.mustLeave(r, o, rivals) && o.job.conclusive() && o.outcome == o.job.outcome && !r.triedSince(o, rivals):
-			if w.plan.Keep > 0 { // once the record is deleted, only a field of the run id's state shows the failure
-				exemptions = append(exemptions, w.oldWrote(r.Key, span{o.job.ran.to, r.grantedAt}))
-			}
 			w.violateUnless(exemptions, DoneOnce, "%s repeats %q, which ended as %s in %s", r.name, r.RunID, o.outcome, o.name)
 		}
 	}
@@ -227,8 +212,8 @@ func (w *world) checkToken(r *run, rivals []*run) {
 		alone := r.Slots == 1 && o.started() && o.job.ran.to < r.job.ran.from
 		if o.granted() && !o.outage && !r.outage && (o.grantedAt < earliest || alone) && o.grant.Token >= r.grant.Token {
 			exemptions := []exemption{w.lostTokenBy(o, r.grantedAt)}
-			if o.grantedAt >= earliest { // only r's lease orders the two grants, and 0.2.0 checks only its own slot
-				exemptions = slices.Concat(exemptions, w.leaseExemptions(r, r.job.ran.from), []exemption{exemptIf(r.Old && o.Slots > 1, oldHost)})
+			if o.grantedAt >= earliest { // only r's lease orders the two grants
+				exemptions = append(exemptions, w.leaseExemptions(r, r.job.ran.from)...)
 			}
 			w.violateUnless(exemptions, TokensRise, "%s has token %d after %s had %d", r.name, r.grant.Token, o.name, o.grant.Token)
 		}
@@ -253,7 +238,7 @@ func (w *world) checkOrder(r *run, rivals []*run) {
 		}
 
 		exemptions := []exemption{exemptIf(w.queuedElsewhere(o), separateQueues), exemptIf(w.mayBeInReserve(o), inReserve),
-			exemptIf(w.keptSharedKey(r, o), provisionalLease), w.oldWrote(r.Key, span{o.life.from, r.grantedAt})}
+			exemptIf(w.keptSharedKey(r, o), provisionalLease)}
 		w.violateUnless(exemptions, InOrder, "%s overtakes the waiter %s", r.name, o.name)
 	}
 }
@@ -335,7 +320,7 @@ func (w *world) checkStop(c *command) {
 		}
 
 		meant := i >= 0 || (slices.Contains(r.keyNames(), c.Key) && r.grantedAt < c.life.from)
-		listens := !r.Script && !r.Old
+		listens := !r.Script
 		notice := max(c.life.from, r.job.ran.from) + w.billed(5*time.Second, 30*time.Second) + w.reaction()
 		if meant && listens && !r.faulted() && !c.faulted() && r.stoppedAt > notice && r.job.ran.has(notice) {
 			exemptions := append(w.overrunExemptions(r, notice), w.lostWrites(c.process, notice))

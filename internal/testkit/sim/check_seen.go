@@ -60,7 +60,7 @@ func (w *world) checkSeenHolders(r *run, rivals []*run, fault time.Duration) {
 
 		case r.outage && start < w.keptUntil(o):
 			since := span{o.life.from, start}
-			exemptions = slices.Concat(exemptions, []exemption{w.lostData(since, start), w.jumped(since), w.oldWrote(r.Key, since),
+			exemptions = slices.Concat(exemptions, []exemption{w.lostData(since, start), w.jumped(since),
 				exemptIf(w.commanded(Unlock, r.Key, since), unlocked)})
 			w.violateUnless(exemptions, Remembers, "%s starts without its store, despite having seen the minimum hold or lock delay of %s", r.name, o.name)
 		}

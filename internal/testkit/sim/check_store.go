@@ -206,7 +206,7 @@ func (w *world) checkSize() {
 		}
 
 		if keys := len(w.keys()); documents > keys || size > 400*keys {
-			w.violateUnless([]exemption{w.strandedIn(s)}, Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
+			w.violate(Bounded, "%s has %d bytes in %v after all keys were forgotten", s.name, size, s.list(""))
 		}
 	}
 }

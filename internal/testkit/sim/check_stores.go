@@ -86,7 +86,7 @@ func (w *world) resumedFor(host string, pause, resume *command) bool {
 
 // checkReplacement checks that by, which stopped r, has --replace and is the newer of the two runs.
 func (w *world) checkReplacement(r, by *run) {
-	exemptions := []exemption{w.lostData(by.life, r.stoppedAt), w.oldWrote(r.Key, span{by.life.from, r.stoppedAt})}
+	exemptions := []exemption{w.lostData(by.life, r.stoppedAt)}
 
 	switch {
 	case !by.Replace:
@@ -164,15 +164,4 @@ func (w *world) mayBePausedFor(r *run, during span) bool {
 		paused := func(c *command) bool { return !c.spares(r) && w.maybePausedOn(r.host, c, key).meets(during) }
 		return w.mayHavePausedItself(key, during) || slices.ContainsFunc(w.commands, paused)
 	})
-}
-
-// strandedIn applies if a bulk pause may have mistaken an old host's key in the fallback store for
-// the key of a local job.
-func (w *world) strandedIn(s *server) exemption {
-	strands := func(c *command) bool {
-		unrecorded := func(r *run) bool { return r.Old && (r.faulted() || r.life.meets(c.life)) }
-		return c.Verb == Pause && c.All && slices.ContainsFunc(w.runs, unrecorded)
-	}
-
-	return exemptIf(s.Role == storeset.Fallback && slices.ContainsFunc(w.commands, strands), oldHost)
 }

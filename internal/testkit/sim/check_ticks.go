@@ -112,7 +112,6 @@ func (t *timetable) exemptions(tick time.Duration) []exemption {
 		t.lostData(tick),
 		exemptIf(slices.ContainsFunc(t.w.commands, forgets), forgotten),
 		exemptIf(slices.ContainsFunc(t.w.commands, prunes), idleKey),
-		t.w.oldWrote(t.key, span{0, never}),
 		exemptIf(now()-t.begins > doneAge-day, retention),
 	}
 }
@@ -271,7 +270,7 @@ func (t *timetable) checkGap(gap backends.Record) {
 			continue
 		}
 
-		// forget, prune and old hosts may lose gaps, but must not invent any.
+		// forget and prune may lose gaps, but must not invent any.
 		t.w.violateUnless([]exemption{t.lostData(tick), erased}, OneFate, "the tick %s of %q is reported as missed, but %s", nameOf(tick), t.key, fate)
 	}
 }

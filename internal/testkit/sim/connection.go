@@ -26,16 +26,9 @@ type connection struct {
 // connect wraps c in a store that implements exactly the optional interfaces that its server
 // supports.
 func connect(c *connection) backends.Store {
-	p, s := c.p, c.server
+	s := c.server
 
 	switch {
-	case p.old && s.Witnesses:
-		return struct {
-			oldConnection
-			witness
-		}{oldConnection{c}, witness{c}}
-	case p.old:
-		return oldConnection{c}
 	case s.Witnesses:
 		return struct {
 			*connection
@@ -80,7 +73,7 @@ func (c *connection) Billed() bool        { return c.server.Billed }
 func (c *connection) Blur() time.Duration { return c.server.Blur }
 
 func (c *connection) noteRead(ctx context.Context) {
-	if c.server.Replicated && !c.p.old {
+	if c.server.Replicated {
 		replication.NoteRead(ctx, func(context.Context) bool { return true })
 	}
 }
@@ -143,7 +136,7 @@ func (c *connection) Swap(ctx context.Context, name, version string, data []byte
 }
 
 func (c *connection) CreateIf(ctx context.Context, name string, data []byte, other backends.Item) (backends.Item, time.Time, error) {
-	if !c.server.Creates || c.p.old {
+	if !c.server.Creates {
 		return backends.Item{}, time.Time{}, errors.ErrUnsupported
 	}
 

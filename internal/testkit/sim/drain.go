@@ -109,7 +109,6 @@ func (d *drain) exemptions(r *run, until time.Duration) []exemption {
 
 	return []exemption{
 		d.w.lostWrites(d.process, until),
-		d.w.oldWrote(r.Key, span{d.life.from, until}),
 		exemptIf(!slices.ContainsFunc(d.w.servers, shared), onUnavailable),
 	}
 }

@@ -11,7 +11,6 @@ import (
 // hosts and operator commands.
 func (g *generator) severalKeys() {
 	resources := []string{defaultKey, "web", "cdn"}
-	mixed := g.IntN(4) == 0
 	g.odds["wait"] = pick(g.Rand, 40, 90, 100, 100)
 	g.odds["other key"], g.odds["tick"], g.odds["no run id"] = 0, 0, pick(g.Rand, 0, 50, 100)
 	g.ticks = false
@@ -28,9 +27,6 @@ func (g *generator) severalKeys() {
 
 		r := g.run()
 		r.Key, r.With = keys[0], strings.Join(keys[1:], " ")
-		if mixed && g.IntN(3) == 0 {
-			r = Run{At: r.At, Host: r.Host, Key: resources[0], Job: r.Job, Mishap: r.Mishap, Old: true}
-		}
 		g.add(r)
 	}
 

@@ -2,11 +2,10 @@ package sim
 
 import "time"
 
-// maintenance adds overlapping pauses of all kinds, in a fleet that may include old hosts. The runs
+// maintenance adds overlapping pauses of all kinds. The runs
 // have no run ids, because done-marks would keep their keys from becoming idle.
 func (g *generator) maintenance() {
 	g.busy = pick(g.Rand, time.Second, 10*time.Second, 20*time.Second)
-	mixed := g.either()
 
 	for _, key := range []string{"", "web"} {
 		if g.IntN(4) > 0 {
@@ -17,11 +16,10 @@ func (g *generator) maintenance() {
 
 	for range 1 + g.IntN(8) {
 		r := Run{At: g.moment(), Host: g.host(), Key: g.key(), Job: g.upTo(4 * time.Second), Mishap: g.mishap()}
-		r.Old = mixed && g.either()
-		if !r.Old && g.uses("wait") {
+		if g.uses("wait") {
 			r.Wait = pick(g.Rand, g.upTo(5*time.Second), time.Minute)
 		}
-		if !r.Old && g.uses("lock delay") {
+		if g.uses("lock delay") {
 			r.Delay = g.upTo(20 * time.Second)
 		}
 		g.add(r)

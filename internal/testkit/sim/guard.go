@@ -20,7 +20,7 @@ type guard struct {
 // connections, which are as flaky as r's.
 func (g *guard) outlive(r *run, owner string) {
 	killed := r.mishap.Harm == KillLockrun && r.harmedAt == now()
-	if !killed || !g.armed.Load() || r.Script || r.Old {
+	if !killed || !g.armed.Load() || r.Script {
 		return
 	}
 

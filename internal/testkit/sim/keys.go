@@ -105,16 +105,15 @@ func (w *world) checkUsedAttempts(r *run, rivals []*run) {
 	}
 
 	if r.RunID != "" && r.grant.Attempt > most {
-		exemptions = append(exemptions, w.oldWrote(r.Key, span{0, r.grantedAt}), w.lostData(span{0, r.grantedAt}, r.grantedAt))
+		exemptions = append(exemptions, w.lostData(span{0, r.grantedAt}, r.grantedAt))
 		w.violateUnless(exemptions, AllOrNone, "%s has attempt %d of %q, but there were at most %d starts", r.name, r.grant.Attempt, r.RunID, most)
 	}
 }
 
 // checkOnlyHeld checks that an additional key has no record of r's job, which would affect that
-// key's health. Old hosts are exempt, because they record a crash for any expired lease.
+// key's health.
 func (w *world) checkOnlyHeld(key string, r *run, records []backends.Record) {
 	for _, rec := range records {
-		exemptions := []exemption{w.oldWrote(key, r.life.longer(never))}
-		w.violateUnless(exemptions, AllOrNone, "%q has a record %q of %s, whose own key is %q", key, rec.Outcome, r.name, r.Key)
+		w.violate(AllOrNone, "%q has a record %q of %s, whose own key is %q", key, rec.Outcome, r.name, r.Key)
 	}
 }

@@ -83,7 +83,6 @@ type Run struct {
 	Trusts     bool // --trust-exit-code
 	Hooks      bool // also has a hook for the recovered event
 	Script     bool // lockrun acquire --while-pid, and lockrun release
-	Old        bool // simulates release 0.2.0; the run must not wait or replace
 
 	Job      time.Duration // the job's duration
 	Fails    bool          // the job prints output and exits with an error

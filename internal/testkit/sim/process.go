@@ -23,7 +23,6 @@ type process struct {
 	host   string
 	mishap Mishap
 	random *rand.Rand
-	old    bool          // see oldConnection
 	far    time.Duration // see Run.Far
 
 	clients   []client // nil until the process has opened its stores

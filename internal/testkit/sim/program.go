@@ -26,7 +26,7 @@ func (p *process) openClients() []client {
 	for _, s := range p.w.serversOf(p.host) {
 		c := &connection{p: p, server: s, account: new(account)}
 		backend := lease.New(connect(c), backends.Options{Keep: backends.Keep{Runs: p.w.plan.Keep}})
-		if !s.Witnesses && !p.old { // the embedded store has no connections
+		if !s.Witnesses { // the embedded store has no connections
 			reopen.Enable(backend, c.reopen)
 		}
 		p.clients = append(p.clients, client{connection: c, backend: core.Of(backend), opened: now()})
@@ -56,10 +56,6 @@ func (spec Program) play(w *world) {
 
 // joinProgram gives p the clients that a Program left on its host, including their cached state.
 func (p *process) joinProgram() {
-	if p.old {
-		return
-	}
-
 	p.clients = p.w.programs[p.host]
 	delete(p.w.programs, p.host)
 

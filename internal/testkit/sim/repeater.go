@@ -15,7 +15,7 @@ import (
 // connections and password throttle, but the same network as r, and the same account.
 func (r *run) startRepeater(ended *product.Run) {
 	release, pending := ended.Unreleased()
-	if !pending || r.Old {
+	if !pending {
 		return
 	}
 
@@ -40,7 +40,7 @@ func (r *run) releaser() *process { return cmp.Or(r.guard.releaser, r.repeater) 
 // never if faults left no opportunity while the lease was certain to last.
 func (w *world) repeatedBy(r *run) time.Duration {
 	reported := r.started() && r.outcome != "" && !r.killed()
-	if !reported || r.released() || r.Script || r.Old || r.mishap.Flaky > 0 || r.firstFaultAt < r.grantedAt {
+	if !reported || r.released() || r.Script || r.mishap.Flaky > 0 || r.firstFaultAt < r.grantedAt {
 		return never
 	}
 

@@ -74,7 +74,7 @@ func (w *world) overlapsSurely(r, o *run) bool {
 
 // overlooks applies if r may not have recognized o as its rival.
 func (w *world) overlooks(r, o *run) exemption {
-	return cmp.Or(r.outlives(o.grantedAt+w.tolerance()), w.oldWrote(r.Key, r.life), exemptIf(w.setBack() > 0, clockSetBack))
+	return cmp.Or(r.outlives(o.grantedAt+w.tolerance()), exemptIf(w.setBack() > 0, clockSetBack))
 }
 
 // checkRivals checks that a rival ends r's job promptly, and that nothing else ends it before its
@@ -118,7 +118,7 @@ func (w *world) checkOverlapEnds(r, o *run, overlooked exemption) {
 // mayBeRival reports whether the store may regard o as a rival of r. After a fault, a lease whose
 // job never started can look like any other.
 func (w *world) mayBeRival(r, o *run) bool {
-	unclear := o.faulted() || w.disturbed(o.life) || w.oldWrote(r.Key, o.life) != ""
+	unclear := o.faulted() || w.disturbed(o.life)
 	unnamed := o.Schedule != "" && r.RunID != ""
 
 	return o.sentAcquire && (o.started() || unclear) && (r.excludes(o) || (unclear && unnamed)) && o.life.longer(longestDelay).to > r.life.from
@@ -185,11 +185,10 @@ func (w *world) duplicateExemptions(r *run, rivals []*run) (all []exemption) {
 			all = append(all, exemptIf(w.plan.Keep != 0, retention), w.forgot(r.Key, "", r.life), w.pruned(r.life))
 		}
 
-		// 0.2.0 drops the slot limit. If the store loses o's lease and its clock is set back, r can
-		// have the lower token although it came later.
-		limitDropped := o.Slots > r.Slots && w.oldWrote(r.Key, r.life) != ""
+		// If the store loses o's lease and its clock is set back, r can have the lower token although
+		// it came later.
 		looksEarlier := w.setBack() > 0 && o.life.from < r.life.from && w.lostData(o.life, r.grantedAt) != ""
-		all = append(all, exemptIf(limitDropped, oldHost), exemptIf(looksEarlier, clockSetBack))
+		all = append(all, exemptIf(looksEarlier, clockSetBack))
 	}
 	return all
 }

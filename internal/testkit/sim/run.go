@@ -78,7 +78,7 @@ func (w *world) startTurn(spec Run, t turn) *run {
 		waitingAt: never, refusedAt: never, askedAt: never, grantedAt: never, stoppedAt: never, releasedAt: never}
 	r.job = job{r: r, ran: span{never, never}, deadlines: holder.Deadlines{Stop: never}, ended: make(chan struct{})}
 	r.storeDownAt, r.namedByClock = never, spec.Schedule != "" && spec.RunID == "" && t.series == nil
-	r.name, r.old, r.far = cmp.Or(spec.Holder, r.name), spec.Old, spec.Far
+	r.name, r.far = cmp.Or(spec.Holder, r.name), spec.Far
 	r.snapshots.fault = spec.Snapshots
 	r.joinProgram()
 	r.onTerm = r.job.forward

@@ -20,11 +20,11 @@ func TestGuardScenarios(t *testing.T) {
 		{"a waiter starts immediately, even with a clock of one-second precision", "succeeded",
 			Plan{Stores: []Store{{Notifies: true, Blur: 1 * s}}, Steps: []Step{killed, waiter}}},
 
-		{"a 0.2.0 host finds the key free", "succeeded",
-			Plan{Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
+		{"the next run finds the key free", "succeeded",
+			Plan{Steps: []Step{killed, Run{At: 4 * s}}}},
 
-		{"a 0.2.0 host finds the key free without a write by the guard, if the store detects dead holders", "succeeded",
-			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{killed, Run{At: 4 * s, Old: true}}}},
+		{"the next run finds the key free without a write by the guard, if the store detects dead holders", "succeeded",
+			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{killed, Run{At: 4 * s}}}},
 
 		{"a standby takes over", "succeeded",
 			Plan{Steps: []Step{named, Run{At: 1 * s, RunID: "1", Standby: 5 * s}}}},
@@ -45,8 +45,8 @@ func TestGuardScenarios(t *testing.T) {
 				Run{At: 4 * s, RunID: "1", Slots: 2},
 			}}},
 
-		{"a lock delay also blocks a 0.2.0 host, and a standby waits for its end", "skipped succeeded",
-			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{delayed, Run{At: 22 * s, Old: true}, Run{At: 22 * s, RunID: "1", Standby: 9 * s}}}},
+		{"a lock delay blocks the next run, and a standby waits for its end", "skipped succeeded",
+			Plan{Stores: []Store{{Witnesses: true}}, Steps: []Step{delayed, Run{At: 22 * s}, Run{At: 22 * s, RunID: "1", Standby: 9 * s}}}},
 
 		{"a lease is released even if lockrun died before receiving the grant", "succeeded",
 			Plan{Steps: []Step{early, Run{At: 1 * s}}}},

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 )
 
@@ -21,15 +20,6 @@ func TestAdditionalKeyScenarios(t *testing.T) {
 				Run{At: 467 * ms, Job: 114 * ms},
 			}}},
 
-		{"a 0.2.0 host drops a run id's failure state, and retention drops its record", "failed succeeded succeeded",
-			Plan{Seed: 10304110, Stores: []Store{{}}, Keep: 1, Steps: []Step{
-				Run{At: 3 * ms, With: "cdn", RunID: "id0", Job: 7 * ms, Fails: true},
-				Run{At: 13 * ms, RunID: "id0", Standby: 5057 * ms},
-				Run{At: 17 * ms, Old: true},
-			}}},
-
-		{"runs that name their keys in every order all finish", strings.TrimSpace(strings.Repeat("succeeded ", 6)), Plan{Steps: everyOrder}},
-
 		{"a refusal uses no attempt", "succeeded skipped succeeded",
 			Plan{Steps: []Step{
 				Run{Key: "cdn", Job: 2 * s},
@@ -45,10 +35,10 @@ func TestAdditionalKeyScenarios(t *testing.T) {
 				Command{At: 19 * ms, Verb: Unlock, Key: "cdn"},
 			}}},
 
-		{"a 0.2.0 host honours an additional key", "succeeded skipped",
+		{"a run on an additional key is skipped", "succeeded skipped",
 			Plan{Steps: []Step{
 				Run{With: "cdn", Job: 2 * s},
-				Run{At: 1 * s, Key: "cdn", Old: true},
+				Run{At: 1 * s, Key: "cdn"},
 			}}},
 
 		{"the guard releases all keys", "killed succeeded",
@@ -129,25 +119,6 @@ func TestAdditionalKeyClockScenarios(t *testing.T) {
 
 func TestAdditionalKeyLimitationScenarios(t *testing.T) {
 	runScenarios(t, []scenario{
-		{"a 0.2.0 host skips because of a provisional lease", "skipped skipped",
-			Plan{Seed: 14702, Steps: []Step{
-				Run{At: 11 * ms, Key: "web"},
-				Run{At: 12 * ms, Key: "cdn", With: "web db"},
-				Run{At: 15 * ms, Old: true},
-			}}},
-
-		{"a 0.2.0 host starts its job late, with a lease granted concurrently with a two-slot run", "",
-			Plan{Seed: 9406142, Stores: []Store{{}, {Piecemeal: true}}, Steps: []Step{
-				Run{At: 4 * ms, Key: "web", Old: true, Mishap: Mishap{Harm: Freeze, Request: 8, For: 1754 * ms}},
-				Run{At: 6 * ms, Key: "cdn", With: "web=2 db"},
-			}}},
-
-		{"a run with three slots cannot see the slot limit of a 0.2.0 run whose job starts late", "succeeded succeeded",
-			Plan{Seed: 914015206, Stores: []Store{{Piecemeal: true}}, Steps: []Step{
-				Run{At: 31 * ms, Old: true, Mishap: Mishap{Harm: Freeze, Request: 3, For: 364 * ms}},
-				Run{At: 245 * ms, Slots: 3, Job: 4842 * ms},
-			}}},
-
 		{"a run that failed to release a key overtakes a waiter", "succeeded succeeded succeeded",
 			Plan{Seed: 9404150, Steps: []Step{
 				Run{At: 2317 * ms, Job: 1845 * ms},

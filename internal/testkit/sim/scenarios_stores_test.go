@@ -115,12 +115,6 @@ func TestMultipleStoreScenarios(t *testing.T) {
 				Run{At: 3 * s},
 			}}},
 
-		{"a pause of all keys finds the first run of an old host in the fallback", "succeeded",
-			Plan{Stores: withFallback, Steps: []Step{
-				Run{Old: true, Job: 2 * s},
-				Command{At: 1 * s, Verb: Pause, All: true},
-			}}},
-
 		{"a run without a lock skips a run id that is done in the record store", "succeeded done",
 			Plan{Stores: withRecord, Steps: []Step{
 				Outage{For: 60 * s},

@@ -257,9 +257,6 @@ func TestScenariosThatTheCheckerMustAccept(t *testing.T) {
 		{"an early start with --catch-up waits for its tick", "succeeded",
 			Plan{Steps: []Step{Run{At: time.Hour - 20*s, Schedule: nightlyAtOne, CatchUp: 7 * day}}}},
 
-		{"a 0.2.0 run ignores stop requests", "succeeded",
-			Plan{Steps: []Step{Run{Old: true, Job: 10 * s}, Command{At: 1 * s, Verb: Stop}}}},
-
 		{"a run that catches up on a crashed tick allows time for a late report", "succeeded succeeded",
 			Plan{Seed: 8283, Stores: []Store{{Witnesses: true}, {}}, Steps: []Step{
 				Run{At: 150495 * ms, Schedule: everyTenSeconds, Job: 30 * s, Mishap: Mishap{Harm: KillLockrun, After: 14889 * ms}},

@@ -37,7 +37,7 @@ func (g *generator) liveOutput() {
 		g.add(Run{At: g.from + g.upTo(g.busy), Host: g.host(), Wait: time.Minute, Job: 10*time.Second + g.upTo(25*time.Second)})
 	}
 	for i, step := range g.plan.Steps {
-		if r, ok := step.(Run); ok && !r.Old && !r.Script {
+		if r, ok := step.(Run); ok && !r.Script {
 			r.Snapshots = pick(g.Rand, SnapshotsWork, SnapshotsHang, SnapshotsFail, SnapshotsLate)
 			g.plan.Steps[i] = r
 		}

@@ -57,7 +57,7 @@ func (w *world) unlockDelay(r *run) time.Duration {
 // unlockedUntil returns the latest time until which an unlock may keep r's slot blocked, or 0.
 func (w *world) unlockedUntil(r *run) (until time.Duration) {
 	r = cmp.Or(r.whole, r)
-	if r.Script || r.Old || !r.sentAcquire {
+	if r.Script || !r.sentAcquire {
 		return 0
 	}
 
@@ -90,7 +90,7 @@ func (w *world) checkUnlock(c *command) {
 	}
 
 	for _, r := range w.runs {
-		listens := !r.Script && !r.Old && !r.Continues && !r.faulted() && !r.outage
+		listens := !r.Script && !r.Continues && !r.faulted() && !r.outage
 		if !listens || !slices.Contains(c.broken, r.name) || !r.job.ran.has(c.life.from) {
 			continue
 		}
@@ -138,20 +138,15 @@ func (w *world) checkUnlockedJob(c *command, r, part *run) {
 	for _, o := range w.rivalsOf(part) {
 		start := o.job.ran.from
 		if o.started() && o.askedAt > c.life.from && r.job.ran.has(start) && part.clashes(o) && !o.outage {
-			exemptions := append(w.unlockExemptions(c, r), exemptIf(o.Old, oldHost))
-			w.violateUnless(exemptions, UnlockWaits, "%s starts while the unlocked job of %s is running", o.name, r.name)
+			w.violateUnless(w.unlockExemptions(c, r), UnlockWaits, "%s starts while the unlocked job of %s is running", o.name, r.name)
 		}
 	}
 }
 
-// unlockExemptions returns the reasons why c may have been unable to notify r or to learn its grace.
-func (w *world) unlockExemptions(c *command, r *run) (all []exemption) {
-	for _, key := range r.keyNames() {
-		all = append(all, w.oldWrote(key, span{r.askedAt, c.life.to}))
-	}
-
+// unlockExemptions returns the reasons why c may have been unable to notify r.
+func (w *world) unlockExemptions(c *command, r *run) []exemption {
 	failedToo := func(other *command) bool {
 		return other != c && other.Verb == Unlock && other.faulted() && other.mishap.Harm != Kill && other.life.from < r.life.to
 	}
-	return append(all, exemptIf(slices.ContainsFunc(w.commands, failedToo), unlocked))
+	return []exemption{exemptIf(slices.ContainsFunc(w.commands, failedToo), unlocked)}
 }

@@ -132,7 +132,7 @@ func TestSkipAfterStoreDataLossWarns(t *testing.T) {
 	store, _ := inMemory()
 
 	for kind, warnings := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held.* TTL; if that exceeds two intervals.* see docs/waiting.md#"}, refusal.Job: nil} {
-		held := refusal.With(&backends.HeldError{Key: "k", Holder: "ann"}, refusal.Cause{Kind: kind})
+		held := &backends.HeldError{Key: "k", Holder: "ann", Cause: refusal.Cause{Kind: kind}}
 		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(held)}}
 
 		invoke(t, refusing.open, nil, "--key", "k", "--", "true").want(t, codeSkipped, warnings...)

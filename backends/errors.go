@@ -82,13 +82,10 @@ type HeldError struct {
 	// then also true, and the refusal is not recorded in the history.
 	Drained bool
 
-	//lint:ignore U1000 package refusal reaches it through a promoted method
-	hiddenCause
+	Cause     refusal.Cause // the machine-readable form of Reason
+	LockDelay time.Duration // the holder's Request.LockDelay
+	Dates     refusal.Dates
 }
-
-// hiddenCause carries the cause of a refusal to lockrun's internal packages without adding to the
-// public API.
-type hiddenCause = refusal.Hidden
 
 // Error describes who holds or paused the key, and for what period.
 func (e *HeldError) Error() string {

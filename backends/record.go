@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // Record is a history entry: a finished run, a refused run, or one of the [Notes]. Fields that do
@@ -111,8 +112,8 @@ type State struct {
 	Job       string   // the holder's own key, if Key is held as an additional key
 	Queue     []Queued // the waiting runs, in queue order
 
-	//lint:ignore U1000 package refusal reaches it through a promoted method
-	hiddenCause
+	LockDelay time.Duration // the holder's Request.LockDelay
+	Dates     refusal.Dates
 }
 
 // Queued is a run that waits for a key.

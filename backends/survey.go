@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
@@ -74,15 +75,9 @@ type Entry struct {
 	Roster *Roster     // see Selection.Roster; nil for a key without a schedule
 	Drains []PauseRule // of all hosts: recently ended drains, oldest first, then current ones
 
-	//lint:ignore U1000 package unresolved reaches it through a promoted method
-	hiddenUnresolved
-	//lint:ignore U1000 package refusal reaches it through a promoted method
-	hiddenCause
+	Unresolved []unresolved.Run // newest first; only if the survey requested them
+	Dates      refusal.Dates
 }
-
-// hiddenUnresolved carries a key's unresolved runs to lockrun's reports without adding to the
-// public API.
-type hiddenUnresolved = unresolved.Hidden
 
 // Running returns the leases whose jobs have not ended.
 func (e *Entry) Running() []State {

@@ -20,7 +20,7 @@ type SurveyOptions struct {
 	// that it reads, and fetch only the changed ones next time.
 	Polling bool
 
-	// Unresolved also reads each key's unresolved runs, which unresolved.Of then returns. This can
+	// Unresolved also reads each key's unresolved runs. This can
 	// cost an additional request to the store, so a run's own surveys do not set it.
 	Unresolved bool
 }

@@ -109,7 +109,7 @@ func (k additionalKey) fullRequest(r core.Request) core.Request {
 // additional keys.
 func refusalFor(r core.Request, err error) error {
 	if held, ok := errors.AsType[*backends.HeldError](err); ok && r.RunID != "" {
-		held.Transient = held.Transient || refusal.Of(held).Kind == refusal.Waiter
+		held.Transient = held.Transient || held.Cause.Kind == refusal.Waiter
 	}
 	return err
 }

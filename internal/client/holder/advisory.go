@@ -171,7 +171,7 @@ func (onlyReservation) Blocker() *backends.HeldError { return nil }
 // refusals that runs cause each other in a required store while they all wait for the fallback.
 func isLasting(err error) bool {
 	held, ok := errors.AsType[*backends.HeldError](err)
-	return ok && !held.Transient && refusal.Of(held).Kind != refusal.Waiter
+	return ok && !held.Transient && held.Cause.Kind != refusal.Waiter
 }
 
 func (a *advisory) Wait(ctx context.Context, r core.Request) error {

@@ -12,7 +12,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 )
 
@@ -153,7 +152,7 @@ func markLeaving(r backends.Request, answers []error) {
 
 	for _, err := range answers[1:] {
 		held, _ := errors.AsType[*backends.HeldError](err)
-		if waiting.KindOf(err) == waiting.Taken && refusal.Of(held).For == r.Key {
+		if waiting.KindOf(err) == waiting.Taken && held.Cause.For == r.Key {
 			held.Transient = true
 		}
 	}

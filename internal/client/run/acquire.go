@@ -13,7 +13,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
@@ -122,7 +121,7 @@ func (r *Run) misdatedReporter(asking *storeset.Acquisition) func(context.Contex
 	var hour atomic.Int32
 
 	return func(ctx context.Context, held *backends.HeldError) {
-		dates := refusal.DatesOf(held)
+		dates := held.Dates
 		if !dates.Blocks || hour.Swap(dates.Hour) == dates.Hour {
 			return
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is
@@ -26,7 +25,7 @@ func (r *Run) notifySlowHolder(e Ending) {
 	}
 
 	var subject, why string
-	switch silence := refusal.Of(held).Silence; {
+	switch silence := held.Cause.Silence; {
 	case silence > 0:
 		subject, why = "silent-hook", fmt.Sprintf("may be dead: no heartbeat for %s", silence.Round(time.Second))
 	case held.Slow:

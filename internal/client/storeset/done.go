@@ -11,7 +11,6 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // DoneRequest identifies the run that an operator marks as succeeded.
@@ -109,7 +108,7 @@ func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
 
 			if s.State == backends.Held && s.RunID == id && !slices.ContainsFunc(e.Recent, succeeded) {
 				held := &backends.HeldError{Key: s.Key, Holder: s.Holder, Token: s.Token, Since: *s.AcquiredAt, Until: *s.ExpiresAt, Reason: s.Reason}
-				refusal.SetLockDelay(held, refusal.LockDelay(&s))
+				held.LockDelay = s.LockDelay
 				return held
 			}
 		}

@@ -16,7 +16,7 @@ var errPassword = &backends.Error{Backend: "store", Err: backends.ErrLogin, Perm
 // While the timeline shows the key as free, the store refuses any request that sets
 // Caution.Unreported.
 func takeOver(run Run, store timeline) (now time.Duration, result error) {
-	unreported := refusal.With(&backends.HeldError{Key: "k", Transient: true}, refusal.Cause{Kind: refusal.Settling})
+	unreported := &backends.HeldError{Key: "k", Transient: true, Cause: refusal.Cause{Kind: refusal.Settling}}
 	seen, answer := Acquiring(run, 0, 0), Answer{}
 
 	for now < h {

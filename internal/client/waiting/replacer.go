@@ -17,7 +17,7 @@ const replacerRecheck = 5 * time.Second
 // honours stop requests.
 func (m *moment) awaitsStop() bool {
 	held := m.Refusal
-	isRunningJob := held.Key == m.Key && refusal.Of(held).Kind == refusal.Job && !held.Transient
+	isRunningJob := held.Key == m.Key && held.Cause.Kind == refusal.Job && !held.Transient
 
 	return m.Replace && isRunningJob && !held.Unstoppable
 }
@@ -25,7 +25,7 @@ func (m *moment) awaitsStop() bool {
 // isStoppedJobsDelay reports whether an additional key is held only by the lock delay of a job that
 // the run has stopped. With --slots, the run's own key can have room long before that delay ends.
 func (m *moment) isStoppedJobsDelay(held *backends.HeldError) bool {
-	cause := refusal.Of(held)
+	cause := held.Cause
 	return m.awaitedStop && cause.For == m.Key && cause.Kind != refusal.Job
 }
 

@@ -10,7 +10,8 @@ import (
 )
 
 func heldBy(kind refusal.Kind, job string, held backends.HeldError) *backends.HeldError {
-	return refusal.With(&held, refusal.Cause{Kind: kind, For: job})
+	held.Cause = refusal.Cause{Kind: kind, For: job}
+	return &held
 }
 
 // What can block a run of the job "k" that also needs the key "db".

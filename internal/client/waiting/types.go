@@ -109,7 +109,7 @@ func KindOf(err error) Kind {
 		return Unanswered
 	case !ok || held.Final:
 		return Final
-	case refusal.Of(held).Kind == refusal.Settling:
+	case held.Cause.Kind == refusal.Settling:
 		return Settling
 	case held.Transient:
 		return Transient

@@ -9,8 +9,3 @@ type Dates struct {
 	SetBack  bool // of an entry: the clock has been set back since a write to the key
 	RanSince bool // of an entry: SetBack, and the last run has ended since then
 }
-
-func (h *Hidden) revealDates() *Dates { return &h.dates }
-
-// DatesOf returns the Dates of a *backends.HeldError, *backends.State or *backends.Entry.
-func DatesOf(v interface{ revealDates() *Dates }) *Dates { return v.revealDates() }

@@ -14,7 +14,6 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/record/reason"
-	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // Set holds the metrics of all jobs, where a job is a key or a group of keys. The zero value is
@@ -154,7 +153,7 @@ func (g *gauges) add(e *backends.Entry, isHealthy bool) {
 	g.unhealthy = g.unhealthy || !isHealthy
 	g.paused = g.paused || health.PauseOf(e) != nil
 	g.waiters += uint32(len(e.States[0].Queue))
-	g.unresolved += uint32(len(unresolved.Of(e)))
+	g.unresolved += uint32(len(e.Unresolved))
 
 	if last := e.LastSuccess(); last != nil && health.IsMark(last) {
 		g.markedAt = max(g.markedAt, seconds(last.EndedAt))

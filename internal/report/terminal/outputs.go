@@ -41,7 +41,7 @@ func (q *outputQuoter) quote(ctx context.Context, e *backends.Entry, v health.Ve
 	lines := quoted(output, intro, cmp.Or(q.advise.Logs(e.Key, token), q.advise.Command("logs")), q.multiline)
 
 	// One line is not enough to decide what to do about an unresolved run.
-	if len(lines) == 1 && slices.ContainsFunc(unresolved.Of(e), func(r unresolved.Run) bool { return r.Token == token }) {
+	if len(lines) == 1 && slices.ContainsFunc(e.Unresolved, func(r unresolved.Run) bool { return r.Token == token }) {
 		lines = append(lines, choose("to see the run's output", "", q.advise.Logs(e.Key, token)).lines()...)
 	}
 	return lines

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -12,7 +11,7 @@ import (
 // a lock delay, because the delay covers work that outlives the holder, such as an SQL statement.
 // Unlocking such a lease is unsafe even if the host is known to be dead.
 func (a Adviser) unlock(title string, l backends.State) Choice {
-	if delay := refusal.LockDelay(&l); delay > 0 {
+	if delay := l.LockDelay; delay > 0 {
 		return Choice{Title: fmt.Sprintf("wait until the lock is free: the job's --lock-delay of %s lets remote work such as an SQL query finish, "+
 			"and lockrun unlock would cancel that delay", ui.Duration(delay))}
 	}
@@ -29,7 +28,7 @@ func (a Adviser) ThenUnlock(intro string, l backends.State) string {
 // LeaseOf returns the lease that caused a refusal, with the fields that advice needs.
 func LeaseOf(held *backends.HeldError) backends.State {
 	l := backends.State{Key: held.Key, Holder: held.Holder, Token: held.Token}
-	refusal.SetLockDelay(&l, refusal.LockDelay(held))
+	l.LockDelay = held.LockDelay
 	return l
 }
 

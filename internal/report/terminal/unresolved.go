@@ -33,7 +33,7 @@ func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
 // unresolvedReport returns a paragraph for each unresolved run of a key. It does not check whether
 // a run has output, because searching the history for each run could make a monitor time out.
 func unresolvedReport(e *backends.Entry, v health.Verdict, advise Adviser) (paragraphs []string) {
-	if len(unresolved.Of(e)) == 0 {
+	if len(e.Unresolved) == 0 {
 		return nil
 	}
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // groups lists key prefixes. All keys with the same prefix are shown as one job.
@@ -53,7 +52,7 @@ func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
 		j.Every, j.Schedule, j.About, j.Bad = 0, "", "", 0 // these describe one key, not the group
 	}
 
-	j.unresolved = append(j.unresolved, unresolved.Of(e)...)
+	j.unresolved = append(j.unresolved, e.Unresolved...)
 	j.addRunning(e)
 	j.addMissed(e)
 	if e.States[0].State == backends.Held {

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/record/unresolved"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
@@ -25,7 +24,7 @@ func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, en
 		return err
 	}
 	for i, s := range snapshots {
-		unresolved.Set(entries[i], s.Unresolved(s.at))
+		entries[i].Unresolved = s.Unresolved(s.at)
 	}
 	return nil
 }

@@ -173,7 +173,8 @@ func halfDone(held *backends.HeldError, last *backends.Record) *backends.HeldErr
 	}
 
 	held.Reason += "; " + reason.HalfDone(last.Holder, how)
-	return refusal.With(held, refusal.Cause{Kind: refusal.HalfDone})
+	held.Cause = refusal.Cause{Kind: refusal.HalfDone}
+	return held
 }
 
 // InterruptedBefore checks whether the attempt before the new lease l was interrupted, for example

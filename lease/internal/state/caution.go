@@ -43,7 +43,8 @@ func (d *Document) settlingRefusal(held backends.HeldError, at Moment) error {
 	held.Key, held.Transient = d.Key, true
 	held.Left, held.Until = time.Second, at.Now.Add(time.Second)
 
-	return refusal.With(&held, refusal.Cause{Kind: refusal.Settling})
+	held.Cause = refusal.Cause{Kind: refusal.Settling}
+	return &held
 }
 
 // UnreportedAttempt returns the last attempt of r.RunID if that attempt's lease expired without a

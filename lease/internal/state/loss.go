@@ -49,7 +49,8 @@ func (s *Slot) RememberedError(r backends.Request, left time.Duration, at Moment
 	held.Left = left
 	held.SameRun = r.RunID != "" && r.RunID == s.RunID
 
-	return refusal.With(held, refusal.Cause{Kind: refusal.Remembered})
+	held.Cause = refusal.Cause{Kind: refusal.Remembered}
+	return held
 }
 
 // RestoreLastAttempt records a crash if one of the leases in lost was the last attempt that r's
@@ -97,7 +98,8 @@ func (d *Document) Occupants(owner string, at Moment) (live, holds []*backends.H
 			continue
 		}
 
-		held := refusal.With(s.heldError(d.Key, s.reason(at), s.until(at), at), s.cause(at))
+		held := s.heldError(d.Key, s.reason(at), s.until(at), at)
+		held.Cause = s.cause(at)
 		if !s.Live(at) {
 			holds = append(holds, held)
 			continue

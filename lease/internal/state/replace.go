@@ -177,7 +177,8 @@ func (d *Document) ToReplace(r backends.Request, at Moment) (all []Slot) {
 func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldError {
 	for _, l := range d.ToReplace(r, at) {
 		if !l.Stoppable {
-			held := refusal.With(l.heldError(d.Key, "", l.Expires, at), refusal.Cause{Kind: refusal.Job})
+			held := l.heldError(d.Key, "", l.Expires, at)
+			held.Cause = refusal.Cause{Kind: refusal.Job}
 			held.Unstoppable = true
 			return held
 		}

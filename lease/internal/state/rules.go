@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // FindSlot returns the first slot that matches, or nil.
@@ -163,7 +162,8 @@ func (d *Document) refusal(r backends.Request, at Moment) error {
 // fullError returns the error that refuses r because the key already has its maximum number of
 // holders. The parameter first is the slot that will become free soonest.
 func (d *Document) fullError(r backends.Request, first *Slot, at Moment) *backends.HeldError {
-	held := refusal.With(first.heldError(d.Key, first.reason(at), first.until(at), at), first.cause(at))
+	held := first.heldError(d.Key, first.reason(at), first.until(at), at)
+	held.Cause = first.cause(at)
 
 	for _, l := range d.Slots {
 		if l.occupied(at) {

@@ -162,7 +162,7 @@ func (s *Slot) Grant() backends.Grant {
 func (s *Slot) heldError(key, reason string, until time.Time, at Moment) *backends.HeldError {
 	held := &backends.HeldError{Key: key, Holder: s.Holder, Host: s.Host, PID: s.PID, Token: s.Token, Since: s.At, Until: until,
 		Left: s.left(until, at), Reason: reason, Transient: s.Provisional}
-	refusal.SetLockDelay(held, s.LockDelay)
+	held.LockDelay = s.LockDelay
 	return held
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
-	"github.com/lockrun/lockrun/internal/record/refusal"
 )
 
 // States returns one State per occupied slot, or a single State if no slot is occupied.
@@ -31,7 +30,7 @@ func (d *Document) idleState(at Moment) backends.State {
 		if !p.Until.IsZero() {
 			in := max(0, p.Until.Sub(at.Now))
 			s.ExpiresAt, s.ExpiresIn = &p.Until, &in
-			refusal.DatesOf(&s).Blocks = health.Prolonged(p.At, p.Until, at.Now)
+			s.Dates.Blocks = health.Prolonged(p.At, p.Until, at.Now)
 		}
 	}
 	return s
@@ -45,8 +44,8 @@ func (s Slot) state(d *Document, at Moment) backends.State {
 		Schedule: s.Schedule, Zone: s.Zone, Stoppable: s.Stoppable, Owner: s.runOwner(), About: cmp.Or(s.About, d.Log.about())}
 	status.Ended, status.Reason, status.Job = !s.Live(at), s.reason(at), s.Job
 	status.Overdue = s.overdue(at)
-	refusal.SetLockDelay(&status, s.LockDelay)
-	refusal.DatesOf(&status).Blocks = health.Prolonged(s.At, until, at.Now)
+	status.LockDelay = s.LockDelay
+	status.Dates.Blocks = health.Prolonged(s.At, until, at.Now)
 	if s.With != "" {
 		status.With = strings.Split(s.With, "\n")
 	}

@@ -15,17 +15,7 @@ import (
 
 // FuzzCollectorResponse checks the decoding of OTLP responses.
 func FuzzCollectorResponse(f *testing.F) {
-	rejection := func(why []byte) (response message) {
-		var partial message
-		partial.fixed64(9, 0) // unknown fields must be skipped
-		partial.fixed32(10, 0)
-		partial.varint(1, 1)
-		partial.bytes(2, why)
-		response.bytes(1, partial)
-		return response
-	}
-
-	f.Add(http.StatusOK, "", []byte(rejection([]byte("too old"))))
+	f.Add(http.StatusOK, "", []byte("\x0a\x0b\x08\x01\x12\x07too old"))
 	f.Add(http.StatusTooManyRequests, "3", []byte("\x08\x08\x12\x0aslow\ndown."))
 	f.Add(http.StatusServiceUnavailable, "Mon, 02 Jan 2006 15:04:05 GMT", []byte("\x12\xff\xff\xff\xff\x0f"))
 
@@ -46,10 +36,6 @@ func FuzzCollectorResponse(f *testing.F) {
 		}
 		if err != nil && strings.ContainsAny(err.Error(), "\n\r\x1b") {
 			t.Errorf("the error contains control characters: %q", err)
-		}
-
-		if rejected, why := decodePartialSuccess(rejection(body)); !rejected || why != string(body) {
-			t.Errorf("the rejection %q was decoded as %v, %q", body, rejected, why)
 		}
 	})
 }

@@ -16,6 +16,9 @@ import (
 	"strings"
 	"time"
 
+	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
+	trace "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 )
@@ -108,8 +111,8 @@ func (o *Observers) Traced(s *Span, rec backends.Record) {
 
 	span := s.end(rec, o.startedAt)
 
-	var err error
-	if span.resource, err = resourceOf(s.env, rec.Host); err != nil {
+	source, err := resourceOf(s.env, rec.Host)
+	if err != nil {
 		o.ui.Warn("--trace export: %v", err)
 	}
 
@@ -123,34 +126,44 @@ func (o *Observers) Traced(s *Span, rec backends.Record) {
 		if err != nil {
 			return err
 		}
-		return to.export(ctx, span.encode())
+
+		request, err := encodeSpan(span, source)
+		if err != nil {
+			return err
+		}
+		return to.export(ctx, request)
 	})
 }
 
 // end returns the finished span of the run rec. started is when the command started, or zero if it
 // never did.
-func (s *Span) end(rec backends.Record, started time.Time) otlpSpan {
-	span := otlpSpan{
-		trace: s.trace, id: s.id, parent: s.parent, flags: s.flags,
-		name:       rec.Key,
-		began:      s.began,
-		started:    started,
-		ended:      s.began.Add(time.Since(s.began)), // monotonic, in case the clock was set back
-		attributes: attributesOf(rec),
+func (s *Span) end(rec backends.Record, started time.Time) *trace.Span {
+	span := &trace.Span{
+		TraceId: s.trace, SpanId: s.id, ParentSpanId: s.parent,
+		Flags:             uint32(s.flags) | uint32(trace.SpanFlags_SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK),
+		Name:              validText(rec.Key),
+		Kind:              trace.Span_SPAN_KIND_INTERNAL,
+		StartTimeUnixNano: unixNano(s.began),
+		EndTimeUnixNano:   unixNano(s.began.Add(time.Since(s.began))), // monotonic, in case the clock was set back
+		Attributes:        attributesOf(rec),
 	}
 
 	if s.parent != nil {
-		span.state = config.Variable(s.env, "TRACESTATE")
+		span.Flags |= uint32(trace.SpanFlags_SPAN_FLAGS_CONTEXT_IS_REMOTE_MASK)
+		span.TraceState = validText(config.Variable(s.env, "TRACESTATE"))
+	}
+	if !started.IsZero() {
+		span.Events = []*trace.Span_Event{{Name: "started", TimeUnixNano: unixNano(started)}}
 	}
 	if !slices.Contains([]backends.Outcome{backends.Succeeded, backends.Skipped, backends.Done}, rec.Outcome) {
-		span.failure = cmp.Or(rec.Reason, string(rec.Outcome))
+		span.Status = &trace.Status{Code: trace.Status_STATUS_CODE_ERROR, Message: validText(cmp.Or(rec.Reason, string(rec.Outcome)))}
 	}
 	return span
 }
 
 // attributesOf converts the record's non-null fields to span attributes. It omits the job's output,
 // which may contain secrets.
-func attributesOf(rec backends.Record) (all []attribute) {
+func attributesOf(rec backends.Record) (all []*common.KeyValue) {
 	rec.Output, rec.TraceID = "", ""
 
 	var fields map[string]any
@@ -162,7 +175,7 @@ func attributesOf(rec backends.Record) (all []attribute) {
 			value = int64(number) // a float64 represents even a token exactly
 		}
 		if value != nil {
-			all = append(all, attribute{"lockrun." + name, value})
+			all = append(all, attribute("lockrun."+name, value))
 		}
 	}
 	return all
@@ -170,7 +183,7 @@ func attributesOf(rec backends.Record) (all []attribute) {
 
 // resourceOf returns the resource attributes, which identify the source of a span. If
 // OTEL_RESOURCE_ATTRIBUTES is invalid, it returns an error together with the remaining attributes.
-func resourceOf(env []string, host string) (all []attribute, err error) {
+func resourceOf(env []string, host string) (all []*common.KeyValue, err error) {
 	values := map[string]string{"service.name": "lockrun", "host.name": host}
 
 	pairs, valid := parsePairs(config.Variable(env, "OTEL_RESOURCE_ATTRIBUTES"))
@@ -186,7 +199,7 @@ func resourceOf(env []string, host string) (all []attribute, err error) {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		all = append(all, attribute{name, values[name]})
+		all = append(all, attribute(name, values[name]))
 	}
 	return all, err
 }

@@ -64,7 +64,12 @@ func TestResourceAttributes(t *testing.T) {
 		{list: "env=staging,oops", want: usual, wrong: true},
 		{list: "env=100%", want: usual, wrong: true},
 	} {
-		got, err := resourceOf([]string{"OTEL_RESOURCE_ATTRIBUTES=" + c.list, "OTEL_SERVICE_NAME=" + c.service}, "web-1")
+		attributes, err := resourceOf([]string{"OTEL_RESOURCE_ATTRIBUTES=" + c.list, "OTEL_SERVICE_NAME=" + c.service}, "web-1")
+
+		var got []string
+		for _, a := range attributes {
+			got = append(got, "{"+a.Key+" "+a.Value.GetStringValue()+"}")
+		}
 		if fmt.Sprint(got) != c.want || (err != nil) != c.wrong {
 			t.Errorf("%+v gives %v, %v", c, got, err)
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/internal/record/refusal"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -154,7 +155,7 @@ func (e *Error) Error() string {
 	if addr, rest, found := strings.Cut(cause, ": "); found && strings.Contains(strings.Replace(e.Backend, "@", "://", 1)+"/", "://"+addr+"/") {
 		cause = rest
 	}
-	s := trimPeriod(cause)
+	s := reword.TrimPeriod(cause)
 	if e.Op != "" {
 		s = fmt.Sprintf("cannot %s on %s: %s", e.Op, e.Backend, s)
 	}
@@ -162,14 +163,6 @@ func (e *Error) Error() string {
 		s += "; " + e.Remedy
 	}
 	return secret.MaskInMessage(e.Backend, s)
-}
-
-// trimPeriod removes the final period from a server's message, because a remedy may follow.
-func trimPeriod(s string) string {
-	if t, found := strings.CutSuffix(s, "."); found && !strings.HasSuffix(t, ".") {
-		return t
-	}
-	return s
 }
 
 // Unwrap returns the cause.
@@ -213,20 +206,6 @@ func Positive(err error) bool {
 	var usage *UsageError
 	return errors.As(err, &held) || errors.As(err, &done) || errors.As(err, &usage) || errors.Is(err, ErrLost) || errors.Is(err, ErrNotHeld)
 }
-
-// InWords wraps err in an error whose message is text, collapsed to one line. errors.Is and
-// errors.As still match err.
-func InWords(text string, err error) error {
-	return &reworded{strings.Join(strings.Fields(text), " "), err}
-}
-
-type reworded struct {
-	text string
-	err  error
-}
-
-func (r *reworded) Error() string { return r.text }
-func (r *reworded) Unwrap() error { return r.err }
 
 // IsHangUp reports whether err means that the peer closed or reset the connection.
 func IsHangUp(err error) bool {

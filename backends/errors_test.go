@@ -27,13 +27,6 @@ func TestErrorsDropTheCausesFinalPeriod(t *testing.T) {
 	}
 }
 
-func TestInWordsWrapsTheCauseOnOneLine(t *testing.T) {
-	err := InWords("the server\n said:\tno ", io.EOF)
-	if err.Error() != "the server said: no" || !errors.Is(err, io.EOF) {
-		t.Errorf("got %q, wrapping %v", err, errors.Unwrap(err))
-	}
-}
-
 func TestErrorClassification(t *testing.T) {
 	reset := &net.OpError{Op: "read", Err: syscall.ECONNRESET}
 	for _, c := range []struct {

@@ -29,7 +29,7 @@ func goList(t *testing.T, format string, patterns ...string) []string {
 // library.
 func TestBackendsHasNoThirdPartyDependencies(t *testing.T) {
 	for _, dep := range goList(t, `{{if not .Standard}}{{.ImportPath}}{{end}}`, "-deps", module+"/backends") {
-		if !slices.Contains([]string{"/backends", "/internal/storekit/backoff", "/internal/record/refusal", "/internal/storekit/dial", "/internal/storekit/jitter", "/internal/record/reason", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
+		if !slices.Contains([]string{"/backends", "/internal/storekit/backoff", "/internal/record/refusal", "/internal/storekit/dial", "/internal/storekit/jitter", "/internal/record/reason", "/internal/storekit/reword", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
 			t.Errorf("backends depends on %s", dep)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -198,7 +199,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 }
 
 func unusableFile(cause, remedy string) error {
-	return &Error{Err: InWords(cause, ErrLocal), Remedy: remedy, Permanent: true}
+	return &Error{Err: reword.Wrap(cause, ErrLocal), Remedy: remedy, Permanent: true}
 }
 
 // fileCause returns a file error on one line.

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 const proxyRemedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY and NO_PROXY, or the kubeconfig's proxy-url)"
@@ -37,7 +38,7 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 		remedy = proxyRemedy
 	}
 
-	return &Error{Err: InWords(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
+	return &Error{Err: reword.Wrap(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
 }
 
 func whyUnreachable(err error) (why, remedy string, permanent bool) {
@@ -46,13 +47,13 @@ func whyUnreachable(err error) (why, remedy string, permanent bool) {
 	}
 
 	var dns *net.DNSError
-	var inner *reworded
+	var inner *reword.Error
 	var step *dial.Error
 	switch {
 	case errors.Is(err, dial.ErrProxyURL):
 		return dial.ErrProxyURL.Error(), proxyRemedy, false
 	case errors.As(err, &inner):
-		return inner.text, "check the address and any firewalls", false
+		return inner.Error(), "check the address and any firewalls", false
 	case dial.IsTimeout(err):
 		why, remedy = whyTimedOut(err)
 		return why, remedy, false

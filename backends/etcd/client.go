@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -123,7 +124,7 @@ func (s *Store) explain(err error) error {
 	better := *known
 	switch text := known.Err.Error(); {
 	case strings.Contains(text, "authentication failed"):
-		better.Err = backends.InWords(text, backends.ErrLogin)
+		better.Err = reword.Wrap(text, backends.ErrLogin)
 	case strings.Contains(text, "authentication is not enabled"):
 		better.Remedy = "remove the user from the URL"
 	case strings.Contains(text, "not supported for learner"): // status 400 since etcd 3.6

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // code is a Kafka error code. The negative constants below are lockrun's own.
@@ -106,10 +107,10 @@ func (l *link) explain(ctx context.Context, err error) error {
 	case errors.As(err, new(*backends.Error)):
 		return err
 	case errors.As(err, &c):
-		return &backends.Error{Err: backends.InWords(l.broker+": "+err.Error(), err),
+		return &backends.Error{Err: reword.Wrap(l.broker+": "+err.Error(), err),
 			Remedy: cmp.Or(advice[c].remedy, "check the broker's log"), Permanent: advice[c].permanent}
 	case l.nodes == nil && l.conn != nil && backends.IsHangUp(err):
-		return &backends.Error{Err: backends.InWords(l.broker+": the server closed the connection", err),
+		return &backends.Error{Err: reword.Wrap(l.broker+": the server closed the connection", err),
 			Remedy: "check whether the port needs tls=true, or a user with a password"}
 	case l.authenticating:
 		err = dial.During(dial.Login, err)

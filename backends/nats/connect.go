@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -135,7 +136,7 @@ func (c *client) connection(ctx context.Context) (*nats.Conn, error) {
 func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err error) {
 	options, err := c.credentialOptions()
 	if err != nil {
-		return nil, &backends.Error{Err: backends.InWords(err.Error(), backends.ErrLocal), Permanent: true,
+		return nil, &backends.Error{Err: reword.Wrap(err.Error(), backends.ErrLocal), Permanent: true,
 			Remedy: "check that " + c.url.Param("credentials") + " is a readable NATS .creds file or nkey seed file"}
 	}
 
@@ -192,7 +193,7 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 	}
 
 	if backends.IsHangUp(err) {
-		return nil, &backends.Error{Err: backends.InWords(server+": the server closed the connection", err),
+		return nil, &backends.Error{Err: reword.Wrap(server+": the server closed the connection", err),
 			Remedy: "check the server's log, and whether the port needs TLS; if the server expects the TLS handshake first, add handshake_first=true to the URL"}
 	}
 
@@ -210,7 +211,7 @@ func explain(ctx context.Context, server string, err error) error {
 		err = &backends.Error{Err: errors.New("JetStream is not responding"),
 			Remedy: "enable JetStream, and check that a majority of the servers are running; on a leaf node, set domain= to the JetStream domain"}
 	case errors.Is(err, nats.ErrAuthorization), errors.Is(err, nats.ErrAuthExpired), errors.Is(err, nats.ErrAuthRevoked):
-		err = &backends.Error{Err: backends.InWords("the server rejected the credentials", backends.ErrLogin), Permanent: true,
+		err = &backends.Error{Err: reword.Wrap("the server rejected the credentials", backends.ErrLogin), Permanent: true,
 			Remedy: "check the user name, password and credentials file; a user name without a password is treated as a token"}
 	case errors.Is(err, nats.ErrPermissionViolation):
 		_, what, _ := strings.Cut(err.Error(), "violation: ")

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 var (
@@ -74,7 +75,7 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 	text, _, _ = strings.Cut(text, ", with args beginning") // the arguments may include a password
 	text, _, _ = strings.Cut(text, " Are you sure")
 
-	e := &backends.Error{Err: backends.InWords(addr+": "+text, err)}
+	e := &backends.Error{Err: reword.Wrap(addr+": "+text, err)}
 	if denied(err) {
 		e.Remedy, e.Permanent = s.aclRemedy(ctx, addr, replyErr), true
 		return e

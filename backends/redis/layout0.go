@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // oldKeys reads layout 0 (the format of release 0.1.0), which spreads lock keys over 256 hash tags.
@@ -61,7 +62,7 @@ func (s *Store) explainOldACL(ctx context.Context, err error) error {
 		return err
 	}
 
-	return &backends.Error{Err: backends.InWords(refusal.Err.Error(), backends.ErrVersion),
+	return &backends.Error{Err: reword.Wrap(refusal.Err.Error(), backends.ErrVersion),
 		Remedy: refusal.Remedy + "; then run lockrun migrate", Permanent: true}
 }
 

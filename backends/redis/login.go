@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -34,7 +35,7 @@ func (l login) onConnect(addr string, trace *dial.Trace) func(context.Context, *
 		err := gate.Do(ctx, addr, func(as secret.Login) error {
 			err := l.send(ctx, conn, as)
 			if refused(err, "WRONGPASS") {
-				return backends.InWords(err.Error(), errors.Join(err, backends.ErrLogin))
+				return reword.Wrap(err.Error(), errors.Join(err, backends.ErrLogin))
 			}
 
 			return err

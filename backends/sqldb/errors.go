@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // code identifies an error: a four-digit MySQL error number, a five-character PostgreSQL SQLSTATE,
@@ -137,7 +138,7 @@ func (s *Store) fail(ctx context.Context, err error) error {
 // explain is like fail, but never queries the server.
 func (s *Store) explain(ctx context.Context, err error) error {
 	if s.portHint != "" && errors.Is(err, syscall.ECONNREFUSED) {
-		return &backends.Error{Err: backends.InWords(s.addr+": connection refused", err), Remedy: s.portHint}
+		return &backends.Error{Err: reword.Wrap(s.addr+": connection refused", err), Remedy: s.portHint}
 	}
 
 	var r *refusal
@@ -153,7 +154,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 	if r.lacksFunction() {
 		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or choose another store", true
 	} else if r.code.in(notOurs) {
-		e.Err = backends.InWords("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)
+		e.Err = reword.Wrap("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)
 		e.Remedy, e.Permanent = "lockrun left the existing table unchanged; choose another name with ?table=NAME on all hosts, and run lockrun init", true
 	}
 	return e

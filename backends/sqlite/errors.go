@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // The SQLite result codes that this package handles.
@@ -50,14 +51,14 @@ func (s *Store) explain(err error) error {
 	case limit != "":
 		e.Remedy, e.Permanent = limit, false
 	case c == codeBusy, c == codeLocked, c == codeProtocol:
-		e.Err, e.Permanent = backends.InWords("the database is locked by another process", err), false
+		e.Err, e.Permanent = reword.Wrap("the database is locked by another process", err), false
 		e.Remedy = "run " + listUsers + s.path + " to list the processes that have the database open"
 	case c == codeFull, c == codeIOErr, errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		e.Remedy, e.Permanent = "free some space in "+dir+"; if the disk is not full, check the kernel log for disk errors", false
 	case errors.Is(err, unix.EIO):
 		e.Remedy = checkDisk
 	case errors.Is(err, unix.EROFS), errors.Is(s.denied(), unix.EROFS): // for example, remounted after a disk error
-		e.Err, e.Permanent = backends.InWords("the file system of "+dir+" is read-only", err), false
+		e.Err, e.Permanent = reword.Wrap("the file system of "+dir+" is read-only", err), false
 		e.Remedy = "remount the file system read-write"
 	case c == codeError, c == codeCorrupt, c == codeNotADB:
 		if strings.Contains(err.Error(), "no such table") {
@@ -71,7 +72,7 @@ func (s *Store) explain(err error) error {
 			e.Remedy = "upgrade lockrun"
 		}
 	case errors.Is(err, fs.ErrNotExist):
-		e.Err = backends.InWords("the directory "+dir+" does not exist", err)
+		e.Err = reword.Wrap("the directory "+dir+" does not exist", err)
 		e.Remedy = "check the path and its mount; for a new store, create the directory, for example with: install -d -m 2770 -g GROUP " + dir
 	default:
 		if why := s.denied(); why != nil {
@@ -136,7 +137,7 @@ func whyNoTable(c *conn) error {
 	case err != nil || len(tables) == 0:
 		return errors.New("lockrun's table is missing from the database")
 	case strings.HasPrefix(tables[0].Name, "lockrun"):
-		return backends.InWords("the database was created by another version of lockrun", backends.ErrVersion)
+		return reword.Wrap("the database was created by another version of lockrun", backends.ErrVersion)
 	}
 	return errors.New("the file is another program's database")
 }

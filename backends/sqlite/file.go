@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/sys/home"
 )
 
@@ -72,7 +73,7 @@ func (s *Store) inTurn(ctx context.Context, f func(*opResult) error) (opResult, 
 	case err := <-done:
 		return a, err
 	case <-time.After(200 * time.Millisecond):
-		return opResult{}, &backends.Error{Err: backends.InWords("access to the database file timed out", ctx.Err()),
+		return opResult{}, &backends.Error{Err: reword.Wrap("access to the database file timed out", ctx.Err()),
 			Remedy: "check the kernel's log for disk errors, and run " + listUsers + s.path + " to see which processes have the file open"}
 	}
 }

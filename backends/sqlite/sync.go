@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // maxSyncs limits concurrent syncs, because each one occupies a thread while the disk hangs.
@@ -34,7 +35,7 @@ func (s *Store) Sync(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 		return &backends.Error{
-			Err:    backends.InWords("syncing the database file timed out", ctx.Err()),
+			Err:    reword.Wrap("syncing the database file timed out", ctx.Err()),
 			Remedy: checkDisk,
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // refused returns the error for a server's error code.
@@ -23,7 +24,7 @@ func (s *Store) refused(c code) error {
 	case c == codeNoNode:
 		e.Err, e.Remedy = errors.New("the root znode does not exist"), manual.Init
 	case c == codeNoAuth && s.login:
-		e.Err = backends.InWords("access is denied to this user", backends.ErrLogin)
+		e.Err = reword.Wrap("access is denied to this user", backends.ErrLogin)
 		e.Remedy = "check the user name and password: the znodes belong to the user who ran lockrun init"
 		return logins.NameFile(s.url, e)
 	case c == codeNoAuth:

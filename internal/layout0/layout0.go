@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // Release is the only release with this layout.
@@ -18,7 +19,7 @@ const Release = "0.1.0"
 
 // ErrUnmigrated is returned by a store whose old data has not been migrated.
 var ErrUnmigrated error = &backends.Error{
-	Err:       backends.InWords("the store contains data from lockrun "+Release+", whose locks are incompatible with this release", backends.ErrVersion),
+	Err:       reword.Wrap("the store contains data from lockrun "+Release+", whose locks are incompatible with this release", backends.ErrVersion),
 	Remedy:    "run lockrun migrate",
 	Permanent: true,
 }

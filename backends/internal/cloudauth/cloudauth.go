@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -62,14 +63,14 @@ func RunProgram(ctx context.Context, env []string, name string, args ...string) 
 // UTF-8, because it may come from a library or an external program.
 func Failure(cause, remedy string, permanent bool) error {
 	cause = fmt.Sprintf("%.700s", strings.ToValidUTF8(cause, ""))
-	return &backends.Error{Err: backends.InWords(cause, nil), Remedy: remedy, Permanent: permanent}
+	return &backends.Error{Err: reword.Wrap(cause, nil), Remedy: remedy, Permanent: permanent}
 }
 
 // LocalError is like [Failure], but for a missing or invalid file or setting on this host. The
 // error is permanent and matches backends.ErrLocal.
 func LocalError(cause, remedy string) error {
 	cause = fmt.Sprintf("%.700s", strings.ToValidUTF8(cause, ""))
-	return &backends.Error{Err: backends.InWords(cause, backends.ErrLocal), Remedy: remedy, Permanent: true}
+	return &backends.Error{Err: reword.Wrap(cause, backends.ErrLocal), Remedy: remedy, Permanent: true}
 }
 
 // ProgramFailure describes an error from [RunProgram]. It returns a [LocalError] only if the

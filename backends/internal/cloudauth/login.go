@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 const (
@@ -180,7 +181,7 @@ func (l *login) tooSlow(ctx context.Context, f *fetch) error {
 	}
 
 	return &backends.Error{
-		Err:    backends.InWords(l.name+" did not finish in time", ctx.Err()),
+		Err:    reword.Wrap(l.name+" did not finish in time", ctx.Err()),
 		Remedy: "check that this host has credentials and can fetch them, or raise --backend-timeout",
 	}
 }

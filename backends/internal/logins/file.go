@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -30,11 +31,11 @@ func From(file string, refusal error) error {
 
 	known, explained := errors.AsType[*backends.Error](refusal)
 	if !explained {
-		return backends.InWords(strings.TrimSuffix(refusal.Error(), ".")+from, refusal)
+		return reword.Wrap(strings.TrimSuffix(refusal.Error(), ".")+from, refusal)
 	}
 
 	named := *known
-	named.Err = backends.InWords(known.Err.Error()+from, known.Err)
+	named.Err = reword.Wrap(known.Err.Error()+from, known.Err)
 
 	return &named
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/ui/duration"
 )
 
@@ -234,7 +235,7 @@ func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why st
 		return struct{}{}, acq.Store.Record(ctx, acq.Request.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	})
 
-	return backends.InWords(refusal.Error(), errors.Join(refusal, cause))
+	return reword.Wrap(refusal.Error(), errors.Join(refusal, cause))
 }
 
 // read loads the state of the job's ticks (scheduled times). If the job uses several stores, read

@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/record/refusal"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
@@ -144,7 +145,7 @@ func (a *advisory) withoutResponse(r core.Request) (backends.Lease, error) {
 		return noLease{store: a, req: r.Request}, nil
 	case r.Last, r.JobGivesUp: // the run does not count as skipped, because the key may in fact be free
 		why := fmt.Sprintf("the fallback store %s is unavailable, and the job on %s may still hold its lock there", a.Name(), seen.Holder)
-		return nil, backends.InWords(why, waiting.ErrLastSeen)
+		return nil, reword.Wrap(why, waiting.ErrLastSeen)
 	default:
 		return nil, new(*seen)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // With --on-unavailable run or fallback, the job starts even if the store is unavailable. However,
@@ -65,5 +66,5 @@ func (m *moment) withLastSeen(failure error) error {
 	case seen.Reason == backends.MinimumHold, strings.HasPrefix(seen.Reason, backends.LockDelay):
 		what = fmt.Sprintf("the lock of the finished run on %s may still be held", seen.Holder)
 	}
-	return backends.InWords(fmt.Sprintf("%v; %s, so --on-unavailable does not apply", failure, what), errors.Join(failure, ErrLastSeen))
+	return reword.Wrap(fmt.Sprintf("%v; %s, so --on-unavailable does not apply", failure, what), errors.Join(failure, ErrLastSeen))
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // After a rejected password, the settling period is longer than a request timeout, so it does not
@@ -79,7 +80,7 @@ func (m *moment) unsettledError() error {
 	const why = "the password is accepted again, but the result of the earlier attempt is unknown"
 	unknown := &backends.Error{
 		Op:        "take the lease",
-		Err:       backends.InWords(why, failure),
+		Err:       reword.Wrap(why, failure),
 		Remedy:    "check the history in two minutes, because that attempt may still be reported",
 		Permanent: true, // the store is available
 	}

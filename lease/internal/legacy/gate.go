@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -270,5 +271,5 @@ func (g *Gate) Upgrade(ctx context.Context) error {
 // anyway, even though a job started by lockrun 0.1.0 may still hold the key.
 func unfinished(err error) error {
 	cause := "the data of lockrun " + layout0.Release + " is not migrated yet: " + err.Error()
-	return &backends.Error{Err: backends.InWords(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}
+	return &backends.Error{Err: reword.Wrap(cause, backends.ErrVersion), Remedy: "fix that error, then run lockrun migrate", Permanent: true}
 }

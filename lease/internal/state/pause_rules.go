@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
 // PauseRules is the store-wide document that holds the pauses set by --all, --prefix and --host.
@@ -33,7 +34,7 @@ var (
 		Remedy: "delete the document p/all in the store, then recreate any pauses that are still needed", Permanent: true}
 
 	errNewerRules = &backends.Error{
-		Err:       backends.InWords("the pause rules document was written by a newer version of lockrun", backends.ErrVersion),
+		Err:       reword.Wrap("the pause rules document was written by a newer version of lockrun", backends.ErrVersion),
 		Remedy:    "upgrade lockrun on this host",
 		Permanent: true,
 	}

@@ -3,9 +3,7 @@ package backends
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/record/refusal"
@@ -205,9 +203,4 @@ func Positive(err error) bool {
 	var done *DoneError
 	var usage *UsageError
 	return errors.As(err, &held) || errors.As(err, &done) || errors.As(err, &usage) || errors.Is(err, ErrLost) || errors.Is(err, ErrNotHeld)
-}
-
-// IsHangUp reports whether err means that the peer closed or reset the connection.
-func IsHangUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/url"
 	"strings"
@@ -33,8 +34,8 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 	}
 
 	why, remedy, permanent := whyUnreachable(err)
-	if proxy, ok := errors.AsType[*proxyError](err); ok {
-		why = "proxy " + proxy.addr + ": " + why
+	if proxy, ok := errors.AsType[*ProxyError](err); ok {
+		why = "proxy " + proxy.Addr + ": " + why
 		remedy = proxyRemedy
 	}
 
@@ -105,16 +106,16 @@ func whyTLSFailed(err error) (why, remedy string) {
 			"to verify only the issuer, use tls=verify-ca&ca=FILE"
 	case errors.As(err, new(tls.RecordHeaderError)), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
 		return "the server does not speak TLS", "disable TLS in the URL, or correct the port"
-	case refusesTLS(err):
+	case RefusesTLS(err):
 		return "the server rejected the TLS connection: " + withoutOperation(err), "check the cert and key parameters in the URL"
 	}
 
 	return "", ""
 }
 
-// refusesTLS reports whether the server aborted the TLS handshake, which usually means that it
+// RefusesTLS reports whether the server aborted the TLS handshake, which usually means that it
 // rejected the client certificate.
-func refusesTLS(err error) bool { return strings.Contains(err.Error(), "remote error: tls:") }
+func RefusesTLS(err error) bool { return strings.Contains(err.Error(), "remote error: tls:") }
 
 // withoutOperation strips the prefix that net and net/http put before the cause.
 func withoutOperation(err error) string {
@@ -128,3 +129,17 @@ func withoutOperation(err error) string {
 	}
 	return err.Error()
 }
+
+// IsHangUp reports whether err means that the peer closed or reset the connection.
+func IsHangUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}
+
+// ProxyError is a failure to connect to an HTTP proxy or to open a tunnel through it.
+type ProxyError struct {
+	Addr string // without the proxy's credentials
+	Err  error
+}
+
+func (e *ProxyError) Error() string { return e.Err.Error() }
+func (e *ProxyError) Unwrap() error { return e.Err }

@@ -17,12 +17,13 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/awsauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // Store is a [backends.Store] that uses a DynamoDB table.
 type Store struct {
-	backends.HTTP
+	httpclient.HTTP
 	url, table, region string
 	account            string // "" means the account that the credentials belong to
 	target             string // the table's name in requests, or its ARN if account is set
@@ -138,11 +139,11 @@ func key(name string) object {
 }
 
 // ask sends one API request. DynamoDB reports most errors with status 400.
-func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*backends.Answer, error) {
+func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*httpclient.Answer, error) {
 	return s.Ask(ctx, "POST", s.url, map[string]string{"Content-Type": "application/x-amz-json-1.0", "X-Amz-Target": "DynamoDB_20120810." + what}, body, into, expected...)
 }
 
-func hasCode(a *backends.Answer, want string) bool {
+func hasCode(a *httpclient.Answer, want string) bool {
 	code, _ := a.Reason()
 	return strings.HasSuffix(code, want)
 }
@@ -184,7 +185,7 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 		for _, undone := range r.Undone {
 			left = append(left, undone.Keys...)
 			if !backends.Sleep(ctx, pauses.Next()) {
-				return nil, now, &backends.Error{Err: backends.ErrThrottled, Remedy: "raise the table's read capacity"}
+				return nil, now, &backends.Error{Err: httpclient.ErrThrottled, Remedy: "raise the table's read capacity"}
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 type keyElement struct{ AttributeName, KeyType string }
@@ -40,7 +41,7 @@ type description struct {
 	ProvisionedThroughput  struct{ WriteCapacityUnits int }
 }
 
-func (s *Store) describe(ctx context.Context, expected ...int) (description, *backends.Answer, error) {
+func (s *Store) describe(ctx context.Context, expected ...int) (description, *httpclient.Answer, error) {
 	var r struct{ Table description }
 	a, err := s.ask(ctx, "DescribeTable", object{"TableName": s.target}, &r, expected...)
 

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -106,7 +107,7 @@ func (s *Store) askMember(ctx context.Context, patience time.Duration, member in
 
 // wantsLogin reports whether the server rejected the auth token. Besides expiring, a JWT becomes
 // invalid whenever any user or role changes.
-func (s *Store) wantsLogin(a *backends.Answer) bool {
+func (s *Store) wantsLogin(a *httpclient.Answer) bool {
 	_, text := a.Reason()
 
 	return a.Status == http.StatusUnauthorized || strings.Contains(text, "revision of auth store is old") ||

@@ -18,11 +18,12 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // Store is a [backends.Store] that uses an etcd cluster.
 type Store struct {
-	backends.HTTP
+	httpclient.HTTP
 	name, prefix string
 	user         string
 	gate         *logins.Gate

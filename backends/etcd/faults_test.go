@@ -6,16 +6,17 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
 // enableLogins creates the users root, reader (read-only) and writer, and turns on authentication.
 func enableLogins(t *testing.T, server *testserver.Etcd) {
-	enableLoginsWith(t, new(backends.HTTP), server)
+	enableLoginsWith(t, new(httpclient.HTTP), server)
 }
 
-func enableLoginsWith(t *testing.T, client *backends.HTTP, server *testserver.Etcd) {
+func enableLoginsWith(t *testing.T, client *httpclient.HTTP, server *testserver.Etcd) {
 	for _, step := range []struct {
 		what string
 		body object
@@ -92,7 +93,7 @@ func testServerFaults(t *testing.T, server *testserver.Etcd) {
 
 func post(t *testing.T, server *testserver.Etcd, path string, body object) {
 	t.Helper()
-	if _, err := new(backends.HTTP).Ask(t.Context(), "POST", server.URL()+"/v3/"+path, nil, body, new(any)); err != nil {
+	if _, err := new(httpclient.HTTP).Ask(t.Context(), "POST", server.URL()+"/v3/"+path, nil, body, new(any)); err != nil {
 		t.Fatal(path, err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/firestore"
 	"github.com/lockrun/lockrun/backends/internal/responsetest"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -29,7 +30,7 @@ func testNetwork(t *testing.T, e *testserver.Firestore) {
 	backendtest.WrongAddresses(t, at)
 	backendtest.Refuses(t, at(e.Addr()+"/elsewhere"), backendtest.Permanent, "unset FIRESTORE_EMULATOR_HOST")
 	foreign := "http://" + e.Addr() + "/v1/projects/p/databases/(default)/documents/c?documentId=k:foreign"
-	if _, err := (&backends.HTTP{Exact: true}).Ask(t.Context(), "POST", foreign, nil, struct{}{}, new(any)); err != nil {
+	if _, err := (&httpclient.HTTP{Exact: true}).Ask(t.Context(), "POST", foreign, nil, struct{}{}, new(any)); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.Foreign(t, at(e.Addr()))
@@ -86,7 +87,7 @@ func TestWrongURLs(t *testing.T) {
 func TestQuotaExceeded(t *testing.T) {
 	t.Setenv("FIRESTORE_EMULATOR_HOST", "")
 	s := driver.Open(t, "firestore://p/c")
-	backendtest.Fails(t, s.Fail(&backends.Answer{Status: 429}), backendtest.Temporary, "quotas.*project p")
+	backendtest.Fails(t, s.Fail(&httpclient.Answer{Status: 429}), backendtest.Temporary, "quotas.*project p")
 }
 
 func TestFalseSuccesses(t *testing.T) {

@@ -21,12 +21,13 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/googleauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
 // Store is a [backends.Store] that uses a Firestore collection.
 type Store struct {
-	backends.HTTP
+	httpclient.HTTP
 	name, project, url string
 	// root is "projects/P/databases/D/documents". parent is the document that contains the
 	// collection, or root for a top-level collection.
@@ -205,7 +206,7 @@ type commit struct {
 // HasExpectedFields is called by Ask.
 func (c *commit) HasExpectedFields() bool { return !c.Time.IsZero() }
 
-func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*backends.Answer, error) {
+func (s *Store) ask(ctx context.Context, what string, body, into any, expected ...int) (*httpclient.Answer, error) {
 	path := strings.NewReplacer("%", "%25", "?", "%3F", "#", "%23").Replace(what) // net/http escapes the rest
 	a, err := s.Ask(ctx, "POST", s.url+path, nil, body, into, expected...)
 	if r, ok := into.(*queryResults); ok && err == nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -87,7 +88,7 @@ func (c code) Error() string {
 
 // Is makes the codes match the corresponding errors of package backends.
 func (c code) Is(target error) bool {
-	return c == badLogin && target == backends.ErrLogin || c == errThrottled && target == backends.ErrThrottled
+	return c == badLogin && target == backends.ErrLogin || c == errThrottled && target == httpclient.ErrThrottled
 }
 
 // refusesRecord reports whether err is a rejection of the record itself, which every broker would

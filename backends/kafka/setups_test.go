@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -212,7 +213,7 @@ func testQuotas(t *testing.T, k *testserver.Kafka) {
 	_, _, writeErr := writer.Swap(backendtest.Within(t, 2*time.Second), "x/y", "", nil)
 	for _, err := range []error{listErr, writeErr} {
 		backendtest.Fails(t, err, backendtest.Temporary, "throttling.*quota")
-		if !errors.Is(err, backends.ErrThrottled) {
+		if !errors.Is(err, httpclient.ErrThrottled) {
 			t.Errorf("%v is not ErrThrottled", err)
 		}
 	}

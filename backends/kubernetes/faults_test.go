@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/internal/responsetest"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -129,11 +130,11 @@ func testServerFaults(t *testing.T, server *testserver.Kubernetes) {
 	backendtest.LosesData(t, reopen, server.RestartEmpty)
 
 	full := object{"action": "ACTIVATE", "alarm": "NOSPACE", "memberID": 1}
-	if _, err := new(backends.HTTP).Ask(t.Context(), "POST", server.Etcd.URL()+"/v3/maintenance/alarm", nil, full, new(any)); err != nil {
+	if _, err := new(httpclient.HTTP).Ask(t.Context(), "POST", server.Etcd.URL()+"/v3/maintenance/alarm", nil, full, new(any)); err != nil {
 		t.Fatal(err)
 	}
 	backendtest.Refuses(t, reopen(), backendtest.Temporary, "database space exceeded")
-	backendtest.Fails(t, s.Fail(&backends.Answer{Status: 429}), backendtest.Temporary, "a longer --ttl")
+	backendtest.Fails(t, s.Fail(&httpclient.Answer{Status: 429}), backendtest.Temporary, "a longer --ttl")
 }
 
 func TestARefusedPodMentionsKubeconfig(t *testing.T) {
@@ -141,7 +142,7 @@ func TestARefusedPodMentionsKubeconfig(t *testing.T) {
 		s := &Store{}
 		s.cluster.Warning, s.Help = warning, s.help
 
-		backendtest.Fails(t, s.Fail(&backends.Answer{Status: 403}), backendtest.Permanent, pattern)
+		backendtest.Fails(t, s.Fail(&httpclient.Answer{Status: 403}), backendtest.Permanent, pattern)
 	}
 }
 

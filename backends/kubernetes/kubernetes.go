@@ -27,11 +27,12 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/kubeauth"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // Store is a [backends.Store] that uses the Leases of a Kubernetes namespace.
 type Store struct {
-	backends.HTTP
+	httpclient.HTTP
 	name, namespace string
 	address         *backends.URL
 	timeout         time.Duration
@@ -260,7 +261,7 @@ func (l *resource) item(name string) backends.Item {
 	return is
 }
 
-func (s *Store) ask(ctx context.Context, method, path string, body, into any, expected ...int) (*backends.Answer, error) {
+func (s *Store) ask(ctx context.Context, method, path string, body, into any, expected ...int) (*httpclient.Answer, error) {
 	if err := s.findCluster(); err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lock"
 )
@@ -147,7 +148,7 @@ func TestAProxyFailureNamesTheProxy(t *testing.T) {
 		down.Addr(): "connection refused",
 		backendtest.Answering(t, "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n"): "Proxy Authentication Required",
 	} {
-		client := &backends.HTTP{Proxy: &url.URL{Scheme: "http", User: url.UserPassword("u", "pw"), Host: addr}}
+		client := &httpclient.HTTP{Proxy: &url.URL{Scheme: "http", User: url.UserPassword("u", "pw"), Host: addr}}
 		_, err := client.Do(t.Context(), "GET", "https://store.test", nil, nil)
 		backendtest.Fails(t, err, backendtest.Temporary, "^store.test: proxy "+addr+": "+cause+"; check the proxy")
 	}

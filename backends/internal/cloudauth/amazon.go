@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // AWS definitions that stores can use without linking the AWS SDK.
@@ -17,7 +17,7 @@ type AWSService struct {
 	Region    string
 	Partition string // as in an ARN
 	TLS       *tls.Config
-	Login     backends.Login
+	Login     httpclient.Login
 }
 
 // Partition is a group of AWS regions with its own DNS domains. The SDK does not export this data.

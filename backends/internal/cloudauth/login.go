@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -20,9 +21,9 @@ const (
 
 // Source fetches credentials and returns a function that signs requests with them. now and expiry
 // are on the server's clock, and expiry is zero if unknown.
-type Source func(ctx context.Context, now time.Time) (sign backends.Sign, expiry time.Time, err error)
+type Source func(ctx context.Context, now time.Time) (sign httpclient.Sign, expiry time.Time, err error)
 
-// login implements backends.Login. It renews credentials in the background, so that a slow token
+// login implements httpclient.Login. It renews credentials in the background, so that a slow token
 // service does not delay heartbeats.
 type login struct {
 	name   string
@@ -32,7 +33,7 @@ type login struct {
 	usesExpired bool
 
 	mu     sync.Mutex
-	sign   backends.Sign // nil until a fetch has succeeded
+	sign   httpclient.Sign // nil until a fetch has succeeded
 	expiry time.Time
 	last   *fetch
 	failed bool // the last fetch that ended has failed
@@ -40,26 +41,26 @@ type login struct {
 
 // NewLogin returns a login that gets its credentials from source. name appears in messages, for
 // example "the AWS login".
-func NewLogin(name string, source Source) backends.Login { return &login{name: name, source: source} }
+func NewLogin(name string, source Source) httpclient.Login { return &login{name: name, source: source} }
 
 // NewLenientLogin is like [NewLogin], but keeps using expired credentials while it cannot fetch new
 // ones, and so leaves it to the store to reject them.
-func NewLenientLogin(name string, source Source) backends.Login {
+func NewLenientLogin(name string, source Source) httpclient.Login {
 	return &login{name: name, source: source, usesExpired: true}
 }
 
 // WithFile wraps l so that authentication errors name the credentials file. file returns that
 // file's path, or "" if there is none.
-func WithFile(l backends.Login, file func() string) backends.Login {
+func WithFile(l httpclient.Login, file func() string) httpclient.Login {
 	return fromFile{Login: l, file: file}
 }
 
 type fromFile struct {
-	backends.Login
+	httpclient.Login
 	file func() string
 }
 
-// File returns the credentials file. backends.HTTP calls it through an optional interface.
+// File returns the credentials file. httpclient.HTTP calls it through an optional interface.
 func (f fromFile) File() string { return f.file() }
 
 // fetch is one call of a Source, shared by all requests that need its result.
@@ -204,7 +205,7 @@ func (l *login) Close() {
 }
 
 // WithHeaders returns a signer that sets the given headers, except those with empty values.
-func WithHeaders(headers map[string]string) backends.Sign {
+func WithHeaders(headers map[string]string) httpclient.Sign {
 	return func(r *http.Request, _ []byte, _ time.Time) error {
 		for name, value := range headers {
 			if value != "" {

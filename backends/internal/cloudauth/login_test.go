@@ -9,15 +9,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/authtest"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // countingLogin returns a login whose token is the number of the fetch that produced it. Each fetch
 // calls before, and returns its error.
 func countingLogin(t *testing.T, life time.Duration, before func(ctx context.Context, n int32) error) *login {
 	var fetches atomic.Int32
-	l := &login{name: "it", source: func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
+	l := &login{name: "it", source: func(ctx context.Context, now time.Time) (httpclient.Sign, time.Time, error) {
 		n := fetches.Add(1)
 		return WithHeaders(map[string]string{"Authorization": fmt.Sprint(n)}), now.Add(life), before(ctx, n)
 	}}

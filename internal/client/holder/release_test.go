@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // downUntil is a lease whose Release and Report fail with err until its store is back.
@@ -55,7 +56,7 @@ func TestReleaseRetryLimits(t *testing.T) {
 		"--standby overrides an explicit timeout":      {runID: "id", end: success, options: Options{Timeout: 3 * s, Standby: s}, outage: 100 * s, took: 100 * s},
 		"after a signal, the limit is the expiry":      {runID: "id", end: afterTERM, options: Options{Standby: time.Hour}, outage: time.Hour, took: 60 * s},
 		"without a run id, one timeout applies":        {end: success, outage: 7 * s, took: 5 * s},
-		"without a run id, throttling is retried":      {end: failure, err: backends.ErrThrottled, outage: 20 * s, took: 20 * s},
+		"without a run id, throttling is retried":      {end: failure, err: httpclient.ErrThrottled, outage: 20 * s, took: 20 * s},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()

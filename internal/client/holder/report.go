@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -180,7 +181,7 @@ func (r *report) worthRepeating(ctx context.Context, err error) bool {
 		return false
 	}
 
-	return (r.decidesRepeat() || errors.Is(err, backends.ErrThrottled)) && r.timeLeft() > 0
+	return (r.decidesRepeat() || errors.Is(err, httpclient.ErrThrottled)) && r.timeLeft() > 0
 }
 
 // decidesRepeat reports whether recording the job's result could prevent another host from running

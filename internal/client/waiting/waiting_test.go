@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 const (
@@ -26,7 +27,7 @@ var (
 	deadWaiter = &backends.HeldError{Key: "k", Transient: true}
 
 	errDown     = errors.New("no answer")
-	errThrottle = fmt.Errorf("slow down: %w", backends.ErrThrottled)
+	errThrottle = fmt.Errorf("slow down: %w", httpclient.ErrThrottled)
 	errDenied   = backends.Permanent("no such role", "")
 	errLocal    = fmt.Errorf("no kubeconfig: %w", backends.ErrLocal)
 	errVersion  = &backends.Error{Err: backends.ErrVersion, Permanent: true}

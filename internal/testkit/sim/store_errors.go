@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -35,7 +36,7 @@ var (
 	errPermission    = backends.Permanent("permission denied", "")
 	errCertificate   = backends.Permanent("the certificate has expired", "")
 	errMissing       = backends.Permanent("the table does not exist", "")
-	errQuota         = error(&backends.Error{Err: reword.Wrap("the quota is used up", backends.ErrThrottled)})
+	errQuota         = error(&backends.Error{Err: reword.Wrap("the quota is used up", httpclient.ErrThrottled)})
 	errOutdated      = error(&backends.Error{Err: backends.ErrVersion, Permanent: true})
 	errMisconfigured = error(&backends.Error{Err: backends.ErrLocal, Permanent: true})
 

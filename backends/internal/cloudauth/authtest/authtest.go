@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -22,7 +23,7 @@ var ServerTime = time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // Signed returns a request signed by l, and closes l. If silent is true, the token service is
 // expected to hang, so the timeout is short.
-func Signed(t *testing.T, l backends.Login, silent bool) (*http.Request, error) {
+func Signed(t *testing.T, l httpclient.Login, silent bool) (*http.Request, error) {
 	defer l.Close()
 
 	limit := time.Minute
@@ -37,7 +38,7 @@ func Signed(t *testing.T, l backends.Login, silent bool) (*http.Request, error) 
 }
 
 // Signs matches a pattern against the URL and headers of a signed request, or against the error.
-func Signs(t *testing.T, l backends.Login, pattern string) {
+func Signs(t *testing.T, l httpclient.Login, pattern string) {
 	t.Helper()
 
 	r, err := Signed(t, l, false)
@@ -97,7 +98,7 @@ func Put(t *testing.T, file, text string) string {
 
 // SendNow signs a request within the default timeout, and returns its Authorization header or the
 // error message.
-func SendNow(t *testing.T, l backends.Login) string {
+func SendNow(t *testing.T, l httpclient.Login) string {
 	ctx, cancel := context.WithTimeout(t.Context(), backends.DefaultTimeout)
 	defer cancel()
 

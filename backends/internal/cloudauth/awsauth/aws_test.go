@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/authtest"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -187,7 +188,7 @@ func TestAWSCABundle(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	client := backends.HTTP{TLS: service.TLS, Login: service.Login}
+	client := httpclient.HTTP{TLS: service.TLS, Login: service.Login}
 	if _, err := client.Do(t.Context(), "GET", service.Endpoint+"/security-credentials/", nil, nil); err != nil {
 		t.Error(err)
 	}

@@ -29,14 +29,15 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // awsLogin rereads the settings for each fetch, because tools rotate the session keys in a profile.
-func awsLogin(service, region string) backends.Login {
+func awsLogin(service, region string) httpclient.Login {
 	var file atomic.Value
 	file.Store("")
 
-	fetch := func(ctx context.Context, _ time.Time) (backends.Sign, time.Time, error) {
+	fetch := func(ctx context.Context, _ time.Time) (httpclient.Sign, time.Time, error) {
 		settings, err := readAWSSettings()
 		if err != nil {
 			return nil, time.Time{}, err
@@ -65,7 +66,7 @@ func (s *awsSettings) fileOf(keys aws.Credentials) string {
 }
 
 // awsSigner returns a Signature Version 4 signer. Paths must already be escaped with EscapeAWS.
-func awsSigner(keys aws.Credentials, service, region string) backends.Sign {
+func awsSigner(keys aws.Credentials, service, region string) httpclient.Sign {
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = true })
 
 	return func(r *http.Request, body []byte, now time.Time) error {

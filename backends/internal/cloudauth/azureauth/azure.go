@@ -20,8 +20,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/azcore/runtime"
 	"github.com/Azure/azure-sdk-for-go/sdk/azidentity"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -31,7 +31,7 @@ const azureVersion = "2021-12-02"
 // Azure returns the login for a storage account, and the account's endpoint if the environment
 // specifies it. Like Azure's own tools, it tries a connection string, an account key or a SAS
 // token, and then an Azure identity.
-func Azure(account string) (l backends.Login, endpoint string) {
+func Azure(account string) (l httpclient.Login, endpoint string) {
 	fetch, endpoint := sourceOf(account)
 	return cloudauth.NewLogin("Azure authentication", fetch), endpoint
 }
@@ -44,7 +44,7 @@ func sourceOf(account string) (fetch cloudauth.Source, endpoint string) {
 		endpoint = cmp.Or(settings["DefaultEndpointsProtocol"], "https") + "://" + account + ".blob." + suffix
 	}
 
-	fetch = func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
+	fetch = func(ctx context.Context, now time.Time) (httpclient.Sign, time.Time, error) {
 		key, err := base64.StdEncoding.DecodeString(settings["AccountKey"])
 		switch {
 		case err != nil:
@@ -97,14 +97,14 @@ func azureSettings(account string) (settings map[string]string, skipped string) 
 }
 
 // versioned wraps sign to add the API version header, which every request needs.
-func versioned(sign backends.Sign) backends.Sign {
+func versioned(sign httpclient.Sign) httpclient.Sign {
 	return func(r *http.Request, body []byte, now time.Time) error {
 		r.Header.Set("X-Ms-Version", cmp.Or(r.Header.Get("X-Ms-Version"), azureVersion))
 		return sign(r, body, now)
 	}
 }
 
-func accessSignature(text string) backends.Sign {
+func accessSignature(text string) httpclient.Sign {
 	return func(r *http.Request, _ []byte, _ time.Time) error {
 		r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&"+strings.TrimPrefix(text, "?"), "&")
 		return nil
@@ -112,7 +112,7 @@ func accessSignature(text string) backends.Sign {
 }
 
 // sharedKey signs requests as specified in Azure's "Authorize with Shared Key".
-func sharedKey(account string, key []byte) backends.Sign {
+func sharedKey(account string, key []byte) httpclient.Sign {
 	return func(r *http.Request, body []byte, now time.Time) error {
 		h, length := r.Header, ""
 		h.Set("X-Ms-Date", now.Format(http.TimeFormat))

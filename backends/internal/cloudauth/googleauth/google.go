@@ -19,6 +19,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -28,8 +29,8 @@ import (
 //
 // Requests are billed to quotaProject. If that is "", the environment or the credentials determine
 // the project.
-func Google(file, scope, quotaProject string) backends.Login {
-	fetch := func(ctx context.Context, now time.Time) (backends.Sign, time.Time, error) {
+func Google(file, scope, quotaProject string) httpclient.Login {
+	fetch := func(ctx context.Context, now time.Time) (httpclient.Sign, time.Time, error) {
 		account, err := findGoogle(file)
 		if err != nil {
 			return nil, time.Time{}, err

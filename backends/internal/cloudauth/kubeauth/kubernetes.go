@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -34,7 +35,7 @@ type Cluster struct {
 
 	Proxy   *url.URL
 	TLS     *tls.Config
-	Login   backends.Login
+	Login   httpclient.Login
 	From    string // source of the settings, for messages
 	Warning string // set if the user may have meant another cluster
 }
@@ -161,7 +162,7 @@ func (u *kubeUser) file() string {
 	return cmp.Or(u.TokenFile, u.CertFile)
 }
 
-func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (backends.Sign, time.Time, error) {
+func (l *kubeLogin) fetch(ctx context.Context, _ time.Time) (httpclient.Sign, time.Time, error) {
 	user := l.current().User
 	got, err := user.credentials(ctx, l.entry.Cluster)
 	if err != nil {

@@ -22,12 +22,13 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // Store is a [backends.Store] that uses an object storage bucket.
 type Store struct {
 	*dialect
-	backends.HTTP
+	httpclient.HTTP
 	name, bucket, prefix string
 	base, bucketURL      string
 	vendor               bool // base is AWS, Google or Azure, not a compatible server
@@ -46,8 +47,8 @@ type Store struct {
 // driver sets only those that it needs.
 type Logins struct {
 	AWS    func(u *backends.URL, service string) (cloudauth.AWSService, error)
-	Google func(file, scope, quotaProject string) backends.Login
-	Azure  func(account string) (l backends.Login, endpoint string)
+	Google func(file, scope, quotaProject string) httpclient.Login
+	Azure  func(account string) (l httpclient.Login, endpoint string)
 }
 
 // Open returns the store for u, whose scheme must have a function in logins. It does not use the
@@ -147,7 +148,7 @@ var errorPage = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?is)^\W*?((<[?!][^>]*>\s*)*<(error|html|!doctype html)[\s>]|\{\s*"(error|message)")`)
 })
 
-func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends.Answer, error) {
+func (s *Store) send(ctx context.Context, r request, expected ...int) (*httpclient.Answer, error) {
 	a, err := s.Do(ctx, r.method, r.url, r.header, r.body, expected...)
 	if err == nil && a.Status < 300 && errorPage().Match(a.Body) {
 		return nil, unexpected(a, "an error or a web page")
@@ -156,7 +157,7 @@ func (s *Store) send(ctx context.Context, r request, expected ...int) (*backends
 }
 
 // unexpected returns a temporary error, because the request may or may not have taken effect.
-func unexpected(a *backends.Answer, what string) error {
+func unexpected(a *httpclient.Answer, what string) error {
 	_, text := a.Reason()
 	return &backends.Error{Err: fmt.Errorf("the server returned status %d with %s: %.80q", a.Status, what, text), Remedy: "check the server and any proxies"}
 }
@@ -264,7 +265,7 @@ func (s *Store) write(ctx context.Context, name, version string, data []byte, ba
 
 // upload sends a conditional write. A successful response without a version proves nothing, but
 // some servers always omit the version, so upload then returns the object if it contains body.
-func (s *Store) upload(ctx context.Context, name, version string, body []byte, expected ...int) (*backends.Answer, error) {
+func (s *Store) upload(ctx context.Context, name, version string, body []byte, expected ...int) (*httpclient.Answer, error) {
 	a, err := s.send(ctx, s.put(s, s.prefix+name, version, body), expected...)
 	if err != nil || a.Status >= 300 || s.version(a) != "" {
 		return a, err
@@ -287,7 +288,7 @@ func formatVersion(version string, bare bool) string {
 
 // refused reads the document after a rejected write, to distinguish a conflict from the many other
 // errors that have the same status codes.
-func (s *Store) refused(ctx context.Context, name, version string, a *backends.Answer) (w written, err error) {
+func (s *Store) refused(ctx context.Context, name, version string, a *httpclient.Answer) (w written, err error) {
 	w.found, w.now, err = s.read(ctx, name)
 	if err != nil {
 		return w, err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // dialect holds everything that differs between the vendors' protocols. Its functions take object
@@ -20,7 +21,7 @@ type dialect struct {
 	put         func(s *Store, name, version string, body []byte) request
 	remove      func(s *Store, name, version string) request // unconditional if version is ""
 	list        func(s *Store, p page) request
-	version     func(a *backends.Answer) string
+	version     func(a *httpclient.Answer) string
 	create      func(s *Store) request // creates the bucket
 	plan        func(s *Store) string  // the CLI command that creates the bucket
 }
@@ -35,7 +36,7 @@ type request struct {
 
 // S3 and Azure share the following functions, because both use standard HTTP conditional requests.
 
-func etag(a *backends.Answer) string { return a.Header.Get("ETag") }
+func etag(a *httpclient.Answer) string { return a.Header.Get("ETag") }
 
 func objectURL(s *Store, name string) string { return s.bucketURL + "/" + cloudauth.EscapeAWS(name) }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 var gcs = dialect{
@@ -82,7 +83,7 @@ func listGCS(s *Store, p page) request {
 	return request{method: "GET", url: s.bucketURL + "/o?" + q.Encode()}
 }
 
-func generation(a *backends.Answer) string {
+func generation(a *httpclient.Answer) string {
 	if v := a.Header.Get("X-Goog-Generation"); v != "" {
 		return v
 	}

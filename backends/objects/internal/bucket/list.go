@@ -7,8 +7,8 @@ import (
 	"math"
 	"strings"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/listing"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
 // maxPage is the largest page size that all three vendors support.
@@ -95,7 +95,7 @@ func (s *Store) scan(ctx context.Context, prefix, after string, limit int) (name
 	}
 }
 
-func (s *Store) parseListing(a *backends.Answer) (objects []string, next string, err error) {
+func (s *Store) parseListing(a *httpclient.Answer) (objects []string, next string, err error) {
 	var answer struct {
 		XMLName xml.Name `json:"-"`
 
@@ -131,7 +131,7 @@ func (s *Store) parseListing(a *backends.Answer) (objects []string, next string,
 
 // listOne lists one object. It tests access to the bucket using only permissions that jobs need
 // anyway.
-func (s *Store) listOne(ctx context.Context, expected ...int) (*backends.Answer, error) {
+func (s *Store) listOne(ctx context.Context, expected ...int) (*httpclient.Answer, error) {
 	a, err := s.send(ctx, s.list(s, page{prefix: s.prefix + "k/", size: 1}), expected...)
 	if err == nil && a.Status < 300 {
 		_, _, err = s.parseListing(a)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -27,7 +27,7 @@ func stageEtcd(h *host, k kind) event {
 		}
 	}
 	post := func(what string, body object) {
-		client := &backends.HTTP{Direct: true}
+		client := &httpclient.HTTP{Direct: true}
 		defer client.Close()
 
 		header := map[string]string{}

@@ -1,4 +1,4 @@
-package backends
+package httpclient
 
 import (
 	"context"
@@ -9,16 +9,9 @@ import (
 	"net/http/httptrace"
 	"sync/atomic"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 )
-
-// proxyError is a failure to connect to an HTTP proxy or to open a tunnel through it.
-type proxyError struct {
-	addr string // without the proxy's credentials
-	error
-}
-
-func (e *proxyError) Unwrap() error { return e.error }
 
 // requestTrace records how far an HTTP request has got.
 type requestTrace struct {
@@ -59,7 +52,7 @@ func (t *requestTrace) attribute(transport *http.Transport, r *http.Request, err
 		return err
 	}
 	if proxy, _ := transport.Proxy(r); proxy != nil {
-		return &proxyError{addr: proxy.Host, error: err}
+		return &backends.ProxyError{Addr: proxy.Host, Err: err}
 	}
 
 	return err

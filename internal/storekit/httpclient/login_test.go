@@ -1,4 +1,4 @@
-package backends
+package httpclient
 
 import (
 	"encoding/pem"
@@ -10,6 +10,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 func TestHTTPReloadsCACertificates(t *testing.T) {
@@ -28,7 +30,7 @@ func TestHTTPReloadsCACertificates(t *testing.T) {
 		put(nil)
 
 		t.Setenv("SSL_CERT_FILE", file)
-		config, err := (&URL{Query: map[string][]string{namedBy: {file}}}).TLS()
+		config, err := (&backends.URL{Query: map[string][]string{namedBy: {file}}}).TLS()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +38,7 @@ func TestHTTPReloadsCACertificates(t *testing.T) {
 		defer c.Close()
 
 		_, err = c.Do(t.Context(), "GET", server.URL, nil, nil)
-		if !IsPermanent(err) || errors.Is(err, ErrLocal) != (namedBy == "ca") {
+		if !backends.IsPermanent(err) || errors.Is(err, backends.ErrLocal) != (namedBy == "ca") {
 			t.Errorf("%s is empty: %v", namedBy, err)
 		}
 
@@ -64,7 +66,7 @@ func TestRejectedWritesAreTemporaryErrors(t *testing.T) {
 		`{"error":{"status":"PERMISSION_DENIED","message":"The API requires a quota project"}}`: false,
 		`<Error><Code>AccessDenied</Code></Error>`:                                              false,
 	} {
-		if err := new(HTTP).Fail(&Answer{Status: 403, Body: []byte(body)}); IsPermanent(err) == outage {
+		if err := new(HTTP).Fail(&Answer{Status: 403, Body: []byte(body)}); backends.IsPermanent(err) == outage {
 			t.Errorf("%v: want temporary = %v", err, outage)
 		}
 	}

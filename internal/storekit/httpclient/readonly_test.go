@@ -1,8 +1,10 @@
-package backends
+package httpclient
 
 import (
 	"net/http"
 	"testing"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 func TestHTTPReconnectsAfterAReadOnlyRejection(t *testing.T) {
@@ -14,7 +16,7 @@ func TestHTTPReconnectsAfterAReadOnlyRejection(t *testing.T) {
 
 	var c HTTP
 	for range 2 {
-		if _, err := c.Do(t.Context(), "PUT", url, nil, nil); err == nil || IsPermanent(err) {
+		if _, err := c.Do(t.Context(), "PUT", url, nil, nil); err == nil || backends.IsPermanent(err) {
 			t.Fatalf("got %v, want a temporary error", err)
 		}
 	}

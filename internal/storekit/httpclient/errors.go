@@ -1,4 +1,4 @@
-package backends
+package httpclient
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -101,7 +102,7 @@ func (c *HTTP) Fail(a *Answer) error {
 	}
 
 	outage := a.busy() || a.refusesWrites()
-	e := &Error{Err: reword.Wrap(said, kind), Permanent: !outage}
+	e := &backends.Error{Err: reword.Wrap(said, kind), Permanent: !outage}
 
 	switch {
 	case strings.Contains(text, "HTTP request to an HTTPS server"):

@@ -1,4 +1,4 @@
-package backends
+package httpclient
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -112,7 +113,7 @@ func (c *HTTP) exchange(ctx context.Context, method, url string, header map[stri
 		return err
 	})
 
-	return a, Unreachable(ctx, request.URL.Host, err)
+	return a, backends.Unreachable(ctx, request.URL.Host, err)
 }
 
 func (c *HTTP) request(ctx context.Context, method, url string, header map[string]string, body []byte) (*http.Request, error) {
@@ -167,7 +168,7 @@ func send(client *http.Client, r *http.Request) (*http.Response, error) {
 	}
 
 	err = trace.attribute(client.Transport.(*http.Transport), r, err)
-	if !trace.reused.Load() && Ended(ctx) == nil {
+	if !trace.reused.Load() && backends.Ended(ctx) == nil {
 		return nil, unconnected{err}
 	}
 

@@ -27,25 +27,25 @@ func TestErrorsDropTheCausesFinalPeriod(t *testing.T) {
 	}
 }
 
-func TestErrorClassification(t *testing.T) {
+func TestOnlyDefiniteErrorsAreRefusals(t *testing.T) {
 	reset := &net.OpError{Op: "read", Err: syscall.ECONNRESET}
 	for _, c := range []struct {
-		err              error
-		positive, hungUp bool
+		err  error
+		want bool
 	}{
-		{nil, false, false},
-		{io.ErrClosedPipe, false, false},
-		{context.DeadlineExceeded, false, false},
-		{&Error{Op: "acquire", Err: io.EOF}, false, true},
-		{fmt.Errorf("asking: %w", reset), false, true},
-		{&HeldError{}, true, false},
-		{&DoneError{}, true, false},
-		{&UsageError{}, true, false},
-		{fmt.Errorf("renew: %w", ErrLost), true, false},
-		{ErrNotHeld, true, false},
+		{nil, false},
+		{io.ErrClosedPipe, false},
+		{context.DeadlineExceeded, false},
+		{&Error{Op: "acquire", Err: io.EOF}, false},
+		{fmt.Errorf("asking: %w", reset), false},
+		{&HeldError{}, true},
+		{&DoneError{}, true},
+		{&UsageError{}, true},
+		{fmt.Errorf("renew: %w", ErrLost), true},
+		{ErrNotHeld, true},
 	} {
-		if p, h := Positive(c.err), IsHangUp(c.err); p != c.positive || h != c.hungUp {
-			t.Errorf("%v: Positive = %v, IsHangUp = %v", c.err, p, h)
+		if got := Positive(c.err); got != c.want {
+			t.Errorf("Positive(%v) = %v", c.err, got)
 		}
 	}
 }

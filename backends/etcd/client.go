@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -170,7 +171,7 @@ func (s *Store) sign(r *http.Request, _ []byte, _ time.Time) error {
 		err := s.gate.Do(r.Context(), r.URL.Host, func(as secret.Login) error {
 			_, err := s.Ask(r.Context(), "POST", r.URL.Scheme+"://"+r.URL.Host+loginPath, nil, object{"name": as.User, "password": as.Password}, &got)
 			if dial.IsTimeout(err) && !errors.As(err, new(*dial.Error)) {
-				return backends.Unreachable(r.Context(), r.URL.Host, dial.During(dial.Login, context.DeadlineExceeded))
+				return neterror.Unreachable(r.Context(), r.URL.Host, dial.During(dial.Login, context.DeadlineExceeded))
 			}
 			return s.explain(err)
 		})

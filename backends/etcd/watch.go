@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 )
 
 // Watch implements backends.Watcher.
@@ -74,7 +75,7 @@ func (s *Store) follow(ctx context.Context, name, version string) (backends.Item
 	for reports := json.NewDecoder(body); ; {
 		var r watchResponse
 		if err := reports.Decode(&r); err != nil {
-			return none, backends.Unreachable(ctx, s.url(), err)
+			return none, neterror.Unreachable(ctx, s.url(), err)
 		}
 
 		switch events := r.Result.Events; {

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -188,7 +189,7 @@ func (l *link) openSocket(ctx context.Context, broker string) error {
 	one, cancel := l.oneTry(ctx)
 	defer cancel()
 	c, err := l.dialer.DialContext(one, "tcp", broker)
-	if backends.IsHangUp(err) {
+	if neterror.IsHangUp(err) {
 		return &backends.Error{Err: reword.Wrap(broker+": the server closed the connection", err), // a proxy does this during a restart
 			Remedy: "if the broker does not use TLS, remove the TLS parameters from the URL; otherwise correct the port"}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -110,11 +111,11 @@ func (l *link) explain(ctx context.Context, err error) error {
 	case errors.As(err, &c):
 		return &backends.Error{Err: reword.Wrap(l.broker+": "+err.Error(), err),
 			Remedy: cmp.Or(advice[c].remedy, "check the broker's log"), Permanent: advice[c].permanent}
-	case l.nodes == nil && l.conn != nil && backends.IsHangUp(err):
+	case l.nodes == nil && l.conn != nil && neterror.IsHangUp(err):
 		return &backends.Error{Err: reword.Wrap(l.broker+": the server closed the connection", err),
 			Remedy: "check whether the port needs tls=true, or a user with a password"}
 	case l.authenticating:
 		err = dial.During(dial.Login, err)
 	}
-	return backends.Unreachable(ctx, l.broker, err)
+	return neterror.Unreachable(ctx, l.broker, err)
 }

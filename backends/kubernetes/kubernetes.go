@@ -28,6 +28,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 )
 
 // Store is a [backends.Store] that uses the Leases of a Kubernetes namespace.
@@ -422,5 +423,5 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 	if _, err = events.Read(make([]byte, 1)); err == io.EOF { // the server closes each watch after a timeout
 		return nil
 	}
-	return backends.Unreachable(ctx, s.cluster.Server, err)
+	return neterror.Unreachable(ctx, s.cluster.Server, err)
 }

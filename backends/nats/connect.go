@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -150,7 +151,7 @@ func (c *client) dial(ctx context.Context, server string) (conn *nats.Conn, err 
 		return err
 	})
 
-	return conn, backends.Unreachable(ctx, server, err)
+	return conn, neterror.Unreachable(ctx, server, err)
 }
 
 // contextDialer adapts package dial to the NATS library, which passes no context to its dialer. If
@@ -192,7 +193,7 @@ func connect(ctx context.Context, server string, config *tls.Config, options []n
 		return nil, explain(ctx, server, trace.Attribute(ctx, ctx.Err()))
 	}
 
-	if backends.IsHangUp(err) {
+	if neterror.IsHangUp(err) {
 		return nil, &backends.Error{Err: reword.Wrap(server+": the server closed the connection", err),
 			Remedy: "check the server's log, and whether the port needs TLS; if the server expects the TLS handshake first, add handshake_first=true to the URL"}
 	}
@@ -218,5 +219,5 @@ func explain(ctx context.Context, server string, err error) error {
 		err = backends.Permanent(what, "grant the user this permission in the NATS server's configuration")
 	}
 
-	return backends.Unreachable(ctx, server, err)
+	return neterror.Unreachable(ctx, server, err)
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 )
 
 // JetStream error codes.
@@ -191,7 +192,7 @@ func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error
 	}
 
 	err = cmp.Or(l.LastError(), err)
-	ended := l.IsClosed() && !errors.Is(err, nats.ErrPermissionViolation) || backends.IsHangUp(err)
+	ended := l.IsClosed() && !errors.Is(err, nats.ErrPermissionViolation) || neterror.IsHangUp(err)
 	l.Close()
 
 	// Retry if a reused connection was closed, because it may have been idle for too long or its

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 )
@@ -104,7 +105,7 @@ func (c *client) send(ctx context.Context, addr string, commands ...[]any) ([]an
 func unconnected(err error) bool {
 	failed, isNet := errors.AsType[*net.OpError](err)
 
-	return errors.As(err, new(*rejection)) || backends.IsHangUp(err) || isNet && failed.Op == "dial"
+	return errors.As(err, new(*rejection)) || neterror.IsHangUp(err) || isNet && failed.Op == "dial"
 }
 
 // rejection means that the server rejected a connection or its authentication. It has no Unwrap

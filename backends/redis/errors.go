@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -64,8 +65,8 @@ func (s *Store) explain(ctx context.Context, addr string, err error) error {
 		return err
 	}
 	if !errors.As(err, &replyErr) {
-		hungUp := backends.IsHangUp(err) && !errors.As(err, new(*dial.Error))
-		err = backends.Unreachable(ctx, addr, err)
+		hungUp := neterror.IsHangUp(err) && !errors.As(err, new(*dial.Error))
+		err = neterror.Unreachable(ctx, addr, err)
 		if e, ok := errors.AsType[*backends.Error](err); ok && hungUp {
 			e.Remedy += "; if you connect through a proxy, it must support the TIME command (twemproxy does not)"
 		}

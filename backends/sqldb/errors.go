@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -74,7 +75,7 @@ func codeOf(err error) code {
 	if errors.As(err, &r) {
 		return r.code
 	}
-	if err != nil && (backends.IsHangUp(err) || errors.Is(err, net.ErrClosed)) {
+	if err != nil && (neterror.IsHangUp(err) || errors.Is(err, net.ErrClosed)) {
 		return hungUp
 	}
 	return ""
@@ -143,7 +144,7 @@ func (s *Store) explain(ctx context.Context, err error) error {
 
 	var r *refusal
 	if !errors.As(err, &r) {
-		return backends.Unreachable(ctx, s.addr, err)
+		return neterror.Unreachable(ctx, s.addr, err)
 	}
 	e := &backends.Error{Err: err}
 	for _, known := range remedies {

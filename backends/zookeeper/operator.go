@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -52,11 +53,11 @@ func (s *Store) stuck(name string) error {
 
 // unreachable returns the error for a server that did not respond.
 func (c *client) unreachable(ctx context.Context, host string, err error) error {
-	if backends.IsHangUp(err) {
+	if neterror.IsHangUp(err) {
 		return &backends.Error{Err: fmt.Errorf("%s: the server closed the connection", host),
 			Remedy: "check whether the server has lost quorum, has reached its connection limit (maxClientCnxns), requires SASL, or " + c.hint}
 	}
-	return backends.Unreachable(ctx, host, err)
+	return neterror.Unreachable(ctx, host, err)
 }
 
 // parents returns the root's ancestors, top down. Init creates them with an open ACL, because other

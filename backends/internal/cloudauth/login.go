@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -178,7 +179,7 @@ func (l *login) await(ctx context.Context, f *fetch) error {
 
 func (l *login) tooSlow(ctx context.Context, f *fetch) error {
 	if err := f.trace.Attribute(ctx, ctx.Err()); dial.FailedAt(dial.Lookup, err) {
-		return backends.Unreachable(ctx, l.name, err)
+		return neterror.Unreachable(ctx, l.name, err)
 	}
 
 	return &backends.Error{

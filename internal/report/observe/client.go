@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 )
 
 var (
@@ -42,6 +43,6 @@ func prefetch(ctx context.Context, target *url.URL) error {
 // unreachable describes an HTTP client's error without the request URL, which may be secret.
 func unreachable(ctx context.Context, server string, err error) error {
 	var why *backends.Error
-	errors.As(backends.Unreachable(ctx, server, err), &why)
+	errors.As(neterror.Unreachable(ctx, server, err), &why)
 	return why.Err
 }

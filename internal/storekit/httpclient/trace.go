@@ -9,8 +9,8 @@ import (
 	"net/http/httptrace"
 	"sync/atomic"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 )
 
 // requestTrace records how far an HTTP request has got.
@@ -52,7 +52,7 @@ func (t *requestTrace) attribute(transport *http.Transport, r *http.Request, err
 		return err
 	}
 	if proxy, _ := transport.Proxy(r); proxy != nil {
-		return &backends.ProxyError{Addr: proxy.Host, Err: err}
+		return &neterror.ProxyError{Addr: proxy.Host, Err: err}
 	}
 
 	return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -113,7 +114,7 @@ func (c *HTTP) exchange(ctx context.Context, method, url string, header map[stri
 		return err
 	})
 
-	return a, backends.Unreachable(ctx, request.URL.Host, err)
+	return a, neterror.Unreachable(ctx, request.URL.Host, err)
 }
 
 func (c *HTTP) request(ctx context.Context, method, url string, header map[string]string, body []byte) (*http.Request, error) {

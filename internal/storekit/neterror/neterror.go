@@ -1,4 +1,5 @@
-package backends
+// Package neterror turns a network error into a message with the failed step and a remedy.
+package neterror
 
 import (
 	"context"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
@@ -22,14 +24,14 @@ const proxyRemedy = "check the proxy and its settings (HTTP_PROXY, HTTPS_PROXY a
 // remedy. addr is the server's address as the user wrote it. A nil error, a refusal or an existing
 // *Error is returned unchanged.
 func Unreachable(ctx context.Context, addr string, err error) error {
-	var known *Error
-	if errors.As(err, &known) && errors.Is(err, ErrLocal) { // drop any wrapper that a library added
+	var known *backends.Error
+	if errors.As(err, &known) && errors.Is(err, backends.ErrLocal) { // drop any wrapper that a library added
 		return known
 	}
-	if err == nil || known != nil || Positive(err) {
+	if err == nil || known != nil || backends.Positive(err) {
 		return err
 	}
-	if end := Ended(ctx); end != nil && !errors.Is(err, end) {
+	if end := backends.Ended(ctx); end != nil && !errors.Is(err, end) {
 		err = errors.Join(err, end)
 	}
 
@@ -39,7 +41,7 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 		remedy = proxyRemedy
 	}
 
-	return &Error{Err: reword.Wrap(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
+	return &backends.Error{Err: reword.Wrap(addr+": "+why, err), Remedy: remedy, Permanent: permanent}
 }
 
 func whyUnreachable(err error) (why, remedy string, permanent bool) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 	"github.com/lockrun/lockrun/internal/storekit/reopen"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
@@ -68,7 +69,7 @@ func testFullServer(t *testing.T, p *testserver.Proxy, s backends.Store) {
 
 	for i := range 12 {
 		time.Sleep(time.Duration(i) * time.Millisecond)
-		if err := l.Renew(backends.ForRenewal(Within(t, waitLimit)), time.Hour); err != nil {
+		if err := l.Renew(limiter.ForRenewal(Within(t, waitLimit)), time.Hour); err != nil {
 			t.Fatalf("renewal %d: %v", i, err)
 		}
 	}

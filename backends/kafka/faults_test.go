@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -77,7 +78,7 @@ func testLateCompaction(t *testing.T, k *testserver.Kafka) {
 
 	for range 2 {
 		k.Proxy.HangUp()
-		if err := held.Renew(backends.ForRenewal(t.Context()), time.Hour); err != nil {
+		if err := held.Renew(limiter.ForRenewal(t.Context()), time.Hour); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 // Store is a [backends.Store] that uses a Kafka topic. It caches the records that it has read.
@@ -37,7 +38,7 @@ type Store struct {
 
 	initWarning atomic.Value // a string; see InitWarning
 
-	busy     backends.Turns // guards the fields below
+	busy     limiter.Turns // guards the fields below
 	view     view
 	syncedAt time.Time // when the end of the log was last read
 	clock    time.Time // the leader's clock at the last write
@@ -195,7 +196,7 @@ func (s *Store) readClock(ctx context.Context) (time.Time, error) {
 	r := clockRecord()
 
 	now, err := s.sync(ctx, r)
-	if errors.Is(err, badRecord) && backends.IsRenewal(ctx) {
+	if errors.Is(err, badRecord) && limiter.IsRenewal(ctx) {
 		r.filler = true
 		return s.sync(ctx, r)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 // target is the configuration from the URL and the options. Each link has a copy, so state that all
@@ -68,7 +69,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		retention:  new(atomic.Pointer[retention]),
 	}}
 
-	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: backends.Turns{Limit: 1}}
+	s := &Store{link: l, log: l, readOnly: o.ReadOnly, busy: limiter.Turns{Limit: 1}}
 	l.life, s.end = context.WithCancel(context.Background())
 	s.forget()
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/segmentio/kafka-go/protocol"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 var orders = flag.Uint64("orders", 6, "how many random orders of requests to simulate")
@@ -110,7 +110,7 @@ func (p *partition) interleave() {
 }
 
 func (p *partition) open() *Store {
-	s := &Store{link: &link{target: target{inUse: new(atomic.Bool), retention: new(atomic.Pointer[retention])}}, log: p, busy: backends.Turns{Limit: 1}}
+	s := &Store{link: &link{target: target{inUse: new(atomic.Bool), retention: new(atomic.Pointer[retention])}}, log: p, busy: limiter.Turns{Limit: 1}}
 	s.forget()
 	return s
 }

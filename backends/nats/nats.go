@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 // Store is a [backends.Store] that uses a JetStream key-value bucket.
@@ -28,7 +29,7 @@ type Store struct {
 	name, bucket, domain string
 	evicting, closed     atomic.Bool
 	timeout              time.Duration
-	turns                backends.Turns
+	turns                limiter.Turns
 	watches              poll.Watches
 
 	mu     sync.Mutex

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	goredis "github.com/redis/go-redis/v9"
 )
 
@@ -20,7 +21,7 @@ import (
 // batched into one pipeline, which saves most system calls on both client and server.
 type server struct {
 	*goredis.Client
-	turns backends.Turns
+	turns limiter.Turns
 	trace *dial.Trace
 
 	// checksRole makes each pipeline verify that the server is not a replica. Sentinels can name a
@@ -70,7 +71,7 @@ func (s *server) exchange(ctx context.Context, commands [][]any) ([]*goredis.Cmd
 // join adds r to the open batch, or starts a new batch. A renewal gets its own batch because it
 // must not wait for other requests, and so does WAIT, because it would block them.
 func (s *server) join(r *request) *batch {
-	alone := backends.IsRenewal(r.ctx) || slices.ContainsFunc(r.commands, func(words []any) bool { return words[0] == "WAIT" })
+	alone := limiter.IsRenewal(r.ctx) || slices.ContainsFunc(r.commands, func(words []any) bool { return words[0] == "WAIT" })
 
 	s.mu.Lock()
 	defer s.mu.Unlock()

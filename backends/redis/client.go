@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	goredis "github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
@@ -62,7 +63,7 @@ func (c *client) at(addr string) *server {
 		if o.Addr = addr; addr[0] == '/' {
 			o.Network = "unix"
 		}
-		c.all[addr] = &server{Client: goredis.NewClient(&o), trace: trace, turns: backends.Turns{Limit: c.PoolSize, Unconnected: unconnected}}
+		c.all[addr] = &server{Client: goredis.NewClient(&o), trace: trace, turns: limiter.Turns{Limit: c.PoolSize, Unconnected: unconnected}}
 		c.all[addr].AddHook(skipHello{})
 		c.all[addr].checksRole.Store(c.needsMaster)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -21,7 +22,7 @@ func TestPipelinesHaveNoSecondPool(t *testing.T) {
 	var crowd sync.WaitGroup
 	for range 2 * poolSize {
 		crowd.Go(func() {
-			if _, _, err := s.Load(backends.ForRenewal(t.Context()), "k/x"); err != nil {
+			if _, _, err := s.Load(limiter.ForRenewal(t.Context()), "k/x"); err != nil {
 				t.Error(err)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 const (
@@ -41,7 +42,7 @@ var errClosed = errors.New("the store is closed")
 // The pool uses the drivers directly, because database/sql would apply its own retry policy.
 type pool struct {
 	dial  func(context.Context) (conn, error)
-	turns backends.Turns
+	turns limiter.Turns
 
 	life context.Context // cancelled by Close
 	end  context.CancelFunc
@@ -260,7 +261,7 @@ func (p *pool) gracePeriod(ctx context.Context) time.Duration {
 	switch {
 	case p.open > 1:
 		return 0
-	case backends.IsRenewal(ctx):
+	case limiter.IsRenewal(ctx):
 		return renewalGrace
 	}
 

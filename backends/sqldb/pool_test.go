@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/sqldb"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lock"
@@ -56,7 +57,7 @@ func testHundredJobs(t *testing.T, url string) {
 	}
 
 	for _, held := range running {
-		if err := held.Renew(backends.ForRenewal(backendtest.Within(t, time.Minute)), time.Hour); err != nil {
+		if err := held.Renew(limiter.ForRenewal(backendtest.Within(t, time.Minute)), time.Hour); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -95,7 +96,7 @@ func testLockedRow(t *testing.T, p *testserver.Postgres, url string) {
 		return p.Value("SELECT count(*) >= 8 FROM pg_stat_activity WHERE wait_event_type = 'Lock'") == "t"
 	})
 
-	if err := held.Renew(backends.ForRenewal(backendtest.Within(t, time.Minute)), time.Hour); err != nil {
+	if err := held.Renew(limiter.ForRenewal(backendtest.Within(t, time.Minute)), time.Hour); err != nil {
 		t.Error(err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
@@ -68,7 +69,7 @@ func (s *Store) write(ctx context.Context, text string, is backends.Item, extra 
 		text:   text + notify,
 		values: append([]string{is.Name, is.Version, string(is.Data)}, extra...),
 	}
-	urgent := backends.IsRenewal(ctx) // a renewal must not spend time preparing a statement
+	urgent := limiter.IsRenewal(ctx) // a renewal must not spend time preparing a statement
 
 	send := func(ctx context.Context, c conn) ([][][]byte, error) {
 		if p, ok := c.(*postgresConn); ok && !urgent {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 // maxInFlight is the maximum number of outstanding batches. The server responds in order, so a
@@ -29,7 +30,7 @@ type client struct {
 	dialing  chan struct{} // a lock, held while a goroutine is connecting
 	timeout  time.Duration
 	ensemble atomic.Bool // the server is part of an ensemble, so the leader can change
-	turns    backends.Turns
+	turns    limiter.Turns
 
 	mu      sync.Mutex
 	closed  bool

@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -149,7 +150,7 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 func (l *Lease) renew(ctx context.Context) error {
 	sentAt := l.options.Now()
 	limit := l.renewalTimeout(sentAt)
-	ctx, cancel := context.WithTimeout(backends.ForRenewal(ctx), limit)
+	ctx, cancel := context.WithTimeout(limiter.ForRenewal(ctx), limit)
 	defer cancel()
 
 	err := l.granted.Renew(ctx, l.Timing.TTL)

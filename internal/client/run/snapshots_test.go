@@ -12,13 +12,14 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 // serialStore serves one write at a time, like the SQLite and Kafka clients, and records the
 // snapshot writes.
 type serialStore struct {
 	backends.Store
-	turns backends.Turns
+	turns limiter.Turns
 	fault func(ctx context.Context, isSnapshot bool) error // may be nil
 	began time.Time
 
@@ -27,7 +28,7 @@ type serialStore struct {
 }
 
 func newSerialStore() *serialStore {
-	return &serialStore{Store: memory.New(nil), turns: backends.Turns{Limit: 1}, began: time.Now()}
+	return &serialStore{Store: memory.New(nil), turns: limiter.Turns{Limit: 1}, began: time.Now()}
 }
 
 func (s *serialStore) Swap(ctx context.Context, name, version string, data []byte) (item backends.Item, now time.Time, err error) {
@@ -116,7 +117,7 @@ func TestHangingSnapshotsDelayNoRenewal(t *testing.T) {
 				if isSnapshot {
 					<-ctx.Done()
 				}
-				if at := time.Since(store.began); backends.IsRenewal(ctx) && at%(3*time.Second) != 0 {
+				if at := time.Since(store.began); limiter.IsRenewal(ctx) && at%(3*time.Second) != 0 {
 					t.Errorf("a renewal was delayed until %v", at)
 				}
 				return ctx.Err()

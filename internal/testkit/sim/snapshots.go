@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	product "github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 // Snapshots selects what happens to the snapshot writes of a run with --live-output. Unlike other
@@ -73,7 +74,7 @@ func (x *exchange[T]) checkSnapshots() {
 		p.w.violate(HarmlessSnapshots, "%s writes an unrequested snapshot to %s", p.name, x.server.name)
 	case x.writesSnapshot() && blocked:
 		p.w.violate(HarmlessSnapshots, "%s has two snapshots in flight", p.name)
-	case backends.IsRenewal(x.ctx) && blocked && p.runsJob():
+	case limiter.IsRenewal(x.ctx) && blocked && p.runsJob():
 		p.w.violate(HarmlessSnapshots, "a renewal of %s has to wait for a snapshot", p.name)
 	}
 

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -100,6 +101,6 @@ func SurvivesFault(t *testing.T, store backends.Store, key string, sabotage func
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 
-	r.must(r.lease.Renew(backends.ForRenewal(ctx), time.Hour))
+	r.must(r.lease.Renew(limiter.ForRenewal(ctx), time.Hour))
 	r.must(r.lease.Release(ctx, backends.End{Outcome: backends.Succeeded}))
 }

@@ -1,4 +1,5 @@
-package backends
+// Package limiter bounds a store's concurrent requests, and gives renewals priority.
+package limiter
 
 import (
 	"cmp"
@@ -7,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 type renewalKey struct{}
@@ -68,7 +71,7 @@ func (t *Turns) Do(ctx context.Context, send func() error) error {
 }
 
 func (t *Turns) take(ctx context.Context) (*turn, error) {
-	if err := Ended(ctx); err != nil {
+	if err := backends.Ended(ctx); err != nil {
 		return nil, err
 	}
 

@@ -1,4 +1,4 @@
-package backends_test
+package limiter_test
 
 import (
 	"context"
@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
 func TestARenewalOvertakesQueuedRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := &backends.Turns{Limit: 1}
+		turns := &limiter.Turns{Limit: 1}
 		var order []string
 		var all sync.WaitGroup
 
@@ -23,7 +23,7 @@ func TestARenewalOvertakesQueuedRequests(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 			defer cancel()
 			if name == "renewal" {
-				ctx = backends.ForRenewal(ctx)
+				ctx = limiter.ForRenewal(ctx)
 			}
 
 			all.Go(func() {
@@ -49,13 +49,13 @@ func TestARenewalOvertakesQueuedRequests(t *testing.T) {
 
 func TestHungRequestsDoNotBlockRenewals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		turns := &backends.Turns{Limit: 10}
+		turns := &limiter.Turns{Limit: 10}
 		for range 100 {
 			go turns.Do(t.Context(), func() error { <-t.Context().Done(); return nil })
 		}
 		synctest.Wait()
 
-		ctx, cancel := context.WithTimeout(backends.ForRenewal(t.Context()), time.Second)
+		ctx, cancel := context.WithTimeout(limiter.ForRenewal(t.Context()), time.Second)
 		defer cancel()
 		if err := turns.Do(ctx, func() error { return nil }); err != nil {
 			t.Error(err)
@@ -68,7 +68,7 @@ func TestTurnsAdaptsToTheConnectionLimit(t *testing.T) {
 
 	for connections, want := range map[int32]error{3: nil, 1: nil, 0: errFull} {
 		synctest.Test(t, func(t *testing.T) {
-			turns := &backends.Turns{Limit: 10, Unconnected: func(err error) bool { return err == errFull }}
+			turns := &limiter.Turns{Limit: 10, Unconnected: func(err error) bool { return err == errFull }}
 			var used atomic.Int32
 			send := func() error {
 				full := used.Add(1) > connections

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
@@ -112,7 +113,7 @@ func (s *Store) Scope(ctx context.Context) (string, error) {
 
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
-	checks := backends.CheckWrites(ctx, s, never)
+	checks := diagnose.CheckWrites(ctx, s, never)
 	if !checks[0].OK {
 		return checks
 	}
@@ -122,14 +123,14 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		err = s.Delete(ctx, "k/~") // no key has this name
 	}
 
-	return append(checks, backends.Checked(s, "rights", "items can be listed and deleted", err), s.checkTable(ctx))
+	return append(checks, diagnose.Checked(s, "rights", "items can be listed and deleted", err), s.checkTable(ctx))
 }
 
 // writeUnitsPerRun is the approximate write capacity that starting and ending one run consumes.
 const writeUnitsPerRun = 20
 
 func (s *Store) checkTable(ctx context.Context) backends.Check {
-	check := backends.Checked(s, "table", "the table's replication settings are safe for locking, and its write capacity is enough for a run", nil)
+	check := diagnose.Checked(s, "table", "the table's replication settings are safe for locking, and its write capacity is enough for a run", nil)
 	table, _, err := s.describe(ctx)
 
 	switch units := table.ProvisionedThroughput.WriteCapacityUnits; {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // Scope implements backends.Scoped. It formats the cluster ID in hexadecimal, as etcd's log does.
@@ -26,10 +27,10 @@ func (s *Store) Scope(ctx context.Context) (string, error) {
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	write := make(chan []backends.Check)
 	// Check writes concurrently, because that check uses up the timeout if the database is full.
-	go func() { write <- backends.CheckWrites(ctx, s, "never") }()
+	go func() { write <- diagnose.CheckWrites(ctx, s, "never") }()
 
 	compaction, size := s.checkCompaction(ctx), s.checkSize(ctx)
-	servers := backends.CheckServers(s, len(s.urls), func(i int) error {
+	servers := diagnose.CheckServers(s, len(s.urls), func(i int) error {
 		ctx, cancel := context.WithTimeout(ctx, s.timeout/2)
 		defer cancel()
 
@@ -51,11 +52,11 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	}
 
 	if size <= 0 || quota <= 0 {
-		return backends.Checked(s, "size", "not checked: cannot read the quota from the server's /metrics", nil)
+		return diagnose.Checked(s, "size", "not checked: cannot read the quota from the server's /metrics", nil)
 	}
 
 	cause := fmt.Sprintf("the database uses %.0f%% of its quota of %.0f MiB", 100*size/quota, quota/(1<<20))
-	check := backends.Checked(s, "size", cause, nil)
+	check := diagnose.Checked(s, "size", cause, nil)
 	if size >= 0.8*quota {
 		check.Remedy = "raise --quota-backend-bytes, or compact the database, which discards the old revisions of all clients' keys, " +
 			"and defragment one member at a time; etcd rejects all writes when it is full"
@@ -78,9 +79,9 @@ func metric(text []byte, name string) float64 {
 func (s *Store) checkCompaction(ctx context.Context) backends.Check {
 	_, _, err := s.ask(ctx, "range", object{"key": []byte(s.prefix), "revision": 1})
 	if err != nil && strings.Contains(err.Error(), "compacted") {
-		return backends.Checked(s, "compaction", "old revisions are compacted", nil)
+		return diagnose.Checked(s, "compaction", "old revisions are compacted", nil)
 	}
-	c := backends.Checked(s, "compaction", "the database has never been compacted, and each heartbeat adds a revision", err)
+	c := diagnose.Checked(s, "compaction", "the database has never been compacted, and each heartbeat adds a revision", err)
 	c.Remedy = cmp.Or(c.Remedy, "run etcd with --auto-compaction-retention=1h, or longer if other clients read old revisions; otherwise the database will fill up")
 	return c
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/googleauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -313,7 +314,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 			"use Google Cloud Firestore or the official Firestore emulator")
 	}
 
-	writes := backends.Checked(s, "write", "leases can be acquired", err)
+	writes := diagnose.Checked(s, "write", "leases can be acquired", err)
 	if err != nil {
 		return []backends.Check{writes}
 	}
@@ -322,7 +323,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 
 	return []backends.Check{
 		writes,
-		backends.Checked(s, "rights", "documents can be listed and deleted", err),
-		backends.Checked(s, "quota", "not checked: only Google's console shows the project's daily usage", nil),
+		diagnose.Checked(s, "rights", "documents can be listed and deleted", err),
+		diagnose.Checked(s, "quota", "not checked: only Google's console shows the project's daily usage", nil),
 	}
 }

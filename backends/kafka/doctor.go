@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // Scope implements backends.Scoped.
@@ -35,7 +36,7 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 }
 
 func (s *Store) checkServers(ctx context.Context) backends.Check {
-	return backends.CheckServers(s, len(s.brokers), func(i int) error {
+	return diagnose.CheckServers(s, len(s.brokers), func(i int) error {
 		l := &link{target: s.target}
 		defer l.hangUp()
 
@@ -53,7 +54,7 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 
 	unusable := l.roundTrip(ctx)
 	if l.nodes == nil {
-		return []backends.Check{backends.Checked(s, "connection", "", unusable), backends.Checked(s, "topic", "", unusable)}
+		return []backends.Check{diagnose.Checked(s, "connection", "", unusable), diagnose.Checked(s, "topic", "", unusable)}
 	}
 
 	if unusable == nil {
@@ -71,13 +72,13 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 	}
 
 	checks := []backends.Check{
-		backends.Checked(s, "connection", "cluster "+l.cluster, nil),
-		backends.Checked(s, "topic", "the topic exists and has enough replicas", wrong),
+		diagnose.Checked(s, "connection", "cluster "+l.cluster, nil),
+		diagnose.Checked(s, "topic", "the topic exists and has enough replicas", wrong),
 	}
 
 	for _, setting := range wanted {
 		if value := l.settings[setting[0]]; value != "" {
-			checks = append(checks, backends.Checked(s, setting[0], value, l.checkSettings([][2]string{setting})))
+			checks = append(checks, diagnose.Checked(s, setting[0], value, l.checkSettings([][2]string{setting})))
 		}
 	}
 
@@ -90,14 +91,14 @@ func (s *Store) checkTopic(ctx context.Context) []backends.Check {
 	}
 
 	if len(l.settings) == 0 {
-		unseen := backends.Checked(s, "settings", "not checked: the user lacks permission to read the topic's settings", nil)
+		unseen := diagnose.Checked(s, "settings", "not checked: the user lacks permission to read the topic's settings", nil)
 		unseen.Remedy = "grant DescribeConfigs on the topic so that lockrun can check its retention; if the retention is too short, Kafka deletes leases and records of successful runs"
 		checks = append(checks, unseen)
 	}
 
 	return append(checks,
-		backends.Checked(s, "in sync", inSync, nil),
-		backends.Checked(s, "size", "not checked: lockrun does not measure the brokers' free disk space, so monitor it separately", nil),
+		diagnose.Checked(s, "in sync", inSync, nil),
+		diagnose.Checked(s, "size", "not checked: lockrun does not measure the brokers' free disk space, so monitor it separately", nil),
 		s.checkWrite(ctx, l))
 }
 
@@ -108,8 +109,8 @@ func (s *Store) checkWrite(ctx context.Context, l *link) backends.Check {
 
 	_, err := l.exchange(ctx, clockRecord(), span{from: -1})
 	if err != nil && !errors.Is(err, notAuthorized) {
-		return backends.Checked(s, "append", "", err)
+		return diagnose.Checked(s, "append", "", err)
 	}
 
-	return backends.Checked(s, "rights", "leases can be acquired", err)
+	return diagnose.Checked(s, "rights", "leases can be acquired", err)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // flushMessages is the topic setting that, with the value 1, makes a broker sync each record to
@@ -57,7 +58,7 @@ func (s *Store) flushingWarning(err error) string {
 		return ""
 	}
 
-	cause := backends.Checked(s, "", "", err).Cause
+	cause := diagnose.Checked(s, "", "", err).Cause
 	if errors.Is(err, notAuthorized) {
 		cause = "the user lacks the AlterConfigs permission"
 	}
@@ -68,10 +69,10 @@ func (s *Store) flushingWarning(err error) string {
 
 func (s *Store) checkFlushing(l *link) backends.Check {
 	if !l.lacksFlushing() {
-		return backends.Checked(s, flushMessages, "1", nil)
+		return diagnose.Checked(s, flushMessages, "1", nil)
 	}
 
-	check := backends.Checked(s, flushMessages, "the brokers do not sync each record, so "+withoutFlushing, nil)
+	check := diagnose.Checked(s, flushMessages, "the brokers do not sync each record, so "+withoutFlushing, nil)
 	check.Remedy = "run lockrun init"
 
 	return check

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 // Doctor implements backends.Doctor.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	if err := s.findCluster(); err != nil {
-		return []backends.Check{backends.Checked(s, "write", "", err)}
+		return []backends.Check{diagnose.Checked(s, "write", "", err)}
 	}
 
 	// Use a dry-run create, because only a create is checked against the namespace, the quota and
@@ -32,8 +33,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	_, err := s.ask(ctx, "POST", "?dryRun=All", trial, new(receipt))
 
 	checks := []backends.Check{
-		backends.Checked(s, "write", "leases can be acquired", err),
-		backends.Checked(s, "rights", "the account has all required permissions", s.checkPermissions(ctx)),
+		diagnose.Checked(s, "write", "leases can be acquired", err),
+		diagnose.Checked(s, "rights", "the account has all required permissions", s.checkPermissions(ctx)),
 		s.checkQuota(ctx),
 		s.checkSize(ctx),
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // probe is the document that Doctor writes and deletes.
@@ -48,13 +49,13 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		return err
 	})
 
-	checks := []backends.Check{backends.Checked(s, "write", "leases can be acquired", err)}
+	checks := []backends.Check{diagnose.Checked(s, "write", "leases can be acquired", err)}
 	if err == nil {
 		err = cmp.Or(s.Delete(ctx, probe), s.Watch(ctx, probe, "never"))
-		checks = append(checks, backends.Checked(s, "rights", "the user has the permissions to wait for locks and remove old records", err), s.checkSize(ctx))
+		checks = append(checks, diagnose.Checked(s, "rights", "the user has the permissions to wait for locks and remove old records", err), s.checkSize(ctx))
 	}
 
-	return append(checks, backends.CheckServers(s, len(s.servers), func(i int) error {
+	return append(checks, diagnose.CheckServers(s, len(s.servers), func(i int) error {
 		conn, err := s.dial(ctx, s.servers[i])
 		conn.Close()
 
@@ -73,9 +74,9 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 
 	switch {
 	case err != nil:
-		return backends.Checked(s, "size", "", err)
+		return diagnose.Checked(s, "size", "", err)
 	case evicts(bucket.Config.StreamConfig):
-		return backends.Checked(s, "size", "", backends.Permanent("the bucket drops leases when it is full", s.RetentionRemedy(0)))
+		return diagnose.Checked(s, "size", "", backends.Permanent("the bucket drops leases when it is full", s.RetentionRemedy(0)))
 	case bucket.Config.MaxBytes > 0:
 		return s.fullness("bucket", bucket.State.Bytes, bucket.Config.MaxBytes)
 	}
@@ -90,7 +91,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 		return json.Unmarshal(answer.Data, &account)
 	})
 	if err != nil {
-		return backends.Checked(s, "size", "not checked: reading the account's limits requires permission to publish to $JS.API.INFO", nil)
+		return diagnose.Checked(s, "size", "not checked: reading the account's limits requires permission to publish to $JS.API.INFO", nil)
 	}
 
 	tier, tiered := account.Tiers[fmt.Sprint("R", bucket.Config.Replicas)]
@@ -99,7 +100,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 	}
 
 	if tier.Limits.MaxStore <= 0 {
-		return backends.Checked(s, "size", "the bucket and account have no limit on size; the servers' disks are not checked", nil)
+		return diagnose.Checked(s, "size", "the bucket and account have no limit on size; the servers' disks are not checked", nil)
 	}
 
 	return s.fullness("account", tier.Store, tier.Limits.MaxStore)
@@ -108,7 +109,7 @@ func (s *Store) checkSize(ctx context.Context) backends.Check {
 func (s *Store) fullness(what string, used uint64, limit int64) backends.Check {
 	share := float64(used) / float64(limit)
 
-	check := backends.Checked(s, "size", fmt.Sprintf("the %s uses %.0f%% of its %.1f MiB", what, 100*share, float64(limit)/(1<<20)), nil)
+	check := diagnose.Checked(s, "size", fmt.Sprintf("the %s uses %.0f%% of its %.1f MiB", what, 100*share, float64(limit)/(1<<20)), nil)
 	if share >= 0.8 {
 		check.Remedy = "run lockrun prune, or raise the limit; no job can run once the " + what + " is full"
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // Scope implements [backends.Scoped].
@@ -56,7 +57,7 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 		is, _, err := q.stores[i].Swap(ctx, name, "", []byte(own))
 		if errors.Is(err, backends.ErrConflict) && is.Version != "" && string(is.Data) != own {
 			_, other, _ := strings.Cut(string(is.Data), " ")
-			found[i] = backends.Checked(q, "servers", "", backends.Permanent(
+			found[i] = diagnose.Checked(q, "servers", "", backends.Permanent(
 				fmt.Sprintf("%s and %s are the same server", other, q.stores[i].Name()),
 				"specify at least three different servers; if jobs already use this URL, move them to the new servers and another prefix by following "+manual.Move))
 		}
@@ -76,13 +77,13 @@ func (q *Store) checkClocks(ctx context.Context) backends.Check {
 		return err
 	})
 	if err != nil {
-		return backends.Checked(q, "clocks", "not checked, because a server is not responding", nil)
+		return diagnose.Checked(q, "clocks", "not checked, because a server is not responding", nil)
 	}
 
 	ahead, behind := slices.Index(offsets, slices.Max(offsets)), slices.Index(offsets, slices.Min(offsets))
 	skew := offsets[ahead] - offsets[behind]
 
-	check := backends.Checked(q, "clocks", "the servers' clocks agree", nil)
+	check := diagnose.Checked(q, "clocks", "the servers' clocks agree", nil)
 	if skew > time.Second {
 		check.Cause = fmt.Sprintf("%s is %v ahead of %s", q.stores[ahead].Name(), skew.Round(time.Second), q.stores[behind].Name())
 		check.Remedy = fmt.Sprintf("run NTP on all servers: if clock skew exceeds %v, jobs may stop when one server fails", maxSkew)

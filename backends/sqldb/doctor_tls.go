@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // checkTLS reports whether the connection is encrypted. The client's view counts, because the
@@ -25,7 +26,7 @@ func (s *Store) checkTLS(ctx context.Context) backends.Check {
 		return s.notChecked("tls", err)
 	}
 
-	check := backends.Checked(s, "tls", string(rows[0][0]), nil)
+	check := diagnose.Checked(s, "tls", string(rows[0][0]), nil)
 	if check.Cause == exposed {
 		check.Remedy = "unless you trust the network, enable TLS on the server, and remove any setting that disables it for lockrun"
 	}

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // Init implements [backends.Initer]. It creates the database, as the first run would.
@@ -31,13 +32,13 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	_, schemaErr := s.value(ctx, `SELECT name, version, data FROM `+table+` LIMIT 0`)
 
 	return append([]backends.Check{
-		backends.Checked(s, "write", "this user has permission to run jobs", write),
-		backends.Checked(s, "space", "there is enough free disk space", s.explain(s.checkSpace())),
-		backends.Checked(s, "integrity", "the database is intact", s.checkIntegrity(ctx)),
-		backends.Checked(s, "path", s.file(), s.explain(s.checkPath())),
-		backends.Checked(s, "file system", "no network file system was detected", checkLocation(firstMissing(s.file()))),
-		backends.Checked(s, "write lock", "the write lock can be acquired", write),
-		backends.Checked(s, "schema", "table "+table, schemaErr),
+		diagnose.Checked(s, "write", "this user has permission to run jobs", write),
+		diagnose.Checked(s, "space", "there is enough free disk space", s.explain(s.checkSpace())),
+		diagnose.Checked(s, "integrity", "the database is intact", s.checkIntegrity(ctx)),
+		diagnose.Checked(s, "path", s.file(), s.explain(s.checkPath())),
+		diagnose.Checked(s, "file system", "no network file system was detected", checkLocation(firstMissing(s.file()))),
+		diagnose.Checked(s, "write lock", "the write lock can be acquired", write),
+		diagnose.Checked(s, "schema", "table "+table, schemaErr),
 		s.checkJournal(ctx),
 		s.checkDeadHolders(),
 	}, append(s.checkIndex(ctx), s.checkPrivacy(ctx)...)...)
@@ -145,7 +146,7 @@ func (s *Store) checkJournal(ctx context.Context) backends.Check {
 		return err
 	})
 
-	check := backends.Checked(s, "journal", "WAL", err)
+	check := diagnose.Checked(s, "journal", "WAL", err)
 	if len(a.items) > 0 && a.items[0].Name != "wal" {
 		check.Cause = "the journal mode is " + a.items[0].Name
 		check.Remedy = "if no other program uses the database, run PRAGMA journal_mode=WAL on it while no job runs, so that readers do not block renewals"
@@ -154,7 +155,7 @@ func (s *Store) checkJournal(ctx context.Context) backends.Check {
 }
 
 func (s *Store) checkDeadHolders() backends.Check {
-	check := backends.Checked(s, "dead holders", "if a process crashes while holding a lock, the next run detects the crash immediately", nil)
+	check := diagnose.Checked(s, "dead holders", "if a process crashes while holding a lock, the next run detects the crash immediately", nil)
 	if !s.hasProofs() {
 		check.Cause = "on this system, the lease of a crashed process is held until it expires"
 		check.Remedy = "keep --ttl short"

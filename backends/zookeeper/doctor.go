@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 // Scope implements backends.Scoped. It identifies the ensemble by its hosts, because an ensemble
@@ -24,23 +25,23 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 		err = s.refused(errCode)
 	}
 
-	checks := []backends.Check{backends.Checked(s, "write", "leases can be acquired", err)}
+	checks := []backends.Check{diagnose.Checked(s, "write", "leases can be acquired", err)}
 	switch {
 	case errCode == codeNoNode:
-		checks = append(checks, backends.Checked(s, "chroot", "", err))
+		checks = append(checks, diagnose.Checked(s, "chroot", "", err))
 	case errCode == codeNoAuth:
-		checks = append(checks, backends.Checked(s, "rights", "", err))
+		checks = append(checks, diagnose.Checked(s, "rights", "", err))
 	case err != nil:
-		checks = append(checks, backends.Checked(s, "session", "", err))
+		checks = append(checks, diagnose.Checked(s, "session", "", err))
 	default:
 		checks = append(checks,
-			backends.Checked(s, "chroot", s.root+" exists", nil),
-			backends.Checked(s, "rights", "znodes can be read, written, created and deleted", nil),
-			backends.Checked(s, "quorum", "a write was confirmed", nil),
+			diagnose.Checked(s, "chroot", s.root+" exists", nil),
+			diagnose.Checked(s, "rights", "znodes can be read, written, created and deleted", nil),
+			diagnose.Checked(s, "quorum", "a write was confirmed", nil),
 			s.checkQuota(ctx))
 	}
 
-	return append(checks, backends.CheckServers(s, len(s.hosts), func(i int) error {
+	return append(checks, diagnose.CheckServers(s, len(s.hosts), func(i int) error {
 		c := connect(s.dialer, s.hosts[i], s.greeting(), func() {})
 		defer c.end(errClosed)
 
@@ -77,7 +78,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 		quota := "/zookeeper/quota" + at
 		answers, _, err := s.read(ctx, readRequest(opGet, quota+"/zookeeper_limits", 0), readRequest(opGet, quota+"/zookeeper_stats", 0))
 		if err != nil {
-			return backends.Checked(s, "size", "not checked: the quota cannot be read", nil)
+			return diagnose.Checked(s, "size", "not checked: the quota cannot be read", nil)
 		}
 
 		if answers[0].code == codeNoNode {
@@ -94,7 +95,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 			}
 		}
 
-		check := backends.Checked(s, "size", fmt.Sprintf("%s uses %.0f%% of its quota", at, 100*share), nil)
+		check := diagnose.Checked(s, "size", fmt.Sprintf("%s uses %.0f%% of its quota", at, 100*share), nil)
 		if share >= 0.8 {
 			check.Remedy = "run lockrun prune, or raise the quota with setquota"
 		}
@@ -102,7 +103,7 @@ func (s *Store) checkQuota(ctx context.Context) backends.Check {
 		return check
 	}
 
-	return backends.Checked(s, "size", "the path has no quota; lockrun does not check how much memory the servers have left", nil)
+	return diagnose.Checked(s, "size", "the path has no quota; lockrun does not check how much memory the servers have left", nil)
 }
 
 // quotaOf parses the data of a quota node, such as "count=5,bytes=-1=;countHardLimit=9".

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -213,7 +214,7 @@ func (g *Gate) Checks(ctx context.Context) []backends.Check {
 	if !errors.Is(err, backends.ErrVersion) {
 		return nil
 	}
-	return []backends.Check{backends.Checked(g.store.Raw, "layout", "", err)}
+	return []backends.Check{diagnose.Checked(g.store.Raw, "layout", "", err)}
 }
 
 // UpgradeNow calls Upgrade if an embedded (SQLite) store has 0.1.0 data. Errors are ignored,

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 )
 
 const (
@@ -105,7 +106,7 @@ func (s *Store) prove(ctx context.Context) error {
 // Doctor implements backends.Doctor. It always retests the server's conditional writes.
 func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	err := s.prove(ctx)
-	writes := backends.Checked(s, "conditional writes", "the server enforces write conditions", err)
+	writes := diagnose.Checked(s, "conditional writes", "the server enforces write conditions", err)
 	if err != nil {
 		return []backends.Check{writes}
 	}
@@ -121,8 +122,8 @@ func (s *Store) Doctor(ctx context.Context) []backends.Check {
 	return []backends.Check{
 		writes,
 		lost,
-		backends.Checked(s, "rights", "objects can be listed and deleted", err),
-		backends.Checked(s, "bucket", "not checked: lifecycle rules, replication and quotas", nil),
+		diagnose.Checked(s, "rights", "objects can be listed and deleted", err),
+		diagnose.Checked(s, "bucket", "not checked: lifecycle rules, replication and quotas", nil),
 	}
 }
 
@@ -133,10 +134,10 @@ func (s *Store) checkLostObject(ctx context.Context, name string) backends.Check
 
 	_, err := s.write(ctx, name, s.never, nil, s.bareETags.Load())
 	if errors.Is(err, backends.ErrConflict) {
-		return backends.Checked(s, what, "the server correctly rejects the renewal of a deleted lease", nil)
+		return diagnose.Checked(s, what, "the server correctly rejects the renewal of a deleted lease", nil)
 	}
 
-	check := backends.Checked(s, what, "the server ignores If-Match for a missing object, so a deleted lease can still be renewed", err)
+	check := diagnose.Checked(s, what, "the server ignores If-Match for a missing object, so a deleted lease can still be renewed", err)
 	if check.OK {
 		check.Remedy = "upgrade the server; otherwise a job keeps running after its lease is deleted"
 	}

@@ -22,7 +22,7 @@ import (
 // few kilobytes, but a run's output can reach 256 KB.
 //
 // A version must never be reused for the same name, even after Delete. A content hash or a
-// per-document counter is therefore not sufficient; see [Stamp].
+// per-document counter is therefore not sufficient, but a random value stored with the data is.
 //
 // After any error other than [ErrConflict], the result is unknown: the request may have taken
 // effect, or may still do so. The caller may retry any request. If the store knows the cause, it

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -47,12 +48,12 @@ func (b *bench) filledStore(t tb, name string, keys int) string {
 
 // copiedStore starts a store with the given number of keys, each with a copy of documents, and
 // returns its URL.
-func (b *bench) copiedStore(t tb, name string, documents []backends.Item, keys int) string {
+func (b *bench) copiedStore(t tb, name string, items []backends.Item, keys int) string {
 	url := storeURL(t, name)
 	output(t, b.lockrun, "init", "--backend", url)
 
 	store := openStore(t, url)
-	for _, d := range documents {
+	for _, d := range items {
 		_, _, err := store.Swap(context.Background(), d.Name, "", d.Data)
 		must(t, err)
 	}
@@ -67,14 +68,14 @@ func (b *bench) copiedStore(t tb, name string, documents []backends.Item, keys i
 		need(t, "psql")
 		output(t, "psql", "-X", url, "-c", fmt.Sprintf(postgresCopy, key, copies), "-c", "VACUUM ANALYZE")
 	case "Redis":
-		copyInRedis(t, url, documents, copies)
+		copyInRedis(t, url, items, copies)
 	}
 	syscall.Sync() // keep writeback from disturbing the measurement
 
 	return url
 }
 
-func copyInRedis(t tb, url string, documents []backends.Item, copies int) {
+func copyInRedis(t tb, url string, items []backends.Item, copies int) {
 	options, err := goredis.ParseURL(url)
 	must(t, err)
 	client := goredis.NewClient(options)
@@ -82,9 +83,9 @@ func copyInRedis(t tb, url string, documents []backends.Item, copies int) {
 
 	ctx, batch := context.Background(), client.Pipeline()
 	for n := 1; n <= copies; n++ {
-		for _, d := range documents {
+		for _, d := range items {
 			name, data := numbered(d, n)
-			_, value := backends.Stamp(data)
+			_, value := documents.Stamp(data)
 			batch.Set(ctx, "lockrun:"+name, value, 0)
 			batch.ZAdd(ctx, "lockrun:names", goredis.Z{Member: name})
 		}

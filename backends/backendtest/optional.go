@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 )
 
@@ -30,7 +31,7 @@ func testPages(t *testing.T, open Opener) {
 
 	for _, prefix := range []string{"k/", "k/a", "k/a_", "s/", "s/k", "s/k/", "s/k/1", "none/"} {
 		var got []string
-		for batch, err := range backends.Batches(t.Context(), b, prefix, 2, waitLimit) {
+		for batch, err := range documents.Batches(t.Context(), b, prefix, 2, waitLimit) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -44,7 +45,7 @@ func testPages(t *testing.T, open Opener) {
 	}
 
 	for after, want := range map[string]string{"s/k/0": "s/k/1 s/k/10", "s/k/11": "s/k/2", "s/k/3": ""} {
-		got, err := backends.ListFrom(t.Context(), b, "s/k/", after, 2)
+		got, err := documents.ListFrom(t.Context(), b, "s/k/", after, 2)
 		if err != nil || strings.Join(got, " ") != want {
 			t.Errorf("after %s come %v, %v; want %s", after, got, err, want)
 		}

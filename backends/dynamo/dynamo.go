@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/awsauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -156,7 +157,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		others, _, err = s.get(ctx, slices.Compact(slices.Sorted(slices.Values(names[1:])))) // DynamoDB rejects duplicate keys
 		found = append(found, others...)
 	}
-	return backends.InOrder(names, found), now, err
+	return documents.InOrder(names, found), now, err
 }
 
 // get reads the named items in batches of at most 100, and retries unprocessed keys with backoff.
@@ -216,7 +217,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	if json.Unmarshal(a.Body, &r) == nil && r.Item != nil {
 		return r.Item.item(), a.Now, backends.ErrConflict
 	}
-	return backends.Conflict(ctx, s, name) // the item is missing, or the server did not return it
+	return documents.Conflict(ctx, s, name) // the item is missing, or the server did not return it
 }
 
 // List implements backends.Store.

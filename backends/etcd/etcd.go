@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
@@ -92,7 +93,7 @@ func (s *Store) all(ctx context.Context, kind string, names []string) (found []b
 }
 
 func (s *Store) item(kv keyValue) backends.Item {
-	version, data := backends.Unstamp(kv.Value)
+	version, data := documents.Unstamp(kv.Value)
 	return backends.Item{Name: strings.TrimPrefix(string(kv.Key), s.prefix), Version: version, Data: data}
 }
 
@@ -112,11 +113,11 @@ func (s *Store) items(r *reply) (all []backends.Item) {
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
 	if len(names) == 1 { // avoid a transaction, which the gateway converts more slowly
 		r, now, err := s.ask(ctx, "range", object{"key": []byte(s.prefix + names[0])})
-		return backends.InOrder(names, s.items(r)), now, err
+		return documents.InOrder(names, s.items(r)), now, err
 	}
 
 	found, now, err := s.all(ctx, "request_range", names)
-	return backends.InOrder(names, found), now, err
+	return documents.InOrder(names, found), now, err
 }
 
 // Delete implements backends.Store.
@@ -165,14 +166,14 @@ func (s *Store) CreateIf(ctx context.Context, name string, data []byte, other ba
 
 func (s *Store) swap(ctx context.Context, name, version string, data []byte, further ...object) (backends.Item, time.Time, error) {
 	key := []byte(s.prefix + name)
-	mine, value := backends.Stamp(data)
+	mine, value := documents.Stamp(data)
 
 	r, now, err := s.ifVersion(ctx, key, version, object{"request_put": object{"key": key, "value": value}}, further...)
 	if err != nil || r.Succeeded {
 		return backends.Item{Name: name, Version: mine, Data: data}, now, err
 	}
 
-	found := backends.InOrder([]string{name}, s.items(r))[0]
+	found := documents.InOrder([]string{name}, s.items(r))[0]
 	if found.Version == mine { // an earlier attempt succeeded, but its response was lost
 		return found, now, nil
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
@@ -239,7 +240,7 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 			items = append(items, backends.Item{Name: d.name(), Version: d.Updated, Data: append([]byte{}, d.Fields.Data.Value...)})
 		}
 	}
-	return backends.InOrder(names, items), r[0].Time, nil
+	return documents.InOrder(names, items), r[0].Time, nil
 }
 
 // Swap implements backends.Store.
@@ -262,7 +263,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 	case a.Status < 300:
 		return backends.Item{Name: name, Version: r.Results[0].Updated, Data: data}, r.Time, nil
 	}
-	return backends.Conflict(ctx, s, name) // fails too if the error concerned the database itself
+	return documents.Conflict(ctx, s, name) // fails too if the error concerned the database itself
 }
 
 // maxWrites is the maximum number of deletes in one commit.

@@ -24,6 +24,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
@@ -32,7 +33,7 @@ type Store struct {
 	*link
 	log      log
 	readOnly bool
-	guess    backends.Guess
+	guess    documents.Guess
 	end      context.CancelFunc
 	watches  poll.Watches
 

@@ -27,6 +27,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/kubeauth"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
 )
@@ -310,7 +311,7 @@ func (s *Store) read(ctx context.Context, name string) (is backends.Item, now ti
 
 // Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	return backends.LoadEach(ctx, names, s.read)
+	return documents.LoadEach(ctx, names, s.read)
 }
 
 // Swap implements backends.Store. An update includes the object's UID, because Kubernetes would
@@ -329,7 +330,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	case a.Status < 300:
 		return stored.item(name), a.Now, nil
 	}
-	return backends.Conflict(ctx, s, name)
+	return documents.Conflict(ctx, s, name)
 }
 
 // pageSize is the number of Leases per list response, each of which includes its document.

@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
@@ -132,7 +133,7 @@ func (s *Store) get(l link, name string, eager bool) (is backends.Item, number i
 
 	r, err := l.lastMessage(s.subject(name), eager)
 	if len(r.Message.Data) > 0 { // an empty message marks a deletion in progress
-		is.Version, is.Data = backends.Unstamp(r.Message.Data)
+		is.Version, is.Data = documents.Unstamp(r.Message.Data)
 		s.remember(name, place{conn: l.Conn, version: is.Version, number: r.Message.Seq})
 	}
 
@@ -162,7 +163,7 @@ func (s *Store) purge(l link, name string, number int64) error {
 // reads, which a lagging replica may serve.
 func (s *Store) Load(ctx context.Context, names ...string) (items []backends.Item, now time.Time, err error) {
 	now, err = s.withLink(ctx, func(l link) (err error) {
-		items, _, err = backends.LoadEach(ctx, names, func(_ context.Context, name string) (backends.Item, time.Time, error) {
+		items, _, err = documents.LoadEach(ctx, names, func(_ context.Context, name string) (backends.Item, time.Time, error) {
 			item, _, err := s.get(l, name, len(names) <= maxEagerNames)
 			return item, time.Time{}, err
 		})
@@ -195,7 +196,7 @@ func (s *Store) replace(l link, name, version string, value []byte) (found backe
 
 // Swap implements backends.Store.
 func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is backends.Item, now time.Time, err error) {
-	mine, value := backends.Stamp(data)
+	mine, value := documents.Stamp(data)
 
 	now, err = s.withLink(ctx, func(l link) error {
 		found, number, err := s.replace(l, name, version, value)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 // Store is a [backends.Store] that replicates each document to a majority of its members.
@@ -166,7 +167,7 @@ func (q *Store) List(ctx context.Context, prefix string) ([]string, error) {
 // ListFrom implements [backends.Pager].
 func (q *Store) ListFrom(ctx context.Context, prefix, after string, limit int) ([]string, error) {
 	names, err := q.union(ctx, func(ctx context.Context, i int) ([]string, error) {
-		return backends.ListFrom(ctx, q.stores[i], prefix, after, limit)
+		return documents.ListFrom(ctx, q.stores[i], prefix, after, limit)
 	})
 
 	return names[:min(limit, len(names))], err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -30,7 +31,7 @@ func testClusterPages(t *testing.T, s backends.Store) {
 
 	after := ""
 	for page := range slices.Chunk(want, 30) {
-		got, err := backends.ListFrom(t.Context(), s, "x/", after, 30)
+		got, err := documents.ListFrom(t.Context(), s, "x/", after, 30)
 		if err != nil || !slices.Equal(got, page) {
 			t.Errorf("ListFrom after %q = %q, %v", after, got, err)
 		}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
@@ -156,14 +157,14 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		}
 		return err
 	})
-	return backends.InOrder(names, found), now, err
+	return documents.InOrder(names, found), now, err
 }
 
 // item parses the reply to GET.
 func item(name string, value any) backends.Item {
 	is := backends.Item{Name: name}
 	if text, ok := value.(string); ok {
-		is.Version, is.Data = backends.Unstamp([]byte(text))
+		is.Version, is.Data = documents.Unstamp([]byte(text))
 	}
 	return is
 }

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
-// versionLength is the length of the version line that backends.Stamp puts before a document's
+// versionLength is the length of the version line that documents.Stamp puts before a document's
 // data.
 const versionLength = 27
 
@@ -63,7 +63,7 @@ func versionIn(answer any) string {
 		return ""
 	}
 
-	if version, rest := backends.Unstamp([]byte(line)); len(rest) == 0 {
+	if version, rest := documents.Unstamp([]byte(line)); len(rest) == 0 {
 		return version
 	}
 	return "\n"

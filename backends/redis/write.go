@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
@@ -104,7 +105,7 @@ func (s *Store) CreateIf(ctx context.Context, name string, data []byte, other ba
 
 // swap implements Swap and CreateIf. If other is not nil, its version must match too.
 func (s *Store) swap(ctx context.Context, name, version string, data []byte, other *backends.Item) (backends.Item, time.Time, error) {
-	mine, stamped := backends.Stamp(data)
+	mine, stamped := documents.Stamp(data)
 	written := backends.Item{Name: name, Version: mine, Data: data}
 
 	keys := []any{s.at(name), s.index(s.tag(name))}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -48,7 +49,7 @@ func TestPgBouncer(t *testing.T) {
 	backendtest.Release(t, held)
 	backendtest.Findings(t, s, "^$")
 
-	if _, err := backends.ListFrom(t.Context(), s, "k/", "", 1); err != nil {
+	if _, err := documents.ListFrom(t.Context(), s, "k/", "", 1); err != nil {
 		t.Error(err)
 	}
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 	"github.com/lockrun/lockrun/internal/storekit/urlparams"
 )
@@ -159,14 +160,14 @@ func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		write = "UPDATE " + s.table + " SET version = version WHERE 1 = 0; "
 	}
 	found, now, err := s.execAndLoad(ctx, write, s.among(names))
-	return backends.InOrder(names, found), now, err
+	return documents.InOrder(names, found), now, err
 }
 
 // Versions returns the versions of the named documents, in order, and the server's time, without
 // fetching the data.
 func (s *Store) Versions(ctx context.Context, names ...string) (versions []string, now time.Time, err error) {
 	found, now, err := parseDocuments(s.query(ctx, s.begin+"SELECT "+s.clock+"; SELECT "+s.columns+" FROM "+s.table+s.among(names)))
-	for _, it := range backends.InOrder(names, found) {
+	for _, it := range documents.InOrder(names, found) {
 		versions = append(versions, it.Version)
 	}
 	return versions, now, err

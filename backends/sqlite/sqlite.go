@@ -27,6 +27,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 // The table name includes the schema version, which saves a query to check the version. A table
@@ -116,8 +117,8 @@ func (s *Store) load(c *conn, a *opResult, names ...string) error {
 	wanted := `(VALUES (?)` + strings.Repeat(",(?)", len(names)) + `)`
 	found, err := c.query(`SELECT name, version, data FROM `+wanted+` CROSS JOIN `+table+` ON name=column1`, args...)
 	if err == nil {
-		a.items = backends.InOrder(names, found)
-		a.now, err = s.now(c, backends.InOrder([]string{clockName}, found)[0].Data)
+		a.items = documents.InOrder(names, found)
+		a.now, err = s.now(c, documents.InOrder([]string{clockName}, found)[0].Data)
 	}
 	return err
 }
@@ -144,7 +145,7 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 		}
 
 		clock, err := c.query(`SELECT name, version, data FROM `+table+` WHERE name=?`, clockName)
-		a.now, _ = readClock(backends.InOrder([]string{clockName}, clock)[0].Data)
+		a.now, _ = readClock(documents.InOrder([]string{clockName}, clock)[0].Data)
 		return err
 	})
 	return append(a.items, is)[0], a.now, err

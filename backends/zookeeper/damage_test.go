@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -75,7 +76,7 @@ func (s siblingOnly) Swap(ctx context.Context, name, version string, data []byte
 		s.t.Fatal(err)
 	}
 
-	next, stamped := backends.Stamp(data)
+	next, stamped := documents.Stamp(data)
 	administer(s.t, s.Store, first, create(at+"."+next, false), set(at, string(stamped)))
 
 	return document(s.t, s.Store, name), time.Now(), nil

@@ -24,6 +24,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/logins"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 // Store is a [backends.Store] that uses a ZooKeeper server or ensemble.
@@ -33,7 +34,7 @@ type Store struct {
 	url        *backends.URL
 	login      bool
 	readOnly   bool
-	guess      backends.Guess
+	guess      documents.Guess
 }
 
 const example = "zookeeper://zk1:2181,zk2:2181,zk3:2181/lockrun"
@@ -123,7 +124,7 @@ func itemOf(name string, a response) backends.Item {
 	item := backends.Item{Name: name}
 	if a.code == 0 {
 		data, _ := cutString(a.body)
-		item.Version, item.Data = backends.Unstamp(data)
+		item.Version, item.Data = documents.Unstamp(data)
 	}
 
 	return item

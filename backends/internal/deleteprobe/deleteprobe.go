@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 // Remover is a backends.Remover that probes the server with a scratch document before its first
@@ -95,7 +96,7 @@ func unexpected(err error) error {
 // Refused returns the result of a Remove whose condition failed. It returns nil if the document is
 // missing, because servers also fail the condition in that case.
 func Refused(ctx context.Context, s backends.Store, name string) error {
-	found, _, err := backends.Conflict(ctx, s, name)
+	found, _, err := documents.Conflict(ctx, s, name)
 	if errors.Is(err, backends.ErrConflict) && found.Version == "" {
 		return nil
 	}

@@ -16,6 +16,7 @@ import (
 	"encoding/base64"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 type awaitedKey struct{}
@@ -51,7 +52,7 @@ func Open(notice, name, version string) (backends.Item, bool) {
 	}
 
 	next := backends.Item{Name: name}
-	next.Version, next.Data = backends.Unstamp(stamped)
+	next.Version, next.Data = documents.Unstamp(stamped)
 
 	return next, true
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
 
@@ -89,7 +90,7 @@ func (c *connection) Load(ctx context.Context, names ...string) ([]backends.Item
 		return c.load(ctx, names...)
 	}
 
-	return backends.LoadEach(ctx, names, func(ctx context.Context, name string) (backends.Item, time.Time, error) {
+	return documents.LoadEach(ctx, names, func(ctx context.Context, name string) (backends.Item, time.Time, error) {
 		items, now, err := c.load(ctx, name)
 		if err != nil {
 			return backends.Item{}, now, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 // List returns the names in a directory, in any order, using the caller's deadline. Use it only for
@@ -22,7 +23,7 @@ func (c *Client) List(ctx context.Context, directory string) ([]string, error) {
 // It adds no timeout to ctx. Unlike List, it does not call c.Ready, because the caller's preceding
 // read has already done so.
 func (c *Client) ListFrom(ctx context.Context, directory, after string, limit int) ([]string, error) {
-	return backends.ListFrom(ctx, c.Raw, directory, after, limit)
+	return documents.ListFrom(ctx, c.Raw, directory, after, limit)
 }
 
 // ListSize is the number of names to request per batch when listing.
@@ -32,7 +33,7 @@ const ListSize = 4096
 // finish within Timeouts.Request. If the store cannot paginate, the whole listing must finish in
 // that time, so use Batches only for small directories such as queues.
 func (c *Client) Batches(ctx context.Context, prefix string, size int) iter.Seq2[[]string, error] {
-	return backends.Batches(ctx, c.Raw, prefix, size, c.Timeouts.Request)
+	return documents.Batches(ctx, c.Raw, prefix, size, c.Timeouts.Request)
 }
 
 // Scan is like Batches, for directories of any size. On a store without pagination, the listing may

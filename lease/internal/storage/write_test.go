@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
@@ -16,7 +17,7 @@ import (
 // immutable wraps s in a store that rejects every write as a conflict.
 func immutable(s backends.Store) backends.Store {
 	return &hookstore.Store{Store: s, OnSwap: func(ctx context.Context, name, _ string, _ []byte) (backends.Item, time.Time, error) {
-		return backends.Conflict(ctx, s, name)
+		return documents.Conflict(ctx, s, name)
 	}}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 )
 
@@ -195,13 +196,13 @@ func (s *Store) read(ctx context.Context, name string) (backends.Item, time.Time
 		s.provenVersioned.Store(true)
 	}
 
-	_, data := backends.Unstamp(a.Body)
+	_, data := documents.Unstamp(a.Body)
 	return backends.Item{Name: name, Version: s.version(a), Data: data}, a.Now, nil
 }
 
 // Load implements backends.Store.
 func (s *Store) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	return backends.LoadEach(ctx, names, s.read)
+	return documents.LoadEach(ctx, names, s.read)
 }
 
 // Swap implements backends.Store. It makes sure that the server enforces write conditions before it
@@ -242,7 +243,7 @@ type written struct {
 // write is Swap without the check of the server. If bare is true, it sends the version without
 // quotes.
 func (s *Store) write(ctx context.Context, name, version string, data []byte, bare bool) (written, error) {
-	_, body := backends.Stamp(data)
+	_, body := documents.Stamp(data)
 	if s.provenVersioned.Load() {
 		body = append([]byte(versionedStamp), body...)
 	}

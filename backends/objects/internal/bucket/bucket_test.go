@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/objects"
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -114,7 +115,7 @@ func testDirectoryOrder(t *testing.T, s backends.Store) {
 		for _, limit := range []int{1, 3, 100} {
 			want := names[i:min(i+limit, len(names))]
 
-			got, err := backends.ListFrom(t.Context(), s, "s/k", after, limit)
+			got, err := documents.ListFrom(t.Context(), s, "s/k", after, limit)
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("ListFrom after %s = %v, %v; want %v", after, got, err, want)
 			}

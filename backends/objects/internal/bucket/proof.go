@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 )
 
 const (
@@ -84,7 +85,7 @@ func (s *Store) prove(ctx context.Context) error {
 	}
 
 	for _, version := range []string{"", stale} {
-		_, body := backends.Stamp(nil)
+		_, body := documents.Stamp(nil)
 		a, err := s.upload(ctx, name, formatVersion(version, bare), body, 409, 412)
 		if err != nil {
 			return err

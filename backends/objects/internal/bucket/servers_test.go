@@ -21,6 +21,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
+	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -352,7 +353,7 @@ func testNoStartAfter(t *testing.T, with withQuirk) {
 		testutil.Check(t, bucket.Put(t.Context(), s, fmt.Sprint("k/", i), "x"))
 	}
 
-	names, err := backends.ListFrom(t.Context(), s, "k/", "k/3", 1)
+	names, err := documents.ListFrom(t.Context(), s, "k/", "k/3", 1)
 	if err != nil || !slices.Equal(names, []string{"k/4"}) {
 		t.Errorf("ListFrom = %v, %v", names, err)
 	}

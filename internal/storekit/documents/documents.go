@@ -1,42 +1,29 @@
-package backends
+// Package documents provides the parts of [backends.Store] that several stores implement alike:
+// loading, listing, versions and the estimated time.
+package documents
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"iter"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
-// Helpers for implementing Store.
-
-// Each calls f(i) for i from 0 to n-1, with up to 32 calls running concurrently, and returns one of
-// their errors. It is for servers without batch requests.
-func Each(n int, f func(i int) error) error {
-	errs, slots := make([]error, n), make(chan struct{}, 32)
-	var all sync.WaitGroup
-	for i := range n {
-		slots <- struct{}{}
-		all.Go(func() { errs[i] = f(i); <-slots })
-	}
-	all.Wait()
-	return cmp.Or(errs...)
-}
-
-// LoadEach implements [Store.Load] for stores that can read only one document per request.
-func LoadEach(ctx context.Context, names []string, read func(ctx context.Context, name string) (Item, time.Time, error)) ([]Item, time.Time, error) {
-	items := make([]Item, len(names))
+// LoadEach implements [backends.Store.Load] for stores that can read only one document per request.
+func LoadEach(ctx context.Context, names []string, read func(ctx context.Context, name string) (backends.Item, time.Time, error)) ([]backends.Item, time.Time, error) {
+	items := make([]backends.Item, len(names))
 	first, now, err := read(ctx, names[0])
 	if err != nil {
 		return nil, now, err
 	}
 	items[0] = first
-	err = Each(len(names)-1, func(i int) (err error) {
+	err = backends.Each(len(names)-1, func(i int) (err error) {
 		items[i+1], _, err = read(ctx, names[i+1])
 		return err
 	})
@@ -44,13 +31,13 @@ func LoadEach(ctx context.Context, names []string, read func(ctx context.Context
 }
 
 // InOrder arranges the found documents in the order of names, with an empty Item for each missing
-// document, as [Store.Load] requires.
-func InOrder(names []string, found []Item) []Item {
-	have := map[string]Item{}
+// document, as [backends.Store.Load] requires.
+func InOrder(names []string, found []backends.Item) []backends.Item {
+	have := map[string]backends.Item{}
 	for _, it := range found {
 		have[it.Name] = it
 	}
-	items := make([]Item, len(names))
+	items := make([]backends.Item, len(names))
 	for i, name := range names {
 		items[i] = have[name]
 		items[i].Name = name
@@ -58,20 +45,20 @@ func InOrder(names []string, found []Item) []Item {
 	return items
 }
 
-// Conflict returns the result of a [Store.Swap] whose version did not match. It loads the current
+// Conflict returns the result of a [backends.Store.Swap] whose version did not match. It loads the current
 // document, for servers that do not include it in their response.
-func Conflict(ctx context.Context, s Store, name string) (Item, time.Time, error) {
+func Conflict(ctx context.Context, s backends.Store, name string) (backends.Item, time.Time, error) {
 	items, now, err := s.Load(ctx, name)
 	if err != nil {
-		return Item{}, now, err
+		return backends.Item{}, now, err
 	}
-	return items[0], now, ErrConflict
+	return items[0], now, backends.ErrConflict
 }
 
-// ListFrom provides [Pager.ListFrom] for any store. If s is not a Pager, each call lists the whole
+// ListFrom provides [backends.Pager.ListFrom] for any store. If s is not a Pager, each call lists the whole
 // directory, so use [Batches] to iterate over all names.
-func ListFrom(ctx context.Context, s Store, prefix, after string, limit int) ([]string, error) {
-	if p, ok := s.(Pager); ok {
+func ListFrom(ctx context.Context, s backends.Store, prefix, after string, limit int) ([]string, error) {
+	if p, ok := s.(backends.Pager); ok {
 		return p.ListFrom(ctx, prefix, after, limit)
 	}
 
@@ -81,12 +68,12 @@ func ListFrom(ctx context.Context, s Store, prefix, after string, limit int) ([]
 
 // Batches yields the names that begin with prefix, in byte order, up to size at a time. timeout
 // bounds each request.
-func Batches(ctx context.Context, s Store, prefix string, size int, timeout time.Duration) iter.Seq2[[]string, error] {
-	pager, pages := s.(Pager)
+func Batches(ctx context.Context, s backends.Store, prefix string, size int, timeout time.Duration) iter.Seq2[[]string, error] {
+	pager, pages := s.(backends.Pager)
 
 	return func(yield func([]string, error) bool) {
 		for after := ""; ; {
-			names, err := Within(ctx, timeout, func(ctx context.Context) ([]string, error) {
+			names, err := backends.Within(ctx, timeout, func(ctx context.Context) ([]string, error) {
 				if pages {
 					return pager.ListFrom(ctx, prefix, after, size)
 				}
@@ -114,7 +101,7 @@ func Batches(ctx context.Context, s Store, prefix string, size int, timeout time
 	}
 }
 
-func listSorted(ctx context.Context, s Store, prefix, after string) ([]string, error) {
+func listSorted(ctx context.Context, s backends.Store, prefix, after string) ([]string, error) {
 	dir := prefix[:strings.LastIndexByte(prefix, '/')+1]
 	names, err := s.List(ctx, dir)
 
@@ -145,7 +132,7 @@ func Unstamp(stamped []byte) (version string, data []byte) {
 //
 // The local clock alone would show a held key as free if that clock were ahead. The time of the
 // last write alone would stand still when the jobs stop running, so lockrun check would never
-// notice. Guess therefore uses the local clock, with an uncertainty (see [Blurred]) that reaches
+// notice. Guess therefore uses the local clock, with an uncertainty (see [backends.Blurred]) that reaches
 // back to the last write.
 type Guess struct{ blur atomic.Int64 }
 

@@ -207,7 +207,7 @@ func sourceOf(t *testing.T, pattern string) map[string]*ast.File {
 // The lease rules in package state are pure functions, which receive the time as an argument.
 func TestTheRulesArePure(t *testing.T) {
 	imports := regexp.MustCompile(`^"(context|os|net|sync|syscall|math/rand|crypto/rand|.*/boottime|.*/jitter)(/.*)?"$`)
-	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|backends\.(Sleep|Each|NewOwner))$`)
+	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|parallel\.Each|backends\.(Sleep|NewOwner))$`)
 
 	for name, file := range sourceOf(t, module+"/lease/internal/state") {
 		ast.Inspect(file, func(node ast.Node) bool {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -39,7 +40,7 @@ func (b *backend) RequestStop(ctx context.Context, key string, token int64, reas
 		return nil, b.store.Explain("ask the job to stop", err)
 	}
 
-	err = backends.Each(len(holders), func(i int) error { return askToStop(ctx, b.store, key, holders[i].Token, reason) })
+	err = parallel.Each(len(holders), func(i int) error { return askToStop(ctx, b.store, key, holders[i].Token, reason) })
 	return holders, b.store.Explain("ask the job to stop", err)
 }
 

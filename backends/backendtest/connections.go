@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/storekit/reopen"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/lease"
@@ -38,7 +39,7 @@ func testDeadConnections(t *testing.T, p *testserver.Proxy, open Opener) {
 	defer p.HangUp()
 
 	l := core.LeaseOf(granted(t, b, Request("dropped")))
-	_ = backends.Each(connections, func(int) error { _, _, err := s.Load(t.Context(), "k/dropped"); return err })
+	_ = parallel.Each(connections, func(int) error { _, _, err := s.Load(t.Context(), "k/dropped"); return err })
 	p.DropExisting()
 
 	if _, err := l.Report(Within(t, waitLimit), backends.End{Outcome: backends.Succeeded}, 0); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -262,7 +263,7 @@ func (s *Store) ListFrom(ctx context.Context, prefix, after string, limit int) (
 
 // Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	return backends.Each(len(names), func(i int) error {
+	return parallel.Each(len(names), func(i int) error {
 		_, err := s.ask(ctx, "DeleteItem", object{"TableName": s.target, "Key": key(names[i])}, new(receipt))
 		return err
 	})

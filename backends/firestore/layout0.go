@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // oldDocuments reads layout 0, the data of release 0.1.0. For a collection C, the layout is:
@@ -231,7 +232,7 @@ func (o *oldDocuments) Keys(ctx context.Context) (all []layout0.Key, err error) 
 // Fence skips keys that are held, because a running job could not release a fenced key.
 func (o *oldDocuments) Fence(ctx context.Context) error {
 	return o.eachKey(ctx, func(keys []oldKey) error {
-		return backends.Each(len(keys), func(i int) error {
+		return parallel.Each(len(keys), func(i int) error {
 			if !keys[i].Unfenced || keys[i].Held() != nil {
 				return nil
 			}

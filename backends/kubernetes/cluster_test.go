@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -17,7 +18,7 @@ import (
 func testLongList(t *testing.T) {
 	const n = 260
 	s := fresh(t)()
-	testutil.Check(t, backends.Each(n, func(i int) error {
+	testutil.Check(t, parallel.Each(n, func(i int) error {
 		_, _, err := s.Swap(t.Context(), fmt.Sprint("s/k/", i), "", nil)
 		return err
 	}))

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 const (
@@ -57,7 +58,7 @@ func (s *Store) passed(what, cause, remedy string) backends.Check {
 func (s *Store) checkPermissions(ctx context.Context) error {
 	reviews := s.cluster.Server + "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
-	return backends.Each(len(verbs), func(i int) error {
+	return parallel.Each(len(verbs), func(i int) error {
 		var may struct{ Status struct{ Allowed bool } }
 		what := object{"namespace": s.namespace, "verb": verbs[i], "group": "coordination.k8s.io", "resource": "leases"}
 

@@ -30,6 +30,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // Store is a [backends.Store] that uses the Leases of a Kubernetes namespace.
@@ -388,7 +389,7 @@ func (s *Store) Remove(ctx context.Context, name, version string) error {
 
 // Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	return backends.Each(len(names), func(i int) error {
+	return parallel.Each(len(names), func(i int) error {
 		_, err := s.ask(ctx, "DELETE", "/lockrun."+id(names[i]), nil, new(receipt), 404)
 		return err
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // JetStream error codes.
@@ -174,7 +175,7 @@ func (s *Store) try(ctx context.Context, f func(l link) error) (time.Time, error
 	}
 
 	var info reply
-	err = backends.Each(2, func(i int) (err error) {
+	err = parallel.Each(2, func(i int) (err error) {
 		if i == 0 {
 			info, err = l.info()
 			return err

@@ -22,6 +22,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // Store is a [backends.Store] that uses a JetStream key-value bucket.
@@ -238,7 +239,7 @@ func (s *Store) List(ctx context.Context, prefix string) (names []string, err er
 // space.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
 	_, err := s.withLink(ctx, func(l link) error {
-		return backends.Each(len(names), func(i int) error {
+		return parallel.Each(len(names), func(i int) error {
 			number, err := s.put(l, names[i], nil, -1)
 			if _, refused := errors.AsType[*backends.Error](err); refused {
 				_, number, err = s.get(l, names[i], false)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // maxBacklog limits the number of changes queued for an unresponsive member store.
@@ -61,7 +62,7 @@ func (b *backlog) drain() {
 
 		ctx, cancel := context.WithTimeout(b.ctx, b.timeout)
 		names := slices.Collect(maps.Keys(changes))
-		_ = backends.Each(len(names), func(i int) error { return b.send(ctx, names[i], changes[names[i]]) })
+		_ = parallel.Each(len(names), func(i int) error { return b.send(ctx, names[i], changes[names[i]]) })
 		cancel()
 	}
 }

@@ -12,12 +12,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // Scope implements [backends.Scoped].
 func (q *Store) Scope(ctx context.Context) (string, error) {
 	scopes := make([]string, len(q.stores))
-	err := backends.Each(len(q.stores), func(i int) (err error) {
+	err := parallel.Each(len(q.stores), func(i int) (err error) {
 		scopes[i] = q.stores[i].Name()
 		if s, ok := q.stores[i].(backends.Scoped); ok {
 			scopes[i], err = s.Scope(ctx)
@@ -35,7 +36,7 @@ func (q *Store) Doctor(ctx context.Context) []backends.Check {
 	go func() { clocks <- q.checkClocks(ctx) }()
 
 	found := make([][]backends.Check, len(q.stores))
-	_ = backends.Each(len(q.stores), func(i int) error {
+	_ = parallel.Each(len(q.stores), func(i int) error {
 		if d, ok := q.stores[i].(backends.Doctor); ok {
 			found[i] = d.Doctor(ctx)
 		}
@@ -52,7 +53,7 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 	name := "doctor/" + rand.Text()
 	found := make([]backends.Check, len(q.stores))
 
-	_ = backends.Each(len(q.stores), func(i int) error {
+	_ = parallel.Each(len(q.stores), func(i int) error {
 		own := fmt.Sprint(i, " ", q.stores[i].Name())
 		is, _, err := q.stores[i].Swap(ctx, name, "", []byte(own))
 		if errors.Is(err, backends.ErrConflict) && is.Version != "" && string(is.Data) != own {
@@ -63,7 +64,7 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 		}
 		return nil
 	})
-	_ = backends.Each(len(q.stores), func(i int) error { return q.stores[i].Delete(ctx, name) }) // a leftover is harmless
+	_ = parallel.Each(len(q.stores), func(i int) error { return q.stores[i].Delete(ctx, name) }) // a leftover is harmless
 
 	return slices.DeleteFunc(found, func(c backends.Check) bool { return c.Cause == "" })
 }
@@ -71,7 +72,7 @@ func (q *Store) findAliases(ctx context.Context) []backends.Check {
 // checkClocks warns about a wrong clock while the other members still outvote it.
 func (q *Store) checkClocks(ctx context.Context) backends.Check {
 	offsets := make([]time.Duration, len(q.stores))
-	err := backends.Each(len(q.stores), func(i int) error {
+	err := parallel.Each(len(q.stores), func(i int) error {
 		_, now, err := q.stores[i].Load(ctx, "k/now") // readable even with a per-key ACL
 		offsets[i] = time.Until(now)
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // oldCopies reads layout 0 (the format of release 0.1.0), in which every server had a full copy of
@@ -43,7 +44,7 @@ func (o *oldCopies) Found(ctx context.Context) (bool, error) {
 }
 
 func (o *oldCopies) Fence(ctx context.Context) error {
-	return backends.Each(len(o.copies), func(i int) error { return o.copies[i].Fence(ctx) })
+	return parallel.Each(len(o.copies), func(i int) error { return o.copies[i].Fence(ctx) })
 }
 
 func (o *oldCopies) Keys(ctx context.Context) (all []layout0.Key, err error) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // cell is the Paxos acceptor state that a member stores for one document: the promised ballot, the
@@ -240,7 +241,7 @@ func (q *Store) Load(ctx context.Context, names ...string) ([]backends.Item, tim
 		}
 	}
 
-	err = backends.Each(len(disputed), func(n int) error { return settle(disputed[n]) })
+	err = parallel.Each(len(disputed), func(n int) error { return settle(disputed[n]) })
 	return items, now, err
 }
 

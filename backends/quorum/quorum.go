@@ -22,6 +22,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // Store is a [backends.Store] that replicates each document to a majority of its members.
@@ -71,7 +72,7 @@ func (q *Store) Name() string { return q.name }
 
 // Close waits briefly for slow members to catch up, and then closes all members.
 func (q *Store) Close() error {
-	return backends.Each(len(q.stores), func(i int) error {
+	return parallel.Each(len(q.stores), func(i int) error {
 		q.backlogs[i].close()
 		return q.stores[i].Close()
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -136,7 +137,7 @@ func (o *oldKeys) Found(ctx context.Context) (bool, error) {
 }
 
 func (o *oldKeys) Fence(ctx context.Context) error {
-	return backends.Each(oldTags, func(tag int) error {
+	return parallel.Each(oldTags, func(tag int) error {
 		_, err := o.do(ctx, tag, []any{"EVAL", fenceScript, "2", o.at(tag, "keys"), o.at(tag, "keys-fenced")})
 		return err
 	})
@@ -149,7 +150,7 @@ func (o *oldKeys) Keys(ctx context.Context) ([]layout0.Key, error) {
 	}
 
 	byTag := make([][]layout0.Key, oldTags)
-	err = backends.Each(oldTags, func(tag int) (err error) {
+	err = parallel.Each(oldTags, func(tag int) (err error) {
 		byTag[tag], err = o.keysOf(ctx, tag)
 		return err
 	})

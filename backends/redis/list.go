@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // tagsOf returns the tags that names with this prefix may have.
@@ -42,7 +42,7 @@ func (s *Store) readIndex(ctx context.Context, tag, prefix, after string, limit 
 // readIndexes calls readIndex concurrently for each tag.
 func (s *Store) readIndexes(ctx context.Context, tags []string, prefix, after string, limit int) ([][]string, error) {
 	lists := make([][]string, len(tags))
-	err := backends.Each(len(tags), func(i int) (err error) {
+	err := parallel.Each(len(tags), func(i int) (err error) {
 		lists[i], err = s.readIndex(ctx, tags[i], prefix, after, limit)
 		return err
 	})

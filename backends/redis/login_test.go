@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends/redis"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -163,7 +164,7 @@ func TestABatchOfBestEffortRequestsSendsNoRejectedPassword(t *testing.T) {
 	load := func(ctx context.Context, requests int) {
 		t.Helper()
 
-		_ = backends.Each(requests, func(i int) error {
+		_ = parallel.Each(requests, func(i int) error {
 			_, _, _ = s.Load(ctx, fmt.Sprint("k/", i))
 			return nil
 		})

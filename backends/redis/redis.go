@@ -23,6 +23,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
 )
 
@@ -117,7 +118,7 @@ func (s *Store) byTag(names []string, f func(tag string, names []string) error) 
 	if err := f(tags[0], groups[tags[0]]); err != nil {
 		return err
 	}
-	return backends.Each(len(tags)-1, func(i int) error { return f(tags[i+1], groups[tags[i+1]]) })
+	return parallel.Each(len(tags)-1, func(i int) error { return f(tags[i+1], groups[tags[i+1]]) })
 }
 
 // Load implements [backends.Store].

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -57,7 +58,7 @@ func provisionalTTL(ctx context.Context) time.Duration {
 // concurrently calls do in parallel for each index below n, and returns the errors by index.
 func concurrently(n int, do func(i int) error) []error {
 	errs := make([]error, n)
-	_ = backends.Each(n, func(i int) error {
+	_ = parallel.Each(n, func(i int) error {
 		defer panics.Catch(func(bug error) { errs[i] = bug })
 
 		errs[i] = do(i)

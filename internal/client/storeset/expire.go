@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // headStart is how long eachLease waits for one store before it also contacts the next.
@@ -42,7 +43,7 @@ func (s *Set) eachLease(ctx context.Context, key, owner string, additional []str
 
 		go func() {
 			defer done()
-			answers[i] <- backends.Each(len(keys), func(n int) error { return end(m, keys[n], owners[keys[n]]) })
+			answers[i] <- parallel.Each(len(keys), func(n int) error { return end(m, keys[n], owners[keys[n]]) })
 		}()
 		backends.Sleep(answered, headStart)
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // Checked returns the result of the check named what, which ended with err. If err is nil, fine is
@@ -53,7 +54,7 @@ func ProbeWrites(ctx context.Context, s backends.Store, name string) error {
 // server until another one fails.
 func CheckServers(s backends.Store, n int, ask func(i int) error) backends.Check {
 	errs := make([]error, n)
-	_ = backends.Each(n, func(i int) error { errs[i] = ask(i); return nil })
+	_ = parallel.Each(n, func(i int) error { errs[i] = ask(i); return nil })
 	down := slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if len(down) == 0 || len(down) == n {
 		return Checked(s, "servers", "all servers respond", errors.Join(down...))

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // LoadEach implements [backends.Store.Load] for stores that can read only one document per request.
@@ -23,7 +24,7 @@ func LoadEach(ctx context.Context, names []string, read func(ctx context.Context
 		return nil, now, err
 	}
 	items[0] = first
-	err = backends.Each(len(names)-1, func(i int) (err error) {
+	err = parallel.Each(len(names)-1, func(i int) (err error) {
 		items[i+1], _, err = read(ctx, names[i+1])
 		return err
 	})

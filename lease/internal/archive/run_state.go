@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -36,7 +37,7 @@ func RunStates(ctx context.Context, store *storage.Client, d *state.Document, id
 	}
 
 	var failed sync.Map
-	err = backends.Each(len(others), func(i int) error {
+	err = parallel.Each(len(others), func(i int) error {
 		id := others[i]
 		err := writeRunState(ctx, store, storage.RunStateNames(d.Key, id, at.Now, at.Now)[0], d.Runs[id])
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -94,7 +95,7 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 		return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
 	}
 
-	return backends.Each(len(minimal), func(i int) error {
+	return parallel.Each(len(minimal), func(i int) error {
 		err := c.store.Remove(ctx, minimal[i])
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil
@@ -149,7 +150,7 @@ func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
 		blank := d.ForgetDone(runID, at)
 
 		names := storage.ArchiveNames(key, runID, d.Retention(c.store.Settings).DoneAge, at)
-		return backends.Each(len(names), func(i int) error { return archive.EraseRunState(ctx, c.store, names[i], runID, blank) })
+		return parallel.Each(len(names), func(i int) error { return archive.EraseRunState(ctx, c.store, names[i], runID, blank) })
 	})
 	return c.store.Explain("forget a run", err)
 }

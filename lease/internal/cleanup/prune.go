@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -97,7 +98,7 @@ func (p *pruner) eachKey(ctx context.Context, prefix string, f func(*sweeper, ba
 			return err
 		}
 
-		return backends.Each(pruneWorkers, func(worker int) error {
+		return parallel.Each(pruneWorkers, func(worker int) error {
 			for i := worker; i < len(keys); i += pruneWorkers {
 				d, err := state.Decode(storage.KeyOf(keys[i]), v.Items[i].Data)
 				if err != nil {

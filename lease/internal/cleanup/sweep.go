@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -122,7 +123,7 @@ func (s *sweeper) remove(ctx context.Context, items []backends.Item) error {
 		return nil
 	}
 
-	return backends.Each(len(items), func(i int) error {
+	return parallel.Each(len(items), func(i int) error {
 		err := s.store.Remove(ctx, items[i])
 		if !errors.Is(err, errors.ErrUnsupported) {
 			return storage.IgnoreConflict(err)

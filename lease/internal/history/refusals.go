@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -160,7 +161,7 @@ func (r *reporter) listRefusals(ctx context.Context, cursors []*cursor) error {
 		sources = slices.DeleteFunc(sources, func(s *refusalSource) bool { return s.listed })
 	}
 
-	return backends.Each(len(sources), func(i int) error {
+	return parallel.Each(len(sources), func(i int) error {
 		names, err := r.reader.AllPages(ctx, sources[i].prefix, sources[i].after)
 		sources[i].fill(names)
 		return err

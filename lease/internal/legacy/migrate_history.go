@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -109,7 +110,7 @@ func (m *merger) history(ctx context.Context) error {
 // the migration creates no duplicates.
 func (m *merger) refusals(ctx context.Context, all []entry) error {
 	for some := range slices.Chunk(all, layout0.Batch) {
-		err := backends.Each(len(some), func(i int) error {
+		err := parallel.Each(len(some), func(i int) error {
 			id := fmt.Sprintf("%.16x", sha256.Sum256([]byte(some[i].text)))
 			return m.create(ctx, storage.RefusalName(m.old.Name, some[i].ended, id), some[i].text)
 		})
@@ -211,7 +212,7 @@ func unusedPage(log *state.Log, names []string) int {
 
 func (m *merger) writePages(ctx context.Context, first int, entries []entry) error {
 	for some := range slices.Chunk(entries, layout0.Batch*state.PageSize) {
-		err := backends.Each(len(some)/state.PageSize, func(i int) error {
+		err := parallel.Each(len(some)/state.PageSize, func(i int) error {
 			text := strings.Join(entryTexts(some[i*state.PageSize:][:state.PageSize]), "\n")
 			is, err := m.store.Create(ctx, storage.PageName(m.old.Name, first+i), []byte(text))
 			if err == nil && string(is) != text {

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -157,7 +158,7 @@ func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []la
 		return err
 	}
 
-	return backends.Each(len(others), func(i int) error { return m.archiveMark(ctx, d, others[i], at) })
+	return parallel.Each(len(others), func(i int) error { return m.archiveMark(ctx, d, others[i], at) })
 }
 
 func (m *merger) archiveMark(ctx context.Context, d *state.Document, old layout0.Mark, at state.Moment) error {

@@ -24,6 +24,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 )
 
 // Store is a [backends.Store] that uses an object storage bucket.
@@ -314,7 +315,7 @@ func (s *Store) refused(ctx context.Context, name, version string, a *httpclient
 
 // Delete implements backends.Store.
 func (s *Store) Delete(ctx context.Context, names ...string) error {
-	return backends.Each(len(names), func(i int) error {
+	return parallel.Each(len(names), func(i int) error {
 		_, err := s.send(ctx, s.remove(s, s.prefix+names[i], ""), 404)
 		return err
 	})

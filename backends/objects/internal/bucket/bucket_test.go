@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends/objects"
 	"github.com/lockrun/lockrun/backends/objects/internal/bucket"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -128,7 +129,7 @@ func testConditions(t *testing.T, s backends.Store) {
 	testutil.Check(t, err)
 
 	winners := make(chan string, 3)
-	_ = backends.Each(cap(winners), func(int) error {
+	_ = parallel.Each(cap(winners), func(int) error {
 		written, _, err := s.Swap(t.Context(), "k/k", first.Version, nil)
 		if err == nil {
 			winners <- written.Version

@@ -1,4 +1,5 @@
-package backends
+// Package parallel sends many requests concurrently.
+package parallel
 
 import (
 	"cmp"

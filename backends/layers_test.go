@@ -29,7 +29,7 @@ func goList(t *testing.T, format string, patterns ...string) []string {
 // library.
 func TestBackendsHasNoThirdPartyDependencies(t *testing.T) {
 	for _, dep := range goList(t, `{{if not .Standard}}{{.ImportPath}}{{end}}`, "-deps", module+"/backends") {
-		if !slices.Contains([]string{"/backends", "/internal/storekit/backoff", "/internal/record/refusal", "/internal/storekit/dial", "/internal/storekit/jitter", "/internal/record/reason", "/internal/storekit/reword", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
+		if !slices.Contains([]string{"/backends", "/internal/record/refusal", "/internal/record/reason", "/internal/storekit/reword", "/internal/storekit/secret", "/internal/record/unresolved"}, strings.TrimPrefix(dep, module)) {
 			t.Errorf("backends depends on %s", dep)
 		}
 	}
@@ -207,7 +207,7 @@ func sourceOf(t *testing.T, pattern string) map[string]*ast.File {
 // The lease rules in package state are pure functions, which receive the time as an argument.
 func TestTheRulesArePure(t *testing.T) {
 	imports := regexp.MustCompile(`^"(context|os|net|sync|syscall|math/rand|crypto/rand|.*/boottime|.*/jitter)(/.*)?"$`)
-	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|parallel\.Each|backends\.(Sleep|NewOwner))$`)
+	calls := regexp.MustCompile(`^(time\.(Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTimer|NewTicker)|parallel\.Each|retry\.Sleep|backends\.NewOwner)$`)
 
 	for name, file := range sourceOf(t, module+"/lease/internal/state") {
 		ast.Inspect(file, func(node ast.Node) bool {

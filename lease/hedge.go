@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/replication"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -155,7 +156,7 @@ func (h *hedge) run(ctx context.Context, deadline time.Time) attemptResult {
 func (h *hedge) first(ctx context.Context) attemptResult {
 	result := attemptResult{via: h.b}
 
-	err := backends.UntilAnswered(ctx, func() error {
+	err := retry.UntilAnswered(ctx, func() error {
 		result.recorded, result.err = h.attempt(ctx, route{backend: h.b, over: &h.over})
 		if !h.hedged.Load() || h.over.Load() {
 			return nil
@@ -179,7 +180,7 @@ func (h *hedge) second(ctx context.Context, results chan<- attemptResult) {
 	h.hedged.Store(true)
 
 	result := attemptResult{via: via}
-	err = backends.UntilAnswered(ctx, func() (err error) {
+	err = retry.UntilAnswered(ctx, func() (err error) {
 		result.recorded, err = h.attempt(ctx, route{backend: via, minToken: h.slot.Token, over: &h.over})
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
 
@@ -25,20 +26,20 @@ type delayedStore struct {
 }
 
 func (s *delayedStore) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {
-	if !backends.Sleep(ctx, s.request) {
-		return nil, time.Time{}, backends.Ended(ctx)
+	if !retry.Sleep(ctx, s.request) {
+		return nil, time.Time{}, retry.Ended(ctx)
 	}
 	return s.Store.Load(ctx, names...)
 }
 
 func (s *delayedStore) Swap(ctx context.Context, name, version string, data []byte) (backends.Item, time.Time, error) {
-	if !backends.Sleep(ctx, s.request) {
-		return backends.Item{}, time.Time{}, backends.Ended(ctx)
+	if !retry.Sleep(ctx, s.request) {
+		return backends.Item{}, time.Time{}, retry.Ended(ctx)
 	}
 
 	item, now, err := s.Store.Swap(ctx, name, version, data)
-	if !backends.Sleep(ctx, s.response) {
-		return backends.Item{}, time.Time{}, backends.Ended(ctx)
+	if !retry.Sleep(ctx, s.response) {
+		return backends.Item{}, time.Time{}, retry.Ended(ctx)
 	}
 	return item, now, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -31,7 +32,7 @@ func await(ctx context.Context, b public, r backends.Request) backends.Lease {
 		}
 
 		if err := b.Wait(ctx, r); err != nil {
-			backends.Sleep(ctx, time.Second)
+			retry.Sleep(ctx, time.Second)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -95,7 +96,7 @@ const stopDelay = time.Second
 func (l *held) AwaitStop(ctx context.Context) (string, error) {
 	name := storage.StopName(l.key, l.slot.Token)
 
-	for delay := stopDelay; backends.Sleep(ctx, delay); delay = paceOf(l.b.store).stop {
+	for delay := stopDelay; retry.Sleep(ctx, delay); delay = paceOf(l.b.store).stop {
 		l.b.awaitCreation(ctx, name)
 
 		reason, found := l.b.readStop(ctx, name)
@@ -104,7 +105,7 @@ func (l *held) AwaitStop(ctx context.Context) (string, error) {
 			return reason, nil
 		}
 	}
-	return "", cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
+	return "", cmp.Or(ctx.Err(), context.DeadlineExceeded) // see retry.Sleep
 }
 
 // StopRequested implements backends.StopChecker. It ignores the stop request of an unlock, which
@@ -125,10 +126,10 @@ func (l *held) StopRequested(ctx context.Context) bool {
 // only simulates notifications by polling, far more often than is needed here.
 func (b *backend) awaitCreation(ctx context.Context, name string) {
 	can := b.store.Can
-	for quiet := can.Watcher != nil && can.Witness == nil; quiet && backends.Ended(ctx) == nil; {
+	for quiet := can.Watcher != nil && can.Witness == nil; quiet && retry.Ended(ctx) == nil; {
 		watch, cancel := context.WithTimeout(ctx, b.store.Timeouts.StopWatch)
 		err := can.Watcher.Watch(watch, name, "")
-		quiet = err != nil && backends.Ended(watch) != nil
+		quiet = err != nil && retry.Ended(watch) != nil
 		cancel()
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lock"
@@ -20,12 +21,12 @@ func TestARivalCancelsTheFunctionWithinAMinute(t *testing.T) {
 
 		err := client.Run(t.Context(), "k", func(ctx context.Context) error {
 			testutil.Check(t, store.Delete(ctx, lease.KeyName("k")))
-			if !backends.Sleep(ctx, 150*time.Second) {
+			if !retry.Sleep(ctx, 150*time.Second) {
 				t.Error("the function was cancelled although it had no rival")
 			}
 
 			testutil.Must(store.operator.Acquire(t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, TTL: time.Hour}))
-			if backends.Sleep(ctx, 61*time.Second) {
+			if retry.Sleep(ctx, 61*time.Second) {
 				t.Error("the function was not cancelled within a minute")
 			}
 			return ctx.Err()

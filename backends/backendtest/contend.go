@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -134,7 +135,7 @@ func (m *model) check(open Opener) {
 	var records []backends.Record
 	ctx, cancel := context.WithTimeout(m.Context(), waitLimit)
 	defer cancel()
-	err := backends.UntilAnswered(ctx, func() (err error) {
+	err := retry.UntilAnswered(ctx, func() (err error) {
 		records, err = b.History(ctx, backends.Query{Key: "k"})
 		return err
 	})

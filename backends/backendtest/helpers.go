@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -65,7 +66,7 @@ func Until(t *testing.T, happened func() bool) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), waitLimit)
 	go func() {
 		defer cancel()
-		for !happened() && backends.Sleep(ctx, 5*time.Millisecond) {
+		for !happened() && retry.Sleep(ctx, 5*time.Millisecond) {
 		}
 	}()
 	return ctx
@@ -76,7 +77,7 @@ func Until(t *testing.T, happened func() bool) context.Context {
 func Await(t *testing.T, what string, happened func() bool) {
 	t.Helper()
 	for ctx := Within(t, waitLimit); !happened(); {
-		if !backends.Sleep(ctx, 5*time.Millisecond) {
+		if !retry.Sleep(ctx, 5*time.Millisecond) {
 			t.Fatalf("waited %v for %s", waitLimit, what)
 		}
 	}
@@ -98,7 +99,7 @@ func Try(ctx context.Context, s backends.Store, key string) error {
 func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 	t.Helper()
 	ctx, b, r := Within(t, waitLimit), lease.New(s, backends.Options{}), Request(key)
-	if err := backends.UntilAnswered(ctx, func() (err error) { l, err = b.Acquire(ctx, r); return err }); err != nil {
+	if err := retry.UntilAnswered(ctx, func() (err error) { l, err = b.Acquire(ctx, r); return err }); err != nil {
 		t.Fatal(err)
 	}
 	return l
@@ -106,7 +107,7 @@ func Acquire(t *testing.T, s backends.Store, key string) (l backends.Lease) {
 
 // beat renews a lease like a heartbeat, retrying while the result is unknown.
 func beat(t *testing.T, l backends.Lease) error {
-	return backends.UntilAnswered(Within(t, waitLimit), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
+	return retry.UntilAnswered(Within(t, waitLimit), func() error { return l.Renew(Within(t, 2*time.Second), time.Hour) })
 }
 
 // Renew checks that the lease can still be renewed.
@@ -130,7 +131,7 @@ func Sees(t *testing.T, s backends.Store, n int) {
 	t.Helper()
 	var all []backends.State
 	ctx, b := Within(t, waitLimit), lease.New(s, backends.Options{})
-	err := backends.UntilAnswered(ctx, func() (err error) { all, err = b.Status(ctx); return err })
+	err := retry.UntilAnswered(ctx, func() (err error) { all, err = b.Status(ctx); return err })
 	if err != nil || len(all) != n {
 		t.Errorf("Status = %+v, %v; want %d keys", all, err, n)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -49,7 +50,7 @@ func testQueue(t *testing.T, open Opener) {
 
 	Release(t, first)
 	newcomer := Request("queue")
-	for backends.Sleep(ctx, 20*time.Millisecond) {
+	for retry.Sleep(ctx, 20*time.Millisecond) {
 		l, err := b.Acquire(ctx, newcomer)
 		if err != nil {
 			continue
@@ -67,7 +68,7 @@ func testQueue(t *testing.T, open Opener) {
 
 func awaitLease(ctx context.Context, b backends.Backend, r backends.Request) (backends.Lease, error) {
 	for {
-		if err := backends.UntilAnswered(ctx, func() error { return b.Wait(ctx, r) }); err != nil {
+		if err := retry.UntilAnswered(ctx, func() error { return b.Wait(ctx, r) }); err != nil {
 			return nil, err
 		}
 

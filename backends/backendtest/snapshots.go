@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -22,7 +23,7 @@ func testHangingSnapshot(t *testing.T, p *testserver.Proxy, s backends.Store) {
 		timeout := 100 * time.Millisecond
 		Await(t, "a snapshot to hang", func() bool {
 			ctx := Within(t, timeout)
-			if _ = save(ctx); backends.Ended(ctx) != nil {
+			if _ = save(ctx); retry.Ended(ctx) != nil {
 				timeout *= 2
 			}
 			return lost()

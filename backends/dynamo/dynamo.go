@@ -20,6 +20,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -168,7 +169,7 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 		left = append(left, key(name))
 	}
 
-	pauses := backends.Backoff{First: 50 * time.Millisecond, Most: time.Second}
+	pauses := retry.Backoff{First: 50 * time.Millisecond, Most: time.Second}
 	for len(left) > 0 {
 		n := min(len(left), 100)
 		var r batch
@@ -186,7 +187,7 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 
 		for _, undone := range r.Undone {
 			left = append(left, undone.Keys...)
-			if !backends.Sleep(ctx, pauses.Next()) {
+			if !retry.Sleep(ctx, pauses.Next()) {
 				return nil, now, &backends.Error{Err: httpclient.ErrThrottled, Remedy: "raise the table's read capacity"}
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 type keyElement struct{ AttributeName, KeyType string }
@@ -51,7 +52,7 @@ func (s *Store) describe(ctx context.Context, expected ...int) (description, *ht
 
 // Init implements backends.Initer. It waits until the table is ready for use.
 func (s *Store) Init(ctx context.Context) error {
-	pauses := backends.Backoff{First: 50 * time.Millisecond, Most: 2 * time.Second}
+	pauses := retry.Backoff{First: 50 * time.Millisecond, Most: 2 * time.Second}
 
 	for {
 		ready, err := s.createIfMissing(ctx)
@@ -59,7 +60,7 @@ func (s *Store) Init(ctx context.Context) error {
 			return err
 		}
 
-		if !backends.Sleep(ctx, pauses.Next()) {
+		if !retry.Sleep(ctx, pauses.Next()) {
 			return &backends.Error{Err: errors.New("the table is not ready yet"), Remedy: "run lockrun init again"}
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -100,7 +101,7 @@ func (l *link) roundTrip(ctx context.Context, all ...request) error {
 
 		l.hangUp()
 		l.first++
-		if why == nil || final || backends.Ended(ctx) == nil {
+		if why == nil || final || retry.Ended(ctx) == nil {
 			why = err
 		}
 
@@ -109,7 +110,7 @@ func (l *link) roundTrip(ctx context.Context, all ...request) error {
 			delay = max(pause, time.Until(l.throttledUntil))
 		}
 
-		if final || !backends.Sleep(ctx, delay) {
+		if final || !retry.Sleep(ctx, delay) {
 			return why
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // flushMessages is the topic setting that, with the value 1, makes a broker sync each record to
@@ -40,7 +41,7 @@ func (l *link) enableFlushing(ctx context.Context) error {
 	}
 
 	for err == nil && l.lacksFlushing() {
-		backends.Sleep(ctx, 20*time.Millisecond)
+		retry.Sleep(ctx, 20*time.Millisecond)
 		err = l.send(ctx, l.describeRequests()...)
 	}
 

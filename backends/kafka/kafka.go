@@ -26,6 +26,7 @@ import (
 	"github.com/lockrun/lockrun/internal/layout0"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // Store is a [backends.Store] that uses a Kafka topic. It caches the records that it has read.
@@ -165,7 +166,7 @@ func (s *Store) find(ctx context.Context, f func(v *view)) error {
 func (s *Store) refetch(ctx context.Context, at int64) error {
 	v := &s.view
 	for pause := 10 * time.Millisecond; v.have[at] == nil && at >= v.start; pause *= 2 {
-		if pause > 2*time.Second || !backends.Sleep(ctx, pause) {
+		if pause > 2*time.Second || !retry.Sleep(ctx, pause) {
 			return s.explain(ctx, errEmpty)
 		}
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/segmentio/kafka-go/protocol"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0/ledger"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // read copies the data of response a into the session, and returns the response's error, if any.
@@ -143,7 +143,7 @@ func (l *link) produce(ctx context.Context, write *record, fetches []request) (e
 	now, offset := l.now, l.appended
 
 	for pause := time.Millisecond; err == nil && l.end <= offset; pause *= 2 {
-		if pause > time.Second || !backends.Sleep(ctx, pause) {
+		if pause > time.Second || !retry.Sleep(ctx, pause) {
 			return exchangeResult{}, l.explain(ctx, errEmpty)
 		}
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // settings returns the recommended topic settings as name-value pairs. Leases are unsafe without
@@ -131,7 +132,7 @@ func (s *Store) createTopic(ctx context.Context) (flushes bool, err error) {
 	}
 
 	for _, broker := range s.nodes {
-		for err = noTopic; errors.As(err, new(code)) && backends.Sleep(ctx, 10*time.Millisecond); {
+		for err = noTopic; errors.As(err, new(code)) && retry.Sleep(ctx, 10*time.Millisecond); {
 			l.hangUp()
 			err = l.bootstrap(ctx, broker)
 		}

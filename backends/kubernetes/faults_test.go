@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/internal/responsetest"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -85,7 +86,7 @@ func testFaults(t *testing.T, server *testserver.Kubernetes) {
 	renewed.ReplaceWith(t, server.Certs)
 	// Credentials are reloaded at most once a second.
 	for ctx := backendtest.Within(t, time.Minute); s.Delete(ctx, "k/none") != nil; {
-		if !backends.Sleep(ctx, 100*time.Millisecond) {
+		if !retry.Sleep(ctx, 100*time.Millisecond) {
 			t.Fatal("the new certificate is not used")
 		}
 	}

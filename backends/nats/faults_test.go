@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -24,7 +25,7 @@ func initialised(t *testing.T, url string) *Store {
 	// Use the default timeout, so that a request to a frozen server is retried in time.
 	s := driver.OpenWith(t, url, backends.Options{})
 	ctx := backendtest.Within(t, time.Minute)
-	if err := backends.UntilAnswered(ctx, func() error { return s.Init(backendtest.Within(t, 5*time.Second)) }); err != nil {
+	if err := retry.UntilAnswered(ctx, func() error { return s.Init(backendtest.Within(t, 5*time.Second)) }); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // JetStream error codes.
@@ -118,7 +119,7 @@ func (l link) send(subject string, data []byte, number int64) (r reply, err erro
 func (l link) request(m *nats.Msg) (*nats.Msg, error) {
 	for retries := nats.DefaultPubRetryAttempts; ; retries-- {
 		answer, err := l.RequestMsgWithContext(l.ctx, m)
-		if !errors.Is(err, nats.ErrNoResponders) || retries == 0 || !backends.Sleep(l.ctx, nats.DefaultPubRetryWait) {
+		if !errors.Is(err, nats.ErrNoResponders) || retries == 0 || !retry.Sleep(l.ctx, nats.DefaultPubRetryWait) {
 			return answer, err
 		}
 	}

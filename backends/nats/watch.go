@@ -8,8 +8,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 const (
@@ -49,7 +49,7 @@ func (s *Store) watch(ctx context.Context, name, version string) error {
 	for waited := false; ; waited = true {
 		is, err := poll.Load(ctx, s.timeout, s, name)
 		if err == nil && is.Version == version {
-			_, err = backends.Within(ctx, recheckInterval, c.NextMsgWithContext)
+			_, err = retry.Within(ctx, recheckInterval, c.NextMsgWithContext)
 			if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 				continue
 			}

@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/manual"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // cell is the Paxos acceptor state that a member stores for one document: the promised ballot, the
@@ -200,8 +201,8 @@ func (q *Store) change(ctx context.Context, name string, f func(is *backends.Ite
 		if try > 0 && !errors.Is(err, backends.ErrConflict) {
 			return backends.Item{}, now, err
 		}
-		if !backends.Sleep(ctx, mathrand.N(time.Millisecond<<min(try, 8))) {
-			return backends.Item{}, now, cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
+		if !retry.Sleep(ctx, mathrand.N(time.Millisecond<<min(try, 8))) {
+			return backends.Item{}, now, cmp.Or(ctx.Err(), context.DeadlineExceeded) // see retry.Sleep
 		}
 	}
 }
@@ -283,8 +284,8 @@ func (q *Store) Watch(ctx context.Context, name, version string) error {
 			}
 		}
 		cancel()
-		if err != nil || !backends.Sleep(ctx, 5*time.Millisecond) {
-			return cmp.Or(backends.Ended(ctx), err)
+		if err != nil || !retry.Sleep(ctx, 5*time.Millisecond) {
+			return cmp.Or(retry.Ended(ctx), err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // slow is a store that receives requests after a delay. A request that is cancelled during the
@@ -23,7 +24,7 @@ type slow struct {
 func (s *slow) lag(d time.Duration) { s.delay.Store(int64(d)) }
 
 func (s *slow) arrives(ctx context.Context) bool {
-	return backends.Sleep(ctx, time.Millisecond+time.Duration(s.delay.Load()))
+	return retry.Sleep(ctx, time.Millisecond+time.Duration(s.delay.Load()))
 }
 
 func (s *slow) Load(ctx context.Context, names ...string) ([]backends.Item, time.Time, error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	goredis "github.com/redis/go-redis/v9"
 )
 
@@ -63,7 +64,7 @@ func (s *server) exchange(ctx context.Context, commands [][]any) ([]*goredis.Cmd
 	}
 
 	if r.sent == nil && b.err == nil {
-		return nil, backends.Ended(ctx)
+		return nil, retry.Ended(ctx)
 	}
 	return r.sent, b.err
 }
@@ -110,7 +111,7 @@ func (s *server) seal(b *batch) []*request {
 
 	b.requests = slices.DeleteFunc(b.requests, func(r *request) bool {
 		r.sent = nil
-		return backends.Ended(r.ctx) != nil
+		return retry.Ended(r.ctx) != nil
 	})
 	return b.requests
 }

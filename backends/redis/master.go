@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // master caches the result of the last lookup of a tag's master.
@@ -35,7 +36,7 @@ func (s *Store) on(ctx context.Context, tag string, f func(addr string) error) e
 			delete(s.masters, tag)
 			s.mu.Unlock()
 		}
-		if !again || try == 4 || !backends.Sleep(ctx, time.Duration(try)*15*time.Millisecond+rand.N(15*time.Millisecond)) {
+		if !again || try == 4 || !retry.Sleep(ctx, time.Duration(try)*15*time.Millisecond+rand.N(15*time.Millisecond)) {
 			return s.explain(ctx, addr, err)
 		}
 	}

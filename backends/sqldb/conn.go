@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // server describes the database server that a URL points to.
@@ -41,7 +41,7 @@ func (s *Store) send(ctx context.Context, text string) ([][][]byte, error) {
 func (s *Store) request(ctx context.Context, q query) ([][][]byte, error) {
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		rows, loggedIn, err := s.exchange(ctx, q)
-		if !loggedIn || !codeOf(err).rolledBack() || !backends.Sleep(ctx, rand.N(pause)) {
+		if !loggedIn || !codeOf(err).rolledBack() || !retry.Sleep(ctx, rand.N(pause)) {
 			return rows, err
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 const (
@@ -127,7 +127,7 @@ func (p *pool) get(ctx context.Context) (c conn, fresh bool, err error) {
 
 		var others bool
 		c, others, err = p.add(ctx)
-		if err == nil || !others || backends.Ended(ctx) != nil {
+		if err == nil || !others || retry.Ended(ctx) != nil {
 			return c, true, err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -70,7 +71,7 @@ func dialPreferringTLS(ctx context.Context, connect pgconn.DialFunc, network, ad
 		}
 
 		conn.Close()
-		if ended := backends.Ended(ctx); ended != nil {
+		if ended := retry.Ended(ctx); ended != nil {
 			return nil, dialFailure{dial.During(dial.Handshake, ended)}
 		}
 	}

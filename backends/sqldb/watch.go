@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/poll"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // listener adds watches to a Store, using PostgreSQL's LISTEN and NOTIFY. One goroutine serves all
@@ -122,7 +123,7 @@ func (s *listener) serve() {
 
 		// Throttle the rounds: each round reads every watched name, and a busy client interrupts
 		// each round immediately by adding a watch.
-		backends.Sleep(s.life, time.Duration(len(watches)-1)*200*time.Microsecond)
+		retry.Sleep(s.life, time.Duration(len(watches)-1)*200*time.Microsecond)
 	}
 }
 
@@ -176,7 +177,7 @@ func (s *listener) awaitChanges(ctx, wait context.Context, c *postgresConn, watc
 	}
 
 	if !direct { // poll frequently at first, for a fast handover
-		backends.Sleep(wait, min(max(time.Since(watches[len(watches)-1].began)/10, 50*time.Millisecond), time.Second))
+		retry.Sleep(wait, min(max(time.Since(watches[len(watches)-1].began)/10, 50*time.Millisecond), time.Second))
 		return nil, nil
 	}
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/sys/home"
 )
@@ -87,7 +88,7 @@ func (s *Store) attempt(ctx context.Context, f operation, a *opResult) error {
 			err = f(s.c, a)
 		}
 		pause := min(250*time.Microsecond<<min(n/2, 8), 20*time.Millisecond)
-		if err == nil || !temporary(err, n) || !backends.Sleep(ctx, pause/4+rand.N(pause)) {
+		if err == nil || !temporary(err, n) || !retry.Sleep(ctx, pause/4+rand.N(pause)) {
 			err = s.explain(err)
 			break
 		}

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
@@ -40,7 +40,7 @@ func (s *Store) Layout0(timeout time.Duration) layout0.Source {
 
 // do is like Store.do, but does nothing if the database file does not exist.
 func (o *oldTables) do(ctx context.Context, f operation) (opResult, error) {
-	return backends.Within(ctx, o.timeout, func(ctx context.Context) (opResult, error) {
+	return retry.Within(ctx, o.timeout, func(ctx context.Context) (opResult, error) {
 		return o.store.inTurn(ctx, func(a *opResult) error {
 			if _, err := os.Stat(o.store.path); err != nil {
 				return nil

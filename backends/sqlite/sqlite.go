@@ -28,6 +28,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // The table name includes the schema version, which saves a query to check the version. A table
@@ -210,8 +211,8 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 		if alive < before {
 			return nil
 		}
-		if before = alive; !backends.Sleep(ctx, 40*time.Millisecond) {
-			return backends.Ended(ctx)
+		if before = alive; !retry.Sleep(ctx, 40*time.Millisecond) {
+			return retry.Ended(ctx)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/hedge"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // maxInFlight is the maximum number of outstanding batches. The server responds in order, so a
@@ -111,7 +112,7 @@ func (c *client) roundTripAny(ctx context.Context, patience time.Duration, reque
 		case err == nil:
 			c.ensemble.Store(r.responses[0].zxid>>32 > 0) // only an ensemble has a leader epoch in its zxids
 			return r.responses, nil
-		case previous != nil && dial.IsTimeout(err) && backends.Ended(ctx) != nil: // this attempt was cut short
+		case previous != nil && dial.IsTimeout(err) && retry.Ended(ctx) != nil: // this attempt was cut short
 			return nil, previous
 		case ctx.Err() != nil, try == tries, backends.IsPermanent(err):
 			return nil, err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
 
@@ -49,7 +50,7 @@ func (s *slowServer) DialContext(ctx context.Context, _, _ string) (net.Conn, er
 	go io.Copy(io.Discard, server)
 	go func() {
 		for chunk := range slices.Chunk(s.stream, 1<<17) {
-			if backends.Sleep(ctx, time.Second/8) {
+			if retry.Sleep(ctx, time.Second/8) {
 				_, _ = server.Write(chunk)
 			}
 		}

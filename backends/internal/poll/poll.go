@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // While calls unchanged until it returns false or an error, or until ctx is done. It polls
@@ -22,8 +22,8 @@ func While(ctx context.Context, unchanged func() (bool, error)) error {
 		}
 
 		delay := min(max(time.Since(began)/10, 50*time.Millisecond), time.Second)
-		if !backends.Sleep(ctx, delay) {
-			return backends.Ended(ctx)
+		if !retry.Sleep(ctx, delay) {
+			return retry.Ended(ctx)
 		}
 	}
 }

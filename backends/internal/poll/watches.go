@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // OwnConnections is the number of a store's connections that watches may occupy.
@@ -74,7 +75,7 @@ func (w *Watches) end(ctx context.Context, err error) {
 	defer w.mu.Unlock()
 
 	w.active--
-	if err == nil || backends.Ended(ctx) != nil {
+	if err == nil || retry.Ended(ctx) != nil {
 		w.delay, w.retryAt = 0, time.Time{}
 		return
 	}
@@ -99,7 +100,7 @@ func SendDetached[T any](ctx context.Context, timeout time.Duration, send func(c
 
 	answered := make(chan answer, 1)
 	go func() {
-		value, err := backends.Within(context.WithoutCancel(ctx), timeout, send)
+		value, err := retry.Within(context.WithoutCancel(ctx), timeout, send)
 		answered <- answer{value: value, err: err}
 	}()
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -91,7 +92,7 @@ func create(inv *invocation.Invocation, b core.Backend, in backends.Initer) erro
 	case <-time.After(half):
 	}
 
-	_, probeErr := backends.Within(ctx, half, b.Now)
+	_, probeErr := retry.Within(ctx, half, b.Now)
 	if probeErr == nil || backends.IsPermanent(probeErr) { // an error like "no such table" is a response
 		inv.UI.Notice("%s is still being created; this may take two minutes", b.Name())
 		return <-created

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -23,14 +24,14 @@ type slowTable struct {
 func (s *slowTable) Name() string { return "slow" }
 
 func (s *slowTable) Now(ctx context.Context) (time.Time, error) {
-	if !backends.Sleep(ctx, s.latency) {
+	if !retry.Sleep(ctx, s.latency) {
 		return time.Time{}, ctx.Err()
 	}
 	return time.Time{}, backends.Permanent("no such table", "run lockrun init")
 }
 
 func (s *slowTable) Init(ctx context.Context) error {
-	backends.Sleep(ctx, time.Minute)
+	retry.Sleep(ctx, time.Minute)
 	return ctx.Err()
 }
 

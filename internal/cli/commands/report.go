@@ -8,13 +8,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -90,7 +90,7 @@ func showUntilStopped(inv *invocation.Invocation, report func(context.Context, s
 // awaitHangUp sends SIGPIPE on stops when fd no longer has a reader, even if there is nothing to
 // write.
 func awaitHangUp(ctx context.Context, fd int, stops chan<- os.Signal) {
-	for backends.Sleep(ctx, 250*time.Millisecond) {
+	for retry.Sleep(ctx, 250*time.Millisecond) {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
 		_, err := unix.Poll(fds, 0)
 		if err == nil && fds[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0 {

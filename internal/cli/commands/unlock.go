@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -86,7 +87,7 @@ func warnIfPaused(ctx context.Context, inv *invocation.Invocation, set *storeset
 			continue
 		}
 
-		states, _ := backends.Within(ctx, set.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, key) })
+		states, _ := retry.Within(ctx, set.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, key) })
 		if len(states) == 0 {
 			continue
 		}

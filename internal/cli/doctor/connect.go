@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -23,7 +23,7 @@ func (c *Checker) connect(b core.Backend, role string) error {
 	defer cancel()
 
 	_, err := b.Now(ctx)
-	for dial.FailedAt(dial.Lookup, err) && dial.IsTimeout(err) && backends.Sleep(ctx, 50*time.Millisecond) {
+	for dial.FailedAt(dial.Lookup, err) && dial.IsTimeout(err) && retry.Sleep(ctx, 50*time.Millisecond) {
 		_, err = b.Now(ctx) // the store's own timeout has expired, but the allowance has not
 	}
 	if err != nil {

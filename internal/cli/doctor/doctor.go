@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -121,7 +122,7 @@ func (c *Checker) checkStore(role string, store *storeset.Member) {
 
 // withTimeout calls f with the backend timeout.
 func withTimeout[T any](c *Checker, f func(context.Context) (T, error)) (T, error) {
-	return backends.Within(context.Background(), c.Cfg.BackendTimeout, f)
+	return retry.Within(context.Background(), c.Cfg.BackendTimeout, f)
 }
 
 func (c *Checker) checkOpen(store, role string, err error) {

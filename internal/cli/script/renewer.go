@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
@@ -152,7 +153,7 @@ func renewWhile(r *run.Run, pid int, working func() bool) {
 	}()
 
 	for working() {
-		if r.Lease.State() == holder.Lost || !backends.Sleep(held, 200*time.Millisecond) {
+		if r.Lease.State() == holder.Lost || !retry.Sleep(held, 200*time.Millisecond) {
 			return
 		}
 	}
@@ -174,7 +175,7 @@ func renewWhile(r *run.Run, pid int, working func() bool) {
 func awaitRelease(ctx context.Context, r *run.Run) {
 	began := time.Now()
 
-	for backends.Sleep(ctx, min(max(time.Since(began)/4, 100*time.Millisecond), 3*time.Second)) {
+	for retry.Sleep(ctx, min(max(time.Since(began)/4, 100*time.Millisecond), 3*time.Second)) {
 		_, err := holder.Call(ctx, r.Spec.Timeout(), func(ctx context.Context) (backends.Lease, error) {
 			return r.Store.Attach(ctx, r.Spec.Key, r.Lease.Token)
 		})

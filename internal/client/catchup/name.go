@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/internal/ui/duration"
 )
@@ -96,8 +97,8 @@ func (s *Series) Name(ctx context.Context, acq *storeset.Acquisition, ago time.D
 	// minute to check for missed ticks, the invocation just before midnight could start a midnight
 	// job before the day is over.
 	if early := s.current.At.Sub(s.current.Started) - ago; early > 0 {
-		if !backends.Sleep(ctx, early) {
-			return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
+		if !retry.Sleep(ctx, early) {
+			return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see retry.Sleep
 		}
 		if l, err = s.read(ctx, acq, ago+early); err != nil {
 			return err

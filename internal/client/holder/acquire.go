@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 const (
@@ -96,7 +97,7 @@ func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 		return waiting.Answer{Err: refusal, Caution: a.req.Caution, Vetoed: vetoed}
 	}
 
-	err := backends.UntilAnswered(ctx, func() error { return a.try(ctx) })
+	err := retry.UntilAnswered(ctx, func() error { return a.try(ctx) })
 	return waiting.Answer{Err: err, Caution: a.req.Caution}
 }
 
@@ -153,7 +154,7 @@ func (a *acquirer) queue(ctx context.Context, step waiting.Step) (answer waiting
 	err := a.store.Wait(ctx, req)
 	a.inReserve.Store(false)
 
-	if timeIsUp := err != nil && backends.Ended(ctx) != nil; !timeIsUp {
+	if timeIsUp := err != nil && retry.Ended(ctx) != nil; !timeIsUp {
 		a.contact.tried(err, a.Now())
 		answer.Err = err
 	}
@@ -197,7 +198,7 @@ func (a *acquirer) keyBusy(ctx context.Context, refusal *backends.HeldError) {
 }
 
 func (a *acquirer) reportWait(ctx context.Context, req backends.Request) {
-	for backends.Sleep(ctx, time.Minute) {
+	for retry.Sleep(ctx, time.Minute) {
 		if refusal, held := errors.AsType[*backends.HeldError](Probe(ctx, a.store, req, a.Options)); held {
 			a.OnWait(refusal)
 		}

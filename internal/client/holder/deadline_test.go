@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // The outage lengths are those in docs/choosing.md. The worst moment for an outage to begin is just
@@ -46,7 +47,7 @@ func failingUntil(end time.Time, kind string) func(context.Context, int) error {
 			return backends.ErrLogin
 		case time.Now().After(end):
 			throttle = backoff.Throttle{}
-			backends.Sleep(ctx, 20*time.Millisecond)
+			retry.Sleep(ctx, 20*time.Millisecond)
 			return ctx.Err()
 		case kind == "password":
 			throttle.Rejected()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // These tests cover store errors that appear permanent but may clear quickly.
@@ -120,7 +121,7 @@ func TestALostLeaseHasTheLatestCause(t *testing.T) {
 			switch {
 			case n == 1:
 				return errors.New("connection refused")
-			case !backends.Sleep(ctx, 3*time.Second): // the last retries time out before this response
+			case !retry.Sleep(ctx, 3*time.Second): // the last retries time out before this response
 				return ctx.Err()
 			}
 			return errDenied

@@ -18,6 +18,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
@@ -129,7 +130,7 @@ func Call[T any](ctx context.Context, limit time.Duration, f func(context.Contex
 // Retry is like Call, but retries f after temporary failures.
 func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	return Call(ctx, limit, func(ctx context.Context) (value T, err error) {
-		err = backends.UntilAnswered(ctx, func() error {
+		err = retry.UntilAnswered(ctx, func() error {
 			value, err = f(ctx)
 			return err
 		})
@@ -143,7 +144,7 @@ func Retry[T any](ctx context.Context, limit time.Duration, f func(context.Conte
 func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(context.Context) (T, error)) (T, error) {
 	return Call(ctx, limit, func(ctx context.Context) (value T, why error) {
 		for {
-			err := backends.UntilAnswered(ctx, func() (err error) {
+			err := retry.UntilAnswered(ctx, func() (err error) {
 				value, err = f(ctx)
 				return err
 			})
@@ -151,7 +152,7 @@ func retryAnyError[T any](ctx context.Context, limit time.Duration, f func(conte
 				why = err
 			}
 
-			if !isUnanswered(err) || !backends.Sleep(ctx, backoff.Limit(ctx, time.Second)) {
+			if !isUnanswered(err) || !retry.Sleep(ctx, backoff.Limit(ctx, time.Second)) {
 				return value, why
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // AwaitIdle waits until the caller can send a request without delaying a lease renewal, even on a
@@ -23,7 +23,7 @@ func (l *Lease) AwaitIdle(ctx context.Context) (timeout time.Duration, ok bool) 
 			return min(untilDue, l.options.timeout()), true
 		}
 
-		backends.Sleep(ctx, min(heartbeat/8, time.Second))
+		retry.Sleep(ctx, min(heartbeat/8, time.Second))
 	}
 	return 0, false
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/waiting"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // This file lets a run lock additional keys, such as a key for a shared database, together with the
@@ -199,7 +200,7 @@ func (k *keys) rereadOthers(ctx context.Context, r core.Request, limit time.Dura
 
 	ctx, stop = context.WithCancel(besteffort.Mark(ctx))
 	go func() {
-		for backends.Sleep(ctx, rereadInterval) {
+		for retry.Sleep(ctx, rereadInterval) {
 			concurrently(len(others), func(i int) error { return reread(ctx, others[i], r, limit) })
 		}
 	}()

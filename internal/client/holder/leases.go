@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
@@ -156,7 +157,7 @@ func (l *leases) Release(ctx context.Context, end backends.End) error {
 	}
 
 	answers := releaseEach(ctx, len(l.all), l.concurrent, func(ctx context.Context, i int) error {
-		err := l.all[i].on(backends.UntilAnswered(ctx, func() error { return l.all[i].Release(ctx, end) }))
+		err := l.all[i].on(retry.UntilAnswered(ctx, func() error { return l.all[i].Release(ctx, end) }))
 		if !l.concurrent { // if this part is lost, the remaining stores record the run as lost
 			noteLoss(err)
 		}
@@ -190,7 +191,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 				own.At = nil
 			}
 
-			answers[i] = l.all[i].on(backends.UntilAnswered(ctx, func() (err error) {
+			answers[i] = l.all[i].on(retry.UntilAnswered(ctx, func() (err error) {
 				receipts[i], err = l.all[i].Report(ctx, own, ago+boottime.Now()-began)
 				return err
 			}))

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -83,7 +84,7 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	every := l.Timing.Heartbeat
 
 	// Start with a short delay, so that several retries fit in before the job must stop.
-	firstDelays := backends.Backoff{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, maxRenewalDelay)}
+	firstDelays := retry.Backoff{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, maxRenewalDelay)}
 	delays := firstDelays
 
 	due := l.lastSent() + every
@@ -139,7 +140,7 @@ func (l *Lease) sleepUntil(ctx context.Context, due, step time.Duration) bool {
 		if left <= 0 {
 			return ctx.Err() == nil
 		}
-		if !backends.Sleep(ctx, min(left, step)) {
+		if !retry.Sleep(ctx, min(left, step)) {
 			return false
 		}
 	}
@@ -160,7 +161,7 @@ func (l *Lease) renew(ctx context.Context) error {
 
 	// Close to the lease's expiry, a renewal gets less time than usual, so a timeout says little
 	// about what is wrong with the store. In that case keep the previous renewal's error, if any.
-	cutShort := err != nil && limit < l.options.timeout() && backends.Ended(ctx) != nil
+	cutShort := err != nil && limit < l.options.timeout() && retry.Ended(ctx) != nil
 
 	switch {
 	case errors.Is(err, backends.ErrLost):

@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -21,7 +21,7 @@ const rivalInterval = time.Minute
 func (l *Lease) watchRivals(ctx context.Context) {
 	defer panics.Catch(func(error) {}) // only the renewals report on the store
 
-	for backends.Sleep(ctx, rivalInterval) {
+	for retry.Sleep(ctx, rivalInterval) {
 		timeout, ok := l.AwaitIdle(ctx)
 		if !ok {
 			return

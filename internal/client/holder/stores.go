@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // stores is a backend that acquires a run's lease in several stores. All of them must grant the
@@ -138,7 +139,7 @@ func (s *stores) Wait(ctx context.Context, r core.Request) error {
 
 	err := s.waitingAt().Wait(ctx, r)
 	if s.refuser.Load() > 0 || r.Slots > 1 {
-		backends.Sleep(ctx, jitter.N(500*time.Millisecond))
+		retry.Sleep(ctx, jitter.N(500*time.Millisecond))
 	}
 
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // waiter runs the loop in which a run waits for its key or its store. Package waiting chooses each
@@ -20,7 +21,7 @@ type waiter struct {
 	run  waiting.Run
 	seen waiting.Seen
 
-	delays         backends.Backoff
+	delays         retry.Backoff
 	outageReported bool
 }
 
@@ -61,7 +62,7 @@ func newWaiter(req backends.Request, o Options) *waiter {
 		KeyWaitStart: o.Now() - req.Waited, StoreWaitStart: o.started, NextTick: o.nextTick,
 	}
 
-	return &waiter{Options: o, run: run, delays: backends.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
+	return &waiter{Options: o, run: run, delays: retry.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
 }
 
 // loop retries op, waiting between tries, until op succeeds or the run gives up. It returns nil on
@@ -104,7 +105,7 @@ func (w *waiter) loop(ctx context.Context, op operation) (latest error) {
 			if step.Err != nil && step.Until != Forever {
 				retryCtx = backoff.WithDeadline(ctx, step.Until-w.Now())
 			}
-			backends.Sleep(ctx, min(backoff.Limit(retryCtx, w.delays.Next()), step.Until-w.Now()))
+			retry.Sleep(ctx, min(backoff.Limit(retryCtx, w.delays.Next()), step.Until-w.Now()))
 			answer = waiting.Answer{}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -210,7 +211,7 @@ func (r *Run) splay(ctx context.Context) time.Duration {
 	r.Listener.Splaying(delay)
 
 	began := r.clock()
-	backends.Sleep(ctx, delay)
+	retry.Sleep(ctx, delay)
 	return r.clock() - began
 }
 

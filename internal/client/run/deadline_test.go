@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 )
 
@@ -96,7 +97,7 @@ func TestRunSucceedsDespiteASlowClockRequest(t *testing.T) {
 type slowClock struct{ core.Backend }
 
 func (s slowClock) Now(ctx context.Context) (time.Time, error) {
-	if !backends.Sleep(ctx, 2600*time.Millisecond) {
+	if !retry.Sleep(ctx, 2600*time.Millisecond) {
 		return time.Time{}, ctx.Err()
 	}
 	return s.Backend.Now(ctx)

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 )
 
@@ -193,7 +194,7 @@ func TestASlowStoreGetsTheReportOfAShortLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		store := &hookstore.Store{Store: memory.New(nil), Before: func(ctx context.Context, r hookstore.Request) error {
-			if slow.Load() && r.Op == hookstore.Swap && !backends.Sleep(ctx, 4300*time.Millisecond) {
+			if slow.Load() && r.Op == hookstore.Swap && !retry.Sleep(ctx, 4300*time.Millisecond) {
 				return ctx.Err()
 			}
 			return nil

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // headStart is how long eachLease waits for one store before it also contacts the next.
@@ -45,7 +45,7 @@ func (s *Set) eachLease(ctx context.Context, key, owner string, additional []str
 			defer done()
 			answers[i] <- parallel.Each(len(keys), func(n int) error { return end(m, keys[n], owners[keys[n]]) })
 		}()
-		backends.Sleep(answered, headStart)
+		retry.Sleep(answered, headStart)
 	}
 
 	var errs []error

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // ForgetRequest specifies what [Set.Forget] removes.
@@ -70,7 +71,7 @@ func (s *Set) Forget(ctx context.Context, r ForgetRequest) error {
 func (s *Set) checkUnused(ctx context.Context, r ForgetRequest) (refusal error) {
 	v := s.Visit(Any)
 	v.Each(Any, func(_ *Member, b core.Backend) error {
-		states, err := backends.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, r.Key) })
+		states, err := retry.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, r.Key) })
 		if user := r.userIn(states); user != nil && refusal == nil {
 			refusal = &InUse{Store: b.Name(), By: user}
 		}

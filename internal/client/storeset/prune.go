@@ -5,6 +5,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // PruneRequest specifies what to prune. The callbacks may be nil.
@@ -22,7 +23,7 @@ func (s *Set) Prune(ctx context.Context, r PruneRequest) error {
 
 	if len(s.Members) > 1 {
 		v.Each(Any, func(_ *Member, b core.Backend) error {
-			_, err := backends.Within(ctx, s.Timeout, b.Now)
+			_, err := retry.Within(ctx, s.Timeout, b.Now)
 			return err
 		})
 	}

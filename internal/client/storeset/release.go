@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // Unreleased describes a finished run whose release got no response.
@@ -20,8 +21,8 @@ type Unreleased struct {
 // RepeatRelease repeats the release in each store until the store responds or the lease has
 // expired. now is the clock that the times in u refer to.
 func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.Duration) error {
-	if !backends.Sleep(ctx, u.From-now()) {
-		return backends.Ended(ctx)
+	if !retry.Sleep(ctx, u.From-now()) {
+		return retry.Ended(ctx)
 	}
 
 	return s.eachLease(ctx, u.Key, u.Owner, u.With, func(m *Member, key, owner string) (err error) {
@@ -38,10 +39,10 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 			return none, store.ReportFor(ctx, key, owner, end, now()-u.EndedAt)
 		}
 
-		delays := backends.Backoff{First: 100 * time.Millisecond, Most: 2 * time.Second}
+		delays := retry.Backoff{First: 100 * time.Millisecond, Most: 2 * time.Second}
 		for now() < u.Until {
 			_, err = holder.Call(ctx, s.Timeout, report)
-			if err == nil || backends.Positive(err) || !backends.Sleep(ctx, delays.Next()) {
+			if err == nil || backends.Positive(err) || !retry.Sleep(ctx, delays.Next()) {
 				break
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // Report is a merged, read-only view of all stores. Only the main store has to be available.
@@ -46,7 +47,7 @@ func (r Report) clockOf(ctx context.Context, m *Member) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	return backends.Within(ctx, r.Timeout, b.Now)
+	return retry.Within(ctx, r.Timeout, b.Now)
 }
 
 // Survey yields each key once, with its leases, pause and runs merged from all stores.

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // StopRequest says which jobs to stop.
@@ -118,7 +119,7 @@ func (s *Set) awaitStop(ctx, waitCtx context.Context, h runLeases) Stopped {
 
 		recordMayCome := now.Fate == Vanished && time.Since(vanished) < ttl
 		open := now.Fate == Running || recordMayCome
-		if !open || !backends.Sleep(waitCtx, delays.Next()) {
+		if !open || !retry.Sleep(waitCtx, delays.Next()) {
 			return now
 		}
 	}
@@ -150,7 +151,7 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 		return Running, "", err
 	}
 
-	states, err := backends.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, l.Key) })
+	states, err := retry.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.State, error) { return b.Status(ctx, l.Key) })
 	live := func(s backends.State) bool { return s.State == backends.Held && s.Token == l.Token && !s.Ended }
 	if err != nil || slices.ContainsFunc(states, live) {
 		return Running, "", err
@@ -172,7 +173,7 @@ func (s *Set) fateIn(ctx context.Context, l lease) (_ Fate, reason string, _ err
 func (s *Set) recordOf(ctx context.Context, b core.Backend, l lease) (*backends.Record, error) {
 	const latest = 64 // with multiple slots, other runs may have finished after this one
 
-	records, err := backends.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.Record, error) {
+	records, err := retry.Within(ctx, s.Timeout, func(ctx context.Context) ([]backends.Record, error) {
 		return b.History(ctx, backends.Query{Key: cmp.Or(l.Job, l.Key), Outcomes: backends.Runs, Limit: latest})
 	})
 

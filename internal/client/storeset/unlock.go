@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // UnlockRequest says which leases to break.
@@ -107,7 +108,7 @@ func (v *Visit) breakAdditional(ctx context.Context, main backends.State, why st
 func (v *Visit) awaitUnlocked(ctx context.Context, runs []unlockedRun, why string) (unconfirmed []backends.State) {
 	began := time.Now()
 
-	for delays := pollDelays(); len(runs) > 0 && backends.Sleep(ctx, delays.Next()); {
+	for delays := pollDelays(); len(runs) > 0 && retry.Sleep(ctx, delays.Next()); {
 		runs = slices.DeleteFunc(runs, func(run unlockedRun) bool {
 			ended := v.hasReported(ctx, run.delayed)
 			if !ended && time.Since(began) < run.delay {

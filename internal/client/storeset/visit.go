@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // Visit tracks which stores have failed during one operation.
@@ -100,7 +101,7 @@ func (s *Set) request(ctx context.Context, do func(context.Context) error) error
 // idempotent.
 func (s *Set) retry(ctx context.Context, do func(context.Context) error) error {
 	return s.request(ctx, func(ctx context.Context) error {
-		return backends.UntilAnswered(ctx, func() error { return do(ctx) })
+		return retry.UntilAnswered(ctx, func() error { return do(ctx) })
 	})
 }
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/panics"
 )
 
@@ -54,7 +54,7 @@ func (w *Writer) Start() {
 		defer close(w.stopped)
 		defer panics.Catch(w.OnError)
 
-		for backends.Sleep(ctx, w.interval()) {
+		for retry.Sleep(ctx, w.interval()) {
 			if err := w.saveIfChanged(ctx); err != nil && ctx.Err() == nil {
 				w.OnError(err)
 			}

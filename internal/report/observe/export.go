@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -78,7 +78,7 @@ func (c collector) export(ctx context.Context, body []byte) error {
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 
-	delays := backends.Backoff{First: 200 * time.Millisecond, Most: time.Second}
+	delays := retry.Backoff{First: 200 * time.Millisecond, Most: time.Second}
 	for try := 1; ; try++ {
 		err := c.post(ctx, body)
 
@@ -88,7 +88,7 @@ func (c collector) export(ctx context.Context, body []byte) error {
 		}
 
 		delay := max(temporary.retryAfter, delays.Next())
-		if delay >= time.Until(deadline) || !backends.Sleep(ctx, delay) {
+		if delay >= time.Until(deadline) || !retry.Sleep(ctx, delay) {
 			return err
 		}
 	}

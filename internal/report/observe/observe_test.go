@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -93,7 +93,7 @@ func TestHookStopsItsParent(t *testing.T) {
 	ctx, timeOut := manualTimeout(t)
 	stopped := filepath.Join(t.TempDir(), "stopped")
 	go func() {
-		for backends.Sleep(ctx, 10*time.Millisecond) {
+		for retry.Sleep(ctx, 10*time.Millisecond) {
 			if _, err := os.Stat(stopped); err == nil {
 				timeOut()
 			}

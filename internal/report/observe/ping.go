@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // pingURL returns the ping URL, with a rid parameter if runs may overlap, so that Healthchecks can
@@ -57,11 +58,11 @@ func (r request) send(ctx context.Context, base, path string) error {
 	}
 	var last error
 	for delay := 200 * time.Millisecond; ; delay = min(2*delay, 2*time.Second) {
-		retry, err := r.try(ctx, to)
+		temporary, err := r.try(ctx, to)
 		if last == nil || !errors.Is(err, context.DeadlineExceeded) { // prefer an earlier error to a timeout
 			last = err
 		}
-		if !retry || !backends.Sleep(ctx, delay) {
+		if !temporary || !retry.Sleep(ctx, delay) {
 			return last
 		}
 	}

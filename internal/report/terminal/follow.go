@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -27,7 +28,7 @@ func Follow(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	write(past)
 
 	down := outage{printer: printer}
-	for delay := cfg.Interval; p.Flush() == nil && backends.Sleep(ctx, delay); {
+	for delay := cfg.Interval; p.Flush() == nil && retry.Sleep(ctx, delay); {
 		began := time.Now()
 		records, err := f.poll(ctx)
 		write(records)

@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/report/metrics"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 const (
@@ -121,12 +122,12 @@ func (r *reader) run(ctx context.Context) {
 // fails, so that the next poll reports the outage.
 func (r *reader) backOff(ctx context.Context, delay time.Duration) {
 	for ; delay > probeInterval; delay -= probeInterval {
-		backends.Sleep(ctx, probeInterval)
-		if _, err := backends.Within(ctx, r.timeout, r.source.Now); err != nil || r.file.check(r.source.Name()) != nil {
+		retry.Sleep(ctx, probeInterval)
+		if _, err := retry.Within(ctx, r.timeout, r.source.Now); err != nil || r.file.check(r.source.Name()) != nil {
 			return
 		}
 	}
-	backends.Sleep(ctx, delay)
+	retry.Sleep(ctx, delay)
 }
 
 func (r *reader) close() {
@@ -170,7 +171,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		r.source = source
 	}
 
-	now, err := backends.Within(ctx, r.timeout, r.source.Now)
+	now, err := retry.Within(ctx, r.timeout, r.source.Now)
 	if err != nil {
 		return View{}, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // LoadEach implements [backends.Store.Load] for stores that can read only one document per request.
@@ -74,7 +75,7 @@ func Batches(ctx context.Context, s backends.Store, prefix string, size int, tim
 
 	return func(yield func([]string, error) bool) {
 		for after := ""; ; {
-			names, err := backends.Within(ctx, timeout, func(ctx context.Context) ([]string, error) {
+			names, err := retry.Within(ctx, timeout, func(ctx context.Context) ([]string, error) {
 				if pages {
 					return pager.ListFrom(ctx, prefix, after, size)
 				}

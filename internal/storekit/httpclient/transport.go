@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/neterror"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/secret"
 )
 
@@ -169,7 +169,7 @@ func send(client *http.Client, r *http.Request) (*http.Response, error) {
 	}
 
 	err = trace.attribute(client.Transport.(*http.Transport), r, err)
-	if !trace.reused.Load() && backends.Ended(ctx) == nil {
+	if !trace.reused.Load() && retry.Ended(ctx) == nil {
 		return nil, unconnected{err}
 	}
 

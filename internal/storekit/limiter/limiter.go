@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 type renewalKey struct{}
@@ -71,7 +71,7 @@ func (t *Turns) Do(ctx context.Context, send func() error) error {
 }
 
 func (t *Turns) take(ctx context.Context) (*turn, error) {
-	if err := backends.Ended(ctx); err != nil {
+	if err := retry.Ended(ctx); err != nil {
 		return nil, err
 	}
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
 
@@ -31,7 +32,7 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 	if err == nil || known != nil || backends.Positive(err) {
 		return err
 	}
-	if end := backends.Ended(ctx); end != nil && !errors.Is(err, end) {
+	if end := retry.Ended(ctx); end != nil && !errors.Is(err, end) {
 		err = errors.Join(err, end)
 	}
 

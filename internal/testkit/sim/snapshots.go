@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	product "github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // Snapshots selects what happens to the snapshot writes of a run with --live-output. Unlike other
@@ -67,7 +67,7 @@ func (x *exchange[T]) writesSnapshot() bool { return strings.HasPrefix(x.what, "
 // fault.
 func (x *exchange[T]) checkSnapshots() {
 	p, writes := x.p, &x.p.snapshots
-	blocked := writes.inFlight != nil && backends.Ended(writes.inFlight) == nil
+	blocked := writes.inFlight != nil && retry.Ended(writes.inFlight) == nil
 
 	switch {
 	case x.writesSnapshot() && (writes.fault == "" || x.server.index != 0):

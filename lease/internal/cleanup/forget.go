@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease/internal/archive"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -91,8 +92,8 @@ func (c *Cleaner) removeForgotten(ctx context.Context, names []string) error {
 	if err := c.retire(ctx, token); err != nil {
 		return err
 	}
-	if !backends.Sleep(ctx, wait+state.Drift(wait)) {
-		return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
+	if !retry.Sleep(ctx, wait+state.Drift(wait)) {
+		return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see retry.Sleep
 	}
 
 	return parallel.Each(len(minimal), func(i int) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 	"github.com/lockrun/lockrun/internal/storekit/notification"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
@@ -94,8 +95,8 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 		default:
 			return answer
 		}
-		if try > 1 && !backends.Sleep(ctx, jitter.N(time.Millisecond<<min(try, 6))) {
-			return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see backends.Sleep
+		if try > 1 && !retry.Sleep(ctx, jitter.N(time.Millisecond<<min(try, 6))) {
+			return cmp.Or(ctx.Err(), context.DeadlineExceeded) // see retry.Sleep
 		}
 	}
 	return err

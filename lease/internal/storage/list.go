@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // List returns the names in a directory, in any order, using the caller's deadline. Use it only for
@@ -84,8 +84,8 @@ func (c *Client) listWhole(ctx context.Context, prefix string) ([]string, error)
 // awaitSilence blocks until a periodic probe of the store fails, and returns that error. It returns
 // nil if ctx ends first.
 func (c *Client) awaitSilence(ctx context.Context) error {
-	for backends.Sleep(ctx, c.Timeouts.Liveness) {
-		_, err := backends.Within(ctx, c.Timeouts.Request, c.Now)
+	for retry.Sleep(ctx, c.Timeouts.Liveness) {
+		_, err := retry.Within(ctx, c.Timeouts.Request, c.Now)
 		if err != nil && ctx.Err() == nil {
 			return err
 		}

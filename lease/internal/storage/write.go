@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
+	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 )
 
@@ -20,7 +21,7 @@ var errNoWrites = &backends.Error{
 // Write performs a compare-and-swap. If the store repeatedly reports a conflict although the
 // version is unchanged, it is rejecting writes, and Write returns errNoWrites.
 func (c *Client) Write(ctx context.Context, name, version string, data []byte) (View, error) {
-	back := backends.Backoff{First: 20 * time.Millisecond, Most: time.Second}
+	back := retry.Backoff{First: 20 * time.Millisecond, Most: time.Second}
 
 	for try := 1; ; try++ {
 		v := View{sent: boottime.Now()}
@@ -30,7 +31,7 @@ func (c *Client) Write(ctx context.Context, name, version string, data []byte) (
 			return v, err
 		}
 
-		if try == 5 || !backends.Sleep(ctx, back.Next()) {
+		if try == 5 || !retry.Sleep(ctx, back.Next()) {
 			return v, errNoWrites
 		}
 	}

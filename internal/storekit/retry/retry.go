@@ -1,22 +1,24 @@
-package backends
+// Package retry provides the timeouts, delays and loop with which requests to a store are retried.
+package retry
 
 import (
 	"context"
 	"errors"
 	"time"
 
+	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
-// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see [Positive]) or a
+// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see [backends.Positive]) or a
 // permanent error, or ctx is done. f must be idempotent.
 func UntilAnswered(ctx context.Context, f func() error) error {
 	var why error // the last try often just times out, so prefer an earlier error
 	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
 		err := f()
-		if err == nil || Positive(err) || IsPermanent(err) {
+		if err == nil || backends.Positive(err) || backends.IsPermanent(err) {
 			return err
 		}
 		if why == nil || !errors.Is(err, context.DeadlineExceeded) {

@@ -195,7 +195,7 @@ type Request struct {
 	Rerun     bool   // grant even if the run id is done, or has failed under Standby
 	Standby   bool   // refuse as Final if the run id failed, timed out or was stopped
 	Replace   bool   // request that the holder stop, and overtake earlier Replace requests
-	Stoppable bool   // the holder will honour stop requests; see [Stoppable]
+	Stoppable bool   // the holder will honour stop requests
 
 	About   string // human-readable description of the job; see [CheckAbout]
 	TraceID string // trace ID of the run's span, as 32 hexadecimal digits; "" for none

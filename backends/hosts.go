@@ -1,7 +1,6 @@
 package backends
 
 import (
-	"context"
 	"time"
 )
 
@@ -40,21 +39,6 @@ type Attendance struct {
 
 	// Retired is when the host was removed from the roster. Earlier requests are ignored.
 	Retired time.Time `json:"retired,omitzero"`
-}
-
-// Retirer is implemented by backends that can remove hosts from rosters.
-type Retirer interface {
-	// Retire removes holder from the key's roster, or returns ErrNotHeld if it is not listed. The
-	// holder can rejoin later.
-	Retire(ctx context.Context, key, holder string) error
-}
-
-// Journal is the audit log of operator actions. [Backend.History] returns its entries as [Notes]
-// until their retention expires.
-type Journal interface {
-	// RecordAct timestamps r and adds it to the audit log. r.Outcome must be one of [Acts]. A retry
-	// with the same owner adds nothing.
-	RecordAct(ctx context.Context, r Record) error
 }
 
 // Acts lists the outcomes of operator actions, which appear in the audit log.

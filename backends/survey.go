@@ -1,8 +1,6 @@
 package backends
 
 import (
-	"context"
-	"iter"
 	"slices"
 	"time"
 
@@ -10,26 +8,20 @@ import (
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
-// Surveyor is implemented by backends that can scan a store of any size, in batches of keys. It
-// does not write to the store.
-//
-// [Options.Timeout] bounds each request, so ctx needs no deadline. An iterator stops after yielding
-// an error.
-type Surveyor interface {
-	// Survey yields the selected keys in the order of s.Keys, or in byte order if s.Keys is nil.
-	Survey(ctx context.Context, s Selection) iter.Seq2[*Entry, error]
-
-	// Records yields the same records as [Backend.History], newest first. It uses only the Skipped
-	// and Outputs fields of s.
-	Records(ctx context.Context, q Query, s Selection) iter.Seq2[Record, error]
-}
-
 // Selection specifies which keys a survey reads, and in how much detail.
 type Selection struct {
 	Keys    []string // nil for all keys in the store
 	Prefix  string   // only keys with this prefix
 	Queues  bool     // fill in State.Waiters and State.Queue
 	Outputs bool     // fill in Record.Output, except in Entry.Recent
+
+	// Polling indicates that the survey will be repeated. The backend may then cache the documents
+	// that it reads, and fetch only the changed ones next time.
+	Polling bool
+
+	// Unresolved also reads each key's unresolved runs. This can cost an additional request to the
+	// store, so a run's own surveys do not set it.
+	Unresolved bool
 
 	// Within selects the ranges of ticks that Entry.Started covers.
 	Within []Stretch

@@ -11,9 +11,7 @@ import (
 // journal writes operator actions to the store's audit log.
 type journal struct{ client *storage.Client }
 
-var _ backends.Journal = journal{}
-
-// RecordAct implements backends.Journal.
+// RecordAct implements core.Backend.
 func (j journal) RecordAct(ctx context.Context, r backends.Record) error {
 	if !slices.Contains(backends.Acts, r.Outcome) {
 		return &backends.UsageError{What: "the outcome " + string(r.Outcome), Why: "only operator actions can be written to the audit log"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -21,7 +22,7 @@ func recordAuditEntry(t *testing.T, b backends.Backend, entry backends.Record) {
 
 	entry.Owner = backends.NewOwner()
 	for range 2 { // the second call simulates a retry after a lost response
-		testutil.Check(t, b.(backends.Journal).RecordAct(t.Context(), entry))
+		testutil.Check(t, core.Of(b).RecordAct(t.Context(), entry))
 	}
 }
 
@@ -56,7 +57,7 @@ func TestAuditEntriesAppearInHistory(t *testing.T) {
 		wantRows(t, b, backends.Query{Notes: true, Prefix: "d"}, "paused:db/* resumed:d*")
 		wantRows(t, b, backends.Query{Outcomes: []backends.Outcome{backends.WasPaused}, Key: "db/x"}, "paused:db/x")
 
-		testutil.Check(t, b.(backends.Cleaner).Forget(t.Context(), "k", nil))
+		testutil.Check(t, core.Of(b).Forget(t.Context(), "k", nil))
 		recordAuditEntry(t, b, backends.Record{Outcome: backends.Forgotten, Key: "k"})
 		wantRows(t, b, backends.Query{Notes: true, Key: "k"}, "forgotten:k resumed:k")
 		if states, err := b.Status(t.Context()); err != nil || len(states) > 0 {

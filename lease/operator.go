@@ -39,7 +39,7 @@ func (b *backend) unlock(ctx context.Context, key string, decide storage.Decisio
 	return b.store.Explain("unlock a key", err)
 }
 
-// Expire implements backends.Expirer. It leaves cleanup to the run that next acquires the key.
+// Expire implements core.Backend. It leaves cleanup to the run that next acquires the key.
 func (b *backend) Expire(ctx context.Context, key, owner string) error {
 	return b.store.Explain("end the lease", b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if !d.ExpireLease(owner, b.store.Settings, at) {

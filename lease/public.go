@@ -2,7 +2,6 @@ package lease
 
 import (
 	"context"
-	"iter"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
@@ -42,14 +41,4 @@ func (p public) Acquire(ctx context.Context, r backends.Request) (backends.Lease
 
 func (p public) Wait(ctx context.Context, r backends.Request) error {
 	return p.backend.Wait(ctx, core.Plain(r))
-}
-
-// Probe implements backends.Prober.
-func (p public) Probe(ctx context.Context, r backends.Request) error {
-	return p.backend.Probe(ctx, core.Request{Request: r, ShowsPlace: true})
-}
-
-// Survey implements backends.Surveyor.
-func (p public) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
-	return p.backend.Survey(ctx, s, core.SurveyOptions{})
 }

@@ -300,7 +300,7 @@ func TestProbeDuringWaitReportsQueuePosition(t *testing.T) {
 		for range 5 {
 			time.Sleep(freePace.beat)
 
-			refused, isHeld := errors.AsType[*backends.HeldError](b.Probe(t.Context(), r))
+			refused, isHeld := errors.AsType[*backends.HeldError](core.Of(b).Probe(t.Context(), core.Request{Request: r, ShowsPlace: true}))
 			if !isHeld || refused.Place != 3 {
 				t.Errorf("the third waiter got %#v", refused)
 			}

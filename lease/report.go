@@ -5,7 +5,6 @@ import (
 	"iter"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/core"
 )
 
 func (b *backend) Status(ctx context.Context, keys ...string) ([]backends.State, error) {
@@ -17,8 +16,8 @@ func (b *backend) History(ctx context.Context, q backends.Query) ([]backends.Rec
 }
 
 // Survey implements core.Surveyor.
-func (b *backend) Survey(ctx context.Context, s backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
-	return b.reports.Survey(ctx, s, o)
+func (b *backend) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
+	return b.reports.Survey(ctx, s)
 }
 
 // Records implements core.Surveyor.

@@ -19,15 +19,13 @@ type rosters struct {
 	history *history.Reports
 }
 
-var _ backends.Retirer = rosters{}
-
 // updateRoster brings the key's summary of runs per host up to date. r.change adds the newest
 // records itself, so the callback has nothing to do.
 func (r rosters) updateRoster(ctx context.Context, key string) error {
 	return r.change(ctx, key, func(*backends.Roster) error { return nil })
 }
 
-// Retire implements backends.Retirer.
+// Retire implements core.Backend.
 func (r rosters) Retire(ctx context.Context, key, holder string) error {
 	found := false
 	err := r.change(ctx, key, func(current *backends.Roster) error {

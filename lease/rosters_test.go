@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -217,5 +218,5 @@ func TestFeedTracksHostsAndForgottenRecords(t *testing.T) {
 type fleetBackend interface {
 	Backend
 	backends.RulePauser
-	backends.Retirer
+	Retire(ctx context.Context, key, holder string) error
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -225,7 +226,7 @@ func TestRulesOfAnUnknownScopeStay(t *testing.T) {
 	b := host(s)
 	testutil.Check(t, b.SetPauseRule(ctx, backends.PrefixScope(""), backends.Pause{}))
 	testutil.Check(t, b.EndPauseRule(ctx, backends.PrefixScope("")))
-	testutil.Check(t, b.Probe(ctx, Request("")))
+	testutil.Check(t, core.Of(b).Probe(ctx, core.Plain(Request(""))))
 
 	items, _, err := s.Load(ctx, storage.PauseRulesName)
 	if err != nil || !strings.Contains(string(items[0].Data), rule) {

@@ -24,7 +24,7 @@ type stopRequest struct {
 	Reason string `json:"reason"`
 }
 
-// RequestStop implements backends.Stopper.
+// RequestStop implements core.Backend.
 func (b *backend) RequestStop(ctx context.Context, key string, token int64, reason string) ([]backends.State, error) {
 	var holders []backends.State
 	err := b.legacy.Operate(ctx, key, func(d *state.Document, at state.Moment) error {
@@ -92,7 +92,7 @@ func (b *backend) stoppedEarly(ctx context.Context, d *state.Document, r backend
 // extra read.
 const stopDelay = time.Second
 
-// AwaitStop implements backends.Stoppable.
+// AwaitStop implements core.Lease.
 func (l *held) AwaitStop(ctx context.Context) (string, error) {
 	name := storage.StopName(l.key, l.slot.Token)
 
@@ -108,7 +108,7 @@ func (l *held) AwaitStop(ctx context.Context) (string, error) {
 	return "", cmp.Or(ctx.Err(), context.DeadlineExceeded) // see retry.Sleep
 }
 
-// StopRequested implements backends.StopChecker. It ignores the stop request of an unlock, which
+// StopRequested implements core.Lease. It ignores the stop request of an unlock, which
 // ends only this lease and not the remaining runs of --catch-up.
 func (l *held) StopRequested(ctx context.Context) bool {
 	if why := l.asked.Load(); why != nil { // releasing the lease may already have deleted the stop request

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lock"
 )
@@ -172,7 +173,7 @@ func TestStopEndsTheContext(t *testing.T) {
 	client, store := newClient(t)
 
 	err := client.Run(t.Context(), "k", func(ctx context.Context) error {
-		if _, err := store.operator.(backends.Stopper).RequestStop(ctx, "k", 0, "by ann"); err != nil {
+		if _, err := core.Of(store.operator).RequestStop(ctx, "k", 0, "by ann"); err != nil {
 			return err
 		}
 		<-ctx.Done()

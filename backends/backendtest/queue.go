@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -86,12 +87,12 @@ func testStop(t *testing.T, open Opener) {
 		return
 	}
 
-	operator := lease.New(opened(t, open), backends.Options{}).(backends.Stopper)
+	operator := core.Of(lease.New(opened(t, open), backends.Options{}))
 	l := Acquire(t, opened(t, open), "stopped")
 
 	var holder sync.WaitGroup
 	holder.Go(func() {
-		reason, err := l.(backends.Stoppable).AwaitStop(Within(t, waitLimit))
+		reason, err := core.LeaseOf(l).AwaitStop(Within(t, waitLimit))
 		if reason != "by ops" {
 			t.Errorf("AwaitStop = %q, %v", reason, err)
 		}
@@ -123,7 +124,7 @@ func testForget(t *testing.T, open Opener) {
 	}
 
 	b := lease.New(s, backends.Options{Timeout: waitLimit})
-	if err := b.(backends.Cleaner).Forget(t.Context(), "k", nil); err != nil {
+	if err := core.Of(b).Forget(t.Context(), "k", nil); err != nil {
 		t.Fatal(err)
 	}
 

@@ -12,7 +12,6 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -103,7 +102,7 @@ func entriesIn(ctx context.Context, inv *invocation.Invocation, st config.Store,
 	defer set.Close()
 
 	entries := map[string]*backends.Entry{}
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}, core.SurveyOptions{}) {
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}) {
 		if err != nil {
 			return nil
 		}

@@ -8,7 +8,6 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -48,7 +47,7 @@ func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset
 	defer cancel()
 
 	if len(inv.Cfg.Keys) > 0 {
-		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}, core.SurveyOptions{}))
+		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}))
 		if err != nil {
 			return nil
 		}

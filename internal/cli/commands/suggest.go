@@ -12,7 +12,6 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -56,7 +55,7 @@ func unusedKeys(inv *invocation.Invocation) []unusedKey {
 		defer set.Close()
 
 		from := storeset.Report{Set: set}
-		for e, err := range from.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}, core.SurveyOptions{}) {
+		for e, err := range from.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}) {
 			if err == nil && !wasUsed(e) {
 				all = append(all, unusedKey{key: e.Key, near: nearestKey(e.Key, keysLike(ctx, from, e.Key))})
 			}
@@ -79,7 +78,7 @@ func keysLike(ctx context.Context, from storeset.Report, key string) (keys []str
 	first := string([]rune(key)[0])
 	for _, prefix := range slices.Compact([]string{first, strings.ToLower(first), ""}) {
 		read := 0
-		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}, core.SurveyOptions{}) {
+		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}) {
 			if read++; err != nil || read > most {
 				break
 			}

@@ -9,7 +9,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -45,7 +44,7 @@ func hostLike(ctx context.Context, set *storeset.Set, name string) (string, erro
 	known := map[string]bool{}
 
 	all := backends.Selection{Roster: roster.Always, History: roster.Unsummed}
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, all, core.SurveyOptions{}) {
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, all) {
 		if err != nil {
 			return "", err
 		}

@@ -89,7 +89,7 @@ func (e *enclosure) Runs(ctx context.Context, store core.Backend) (found *backen
 	}
 
 	entries, _ := holder.Call(ctx, e.timeout, func(ctx context.Context) ([]*backends.Entry, error) {
-		return survey.Collect(store.Survey(ctx, backends.Selection{Keys: e.keys}, core.SurveyOptions{}))
+		return survey.Collect(store.Survey(ctx, backends.Selection{Keys: e.keys}))
 	})
 
 	for _, entry := range entries {

@@ -11,7 +11,6 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
@@ -290,7 +289,7 @@ func reader(acq *storeset.Acquisition) func(context.Context) (*backends.Entry, e
 	main, sel := storeset.Report{Set: storeset.New(acq.Set.Main())}, backends.Selection{Keys: []string{acq.Request.Key}}
 
 	return func(ctx context.Context) (*backends.Entry, error) {
-		entries, err := survey.Collect(main.Survey(ctx, sel, core.SurveyOptions{}))
+		entries, err := survey.Collect(main.Survey(ctx, sel))
 		if err != nil {
 			return nil, err
 		}

@@ -68,9 +68,9 @@ func TestOnlyTheFailedRunReportsAnAutomaticPause(t *testing.T) {
 // slowSurvey is a store whose Survey, which the health check uses, takes a second.
 type slowSurvey struct{ core.Backend }
 
-func (s slowSurvey) Survey(ctx context.Context, which backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (s slowSurvey) Survey(ctx context.Context, which backends.Selection) iter.Seq2[*backends.Entry, error] {
 	time.Sleep(time.Second)
-	return s.Backend.Survey(ctx, which, o)
+	return s.Backend.Survey(ctx, which)
 }
 
 // The health check must finish before the release, which erases the evidence that the job was

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/core"
 )
 
 // notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is
@@ -48,7 +47,7 @@ func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record
 
 	// Ignore the error: the alert must be sent even without the remaining fields.
 	entries, _ := queryAfterRun(r, func(ctx context.Context) ([]*backends.Entry, error) {
-		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}, core.SurveyOptions{}))
+		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}))
 	})
 
 	for _, e := range entries {

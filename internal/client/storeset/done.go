@@ -92,7 +92,7 @@ func awaitsAcknowledgement(entries []*backends.Entry, runID string) bool {
 // entriesOf returns the entry for key from each available store.
 func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entry) {
 	v.Each(Any, func(_ *Member, b core.Backend) error {
-		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}, core.SurveyOptions{}))
+		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
 		all = append(all, entries...)
 		return err
 	})

@@ -267,7 +267,7 @@ func (f *fallback) Retire(ctx context.Context, key, holder string) error {
 // have different retention periods.
 func (f *fallback) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
 	ours := func(e *backends.Entry) bool { return usesFallback(e, f.main.Name()) }
-	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, core.SurveyOptions{}, ours)
+	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, ours)
 	if err != nil {
 		return backends.Pruned{}, err
 	}

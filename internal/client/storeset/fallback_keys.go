@@ -117,9 +117,10 @@ func (k keyMap) claimAlias(ctx context.Context, key string) (string, error) {
 // original key.
 //
 // A key that does not belong to any main store yet is included only if adopt returns true for it.
-func (k keyMap) list(ctx context.Context, sel backends.Selection, o core.SurveyOptions, adopt func(*backends.Entry) bool) (map[string]string, error) {
+func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*backends.Entry) bool) (map[string]string, error) {
 	keys := map[string]string{}
-	for e, err := range k.store.Survey(ctx, backends.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped}, o) {
+	stored := backends.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped, Polling: sel.Polling, Unresolved: sel.Unresolved}
+	for e, err := range k.store.Survey(ctx, stored) {
 		switch {
 		case err != nil:
 			return nil, err

@@ -9,7 +9,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/core"
 )
 
 // This file implements status and history queries on a fallback store. Several main stores can
@@ -18,7 +17,7 @@ import (
 // a key would claim it and inherit its data.
 
 func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
-	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}, core.SurveyOptions{}) {
+	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}) {
 		if err != nil {
 			return nil, err
 		}
@@ -35,9 +34,9 @@ func (f *fallback) History(ctx context.Context, q backends.Query) ([]backends.Re
 // selected looks up the keys that match sel in the fallback store, where a key may be stored under
 // an alias. It returns the stored names in the order that Survey yields them, and a map from each
 // stored name to the original key.
-func (f *fallback) selected(ctx context.Context, sel backends.Selection, o core.SurveyOptions) (names []string, keys map[string]string, err error) {
+func (f *fallback) selected(ctx context.Context, sel backends.Selection) (names []string, keys map[string]string, err error) {
 	if len(sel.Keys) == 0 {
-		keys, err = f.keys.list(ctx, sel, o, anyEntry)
+		keys, err = f.keys.list(ctx, sel, anyEntry)
 		byKey := func(a, b string) int { return strings.Compare(keys[a], keys[b]) }
 		return slices.SortedFunc(maps.Keys(keys), byKey), keys, err
 	}
@@ -53,9 +52,9 @@ func (f *fallback) selected(ctx context.Context, sel backends.Selection, o core.
 	return names, keys, err
 }
 
-func (f *fallback) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (f *fallback) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
 	return func(yield func(*backends.Entry, error) bool) {
-		names, keys, err := f.selected(ctx, sel, o)
+		names, keys, err := f.selected(ctx, sel)
 		if err != nil {
 			yield(nil, err)
 			return
@@ -73,7 +72,7 @@ func (f *fallback) Survey(ctx context.Context, sel backends.Selection, o core.Su
 			mapped.History = func(e *backends.Entry, n int) backends.Depth { return sel.History(entryAs(keys[e.Key], e), n) }
 		}
 
-		for e, err := range f.store.Survey(ctx, mapped, o) {
+		for e, err := range f.store.Survey(ctx, mapped) {
 			if err == nil {
 				e = entryAs(keys[e.Key], e)
 				e.Drains = f.ownRules(e.Drains)
@@ -92,7 +91,7 @@ func (f *fallback) Records(ctx context.Context, q backends.Query, sel backends.S
 			which.Keys = []string{q.Key}
 		}
 
-		names, keys, err := f.selected(ctx, which, core.SurveyOptions{})
+		names, keys, err := f.selected(ctx, which)
 		if err != nil {
 			yield(backends.Record{}, err)
 			return

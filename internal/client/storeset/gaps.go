@@ -22,14 +22,14 @@ import (
 
 // fillGaps checks the ticks that e lists as missed against another store, m. If m shows that a tick
 // did start, fillGaps removes that tick from the list.
-func fillGaps(ctx context.Context, e *backends.Entry, m *Member, o core.SurveyOptions) error {
+func fillGaps(ctx context.Context, e *backends.Entry, m *Member, outer backends.Selection) error {
 	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool { return s.Fate != backends.TickMissed })
 	if len(gaps) == 0 {
 		return nil
 	}
 
-	sel := backends.Selection{Keys: []string{e.Key}, Within: gaps}
-	entries, err := survey.Collect(read(m, func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel, o) }))
+	sel := backends.Selection{Keys: []string{e.Key}, Within: gaps, Polling: outer.Polling, Unresolved: outer.Unresolved}
+	entries, err := survey.Collect(read(m, func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel) }))
 	for _, other := range entries {
 		e.Ticks = without(e.Ticks, other.Started)
 	}
@@ -97,7 +97,7 @@ func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backen
 	quiet := *r.Set // disable the warnings that allRecords has just issued
 	quiet.LeftOut, quiet.Skipped = nil, nil
 
-	for e, err := range (Report{Set: &quiet}).Survey(ctx, keys, core.SurveyOptions{}) {
+	for e, err := range (Report{Set: &quiet}).Survey(ctx, keys) {
 		switch {
 		case err == nil:
 			all = append(all, e.Missed()...)

@@ -89,7 +89,7 @@ func TestGapIsReportedWhenItOpensAndCloses(t *testing.T) {
 
 		var gaps survey.Gaps
 		news := func() []backends.Record {
-			entries, _ := survey.Collect(b.Survey(t.Context(), backends.Selection{}, core.SurveyOptions{}))
+			entries, _ := survey.Collect(b.Survey(t.Context(), backends.Selection{}))
 			return gaps.News(entries[0])
 		}
 

@@ -51,14 +51,14 @@ func (r Report) clockOf(ctx context.Context, m *Member) (time.Time, error) {
 }
 
 // Survey yields each key once, with its leases, pause and runs merged from all stores.
-func (r Report) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
 	sel.Skipped = r.Skipped
-	entries := func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel, o) }
+	entries := func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel) }
 
 	return func(yield func(*backends.Entry, error) bool) {
 		v := r.Visit(0)
 		others := merger{set: r.Set, named: len(sel.Keys) > 0}
-		others.fillGaps = func(e *backends.Entry, m *Member) error { return fillGaps(ctx, e, m, o) }
+		others.fillGaps = func(e *backends.Entry, m *Member) error { return fillGaps(ctx, e, m, sel) }
 		for _, m := range r.Members[1:] {
 			next, stop := iter.Pull2(read(m, entries))
 			defer stop()

@@ -28,7 +28,7 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 
 	v := quiet.Visit(Backend)
 	v.Each(Backend, func(m *Member, b core.Backend) error {
-		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}, core.SurveyOptions{}))
+		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
 		if err != nil {
 			return err
 		}

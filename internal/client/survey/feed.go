@@ -125,7 +125,8 @@ func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*backe
 	}
 
 	var began time.Time
-	for e, err := range from.Survey(ctx, sel, core.SurveyOptions{Polling: true, Unresolved: f.Unresolved}) {
+	sel.Polling, sel.Unresolved = true, f.Unresolved
+	for e, err := range from.Survey(ctx, sel) {
 		if err != nil {
 			return err
 		}

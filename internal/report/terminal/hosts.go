@@ -10,7 +10,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
@@ -39,7 +38,7 @@ func Hosts(ctx context.Context, from HostSource, cfg *config.Config, p *Page) (s
 	fleet, coverage := roster.Fleet{}, roster.Coverage{}
 
 	var now time.Time
-	for e, err := range from.Survey(ctx, backends.Selection{Prefix: cfg.Prefix, Queues: true, Roster: roster.Always, History: roster.Unsummed}, core.SurveyOptions{}) {
+	for e, err := range from.Survey(ctx, backends.Selection{Prefix: cfg.Prefix, Queues: true, Roster: roster.Always, History: roster.Unsummed}) {
 		if err != nil {
 			return nil, err
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
@@ -94,7 +93,7 @@ func (l *Log) endsSearch(r backends.Record) bool {
 
 // readLeases adds the running jobs, and any run that has ended since readRecords.
 func (l *Log) readLeases(ctx context.Context, from survey.Source) error {
-	for e, err := range from.Survey(ctx, backends.Selection{Keys: []string{l.query.Key}}, core.SurveyOptions{}) {
+	for e, err := range from.Survey(ctx, backends.Selection{Keys: []string{l.query.Key}}) {
 		if err != nil {
 			return err
 		}

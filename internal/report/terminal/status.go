@@ -10,7 +10,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -25,7 +24,7 @@ func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page
 	sel.History = func(e *backends.Entry, _ int) backends.Depth { return health.WithManualSkips(e, backends.Depth{}) }
 
 	allHeld := true
-	for e, err := range from.Survey(ctx, sel, core.SurveyOptions{}) {
+	for e, err := range from.Survey(ctx, sel) {
 		if err != nil {
 			return false, err
 		}

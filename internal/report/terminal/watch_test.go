@@ -27,7 +27,7 @@ type flakyStore struct {
 	messages []string
 }
 
-func (s *flakyStore) Survey(ctx context.Context, sel backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (s *flakyStore) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
 	s.surveys++
 	switch s.surveys {
 	case 2, 3:
@@ -36,7 +36,7 @@ func (s *flakyStore) Survey(ctx context.Context, sel backends.Selection, o core.
 		s.end()
 	}
 
-	return s.Source.Survey(ctx, sel, o)
+	return s.Source.Survey(ctx, sel)
 }
 
 func (s *flakyStore) Warn(format string, a ...any) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func TestSilentAndDrainedHostsAreShown(t *testing.T) {
@@ -63,7 +64,7 @@ func TestAuditEntriesAreListedOnRequest(t *testing.T) {
 		{Outcome: backends.Forgotten, Key: "other", Holder: "noor"},
 	} {
 		act.Owner = backends.NewOwner()
-		if err := store.Backend.(backends.Journal).RecordAct(t.Context(), act); err != nil {
+		if err := core.Of(store.Backend).RecordAct(t.Context(), act); err != nil {
 			t.Fatal(err)
 		}
 	}

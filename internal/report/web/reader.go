@@ -11,7 +11,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/report/metrics"
@@ -267,7 +266,8 @@ func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 
 	var set metrics.Set
 	sel := backends.Selection{Prefix: o.Prefix, Queues: true, Roster: roster.Always, History: firstDepth}
-	for e, err := range source.Survey(ctx, sel, core.SurveyOptions{Unresolved: true}) {
+	sel.Unresolved = true
+	for e, err := range source.Survey(ctx, sel) {
 		if err != nil {
 			return err
 		}

@@ -225,7 +225,7 @@ func TestForgottenRunsLeaveThePage(t *testing.T) {
 		time.Sleep(time.Minute)
 
 		for _, key := range []string{"order-2", "again"} {
-			if err := store.Backend.(backends.Cleaner).Forget(t.Context(), key, nil); err != nil {
+			if err := core.Of(store.Backend).Forget(t.Context(), key, nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -40,7 +39,7 @@ func (s *shop) Records(context.Context, backends.Query, backends.Selection) iter
 	return func(func(backends.Record, error) bool) {} // the page uses Records only for the audit log
 }
 
-func (s *shop) Survey(context.Context, backends.Selection, core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (s *shop) Survey(context.Context, backends.Selection) iter.Seq2[*backends.Entry, error] {
 	return func(yield func(*backends.Entry, error) bool) {
 		for key, records := range s.byKey {
 			e := &backends.Entry{Key: key, Known: true, At: s.now, Records: records, Ticks: s.ticks[key], Store: shopStore}

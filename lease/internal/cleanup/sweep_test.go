@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
@@ -25,7 +26,7 @@ func tickRequest(tick time.Time) backends.Request {
 }
 
 func isDone(t *testing.T, b Backend, r backends.Request) bool {
-	return strings.HasPrefix(DescribeError(b.Probe(t.Context(), r)), "done")
+	return strings.HasPrefix(DescribeError(core.Of(b).Probe(t.Context(), core.Plain(r))), "done")
 }
 
 func TestStorageOfScheduledJobIsBounded(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -53,11 +52,11 @@ func (rs *Reports) Query(ctx context.Context, q backends.Query) (all []backends.
 }
 
 // Survey implements core.Surveyor.
-func (rs *Reports) Survey(ctx context.Context, s backends.Selection, o core.SurveyOptions) iter.Seq2[*backends.Entry, error] {
+func (rs *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
 	return sequence(func(emit func(*backends.Entry) error) error {
 		r := rs.begin(s, rs.store.Timeouts.Request)
-		r.withUnresolved = o.Unresolved
-		if o.Polling {
+		r.withUnresolved = s.Unresolved
+		if s.Polling {
 			r.copies = &rs.polled
 		}
 		return rs.store.Explain("read the status", r.survey(ctx, emit))

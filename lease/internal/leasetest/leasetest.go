@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -148,8 +149,7 @@ func Basic(s backends.Store) backends.Store { return struct{ backends.Store }{s}
 type Backend interface {
 	backends.Backend
 	backends.Cleaner
-	backends.Prober
-	backends.Surveyor
+	core.Surveyor
 }
 
 // Pruned prunes a store, failing the test on error.

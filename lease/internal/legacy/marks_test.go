@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
@@ -23,7 +24,7 @@ func TestSuccessesCopiedByOlderVersionAreDone(t *testing.T) {
 	}
 
 	for id, want := range map[string]string{"0": "done", "29": "done", "30": ""} {
-		if err := b.Probe(t.Context(), Request(id)); DescribeError(err) != want {
+		if err := core.Of(b).Probe(t.Context(), core.Plain(Request(id))); DescribeError(err) != want {
 			t.Errorf("run %s: %v", id, err)
 		}
 	}

@@ -142,7 +142,7 @@ func TestFeedRemembersABlockedTick(t *testing.T) {
 	feed := survey.Feed{First: survey.Everything}
 	want := func(want health.Health) {
 		t.Helper()
-		testutil.Check(t, feed.Poll(t.Context(), c.store.Open(), func(e *backends.Entry, _ []survey.News) {
+		testutil.Check(t, feed.Poll(t.Context(), c.store.Open(), func(e *core.Entry, _ []survey.News) {
 			if got := health.Evaluate(e).Health; got != want {
 				t.Errorf("at %v: got %s, want %s", e.At, got, want)
 			}

@@ -109,13 +109,6 @@ func (e *HeldError) Error() string {
 	return s
 }
 
-// IsDrained reports whether err is a refusal because the requesting host is drained (paused by an
-// operator).
-func IsDrained(err error) bool {
-	held, ok := errors.AsType[*HeldError](err)
-	return ok && held.Drained
-}
-
 // DoneError means that a run with this id has already succeeded.
 type DoneError struct {
 	Key   string

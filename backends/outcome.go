@@ -151,3 +151,6 @@ func (o Outcome) Started() bool {
 	kind := o.Kind()
 	return kind != KindNoStart && kind != KindSkip && kind != KindNote
 }
+
+// Acts lists the outcomes of operator actions, which appear in the audit log.
+var Acts = []Outcome{WasPaused, Resumed, Forgotten}

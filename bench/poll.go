@@ -27,10 +27,10 @@ func (b *bench) pollBytes(t tb, store string) string {
 	ctx, reader := context.Background(), core.Of(lease.New(openStore(t, url), backends.Options{ReadOnly: true}))
 	defer reader.Close()
 
-	feed := survey.Feed{Selection: backends.Selection{Queues: true, Outputs: true}, First: survey.Lately, Hosts: true}
+	feed := survey.Feed{Selection: core.Selection{Queues: true, Outputs: true}, First: survey.Lately, Hosts: true}
 	poll := func() (bytes int64, news int) {
 		before := proxy.bytes()
-		must(t, feed.Poll(ctx, reader, func(_ *backends.Entry, fresh []survey.News) { news += len(fresh) }))
+		must(t, feed.Poll(ctx, reader, func(_ *core.Entry, fresh []survey.News) { news += len(fresh) }))
 		return proxy.bytes() - before, news
 	}
 	all, _ := poll()

@@ -4,14 +4,15 @@ import (
 	"context"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-var _ backends.Claimer = (*backend)(nil)
+var _ core.Claimer = (*backend)(nil)
 
-// Claim implements backends.Claimer.
-func (b *backend) Claim(ctx context.Context, key string, c backends.Claim) (stands backends.Claim, err error) {
+// Claim implements core.Claimer.
+func (b *backend) Claim(ctx context.Context, key string, c core.Claim) (stands core.Claim, err error) {
 	if err := backends.CheckKey(key); err != nil {
 		return stands, err
 	}
@@ -28,8 +29,8 @@ func (b *backend) Claim(ctx context.Context, key string, c backends.Claim) (stan
 	return stands, b.store.Explain("claim a key", err)
 }
 
-// Claims implements backends.Claimer.
-func (b *backend) Claims(ctx context.Context, keys ...string) ([]backends.Claim, error) {
+// Claims implements core.Claimer.
+func (b *backend) Claims(ctx context.Context, keys ...string) ([]core.Claim, error) {
 	names := make([]string, len(keys))
 	for i, key := range keys {
 		names[i] = storage.KeyName(key)
@@ -40,7 +41,7 @@ func (b *backend) Claims(ctx context.Context, keys ...string) ([]backends.Claim,
 		return nil, b.store.Explain("look up a key", err)
 	}
 
-	claims := make([]backends.Claim, len(keys))
+	claims := make([]core.Claim, len(keys))
 	for i, key := range keys {
 		d, err := state.Decode(key, v.Items[i].Data)
 		if err != nil {

@@ -84,12 +84,12 @@ func TestAuditLogIsBoundedAndPruned(t *testing.T) {
 		wantRows(t, b, backends.Query{Outcomes: []backends.Outcome{backends.WasPaused}}, "paused: paused:k")
 
 		time.Sleep(2 * Day)
-		Pruned(t, b, backends.PruneOptions{Idle: Day})
+		Pruned(t, b, core.PruneOptions{Idle: Day})
 		wantRows(t, b, backends.Query{Notes: true}, "paused:")
 
 		time.Sleep(90 * Day)
 		wantRows(t, b, backends.Query{Notes: true}, "")
-		Pruned(t, b, backends.PruneOptions{})
+		Pruned(t, b, core.PruneOptions{})
 		if left := Stored(t, store, storage.AuditLogName); left != "\n" {
 			t.Errorf("prune leaves %s", left)
 		}

@@ -151,7 +151,7 @@ func TestOldCrashesDoNotHideAFailure(t *testing.T) {
 func (j *slottedJob) wantHealth(want health.Health) {
 	j.Helper()
 	var got health.Health
-	for e, err := range j.client().Survey(j.Context(), backends.Selection{}) {
+	for e, err := range j.client().Survey(j.Context(), core.Selection{}) {
 		testutil.Check(j.T, err)
 		got = health.Evaluate(e).Health
 	}
@@ -166,7 +166,7 @@ func TestLateResultsDoNotMakeAKeyIdle(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 		j.work(1+j.offset, backends.Failed)
 
-		idle := func() int { return leasetest.Pruned(j.T, j.client(), backends.PruneOptions{Idle: time.Hour}).Idle }
+		idle := func() int { return leasetest.Pruned(j.T, j.client(), core.PruneOptions{Idle: time.Hour}).Idle }
 		for i, l := range frozen {
 			j.report(l, backends.Failed, 2*time.Hour)
 			if idle() != 0 {

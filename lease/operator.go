@@ -49,17 +49,17 @@ func (b *backend) Expire(ctx context.Context, key, owner string) error {
 	}))
 }
 
-// Prune implements backends.Cleaner.
-func (b *backend) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
+// Prune implements core.Cleaner.
+func (b *backend) Prune(ctx context.Context, o core.PruneOptions) (core.Pruned, error) {
 	return b.cleaner.Prune(ctx, o)
 }
 
-// Forget implements backends.Cleaner.
-func (b *backend) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {
+// Forget implements core.Cleaner.
+func (b *backend) Forget(ctx context.Context, key string, progress func(core.Pruned)) error {
 	return b.cleaner.Forget(ctx, key, progress)
 }
 
-// ForgetRun implements backends.Cleaner.
+// ForgetRun implements core.Cleaner.
 func (b *backend) ForgetRun(ctx context.Context, key, runID string) error {
 	return b.cleaner.ForgetRun(ctx, key, runID)
 }

@@ -60,7 +60,7 @@ func TestAPollFetchesOnlyTheKeysThatHaveChanged(t *testing.T) {
 
 		keys, held, news := 0, 0, 0
 		s.sent = 0
-		testutil.Check(t, feed.Poll(t.Context(), reader, func(e *backends.Entry, fresh []survey.News) {
+		testutil.Check(t, feed.Poll(t.Context(), reader, func(e *core.Entry, fresh []survey.News) {
 			keys++
 			news += len(fresh)
 			if e.States[0].State == backends.Held {

@@ -232,7 +232,7 @@ func TestDeadWaitersDelayQueueOnlyBriefly(t *testing.T) {
 			}
 
 			time.Sleep(2 * time.Minute)
-			Pruned(t, host(s), backends.PruneOptions{})
+			Pruned(t, host(s), core.PruneOptions{})
 			if left := Listed(t, s, "q/"); len(left) > 0 {
 				t.Errorf("remaining documents: %v", left)
 			}

@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func (b *backend) Status(ctx context.Context, keys ...string) ([]backends.State, error) {
@@ -16,11 +17,11 @@ func (b *backend) History(ctx context.Context, q backends.Query) ([]backends.Rec
 }
 
 // Survey implements core.Surveyor.
-func (b *backend) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (b *backend) Survey(ctx context.Context, s core.Selection) iter.Seq2[*core.Entry, error] {
 	return b.reports.Survey(ctx, s)
 }
 
 // Records implements core.Surveyor.
-func (b *backend) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
+func (b *backend) Records(ctx context.Context, q backends.Query, s core.Selection) iter.Seq2[backends.Record, error] {
 	return b.reports.Records(ctx, q, s)
 }

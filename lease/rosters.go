@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/lease/internal/history"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -22,13 +23,13 @@ type rosters struct {
 // updateRoster brings the key's summary of runs per host up to date. r.change adds the newest
 // records itself, so the callback has nothing to do.
 func (r rosters) updateRoster(ctx context.Context, key string) error {
-	return r.change(ctx, key, func(*backends.Roster) error { return nil })
+	return r.change(ctx, key, func(*core.Roster) error { return nil })
 }
 
 // Retire implements core.Backend.
 func (r rosters) Retire(ctx context.Context, key, holder string) error {
 	found := false
-	err := r.change(ctx, key, func(current *backends.Roster) error {
+	err := r.change(ctx, key, func(current *core.Roster) error {
 		found = roster.Retire(current, holder, current.Noted)
 		if !found {
 			return backends.ErrNotHeld
@@ -44,7 +45,7 @@ func (r rosters) Retire(ctx context.Context, key, holder string) error {
 
 // change updates a key's roster from recent records, applies edit and writes the result. It does
 // nothing for an unscheduled key.
-func (r rosters) change(ctx context.Context, key string, edit func(*backends.Roster) error) error {
+func (r rosters) change(ctx context.Context, key string, edit func(*core.Roster) error) error {
 	current, err := r.history.CurrentRoster(ctx, key)
 	if err != nil || current == nil {
 		return err
@@ -54,7 +55,7 @@ func (r rosters) change(ctx context.Context, key string, edit func(*backends.Ros
 	}
 
 	return r.client.Edit(ctx, storage.RosterName(key), func(it backends.Item) ([]byte, error) {
-		var stored backends.Roster
+		var stored core.Roster
 		if json.Unmarshal(it.Data, &stored) != nil || stored.Noted.Before(current.Began) {
 			return state.Marshal(current), nil
 		}

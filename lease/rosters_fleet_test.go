@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
@@ -42,7 +43,7 @@ func TestAllDeadHostsOfFiveHundredAreReported(t *testing.T) {
 		}
 
 		f.ticks(3, "host-0")
-		entries, err := survey.Collect(f.b.Survey(f.Context(), backends.Selection{Roster: roster.Always, History: roster.Unsummed}))
+		entries, err := survey.Collect(f.b.Survey(f.Context(), core.Selection{Roster: roster.Always, History: roster.Unsummed}))
 		testutil.Check(f.T, err)
 
 		if silent := strings.Count(describeHosts(entries[0]), "silent"); silent != hosts-1 {

@@ -63,7 +63,7 @@ func (f *cronFleet) ticks(n int, holders string) {
 	}
 }
 
-func describeHosts(e *backends.Entry) string {
+func describeHosts(e *core.Entry) string {
 	var all []string
 	for _, h := range roster.Hosts(e) {
 		all = append(all, fmt.Sprint(h.Holder, " ", h.State))
@@ -71,10 +71,10 @@ func describeHosts(e *backends.Entry) string {
 	return strings.Join(all, ", ")
 }
 
-func (f *cronFleet) want(hosts string) *backends.Entry {
+func (f *cronFleet) want(hosts string) *core.Entry {
 	f.Helper()
 
-	entries, err := survey.Collect(f.b.Survey(f.Context(), backends.Selection{Roster: roster.Always, History: roster.Unsummed}))
+	entries, err := survey.Collect(f.b.Survey(f.Context(), core.Selection{Roster: roster.Always, History: roster.Unsummed}))
 	testutil.Check(f.T, err)
 	if got := describeHosts(entries[0]); got != hosts {
 		f.Fatalf("the hosts are %q, want %q", got, hosts)
@@ -112,7 +112,7 @@ func TestASilentHostOutlastsItsRecords(t *testing.T) {
 			f.ticks(4, "b a")
 			asked := time.Now().Truncate(time.Minute)
 			f.ticks(ticks, "a pod pod pod pod pod")
-			Pruned(f.T, f.b, backends.PruneOptions{})
+			Pruned(f.T, f.b, core.PruneOptions{})
 
 			if e := f.want("a active, b silent"); !roster.Hosts(e)[1].LastAsked.Equal(asked) {
 				f.Errorf("keep %d: b's last request was at %v, want %v", keep, roster.Hosts(e)[1].LastAsked, asked)
@@ -128,7 +128,7 @@ func TestPruneWithShortRetentionKeepsSilentHost(t *testing.T) {
 	withFleet(t, 0, func(f *cronFleet) {
 		f.ticks(3, "a b")
 		f.ticks(4, "a c")
-		Pruned(f.T, f.b, backends.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 1} }})
+		Pruned(f.T, f.b, core.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 1} }})
 		f.want("a active, b silent, c active")
 
 		testutil.Check(f.T, f.b.Forget(f.Context(), "k", nil))
@@ -185,7 +185,7 @@ func TestFeedTracksHostsAndForgottenRecords(t *testing.T) {
 		feed := survey.Feed{First: survey.Everything, Hosts: true}
 		poll := func(want string) (records []backends.Record) {
 			f.Helper()
-			testutil.Check(f.T, feed.Poll(f.Context(), core.Of(f.b), func(e *backends.Entry, _ []survey.News) {
+			testutil.Check(f.T, feed.Poll(f.Context(), core.Of(f.b), func(e *core.Entry, _ []survey.News) {
 				if records = e.Records; describeHosts(e) != want {
 					f.Errorf("the hosts are %q, want %q", describeHosts(e), want)
 				}
@@ -217,6 +217,6 @@ func TestFeedTracksHostsAndForgottenRecords(t *testing.T) {
 // fleetBackend combines the interfaces that cronFleet uses.
 type fleetBackend interface {
 	Backend
-	backends.RulePauser
+	core.RulePauser
 	Retire(ctx context.Context, key, holder string) error
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -23,7 +24,7 @@ func (b *backend) TickTime(shown time.Time) time.Time {
 }
 
 // EndedTicks implements core.TickKeeper.
-func (b *backend) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
+func (b *backend) EndedTicks(ctx context.Context, key string, within []core.Stretch) ([]time.Time, error) {
 	return b.reports.EndedTicks(ctx, key, within)
 }
 

@@ -8,8 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
-// Request extends backends.Request with the fields that only lockrun's own code sets. A new field
-// belongs here, because a field of backends.Request can never be removed.
+// Request extends backends.Request with the fields that only lockrun's own code sets.
 //
 // The callbacks may be nil. They may be called repeatedly and from any goroutine, and must not
 // block. A call does not guarantee that the lease will be granted.

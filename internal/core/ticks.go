@@ -17,7 +17,7 @@ type TickKeeper interface {
 
 	// EndedTicks returns, in order, the ticks within the given intervals that are done or have
 	// failed permanently.
-	EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error)
+	EndedTicks(ctx context.Context, key string, within []Stretch) ([]time.Time, error)
 
 	// CloseTicks records that the given ticks have ended in another store, so that they no longer
 	// count as missed or as owed to --catch-up. It does not mark them as done.

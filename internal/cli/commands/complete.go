@@ -8,10 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -102,7 +102,7 @@ func search(inv *invocation.Invocation, in func(context.Context, storeset.Report
 }
 
 func (c *candidates) addKeys(ctx context.Context, from storeset.Report) {
-	for e, err := range from.Survey(ctx, backends.Selection{Prefix: c.prefix}) {
+	for e, err := range from.Survey(ctx, core.Selection{Prefix: c.prefix}) {
 		if err != nil || !c.add(e.Key) {
 			return
 		}
@@ -115,7 +115,7 @@ func (c *candidates) addHosts(ctx context.Context, from storeset.Report) {
 		c.add(holder)
 	}
 
-	for e, err := range from.Survey(ctx, backends.Selection{Roster: roster.Always, History: roster.Unsummed}) {
+	for e, err := range from.Survey(ctx, core.Selection{Roster: roster.Always, History: roster.Unsummed}) {
 		if err != nil {
 			return
 		}

@@ -7,11 +7,11 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -73,7 +73,7 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 	for st, wanted := range newKeys {
 		keys := slices.Sorted(maps.Keys(wanted))
 
-		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*backends.Entry { return entriesIn(ctx, inv, st, keys) })
+		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry { return entriesIn(ctx, inv, st, keys) })
 		if known == nil {
 			inv.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
 				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Unvalidated().Doctor())
@@ -92,7 +92,7 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 }
 
 // entriesIn returns the entries that st has for keys, or nil if the store fails.
-func entriesIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]*backends.Entry {
+func entriesIn(ctx context.Context, inv *invocation.Invocation, st config.Store, keys []string) map[string]*core.Entry {
 	store, err := inv.Open(inv.Cfg, st.WithPassword())
 	if err != nil {
 		return nil
@@ -101,8 +101,8 @@ func entriesIn(ctx context.Context, inv *invocation.Invocation, st config.Store,
 	set := storeset.New(storeset.Opened(storeset.Backend, store))
 	defer set.Close()
 
-	entries := map[string]*backends.Entry{}
-	for e, err := range (storeset.Report{Set: set}).Survey(ctx, backends.Selection{Keys: keys}) {
+	entries := map[string]*core.Entry{}
+	for e, err := range (storeset.Report{Set: set}).Survey(ctx, core.Selection{Keys: keys}) {
 		if err != nil {
 			return nil
 		}

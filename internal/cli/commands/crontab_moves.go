@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
@@ -29,12 +29,12 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (finding
 		keys = append(keys, c.Key)
 	}
 
-	entries := map[config.Store]map[string]*backends.Entry{}
+	entries := map[config.Store]map[string]*core.Entry{}
 	for _, c := range moved {
-		var entry *backends.Entry
+		var entry *core.Entry
 		if stores := c.Move.Settings.Backends; len(stores) > 0 && !stores[0].IsUndefined() {
 			if _, queried := entries[stores[0]]; !queried {
-				entries[stores[0]] = within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*backends.Entry {
+				entries[stores[0]] = within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry {
 					return entriesIn(ctx, inv, stores[0], keys)
 				})
 			}
@@ -59,7 +59,7 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (finding
 
 // startsAgain reports whether the next tick of the new schedule would be the job's second start of
 // the day. e is the job's entry, or nil if the store is unavailable.
-func startsAgain(m *crontab.Move, e *backends.Entry, now time.Time) bool {
+func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) bool {
 	last, next := m.From.Before(now), m.To.After(now)
 
 	// Assume that the old tick has run if the store cannot show it, or cannot show it yet because

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -17,14 +18,14 @@ func TestMovedJobStartsAgain(t *testing.T) {
 	now := at("10T12:00")
 
 	// ran returns the entry of a job that has run the given ticks, newest first.
-	ran := func(ticks ...string) *backends.Entry {
-		e := &backends.Entry{States: []backends.State{{State: backends.Free}}}
+	ran := func(ticks ...string) *core.Entry {
+		e := &core.Entry{States: []backends.State{{State: backends.Free}}}
 		for _, tick := range ticks {
 			e.Recent = append(e.Recent, backends.Record{RunID: at(tick).Format(time.RFC3339), Outcome: backends.Succeeded})
 		}
 		return e
 	}
-	paused := func(until *time.Time) *backends.Entry {
+	paused := func(until *time.Time) *core.Entry {
 		e := ran("10T02:00")
 		e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until}
 		return e
@@ -38,7 +39,7 @@ func TestMovedJobStartsAgain(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		old, next string
-		entry     *backends.Entry
+		entry     *core.Entry
 		want      bool
 	}{
 		"later today":         {early, late, ran("10T02:00", "09T02:00"), true},

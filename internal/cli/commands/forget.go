@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 var forgetRow = &config.Command{
@@ -44,10 +45,10 @@ func forget(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) 
 	key, id := inv.Cfg.Keys[0], inv.Cfg.RunID
 
 	var store string
-	progress := everySecond(func(sum backends.Pruned) {
+	progress := everySecond(func(sum core.Pruned) {
 		inv.UI.Notice("%s: removed %s so far", store, quantity(sum.Documents, "document"))
 	})
-	err := set.Forget(ctx, storeset.ForgetRequest{Key: key, RunID: id, Progress: func(name string, sum backends.Pruned) {
+	err := set.Forget(ctx, storeset.ForgetRequest{Key: key, RunID: id, Progress: func(name string, sum core.Pruned) {
 		store = name
 		progress(sum)
 	}})

@@ -8,6 +8,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -37,7 +38,7 @@ func watchPause(ctx context.Context, inv *invocation.Invocation, set *storeset.S
 
 // currentPause returns the main store's pause of the selected key, prefix or host. It returns nil
 // if there is none, or if the store fails, in which case setting the new pause fails too.
-func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) *backends.PauseRule {
+func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) *core.PauseRule {
 	store, err := set.Main().Open()
 	if err != nil {
 		return nil
@@ -47,7 +48,7 @@ func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset
 	defer cancel()
 
 	if len(inv.Cfg.Keys) > 0 {
-		entries, err := survey.Collect(store.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}))
+		entries, err := survey.Collect(store.Survey(ctx, core.Selection{Keys: inv.Cfg.Keys}))
 		if err != nil {
 			return nil
 		}
@@ -68,23 +69,23 @@ func currentPause(ctx context.Context, inv *invocation.Invocation, set *storeset
 	return nil
 }
 
-func asRule(pause *backends.State) *backends.PauseRule {
+func asRule(pause *backends.State) *core.PauseRule {
 	if pause == nil {
 		return nil
 	}
 
-	rule := &backends.PauseRule{By: pause.Holder, Reason: pause.Reason}
+	rule := &core.PauseRule{By: pause.Holder, Reason: pause.Reason}
 	if pause.ExpiresAt != nil {
 		rule.Until = *pause.ExpiresAt
 	}
 	return rule
 }
 
-func outlasts(p, other *backends.PauseRule) bool {
+func outlasts(p, other *core.PauseRule) bool {
 	return !other.Until.IsZero() && (p.Until.IsZero() || p.Until.After(other.Until))
 }
 
-func describeEnd(p *backends.PauseRule) string {
+func describeEnd(p *core.PauseRule) string {
 	text := "until resumed"
 	if !p.Until.IsZero() {
 		text = "until " + p.Until.UTC().Format(time.RFC3339)

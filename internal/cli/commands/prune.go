@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 var pruneRow = &config.Command{
@@ -32,9 +33,9 @@ func doPrune(inv *invocation.Invocation) error { return withStores(inv, prune) }
 func prune(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) error {
 	var name string // the store that is being pruned
 	out := bufio.NewWriter(inv.Out)
-	o := backends.PruneOptions{Prefix: inv.Cfg.Prefix, Idle: inv.Cfg.Idle, DryRun: inv.Cfg.Print}
+	o := core.PruneOptions{Prefix: inv.Cfg.Prefix, Idle: inv.Cfg.Idle, DryRun: inv.Cfg.Print}
 	o.Keep = func(key string) backends.Keep { return cmp.Or(inv.Cfg.JobKeep[key], inv.Cfg.Keep) }
-	o.Progress = everySecond(func(sum backends.Pruned) { inv.UI.Notice("%s: so far %s", name, pruneSummary(sum, o.DryRun)) })
+	o.Progress = everySecond(func(sum core.Pruned) { inv.UI.Notice("%s: so far %s", name, pruneSummary(sum, o.DryRun)) })
 	if o.DryRun {
 		o.OnIdle = func(key string) { fmt.Fprintf(out, "would remove %q\n", key) }
 	}
@@ -42,13 +43,13 @@ func prune(ctx context.Context, inv *invocation.Invocation, set *storeset.Set) e
 	err := set.Prune(ctx, storeset.PruneRequest{
 		PruneOptions: o,
 		Begin:        func(store string) { name = store },
-		End:          func(store string, sum backends.Pruned) { reportPruned(inv, out, store, sum) },
+		End:          func(store string, sum core.Pruned) { reportPruned(inv, out, store, sum) },
 	})
 
 	return cmp.Or(err, inv.Printed(out.Flush(), nil))
 }
 
-func reportPruned(inv *invocation.Invocation, out io.Writer, name string, sum backends.Pruned) {
+func reportPruned(inv *invocation.Invocation, out io.Writer, name string, sum core.Pruned) {
 	if sum.Skipped > 0 {
 		inv.UI.Warn("%s: skipped %s that this version of lockrun cannot read; upgrade lockrun on this host",
 			name, quantity(sum.Skipped, "key"))
@@ -60,7 +61,7 @@ func reportPruned(inv *invocation.Invocation, out io.Writer, name string, sum ba
 	}
 }
 
-func pruneSummary(sum backends.Pruned, dry bool) string {
+func pruneSummary(sum core.Pruned, dry bool) string {
 	format := "removed %d of %s, and cleaned up %s"
 	if dry {
 		format = "would remove %d of %s, and clean up %s"
@@ -76,10 +77,10 @@ func quantity(n int, noun string) string {
 }
 
 // everySecond rate-limits report to one call per second, and drops the calls in the first second.
-func everySecond(report func(backends.Pruned)) func(backends.Pruned) {
+func everySecond(report func(core.Pruned)) func(core.Pruned) {
 	last := time.Now()
 
-	return func(sum backends.Pruned) {
+	return func(sum core.Pruned) {
 		if time.Since(last) >= time.Second {
 			last = time.Now()
 			report(sum)

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -55,7 +56,7 @@ func unusedKeys(inv *invocation.Invocation) []unusedKey {
 		defer set.Close()
 
 		from := storeset.Report{Set: set}
-		for e, err := range from.Survey(ctx, backends.Selection{Keys: inv.Cfg.Keys}) {
+		for e, err := range from.Survey(ctx, core.Selection{Keys: inv.Cfg.Keys}) {
 			if err == nil && !wasUsed(e) {
 				all = append(all, unusedKey{key: e.Key, near: nearestKey(e.Key, keysLike(ctx, from, e.Key))})
 			}
@@ -64,7 +65,7 @@ func unusedKeys(inv *invocation.Invocation) []unusedKey {
 	})
 }
 
-func wasUsed(e *backends.Entry) bool {
+func wasUsed(e *core.Entry) bool {
 	isRun := func(r backends.Record) bool { return !health.IsMark(&r) }
 	return slices.ContainsFunc(e.Recent, isRun) || len(e.Running()) > 0 || len(e.Ticks) > 0
 }
@@ -78,7 +79,7 @@ func keysLike(ctx context.Context, from storeset.Report, key string) (keys []str
 	first := string([]rune(key)[0])
 	for _, prefix := range slices.Compact([]string{first, strings.ToLower(first), ""}) {
 		read := 0
-		for e, err := range from.Survey(ctx, backends.Selection{Prefix: prefix}) {
+		for e, err := range from.Survey(ctx, core.Selection{Prefix: prefix}) {
 			if read++; err != nil || read > most {
 				break
 			}

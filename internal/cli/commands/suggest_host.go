@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -43,7 +43,7 @@ func warnUnknownHost(ctx context.Context, inv *invocation.Invocation, set *store
 func hostLike(ctx context.Context, set *storeset.Set, name string) (string, error) {
 	known := map[string]bool{}
 
-	all := backends.Selection{Roster: roster.Always, History: roster.Unsummed}
+	all := core.Selection{Roster: roster.Always, History: roster.Unsummed}
 	for e, err := range (storeset.Report{Set: set}).Survey(ctx, all) {
 		if err != nil {
 			return "", err

@@ -92,7 +92,7 @@ func warnIfPaused(ctx context.Context, inv *invocation.Invocation, set *storeset
 			continue
 		}
 
-		if pause := health.PauseOf(&backends.Entry{States: states}); isAutomatic(pause) {
+		if pause := health.PauseOf(&core.Entry{States: states}); isAutomatic(pause) {
 			messages.WarnPaused(inv, key, pause.Reason)
 			return
 		}

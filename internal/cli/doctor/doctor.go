@@ -159,7 +159,7 @@ func (c *Checker) measure(b core.Backend) (offset, margin time.Duration, err err
 
 // checkDrain reports whether this host is drained. The history does not show that, because a
 // drained host's runs leave no record.
-func (c *Checker) checkDrain(store, role string, rules backends.RulePauser) {
+func (c *Checker) checkDrain(store, role string, rules core.RulePauser) {
 	inForce, _ := withTimeout(c, rules.PauseRules) // the other checks report store failures
 
 	for _, rule := range inForce {

@@ -88,8 +88,8 @@ func (e *enclosure) Runs(ctx context.Context, store core.Backend) (found *backen
 		return nil
 	}
 
-	entries, _ := holder.Call(ctx, e.timeout, func(ctx context.Context) ([]*backends.Entry, error) {
-		return survey.Collect(store.Survey(ctx, backends.Selection{Keys: e.keys}))
+	entries, _ := holder.Call(ctx, e.timeout, func(ctx context.Context) ([]*core.Entry, error) {
+		return survey.Collect(store.Survey(ctx, core.Selection{Keys: e.keys}))
 	})
 
 	for _, entry := range entries {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func TestWhichRunDeterminesTheSeriesResult(t *testing.T) {
@@ -56,8 +57,8 @@ func TestAYearOfMinutesTakesNoMoreMemoryThanADay(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 	allocations := func(days int) float64 {
-		gap := backends.Stretch{Fate: backends.TickMissed, Schedule: "* * * * *", Zone: "UTC", First: now.AddDate(0, 0, -days), Last: now}
-		key := &backends.Entry{Ticks: []backends.Stretch{gap}}
+		gap := core.Stretch{Fate: core.TickMissed, Schedule: "* * * * *", Zone: "UTC", First: now.AddDate(0, 0, -days), Last: now}
+		key := &core.Entry{Ticks: []core.Stretch{gap}}
 
 		return testing.AllocsPerRun(10, func() {
 			if got := newLedger(gap.Schedule, gap.Zone, key).owedBetween(gap.First, now); got.Sub(gap.First) != time.Minute {

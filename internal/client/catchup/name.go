@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
@@ -245,14 +246,14 @@ func decline(ctx context.Context, acq *storeset.Acquisition, cause error, why st
 // read takes the time from its own response instead, so --catch-up costs no extra request if no
 // tick was missed.
 func (s *Series) read(ctx context.Context, acq *storeset.Acquisition, ago time.Duration) (_ ledger, err error) {
-	var key *backends.Entry
+	var key *core.Entry
 	first := s.current.At.IsZero()
 
 	switch {
 	case first && acq.Outage != nil:
 		s.current, err = holder.FindTick(ctx, acq.Store, acq.Request.Schedule, ago, acq.Options)
 	case first:
-		timeOf := func(e *backends.Entry) time.Time { return acq.Store.TickTime(e.At) }
+		timeOf := func(e *core.Entry) time.Time { return acq.Store.TickTime(e.At) }
 		s.current, key, err = holder.FindTickWith(ctx, reader(acq), timeOf, acq.Request.Schedule, ago, acq.Options)
 	case acq.Outage == nil:
 		key, err = holder.Read(ctx, acq.Options, reader(acq))
@@ -285,10 +286,10 @@ func (s *Series) hasFailed(ctx context.Context, acq *storeset.Acquisition, l led
 	return over(refusal) && !errors.As(refusal, new(*backends.DoneError))
 }
 
-func reader(acq *storeset.Acquisition) func(context.Context) (*backends.Entry, error) {
-	main, sel := storeset.Report{Set: storeset.New(acq.Set.Main())}, backends.Selection{Keys: []string{acq.Request.Key}}
+func reader(acq *storeset.Acquisition) func(context.Context) (*core.Entry, error) {
+	main, sel := storeset.Report{Set: storeset.New(acq.Set.Main())}, core.Selection{Keys: []string{acq.Request.Key}}
 
-	return func(ctx context.Context) (*backends.Entry, error) {
+	return func(ctx context.Context) (*core.Entry, error) {
 		entries, err := survey.Collect(main.Survey(ctx, sel))
 		if err != nil {
 			return nil, err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -16,14 +17,14 @@ import (
 type ledger struct {
 	expr, zone string
 	cron       *schedule.Schedule
-	key        *backends.Entry // nil if the store is down
-	stretches  []backends.Stretch
+	key        *core.Entry // nil if the store is down
+	stretches  []core.Stretch
 }
 
-func newLedger(expr, zone string, key *backends.Entry) ledger {
+func newLedger(expr, zone string, key *core.Entry) ledger {
 	l := ledger{expr: expr, zone: zone, cron: schedule.Recorded(expr, zone), key: key}
 	if key != nil && l.cron != nil {
-		other := func(s backends.Stretch) bool { return !schedule.SameTicks(s.Schedule, s.Zone, expr, zone) }
+		other := func(s core.Stretch) bool { return !schedule.SameTicks(s.Schedule, s.Zone, expr, zone) }
 		l.stretches = slices.DeleteFunc(slices.Clone(key.Ticks), other)
 	}
 
@@ -37,7 +38,7 @@ func newLedger(expr, zone string, key *backends.Entry) ledger {
 // later tick first.
 func (l ledger) owedBetween(after, before time.Time) time.Time {
 	for _, s := range l.stretches {
-		if s.Fate == backends.TickPaused || !s.Last.After(after) {
+		if s.Fate == core.TickPaused || !s.Last.After(after) {
 			continue
 		}
 
@@ -45,7 +46,7 @@ func (l ledger) owedBetween(after, before time.Time) time.Time {
 		if !tick.After(after) {
 			tick = l.cron.After(after)
 		}
-		for s.Fate == backends.TickRunning && s.Has(tick) && l.runsOnTime(tick) {
+		for s.Fate == core.TickRunning && s.Has(tick) && l.runsOnTime(tick) {
 			tick = l.cron.After(tick)
 		}
 
@@ -67,9 +68,9 @@ func (l ledger) runsOnTime(tick time.Time) bool {
 }
 
 // fateOf returns the state that the store reports for an unfinished tick, such as
-// backends.TickRunning. It returns "" if the tick has finished or is unknown to the store.
-func (l ledger) fateOf(tick time.Time) backends.Fate {
-	if i := slices.IndexFunc(l.stretches, func(s backends.Stretch) bool { return s.Has(tick) }); i >= 0 {
+// core.TickRunning. It returns "" if the tick has finished or is unknown to the store.
+func (l ledger) fateOf(tick time.Time) core.Fate {
+	if i := slices.IndexFunc(l.stretches, func(s core.Stretch) bool { return s.Has(tick) }); i >= 0 {
 		return l.stretches[i].Fate
 	}
 	return ""
@@ -100,7 +101,7 @@ func (l ledger) predates(tick time.Time) bool {
 		return false
 	}
 
-	seen := func(s backends.SeenSchedule) bool {
+	seen := func(s core.SeenSchedule) bool {
 		return s.Since.Before(tick) && schedule.SameTicks(s.Schedule, s.Zone, l.expr, l.zone)
 	}
 	ranBefore := func(r backends.Record) bool {
@@ -118,7 +119,7 @@ func (l ledger) predates(tick time.Time) bool {
 // An invocation that began during the pause may wait for the pause to end and then run the tick,
 // like any other run.
 func (l ledger) excused(tick, start time.Time) bool {
-	if l.fateOf(tick) != backends.TickPaused || health.PauseOf(l.key) != nil {
+	if l.fateOf(tick) != core.TickPaused || health.PauseOf(l.key) != nil {
 		return false
 	}
 	return !slices.ContainsFunc(l.key.States[0].Pauses, func(p backends.PastPause) bool { return p.To.After(start) })

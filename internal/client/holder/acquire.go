@@ -90,7 +90,7 @@ func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 	a.req.Caution = a.caution() // a.try sets this too, but is not called if another store blocks the run
 
 	if vetoed, refusal := a.consult(ctx); refusal != nil {
-		neverLifts := errors.As(refusal, new(*backends.DoneError)) || backends.IsDrained(refusal)
+		neverLifts := errors.As(refusal, new(*backends.DoneError)) || core.IsDrained(refusal)
 		if neverLifts || (backends.Positive(refusal) && step.Last) {
 			a.giveUp(refusal) // record the refusal, because a probe does not
 		}
@@ -231,7 +231,7 @@ func (a *acquirer) giveUp(why error) {
 	}
 
 	a.leave()
-	if backends.IsDrained(why) {
+	if core.IsDrained(why) {
 		return
 	}
 

@@ -135,7 +135,7 @@ func (c *composite) refused(ctx context.Context, r core.Request, i int, refusal 
 
 	// If the run is giving up, record the refusal in the job's history. Invalid requests are not
 	// recorded, and neither are runs on a host that is drained for maintenance.
-	recordable := !backends.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
+	recordable := !core.IsDrained(refusal) && !errors.As(refusal, new(*backends.UsageError))
 	if i > 0 && endsRun(r.Request, refusal) && recordable {
 		_ = c.Record(ctx, r.Refused(refusal, time.Time{})) // best effort: the run is refused either way
 	}

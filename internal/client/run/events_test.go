@@ -68,7 +68,7 @@ func TestOnlyTheFailedRunReportsAnAutomaticPause(t *testing.T) {
 // slowSurvey is a store whose Survey, which the health check uses, takes a second.
 type slowSurvey struct{ core.Backend }
 
-func (s slowSurvey) Survey(ctx context.Context, which backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (s slowSurvey) Survey(ctx context.Context, which core.Selection) iter.Seq2[*core.Entry, error] {
 	time.Sleep(time.Second)
 	return s.Backend.Survey(ctx, which)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
@@ -37,8 +38,8 @@ func (r *Run) startHealthCheck() {
 	}()
 }
 
-func (r *Run) readKey(ctx context.Context) (*backends.Entry, error) {
-	entries, err := survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{r.Spec.Key}}))
+func (r *Run) readKey(ctx context.Context) (*core.Entry, error) {
+	entries, err := survey.Collect(r.Store.Survey(ctx, core.Selection{Keys: []string{r.Spec.Key}}))
 	if err != nil {
 		return nil, err
 	}

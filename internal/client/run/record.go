@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
@@ -149,7 +150,7 @@ func (r *Run) writeRecord(e Ending) {
 // its fallback, because the result is then already there.
 func (r *Run) copiesRecord(e Ending) bool {
 	store := r.Stores.One(storeset.Record)
-	if store == nil || !e.IsRun() || backends.IsDrained(e.Refusal) {
+	if store == nil || !e.IsRun() || core.IsDrained(e.Refusal) {
 		return false
 	}
 

@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/catchup"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -93,7 +94,7 @@ func (r *Run) cannotStart(why error) Ending {
 		r.Store = store
 		answer = holder.Probe(context.Background(), store, r.Request, holder.Options{Timeout: min(r.Spec.Timeout(), time.Second)})
 	}
-	if backends.IsDrained(answer) {
+	if core.IsDrained(answer) {
 		return r.refused(answer)
 	}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
@@ -44,7 +45,7 @@ func alerts(r *Run, j Job) []Event {
 }
 
 func healthIn(t *testing.T, store backends.Store) health.Verdict {
-	entries := testutil.Must(survey.Collect(connect(store).Survey(t.Context(), backends.Selection{Keys: []string{"k"}})))
+	entries := testutil.Must(survey.Collect(connect(store).Survey(t.Context(), core.Selection{Keys: []string{"k"}})))
 	return health.Evaluate(entries[0])
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // notifySlowHolder emits EventSlow if this run was skipped because the key is held by a run that is
@@ -46,8 +47,8 @@ func (r *Run) holderRecord(held *backends.HeldError, why string) backends.Record
 		StartedAt: held.Since, Reason: why, Backend: r.Store.Name()}
 
 	// Ignore the error: the alert must be sent even without the remaining fields.
-	entries, _ := queryAfterRun(r, func(ctx context.Context) ([]*backends.Entry, error) {
-		return survey.Collect(r.Store.Survey(ctx, backends.Selection{Keys: []string{held.Key}}))
+	entries, _ := queryAfterRun(r, func(ctx context.Context) ([]*core.Entry, error) {
+		return survey.Collect(r.Store.Survey(ctx, core.Selection{Keys: []string{held.Key}}))
 	})
 
 	for _, e := range entries {

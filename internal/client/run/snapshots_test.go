@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
 )
 
@@ -179,7 +180,7 @@ func TestSnapshotRetention(t *testing.T) {
 		}
 		prune := func() {
 			t.Helper()
-			if _, err := operator.Prune(ctx, backends.PruneOptions{}); err != nil {
+			if _, err := operator.Prune(ctx, core.PruneOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -84,15 +84,15 @@ func (s *Set) AcknowledgeDuplicates(ctx context.Context, r DoneRequest) (found b
 	return found, v.Err()
 }
 
-func awaitsAcknowledgement(entries []*backends.Entry, runID string) bool {
+func awaitsAcknowledgement(entries []*core.Entry, runID string) bool {
 	awaits := func(r backends.Record) bool { return r.RunID == runID && health.AwaitsAcknowledgement(&r) }
-	return slices.ContainsFunc(entries, func(e *backends.Entry) bool { return slices.ContainsFunc(e.Recent, awaits) })
+	return slices.ContainsFunc(entries, func(e *core.Entry) bool { return slices.ContainsFunc(e.Recent, awaits) })
 }
 
 // entriesOf returns the entry for key from each available store.
-func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entry) {
+func (v *Visit) entriesOf(ctx context.Context, key string) (all []*core.Entry) {
 	v.Each(Any, func(_ *Member, b core.Backend) error {
-		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
+		entries, err := survey.Collect(b.Survey(ctx, core.Selection{Keys: []string{key}}))
 		all = append(all, entries...)
 		return err
 	})
@@ -101,7 +101,7 @@ func (v *Visit) entriesOf(ctx context.Context, key string) (all []*backends.Entr
 
 // holderOf looks in all stores for a run with this run id that holds a lease and has not succeeded
 // yet. It returns a HeldError that describes the run, or nil if there is none.
-func holderOf(entries []*backends.Entry, id string) *backends.HeldError {
+func holderOf(entries []*core.Entry, id string) *backends.HeldError {
 	for _, e := range entries {
 		for _, s := range e.States {
 			succeeded := func(r backends.Record) bool { return r.Token == s.Token && r.Outcome == backends.Succeeded }

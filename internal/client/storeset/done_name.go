@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -26,7 +27,7 @@ type runName struct {
 
 // nameRun normalises a run id that an operator has entered. entries holds the key's entry from each
 // store, starting with the main store.
-func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string) (runName, error) {
+func (s *Set) nameRun(ctx context.Context, entries []*core.Entry, id string) (runName, error) {
 	// RFC 3339 also allows lower case, and a space instead of the T.
 	at, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1))
 	isTime := err == nil
@@ -56,7 +57,7 @@ func (s *Set) nameRun(ctx context.Context, entries []*backends.Entry, id string)
 // There is one for each current lease and recent run in entries. The operator may also mean a tick
 // that has no recent run, so each of the key's past and present schedules is a candidate too, with
 // an empty id.
-func namesIn(entries []*backends.Entry) (all []runName) {
+func namesIn(entries []*core.Entry) (all []runName) {
 	for _, e := range entries {
 		for _, s := range e.States {
 			all = append(all, runName{id: s.RunID, schedule: s.Schedule, zone: s.Zone})
@@ -77,7 +78,7 @@ func namesIn(entries []*backends.Entry) (all []runName) {
 func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) (runName, error) {
 	main := Report{Set: New(s.Main())}
 
-	for r, err := range main.Records(ctx, backends.Query{Key: key, Outcomes: backends.Runs}, backends.Selection{}) {
+	for r, err := range main.Records(ctx, backends.Query{Key: key, Outcomes: backends.Runs}, core.Selection{}) {
 		if err != nil || r.RunID == id {
 			return runName{id: id, schedule: r.Schedule, zone: r.Zone}, err
 		}
@@ -87,7 +88,7 @@ func (s *Set) nameInHistory(ctx context.Context, key, id string, refusal error) 
 
 // noSuchTick returns the usage error for a run id that is not a scheduled time, and suggests valid
 // times. If id could be parsed as a time, `at` holds that time; otherwise `at` is zero.
-func noSuchTick(e *backends.Entry, v health.Verdict, cron *schedule.Schedule, id string, at time.Time) error {
+func noSuchTick(e *core.Entry, v health.Verdict, cron *schedule.Schedule, id string, at time.Time) error {
 	name := func(tick time.Time) string { return tick.UTC().Format(time.RFC3339) }
 
 	remedy := "pass a scheduled time, such as the most recent: " + name(cron.Before(e.At))

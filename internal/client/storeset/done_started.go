@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -16,7 +17,7 @@ import (
 // An old attempt may be missing from entries, which holds only the last few runs. The store keeps
 // attempt counts for longer, so neverStarted also probes it with a request that allows only one
 // attempt. The store refuses that request if runID has been attempted before.
-func (s *Set) neverStarted(ctx context.Context, entries []*backends.Entry, key, runID string) bool {
+func (s *Set) neverStarted(ctx context.Context, entries []*core.Entry, key, runID string) bool {
 	isAttempt := func(r backends.Record) bool { return r.RunID == runID && health.JobRan(&r) }
 	for _, e := range entries {
 		if slices.ContainsFunc(e.Recent, isAttempt) {

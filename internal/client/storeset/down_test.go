@@ -61,7 +61,7 @@ func TestAStoreThatCannotBeOpened(t *testing.T) {
 // withoutClaims is a fallback store that fails to look up which main store owns a key.
 type withoutClaims struct{ core.Backend }
 
-func (withoutClaims) Claims(context.Context, ...string) ([]backends.Claim, error) {
+func (withoutClaims) Claims(context.Context, ...string) ([]core.Claim, error) {
 	return nil, errRefused
 }
 

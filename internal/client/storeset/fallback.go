@@ -60,11 +60,11 @@ func (f *fallback) Doctor(ctx context.Context) []backends.Check { return f.store
 
 // Claim and Claims return errors.ErrUnsupported. Callers have no need to reserve key names in the
 // shared fallback store, because f does so automatically.
-func (f *fallback) Claim(context.Context, string, backends.Claim) (backends.Claim, error) {
-	return backends.Claim{}, errors.ErrUnsupported
+func (f *fallback) Claim(context.Context, string, core.Claim) (core.Claim, error) {
+	return core.Claim{}, errors.ErrUnsupported
 }
 
-func (f *fallback) Claims(context.Context, ...string) ([]backends.Claim, error) {
+func (f *fallback) Claims(context.Context, ...string) ([]core.Claim, error) {
 	return nil, errors.ErrUnsupported
 }
 
@@ -250,7 +250,7 @@ func (f *fallback) RequestStop(ctx context.Context, key string, token int64, rea
 	return statesAs(key, asked), err
 }
 
-func (f *fallback) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {
+func (f *fallback) Forget(ctx context.Context, key string, progress func(core.Pruned)) error {
 	return f.with(ctx, key, func(name string) error { return f.store.Forget(ctx, name, progress) })
 }
 
@@ -265,11 +265,11 @@ func (f *fallback) Retire(ctx context.Context, key, holder string) error {
 // Prune deletes old data from the fallback store, but only for jobs whose main store is f.main.
 // Other jobs may use the same store, even as their only store, and are left alone because they may
 // have different retention periods.
-func (f *fallback) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
-	ours := func(e *backends.Entry) bool { return usesFallback(e, f.main.Name()) }
-	keys, err := f.keys.list(ctx, backends.Selection{Prefix: o.Prefix}, ours)
+func (f *fallback) Prune(ctx context.Context, o core.PruneOptions) (core.Pruned, error) {
+	ours := func(e *core.Entry) bool { return usesFallback(e, f.main.Name()) }
+	keys, err := f.keys.list(ctx, core.Selection{Prefix: o.Prefix}, ours)
 	if err != nil {
-		return backends.Pruned{}, err
+		return core.Pruned{}, err
 	}
 
 	mapped := o

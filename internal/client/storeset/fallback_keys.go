@@ -97,7 +97,7 @@ func (k keyMap) claim(ctx context.Context, key string) (string, error) {
 	}
 
 	if names[0] == key {
-		ours := backends.Claim{Main: k.main, Key: key}
+		ours := core.Claim{Main: k.main, Key: key}
 		stands, err := k.store.Claim(ctx, key, ours)
 		if err != nil || stands == ours {
 			return key, err
@@ -108,7 +108,7 @@ func (k keyMap) claim(ctx context.Context, key string) (string, error) {
 }
 
 func (k keyMap) claimAlias(ctx context.Context, key string) (string, error) {
-	_, err := k.store.Claim(ctx, k.alias(key), backends.Claim{Main: k.main, Key: key})
+	_, err := k.store.Claim(ctx, k.alias(key), core.Claim{Main: k.main, Key: key})
 	return k.alias(key), err
 }
 
@@ -117,9 +117,9 @@ func (k keyMap) claimAlias(ctx context.Context, key string) (string, error) {
 // original key.
 //
 // A key that does not belong to any main store yet is included only if adopt returns true for it.
-func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*backends.Entry) bool) (map[string]string, error) {
+func (k keyMap) list(ctx context.Context, sel core.Selection, adopt func(*core.Entry) bool) (map[string]string, error) {
 	keys := map[string]string{}
-	stored := backends.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped, Polling: sel.Polling, Unresolved: sel.Unresolved}
+	stored := core.Selection{Prefix: stem(sel.Prefix), Skipped: sel.Skipped, Polling: sel.Polling, Unresolved: sel.Unresolved}
 	for e, err := range k.store.Survey(ctx, stored) {
 		switch {
 		case err != nil:
@@ -141,7 +141,7 @@ func (k keyMap) list(ctx context.Context, sel backends.Selection, adopt func(*ba
 	return keys, nil
 }
 
-func anyEntry(*backends.Entry) bool { return true }
+func anyEntry(*core.Entry) bool { return true }
 
 // A run that held a lease in the fallback store has one of these phrases in the Reason field of its
 // record. BesideNote means that the run held the main store's lease as well. FellBackNote means
@@ -153,7 +153,7 @@ const (
 
 // belongsTo reports whether a key found in this store belongs to a job that uses the stores in s.
 // That is always true except in a fallback store, which unrelated jobs may share.
-func (m *Member) belongsTo(s *Set, e *backends.Entry) bool {
+func (m *Member) belongsTo(s *Set, e *core.Entry) bool {
 	return m.Roles != Fallback || usesFallback(e, s.Name())
 }
 
@@ -164,7 +164,7 @@ func (m *Member) belongsTo(s *Set, e *backends.Entry) bool {
 // A job that has a main store normally sets e.Claim. Earlier lockrun versions did not, so
 // usesFallback also looks for the phrases that they wrote into the Reason field of their run
 // records.
-func usesFallback(e *backends.Entry, main string) bool {
+func usesFallback(e *core.Entry, main string) bool {
 	noted := func(r backends.Record) bool {
 		return strings.Contains(r.Reason, FellBackNote) || strings.Contains(r.Reason+";", BesideNote+main+";")
 	}

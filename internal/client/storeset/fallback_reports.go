@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // This file implements status and history queries on a fallback store. Several main stores can
@@ -17,7 +18,7 @@ import (
 // a key would claim it and inherit its data.
 
 func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
-	for e, err := range f.Survey(ctx, backends.Selection{Keys: keys, Queues: true}) {
+	for e, err := range f.Survey(ctx, core.Selection{Keys: keys, Queues: true}) {
 		if err != nil {
 			return nil, err
 		}
@@ -28,13 +29,13 @@ func (f *fallback) Status(ctx context.Context, keys ...string) (all []backends.S
 }
 
 func (f *fallback) History(ctx context.Context, q backends.Query) ([]backends.Record, error) {
-	return survey.Collect(f.Records(ctx, q, backends.Selection{Outputs: true}))
+	return survey.Collect(f.Records(ctx, q, core.Selection{Outputs: true}))
 }
 
 // selected looks up the keys that match sel in the fallback store, where a key may be stored under
 // an alias. It returns the stored names in the order that Survey yields them, and a map from each
 // stored name to the original key.
-func (f *fallback) selected(ctx context.Context, sel backends.Selection) (names []string, keys map[string]string, err error) {
+func (f *fallback) selected(ctx context.Context, sel core.Selection) (names []string, keys map[string]string, err error) {
 	if len(sel.Keys) == 0 {
 		keys, err = f.keys.list(ctx, sel, anyEntry)
 		byKey := func(a, b string) int { return strings.Compare(keys[a], keys[b]) }
@@ -52,8 +53,8 @@ func (f *fallback) selected(ctx context.Context, sel backends.Selection) (names 
 	return names, keys, err
 }
 
-func (f *fallback) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
-	return func(yield func(*backends.Entry, error) bool) {
+func (f *fallback) Survey(ctx context.Context, sel core.Selection) iter.Seq2[*core.Entry, error] {
+	return func(yield func(*core.Entry, error) bool) {
 		names, keys, err := f.selected(ctx, sel)
 		if err != nil {
 			yield(nil, err)
@@ -66,10 +67,10 @@ func (f *fallback) Survey(ctx context.Context, sel backends.Selection) iter.Seq2
 		mapped := sel
 		mapped.Keys, mapped.Prefix = names, stem(sel.Prefix)
 		if sel.Roster != nil {
-			mapped.Roster = func(e *backends.Entry) bool { return sel.Roster(entryAs(keys[e.Key], e)) }
+			mapped.Roster = func(e *core.Entry) bool { return sel.Roster(entryAs(keys[e.Key], e)) }
 		}
 		if sel.History != nil {
-			mapped.History = func(e *backends.Entry, n int) backends.Depth { return sel.History(entryAs(keys[e.Key], e), n) }
+			mapped.History = func(e *core.Entry, n int) core.Depth { return sel.History(entryAs(keys[e.Key], e), n) }
 		}
 
 		for e, err := range f.store.Survey(ctx, mapped) {
@@ -84,9 +85,9 @@ func (f *fallback) Survey(ctx context.Context, sel backends.Selection) iter.Seq2
 	}
 }
 
-func (f *fallback) Records(ctx context.Context, q backends.Query, sel backends.Selection) iter.Seq2[backends.Record, error] {
+func (f *fallback) Records(ctx context.Context, q backends.Query, sel core.Selection) iter.Seq2[backends.Record, error] {
 	return func(yield func(backends.Record, error) bool) {
-		which := backends.Selection{Prefix: q.Prefix, Skipped: sel.Skipped}
+		which := core.Selection{Prefix: q.Prefix, Skipped: sel.Skipped}
 		if q.Key != "" {
 			which.Keys = []string{q.Key}
 		}
@@ -109,7 +110,7 @@ func (f *fallback) Records(ctx context.Context, q backends.Query, sel backends.S
 		}
 
 		yielded := 0
-		for r, err := range f.store.Records(ctx, mapped, backends.Selection{Outputs: sel.Outputs}) {
+		for r, err := range f.store.Records(ctx, mapped, core.Selection{Outputs: sel.Outputs}) {
 			r.Key = keys[r.Key]
 			if err == nil && r.Key == "" {
 				continue
@@ -124,7 +125,7 @@ func (f *fallback) Records(ctx context.Context, q backends.Query, sel backends.S
 }
 
 // entryAs returns a copy of e in which key replaces the name used in the fallback.
-func entryAs(key string, e *backends.Entry) *backends.Entry {
+func entryAs(key string, e *core.Entry) *core.Entry {
 	mapped := *e
 	mapped.Key = key
 	mapped.States = statesAs(key, e.States)

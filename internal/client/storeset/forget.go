@@ -13,8 +13,8 @@ import (
 // ForgetRequest specifies what [Set.Forget] removes.
 type ForgetRequest struct {
 	Key      string
-	RunID    string                                  // if set, forget only that this run id succeeded; otherwise remove the whole key
-	Progress func(store string, sum backends.Pruned) // may be nil
+	RunID    string                              // if set, forget only that this run id succeeded; otherwise remove the whole key
+	Progress func(store string, sum core.Pruned) // may be nil
 }
 
 // InUse is the error that Forget returns if a run holds or is waiting for the key. Nothing has been
@@ -108,7 +108,7 @@ func (r ForgetRequest) forgetIn(ctx context.Context, m *Member) error {
 	if r.RunID != "" {
 		return b.ForgetRun(ctx, r.Key, r.RunID)
 	}
-	return b.Forget(ctx, r.Key, func(sum backends.Pruned) {
+	return b.Forget(ctx, r.Key, func(sum core.Pruned) {
 		if r.Progress != nil {
 			r.Progress(b.Name(), sum)
 		}

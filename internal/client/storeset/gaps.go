@@ -22,14 +22,14 @@ import (
 
 // fillGaps checks the ticks that e lists as missed against another store, m. If m shows that a tick
 // did start, fillGaps removes that tick from the list.
-func fillGaps(ctx context.Context, e *backends.Entry, m *Member, outer backends.Selection) error {
-	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool { return s.Fate != backends.TickMissed })
+func fillGaps(ctx context.Context, e *core.Entry, m *Member, outer core.Selection) error {
+	gaps := slices.DeleteFunc(slices.Clone(e.Ticks), func(s core.Stretch) bool { return s.Fate != core.TickMissed })
 	if len(gaps) == 0 {
 		return nil
 	}
 
-	sel := backends.Selection{Keys: []string{e.Key}, Within: gaps, Polling: outer.Polling, Unresolved: outer.Unresolved}
-	entries, err := survey.Collect(read(m, func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel) }))
+	sel := core.Selection{Keys: []string{e.Key}, Within: gaps, Polling: outer.Polling, Unresolved: outer.Unresolved}
+	entries, err := survey.Collect(read(m, func(s core.Surveyor) iter.Seq2[*core.Entry, error] { return s.Survey(ctx, sel) }))
 	for _, other := range entries {
 		e.Ticks = without(e.Ticks, other.Started)
 	}
@@ -39,10 +39,10 @@ func fillGaps(ctx context.Context, e *backends.Entry, m *Member, outer backends.
 
 // without removes the given ticks (scheduled times) from the ranges of missed ticks in `all`,
 // splitting a range where necessary. The ticks must be sorted.
-func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch) {
+func without(all []core.Stretch, ticks []time.Time) (left []core.Stretch) {
 	for _, s := range all {
 		cron := schedule.Recorded(s.Schedule, s.Zone)
-		if s.Fate != backends.TickMissed || cron == nil {
+		if s.Fate != core.TickMissed || cron == nil {
 			left = append(left, s)
 			continue
 		}
@@ -74,7 +74,7 @@ func without(all []backends.Stretch, ticks []time.Time) (left []backends.Stretch
 // One store may consider a tick missed although another store saw it run, so missed ticks are
 // computed from the merged data of all stores. The query to each individual store excludes missed
 // ticks, so that they do not use up part of q.Limit.
-func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
+func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel core.Selection) ([]backends.Record, error) {
 	if !q.AsksFor(backends.Missed) {
 		return r.allRecords(ctx, q, sel)
 	}
@@ -89,7 +89,7 @@ func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backen
 		return nil, err
 	}
 
-	keys := backends.Selection{Prefix: q.Prefix}
+	keys := core.Selection{Prefix: q.Prefix}
 	if q.Key != "" {
 		keys.Keys = []string{q.Key}
 	}
@@ -105,7 +105,7 @@ func (r Report) recordsAndGaps(ctx context.Context, q backends.Query, sel backen
 			return nil, err
 		}
 	}
-	slices.SortStableFunc(all, backends.NewestFirst)
+	slices.SortStableFunc(all, core.NewestFirst)
 
 	return all, nil
 }

@@ -66,7 +66,7 @@ func TestGapsOutliveRecordsAndExcludeFallbackRuns(t *testing.T) {
 		wantGaps(t, "the main store alone", records, "missed 01T02 5")
 
 		read := func(q backends.Query) []backends.Record {
-			records, err := survey.Collect(storeset.Report{Set: set}.Records(t.Context(), q, backends.Selection{}))
+			records, err := survey.Collect(storeset.Report{Set: set}.Records(t.Context(), q, core.Selection{}))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -89,7 +89,7 @@ func TestGapIsReportedWhenItOpensAndCloses(t *testing.T) {
 
 		var gaps survey.Gaps
 		news := func() []backends.Record {
-			entries, _ := survey.Collect(b.Survey(t.Context(), backends.Selection{}))
+			entries, _ := survey.Collect(b.Survey(t.Context(), core.Selection{}))
 			return gaps.News(entries[0])
 		}
 

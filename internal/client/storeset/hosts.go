@@ -12,7 +12,7 @@ import (
 
 // withRosters selects all keys, with the data that shows which hosts have requested each key: the
 // key's roster of hosts, and the history records that the roster does not include yet.
-var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsummed}
+var withRosters = core.Selection{Roster: roster.Always, History: roster.Unsummed}
 
 // PauseHost prevents new runs from starting on the host named holder. It writes a pause rule to
 // every available store, and fails if a store with the Backend role is unavailable. seen reports
@@ -23,7 +23,7 @@ var withRosters = backends.Selection{Roster: roster.Always, History: roster.Unsu
 // makes such a request fail its compare-and-swap. The write also wakes the host's waiting runs.
 func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (seen bool, _ error) {
 	v := s.Visit(Backend)
-	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
+	v.eachPauser(ctx, func(ctx context.Context, rules core.RulePauser) error {
 		return rules.SetPauseRule(ctx, backends.HostScope(holder), p)
 	})
 
@@ -34,27 +34,27 @@ func (s *Set) PauseHost(ctx context.Context, holder string, p backends.Pause) (s
 		return b.CopyPauseRules(ctx, key)
 	})
 
-	seenIn := v.findIn(ctx, Leases, withRosters, func(e *backends.Entry) bool { return hasRun(e, holder) || hasAsked(e, holder) })
+	seenIn := v.findIn(ctx, Leases, withRosters, func(e *core.Entry) bool { return hasRun(e, holder) || hasAsked(e, holder) })
 	return len(seenIn) > 0, v.Err()
 }
 
-func hasRun(e *backends.Entry, holder string) bool {
+func hasRun(e *core.Entry, holder string) bool {
 	return runsOn(e, holder) || slices.ContainsFunc(e.Recent, func(r backends.Record) bool { return r.Holder == holder })
 }
 
-func runsOn(e *backends.Entry, holder string) bool {
+func runsOn(e *core.Entry, holder string) bool {
 	return slices.ContainsFunc(e.Running(), func(s backends.State) bool { return s.Holder == holder })
 }
 
-func hasAsked(e *backends.Entry, holder string) bool {
+func hasAsked(e *core.Entry, holder string) bool {
 	r := roster.Of(e)
-	return r != nil && slices.ContainsFunc(r.Hosts, func(h backends.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
+	return r != nil && slices.ContainsFunc(r.Hosts, func(h core.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
 }
 
 // AwaitHost waits until no job is running on the host named by holder, or until limit has elapsed.
 // Like [Set.Await], it returns the keys that are still running.
 func (s *Set) AwaitHost(ctx context.Context, holder string, limit time.Duration, waiting func(running []string)) ([]string, error) {
-	return s.await(ctx, Keys{}, func(e *backends.Entry) bool { return runsOn(e, holder) }, limit, waiting)
+	return s.await(ctx, Keys{}, func(e *core.Entry) bool { return runsOn(e, holder) }, limit, waiting)
 }
 
 // ResumeHost undoes PauseHost, so that runs can start again on the host named by holder. ended
@@ -68,7 +68,7 @@ func (s *Set) ResumeHost(ctx context.Context, holder string) (ended bool, _ erro
 }
 
 func (v *Visit) endDrain(ctx context.Context, holder string) (ended bool) {
-	v.eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
+	v.eachPauser(ctx, func(ctx context.Context, rules core.RulePauser) error {
 		err := rules.EndPauseRule(ctx, backends.HostScope(holder))
 		ended = ended || err == nil
 		return err
@@ -78,8 +78,8 @@ func (v *Visit) endDrain(ctx context.Context, holder string) (ended bool) {
 
 // Drains returns the rules that currently pause a whole host (see PauseHost), from all available
 // stores.
-func (r Report) Drains(ctx context.Context) (all []backends.PauseRule) {
-	r.Visit(0).eachPauser(ctx, func(ctx context.Context, rules backends.RulePauser) error {
+func (r Report) Drains(ctx context.Context) (all []core.PauseRule) {
+	r.Visit(0).eachPauser(ctx, func(ctx context.Context, rules core.RulePauser) error {
 		inForce, err := rules.PauseRules(ctx)
 		for _, rule := range inForce {
 			if _, ofHost := rule.Scope.Host(); ofHost {
@@ -103,7 +103,7 @@ type Retired struct {
 func (s *Set) RetireHost(ctx context.Context, holder string) (done Retired, _ error) {
 	v := s.Visit(Any)
 
-	done.Keys = v.findIn(ctx, Any, withRosters, func(e *backends.Entry) bool { return hasAsked(e, holder) })
+	done.Keys = v.findIn(ctx, Any, withRosters, func(e *core.Entry) bool { return hasAsked(e, holder) })
 	if v.Err() != nil {
 		return Retired{}, v.Err()
 	}

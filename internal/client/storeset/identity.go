@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // This file recognises the same run in different stores. Runs are matched by owner ID, because each
@@ -82,7 +83,7 @@ func unite(first, more []backends.Record) []backends.Record {
 			complete(&first[candidates[match]], r)
 		}
 	}
-	slices.SortStableFunc(first, backends.NewestFirst)
+	slices.SortStableFunc(first, core.NewestFirst)
 
 	return first
 }

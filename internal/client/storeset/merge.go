@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
@@ -15,15 +16,15 @@ type merger struct {
 	named   bool // the caller selected the keys by name, not by prefix
 	cursors []*cursor
 
-	fillGaps func(*backends.Entry, *Member) error
+	fillGaps func(*core.Entry, *Member) error
 }
 
 // cursor iterates over the keys of one secondary store, so that they can be merged with the keys of
 // the main store.
 type cursor struct {
 	*Member
-	entry  *backends.Entry // the current entry; nil when no entries are left
-	next   func() (*backends.Entry, error, bool)
+	entry  *core.Entry // the current entry; nil when no entries are left
+	next   func() (*core.Entry, error, bool)
 	failed func(error)
 }
 
@@ -35,7 +36,7 @@ func (c *cursor) advance() {
 	}
 }
 
-func (g *merger) add(m *Member, next func() (*backends.Entry, error, bool), failed func(error)) {
+func (g *merger) add(m *Member, next func() (*core.Entry, error, bool), failed func(error)) {
 	c := &cursor{Member: m, next: next, failed: failed}
 	c.advance()
 	g.cursors = append(g.cursors, c)
@@ -47,9 +48,9 @@ const afterAllKeys = "\xff"
 
 // yieldBefore yields the keys that other stores have but the main store lacks, up to but excluding
 // the key `end`.
-func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool) bool {
+func (g *merger) yieldBefore(end string, yield func(*core.Entry, error) bool) bool {
 	for {
-		e := &backends.Entry{Key: end}
+		e := &core.Entry{Key: end}
 		for _, c := range g.cursors {
 			if c.entry != nil && c.entry.Key < e.Key {
 				e.Key, e.At = c.entry.Key, c.entry.At
@@ -73,7 +74,7 @@ func (g *merger) yieldBefore(end string, yield func(*backends.Entry, error) bool
 
 // merge adds to e the data that the other stores have for e.Key. The job's health is later computed
 // from the merged entry, so that every command reports the same health.
-func (g *merger) merge(e *backends.Entry) *backends.Entry {
+func (g *merger) merge(e *core.Entry) *core.Entry {
 	for _, c := range g.cursors {
 		if c.entry == nil || c.entry.Key != e.Key {
 			continue

@@ -3,17 +3,16 @@ package storeset
 import (
 	"context"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
 // PruneRequest specifies what to prune. The callbacks may be nil.
 type PruneRequest struct {
-	backends.PruneOptions
+	core.PruneOptions
 
 	Begin func(store string) // called before a store's first Progress or OnIdle callback
-	End   func(store string, sum backends.Pruned)
+	End   func(store string, sum core.Pruned)
 }
 
 // Prune deletes data that is past its retention period from each store. It deletes nothing unless

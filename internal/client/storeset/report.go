@@ -51,14 +51,14 @@ func (r Report) clockOf(ctx context.Context, m *Member) (time.Time, error) {
 }
 
 // Survey yields each key once, with its leases, pause and runs merged from all stores.
-func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (r Report) Survey(ctx context.Context, sel core.Selection) iter.Seq2[*core.Entry, error] {
 	sel.Skipped = r.Skipped
-	entries := func(s core.Surveyor) iter.Seq2[*backends.Entry, error] { return s.Survey(ctx, sel) }
+	entries := func(s core.Surveyor) iter.Seq2[*core.Entry, error] { return s.Survey(ctx, sel) }
 
-	return func(yield func(*backends.Entry, error) bool) {
+	return func(yield func(*core.Entry, error) bool) {
 		v := r.Visit(0)
 		others := merger{set: r.Set, named: len(sel.Keys) > 0}
-		others.fillGaps = func(e *backends.Entry, m *Member) error { return fillGaps(ctx, e, m, sel) }
+		others.fillGaps = func(e *core.Entry, m *Member) error { return fillGaps(ctx, e, m, sel) }
 		for _, m := range r.Members[1:] {
 			next, stop := iter.Pull2(read(m, entries))
 			defer stop()
@@ -86,11 +86,11 @@ func (r Report) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*b
 // fallback store. Other keys cannot be reported, because only the main store can show that a key is
 // free. The survey fails with `down` if there is no key to report, or if a key requested by name is
 // missing.
-func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*backends.Entry, error) bool) {
-	var held []*backends.Entry
+func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error, yield func(*core.Entry, error) bool) {
+	var held []*core.Entry
 	if r.AllowPartial {
 		others.cursors = slices.DeleteFunc(others.cursors, func(c *cursor) bool { return c.Is(Backend) })
-		others.yieldBefore(afterAllKeys, func(e *backends.Entry, _ error) bool {
+		others.yieldBefore(afterAllKeys, func(e *core.Entry, _ error) bool {
 			if e.States[0].State == backends.Held {
 				held = append(held, e)
 			}
@@ -113,7 +113,7 @@ func (r Report) surveyWithoutMain(v *Visit, others merger, named int, down error
 
 // Records yields one record per run, taken from the first store that has the run. With multiple
 // stores, it reads all matching records before yielding any.
-func (r Report) Records(ctx context.Context, q backends.Query, sel backends.Selection) iter.Seq2[backends.Record, error] {
+func (r Report) Records(ctx context.Context, q backends.Query, sel core.Selection) iter.Seq2[backends.Record, error] {
 	sel.Skipped = r.Skipped
 	if len(r.Members) == 1 {
 		return read(r.Main(), func(s core.Surveyor) iter.Seq2[backends.Record, error] { return s.Records(ctx, q, sel) })
@@ -134,7 +134,7 @@ func (r Report) Records(ctx context.Context, q backends.Query, sel backends.Sele
 	}
 }
 
-func (r Report) allRecords(ctx context.Context, q backends.Query, sel backends.Selection) ([]backends.Record, error) {
+func (r Report) allRecords(ctx context.Context, q backends.Query, sel core.Selection) ([]backends.Record, error) {
 	records := func(s core.Surveyor) iter.Seq2[backends.Record, error] { return s.Records(ctx, q, sel) }
 
 	all, down := survey.Collect(read(r.Main(), records))

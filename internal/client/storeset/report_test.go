@@ -23,7 +23,7 @@ func TestSurveyMergesAKeyAcrossStores(t *testing.T) {
 	}
 
 	report := storeset.Report{Set: storeset.New(storeset.Opened(storeset.Backend, first), storeset.Opened(storeset.Backend, second))}
-	entries, err := survey.Collect(report.Survey(t.Context(), backends.Selection{Keys: []string{"both", "first", "second"}}))
+	entries, err := survey.Collect(report.Survey(t.Context(), core.Selection{Keys: []string{"both", "first", "second"}}))
 	if err != nil || len(entries) != 3 {
 		t.Fatal(entries, err)
 	}

@@ -28,7 +28,7 @@ func (s *Set) ShareTicks(ctx context.Context, key string) error {
 
 	v := quiet.Visit(Backend)
 	v.Each(Backend, func(m *Member, b core.Backend) error {
-		entries, err := survey.Collect(b.Survey(ctx, backends.Selection{Keys: []string{key}}))
+		entries, err := survey.Collect(b.Survey(ctx, core.Selection{Keys: []string{key}}))
 		if err != nil {
 			return err
 		}
@@ -58,9 +58,9 @@ func (s *Set) CloseTwin(ctx context.Context, r backends.Request, refusal error) 
 
 // endedElsewhere returns the ticks that are missed or unfinished according to the store `own`, but
 // have finished according to another store. e is the key's entry in `own`.
-func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Entry) (ended []time.Time) {
-	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s backends.Stretch) bool {
-		return s.Fate == backends.TickPaused || s.Fate == backends.TickRunning
+func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *core.Entry) (ended []time.Time) {
+	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s core.Stretch) bool {
+		return s.Fate == core.TickPaused || s.Fate == core.TickRunning
 	})
 	if len(open) == 0 {
 		return nil
@@ -81,7 +81,7 @@ func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *backends.Ent
 
 func (f *fallback) TickTime(shown time.Time) time.Time { return f.store.TickTime(shown) }
 
-func (f *fallback) EndedTicks(ctx context.Context, key string, within []backends.Stretch) (ticks []time.Time, err error) {
+func (f *fallback) EndedTicks(ctx context.Context, key string, within []core.Stretch) (ticks []time.Time, err error) {
 	err = f.with(ctx, key, func(name string) (err error) {
 		ticks, err = f.store.EndedTicks(ctx, name, within)
 		return err

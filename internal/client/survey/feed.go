@@ -25,11 +25,11 @@ const (
 // Feed polls a store for new records, reading only what may have changed. It keeps a small amount
 // of state per key and per recent record.
 type Feed struct {
-	Selection  backends.Selection
-	First      func(e *backends.Entry, keys int) backends.Depth // how much to read of a key that is new to the feed
-	Rescan     time.Duration                                    // how often to check an unchanged key for new refusal records
-	Hosts      bool                                             // include the data that roster.Hosts needs in each entry
-	Unresolved bool                                             // include the unresolved runs in each entry
+	Selection  core.Selection
+	First      func(e *core.Entry, keys int) core.Depth // how much to read of a key that is new to the feed
+	Rescan     time.Duration                            // how often to check an unchanged key for new refusal records
+	Hosts      bool                                     // include the data that roster.Hosts needs in each entry
+	Unresolved bool                                     // include the unresolved runs in each entry
 
 	polls int
 	keys  map[string]progress
@@ -37,16 +37,16 @@ type Feed struct {
 }
 
 // Everything is a value for Feed.First that reads all records.
-func Everything(*backends.Entry, int) backends.Depth {
-	return backends.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
+func Everything(*core.Entry, int) core.Depth {
+	return core.Depth{Runs: &time.Time{}, Refusals: &time.Time{}}
 }
 
 // Lately, when used as Feed.First, limits the first poll of a key to the last few minutes of its
 // history. That is the minimum, because later polls reread those minutes to catch late writes, and
 // would report the existing records as new if the first poll had skipped them.
-func Lately(e *backends.Entry, _ int) backends.Depth {
+func Lately(e *core.Entry, _ int) core.Depth {
 	p := progress{runs: e.At.Unix(), refusals: e.At.Unix()}
-	return backends.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
+	return core.Depth{Runs: new(p.since(false)), Refusals: new(p.since(true))}
 }
 
 // progress tracks how much of a key's history the feed has read. Times are Unix seconds on the
@@ -58,7 +58,7 @@ type progress struct {
 	newest, gone   int64 // the tokens of the last finished run, and of the last run removed by `lockrun forget`
 
 	began, forgotten int64 // Entry.Began and the time of the last `lockrun forget`, in Unix microseconds
-	roster           *backends.Roster
+	roster           *core.Roster
 	silent           bool // one of the key's hosts has stopped requesting ticks (roster.Silent)
 
 	// skip is the refusal of the key's health.ManualSkip. Later polls do not read it again, so the
@@ -79,7 +79,7 @@ type News struct {
 
 // AllNew treats every record of e as new, and wraps each in a [News]. It is for callers that read
 // once instead of polling.
-func AllNew(e *backends.Entry) []News {
+func AllNew(e *core.Entry) []News {
 	all := make([]News, len(e.Records))
 	for i := range all {
 		all[i].Record = &e.Records[i]
@@ -112,7 +112,7 @@ func ID(r *backends.Record) uint64 {
 
 // Poll calls deliver with each key and its new records. If Poll fails, the next call delivers the
 // records that were missed.
-func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*backends.Entry, []News)) error {
+func (f *Feed) Poll(ctx context.Context, from core.Surveyor, deliver func(*core.Entry, []News)) error {
 	if f.keys == nil {
 		f.keys, f.seen = map[string]progress{}, map[uint64]sighting{}
 	}
@@ -167,7 +167,7 @@ func (p progress) since(refusal bool) time.Time {
 // rescan reports whether to reread the records of runs that were refused the lease. It returns true
 // if the key's revision has changed, and also once every f.Rescan, because recording a refusal does
 // not change the revision.
-func (f *Feed) rescan(e *backends.Entry, p progress) bool {
+func (f *Feed) rescan(e *core.Entry, p progress) bool {
 	return e.Revision != p.revision || e.At.Sub(time.Unix(p.refusals, 0)) >= f.Rescan
 }
 
@@ -177,7 +177,7 @@ func (f *Feed) rescan(e *backends.Entry, p progress) bool {
 // The feed updates its cached roster from new run records, but only a reread shows that an operator
 // has removed a host. The feed rereads periodically and when the key changes. If a host has stopped
 // sending requests (p.silent), the feed rereads at every poll.
-func (f *Feed) needsRoster(e *backends.Entry) bool {
+func (f *Feed) needsRoster(e *core.Entry) bool {
 	p, known := f.keys[e.Key]
 	return !known || p.silent || (p.roster != nil && f.rescan(e, p))
 }
@@ -186,7 +186,7 @@ func (f *Feed) needsRoster(e *backends.Entry) bool {
 //
 // Two stores may have recorded the same run with slightly different times because of clock skew.
 // depth goes back an extra ClocksApart, so that the poll reads both records and can merge them.
-func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
+func (f *Feed) depth(e *core.Entry, keys int) (d core.Depth) {
 	p, known := f.keys[e.Key]
 	if !known {
 		return f.First(e, keys)
@@ -202,7 +202,7 @@ func (f *Feed) depth(e *backends.Entry, keys int) (d backends.Depth) {
 	return d
 }
 
-func (f *Feed) news(e *backends.Entry) (all []News) {
+func (f *Feed) news(e *core.Entry) (all []News) {
 	p := f.keys[e.Key]
 	for _, r := range lastOfEachRun(e.Records) {
 		if r.EndedAt.Before(p.since(r.Outcome.Refusal())) {
@@ -249,7 +249,7 @@ func lastOfEachRun(records []backends.Record) (last []*backends.Record) {
 	return last
 }
 
-func (f *Feed) advance(e *backends.Entry) {
+func (f *Feed) advance(e *core.Entry) {
 	p := f.keys[e.Key]
 	if f.rescan(e, p) {
 		p.refusals = e.At.Unix()
@@ -288,7 +288,7 @@ const fewestRecent = 5
 // A recreated key has a later creation time, e.Began. If an older lockrun version has erased
 // e.Began, noteForgetting instead checks whether all previously seen runs have disappeared from the
 // key's history.
-func (f *Feed) noteForgetting(e *backends.Entry) {
+func (f *Feed) noteForgetting(e *core.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }
 	older := func(r backends.Record) bool { return r.EndedAt.Before(e.Began) } // an additional store can still have records from before e.Began

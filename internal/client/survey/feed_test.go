@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 func TestFeedDeliversARunOnce(t *testing.T) {
@@ -26,7 +27,7 @@ func TestFeedDeliversARunOnce(t *testing.T) {
 		{"a run with two leases", []backends.Record{record("c", 10, backends.Succeeded, 0), record("c", 9, backends.Crashed, time.Second)}, 1},
 		{"the same again", []backends.Record{record("c", 9, backends.Crashed, time.Second), record("c", 10, backends.Succeeded, 0)}, 0},
 	} {
-		if got := f.news(&backends.Entry{Key: "k", At: now, Records: poll.records}); len(got) != poll.news {
+		if got := f.news(&core.Entry{Key: "k", At: now, Records: poll.records}); len(got) != poll.news {
 			t.Errorf("%s: got %d new records", poll.name, len(got))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // Gaps remembers which ranges of missed ticks (gaps) have been reported, so that a log does not
@@ -16,7 +17,7 @@ type Gaps struct {
 
 // News returns the key's gaps (ranges of missed scheduled runs) that need to be reported, oldest
 // first, and marks them as reported.
-func (g *Gaps) News(e *backends.Entry) (news []backends.Record) {
+func (g *Gaps) News(e *core.Entry) (news []backends.Record) {
 	for _, gap := range slices.Backward(e.Missed()) {
 		told := g.told[e.Key]
 		isNew, hasGrown := gap.StartedAt.After(told), gap.EndedAt.After(told)
@@ -41,8 +42,8 @@ func (g *Gaps) MarkReported(r backends.Record) {
 
 // isOver reports whether gap, a series of missed ticks, has stopped growing. That is the case if
 // the job has run or been paused since the last missed tick, and no tick is currently due.
-func isOver(e *backends.Entry, gap backends.Record) bool {
-	if slices.ContainsFunc(e.Ticks, func(s backends.Stretch) bool { return s.Fate == backends.TickDue }) {
+func isOver(e *core.Entry, gap backends.Record) bool {
+	if slices.ContainsFunc(e.Ticks, func(s core.Stretch) bool { return s.Fate == core.TickDue }) {
 		return false
 	}
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // A job's health normally depends on the run that ended last. A backfill is the exception, because
@@ -123,7 +124,7 @@ func Decisive(runs []backends.Record) []backends.Record {
 }
 
 // runningOf converts the key's active leases to records of unfinished runs.
-func runningOf(e *backends.Entry) (runs []backends.Record) {
+func runningOf(e *core.Entry) (runs []backends.Record) {
 	for _, s := range slices.Backward(e.Running()) {
 		runs = append(runs, backends.Record{Schedule: s.Schedule, Zone: s.Zone, RunID: s.RunID, StartedAt: *s.AcquiredAt,
 			Token: s.Token, Holder: s.Holder})

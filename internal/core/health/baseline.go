@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -25,7 +26,7 @@ type baseline struct {
 // considered scheduled.
 const maxManualRuns = 3
 
-func baselineOf(e *backends.Entry) (b baseline) {
+func baselineOf(e *core.Entry) (b baseline) {
 	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })
 
 	took := durations(runs)
@@ -61,7 +62,7 @@ func baselineOf(e *backends.Entry) (b baseline) {
 
 	for _, s := range e.Ticks {
 		// A tick during a pause is neither missed nor owed.
-		if s.Fate == backends.TickPaused && b.cron != nil && s.Has(b.due) {
+		if s.Fate == core.TickPaused && b.cron != nil && s.Has(b.due) {
 			b.excuseUntil(s.Last)
 			b.excuseTicksOf(runs)
 		}
@@ -72,12 +73,12 @@ func baselineOf(e *backends.Entry) (b baseline) {
 
 // baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its
 // first missed or skipped tick, if there is one.
-func baselineWithoutRuns(e *backends.Entry) (b baseline) {
+func baselineWithoutRuns(e *core.Entry) (b baseline) {
 	for _, s := range e.Ticks {
 		// The store waits before it reports a tick as missed, but not as skipped, so apply the
 		// slack here.
-		stillBlocked := s.Fate == backends.TickSkipped && e.At.Sub(s.First) > b.slack()
-		if s.Fate == backends.TickMissed || stillBlocked {
+		stillBlocked := s.Fate == core.TickSkipped && e.At.Sub(s.First) > b.slack()
+		if s.Fate == core.TickMissed || stillBlocked {
 			return baseline{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First}
 		}
 	}

@@ -3,7 +3,7 @@ package health
 import (
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -14,18 +14,18 @@ const MaxStretches = 32
 // Blocked lists the ticks that no host ran because the key was busy. They do not affect a job's
 // health, because some jobs overrun their interval on purpose.
 type Blocked struct {
-	Stretches []backends.Stretch // oldest first
+	Stretches []core.Stretch // oldest first
 	Ticks     int
 	AtLeast   bool // the ledger may have dropped other blocked ticks of the period
 }
 
 // BlockedSince returns the blocked ticks at or after from. ledger must be sorted oldest first.
-func BlockedSince(ledger []backends.Stretch, from time.Time) (b Blocked) {
+func BlockedSince(ledger []core.Stretch, from time.Time) (b Blocked) {
 	reachesFrom := false
 
 	for _, s := range ledger {
 		cron := schedule.Recorded(s.Schedule, s.Zone)
-		if s.Fate != backends.TickSkipped || cron == nil {
+		if s.Fate != core.TickSkipped || cron == nil {
 			continue
 		}
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
@@ -72,7 +73,7 @@ func unresolvedDuplicate(runs []backends.Record) *backends.Record {
 
 // withoutResolvedFailures returns e without the failures that a [resolution] covers: the duplicated
 // run itself, and a concurrent run of its run id.
-func withoutResolvedFailures(e *backends.Entry) *backends.Entry {
+func withoutResolvedFailures(e *core.Entry) *core.Entry {
 	rest := *e
 	for i := range e.Recent {
 		d := &e.Recent[i]
@@ -89,7 +90,7 @@ func withoutResolvedFailures(e *backends.Entry) *backends.Entry {
 }
 
 // recentDuplicate returns the duplicated run that makes the job unhealthy, or nil.
-func recentDuplicate(e *backends.Entry) *backends.Record {
+func recentDuplicate(e *core.Entry) *backends.Record {
 	if d := unresolvedDuplicate(e.Recent); d != nil && e.At.Sub(d.EndedAt) < duplicatePeriod {
 		return d
 	}

@@ -4,18 +4,19 @@ import (
 	"testing"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
 func TestDuplicates(t *testing.T) {
 	const ok, failed, lost = backends.Succeeded, backends.Failed, backends.Lost
 
-	last := func(e *backends.Entry) *backends.Record { return &e.Recent[len(e.Recent)-1] }
-	duplicated := func(e *backends.Entry) { last(e).Reason = reason.Duplicate }
-	acknowledged := func(e *backends.Entry) { last(e).Reason = reason.Acknowledged(reason.Duplicate, "ops", "") }
-	undone := func(e *backends.Entry) { last(e).Reason = reason.Undone(last(e).Reason) }
-	sameID := func(e *backends.Entry) { last(e).RunID = "x" }
-	marked := func(e *backends.Entry) { last(e).Token, last(e).Reason = 0, reason.Marked("") }
+	last := func(e *core.Entry) *backends.Record { return &e.Recent[len(e.Recent)-1] }
+	duplicated := func(e *core.Entry) { last(e).Reason = reason.Duplicate }
+	acknowledged := func(e *core.Entry) { last(e).Reason = reason.Acknowledged(reason.Duplicate, "ops", "") }
+	undone := func(e *core.Entry) { last(e).Reason = reason.Undone(last(e).Reason) }
+	sameID := func(e *core.Entry) { last(e).RunID = "x" }
+	marked := func(e *core.Entry) { last(e).Token, last(e).Reason = 0, reason.Marked("") }
 
 	// Each run lasts a minute, so a run that is 30 seconds younger overlaps the older run.
 	for name, c := range map[string]struct {
@@ -46,7 +47,7 @@ func TestDuplicates(t *testing.T) {
 		"acknowledged, but a rerun failed":           {[]fact{ran(failed, hour), sameID, ran(ok, 2*hour), sameID, acknowledged}, Failed, false},
 		"only one of two is acknowledged":            {[]fact{ran(ok, hour-30*second), acknowledged, ran(ok, hour), duplicated}, Failed, true},
 	} {
-		e := &backends.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
+		e := &core.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
 		for _, add := range c.facts {
 			add(e)
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
@@ -16,7 +17,7 @@ const (
 
 // handedOver reports whether another run has taken over from last, or is about to. That counts as a
 // recovery, because a service never records a success.
-func handedOver(e *backends.Entry, last *backends.Record) bool {
+func handedOver(e *core.Entry, last *backends.Record) bool {
 	askedToEnd := AskedToEnd(last)
 	// A killed waiter that is dated in the future stays queued until that date.
 	if askedToEnd && slices.ContainsFunc(e.States[0].Queue, func(q backends.Queued) bool { return !InFuture(q.Since, e.At) }) {
@@ -36,7 +37,7 @@ func handedOver(e *backends.Entry, last *backends.Record) bool {
 // unfinishedTwice returns the newest unfinished run if two runs that were invoked at different ticks
 // have ended unfinished, as when a scheduler ends the job at each tick. It considers only the runs
 // since the last success or run without a schedule.
-func unfinishedTwice(e *backends.Entry) (newest *backends.Record) {
+func unfinishedTwice(e *core.Entry) (newest *backends.Record) {
 	for _, r := range e.Recent {
 		switch {
 		case r.Outcome == backends.Succeeded, r.Schedule == "" && r.Outcome.Started():
@@ -65,6 +66,6 @@ func invokedAt(r *backends.Record) time.Time {
 
 // runsUnscheduled reports whether a run without a schedule is in progress. The job may then have
 // become a service, of which no success is expected.
-func runsUnscheduled(e *backends.Entry) bool {
+func runsUnscheduled(e *core.Entry) bool {
 	return slices.ContainsFunc(OwnRuns(e), func(s backends.State) bool { return s.Schedule == "" })
 }

@@ -6,17 +6,18 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // testJob builds the entry of an hourly job from its runs, oldest first. Times count from noon.
 type testJob struct {
-	entry    backends.Entry
+	entry    core.Entry
 	schedule string
 	token    int64
 }
 
 func newJob() *testJob {
-	return &testJob{schedule: "@hourly", entry: backends.Entry{States: []backends.State{{State: backends.Free}}}}
+	return &testJob{schedule: "@hourly", entry: core.Entry{States: []backends.State{{State: backends.Free}}}}
 }
 
 // The ways in which a run can end.
@@ -97,13 +98,13 @@ func (j *testJob) paused() *testJob {
 }
 
 // after returns the entry as read d after the end of the last run.
-func (j *testJob) after(d time.Duration) *backends.Entry {
+func (j *testJob) after(d time.Duration) *core.Entry {
 	j.entry.At = j.entry.Recent[0].EndedAt.Add(d)
 	return &j.entry
 }
 
 func TestJobThatNeverFinishesIsFailed(t *testing.T) {
-	for name, e := range map[string]*backends.Entry{
+	for name, e := range map[string]*core.Entry{
 		"signalled at each tick":         newJob().ticks(signalled, 0, 1).then(2).after(minute),
 		"after earlier successes":        newJob().attempts(succeeded, 0, 1).ticks(signalled, 1, 2).then(3).after(30 * second),
 		"killed at each tick":            newJob().ticks(crashed, 0, 1).then(2).after(minute),
@@ -131,7 +132,7 @@ func TestHandoverStaysARecovery(t *testing.T) {
 	waitedAnHour := signalled
 	waitedAnHour.Waited = hour
 
-	for name, e := range map[string]*backends.Entry{
+	for name, e := range map[string]*core.Entry{
 		"a service without a schedule": newJob().on("").ticks(signalled, 0, 1, 2, 3).then(4).after(minute),
 		"a tick that is evicted twice": newJob().ticks(succeeded, 0).attempts(signalled, 1, 2).then(1).after(minute),
 		"one interrupted tick":         newJob().ticks(succeeded, 0).ticks(signalled, 1).then(2).after(minute),
@@ -160,7 +161,7 @@ func TestHandoverStaysARecovery(t *testing.T) {
 }
 
 func TestOtherStatesOfAJobThatNeverFinishes(t *testing.T) {
-	for want, e := range map[Health]*backends.Entry{
+	for want, e := range map[Health]*core.Entry{
 		Late:   newJob().ticks(displaced, 0, 1).then(2).after(minute),
 		Paused: newJob().ticks(signalled, 0, 1).then(2).paused().after(minute),
 		Slow:   newJob().ticks(signalled, 0).then(1).after(2 * hour), // like any run that overruns two ticks

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 const second, minute, hour, day = time.Second, time.Minute, time.Hour, 24 * time.Hour
@@ -12,11 +13,11 @@ const second, minute, hour, day = time.Second, time.Minute, time.Hour, 24 * time
 var noon = time.Date(2026, 12, 19, 12, 0, 0, 0, time.UTC) // a Saturday
 
 // fact modifies the entry of the key under test.
-type fact func(*backends.Entry)
+type fact func(*core.Entry)
 
 // ran adds a one-minute run for each age, which is the time from the run's start until noon.
 func ran(o backends.Outcome, ages ...time.Duration) fact {
-	return func(e *backends.Entry) {
+	return func(e *core.Entry) {
 		for _, age := range ages {
 			at := noon.Add(-age)
 			e.Recent = append(e.Recent, backends.Record{Outcome: o, Token: at.Unix(), StartedAt: at, EndedAt: at.Add(minute)})
@@ -26,7 +27,7 @@ func ran(o backends.Outcome, ages ...time.Duration) fact {
 
 // scheduled gives the last added run a schedule, and the hour in which it started as its run id.
 func scheduled(expr, zone string) fact {
-	return func(e *backends.Entry) {
+	return func(e *core.Entry) {
 		r := &e.Recent[len(e.Recent)-1]
 		r.Schedule, r.Zone, r.RunID = expr, zone, r.StartedAt.Truncate(hour).Format(time.RFC3339)
 	}
@@ -34,18 +35,18 @@ func scheduled(expr, zone string) fact {
 
 // forTick sets the run id of the last added run to the tick at noon plus d.
 func forTick(d time.Duration) fact {
-	return func(e *backends.Entry) { e.Recent[len(e.Recent)-1].RunID = noon.Add(d).Format(time.RFC3339) }
+	return func(e *core.Entry) { e.Recent[len(e.Recent)-1].RunID = noon.Add(d).Format(time.RFC3339) }
 }
 
 func running(age time.Duration) fact {
-	return func(e *backends.Entry) {
+	return func(e *core.Entry) {
 		at := noon.Add(-age)
 		e.States[0] = backends.State{State: backends.Held, Token: at.Unix(), AcquiredAt: &at}
 	}
 }
 
 func runningTick(age time.Duration, expr string) fact {
-	return func(e *backends.Entry) {
+	return func(e *core.Entry) {
 		running(age)(e)
 		s := &e.States[0]
 		s.Schedule, s.Zone, s.RunID = expr, "UTC", s.AcquiredAt.Truncate(hour).Format(time.RFC3339)
@@ -53,22 +54,22 @@ func runningTick(age time.Duration, expr string) fact {
 }
 
 func paused(until *time.Time) fact {
-	return func(e *backends.Entry) { e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until} }
+	return func(e *core.Entry) { e.States[0] = backends.State{State: backends.Paused, ExpiresAt: until} }
 }
 
 // pausedOver records that the ticks between the ages first and last fell within a pause that has
 // since ended.
 func pausedOver(first, last time.Duration) fact {
-	return func(e *backends.Entry) {
-		e.Ticks = append(e.Ticks, backends.Stretch{Fate: backends.TickPaused, First: noon.Add(-first), Last: noon.Add(-last)})
+	return func(e *core.Entry) {
+		e.Ticks = append(e.Ticks, core.Stretch{Fate: core.TickPaused, First: noon.Add(-first), Last: noon.Add(-last)})
 	}
 }
 
 func took(d time.Duration) fact {
-	return func(e *backends.Entry) { e.Recent[0].EndedAt = e.Recent[0].StartedAt.Add(d) }
+	return func(e *core.Entry) { e.Recent[0].EndedAt = e.Recent[0].StartedAt.Add(d) }
 }
 
-func terminated(e *backends.Entry) {
+func terminated(e *core.Entry) {
 	for i := range e.Recent {
 		e.Recent[i].Signal = "TERM"
 	}
@@ -80,7 +81,7 @@ func TestEvaluate(t *testing.T) {
 
 	want := func(name string, health Health, next time.Duration, facts ...fact) {
 		t.Helper()
-		e := &backends.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
+		e := &core.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
 		for _, add := range facts {
 			add(e)
 		}
@@ -92,16 +93,16 @@ func TestEvaluate(t *testing.T) {
 	}
 
 	want("never ran", Unknown, 0)
-	unstarted := func(fate backends.Fate, age time.Duration) fact {
-		return func(e *backends.Entry) {
-			e.Ticks = []backends.Stretch{{Fate: fate, Schedule: "0 3 * * *", Zone: "UTC", First: noon.Add(-age), Last: noon.Add(-age)}}
+	unstarted := func(fate core.Fate, age time.Duration) fact {
+		return func(e *core.Entry) {
+			e.Ticks = []core.Stretch{{Fate: fate, Schedule: "0 3 * * *", Zone: "UTC", First: noon.Add(-age), Last: noon.Add(-age)}}
 		}
 	}
-	want("never got its additional key", Late, 15*hour, unstarted(backends.TickMissed, 9*hour))
-	want("never got its own key", Late, 15*hour, unstarted(backends.TickSkipped, 9*hour))
-	want("may still get its own key", Unknown, 0, unstarted(backends.TickSkipped, minute))
-	want("was paused at its first tick", Unknown, 0, unstarted(backends.TickPaused, 9*hour))
-	want("runs after a missed first tick", OK, 0, unstarted(backends.TickMissed, 9*hour), running(minute))
+	want("never got its additional key", Late, 15*hour, unstarted(core.TickMissed, 9*hour))
+	want("never got its own key", Late, 15*hour, unstarted(core.TickSkipped, 9*hour))
+	want("may still get its own key", Unknown, 0, unstarted(core.TickSkipped, minute))
+	want("was paused at its first tick", Unknown, 0, unstarted(core.TickPaused, 9*hour))
+	want("runs after a missed first tick", OK, 0, unstarted(core.TickMissed, 9*hour), running(minute))
 	want("runs for the first time", OK, 0, running(9*day))
 	want("ran once, long ago", OK, 0, ran(ok, 500*day))
 	want("runs irregularly", OK, 0, ran(ok, 9*day, 9*day+hour, 11*day))
@@ -128,7 +129,7 @@ func TestEvaluate(t *testing.T) {
 	want("hangs in a manual run", Slow, 15*hour, ran(ok, 4*day+9*hour), nightly, running(3*day))
 
 	replaced := func(age time.Duration) fact {
-		return func(e *backends.Entry) {
+		return func(e *core.Entry) {
 			ran(backends.Stopped, age)(e)
 			scheduled("@hourly", "UTC")(e)
 			e.Recent[len(e.Recent)-1].Reason = "the command was ended: replaced by web-2"
@@ -156,7 +157,7 @@ func TestEvaluate(t *testing.T) {
 	want("ran past a tick, and missed the next", Late, 15*hour, ran(ok, 2*day+9*hour), nightly, took(day+hour))
 
 	night := func(o backends.Outcome, age, tick time.Duration) fact {
-		return func(e *backends.Entry) {
+		return func(e *core.Entry) {
 			ran(o, age)(e)
 			nightly(e)
 			forTick(-tick)(e)
@@ -187,7 +188,7 @@ func TestEvaluate(t *testing.T) {
 
 func TestAJobThatOftenFailsIsUnreliable(t *testing.T) {
 	for runs, want := range map[string]bool{"+---+": true, "+---+---": true, "+--": false, "+++++---": false} {
-		e := &backends.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
+		e := &core.Entry{At: noon, States: []backends.State{{State: backends.Free}}}
 		for i, sign := range runs {
 			ran(map[rune]backends.Outcome{'+': backends.Succeeded, '-': backends.Failed}[sign], time.Duration(i)*minute)(e)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
 
@@ -21,10 +22,10 @@ type ManualSkip struct {
 }
 
 // WithManualSkips extends depth to the refusals that [ManualSkipOf] needs. Most keys need none.
-func WithManualSkips(e *backends.Entry, depth backends.Depth) backends.Depth {
+func WithManualSkips(e *core.Entry, depth core.Depth) core.Depth {
 	const enough = 50 // the newest scheduled refusal suffices, but others can follow it
 
-	if depth == (backends.Depth{}) {
+	if depth == (core.Depth{}) {
 		depth.Limit = enough
 	}
 	for _, r := range possibleBlockers(e) {
@@ -37,7 +38,7 @@ func WithManualSkips(e *backends.Entry, depth backends.Depth) backends.Depth {
 
 // ManualSkipOf returns the newest tick that a manual run has blocked, or nil if there is none, or if
 // that tick or a later one has since run or been marked as done.
-func ManualSkipOf(e *backends.Entry) *ManualSkip {
+func ManualSkipOf(e *core.Entry) *ManualSkip {
 	blockers := possibleBlockers(e)
 	if len(blockers) == 0 {
 		return nil
@@ -83,7 +84,7 @@ func blocks(run, skip *backends.Record) bool {
 //
 // A key without a known schedule may be a new job that is being tested by hand. After a few runs it
 // is taken for an unscheduled job, which spares reports from reading the refusals of every busy key.
-func possibleBlockers(e *backends.Entry) (manual []backends.Record) {
+func possibleBlockers(e *core.Entry) (manual []backends.Record) {
 	for _, r := range StartedRuns(e) {
 		if r.Schedule != "" && !IsMark(&r) && !IsBackfill(&r) {
 			break
@@ -100,7 +101,7 @@ func possibleBlockers(e *backends.Entry) (manual []backends.Record) {
 }
 
 // StartedRuns returns the job's runs in progress, followed by its recent runs and marks.
-func StartedRuns(e *backends.Entry) []backends.Record {
-	own := runningOf(&backends.Entry{States: OwnRuns(e)})
+func StartedRuns(e *core.Entry) []backends.Record {
+	own := runningOf(&core.Entry{States: OwnRuns(e)})
 	return append(own, slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })...)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -27,7 +27,7 @@ type coveredJob struct {
 }
 
 // AddJob adds one key. hosts must be the result of [Hosts] for e.
-func (c *Coverage) AddJob(e *backends.Entry, hosts []Host) {
+func (c *Coverage) AddJob(e *core.Entry, hosts []Host) {
 	if len(hosts) == 0 {
 		return
 	}
@@ -49,7 +49,7 @@ func (c *Coverage) AddJob(e *backends.Entry, hosts []Host) {
 	c.jobs = append(c.jobs, job)
 }
 
-func (c *Coverage) noteJoined(h backends.Attendance) {
+func (c *Coverage) noteJoined(h core.Attendance) {
 	if c.joined == nil {
 		c.joined = map[string]time.Time{}
 	}

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -17,7 +17,7 @@ type Member struct {
 	Host
 	Jobs     int
 	SilentIn []string // keys of the jobs in which the host is silent
-	Drain    *backends.PauseRule
+	Drain    *core.PauseRule
 }
 
 // AddJob adds the hosts of one key.
@@ -35,7 +35,7 @@ func (f Fleet) AddJob(key string, hosts []Host) {
 
 // AddDrain marks the host of an active pause rule as drained. It ignores a rule that does not apply
 // to a host.
-func (f Fleet) AddDrain(rule backends.PauseRule) {
+func (f Fleet) AddDrain(rule core.PauseRule) {
 	if holder, ofHost := rule.Scope.Host(); ofHost {
 		m := f.of(holder)
 		m.State, m.SilentIn, m.Drain = Drained, nil, &rule

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -26,7 +27,7 @@ type Host struct {
 
 // Hosts returns the members of e's job, sorted by name. e must include the roster and the newest
 // records, so read it with [Always] and [Unsummed], or through survey.Feed.
-func Hosts(e *backends.Entry) (all []Host) {
+func Hosts(e *core.Entry) (all []Host) {
 	r := Of(e)
 	if r == nil {
 		return nil
@@ -42,7 +43,7 @@ func Hosts(e *backends.Entry) (all []Host) {
 
 // stateOf returns the state of h. Ticks during a drain do not count as missed, unless the host was
 // already silent when the drain began.
-func stateOf(h backends.Attendance, r *backends.Roster, e *backends.Entry) State {
+func stateOf(h core.Attendance, r *core.Roster, e *core.Entry) State {
 	excused := lastOf(h.Ticks)
 
 	for _, drain := range e.Drains {

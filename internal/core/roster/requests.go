@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -17,7 +18,7 @@ type request struct {
 }
 
 // requestsIn returns the requests found in e's records, leases and queues, oldest first.
-func requestsIn(e *backends.Entry) (all []request) {
+func requestsIn(e *core.Entry) (all []request) {
 	add := func(runID string, a request) {
 		if a.holder == "" || a.schedule == "" {
 			return

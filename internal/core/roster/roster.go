@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -32,26 +32,26 @@ const (
 	lateRecord = time.Minute
 )
 
-// Always is a value for backends.Selection.Roster that reads the roster of every key.
-func Always(*backends.Entry) bool { return true }
+// Always is a value for core.Selection.Roster that reads the roster of every key.
+func Always(*core.Entry) bool { return true }
 
-// Unsummed is a value for backends.Selection.History that reads the records which the roster does
+// Unsummed is a value for core.Selection.History that reads the records which the roster does
 // not include yet.
-func Unsummed(e *backends.Entry, _ int) backends.Depth {
+func Unsummed(e *core.Entry, _ int) core.Depth {
 	if e.Roster == nil {
-		return backends.Depth{}
+		return core.Depth{}
 	}
 
 	var since time.Time
 	if !e.Roster.Noted.IsZero() {
 		since = e.Roster.Noted.Add(-lateRecord)
 	}
-	return backends.Depth{Runs: &since, Refusals: &since}
+	return core.Depth{Runs: &since, Refusals: &since}
 }
 
 // Of returns e's roster, updated with e's records, leases and waiters, or nil if no host has
 // requested a tick. It does not modify e.
-func Of(e *backends.Entry) *backends.Roster {
+func Of(e *core.Entry) *core.Roster {
 	requests := requestsIn(e)
 	if len(requests) == 0 && (e.Roster == nil || len(e.Roster.Hosts) == 0) {
 		return nil
@@ -65,7 +65,7 @@ func Of(e *backends.Entry) *backends.Roster {
 }
 
 // Merge combines two rosters of the same job. Either may be nil.
-func Merge(first, second *backends.Roster) *backends.Roster {
+func Merge(first, second *core.Roster) *core.Roster {
 	switch {
 	case second == nil:
 		return first
@@ -91,24 +91,24 @@ func Merge(first, second *backends.Roster) *backends.Roster {
 }
 
 // Retire discards all of holder's requests so far, and reports whether the roster had any.
-func Retire(r *backends.Roster, holder string, now time.Time) bool {
-	i := slices.IndexFunc(r.Hosts, func(h backends.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
+func Retire(r *core.Roster, holder string, now time.Time) bool {
+	i := slices.IndexFunc(r.Hosts, func(h core.Attendance) bool { return h.Holder == holder && !h.Asked.IsZero() })
 	if i < 0 {
 		return false
 	}
 
-	r.Hosts[i] = backends.Attendance{Holder: holder, Retired: schedule.Latest(now, r.Hosts[i].Asked)}
+	r.Hosts[i] = core.Attendance{Holder: holder, Retired: schedule.Latest(now, r.Hosts[i].Asked)}
 	return true
 }
 
 // builder accumulates requests into a roster.
 type builder struct {
-	backends.Roster
-	hosts map[string]backends.Attendance
+	core.Roster
+	hosts map[string]core.Attendance
 }
 
-func newBuilder(from *backends.Roster) *builder {
-	b := &builder{hosts: map[string]backends.Attendance{}}
+func newBuilder(from *core.Roster) *builder {
+	b := &builder{hosts: map[string]core.Attendance{}}
 	if from != nil {
 		b.Roster = *from
 	}
@@ -138,7 +138,7 @@ func (b *builder) add(req request) {
 		return
 	}
 
-	h = mergeAttendance(h, backends.Attendance{Holder: req.holder, Asked: req.at, Ticks: []time.Time{req.tick}})
+	h = mergeAttendance(h, core.Attendance{Holder: req.holder, Asked: req.at, Ticks: []time.Time{req.tick}})
 	if !h.Member && len(h.Ticks) == streak && inARow(h.Ticks, req.schedule, req.zone) {
 		h.Member, h.Joined = true, req.at
 	}
@@ -160,15 +160,15 @@ func (b *builder) noteTicks(ticks []time.Time, schedule, zone string) {
 
 // roster returns the result. It drops holders that stopped requesting ticks before they became
 // members, so that short-lived names, such as those of pods, do not accumulate.
-func (b *builder) roster() *backends.Roster {
-	byLastSign := func(x, y backends.Attendance) int {
+func (b *builder) roster() *core.Roster {
+	byLastSign := func(x, y core.Attendance) int {
 		if order := schedule.Latest(y.Asked, y.Retired).Compare(schedule.Latest(x.Asked, x.Retired)); order != 0 {
 			return order
 		}
 		return strings.Compare(x.Holder, y.Holder)
 	}
 
-	var members, retired, candidates []backends.Attendance
+	var members, retired, candidates []core.Attendance
 	for _, h := range slices.SortedFunc(maps.Values(b.hosts), byLastSign) {
 		switch {
 		case h.Member:
@@ -183,18 +183,18 @@ func (b *builder) roster() *backends.Roster {
 
 	r := b.Roster
 	r.Hosts = slices.Concat(atMost(maxMembers, members), atMost(maxRetired, retired), atMost(maxMembers, candidates))
-	slices.SortFunc(r.Hosts, func(x, y backends.Attendance) int { return strings.Compare(x.Holder, y.Holder) })
+	slices.SortFunc(r.Hosts, func(x, y core.Attendance) int { return strings.Compare(x.Holder, y.Holder) })
 
 	return &r
 }
 
-func mergeAttendance(a, b backends.Attendance) backends.Attendance {
+func mergeAttendance(a, b core.Attendance) core.Attendance {
 	joined := a.Joined
 	if !a.Member || (b.Member && b.Joined.Before(joined)) {
 		joined = b.Joined
 	}
 
-	return backends.Attendance{Holder: b.Holder, Member: a.Member || b.Member, Joined: joined, Asked: schedule.Latest(a.Asked, b.Asked),
+	return core.Attendance{Holder: b.Holder, Member: a.Member || b.Member, Joined: joined, Asked: schedule.Latest(a.Asked, b.Asked),
 		Ticks: newestTicks(a.Ticks, b.Ticks), Retired: a.Retired}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/record/reason"
@@ -53,7 +54,7 @@ func (s *Set) Begin() {
 }
 
 // Add adds the state of key e and its new records to the metrics of the named job.
-func (s *Set) Add(name string, e *backends.Entry, news []survey.News, isHealthy bool, hosts []roster.Host) {
+func (s *Set) Add(name string, e *core.Entry, news []survey.News, isHealthy bool, hosts []roster.Host) {
 	if s.jobs == nil {
 		s.jobs, s.crashed = map[string]*series{}, map[string][]int64{}
 	}
@@ -134,7 +135,7 @@ func (job *series) lastSuccess() float64 { return max(job.succeededAt, job.marke
 
 // takeovers returns how many of the key's crashed leases have been succeeded by a lease with a
 // higher token since the previous call.
-func (s *Set) takeovers(e *backends.Entry) uint32 {
+func (s *Set) takeovers(e *core.Entry) uint32 {
 	before := len(s.crashed[e.Key])
 	left := slices.DeleteFunc(s.crashed[e.Key], func(token int64) bool {
 		return slices.ContainsFunc(e.States, func(state backends.State) bool { return state.Token > token })
@@ -148,7 +149,7 @@ func (s *Set) takeovers(e *backends.Entry) uint32 {
 	return uint32(before - len(left))
 }
 
-func (g *gauges) add(e *backends.Entry, isHealthy bool) {
+func (g *gauges) add(e *core.Entry, isHealthy bool) {
 	g.read = true
 	g.unhealthy = g.unhealthy || !isHealthy
 	g.paused = g.paused || health.PauseOf(e) != nil
@@ -160,7 +161,7 @@ func (g *gauges) add(e *backends.Entry, isHealthy bool) {
 	}
 
 	for _, s := range e.Ticks {
-		if s.Fate == backends.TickMissed {
+		if s.Fate == core.TickMissed {
 			g.missed += uint32(s.Ticks)
 		}
 	}
@@ -198,7 +199,7 @@ const sameStartWindow = 30 * time.Second
 
 // blocked reports whether a run was skipped because an earlier run still held the lease. It
 // excludes hosts that lose the race to start the same run, because no work is missed then.
-func blocked(r *backends.Record, e *backends.Entry) bool {
+func blocked(r *backends.Record, e *core.Entry) bool {
 	refused := r.Outcome == backends.Skipped && reason.IsHeld(r.Reason)
 	if !refused || strings.HasSuffix(r.Reason, backends.SameRun) || strings.HasSuffix(r.Reason, backends.MinimumHold) {
 		return false

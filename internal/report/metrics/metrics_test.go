@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
@@ -27,7 +28,7 @@ func filled() *Set {
 // add adds the run r to s, with its key in the held state.
 func add(s *Set, r backends.Record) {
 	held := backends.State{State: backends.Held, ExpiresAt: new(time.Now())}
-	e := &backends.Entry{Key: r.Key, States: []backends.State{held}, Records: []backends.Record{r}}
+	e := &core.Entry{Key: r.Key, States: []backends.State{held}, Records: []backends.Record{r}}
 
 	s.Add(e.Key, e, survey.AllNew(e), true, nil)
 }
@@ -69,7 +70,7 @@ func TestForgottenDoneMarkIsNotTheLastSuccess(t *testing.T) {
 	expect := func(want string, recent ...backends.Record) {
 		t.Helper()
 
-		e := &backends.Entry{Key: "k", States: []backends.State{{}}, Recent: recent, Records: []backends.Record{mark, run}}
+		e := &core.Entry{Key: "k", States: []backends.State{{}}, Recent: recent, Records: []backends.Record{mark, run}}
 		s.Begin()
 		s.Add(e.Key, e, survey.AllNew(e), true, nil)
 

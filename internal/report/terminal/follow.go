@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -89,7 +90,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 		return nil, err
 	}
 
-	f.feed.Selection = backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Outputs: cfg.JSON}
+	f.feed.Selection = core.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Outputs: cfg.JSON}
 	f.feed.First = survey.Lately
 	f.repeats = hidesDone(cfg)
 	if _, err := f.poll(ctx); err != nil {
@@ -109,7 +110,7 @@ func (f *follower) start(ctx context.Context, cfg *config.Config) (past []backen
 
 // poll returns the new records, oldest first. It may return both records and an error.
 func (f *follower) poll(ctx context.Context) (records []backends.Record, err error) {
-	err = f.feed.Poll(ctx, f.from, func(e *backends.Entry, news []survey.News) {
+	err = f.feed.Poll(ctx, f.from, func(e *core.Entry, news []survey.News) {
 		for _, gap := range f.gaps.News(e) {
 			if f.query.Matches(gap) {
 				records = append(records, gap)
@@ -129,7 +130,7 @@ func (f *follower) poll(ctx context.Context) (records []backends.Record, err err
 		records = append(records, acts...)
 	}
 
-	slices.SortStableFunc(records, backends.NewestFirst)
+	slices.SortStableFunc(records, core.NewestFirst)
 	slices.Reverse(records)
 
 	return records, err
@@ -145,7 +146,7 @@ func (f *follower) newAuditEntries(ctx context.Context) (news []backends.Record,
 		return nil, nil
 	}
 
-	acts, err := survey.Collect(f.from.Records(ctx, q, backends.Selection{}))
+	acts, err := survey.Collect(f.from.Records(ctx, q, core.Selection{}))
 	if err != nil {
 		return nil, err
 	}

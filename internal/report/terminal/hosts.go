@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
@@ -29,7 +29,7 @@ type hostLine struct {
 // HostSource is a [survey.Source] that can also list the drained hosts.
 type HostSource interface {
 	survey.Source
-	Drains(ctx context.Context) []backends.PauseRule
+	Drains(ctx context.Context) []core.PauseRule
 }
 
 // Hosts prints the hosts that are members of scheduled jobs or are drained. It returns the hosts
@@ -38,7 +38,7 @@ func Hosts(ctx context.Context, from HostSource, cfg *config.Config, p *Page) (s
 	fleet, coverage := roster.Fleet{}, roster.Coverage{}
 
 	var now time.Time
-	for e, err := range from.Survey(ctx, backends.Selection{Prefix: cfg.Prefix, Queues: true, Roster: roster.Always, History: roster.Unsummed}) {
+	for e, err := range from.Survey(ctx, core.Selection{Prefix: cfg.Prefix, Queues: true, Roster: roster.Always, History: roster.Unsummed}) {
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func lineOfHost(m *roster.Member, coverage *roster.Coverage) *hostLine {
 	return l
 }
 
-func drainReason(rule *backends.PauseRule) string {
+func drainReason(rule *core.PauseRule) string {
 	why := "by " + rule.By
 	if !rule.Until.IsZero() {
 		why += " until " + rule.Until.UTC().Format(time.RFC3339)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 )
@@ -63,7 +64,7 @@ func FindLog(ctx context.Context, from survey.Source, q LogQuery) (*Log, error) 
 
 // readRecords reads the history only as far back as the query requires.
 func (l *Log) readRecords(ctx context.Context, from survey.Source) error {
-	for r, err := range from.Records(ctx, backends.Query{Key: l.query.Key, Outcomes: backends.Runs}, backends.Selection{Outputs: true}) {
+	for r, err := range from.Records(ctx, backends.Query{Key: l.query.Key, Outcomes: backends.Runs}, core.Selection{Outputs: true}) {
 		if err != nil {
 			return err
 		}
@@ -93,7 +94,7 @@ func (l *Log) endsSearch(r backends.Record) bool {
 
 // readLeases adds the running jobs, and any run that has ended since readRecords.
 func (l *Log) readLeases(ctx context.Context, from survey.Source) error {
-	for e, err := range from.Survey(ctx, backends.Selection{Keys: []string{l.query.Key}}) {
+	for e, err := range from.Survey(ctx, core.Selection{Keys: []string{l.query.Key}}) {
 		if err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func (l *Log) readLeases(ctx context.Context, from survey.Source) error {
 				l.runs = append(l.runs, r)
 			}
 		}
-		slices.SortStableFunc(l.runs, backends.NewestFirst)
+		slices.SortStableFunc(l.runs, core.NewestFirst)
 
 		for _, s := range health.OwnRuns(e) {
 			run := backends.Record{Token: s.Token, Holder: s.Holder, StartedAt: *s.AcquiredAt, Outcome: stillRunning}

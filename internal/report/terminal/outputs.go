@@ -7,6 +7,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/internal/record/unresolved"
@@ -22,7 +23,7 @@ type outputQuoter struct {
 
 // quote returns the lines about the output of the run that makes a job unhealthy, or nil if that
 // run has no stored output.
-func (q *outputQuoter) quote(ctx context.Context, e *backends.Entry, v health.Verdict) []string {
+func (q *outputQuoter) quote(ctx context.Context, e *core.Entry, v health.Verdict) []string {
 	token, output, intro := unfinishedRun(e, v), "", "last output"
 
 	switch {
@@ -55,7 +56,7 @@ func (q *outputQuoter) snapshot(ctx context.Context, key string, token int64) (s
 }
 
 // unfinishedRun returns the token of the slow or crashed run that makes a job unhealthy, or 0.
-func unfinishedRun(e *backends.Entry, v health.Verdict) int64 {
+func unfinishedRun(e *core.Entry, v health.Verdict) int64 {
 	switch {
 	case v.Health == health.Slow && v.Overdue != nil:
 		return v.Overdue.Token

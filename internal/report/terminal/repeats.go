@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // At each tick, every host but one records the outcome done. The history table hides those records
@@ -36,7 +37,7 @@ func isRepeat(r *backends.Record, runs []backends.Record) bool {
 // repeats if done records are hidden.
 func recordsOf(ctx context.Context, from survey.Source, cfg *config.Config, q backends.Query) iter.Seq2[backends.Record, error] {
 	if !hidesDone(cfg) {
-		return from.Records(ctx, q, backends.Selection{Outputs: cfg.JSON})
+		return from.Records(ctx, q, core.Selection{Outputs: cfg.JSON})
 	}
 
 	return func(yield func(backends.Record, error) bool) {
@@ -56,7 +57,7 @@ func recordsOf(ctx context.Context, from survey.Source, cfg *config.Config, q ba
 
 // withRepeats returns the records that match q, plus the repeats of the successful runs among them.
 func withRepeats(ctx context.Context, from survey.Source, q backends.Query) ([]backends.Record, error) {
-	all, err := survey.Collect(from.Records(ctx, q, backends.Selection{}))
+	all, err := survey.Collect(from.Records(ctx, q, core.Selection{}))
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +74,7 @@ func withRepeats(ctx context.Context, from survey.Source, q backends.Query) ([]b
 	}
 
 	done := backends.Query{Key: q.Key, Prefix: q.Prefix, Since: oldest, Outcomes: []backends.Outcome{backends.Done}}
-	for r, err := range from.Records(ctx, done, backends.Selection{}) {
+	for r, err := range from.Records(ctx, done, core.Selection{}) {
 		if err != nil {
 			return nil, err
 		}
@@ -81,7 +82,7 @@ func withRepeats(ctx context.Context, from survey.Source, q backends.Query) ([]b
 			all = append(all, r)
 		}
 	}
-	slices.SortStableFunc(all, backends.NewestFirst)
+	slices.SortStableFunc(all, core.NewestFirst)
 
 	if q.Limit > 0 {
 		all = all[:min(len(all), q.Limit)]

@@ -2,6 +2,7 @@ package terminal
 
 import (
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
@@ -19,7 +20,7 @@ type Rerun struct {
 func RerunOf(j Job, run *backends.Record) *Rerun {
 	r := &Rerun{Run: run}
 
-	for _, s := range health.OwnRuns(&backends.Entry{States: j.States}) {
+	for _, s := range health.OwnRuns(&core.Entry{States: j.States}) {
 		if s.Key == run.Key && s.RunID == run.RunID && s.Token > run.Token {
 			r.RunningOn = s.Holder
 		}

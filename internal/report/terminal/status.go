@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -20,8 +21,8 @@ import (
 func Status(ctx context.Context, from survey.Source, cfg *config.Config, p *Page, match func(backends.State) bool) (bool, error) {
 	t := statusTable()
 
-	sel := backends.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}
-	sel.History = func(e *backends.Entry, _ int) backends.Depth { return health.WithManualSkips(e, backends.Depth{}) }
+	sel := core.Selection{Keys: cfg.Keys, Prefix: cfg.Prefix, Queues: true}
+	sel.History = func(e *core.Entry, _ int) core.Depth { return health.WithManualSkips(e, core.Depth{}) }
 
 	allHeld := true
 	for e, err := range from.Survey(ctx, sel) {

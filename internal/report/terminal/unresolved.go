@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
@@ -32,7 +32,7 @@ func (a Adviser) ChoicesToResolve(j Job, r unresolved.Run) []Choice {
 
 // unresolvedReport returns a paragraph for each unresolved run of a key. It does not check whether
 // a run has output, because searching the history for each run could make a monitor time out.
-func unresolvedReport(e *backends.Entry, v health.Verdict, advise Adviser) (paragraphs []string) {
+func unresolvedReport(e *core.Entry, v health.Verdict, advise Adviser) (paragraphs []string) {
 	if len(e.Unresolved) == 0 {
 		return nil
 	}

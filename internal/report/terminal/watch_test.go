@@ -27,11 +27,11 @@ type flakyStore struct {
 	messages []string
 }
 
-func (s *flakyStore) Survey(ctx context.Context, sel backends.Selection) iter.Seq2[*backends.Entry, error] {
+func (s *flakyStore) Survey(ctx context.Context, sel core.Selection) iter.Seq2[*core.Entry, error] {
 	s.surveys++
 	switch s.surveys {
 	case 2, 3:
-		return func(yield func(*backends.Entry, error) bool) { yield(nil, errors.New("no answer")) }
+		return func(yield func(*core.Entry, error) bool) { yield(nil, errors.New("no answer")) }
 	case 5:
 		s.end()
 	}

@@ -6,6 +6,7 @@ import (
 	"net/url"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -31,7 +32,7 @@ func notRun(ticks int) string { return plural(ticks, "tick") + " did not run bec
 
 // blocked draws a range of blocked ticks as two hollow squares joined by a line. The squares have a
 // fixed size, so that a short range is visible on a narrow screen.
-func (l *lane) blocked(j *Job, s backends.Stretch) {
+func (l *lane) blocked(j *Job, s core.Stretch) {
 	if s.First.After(l.w.To) {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
@@ -52,7 +53,7 @@ func TestABlockedTickOffersOnlyDone(t *testing.T) {
 	manual, skip := ago(backends.Succeeded, hour), scheduled(ago(backends.Skipped, hour))
 	manual[0].Holder, skip[0].Reason = "laptop", reason.HeldBy("laptop")
 
-	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}},
+	e := &core.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}},
 		Recent: []backends.Record{*manual[0]}, Records: []backends.Record{*skip[0]}}
 	j := newJob(e, health.Evaluate(e))
 	j.addRecords(manual)

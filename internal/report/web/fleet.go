@@ -5,12 +5,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 )
 
 // addHosts adds the hosts of one key, and the drains that are in effect, to f.
-func addHosts(f roster.Fleet, e *backends.Entry, hosts []roster.Host) {
+func addHosts(f roster.Fleet, e *core.Entry, hosts []roster.Host) {
 	for _, rule := range e.Drains {
 		if rule.Until.IsZero() || rule.Until.After(e.At) {
 			f.AddDrain(rule)

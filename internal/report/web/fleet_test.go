@@ -37,7 +37,7 @@ func TestSilentAndDrainedHostsAreShown(t *testing.T) {
 		wants(t, "the job", text(body("/job?key=k")), "Hosts: web-1, web-2, web-3.")
 
 		drain := backends.Pause{By: "maria", Reason: "new disks"}
-		if err := store.Backend.(backends.RulePauser).SetPauseRule(t.Context(), backends.HostScope("web-3"), drain); err != nil {
+		if err := store.Backend.(core.RulePauser).SetPauseRule(t.Context(), backends.HostScope("web-3"), drain); err != nil {
 			t.Fatal(err)
 		}
 		ticks(4, "web-1")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
@@ -24,7 +25,7 @@ type slowStore struct {
 	delay atomic.Int64
 }
 
-func (s *slowStore) Records(ctx context.Context, q backends.Query, sel backends.Selection) iter.Seq2[backends.Record, error] {
+func (s *slowStore) Records(ctx context.Context, q backends.Query, sel core.Selection) iter.Seq2[backends.Record, error] {
 	retry.Sleep(ctx, time.Duration(s.delay.Load()))
 	return s.flaky.Records(ctx, q, sel)
 }

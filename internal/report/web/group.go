@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -39,7 +40,7 @@ var urgency = []health.Health{health.Unknown, health.Paused, health.OK, health.S
 
 // addToGroup adds a key to a grouped job. The job takes the worst verdict of its keys, breaking
 // ties in favour of the key with the newest run.
-func (j *Job) addToGroup(e *backends.Entry, v health.Verdict) {
+func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	j.keys++
 	if !v.Health.Good() {
 		j.troubled++

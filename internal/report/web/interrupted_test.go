@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -19,7 +20,7 @@ func rebooted() []*backends.Record {
 func jobWithLease(runs []*backends.Record, lease backends.State, age time.Duration) *Job {
 	lease.Key, lease.State, lease.Slot, lease.AcquiredAt = "k", backends.Held, new(0), new(morning.Add(-age))
 
-	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{lease}}
+	e := &core.Entry{Key: "k", At: morning, States: []backends.State{lease}}
 	for _, r := range runs {
 		e.Recent = append(e.Recent, *r)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 )
 
@@ -70,7 +71,7 @@ func TestJobStates(t *testing.T) {
 
 // jobWithRecords returns a job with the given records, evaluated at the time morning.
 func jobWithRecords(records ...[]*backends.Record) *Job {
-	e := &backends.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}}}
+	e := &core.Entry{Key: "k", At: morning, States: []backends.State{{State: backends.Free}}}
 	for _, r := range slices.Concat(records...) {
 		e.Recent = append(e.Recent, *r)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/report/metrics"
@@ -69,7 +70,7 @@ func newReader(o Options) *reader {
 	r := &reader{o: o, interval: pollInterval, timeout: o.Timeout * 4 / 5, cache: cache{}, wanted: make(chan struct{}, 1)}
 	r.snapshots.timeout = r.timeout
 	r.feed = survey.Feed{
-		Selection: backends.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
+		Selection: core.Selection{Prefix: o.Prefix, Queues: true, Outputs: !o.MetricsOnly},
 		First:     firstDepth, Rescan: scanInterval, Hosts: true, Unresolved: true,
 	}
 	// With MetricsOnly no open page polls continuously, so every poll can scan for new refusals.
@@ -186,7 +187,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 
 	jobs, hosts := map[string]*Job{}, roster.Fleet{}
 	r.metrics.Begin()
-	err = r.feed.Poll(ctx, r.source, func(e *backends.Entry, news []survey.News) {
+	err = r.feed.Poll(ctx, r.source, func(e *core.Entry, news []survey.News) {
 		now = e.At
 		r.add(jobs, hosts, e, news)
 	})
@@ -215,11 +216,11 @@ func (r *reader) readAudit(ctx context.Context) ([]backends.Record, error) {
 	if r.o.MetricsOnly {
 		return nil, nil
 	}
-	return survey.Collect(r.source.Records(ctx, backends.Query{Prefix: r.o.Prefix, Outcomes: backends.Acts}, backends.Selection{}))
+	return survey.Collect(r.source.Records(ctx, backends.Query{Prefix: r.o.Prefix, Outcomes: backends.Acts}, core.Selection{}))
 }
 
 // add adds one polled key to the metrics, the cache, jobs and fleet.
-func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *backends.Entry, news []survey.News) {
+func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *core.Entry, news []survey.News) {
 	name, grouped := groups(r.o.Groups).jobOf(e.Key)
 	verdict, hosts := health.Evaluate(e), roster.Hosts(e)
 
@@ -245,7 +246,7 @@ func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *backends.Entry
 // firstDepth limits how many records to read on the first poll of a key. The limit shrinks by
 // halves as the number of keys grows, so that it rarely changes, because a change makes the
 // counters of lockrun metrics jump.
-func firstDepth(e *backends.Entry, keys int) backends.Depth {
+func firstDepth(e *core.Entry, keys int) core.Depth {
 	d := survey.Everything(e, keys)
 	d.Limit = 1000
 	for d.Limit > minPerKey && d.Limit*keys > 2*maxRuns {
@@ -265,7 +266,7 @@ func WriteMetrics(ctx context.Context, o Options, w io.Writer) error {
 	defer source.Close()
 
 	var set metrics.Set
-	sel := backends.Selection{Prefix: o.Prefix, Queues: true, Roster: roster.Always, History: firstDepth}
+	sel := core.Selection{Prefix: o.Prefix, Queues: true, Roster: roster.Always, History: firstDepth}
 	sel.Unresolved = true
 	for e, err := range source.Survey(ctx, sel) {
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -22,7 +23,7 @@ type shop struct {
 	all    []backends.Record
 	byKey  map[string][]backends.Record
 	states []backends.State
-	ticks  map[string][]backends.Stretch
+	ticks  map[string][]core.Stretch
 }
 
 const shopStore = "redis://leases.internal:6379/2"
@@ -35,14 +36,14 @@ func (s *shop) SnapshotTokens(context.Context, string) ([]int64, error) { return
 
 func (s *shop) Snapshot(context.Context, string, int64) (*snapshot.Snapshot, error) { return nil, nil }
 
-func (s *shop) Records(context.Context, backends.Query, backends.Selection) iter.Seq2[backends.Record, error] {
+func (s *shop) Records(context.Context, backends.Query, core.Selection) iter.Seq2[backends.Record, error] {
 	return func(func(backends.Record, error) bool) {} // the page uses Records only for the audit log
 }
 
-func (s *shop) Survey(context.Context, backends.Selection) iter.Seq2[*backends.Entry, error] {
-	return func(yield func(*backends.Entry, error) bool) {
+func (s *shop) Survey(context.Context, core.Selection) iter.Seq2[*core.Entry, error] {
+	return func(yield func(*core.Entry, error) bool) {
 		for key, records := range s.byKey {
-			e := &backends.Entry{Key: key, Known: true, At: s.now, Records: records, Ticks: s.ticks[key], Store: shopStore}
+			e := &core.Entry{Key: key, Known: true, At: s.now, Records: records, Ticks: s.ticks[key], Store: shopStore}
 			e.Roster = s.roster(records[0])
 			e.States = slices.DeleteFunc(slices.Clone(s.states), func(x backends.State) bool { return x.Key != key })
 			e.Recent = backends.Query{Outcomes: backends.Runs, Limit: 14}.Select(slices.Clone(records))
@@ -55,14 +56,14 @@ func (s *shop) Survey(context.Context, backends.Selection) iter.Seq2[*backends.E
 }
 
 // roster reports every host as active, although the records omit most of their requests.
-func (s *shop) roster(last backends.Record) *backends.Roster {
+func (s *shop) roster(last backends.Record) *core.Roster {
 	if last.Schedule == "" {
 		return nil
 	}
 
-	r := &backends.Roster{Schedule: last.Schedule, Zone: last.Zone}
+	r := &core.Roster{Schedule: last.Schedule, Zone: last.Zone}
 	for _, h := range hosts {
-		r.Hosts = append(r.Hosts, backends.Attendance{Holder: h, Member: true, Asked: s.now, Ticks: []time.Time{s.now}})
+		r.Hosts = append(r.Hosts, core.Attendance{Holder: h, Member: true, Asked: s.now, Ticks: []time.Time{s.now}})
 	}
 	return r
 }
@@ -75,8 +76,8 @@ func newShop(now time.Time) *shop {
 	s.addHealthyJobs()
 	s.addProblemJobs()
 	s.schedule()
-	s.ticks = map[string][]backends.Stretch{"cart-cleanup": {
-		{Fate: backends.TickMissed, Schedule: "20 * * * *", Zone: "UTC", First: s.at(0, 2, 20), Last: s.at(0, 5, 20), Ticks: 4}}}
+	s.ticks = map[string][]core.Stretch{"cart-cleanup": {
+		{Fate: core.TickMissed, Schedule: "20 * * * *", Zone: "UTC", First: s.at(0, 2, 20), Last: s.at(0, 5, 20), Ticks: 4}}}
 	s.hold("settlement", "worker-2", 14*time.Minute, 0, 0)
 	s.hold("search-index", hosts[4], 2*time.Hour-time.Minute, 0, 1)
 	for i, since := range []time.Duration{23, 11, 4} {

@@ -115,7 +115,7 @@ func TestALateJobThatHasNeverRunIsShown(t *testing.T) {
 
 	skip := s.run("vacuum", "web-1", first, 0, backends.Skipped)
 	skip.Schedule, skip.Zone, skip.RunID = nightly, "UTC", first.Format(time.RFC3339)
-	s.ticks["vacuum"] = []backends.Stretch{{Fate: backends.TickMissed, Schedule: nightly, Zone: "UTC", First: first, Last: s.at(0, 3, 0), Ticks: 2}}
+	s.ticks["vacuum"] = []core.Stretch{{Fate: core.TickMissed, Schedule: nightly, Zone: "UTC", First: first, Last: s.at(0, 3, 0), Ticks: 2}}
 	s.sort()
 
 	h := New(t.Context(), optionsFor(s))

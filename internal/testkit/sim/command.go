@@ -82,7 +82,7 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 		told.foundDone = marked.Already != nil
 	case Prune:
 		removed := func(key string) { told.keys = append(told.keys, key) }
-		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: backends.PruneOptions{Idle: c.For, OnIdle: removed}})
+		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: core.PruneOptions{Idle: c.For, OnIdle: removed}})
 	case History, Table:
 		told.records, err = c.history(set)
 	}
@@ -102,7 +102,7 @@ func (c *command) history(set *storeset.Set) (all []backends.Record, _ error) {
 	report := storeset.Report{Set: storeset.New(set.Main())}
 	q := backends.Query{Key: c.Key, Notes: c.Verb == Table}
 
-	for rec, err := range report.Records(c.ctx, q, backends.Selection{Outputs: true}) {
+	for rec, err := range report.Records(c.ctx, q, core.Selection{Outputs: true}) {
 		if err != nil {
 			return nil, err
 		}

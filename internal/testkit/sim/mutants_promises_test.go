@@ -18,8 +18,8 @@ var promiseMutants = []mutant{
 	{"a crash does not count as an attempt", FewAttempts, inState, `s.Provisional || grantLost`, `true`},
 	{"a standby does not restart an interrupted run", TrueRefusals, inState, `r.Outcome.Traits().Conclusive && !shutDown`, `true`},
 	{"a standby repeats a failure", DoneOnce, inState, `cmp.Or(«d.standbyRefusal(r.RunID)»,`, `nil`},
-	{"an interrupted tick is not caught up", CatchesUp, inCatchup, `if «s.Fate == backends.TickPaused» ||`,
-		`s.Fate == backends.TickPaused || s.Fate == backends.TickInterrupted`},
+	{"an interrupted tick is not caught up", CatchesUp, inCatchup, `if «s.Fate == core.TickPaused» ||`,
+		`s.Fate == core.TickPaused || s.Fate == core.TickInterrupted`},
 	{"the catch-up period is halved", CatchesUp, inCatchup, `tick.Add(«-window»)`, `-window / 2`},
 
 	{"a token is only the clock's time", TokensRise, inState, `cmp.Or(d.Token, d.Rules.Token)+1`, `0`},

@@ -11,6 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/holder"
 	product "github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 const (
@@ -147,7 +148,7 @@ func outcomeOf(e product.Ending) backends.Outcome {
 	switch {
 	case e.Exit == product.Interrupted:
 		return interrupted
-	case backends.IsDrained(e.Refusal):
+	case core.IsDrained(e.Refusal):
 		return drained
 	}
 	return e.Outcome

@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -55,7 +56,7 @@ func TestOldRefusalsAreDeleted(t *testing.T) {
 		}
 		b = lease.New(s, backends.Options{Keep: backends.Keep{Runs: 3}}).(Backend)
 		for _, want := range []int{3, 0} { // pruned first by count, then by age
-			Pruned(t, b, backends.PruneOptions{})
+			Pruned(t, b, core.PruneOptions{})
 			if names := Listed(t, s, "s/"); len(names) != want {
 				t.Errorf("%d refusals remain, want %d", len(names), want)
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -26,7 +27,7 @@ func TestATickThatWasArchivedTwiceStaysDone(t *testing.T) {
 	for _, marks := range [][2]state.RunState{{done, failed}, {failed, done}} {
 		s := newSpyStore(t, scheduled, runStateAt(-storage.Period, r.RunID, marks[0]), runStateAt(0, r.RunID, marks[1]))
 		for _, left := range []int{1, 0} {
-			Pruned(t, host(s), backends.PruneOptions{})
+			Pruned(t, host(s), core.PruneOptions{})
 			wantDone(t, host(s), r)
 			if names := Listed(t, s, "r/"); len(names) != left {
 				t.Errorf("want %d documents, got %v", left, names)
@@ -54,7 +55,7 @@ func TestAnInterruptedPruneLeavesAMinimalDocument(t *testing.T) {
 		s := newSpyStore(t, keyWith(members, 0))
 		s.fail("list s/", errDown)
 
-		_, err := host(s).Prune(t.Context(), backends.PruneOptions{Idle: time.Hour})
+		_, err := host(s).Prune(t.Context(), core.PruneOptions{Idle: time.Hour})
 		if text := Stored(t, s, storage.KeyName("k")); !errors.Is(err, errDown) || !strings.Contains(text, "forgotten") {
 			t.Errorf("%s: %v, and the document is %q", members, err, text)
 		}
@@ -65,7 +66,7 @@ func TestAnIdleKeyThatCouldNotBeRemovedKeepsItsPages(t *testing.T) {
 	s := newSpyStore(t, keyWith(`"log":{"next":1}`, 0), map[string]string{storage.PageName("k", 0): recordAt(-Day)})
 	s.fail("swap k/", backends.ErrConflict)
 
-	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
+	if sum := Pruned(t, host(s), core.PruneOptions{Idle: time.Hour}); sum != (core.Pruned{Keys: 1}) {
 		t.Errorf("%+v, remaining documents: %v", sum, Listed(t, s, ""))
 	}
 }
@@ -75,7 +76,7 @@ func TestAKeyWhoseQueueCannotBeReadIsNotIdle(t *testing.T) {
 		s := newSpyStore(t, keyWith(members, 0))
 		c := cleaner(s, func(context.Context, *state.Document, state.Moment) error { return errDown })
 
-		if sum, err := c.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour}); !errors.Is(err, errDown) || sum.Idle > 0 {
+		if sum, err := c.Prune(t.Context(), core.PruneOptions{Idle: time.Hour}); !errors.Is(err, errDown) || sum.Idle > 0 {
 			t.Errorf("%s: %+v, %v", members, sum, err)
 		}
 	}
@@ -87,7 +88,7 @@ func TestRefusalStorageErrorsAreReported(t *testing.T) {
 		s := newSpyStore(t, keyWith(inOrder, 1), refusalsFrom(-999*Day, 1), packAt(-Day, recordAt(-1000*Day)))
 
 		failEach(t, contents(t, s), func(b Backend) error {
-			_, err := b.Prune(t.Context(), backends.PruneOptions{})
+			_, err := b.Prune(t.Context(), core.PruneOptions{})
 			return err
 		}, func(s backends.Store) {
 			if left := Listed(t, s, "s/"); len(left) != 1 || Stored(t, s, left[0]) != recordAt(-Day) {
@@ -113,7 +114,7 @@ func TestPruneSkipsConcurrentlyDeletedRefusals(t *testing.T) {
 			return nil
 		}
 
-		if sum := Pruned(t, host(s), backends.PruneOptions{}); sum.Documents > 0 || s.count("swap") > 0 {
+		if sum := Pruned(t, host(s), core.PruneOptions{}); sum.Documents > 0 || s.count("swap") > 0 {
 			t.Errorf("%s: %+v after %q", name, sum, s.requests)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/lease/internal/archive"
@@ -14,8 +15,8 @@ import (
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
-// Forget implements backends.Cleaner.
-func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends.Pruned)) error {
+// Forget implements core.Cleaner.
+func (c *Cleaner) Forget(ctx context.Context, key string, progress func(core.Pruned)) error {
 	if err := backends.CheckKey(key); err != nil {
 		return err
 	}
@@ -24,7 +25,7 @@ func (c *Cleaner) Forget(ctx context.Context, key string, progress func(backends
 	// Clean up even if the key is unknown, because an interrupted Forget may have left documents
 	// behind.
 	if err == nil {
-		p := &pruner{Cleaner: c, PruneOptions: backends.PruneOptions{Progress: progress}}
+		p := &pruner{Cleaner: c, PruneOptions: core.PruneOptions{Progress: progress}}
 		err = p.cleanDirectories(ctx, func(kind storage.Kind) string { return kind.Dir(key) })
 	}
 	if err == nil {
@@ -126,7 +127,7 @@ func (c *Cleaner) retire(ctx context.Context, token int64) error {
 	})
 }
 
-// ForgetRun implements backends.Cleaner. It clears the run id's state first in the archive and then
+// ForgetRun implements core.Cleaner. It clears the run id's state first in the archive and then
 // in the key's document, and starts again on a write conflict.
 func (c *Cleaner) ForgetRun(ctx context.Context, key, runID string) error {
 	if err := backends.CheckKey(key); err != nil {

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -26,13 +26,13 @@ func TestAForgottenKeyWithATokenFromTheFutureStays(t *testing.T) {
 		put(t, s, storage.KeyName("k"), fmt.Sprintf(`{"lockrun":1,"key":"k","rev":1,"token":%d}`, token))
 		put(t, s, storage.KeyName("used"), fmt.Sprintf(`{"lockrun":1,"key":"used","rev":%d}`, time.Now().UnixMicro()))
 
-		Pruned(t, host(s), backends.PruneOptions{Idle: time.Minute})
+		Pruned(t, host(s), core.PruneOptions{Idle: time.Minute})
 		if text := Stored(t, s, storage.KeyName("k")); !strings.Contains(text, "forgotten") {
 			t.Errorf("the key's document is %q, want it marked as forgotten", text)
 		}
 
 		time.Sleep(2 * time.Hour)
-		prunedAsPlanned(t, s, backends.PruneOptions{})
+		prunedAsPlanned(t, s, core.PruneOptions{})
 		if left := Listed(t, s, "k/"); !slices.Equal(left, []string{"k/used"}) {
 			t.Errorf("remaining documents: %v", left)
 		}
@@ -87,7 +87,7 @@ func TestCleanupDoesNotRecreateForgottenKey(t *testing.T) {
 func TestTokensIncreaseAfterKeyRemovalAndClockRollback(t *testing.T) {
 	for name, remove := range map[string]func(*testing.T, Backend){
 		"forget": func(t *testing.T, b Backend) { testutil.Check(t, b.Forget(t.Context(), "k", nil)) },
-		"prune":  func(t *testing.T, b Backend) { Pruned(t, b, backends.PruneOptions{Idle: time.Second}) },
+		"prune":  func(t *testing.T, b Backend) { Pruned(t, b, core.PruneOptions{Idle: time.Second}) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var off time.Duration

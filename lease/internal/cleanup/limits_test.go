@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/cleanup"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -259,17 +260,17 @@ func TestWhatPruneCounts(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		documents parts
-		want      backends.Pruned
+		want      core.Pruned
 	}{
-		"an expired run state":            {documents: parts{keyWith(archived, 1), runStateAt(0, "a", state.RunState{At: longAgo})}, want: backends.Pruned{Keys: 1, Documents: 1}},
-		"a part of a pack":                {documents: parts{keyWith(inOrder, 1), packAt(-Day, recordAt(-1000*Day))}, want: backends.Pruned{Keys: 1, Documents: 1}},
-		"the output of the last record":   {documents: parts{withOutput}, want: backends.Pruned{Keys: 1, Documents: 1}},
-		"the refusals of a missing key":   {documents: parts{refusalsFrom(-time.Hour, 2)}, want: backends.Pruned{Documents: 2}},
-		"a forgotten and a foreign key":   {documents: parts{keyWith(forgotten, 0), {"k/other": "text"}}, want: backends.Pruned{Skipped: 1}},
-		"all that belongs to an idle key": {documents: parts{keyWith(inOrder, 0), {storage.StopName("k", 2): "stop"}}, want: backends.Pruned{Keys: 1, Idle: 1, Documents: 1}},
+		"an expired run state":            {documents: parts{keyWith(archived, 1), runStateAt(0, "a", state.RunState{At: longAgo})}, want: core.Pruned{Keys: 1, Documents: 1}},
+		"a part of a pack":                {documents: parts{keyWith(inOrder, 1), packAt(-Day, recordAt(-1000*Day))}, want: core.Pruned{Keys: 1, Documents: 1}},
+		"the output of the last record":   {documents: parts{withOutput}, want: core.Pruned{Keys: 1, Documents: 1}},
+		"the refusals of a missing key":   {documents: parts{refusalsFrom(-time.Hour, 2)}, want: core.Pruned{Documents: 2}},
+		"a forgotten and a foreign key":   {documents: parts{keyWith(forgotten, 0), {"k/other": "text"}}, want: core.Pruned{Skipped: 1}},
+		"all that belongs to an idle key": {documents: parts{keyWith(inOrder, 0), {storage.StopName("k", 2): "stop"}}, want: core.Pruned{Keys: 1, Idle: 1, Documents: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := prunedAsPlanned(t, newSpyStore(t, c.documents...), backends.PruneOptions{Idle: 2000 * Day}); got != c.want {
+			if got := prunedAsPlanned(t, newSpyStore(t, c.documents...), core.PruneOptions{Idle: 2000 * Day}); got != c.want {
 				t.Errorf("got %+v, want %+v", got, c.want)
 			}
 		})
@@ -278,7 +279,7 @@ func TestWhatPruneCounts(t *testing.T) {
 
 func TestPruneListsTheKeysOnceIfNoneIsForgotten(t *testing.T) {
 	s := newSpyStore(t, keyWith(inOrder, 1))
-	Pruned(t, host(s), backends.PruneOptions{})
+	Pruned(t, host(s), core.PruneOptions{})
 	if s.count("list k/") != 1 {
 		t.Errorf("got requests %q, want one listing of the keys", s.requests)
 	}

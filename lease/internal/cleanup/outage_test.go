@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -84,7 +85,7 @@ func TestFailedCleanupReturnsErrorAndLosesNothing(t *testing.T) {
 
 		documents := contents(t, s)
 		prune := func(b Backend) error {
-			_, err := b.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour})
+			_, err := b.Prune(t.Context(), core.PruneOptions{Idle: time.Hour})
 			return err
 		}
 		failEach(t, documents, prune, func(s backends.Store) {
@@ -97,7 +98,7 @@ func TestFailedCleanupReturnsErrorAndLosesNothing(t *testing.T) {
 			}
 		})
 
-		prunedAsPlanned(t, s, backends.PruneOptions{})
+		prunedAsPlanned(t, s, core.PruneOptions{})
 		failEach(t, contents(t, s), prune, func(backends.Store) {})
 		failEach(t, contents(t, s), func(b Backend) error { return b.Forget(t.Context(), "k", nil) }, func(s backends.Store) {
 			if left := contents(t, s); len(left) > 0 {
@@ -118,7 +119,7 @@ func TestAnIdleKeyStaysIfItsArchiveCannotBeRead(t *testing.T) {
 
 		for _, dry := range []bool{false, true} {
 			failEach(t, contents(t, s), func(b Backend) error {
-				_, err := b.Prune(t.Context(), backends.PruneOptions{Idle: time.Hour, DryRun: dry})
+				_, err := b.Prune(t.Context(), core.PruneOptions{Idle: time.Hour, DryRun: dry})
 				return err
 			}, func(s backends.Store) { wantDone(t, host(s), Request("done")) })
 		}

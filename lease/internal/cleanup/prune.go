@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -23,20 +24,20 @@ import (
 // size, and keys with nothing to prune need no individual requests.
 type pruner struct {
 	*Cleaner
-	backends.PruneOptions
+	core.PruneOptions
 
 	minimal atomic.Bool  // true if documents of forgotten keys remain to be deleted
 	retired atomic.Int64 // a lower bound for the fencing tokens of new keys, already stored by retire
 	mu      sync.Mutex
-	sum     backends.Pruned
+	sum     core.Pruned
 	removed map[string]bool // for each key in the audit log, whether it was removed as idle
 }
 
-// Prune implements backends.Cleaner.
-func (c *Cleaner) Prune(ctx context.Context, o backends.PruneOptions) (backends.Pruned, error) {
+// Prune implements core.Cleaner.
+func (c *Cleaner) Prune(ctx context.Context, o core.PruneOptions) (core.Pruned, error) {
 	p := &pruner{Cleaner: c, PruneOptions: o}
 	if err := p.loadAuditedKeys(ctx); err != nil {
-		return backends.Pruned{}, c.store.Explain("prune", err)
+		return core.Pruned{}, c.store.Explain("prune", err)
 	}
 
 	prefix := func(kind storage.Kind) string { return kind.Prefix(o.Prefix) }

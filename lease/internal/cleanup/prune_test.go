@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -47,7 +48,7 @@ func copyOf(t *testing.T, documents map[string]string) *memory.Store {
 
 // prunedAsPlanned prunes s, and checks that a preceding dry run changes nothing and reports the
 // same counts.
-func prunedAsPlanned(t *testing.T, s backends.Store, o backends.PruneOptions) backends.Pruned {
+func prunedAsPlanned(t *testing.T, s backends.Store, o core.PruneOptions) core.Pruned {
 	t.Helper()
 	before, dry := contents(t, s), o
 	dry.DryRun = true
@@ -99,7 +100,7 @@ func TestADoneMarkOrACountOfAttemptsKeepsAnIdleKey(t *testing.T) {
 				time.Sleep(c.age)
 
 				var named string
-				sum := prunedAsPlanned(t, s, backends.PruneOptions{Idle: time.Hour, OnIdle: func(key string) { named = key }})
+				sum := prunedAsPlanned(t, s, core.PruneOptions{Idle: time.Hour, OnIdle: func(key string) { named = key }})
 				if sum.Keys != 1 || (sum.Idle == 0) != c.survives || (named == "") != c.survives {
 					t.Errorf("%s: Prune returned %+v, and OnIdle received %q", c.name, sum, named)
 				}
@@ -115,7 +116,7 @@ func TestADoneMarkOrACountOfAttemptsKeepsAnIdleKey(t *testing.T) {
 				if len(rest) != left {
 					t.Errorf("%s: remaining documents: %v", c.name, rest)
 				}
-				if again := prunedAsPlanned(t, s, backends.PruneOptions{Idle: time.Hour}); again != (backends.Pruned{}) {
+				if again := prunedAsPlanned(t, s, core.PruneOptions{Idle: time.Hour}); again != (core.Pruned{}) {
 					t.Errorf("%s: a second prune: %+v", c.name, again)
 				}
 			})
@@ -128,8 +129,8 @@ func TestPruneIgnoresForeignDocuments(t *testing.T) {
 	s := copyOf(t, foreign)
 
 	reported := false
-	sum := Pruned(t, host(s), backends.PruneOptions{Progress: func(backends.Pruned) { reported = true }})
-	if sum != (backends.Pruned{Skipped: 1}) || !reported || !maps.Equal(contents(t, s), foreign) {
+	sum := Pruned(t, host(s), core.PruneOptions{Progress: func(core.Pruned) { reported = true }})
+	if sum != (core.Pruned{Skipped: 1}) || !reported || !maps.Equal(contents(t, s), foreign) {
 		t.Errorf("%+v, progress: %v, remaining documents: %v", sum, reported, contents(t, s))
 	}
 
@@ -150,16 +151,16 @@ func TestPruneUsesPerKeyRetention(t *testing.T) {
 
 		// This retention expires the first of three history pages and half of the second.
 		keep := func(string) backends.Keep { return backends.Keep{Age: 20*time.Hour + time.Minute} }
-		if sum := Pruned(t, host(s), backends.PruneOptions{Keep: keep, DryRun: true}); sum.Documents != 3 {
+		if sum := Pruned(t, host(s), core.PruneOptions{Keep: keep, DryRun: true}); sum.Documents != 3 {
 			t.Errorf("want two pages and the key's document, got %+v", sum)
 		}
-		prunedAsPlanned(t, s, backends.PruneOptions{Keep: keep})
-		if again := Pruned(t, host(s), backends.PruneOptions{Keep: keep}); again.Documents != 0 {
+		prunedAsPlanned(t, s, core.PruneOptions{Keep: keep})
+		if again := Pruned(t, host(s), core.PruneOptions{Keep: keep}); again.Documents != 0 {
 			t.Errorf("a second prune: %+v", again)
 		}
 		WantHistory(t, host(s), backends.Query{}, 21)
 
-		Pruned(t, host(s), backends.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 3} }})
+		Pruned(t, host(s), core.PruneOptions{Keep: func(string) backends.Keep { return backends.Keep{Runs: 3} }})
 		if pages := Listed(t, s, "h/"); len(pages) > 0 {
 			t.Errorf("remaining documents: %v", pages)
 		}
@@ -185,7 +186,7 @@ func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
 		}
 
 		for _, stops := range []int{2, 1} { // before and after the lease expires
-			prunedAsPlanned(t, s, backends.PruneOptions{})
+			prunedAsPlanned(t, s, core.PruneOptions{})
 			if len(Listed(t, s, "c/")) != stops || len(Listed(t, s, "o/")) != 2 {
 				t.Errorf("remaining documents: %v", Listed(t, s, ""))
 			}
@@ -226,7 +227,7 @@ func TestTicksKeepTheirDocumentsIfRangesAreUnwritable(t *testing.T) {
 	put(t, s, storage.TicksName("k", now.Add(-time.Minute)), "")
 	Ran(t, host(s), tickRequest(now), Success)
 
-	Pruned(t, host(s), backends.PruneOptions{})
+	Pruned(t, host(s), core.PruneOptions{})
 	wantDone(t, host(s), tickRequest(now.Add(-time.Minute)))
 }
 
@@ -248,7 +249,7 @@ func TestTheRefusalsOfAPausedKeyArePacked(t *testing.T) {
 			for range 32 {
 				refuse()
 			}
-			Pruned(t, b, backends.PruneOptions{})
+			Pruned(t, b, core.PruneOptions{})
 		}
 
 		if packs := slices.DeleteFunc(Listed(t, s, "s/"), func(name string) bool { return !storage.IsPack(name) }); len(packs) > 3 {
@@ -263,7 +264,7 @@ func TestSuccessCopiedByOlderVersionKeepsIdleKey(t *testing.T) {
 	rec := state.EncodeRecord(backends.Record{Key: "k", Token: 1, RunID: "a", Backend: "other", Outcome: backends.Succeeded, EndedAt: Clock(0).Now})
 	put(t, s, storage.KeyName("k"), `{"lockrun":1,"key":"k","rev":1,"log":{"good":`+rec+"}}\n"+rec)
 
-	if sum := Pruned(t, host(s), backends.PruneOptions{Idle: time.Hour}); sum != (backends.Pruned{Keys: 1}) {
+	if sum := Pruned(t, host(s), core.PruneOptions{Idle: time.Hour}); sum != (core.Pruned{Keys: 1}) {
 		t.Errorf("got %+v, want the key to be kept", sum)
 	}
 }
@@ -282,7 +283,7 @@ func TestPruneDeletesPackedRefusalsAndKeepsLateOnes(t *testing.T) {
 	put(t, s, storage.PackName(names[2]), lines[0]+"\n"+lines[2])
 
 	failEach(t, contents(t, s), func(b Backend) error {
-		_, err := b.Prune(t.Context(), backends.PruneOptions{})
+		_, err := b.Prune(t.Context(), core.PruneOptions{})
 		return err
 	}, func(s backends.Store) {
 		if left := slices.Sorted(slices.Values(Listed(t, s, "s/"))); !slices.Equal(left, []string{names[1], storage.PackName(names[2])}) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -161,7 +162,7 @@ func TestATickThatIsFoldedDuringAReadIsStillDone(t *testing.T) {
 		// it reads the tick's own document, a prune moves the tick from that document into the
 		// ranges.
 		late := beforeFirst(t, s, "load", storage.RunStates, func() {
-			Pruned(t, host(s), backends.PruneOptions{})
+			Pruned(t, host(s), core.PruneOptions{})
 			if len(Listed(t, s, storage.Ticks.Dir("k"))) == 0 {
 				t.Error("the tick was not folded")
 			}
@@ -199,7 +200,7 @@ func TestALateDeleteLosesNoDoneMark(t *testing.T) {
 				return context.DeadlineExceeded
 			}}
 			_ = host(slow).Forget(t.Context(), "k", nil)
-			Pruned(t, host(s), backends.PruneOptions{})
+			Pruned(t, host(s), core.PruneOptions{})
 
 			if kind == storage.Ticks && len(delayed) > 0 {
 				t.Errorf("an unconditional delete of %v was sent, which the network could delay or repeat", delayed)
@@ -228,7 +229,7 @@ func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 		testutil.Check(t, err)
 
 		runTicks(t, host(s), 0, 30)
-		Pruned(t, host(s), backends.PruneOptions{})
+		Pruned(t, host(s), core.PruneOptions{})
 		testutil.Check(t, s.Delete(t.Context(), storage.TicksName("k", tick)))
 
 		for n := range 30 {
@@ -253,7 +254,7 @@ func TestLeftoverTombstoneIsDeletedAfterItsPeriod(t *testing.T) {
 
 	end := storage.PeriodOf(name).Add(storage.Period)
 	for _, now = range []time.Time{end.Add(time.Hour), end.Add(2 * Day)} {
-		Pruned(t, host(s), backends.PruneOptions{})
+		Pruned(t, host(s), core.PruneOptions{})
 		wantDone(t, host(s), Request("0"))
 
 		if left := slices.Contains(Listed(t, s, "r/"), name); left != (now.Sub(end) < Day) {
@@ -290,7 +291,7 @@ func TestARunThatBeginsDuringAPruneKeepsItsKey(t *testing.T) {
 
 	var l backends.Lease
 	slow := beforeFirst(t, s, "swap", storage.Keys, func() { l = Acquired(t, host(s), Request("")) })
-	if sum := Pruned(t, host(slow), backends.PruneOptions{Idle: time.Hour}); sum.Idle != 0 {
+	if sum := Pruned(t, host(slow), core.PruneOptions{Idle: time.Hour}); sum.Idle != 0 {
 		t.Errorf("got %+v, want no idle key", sum)
 	}
 	testutil.Check(t, l.Renew(t.Context(), time.Minute))

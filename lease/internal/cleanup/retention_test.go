@@ -9,6 +9,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -29,9 +30,9 @@ func TestADeadJobStaysLateWhenItsRecordsExpire(t *testing.T) {
 
 	for range 100 {
 		now = now.Add(Day)
-		Pruned(t, b, backends.PruneOptions{})
+		Pruned(t, b, core.PruneOptions{})
 
-		for e, err := range b.Survey(t.Context(), backends.Selection{Keys: []string{"k"}}) {
+		for e, err := range b.Survey(t.Context(), core.Selection{Keys: []string{"k"}}) {
 			testutil.Check(t, err)
 			if got := health.Evaluate(e).Health; got != health.Late {
 				t.Fatalf("on %v the job is %s, want late", now, got)
@@ -91,7 +92,7 @@ func TestRunStatesNeededByOlderVersionsAreNotFolded(t *testing.T) {
 			return nil
 		}))
 	}
-	Pruned(t, b, backends.PruneOptions{})
+	Pruned(t, b, core.PruneOptions{})
 
 	for what, r := range asked {
 		items, _, err := s.Load(t.Context(), storage.RunStateNames("k", r.RunID, now, now)...)

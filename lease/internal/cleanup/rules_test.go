@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease/internal/cleanup"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -37,7 +38,7 @@ func TestWhichIdleKeysPruneRemoves(t *testing.T) {
 			s.fail("swap "+storage.PauseRulesName, errDown)
 		}
 
-		_, err := host(s).Prune(t.Context(), backends.PruneOptions{Idle: time.Hour, Only: c.only})
+		_, err := host(s).Prune(t.Context(), core.PruneOptions{Idle: time.Hour, Only: c.only})
 		if left := Listed(t, s, "k/"); errors.Is(err, errDown) != c.fails || len(left) != c.left {
 			t.Errorf("%s: %v, remaining documents: %v", name, err, left)
 		}

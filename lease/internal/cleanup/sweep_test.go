@@ -78,7 +78,7 @@ func TestStorageOfScheduledJobIsBounded(t *testing.T) {
 	}
 
 	now = now.Add(402 * Day)
-	Pruned(t, b, backends.PruneOptions{})
+	Pruned(t, b, core.PruneOptions{})
 	if names := Listed(t, s, ""); len(names) != 2 { // the key's document and its host roster
 		t.Errorf("remaining documents: %v", names)
 	}
@@ -116,8 +116,8 @@ func TestStoreWrittenByOlderVersionIsCompacted(t *testing.T) {
 			now = now.Add(time.Minute)
 		}
 		if by == "prune" {
-			planned := Pruned(t, b, backends.PruneOptions{DryRun: true})
-			if done := Pruned(t, b, backends.PruneOptions{}); done != planned {
+			planned := Pruned(t, b, core.PruneOptions{DryRun: true})
+			if done := Pruned(t, b, core.PruneOptions{}); done != planned {
 				t.Errorf("the dry run reported %+v, but the prune reported %+v", planned, done)
 			}
 		}

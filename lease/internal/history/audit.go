@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -73,7 +74,7 @@ func (r *reporter) acts(ctx context.Context, q backends.Query) (all []backends.R
 		}
 	}
 
-	slices.SortStableFunc(all, backends.NewestFirst)
+	slices.SortStableFunc(all, core.NewestFirst)
 	return all, nil
 }
 

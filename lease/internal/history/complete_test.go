@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lease/internal/history"
@@ -75,7 +76,7 @@ func wantSelection(t *testing.T, reader string, got, all []backends.Record, q ba
 
 	describe := func(r backends.Record) string { return fmt.Sprint(r.Token, " ", summarise(r)) }
 	want := slices.DeleteFunc(slices.Clone(all), func(r backends.Record) bool { return !q.Matches(r) })
-	slices.SortFunc(want, backends.NewestFirst)
+	slices.SortFunc(want, core.NewestFirst)
 
 	unlisted := map[string]bool{}
 	for _, r := range want {
@@ -105,8 +106,8 @@ func wantComplete(t *testing.T, b Backend, all []backends.Record, q backends.Que
 	testutil.Check(t, err)
 	wantSelection(t, "history", got, all, q)
 
-	depth := func(*backends.Entry, int) backends.Depth { return backends.Depth{Runs: &q.Since, Limit: q.Limit} }
-	entries, err := survey.Collect(b.Survey(t.Context(), backends.Selection{History: depth}))
+	depth := func(*core.Entry, int) core.Depth { return core.Depth{Runs: &q.Since, Limit: q.Limit} }
+	entries, err := survey.Collect(b.Survey(t.Context(), core.Selection{History: depth}))
 	testutil.Check(t, err)
 	for _, e := range entries {
 		wantSelection(t, "survey", e.Records, all, backends.Query{Key: e.Key, Since: q.Since, Limit: q.Limit, Outcomes: backends.Runs})

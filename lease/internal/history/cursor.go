@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -80,7 +81,7 @@ func (c *cursor) offer(records ...backends.Record) {
 		}
 	}
 
-	slices.SortStableFunc(c.ready, backends.NewestFirst)
+	slices.SortStableFunc(c.ready, core.NewestFirst)
 	c.skipTo(c.until)
 }
 

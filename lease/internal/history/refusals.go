@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -87,7 +88,7 @@ func (s *refusalSource) open(items []backends.Item) (all []backends.Record) {
 		}
 		all = append(all, s.unseen(strings.Split(string(item.Data), "\n"))...)
 	}
-	slices.SortStableFunc(all, backends.NewestFirst)
+	slices.SortStableFunc(all, core.NewestFirst)
 
 	return all
 }

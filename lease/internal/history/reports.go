@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/legacy"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -25,14 +26,14 @@ func New(store *storage.Client, gate *legacy.Gate) *Reports {
 
 // begin starts a report. timeout limits each request; if it is 0, only the caller's deadline
 // applies.
-func (rs *Reports) begin(s backends.Selection, timeout time.Duration) *reporter {
+func (rs *Reports) begin(s core.Selection, timeout time.Duration) *reporter {
 	return &reporter{Selection: s, Reports: rs, reader: rs.store.Reader(keyBatchSize, timeout)}
 }
 
 // Status implements backends.Backend.Status.
 func (rs *Reports) Status(ctx context.Context, keys ...string) (all []backends.State, err error) {
-	r := rs.begin(backends.Selection{Keys: keys, Queues: true}, 0)
-	err = r.survey(ctx, func(e *backends.Entry) error {
+	r := rs.begin(core.Selection{Keys: keys, Queues: true}, 0)
+	err = r.survey(ctx, func(e *core.Entry) error {
 		all = append(all, e.States...)
 		return nil
 	})
@@ -42,7 +43,7 @@ func (rs *Reports) Status(ctx context.Context, keys ...string) (all []backends.S
 
 // Query implements backends.Backend.History.
 func (rs *Reports) Query(ctx context.Context, q backends.Query) (all []backends.Record, err error) {
-	r := rs.begin(backends.Selection{Outputs: true}, 0)
+	r := rs.begin(core.Selection{Outputs: true}, 0)
 	err = r.historyWithAuditLog(ctx, q, func(rec backends.Record) error {
 		all = append(all, rec)
 		return nil
@@ -52,8 +53,8 @@ func (rs *Reports) Query(ctx context.Context, q backends.Query) (all []backends.
 }
 
 // Survey implements core.Surveyor.
-func (rs *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*backends.Entry, error] {
-	return sequence(func(emit func(*backends.Entry) error) error {
+func (rs *Reports) Survey(ctx context.Context, s core.Selection) iter.Seq2[*core.Entry, error] {
+	return sequence(func(emit func(*core.Entry) error) error {
 		r := rs.begin(s, rs.store.Timeouts.Request)
 		r.withUnresolved = s.Unresolved
 		if s.Polling {
@@ -64,7 +65,7 @@ func (rs *Reports) Survey(ctx context.Context, s backends.Selection) iter.Seq2[*
 }
 
 // Records implements core.Surveyor.
-func (rs *Reports) Records(ctx context.Context, q backends.Query, s backends.Selection) iter.Seq2[backends.Record, error] {
+func (rs *Reports) Records(ctx context.Context, q backends.Query, s core.Selection) iter.Seq2[backends.Record, error] {
 	return sequence(func(emit func(backends.Record) error) error {
 		r := rs.begin(s, rs.store.Timeouts.Request)
 		return rs.store.Explain("read the history", r.historyWithAuditLog(ctx, q, emit))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lease/internal/history"
@@ -25,7 +26,7 @@ func listHistory(t *testing.T, s *memory.Store, q backends.Query, between func()
 	t.Helper()
 
 	m := &readMeter{Store: s}
-	for r, err := range host(m).Records(t.Context(), q, backends.Selection{}) {
+	for r, err := range host(m).Records(t.Context(), q, core.Selection{}) {
 		testutil.Check(t, err)
 		summaries = append(summaries, summarise(r))
 		if between != nil {
@@ -92,7 +93,7 @@ func busyStore(t *testing.T, rounds int, keep backends.Keep) *memory.Store {
 }
 
 func prune(t *testing.T, s *memory.Store) {
-	_, err := host(s).Prune(t.Context(), backends.PruneOptions{})
+	_, err := host(s).Prune(t.Context(), core.PruneOptions{})
 	testutil.Check(t, err)
 }
 

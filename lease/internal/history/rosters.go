@@ -3,7 +3,7 @@ package history
 import (
 	"context"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -14,7 +14,7 @@ import (
 //
 // Call it before reading the run records, because r.History may use the roster to select them. A
 // concurrent cleanup may move some records into the roster between the two reads.
-func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
+func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entries []*core.Entry) error {
 	if r.Roster == nil || len(snapshots) == 0 {
 		return nil
 	}
@@ -49,11 +49,11 @@ func (r *reporter) readRosters(ctx context.Context, snapshots []*snapshot, entri
 // CurrentRoster returns a key's roster (its summary of runs per host) updated with the latest
 // records, or nil if the key has no roster. Expired records are counted too, because this is the
 // last chance to do so before cleanup deletes them.
-func (rs *Reports) CurrentRoster(ctx context.Context, key string) (current *backends.Roster, err error) {
-	r := rs.begin(backends.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
+func (rs *Reports) CurrentRoster(ctx context.Context, key string) (current *core.Roster, err error) {
+	r := rs.begin(core.Selection{Keys: []string{key}, Roster: roster.Always, History: roster.Unsummed}, 0)
 	r.expiredToo = true
 
-	err = r.survey(ctx, func(e *backends.Entry) error {
+	err = r.survey(ctx, func(e *core.Entry) error {
 		if current = roster.Of(e); current != nil {
 			current.Noted, current.Began = schedule.Latest(e.At, e.Began), e.Began
 		}

@@ -114,11 +114,11 @@ func TestFullHistoriesAreCheapToWatch(t *testing.T) {
 			t.Errorf("the newest 20 records took %d requests", n)
 		}
 
-		feed := survey.Feed{Selection: backends.Selection{Queues: true, Outputs: true}, First: survey.Lately}
+		feed := survey.Feed{Selection: core.Selection{Queues: true, Outputs: true}, First: survey.Lately}
 		for range 2 {
 			time.Sleep(time.Minute)
 			m.documents.Store(0)
-			testutil.Check(t, feed.Poll(t.Context(), core.Of(host(m)), func(*backends.Entry, []survey.News) {}))
+			testutil.Check(t, feed.Poll(t.Context(), core.Of(host(m)), func(*core.Entry, []survey.News) {}))
 		}
 		if n := m.documents.Load(); n > 70 {
 			t.Errorf("a poll of an idle store read %d documents", n)
@@ -133,16 +133,16 @@ func TestManyKeysAreReadInBatchesWithATimeoutEach(t *testing.T) {
 		contested(t, m.Store, "original", 1)
 		copyKey(t, m.Store, keys-1)
 
-		entries, err := survey.Collect(host(m).Survey(t.Context(), backends.Selection{History: survey.Everything}))
+		entries, err := survey.Collect(host(m).Survey(t.Context(), core.Selection{History: survey.Everything}))
 		testutil.Check(t, err)
-		records, err := survey.Collect(host(m).Records(t.Context(), backends.Query{}, backends.Selection{}))
+		records, err := survey.Collect(host(m).Records(t.Context(), backends.Query{}, core.Selection{}))
 		testutil.Check(t, err)
 		if len(entries) != keys || len(records) != 2*keys || m.calls.Load() > keys/10 {
 			t.Errorf("%d keys and %d records in %d requests", len(entries), len(records), m.calls.Load())
 		}
 
 		m.delay = 2 * backends.DefaultTimeout
-		_, err = survey.Collect(host(m).Survey(t.Context(), backends.Selection{}))
+		_, err = survey.Collect(host(m).Survey(t.Context(), core.Selection{}))
 		if err == nil {
 			t.Error("a request outlasted the timeout")
 		}
@@ -203,7 +203,7 @@ func TestHistoryWithMoreKeysThanOpenCursors(t *testing.T) {
 			distinct[summarise(r)] = true
 		}
 
-		if len(distinct) != len(records) || !slices.IsSortedFunc(records, backends.NewestFirst) {
+		if len(distinct) != len(records) || !slices.IsSortedFunc(records, core.NewestFirst) {
 			t.Errorf("the records are out of order, or only %d are distinct", len(distinct))
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
@@ -17,7 +18,7 @@ func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 		return nil
 	}
 
-	e := backends.Entry{Key: s.Key, Store: r.store.Name(), States: s.States(s.at), Ticks: s.Fates(s.at)}
+	e := core.Entry{Key: s.Key, Store: r.store.Name(), States: s.States(s.at), Ticks: s.Fates(s.at)}
 	return e.Missed()
 }
 
@@ -36,8 +37,8 @@ func (r *reporter) started(ctx context.Context, s *snapshot) ([]time.Time, error
 }
 
 // EndedTicks implements core.TickKeeper.EndedTicks.
-func (rs *Reports) EndedTicks(ctx context.Context, key string, within []backends.Stretch) ([]time.Time, error) {
-	r := rs.begin(backends.Selection{Keys: []string{key}}, rs.store.Timeouts.Request)
+func (rs *Reports) EndedTicks(ctx context.Context, key string, within []core.Stretch) ([]time.Time, error) {
+	r := rs.begin(core.Selection{Keys: []string{key}}, rs.store.Timeouts.Request)
 
 	snapshots, err := r.documents(ctx, r.Keys)
 	if err != nil {
@@ -52,7 +53,7 @@ func (rs *Reports) EndedTicks(ctx context.Context, key string, within []backends
 }
 
 // ranges loads the archived ticks for the given intervals.
-func (r *reporter) ranges(ctx context.Context, s *snapshot, within []backends.Stretch) (ranges []state.TickLines, _ error) {
+func (r *reporter) ranges(ctx context.Context, s *snapshot, within []core.Stretch) (ranges []state.TickLines, _ error) {
 	var names []string
 	if s.Archived {
 		names = rangeNames(s.Key, within)
@@ -70,7 +71,7 @@ func (r *reporter) ranges(ctx context.Context, s *snapshot, within []backends.St
 }
 
 // rangeNames returns the names of the tick archive documents that cover the given intervals.
-func rangeNames(key string, all []backends.Stretch) (names []string) {
+func rangeNames(key string, all []core.Stretch) (names []string) {
 	for _, s := range all {
 		for t := s.First; t.Before(s.Last); t = t.Add(state.TicksSpan * time.Second) {
 			names = append(names, storage.TicksName(key, t))

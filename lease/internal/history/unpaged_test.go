@@ -10,6 +10,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/survey"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
 )
@@ -46,15 +47,15 @@ func unpaged(s backends.Store, freezes time.Time) backends.Store {
 func TestLongListingTimesOutOnlyIfStoreHangs(t *testing.T) {
 	commands := map[string]func(context.Context, Backend) error{
 		"status": func(ctx context.Context, b Backend) error {
-			_, err := survey.Collect(b.Survey(ctx, backends.Selection{}))
+			_, err := survey.Collect(b.Survey(ctx, core.Selection{}))
 			return err
 		},
 		"history": func(ctx context.Context, b Backend) error {
-			_, err := survey.Collect(b.Records(ctx, backends.Query{}, backends.Selection{}))
+			_, err := survey.Collect(b.Records(ctx, backends.Query{}, core.Selection{}))
 			return err
 		},
 		"prune": func(ctx context.Context, b Backend) error {
-			_, err := b.Prune(ctx, backends.PruneOptions{})
+			_, err := b.Prune(ctx, core.PruneOptions{})
 			return err
 		},
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
@@ -15,7 +16,7 @@ import (
 // An older version of lockrun may have resolved a run and archived its state without removing it
 // from FinalAttempts in the key's document. readUnresolved therefore looks up the run ids in that
 // list in the archive too.
-func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*backends.Entry) error {
+func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*core.Entry) error {
 	if !r.withUnresolved {
 		return nil
 	}

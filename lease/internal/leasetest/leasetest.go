@@ -148,12 +148,12 @@ func Basic(s backends.Store) backends.Store { return struct{ backends.Store }{s}
 // Backend combines the interfaces that tests use on the result of lease.New.
 type Backend interface {
 	backends.Backend
-	backends.Cleaner
+	core.Cleaner
 	core.Surveyor
 }
 
 // Pruned prunes a store, failing the test on error.
-func Pruned(t *testing.T, b backends.Cleaner, o backends.PruneOptions) backends.Pruned {
+func Pruned(t *testing.T, b core.Cleaner, o core.PruneOptions) core.Pruned {
 	t.Helper()
 	sum, err := b.Prune(t.Context(), o)
 	testutil.Check(t, err)

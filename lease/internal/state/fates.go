@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // Fates returns the ranges of past ticks (scheduled times) that have not run to completion, oldest
 // first. It first brings d.Ledger, which tracks those ticks, up to date.
-func (d *Document) Fates(at Moment) (all []backends.Stretch) {
+func (d *Document) Fates(at Moment) (all []core.Stretch) {
 	d.Settle(at)
 
 	b := newBookkeeper(d, at)
@@ -18,11 +19,11 @@ func (d *Document) Fates(at Moment) (all []backends.Stretch) {
 		all = append(all, b.fates(&b.Calendars[i])...)
 	}
 
-	slices.SortStableFunc(all, func(a, b backends.Stretch) int { return a.First.Compare(b.First) })
+	slices.SortStableFunc(all, func(a, b core.Stretch) int { return a.First.Compare(b.First) })
 	return all
 }
 
-func (b *bookkeeper) fates(c *Calendar) (all []backends.Stretch) {
+func (b *bookkeeper) fates(c *Calendar) (all []core.Stretch) {
 	cron := c.cron()
 	if cron == nil || len(c.Open) == 0 {
 		return nil
@@ -30,7 +31,7 @@ func (b *bookkeeper) fates(c *Calendar) (all []backends.Stretch) {
 
 	open := c.Open.upTo(cron, b.at.Now.Unix())
 	for _, l := range b.d.Slots {
-		if t, isTick := TickOf(l.RunID); isTick && l.Live(b.at) && open.at(t.Unix()).fate() == backends.TickInterrupted {
+		if t, isTick := TickOf(l.RunID); isTick && l.Live(b.at) && open.at(t.Unix()).fate() == core.TickInterrupted {
 			open = open.with(cron, running, t.Unix(), t.Unix())
 		}
 	}
@@ -41,7 +42,7 @@ func (b *bookkeeper) fates(c *Calendar) (all []backends.Stretch) {
 	for _, s := range open {
 		first, last := time.Unix(s.first, 0).UTC(), time.Unix(s.last, 0).UTC()
 		if fate := s.entry.fate(); fate != "" {
-			all = append(all, backends.Stretch{Fate: fate, Schedule: c.Schedule, Zone: c.Zone, First: first, Last: last, Ticks: cron.Count(first, last)})
+			all = append(all, core.Stretch{Fate: fate, Schedule: c.Schedule, Zone: c.Zone, First: first, Last: last, Ticks: cron.Count(first, last)})
 		}
 	}
 
@@ -72,9 +73,9 @@ func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.D
 }
 
 // SeenSchedules returns the schedules recorded in the ledger. The caller must call Settle first.
-func (d *Document) SeenSchedules() (all []backends.SeenSchedule) {
+func (d *Document) SeenSchedules() (all []core.SeenSchedule) {
 	for _, c := range d.Ledger.Calendars {
-		all = append(all, backends.SeenSchedule{Schedule: c.Schedule, Zone: c.Zone, Since: time.Unix(c.Since, 0).UTC()})
+		all = append(all, core.SeenSchedule{Schedule: c.Schedule, Zone: c.Zone, Since: time.Unix(c.Since, 0).UTC()})
 	}
 	return all
 }
@@ -126,7 +127,7 @@ func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 
 // Ended returns, in order, the ticks in `within` that have either succeeded or permanently failed.
 // The caller must pass the archived state of those ticks in `ranges`.
-func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.Time {
+func (d *Document) Ended(ranges []TickLines, within []core.Stretch) []time.Time {
 	over := func(runState RunState) bool {
 		return !runState.Done.IsZero() || (runState.Failed > 0 && runState.Failed == runState.Attempts)
 	}
@@ -146,9 +147,9 @@ func (d *Document) Ended(ranges []TickLines, within []backends.Stretch) []time.T
 // Started returns the ticks for which a run was started, in order, limited to the time intervals in
 // `within`. The caller must load the tick archives that cover those intervals and pass them as
 // `ranges`.
-func (d *Document) Started(ranges []TickLines, within []backends.Stretch) (ticks []time.Time) {
+func (d *Document) Started(ranges []TickLines, within []core.Stretch) (ticks []time.Time) {
 	add := func(tick time.Time) {
-		if slices.ContainsFunc(within, func(s backends.Stretch) bool { return s.Has(tick) }) {
+		if slices.ContainsFunc(within, func(s core.Stretch) bool { return s.Has(tick) }) {
 			ticks = append(ticks, tick)
 		}
 	}

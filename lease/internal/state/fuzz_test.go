@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/roster"
 	"github.com/lockrun/lockrun/internal/testkit/fuzztest"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
@@ -103,10 +104,10 @@ func FuzzRoster(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var d Document
-		var merged *backends.Roster
+		var merged *core.Roster
 		fuzztest.LimitMemory(t, len(data), func() {
 			stored := d.DecodeRoster(data)
-			roster.Hosts(&backends.Entry{Roster: stored})
+			roster.Hosts(&core.Entry{Roster: stored})
 			merged = roster.Merge(stored, stored)
 		})
 

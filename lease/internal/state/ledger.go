@@ -6,7 +6,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
@@ -179,20 +179,20 @@ func (e entry) unstarted() entry { return entry(unicode.ToLower(rune(e))) }
 
 // fate converts a tick's stored status to the status shown in reports. It returns "" if reports
 // omit the tick.
-func (e entry) fate() backends.Fate {
+func (e entry) fate() core.Fate {
 	switch e {
 	case missed:
-		return backends.TickMissed
+		return core.TickMissed
 	case skipped:
-		return backends.TickSkipped
+		return core.TickSkipped
 	case paused:
-		return backends.TickPaused
+		return core.TickPaused
 	case missed.started(), skipped.started(), paused.started():
-		return backends.TickInterrupted
+		return core.TickInterrupted
 	case running:
-		return backends.TickRunning
+		return core.TickRunning
 	case due:
-		return backends.TickDue
+		return core.TickDue
 	}
 	return ""
 }

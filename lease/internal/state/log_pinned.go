@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 )
@@ -30,7 +31,7 @@ func (l *Log) pin(r backends.Record, at Moment) {
 	}
 	runs = append(runs, l.PinnedOnly()...)
 	runs = slices.DeleteFunc(runs, func(r backends.Record) bool { return health.IsUndoneMark(&r) })
-	slices.SortStableFunc(runs, backends.NewestFirst)
+	slices.SortStableFunc(runs, core.NewestFirst)
 
 	l.Pinned = nil
 	for _, needed := range health.Decisive(runs) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // A drain takes a host out of service: it is a pause that applies to one host rather than to keys.
@@ -56,9 +57,9 @@ type endedDrain struct {
 
 // Drains returns the pauses that apply to hosts rather than keys: first those that ended recently,
 // then the current ones.
-func (pr *PauseRules) Drains() (all []backends.PauseRule) {
+func (pr *PauseRules) Drains() (all []core.PauseRule) {
 	for _, d := range pr.Undrained {
-		all = append(all, backends.PauseRule{Scope: d.Scope, Since: d.At, Until: d.Until})
+		all = append(all, core.PauseRule{Scope: d.Scope, Since: d.At, Until: d.Until})
 	}
 	for _, p := range pr.Rules {
 		if p.isDrain() {

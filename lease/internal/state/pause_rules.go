@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 )
@@ -89,7 +90,7 @@ func (pr *PauseRules) retire(scope backends.PauseScope, at Moment) {
 }
 
 // InForce returns the store-wide pauses that are active at the given time.
-func (pr *PauseRules) InForce(at Moment) (all []backends.PauseRule) {
+func (pr *PauseRules) InForce(at Moment) (all []core.PauseRule) {
 	for _, p := range pr.Rules {
 		if p.lasts(at) {
 			all = append(all, p.asRule())
@@ -98,8 +99,8 @@ func (pr *PauseRules) InForce(at Moment) (all []backends.PauseRule) {
 	return all
 }
 
-func (p Pause) asRule() backends.PauseRule {
-	return backends.PauseRule{Scope: p.Scope, By: p.By, Reason: p.Reason, Since: p.At, Until: p.Until}
+func (p Pause) asRule() core.PauseRule {
+	return core.PauseRule{Scope: p.Scope, By: p.By, Reason: p.Reason, Since: p.At, Until: p.Until}
 }
 
 func (pr *PauseRules) visit(tree object, f visitor) {

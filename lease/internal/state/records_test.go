@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -85,7 +86,7 @@ func TestAShutdownIsNotConclusive(t *testing.T) {
 }
 
 func TestAClaimIsStored(t *testing.T) {
-	d, claim := blank(), backends.Claim{Main: "main", Key: "key"}
+	d, claim := blank(), core.Claim{Main: "main", Key: "key"}
 	d.SetClaim(claim)
 
 	d, err := Decode("k", d.Encode(clock(0)))

@@ -4,16 +4,16 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // DecodeRoster parses the key's roster, the summary of its runs per host. It returns an empty
 // roster if data is invalid or belongs to a deleted key of the same name. Older versions of lockrun
 // leave the roster behind when they delete a key.
-func (d *Document) DecodeRoster(data []byte) *backends.Roster {
-	r := &backends.Roster{}
+func (d *Document) DecodeRoster(data []byte) *core.Roster {
+	r := &core.Roster{}
 	if json.Unmarshal(data, r) != nil || r.Noted.Before(d.Beginning()) {
-		return &backends.Roster{}
+		return &core.Roster{}
 	}
 	return r
 }

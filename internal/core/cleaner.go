@@ -1,13 +1,15 @@
-package backends
+package core
 
 import (
 	"context"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
-// Cleaner is implemented by backends that can delete data. Runs may start concurrently, and their
-// fencing tokens still increase. Each method sends many requests, each bounded by Options.Timeout,
-// and is safe to retry after an error.
+// Cleaner deletes data. Runs may start concurrently, and their fencing tokens still increase. Each
+// method sends many requests, each bounded by Options.Timeout, and is safe to retry after an
+// error.
 type Cleaner interface {
 	// Forget removes a key with its history, done-marks and pause. It returns *HeldError if a run
 	// holds or is waiting for the key, and ErrNotHeld if the key does not exist. progress may be
@@ -34,10 +36,10 @@ type PruneOptions struct {
 
 	DryRun bool // count, but change nothing
 
-	Only     func(key string) bool // skips keys for which it returns false
-	Keep     func(key string) Keep // per-key retention, overriding Options.Keep
-	OnIdle   func(key string)      // called for each key that is removed
-	Progress func(Pruned)          // called periodically
+	Only     func(key string) bool          // skips keys for which it returns false
+	Keep     func(key string) backends.Keep // per-key retention, overriding Options.Keep
+	OnIdle   func(key string)               // called for each key that is removed
+	Progress func(Pruned)                   // called periodically
 }
 
 // Pruned counts what [Cleaner.Prune] has processed.

@@ -1,13 +1,15 @@
-package backends
+package core
 
 import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 // Fate is the state of a tick that has not run to completion. Completed ticks have their run's
-// [Outcome] instead.
+// [backends.Outcome] instead.
 type Fate string
 
 // The possible fates. Each can still change if the tick is run later.
@@ -41,7 +43,7 @@ func (s Stretch) Has(t time.Time) bool { return !t.Before(s.First) && !t.After(s
 // record starts at the range's first tick and ends at its last. Unlike the record of a run, it can
 // change between surveys: the range grows as more ticks are missed, and shrinks or disappears as
 // they are caught up.
-func (e *Entry) Missed() (all []Record) {
+func (e *Entry) Missed() (all []backends.Record) {
 	for _, s := range slices.Backward(e.Ticks) {
 		if s.Fate != TickMissed {
 			continue
@@ -52,8 +54,8 @@ func (e *Entry) Missed() (all []Record) {
 			reason = fmt.Sprintf("no host started %d ticks, the last at %s", s.Ticks, s.Last.Format(time.RFC3339))
 		}
 
-		all = append(all, Record{Key: e.Key, RunID: s.First.Format(time.RFC3339), Schedule: s.Schedule, Zone: s.Zone, Ticks: s.Ticks,
-			Outcome: Missed, Reason: reason, StartedAt: s.First, EndedAt: s.Last, About: e.States[0].About, Backend: e.Store})
+		all = append(all, backends.Record{Key: e.Key, RunID: s.First.Format(time.RFC3339), Schedule: s.Schedule, Zone: s.Zone, Ticks: s.Ticks,
+			Outcome: backends.Missed, Reason: reason, StartedAt: s.First, EndedAt: s.Last, About: e.States[0].About, Backend: e.Store})
 	}
 
 	return all

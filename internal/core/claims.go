@@ -1,10 +1,11 @@
-package backends
+package core
 
-import "context"
+import (
+	"context"
+)
 
-// Claimer is implemented by backends that can be the fallback store of several main stores. It
-// records which main store owns each key, but does not enforce ownership. A claim is lost when the
-// key is forgotten, or when lockrun 0.2.0 writes to the key.
+// Claimer lets a store be the fallback store of several main stores. It records which main store
+// owns each key, but does not enforce ownership. A claim is lost when the key is forgotten.
 type Claimer interface {
 	// Claim sets the key's claim to c unless the key is already claimed, and returns the claim in
 	// effect.

@@ -1,4 +1,4 @@
-package backends
+package core
 
 import (
 	"time"
@@ -40,6 +40,3 @@ type Attendance struct {
 	// Retired is when the host was removed from the roster. Earlier requests are ignored.
 	Retired time.Time `json:"retired,omitzero"`
 }
-
-// Acts lists the outcomes of operator actions, which appear in the audit log.
-var Acts = []Outcome{WasPaused, Resumed, Forgotten}

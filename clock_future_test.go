@@ -111,7 +111,7 @@ func TestLeaseThatEndedInTheFutureWarns(t *testing.T) {
 	c.at("10 02:00:01").lockrun("--key k -- true").want(t, codeSkipped, blockedByClock)
 
 	c = newCalendar(t).at("10 02:00:00")
-	token := holdElsewhere(t, c.store, backends.Request{Key: "k", Loose: true, LockDelay: 9000 * time.Hour}).Grant().Token
+	token := holdElsewhere(t, c.store, backends.Request{Key: "k", Attachable: true, LockDelay: 9000 * time.Hour}).Grant().Token
 	held := testutil.Must(c.at("10 02:50:00").store.Open().Attach(t.Context(), "k", token))
 	testutil.Check(t, held.Release(t.Context(), backends.End{Outcome: backends.TimedOut}))
 	c.lockrun("--key k -- true").want(t, codeSkipped)
@@ -261,7 +261,7 @@ func TestFutureDatesThatBlockNothing(t *testing.T) {
 	c.lockrun("check").want(t, 0)
 
 	c = newCalendar(t).at("20 02:00:01")
-	service := holdElsewhere(t, c.store, backends.Request{Key: "k", Loose: true})
+	service := holdElsewhere(t, c.store, backends.Request{Key: "k", Attachable: true})
 	c.at("10 02:00:01").lockrun(fmt.Sprint("renew --key k --token ", service.Grant().Token)).want(t, 0)
 	c.lockrun("--key k -- true").want(t, codeSkipped)
 	c.lockrun("check").want(t, 0)

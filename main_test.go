@@ -117,7 +117,7 @@ func holdElsewhere(t testing.TB, s *sharedMemory, r backends.Request) backends.L
 // end time depends only on the store's clock.
 func addRuns(t *testing.T, s *sharedMemory, key string, ends ...backends.End) {
 	for _, end := range ends {
-		token := holdElsewhere(t, s, backends.Request{Key: key, Loose: true}).Grant().Token
+		token := holdElsewhere(t, s, backends.Request{Key: key, Attachable: true}).Grant().Token
 		if err := testutil.Must(s.Open().Attach(t.Context(), key, token)).Release(t.Context(), end); err != nil {
 			t.Fatal(err)
 		}

@@ -28,7 +28,7 @@ func TestASlowHolderIsReportedOnce(t *testing.T) {
 	}
 
 	take := func(holder string) int64 {
-		return holdElsewhere(t, s, backends.Request{Key: "k", Holder: holder, Loose: true}).Grant().Token
+		return holdElsewhere(t, s, backends.Request{Key: "k", Holder: holder, Attachable: true}).Grant().Token
 	}
 	// Release through another connection, so that the end time depends only on the store's clock.
 	end := func(token int64, o backends.Outcome) {
@@ -87,7 +87,7 @@ func TestTickSkippedBehindALateRunWarnsOnce(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCalendar(t).at("10 01:59:00")
-			test.holder.Key, test.holder.Zone, test.holder.Loose = "k", "UTC", true
+			test.holder.Key, test.holder.Zone, test.holder.Attachable = "k", "UTC", true
 			holdElsewhere(t, c.store, test.holder)
 			if test.then != "" {
 				c.lockrun(test.then)
@@ -106,7 +106,7 @@ func TestTicksSkippedBehindALateRunWarnOncePerClockHour(t *testing.T) {
 	const often = "CRON_TZ=UTC */5 * * * *"
 
 	c := newCalendar(t).at("10 01:49:00")
-	holdElsewhere(t, c.store, backends.Request{Key: "k", Schedule: often, Zone: "UTC", RunID: "2026-10-10T00:00:00Z", Loose: true})
+	holdElsewhere(t, c.store, backends.Request{Key: "k", Schedule: often, Zone: "UTC", RunID: "2026-10-10T00:00:00Z", Attachable: true})
 
 	c.at("10 01:50:01").start(often, "").want(t, codeSkipped, "skipped tick 2026-10-10T01:50:00Z")
 	c.at("10 01:55:01").start(often, "").want(t, codeSkipped)
@@ -117,7 +117,7 @@ func TestTicksSkippedBehindALateRunWarnOncePerClockHour(t *testing.T) {
 func TestCheckLimitsTheWaitBehindABusyKey(t *testing.T) {
 	for expr, checked := range map[string]string{"CRON_TZ=UTC * * * * *": "10 02:20:30", eachNight: "10 12:00:00"} {
 		c := newCalendar(t).at("10 01:59:00")
-		holdElsewhere(t, c.store, backends.Request{Key: "shop", Loose: true})
+		holdElsewhere(t, c.store, backends.Request{Key: "shop", Attachable: true})
 		c.at("10 02:00:01").start(expr, "--with shop").want(t, codeSkipped)
 		if expr != eachNight {
 			c.at("10 02:20:01").start(expr, "--with shop").want(t, codeSkipped)

@@ -68,7 +68,7 @@ type Backend interface {
 
 	// Attach looks up a lease by its fencing token, so that another process can renew or release
 	// it. It returns ErrLost if there is no such lease, and *HeldError if the lease was not
-	// requested with [Request.Loose].
+	// requested with [Request.Attachable].
 	Attach(ctx context.Context, key string, token int64) (Lease, error)
 
 	// Status returns a State for each occupied slot of the given keys, and a single State for each
@@ -179,12 +179,12 @@ type Request struct {
 	Slots    int           // maximum number of concurrent holders, at least 1
 	Waited   time.Duration // how long the caller has waited so far
 
-	// Loose detaches the lease from this process, as scripts need. The lease outlives the process,
-	// and anyone with the token may renew and release it; see [Backend.Attach].
-	Loose bool
+	// Attachable lets the lease outlive this process, as scripts need. Anyone with the token may
+	// renew and release it; see [Backend.Attach].
+	Attachable bool
 
-	// Minded means that a background heartbeat relies on TTL, so no renewal may set a shorter TTL.
-	Minded bool
+	// AutoRenewed means that a background heartbeat relies on TTL, so no renewal may shorten it.
+	AutoRenewed bool
 
 	// Last means that the caller will give up if refused, so the refusal is recorded in the
 	// history.

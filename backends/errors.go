@@ -189,9 +189,9 @@ func (e *UsageError) Error() string {
 	return s
 }
 
-// Positive reports whether err is a definite refusal, either by the store or by input validation.
+// IsRefusal reports whether err is a definite refusal, either by the store or by input validation.
 // After any other error, it is unknown whether the operation took effect.
-func Positive(err error) bool {
+func IsRefusal(err error) bool {
 	var held *HeldError
 	var done *DoneError
 	var usage *UsageError

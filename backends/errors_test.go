@@ -43,8 +43,8 @@ func TestOnlyDefiniteErrorsAreRefusals(t *testing.T) {
 		{fmt.Errorf("renew: %w", ErrLost), true},
 		{ErrNotHeld, true},
 	} {
-		if got := Positive(c.err); got != c.want {
-			t.Errorf("Positive(%v) = %v", c.err, got)
+		if got := IsRefusal(c.err); got != c.want {
+			t.Errorf("IsRefusal(%v) = %v", c.err, got)
 		}
 	}
 }

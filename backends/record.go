@@ -154,10 +154,10 @@ const Remembered = "the store no longer shows this lease, but its job may still 
 // superseded.
 const Replaced = "a newer run replaces this one"
 
-// NotLoose is the reason given when [Backend.Attach] refuses a live lease that is not
-// [Request.Loose]. If another process released that lease, the key could be granted again while the
+// NotAttachable is the reason given when [Backend.Attach] refuses a live lease that is not
+// [Request.Attachable]. If another process released that lease, the key could be granted again while the
 // command is still running, and the run would count as done regardless of its result.
-const NotLoose = "it belongs to a running lockrun, which renews and releases it itself"
+const NotAttachable = "it belongs to a running lockrun, which renews and releases it itself"
 
 // SlowHolder is appended to the reason in a refusal's record if [HeldError.Slow] was set.
 const SlowHolder = ", which is slow"

@@ -49,7 +49,7 @@ func (s *simulatedStore) simulate(t tb, ticks int) string {
 		must(t, err)
 
 		for _, rival := range []string{"web-2", "web-3"} {
-			if _, err := hosts.Acquire(ctx, s.request(rival)); !backends.Positive(err) {
+			if _, err := hosts.Acquire(ctx, s.request(rival)); !backends.IsRefusal(err) {
 				t.Fatalf("%s was not refused: %v", rival, err)
 			}
 		}

@@ -217,7 +217,7 @@ func TestUnknownResultsAreNotReportedAsRefusals(t *testing.T) {
 		"Resume":             func() error { return b.Resume(ended, "k") },
 		"Now":                func() error { _, err := b.Now(ended); return err },
 	} {
-		if err := f(); err == nil || backends.Positive(err) {
+		if err := f(); err == nil || backends.IsRefusal(err) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

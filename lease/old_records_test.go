@@ -45,7 +45,7 @@ func (j *slottedJob) client() leasetest.Backend {
 
 func (j *slottedJob) request(slot int, id string, attempts int) backends.Request {
 	r := leasetest.Request(id)
-	r.Slots, r.FirstSlot, r.Attempts, r.PauseAfter, r.Loose = 60, slot, attempts, j.pauseAfter, true
+	r.Slots, r.FirstSlot, r.Attempts, r.PauseAfter, r.Attachable = 60, slot, attempts, j.pauseAfter, true
 	return r
 }
 

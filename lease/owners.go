@@ -75,7 +75,7 @@ func (o *owners) remove(key, owner string) {
 // returned identifier in Slot.Proof. The result is "" if detection is unsupported or disabled, in
 // which case the lease lasts until it is released or expires.
 func (o *owners) attend(r backends.Request) string {
-	if o.store.Can.Witness == nil || r.Loose {
+	if o.store.Can.Witness == nil || r.Attachable {
 		return ""
 	}
 

@@ -70,7 +70,7 @@ func TestStaleCachedDocumentDoesNotFailRenewal(t *testing.T) {
 	s := memory.New(nil)
 	shared := func() backends.Request {
 		r := Request("")
-		r.Slots, r.Loose = 2, true
+		r.Slots, r.Attachable = 2, true
 		return r
 	}
 

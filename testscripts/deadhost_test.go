@@ -32,6 +32,6 @@ func cmdDiedAt(ts *testscript.TestScript, args []string) {
 	}
 
 	_, err = b.Acquire(context.Background(), backends.Request{Key: args[0], Owner: backends.NewOwner(), Holder: "app-3",
-		TTL: 45 * time.Minute, LockDelay: lockDelay, Slots: 1, Loose: true, Minded: hasHeartbeat, Stoppable: hasHeartbeat})
+		TTL: 45 * time.Minute, LockDelay: lockDelay, Slots: 1, Attachable: true, AutoRenewed: hasHeartbeat, Stoppable: hasHeartbeat})
 	ts.Check(err)
 }

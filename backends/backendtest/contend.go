@@ -163,7 +163,7 @@ func (m *model) contend(ctx context.Context, b backends.Backend) {
 	}
 	l, sent, err := acquire(ctx, b, r)
 	if err != nil {
-		for !backends.Positive(err) && b.Abandon(context.WithoutCancel(ctx), r) != nil {
+		for !backends.IsRefusal(err) && b.Abandon(context.WithoutCancel(ctx), r) != nil {
 		}
 		return
 	}
@@ -187,7 +187,7 @@ func (m *model) contend(ctx context.Context, b backends.Backend) {
 func acquire(ctx context.Context, b backends.Backend, r backends.Request) (l backends.Lease, sent time.Time, err error) {
 	for range 4 {
 		sent = time.Now()
-		if l, err = b.Acquire(ctx, r); err == nil || backends.Positive(err) {
+		if l, err = b.Acquire(ctx, r); err == nil || backends.IsRefusal(err) {
 			break
 		}
 	}
@@ -252,7 +252,7 @@ func (m *model) released(ctx context.Context, l backends.Lease, run string) {
 			defer m.mu.Unlock()
 			m.done[run] = run != ""
 			return
-		case err == nil || backends.Positive(err):
+		case err == nil || backends.IsRefusal(err):
 			return
 		}
 	}

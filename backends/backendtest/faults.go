@@ -25,7 +25,7 @@ const (
 func Fails(t *testing.T, err error, permanent bool, pattern string) {
 	t.Helper()
 	var e *backends.Error
-	if !errors.As(err, &e) || backends.Positive(err) || e.Permanent != permanent || e.Remedy == "" ||
+	if !errors.As(err, &e) || backends.IsRefusal(err) || e.Permanent != permanent || e.Remedy == "" ||
 		strings.Contains(err.Error(), "\n") || !regexp.MustCompile(pattern).MatchString(err.Error()) {
 		t.Errorf("got %v (permanent: %v), want %q (permanent: %v)", err, backends.IsPermanent(err), pattern, permanent)
 	}
@@ -126,7 +126,7 @@ func Frozen(t *testing.T, open Opener, server Freezer) {
 	for name, call := range hanging {
 		all.Go(func() {
 			began := time.Now()
-			if err := call(ctx); err == nil || backends.Positive(err) || errors.Is(err, backends.ErrConflict) || time.Since(began) > Promptly {
+			if err := call(ctx); err == nil || backends.IsRefusal(err) || errors.Is(err, backends.ErrConflict) || time.Since(began) > Promptly {
 				t.Errorf("%s returned %v after %v", name, err, time.Since(began))
 			}
 		})

@@ -54,7 +54,7 @@ func testHanging(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			err := f(ctx)
 			end, _ := ctx.Deadline()
-			if cancel(); !errors.Is(err, context.DeadlineExceeded) || backends.Positive(err) || time.Since(end) > Promptly {
+			if cancel(); !errors.Is(err, context.DeadlineExceeded) || backends.IsRefusal(err) || time.Since(end) > Promptly {
 				t.Errorf("%s on %s returned %v after its context had ended: %v", method, name, time.Since(end), err)
 			}
 		}
@@ -85,7 +85,7 @@ func testLostAnswer(t *testing.T, p *testserver.Proxy, write string, open Opener
 	for _, after := range []testserver.After{testserver.CloseIt, testserver.KeepOpen} {
 		lost := p.LoseReply(write, after)
 		l, err := b.Acquire(Until(t, lost), r)
-		if err != nil && !backends.Positive(err) {
+		if err != nil && !backends.IsRefusal(err) {
 			l, err = b.Acquire(t.Context(), r)
 		}
 		if err != nil || !lost() {
@@ -117,7 +117,7 @@ func testExchanges(t *testing.T, p *testserver.Proxy, _ string, open Opener) {
 	count := func(what string, want int, f func() error) {
 		t.Helper()
 		before := p.Requests()
-		if err := f(); err != nil && !backends.Positive(err) {
+		if err := f(); err != nil && !backends.IsRefusal(err) {
 			t.Fatal(err)
 		}
 		if n := p.Requests() - before; n != want {

@@ -117,7 +117,7 @@ func TestCluster(t *testing.T) {
 	backendtest.Renew(t, l)
 	backendtest.Findings(t, s, `(?m)^advice servers: .*connection refused; .*$`)
 	servers[2].Kill()
-	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
+	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.IsRefusal(err) {
 		t.Errorf("Renew with one of three members = %v, want a store error", err)
 	}
 }

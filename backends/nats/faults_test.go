@@ -157,7 +157,7 @@ func TestCluster(t *testing.T) {
 	awaitAdviceOfDeadServer(t, driver.Open(t, s.Name()))
 	leader().Kill()
 	err := l.Renew(backendtest.Within(t, time.Second), time.Minute)
-	if err == nil || backends.Positive(err) {
+	if err == nil || backends.IsRefusal(err) {
 		t.Errorf("Renew with one of three servers = %v, want a store error", err)
 	}
 }

@@ -109,7 +109,7 @@ func TestQuorumThatForbidsTimeInScripts(t *testing.T) {
 func checkLease(t *testing.T, s backends.Store) {
 	t.Helper()
 	l := backendtest.Acquire(t, s, "k")
-	if err := backendtest.Try(t.Context(), s, "k"); !backends.Positive(err) {
+	if err := backendtest.Try(t.Context(), s, "k"); !backends.IsRefusal(err) {
 		t.Errorf("a second run got %v, want a refusal", err)
 	}
 	backendtest.Renew(t, l)

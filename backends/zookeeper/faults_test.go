@@ -198,7 +198,7 @@ func TestEnsemble(t *testing.T) {
 	backendtest.Findings(t, s, `^advice servers: .*connection refused; .*$`)
 	_, followers := e.Roles()
 	followers[0].Freeze()
-	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.Positive(err) {
+	if err := l.Renew(backendtest.Within(t, time.Second), time.Minute); err == nil || backends.IsRefusal(err) {
 		t.Errorf("Renew with one of three servers = %v, want a store error", err)
 	}
 	for _, check := range s.Doctor(backendtest.Within(t, time.Second)) {

@@ -130,8 +130,8 @@ type Lease struct {
 	Recorded      bool // released, or its end is otherwise in the history
 
 	// These fields matter only for an Embedded source, which stays in use while the lease is live.
-	Loose bool // a script may renew and release it by its token
-	TTL   time.Duration
+	Attachable bool // a script may renew and release it by its token
+	TTL        time.Duration
 }
 
 // Record is a run or a refusal.

@@ -46,7 +46,7 @@ func KeysOfRows(leases, keys [][]string) []Key {
 			Slot: int(Number(r[1])), Token: Number(r[2]), Attempt: int(Number(r[3])), RunID: r[4],
 			Holder: r[5], Host: r[6], PID: int(Number(r[7])), Waited: Duration(Number(r[8])),
 			At: Time(r[9]), Expires: Time(r[10]), Hold: Time(r[11]), Recorded: r[12] == "1", Live: r[13] == "1",
-			Loose: r[14] == "1", TTL: Duration(Number(r[15])),
+			Attachable: r[14] == "1", TTL: Duration(Number(r[15])),
 		})
 	}
 

@@ -91,7 +91,7 @@ func (a *acquirer) ask(ctx context.Context, step waiting.Step) waiting.Answer {
 
 	if vetoed, refusal := a.consult(ctx); refusal != nil {
 		neverLifts := errors.As(refusal, new(*backends.DoneError)) || core.IsDrained(refusal)
-		if neverLifts || (backends.Positive(refusal) && step.Last) {
+		if neverLifts || (backends.IsRefusal(refusal) && step.Last) {
 			a.giveUp(refusal) // record the refusal, because a probe does not
 		}
 		return waiting.Answer{Err: refusal, Caution: a.req.Caution, Vetoed: vetoed}

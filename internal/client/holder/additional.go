@@ -88,7 +88,7 @@ func (k additionalKey) request(r backends.Request) backends.Request {
 		Key: k.key.Name, Slots: k.key.Slots, Owner: AdditionalOwner(r.Owner, k.key.Name), Job: r.Key,
 		Holder: r.Holder, Host: r.Host, PID: r.PID,
 		TTL: r.TTL, LockDelay: r.LockDelay, Provisional: r.Provisional,
-		Loose: r.Loose, Minded: r.Minded, Stoppable: r.Stoppable,
+		Attachable: r.Attachable, AutoRenewed: r.AutoRenewed, Stoppable: r.Stoppable,
 		Waited: r.Waited, Ticket: r.Ticket, Enclosing: r.Enclosing,
 	}
 }

@@ -115,7 +115,7 @@ func (a *advisory) Acquire(ctx context.Context, r core.Request) (backends.Lease,
 		defer cancel()
 
 		granted, err = a.Backend.Acquire(ctx, r)
-		if backends.Positive(err) || errors.Is(err, backends.ErrVersion) {
+		if backends.IsRefusal(err) || errors.Is(err, backends.ErrVersion) {
 			refused = err
 			return nil
 		}

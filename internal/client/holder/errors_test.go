@@ -98,7 +98,7 @@ func TestDetachedRequestsRetryErrorsUnlessOnATerminal(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			store, o := newStore().Open(), Options{OnTerminal: onTerminal}
 			a := newAcquisition(store, time.Minute, 0)
-			a.Request.Loose = true
+			a.Request.Attachable = true
 			answer, err := a.Acquire(t.Context())
 			if err != nil {
 				t.Fatal(err)

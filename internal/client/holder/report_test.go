@@ -46,7 +46,7 @@ func endInOutage(t *testing.T, outcome backends.Outcome, outage time.Duration, s
 	finished := runTonight(t, open())
 	var standby sync.WaitGroup
 	standby.Go(func() {
-		if answer, err := standbyFor(open(), "tonight", 0).Acquire(t.Context()); !backends.Positive(err) {
+		if answer, err := standbyFor(open(), "tonight", 0).Acquire(t.Context()); !backends.IsRefusal(err) {
 			t.Errorf("%s, outage of %s: the standby got %+v, %v", outcome, outage, answer.Lease, err)
 		}
 	})

@@ -101,7 +101,7 @@ func (r *Run) ask(ctx context.Context, job Preparer) error {
 	}
 
 	r.Request, r.Tick, r.Store, r.Lease, r.Outage = asking.Request, asking.Tick, asking.Store, asking.Lease, asking.Outage
-	r.unanswered = err != nil && !backends.Positive(err) && !backends.IsPermanent(err)
+	r.unanswered = err != nil && !backends.IsRefusal(err) && !backends.IsPermanent(err)
 
 	switch {
 	case panics.Is(err):

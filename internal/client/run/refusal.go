@@ -98,7 +98,7 @@ func (r *Run) cannotStart(why error) Ending {
 		return r.refused(answer)
 	}
 
-	e := Ending{Exit: CannotExecute, needsRecord: answer == nil || backends.Positive(answer)}
+	e := Ending{Exit: CannotExecute, needsRecord: answer == nil || backends.IsRefusal(answer)}
 	e.Outcome, e.Reason = backends.NotStarted, why.Error()
 	if start, ok := errors.AsType[*StartError](why); ok {
 		e.Exit, e.startErr = start.Exit, start

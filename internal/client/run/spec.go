@@ -111,7 +111,7 @@ func (s Spec) request() backends.Request {
 		TTL: s.TTL, HoldAtLeast: s.HoldAtLeast, LockDelay: s.LockDelay,
 		RunID: s.RunID, Schedule: s.Schedule, Zone: s.Zone,
 		Attempts: s.Attempts, PauseAfter: s.PauseAfter, Rerun: s.Rerun, Replace: s.Replace,
-		Stoppable: !s.Script, Loose: s.Script, Minded: s.AutoRenewed,
+		Stoppable: !s.Script, Attachable: s.Script, AutoRenewed: s.AutoRenewed,
 	}
 }
 

@@ -65,7 +65,7 @@ type Acquisition struct {
 //   - ErrLastSeen: a lease or pause seen before the outage may still be in effect.
 //   - ErrLocal: only this host is misconfigured.
 func IsOutage(err error) bool {
-	unanswered := err != nil && !backends.Positive(err) && !panics.Is(err)
+	unanswered := err != nil && !backends.IsRefusal(err) && !panics.Is(err)
 	jobMayRunElsewhere := errors.Is(err, backends.ErrVersion) || errors.Is(err, waiting.ErrLastSeen) || errors.Is(err, backends.ErrLocal)
 
 	return unanswered && !jobMayRunElsewhere

@@ -126,7 +126,7 @@ func (v *Visit) markEverywhere(ctx context.Context, mark backends.Record) (alrea
 		var answer error
 		v.Ask(m, func(b core.Backend) error {
 			answer = v.set.retry(ctx, func(ctx context.Context) error { return b.MarkDone(ctx, mark) })
-			if backends.Positive(answer) {
+			if backends.IsRefusal(answer) {
 				return nil
 			}
 

@@ -42,7 +42,7 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 		delays := retry.Backoff{First: 100 * time.Millisecond, Most: 2 * time.Second}
 		for now() < u.Until {
 			_, err = holder.Call(ctx, s.Timeout, report)
-			if err == nil || backends.Positive(err) || !retry.Sleep(ctx, delays.Next()) {
+			if err == nil || backends.IsRefusal(err) || !retry.Sleep(ctx, delays.Next()) {
 				break
 			}
 		}

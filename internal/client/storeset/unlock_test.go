@@ -58,7 +58,7 @@ func TestUnlockWaitsOnlyForARunThatMayBeAlive(t *testing.T) {
 		"the default grace":  {request: ofRun, wait: 20 * time.Second},
 		"a longer grace":     {request: core.Request{Request: ofRun.Request, Grace: 2 * time.Minute}, wait: 130 * time.Second},
 		"a missed heartbeat": {request: ofRun, silent: 31 * time.Minute},
-		"lockrun acquire":    {request: core.Plain(backends.Request{Loose: true, Minded: true})},
+		"lockrun acquire":    {request: core.Plain(backends.Request{Attachable: true, AutoRenewed: true})},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -105,7 +105,7 @@ func KindOf(err error) Kind {
 	switch {
 	case err == nil:
 		return Granted
-	case !backends.Positive(err):
+	case !backends.IsRefusal(err):
 		return Unanswered
 	case !ok || held.Final:
 		return Final

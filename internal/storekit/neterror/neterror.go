@@ -29,7 +29,7 @@ func Unreachable(ctx context.Context, addr string, err error) error {
 	if errors.As(err, &known) && errors.Is(err, backends.ErrLocal) { // drop any wrapper that a library added
 		return known
 	}
-	if err == nil || known != nil || backends.Positive(err) {
+	if err == nil || known != nil || backends.IsRefusal(err) {
 		return err
 	}
 	if end := retry.Ended(ctx); end != nil && !errors.Is(err, end) {

@@ -12,13 +12,13 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
-// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see [backends.Positive]) or a
+// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see [backends.IsRefusal]) or a
 // permanent error, or ctx is done. f must be idempotent.
 func UntilAnswered(ctx context.Context, f func() error) error {
 	var why error // the last try often just times out, so prefer an earlier error
 	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
 		err := f()
-		if err == nil || backends.Positive(err) || backends.IsPermanent(err) {
+		if err == nil || backends.IsRefusal(err) || backends.IsPermanent(err) {
 			return err
 		}
 		if why == nil || !errors.Is(err, context.DeadlineExceeded) {

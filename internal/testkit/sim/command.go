@@ -116,7 +116,7 @@ func (c *command) succeeded() bool { return c.answered && c.err == nil }
 
 // refused reports whether the command returned a definite refusal, and therefore changed nothing.
 func (c *command) refused() bool {
-	return c.answered && (backends.Positive(c.err) || errors.As(c.err, new(*storeset.InUse)))
+	return c.answered && (backends.IsRefusal(c.err) || errors.As(c.err, new(*storeset.InUse)))
 }
 
 // effect returns the period in which the command may have changed a store.

@@ -246,7 +246,7 @@ func (s *sweeper) idle(ctx context.Context, unused time.Duration) (bool, error) 
 	bounded, cancel := context.WithTimeout(ctx, s.store.Timeouts.Request)
 	defer cancel()
 	err := s.inUse(bounded, d, s.at)
-	if backends.Positive(err) {
+	if backends.IsRefusal(err) {
 		return false, nil
 	}
 	if err != nil || !d.Archived {

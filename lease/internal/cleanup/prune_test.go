@@ -171,7 +171,7 @@ func TestStopRequestsAndOutputsStayWhileTheyAreNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := memory.New(nil)
 		r := Request("")
-		r.TTL, r.Loose = 1000*Day, true
+		r.TTL, r.Attachable = 1000*Day, true
 		Ran(t, host(s), r, backends.End{Output: "old", Outcome: backends.Failed})
 		started := Acquired(t, host(s), r).Grant()
 		time.Sleep(backends.DefaultKeep.Age + Day)

@@ -74,7 +74,7 @@ func busyStore(t *testing.T, rounds int, keep backends.Keep) *memory.Store {
 	for round := range rounds {
 		for _, n := range random.Perm(3) {
 			r := Request("")
-			r.Key, r.Last, r.Loose = fmt.Sprint("k", n), true, true
+			r.Key, r.Last, r.Attachable = fmt.Sprint("k", n), true, true
 			l := Acquired(t, b, r)
 
 			time.Sleep(time.Second)

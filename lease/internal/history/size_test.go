@@ -58,7 +58,7 @@ func (m *readMeter) ListFrom(ctx context.Context, prefix, after string, limit in
 // returns the expected records, formatted by summarise.
 func contested(t *testing.T, s backends.Store, key string, refused int) (summaries []string) {
 	b, r := host(s), Request("")
-	r.Key, r.Last, r.Loose = key, true, true
+	r.Key, r.Last, r.Attachable = key, true, true
 	l := Acquired(t, b, r)
 
 	for range refused {

@@ -37,7 +37,7 @@ func mergeLease(d *state.Document, old layout0.Lease, at state.Moment) {
 		For: old.Expires.Sub(old.At), Hold: old.Hold, Released: !old.Live, Recorded: !old.Live,
 	}
 	if old.Live {
-		l.Limit, l.Attachable, l.TTL = 1, old.Loose, old.TTL
+		l.Limit, l.Attachable, l.TTL = 1, old.Attachable, old.TTL
 	}
 	for d.FindSlot(func(other *state.Slot) bool { return other.N == l.N }) != nil {
 		l.N++

@@ -40,7 +40,7 @@ func tickAt(since time.Duration) string { return clock(since).Now.Format(time.RF
 
 func TestLeaseOperationsRequireMatchingToken(t *testing.T) {
 	d, r, at := blank(), request(""), clock(0)
-	r.Loose = true
+	r.Attachable = true
 	token := take(t, d, r, at).Token
 
 	_, err := d.Attach(token-1, at)
@@ -63,7 +63,7 @@ func TestARepeatedAcquireRenews(t *testing.T) {
 func TestAScriptCannotShortenALeaseBelowItsHeartbeat(t *testing.T) {
 	for minded, lasts := range map[bool]time.Duration{true: time.Minute, false: time.Second} {
 		d, r := blank(), request("")
-		r.Minded = minded
+		r.AutoRenewed = minded
 		l := take(t, d, r, clock(0))
 
 		testutil.Check(t, d.Renew(l.Owner, l.Token, time.Second, clock(0)))

@@ -57,7 +57,7 @@ func (d *Document) Acquire(r backends.Request, k backends.Keep, at Moment) (*Slo
 
 	l := Slot{N: d.lowestFree(r.FirstSlot, at), Owner: r.Owner, RunID: r.RunID, Schedule: r.Schedule,
 		Holder: r.Holder, Host: r.Host, PID: r.PID, Waited: r.Waited,
-		At: at.Now, Attachable: r.Loose, AutoRenewed: r.Minded, Recorded: r.Job != ""}
+		At: at.Now, Attachable: r.Attachable, AutoRenewed: r.AutoRenewed, Recorded: r.Job != ""}
 	if r.HoldAtLeast > 0 {
 		l.Hold = at.Now.Add(r.HoldAtLeast)
 	}
@@ -239,7 +239,7 @@ func (d *Document) Attach(token int64, at Moment) (*Slot, error) {
 	case l == nil:
 		return nil, backends.ErrLost
 	case !l.Attachable:
-		return nil, l.heldError(d.Key, backends.NotLoose, l.until(at), at)
+		return nil, l.heldError(d.Key, backends.NotAttachable, l.until(at), at)
 	}
 	return l, nil
 }

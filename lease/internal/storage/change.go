@@ -90,7 +90,7 @@ func (c *Client) ChangeFrom(ctx context.Context, key, runID string, v View, deci
 		case conflict && runID == "" && !v.assumedNew:
 			is.Rules, is.carried = v.Rules, true
 			v = is
-		case conflict, answer == errReadAgain, v.Stale && backends.Positive(answer):
+		case conflict, answer == errReadAgain, v.Stale && backends.IsRefusal(answer):
 			v, err = c.reread(ctx, key, runID, v) // the archive has to be read after the document
 		default:
 			return answer

@@ -53,9 +53,9 @@ func (c *Client) Name() string { return c.Raw.Name() }
 
 // Explain adds the operation and the store's name to err. It returns err unchanged if err is nil or
 // is a refusal rather than a store failure, for example because the key is held; see
-// backends.Positive.
+// backends.IsRefusal.
 func (c *Client) Explain(op string, err error) error {
-	if err == nil || backends.Positive(err) {
+	if err == nil || backends.IsRefusal(err) {
 		return err
 	}
 	e := backends.Error{Err: err}

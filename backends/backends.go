@@ -11,12 +11,12 @@
 //   - [Store], [Item] and [ErrConflict] define the contract.
 //   - [OpenFunc], [URL] and [Options] are used to open the store.
 //   - [Error] describes a failure and its remedy.
-//   - [Initer], [Doctor] and [Watcher] are optional interfaces.
+//   - [Initer], [Doctor], [Watcher] and the other interfaces of a Store are optional.
 //
 // # Backends
 //
-// Most other names relate to [Backend], which package lease implements on top of any Store, and
-// which the rest of lockrun uses. Each Backend operation has one of three results:
+// The other names relate to [Backend], which package lease implements on top of any Store. Each
+// Backend operation has one of three results:
 //
 //   - nil: the operation succeeded.
 //   - A refusal ([*HeldError], [*DoneError], [ErrLost] or [ErrNotHeld]): the operation definitely

@@ -155,8 +155,8 @@ const Remembered = "the store no longer shows this lease, but its job may still 
 const Replaced = "a newer run replaces this one"
 
 // NotAttachable is the reason given when [Backend.Attach] refuses a live lease that is not
-// [Request.Attachable]. If another process released that lease, the key could be granted again while the
-// command is still running, and the run would count as done regardless of its result.
+// [Request.Attachable]. If another process released that lease, the key could be granted again
+// while the command is still running, and the run would count as done regardless of its result.
 const NotAttachable = "it belongs to a running lockrun, which renews and releases it itself"
 
 // SlowHolder is appended to the reason in a refusal's record if [HeldError.Slow] was set.

@@ -13,9 +13,8 @@ import (
 //
 // A store's package exports an [OpenFunc] named Open, which does not use the network. A Go program
 // passes that function to lock.Open; only the lockrun command needs it registered in
-// internal/drivers. Package memory is the smallest example, and package etcd shows how to use the
-// helpers for TLS, HTTP and error messages. A store that needs one-time setup also implements
-// [Initer], and a store with diagnostic checks implements [Doctor].
+// internal/drivers. Package memory is the smallest example. A store that needs one-time setup also
+// implements [Initer], and a store with diagnostic checks implements [Doctor].
 //
 // Names are case-sensitive, at most 850 bytes long, and consist of letters, digits and the
 // characters - _ ~ and /, so they need no escaping in a URL, path or table. Most documents are a

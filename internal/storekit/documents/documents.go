@@ -47,8 +47,8 @@ func InOrder(names []string, found []backends.Item) []backends.Item {
 	return items
 }
 
-// Conflict returns the result of a [backends.Store.Swap] whose version did not match. It loads the current
-// document, for servers that do not include it in their response.
+// Conflict returns the result of a [backends.Store.Swap] whose version did not match. It loads the
+// current document, for servers that do not include it in their response.
 func Conflict(ctx context.Context, s backends.Store, name string) (backends.Item, time.Time, error) {
 	items, now, err := s.Load(ctx, name)
 	if err != nil {
@@ -57,8 +57,8 @@ func Conflict(ctx context.Context, s backends.Store, name string) (backends.Item
 	return items[0], now, backends.ErrConflict
 }
 
-// ListFrom provides [backends.Pager.ListFrom] for any store. If s is not a Pager, each call lists the whole
-// directory, so use [Batches] to iterate over all names.
+// ListFrom provides [backends.Pager.ListFrom] for any store. If s is not a Pager, each call lists
+// the whole directory, so use [Batches] to iterate over all names.
 func ListFrom(ctx context.Context, s backends.Store, prefix, after string, limit int) ([]string, error) {
 	if p, ok := s.(backends.Pager); ok {
 		return p.ListFrom(ctx, prefix, after, limit)
@@ -134,8 +134,8 @@ func Unstamp(stamped []byte) (version string, data []byte) {
 //
 // The local clock alone would show a held key as free if that clock were ahead. The time of the
 // last write alone would stand still when the jobs stop running, so lockrun check would never
-// notice. Guess therefore uses the local clock, with an uncertainty (see [backends.Blurred]) that reaches
-// back to the last write.
+// notice. Guess therefore uses the local clock, with an uncertainty (see [backends.Blurred]) that
+// reaches back to the last write.
 type Guess struct{ blur atomic.Int64 }
 
 // After returns the estimated current time, given the time of the server's last known write.

@@ -12,8 +12,8 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
-// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see [backends.IsRefusal]) or a
-// permanent error, or ctx is done. f must be idempotent.
+// UntilAnswered retries f with backoff until f succeeds, returns a refusal (see
+// [backends.IsRefusal]) or a permanent error, or ctx is done. f must be idempotent.
 func UntilAnswered(ctx context.Context, f func() error) error {
 	var why error // the last try often just times out, so prefer an earlier error
 	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {

@@ -68,7 +68,8 @@ var mutants = []mutant{
 		{"command.go", `Failed: t.Code != 0,`, `Failed: t.Code < 0,`},
 	}},
 	{name: "a holder that has left looks crashed", store: "sqlite", fault: "none", key: "hot-a", operatorDelay: 50 * time.Millisecond, rules: []string{ruleHistory}, edits: []edit{
-		{"lease/internal/history/reporter.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; retry.Sleep(ctx, 1e8)`},
+		{"lease/internal/history/reporter.go", `dead := map[string]bool{}`, `dead := map[string]bool{}; time.Sleep(1e8)`},
+		{"lease/internal/history/reporter.go", `"strings"`, `"strings"; "time"`},
 		{"lease/internal/history/reporter.go", `if len(dead) > 0 {`, `if false {`},
 	}},
 	{name: "stop does not wait", store: "sqlite", fault: "none", rules: []string{ruleStop}, edits: []edit{

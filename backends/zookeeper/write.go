@@ -19,10 +19,10 @@ import (
 //
 //   - The node's write count equals the number at the end of the version. This detects a write by
 //     any client.
-//   - An empty sibling node, a marker, is named after the version: k/nightly.VERSION. Older
-//     releases check only this condition.
+//   - An empty sibling node, a marker, is named after the version: k/nightly.VERSION. It is part
+//     of the stored format: the previous release checks it too.
 //   - A key's node also has a marker as a child, which cannot outlive the node: k/nightly/VERSION.
-//     Other documents have no child marker, because older releases could then not delete them.
+//     Other documents have no child marker.
 //
 // The version in the node's first line is authoritative. If a condition fails although that version
 // is unchanged, the write repairs the markers.

@@ -10,9 +10,9 @@ import (
 
 // validateTicks determines which ticks (scheduled times) a run is for.
 //
-// If --schedule and --run-id come from the same level, the run is a backfill of that one tick;
-// earlier releases rejected this combination. Otherwise the option from the higher level wins, as
-// in earlier releases, and a winning run id is used verbatim and need not be a tick.
+// If --schedule and --run-id come from the same level, the run is a backfill of that one tick.
+// Otherwise the option from the higher level wins, and a winning run id is used verbatim and need
+// not be a tick.
 func (s *resolver) validateTicks() {
 	c, hadSchedule := s.cfg, s.cfg.Schedule != ""
 

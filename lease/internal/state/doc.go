@@ -22,7 +22,6 @@
 //   - Each incomplete tick has exactly one status, and no tick is wrongly reported as missed
 //     (ledger.go).
 //
-// Hosts running different versions share the document. Fields added by newer versions are preserved
-// (unknown.go). Version 0.2.0 drops unknown fields, however, so losing any newer field must be
-// safe. Data that must survive belongs in a separate document.
+// Hosts on this release and the previous one share the document, so unknown fields are preserved
+// (unknown.go). A document that an earlier release stored may lack any field that was added later.
 package state

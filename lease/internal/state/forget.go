@@ -12,8 +12,7 @@ import (
 // that it is unchanged and the store supports conditional deletes.
 
 // Forgetting records when a key was last removed, for example by "lockrun forget". Older data is
-// hidden until cleanup deletes it. Version 0.2.0 drops this record when it rewrites the document,
-// so any data not yet deleted may then reappear.
+// hidden until cleanup deletes it.
 type Forgetting struct {
 	Rev     int64     `json:"rev"`
 	At      time.Time `json:"at"`

@@ -9,8 +9,8 @@ import (
 )
 
 // A key is paused while at least one pause applies to it, either its own or one of the store-wide
-// PauseRules. Each pause ends independently. Older versions support only one pause per key;
-// pause_stored.go explains how compatibility is maintained.
+// PauseRules. Each pause ends independently. The document has one field for the active pause;
+// pause_stored.go describes how several are stored.
 
 // Pause prevents new leases on one key, or on all keys in Scope.
 type Pause struct {

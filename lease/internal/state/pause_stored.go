@@ -7,17 +7,14 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// role distinguishes the three kinds of pause in a key's document, listed below. It exists for
-// compatibility with older versions of lockrun, which support only one pause per key.
+// role distinguishes the three kinds of pause in a key's document, listed below. The encoding is
+// part of the stored format, which the previous release reads and writes too.
 //
-// Older versions honour only Document.Pause, so that field holds the active pause that ends last.
-// Other active pauses go at the end of Document.Pauses, which older versions treat as history. They
-// stay active only while no history entry follows them. An older version appends such an entry when
-// it pauses or resumes the key, which cancels them.
+// Document.Pause holds the active pause that ends last. Other active pauses go at the end of
+// Document.Pauses, after the past pauses, and stay active only while no past pause follows them.
 //
-// The role has no field of its own, because version 0.2.0 drops unknown fields. Instead, the role
-// and a copy of Pause.Bulk are encoded in the nanosecond digits of Pause.At, which that version
-// preserves and never sets.
+// The role has no field of its own. The role and a copy of Pause.Bulk are encoded in the nanosecond
+// digits of Pause.At, which are otherwise zero.
 type role int
 
 const (
@@ -26,9 +23,8 @@ const (
 	covered             // an active pause, kept in Document.Pauses because another pause ends later
 )
 
-// bulkBit stores a copy of the Pause.Bulk flag inside the timestamp Pause.At, because version 0.2.0
-// drops unknown fields when it rewrites a document. The timestamp's last three digits hold the
-// pause's role (0 to 2), plus bulkBit if Bulk is true.
+// bulkBit is the copy of Pause.Bulk in Pause.At. The timestamp's last three digits hold the pause's
+// role (0 to 2), plus bulkBit if Bulk is true.
 const bulkBit = 4
 
 func (p Pause) nanos() int   { return p.At.Nanosecond() % 1000 }
@@ -78,9 +74,8 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 	if rules := d.rulesInForce(at); len(rules) > 0 {
 		union := rules[longest(rules, at)]
 		union.At, union.Scope, union.unknown = Micros(rules[len(rules)-1].At), "", ""
-		// If the key was also paused individually, it must stay paused after "resume --all". Leave
-		// Bulk unset in that case, because on a host with lockrun 0.3.0 that command fully resumes
-		// any key whose pause has the flag.
+		// If the key was also paused individually, it must stay paused after "resume --all". The
+		// stored copy therefore has Bulk only if no such pause exists.
 		union.Bulk = !slices.ContainsFunc(own, Pause.byName)
 		all = append(all, union.as(copied))
 	}
@@ -100,9 +95,8 @@ func (d *Document) storePauses(own, ended []Pause, at Moment) {
 }
 
 // rulesInForce returns the store-wide pauses in d.Rules, such as "pause --all", that currently
-// apply to the key, oldest first. d.Pause may hold a copy of such a pause for older lockrun
-// versions. If the copy is newer than d.Rules, for example because the store has lost the original,
-// the copy is returned too.
+// apply to the key, oldest first. d.Pause may hold a copy of such a pause. If the copy is newer
+// than d.Rules, for example because the store has lost the original, the copy is returned too.
 func (d *Document) rulesInForce(at Moment) (all []Pause) {
 	for _, rule := range d.Rules.Rules {
 		lifted := func(p Pause) bool { return !p.At.Before(rule.At) && d.liftedCopy(p) }

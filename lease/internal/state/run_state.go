@@ -136,8 +136,8 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 			continue
 		}
 
-		// If no schedule is stored, assume that it is the same, because version 0.2.0 drops the
-		// field.
+		// If no schedule is stored, assume that it is the same, because version 0.2.0 did not store
+		// it.
 		sameSchedule := runState.Schedule == "" || runState.Schedule == r.Schedule || schedule.Same(runState.Schedule, r.Schedule)
 		// A user can run a future tick early by passing its time to --run-id. Such a run must not
 		// block earlier ticks.
@@ -287,9 +287,9 @@ const (
 	// RecentRunStates is the number of run ids that stay in the key's document when the rest are
 	// archived.
 	RecentRunStates = 8
-	// The latest tick of each schedule stays in the key's document, because older versions of
-	// lockrun cannot read the compact format of archived ticks. recentSchedules limits this to the
-	// key's most recently used schedules.
+	// The latest tick of each schedule stays in the key's document, where the rules of this
+	// release and the previous one look for it. recentSchedules limits this to the key's most
+	// recently used schedules.
 	recentSchedules = 4
 )
 

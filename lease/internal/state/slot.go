@@ -41,7 +41,7 @@ type Slot struct {
 	unknown unknown
 }
 
-// Terms holds the lease settings that a stored lease may lack, because 0.2.0 did not write them.
+// Terms holds the settings of a lease. Each may be missing from a stored lease.
 type Terms struct {
 	// Limit is this run's --slots value: how many runs may hold the key concurrently. A missing value
 	// is treated as no limit, because assuming 1 would wrongly skip runs.

@@ -19,8 +19,7 @@ import (
 // has since cleaned up the expired lease.
 //
 // Older versions do not update the list, so each entry is checked against its RunState, which they
-// do update. Version 0.2.0 drops the list altogether. The runs then disappear from reports, but
-// still cannot be retried.
+// do update.
 
 const (
 	maxUnresolved    = 20 // maximum number of interrupted run ids remembered per key

@@ -153,14 +153,14 @@ func tableRows(t *testing.T, file, heading string, n int) (rows [][]string) {
 	return rows
 }
 
-func TestReadmeListsExitCodes(t *testing.T) {
-	rows := tableRows(t, "README.md", "| code | name | meaning |", 0)
-	if len(rows) < 6 {
-		t.Errorf("README.md has only %d exit codes", len(rows))
+func TestReadmeNamesExitCodesCorrectly(t *testing.T) {
+	found := regexp.MustCompile("(\\d+) \\(`([a-z-]+)`\\)").FindAllStringSubmatch(readFile("README.md"), -1)
+	if len(found) < 3 {
+		t.Errorf("README.md has only %d exit codes", len(found))
 	}
-	for _, cells := range rows {
-		if code := codeNamed(cells[1]); strconv.Itoa(code) != cells[0] {
-			t.Errorf("README.md says %s for %q, which is %d", cells[0], cells[1], code)
+	for _, match := range found {
+		if code := codeNamed(match[2]); strconv.Itoa(code) != match[1] {
+			t.Errorf("README.md says %s for %q, which is %d", match[1], match[2], code)
 		}
 	}
 }

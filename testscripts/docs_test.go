@@ -223,9 +223,17 @@ func (d *document) console(block string) {
 	if d.normalizer != nil {
 		got = d.normalizer.Replace(got)
 	}
-	if err != nil || variableText.ReplaceAllString(got, " ") != variableText.ReplaceAllString(want.String(), " ") {
+	if err != nil || !matchesTranscript(got, want.String()) {
 		d.t.Errorf("%s: %v; the terminal shows:\n%s", d.name, err, got)
 	}
+}
+
+// matchesTranscript reports whether got is the output that want shows. In want, the line "..."
+// stands for one or more lines.
+func matchesTranscript(got, want string) bool {
+	pattern := regexp.QuoteMeta(variableText.ReplaceAllString(want, " "))
+	pattern = strings.ReplaceAll(pattern, "\n"+regexp.QuoteMeta("...")+"\n", "\n(.*\n)+")
+	return regexp.MustCompile("^" + pattern + "$").MatchString(variableText.ReplaceAllString(got, " "))
 }
 
 // crontab checks that "lockrun crontab --check" accepts block without warnings, and then runs the

@@ -37,8 +37,9 @@ func (b *bench) pageRefresh(jobs int, query string) func(tb) string {
 		store := b.copiedStore(t, "SQLite", allDocuments(t, original), jobs)
 
 		results := filepath.Join(tempDir(t), "results")
-		testserver.Browser(t, "bench/page.js", fmt.Sprint(b.pairs), results,
-			servePage(t, b.lockrun, store)+query, servePage(t, programOf(t, releases.Latest()), store)+query)
+		ourPage, _ := servePage(t, b.lockrun, store)
+		theirPage, _ := servePage(t, programOf(t, releases.Latest()), store)
+		testserver.Browser(t, "bench/page.js", fmt.Sprint(b.pairs), results, ourPage+query, theirPage+query)
 
 		var ours, theirs time.Duration
 		_, err := fmt.Fscan(open(t, results), &ours, &theirs)
@@ -48,20 +49,22 @@ func (b *bench) pageRefresh(jobs int, query string) func(tb) string {
 	}
 }
 
-// servePage starts lockrun serve, and returns the URL of its page.
-func servePage(t tb, program, store string) string {
+// servePage starts lockrun serve, and returns the URL of its page. The server ends with the
+// measurement, or earlier if stop is called.
+func servePage(t tb, program, store string) (url string, stop func()) {
 	serve := exec.Command(program, "serve", "--backend", store, "--listen", "127.0.0.1:0", "--verbose")
 	serve.Env = []string{"HOME=/"}
 	messages, err := serve.StderrPipe()
 	must(t, err)
 	must(t, serve.Start())
-	t.Cleanup(func() { _, _ = serve.Process.Kill(), serve.Wait() })
+	stop = func() { _, _ = serve.Process.Kill(), serve.Wait() }
+	t.Cleanup(stop)
 
 	for lines := bufio.NewScanner(messages); lines.Scan(); {
 		if _, url, found := strings.Cut(lines.Text(), "the page is at "); found {
-			return url
+			return url, stop
 		}
 	}
 	t.Fatalf("%s serve exited without printing its address", program)
-	return ""
+	return "", nil
 }

@@ -43,7 +43,7 @@ var internalLayers = []struct{ dir, imports string }{
 	{"schedule", ""},
 	{"record", ""},
 	{"storekit", ""},
-	{"layout0", ""},
+	{"layout0", "storekit"},
 	{"core", "sys schedule record storekit"},
 	{"client", "sys ui schedule record storekit core"},
 	{"config", "sys ui schedule storekit client"},

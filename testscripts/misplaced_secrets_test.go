@@ -57,14 +57,13 @@ func TestMisplacedSecretOfABrokenURL(t *testing.T) {
 	}
 }
 
-// Such a store has never been reachable, and its job has always run without it.
-func TestRefusedSecondStoreStopsNoJob(t *testing.T) {
+func TestMisplacedSecretIsRefusedInEveryStoreOption(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, "sqlite://"+t.TempDir()+"/db", password)
 
 	for _, options := range []string{"--record", "--on-unavailable fallback --fallback"} {
 		args := append(strings.Fields(options), "postgres://app@127.0.0.1:9/ops"+misplaced, "--key", "k", "--", "true")
-		h.lockrun(0, args...).wantsMessage("lockrun: warning: ", "wrong separator")
+		h.lockrun(64, args...).wantsMessage("lockrun: ", "wrong separator")
 	}
 }
 

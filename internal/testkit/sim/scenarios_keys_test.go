@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -19,6 +20,8 @@ func TestAdditionalKeyScenarios(t *testing.T) {
 				Outage{At: 412 * ms, Loses: 412 * ms},
 				Run{At: 467 * ms, Job: 114 * ms},
 			}}},
+
+		{"runs that name their keys in every order all finish", strings.TrimSpace(strings.Repeat("succeeded ", 6)), Plan{Steps: everyOrder}},
 
 		{"a refusal uses no attempt", "succeeded skipped succeeded",
 			Plan{Steps: []Step{

@@ -23,7 +23,7 @@ var promiseMutants = []mutant{
 	{"the catch-up period is halved", CatchesUp, inCatchup, `tick.Add(«-window»)`, `-window / 2`},
 
 	{"a token is only the clock's time", TokensRise, inState, `cmp.Or(d.Token, d.Rules.Token)+1`, `0`},
-	{"a token counts milliseconds", StoreClock, inState, `d.Rules.Token)+1, «at.Now.UnixMicro()»)`, `at.Now.UnixMilli()`},
+	{"a token counts milliseconds", StoreClock, inState, `fromClock := «at.Now.UnixMicro()»`, `at.Now.UnixMilli()`},
 	{"leases follow the host's clock", StoreClock, inStorage,
 		`state.Moment{Early: state.Micros(early.Add(-uncertainty)), Now: state.Micros(early), Late: state.Micros(late.Add(uncertainty))}`,
 		`state.Moment{Early: state.Micros(time.Now()), Now: state.Micros(time.Now()), Late: state.Micros(time.Now())}`},

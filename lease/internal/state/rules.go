@@ -94,7 +94,8 @@ func (d *Document) insert(l Slot) *Slot {
 // Because the clock may be set back after a key is removed, a key's first token also exceeds the
 // tokens of all removed keys.
 func (d *Document) NextToken(at Moment) int64 {
-	d.Token = max(cmp.Or(d.Token, d.Rules.Token)+1, at.Now.UnixMicro())
+	fromClock := at.Now.UnixMicro()
+	d.Token = max(cmp.Or(d.Token, d.Rules.Token)+1, fromClock)
 	return d.Token
 }
 

@@ -44,6 +44,8 @@ type advisory struct {
 
 	sightings    sync.Map                      // by owner, the *core.Sightings of this store; see remembering
 	failingSince atomic.Pointer[time.Duration] // by boottime.Now; nil if the latest Acquire got a response
+
+	passwordRejected atomic.Bool
 }
 
 // advisoryTime is the minimum time allowed for acquiring the lease in the optional fallback store,
@@ -93,7 +95,11 @@ func (a *advisory) try(ctx context.Context, request func(context.Context) error)
 	half, cancel := share(dial.LimitAllowance(ctx, 0), 2)
 	defer cancel()
 
-	if err := request(half); isUnanswered(err) && ctx.Err() == nil {
+	err := request(half)
+	if errors.Is(err, backends.ErrLogin) {
+		a.passwordRejected.Store(true)
+	}
+	if isUnanswered(err) && ctx.Err() == nil {
 		a.reported.Do(func() { a.onFailure(err) })
 	}
 }
@@ -211,7 +217,8 @@ func (l advisoryLease) Report(ctx context.Context, end backends.End, ago time.Du
 		receipt.Unanswered = isUnanswered(err)
 		return err
 	})
-	return core.Receipt{Repeated: receipt.Repeated, Duplicate: receipt.Duplicate, Unanswered: receipt.Unanswered}, nil
+	return core.Receipt{Repeated: receipt.Repeated, Duplicate: receipt.Duplicate, Unanswered: receipt.Unanswered,
+		PasswordRejected: l.store.passwordRejected.Load()}, nil
 }
 
 // Noted returns end with note prepended to its Reason. The note explains to readers of the history
@@ -246,5 +253,6 @@ func (l noLease) Release(ctx context.Context, _ backends.End) error {
 }
 
 func (l noLease) Report(ctx context.Context, end backends.End, _ time.Duration) (core.Receipt, error) {
-	return core.Receipt{}, l.Release(ctx, end)
+	err := l.Release(ctx, end)
+	return core.Receipt{PasswordRejected: l.store.passwordRejected.Load()}, err
 }

@@ -216,6 +216,7 @@ func (l *leases) Report(ctx context.Context, end backends.End, ago time.Duration
 	for _, r := range receipts {
 		receipt.Gone, receipt.Repeated = receipt.Gone || r.Gone, receipt.Repeated || r.Repeated
 		receipt.Unanswered = receipt.Unanswered || r.Unanswered
+		receipt.PasswordRejected = receipt.PasswordRejected || r.PasswordRejected
 	}
 	return receipt, lossOrFailure(answers)
 }

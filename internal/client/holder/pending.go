@@ -36,7 +36,7 @@ func (r *report) notePending(result delivery) {
 	p := &PendingRelease{End: r.end, EndedAt: r.endedAt, From: r.options.Now(), Until: r.Deadlines().Expiry}
 
 	// Another process does not know how often this one has sent a rejected password.
-	if r.passwordRejected.Load() || errors.Is(r.Cause(), backends.ErrLogin) {
+	if r.passwordRejected.Load() || result.PasswordRejected || errors.Is(r.Cause(), backends.ErrLogin) {
 		p.From += backoff.Window
 	}
 	r.pending.Store(p)

@@ -13,7 +13,10 @@ import (
 // checkOneFinishes checks that, if r was replaced or gave way to another run with --replace, some
 // run finished the job in its place.
 func (w *world) checkOneFinishes(r *run, rivals []*run) {
-	replaced := r.outcome == backends.Stopped && strings.HasPrefix(r.stopReason, "replaced")
+	// A run that replaces the holder of one of r's additional keys does a job of its own.
+	isOtherJob := func(o *run) bool { return o.whole == nil && o.Key != r.Key && r.stopReason == "replaced by "+o.name }
+
+	replaced := r.outcome == backends.Stopped && strings.HasPrefix(r.stopReason, "replaced") && !slices.ContainsFunc(w.runs, isOtherJob)
 	gaveWay := r.Replace && r.outcome == backends.Skipped && !slices.ContainsFunc(rivals, r.leavesTo)
 	if !replaced && !gaveWay {
 		return

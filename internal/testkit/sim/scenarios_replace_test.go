@@ -102,6 +102,26 @@ func TestScenariosOfReplacersThatMeet(t *testing.T) {
 	stubborn := Run{TTL: 120 * s, Grace: 20 * s, Job: 600 * s, Stubborn: true}
 
 	runScenarios(t, []scenario{
+		{"a replacer outlasts the provisional lease of a script that gives up", "succeeded skipped succeeded",
+			Plan{Seed: 1486, Stores: []Store{{Latency: 30 * ms}}, Steps: []Step{
+				Run{At: 980 * ms, Key: "cdn", Job: 4570 * ms},
+				Run{At: 2720 * ms, With: "web cdn", Script: true},
+				Run{At: 2767 * ms, Replace: true},
+			}}},
+
+		{"a replacer gives up once a script's provisional lease is confirmed", "succeeded skipped",
+			Plan{Seed: 1486, Stores: []Store{{Latency: 30 * ms}}, Steps: []Step{
+				Run{At: 2720 * ms, With: "web cdn", Script: true, Job: 5 * s},
+				Run{At: 2767 * ms, Replace: true},
+			}}},
+
+		{"a replacer of an additional key does not finish the job that it stops", "stopped skipped succeeded",
+			Plan{Steps: []Step{
+				Run{At: 10 * ms, With: "cdn", Job: 5 * s},
+				Run{At: 500 * ms},
+				Run{At: 600 * ms, Key: "cdn", Replace: true},
+			}}},
+
 		{"the newest replacer wins if the first store goes down while it waits", "stopped skipped succeeded",
 			Plan{Stores: watchingFallback, Steps: []Step{
 				stubborn,

@@ -180,6 +180,9 @@ func (d *Document) unstoppable(r backends.Request, at Moment) *backends.HeldErro
 			held := l.heldError(d.Key, "", l.Expires, at)
 			held.Cause = refusal.Cause{Kind: refusal.Job}
 			held.Unstoppable = true
+
+			// ToReplace treats provisional leases as confirmed, but their holders may yet give up.
+			held.Transient = d.FindSlot(func(s *Slot) bool { return s.Token == l.Token }).Provisional
 			return held
 		}
 	}

@@ -37,10 +37,5 @@ func TestUnansweredReleaseScenarios(t *testing.T) {
 			Plan{Stores: []Store{{}, {}}, Steps: []Step{job, Outage{At: 1 * s, Store: 1, For: 10 * s}, next}}},
 		{"so is the key in a fallback store", "succeeded succeeded",
 			Plan{Stores: []Store{{}, {Role: storeset.Fallback}}, Steps: []Step{job, Outage{At: 1 * s, Store: 1, For: 10 * s}, next}}},
-		{"a password that the fallback store has rejected is not sent again too soon", "succeeded",
-			Plan{Stores: []Store{{}, {Role: storeset.Fallback}}, Steps: []Step{
-				Run{Job: 120 * s},
-				Outage{At: 17 * s, Store: 1, For: 180 * s, Says: "login"},
-			}}},
 	})
 }

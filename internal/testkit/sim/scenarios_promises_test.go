@@ -30,6 +30,10 @@ var promiseScenarios = []scenario{
 	{"a job without a rival outlasts the loss of its lease", "succeeded",
 		Plan{Steps: []Step{Run{TTL: 600 * s, Job: 70 * s}, Outage{At: 1 * s, Loses: 2 * s}}}},
 
+	{"a repeated release waits after the fallback store has rejected the password", "succeeded",
+		Plan{Stores: []Store{{}, {Role: storeset.Fallback}}, Steps: []Step{
+			Run{Job: 120 * s}, Outage{At: 17 * s, Store: 1, For: 180 * s, Says: "login"}}}},
+
 	{"a run gives up during an outage", "unavailable",
 		Plan{Steps: []Step{Outage{For: 60 * s}, Run{At: 1 * s}}}},
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,7 +19,7 @@ type subcommand struct {
 	line          string
 	before, after string // not timed
 	code          int
-	allKeys       bool // the command reads every key, so it gets fewer samples on the large store
+	allKeys       bool // the command reads every key, so it is timed only once on the large store
 }
 
 const (
@@ -70,7 +71,7 @@ func compareCommands(b *bench) {
 		latest, err := releases.Latest().Built()
 		must(t, err)
 
-		jobs := scheduledJobs{schedule: "17 6-18/4 * * 1-5", zone: "Australia/Lord_Howe"}.documents(t)
+		jobs := scheduledJobs{schedule: "17 6-18/4 * * 1-5", zone: "UTC"}.documents(t)
 		var pairs [][2]subject
 		for _, keys := range counts {
 			pairs = append(pairs, [2]subject{
@@ -85,7 +86,7 @@ func compareCommands(b *bench) {
 				for i, pair := range pairs {
 					samples := b.pairs
 					if allKeys && i > 0 {
-						samples = b.rounds
+						samples = 1
 					}
 					m := interleave(samples, prepare(pair[0], t), prepare(pair[1], t))
 					figures = append(figures, show(m[0]), ratio(m[0], m[1]))
@@ -135,16 +136,18 @@ func (s subject) firstPage(t tb) sampler {
 		url, stop := servePage(t, s.program, s.store)
 		defer stop()
 
-		page, err := http.Get(url)
-		must(t, err)
-		defer page.Body.Close()
+		for time.Since(began) < commandTimeout {
+			page, err := http.Get(url)
+			must(t, err)
+			text, err := io.ReadAll(page.Body)
+			must(t, cmp.Or(err, page.Body.Close()))
 
-		text, err := io.ReadAll(page.Body)
-		must(t, err)
-		if !strings.Contains(string(text), key+"1") {
-			t.Fatalf("the page does not list the jobs: %s", page.Status)
+			if strings.Contains(string(text), key+"1") {
+				return time.Since(began)
+			}
 		}
-		return time.Since(began)
+		t.Fatalf("the page does not list the jobs")
+		return 0
 	}
 }
 

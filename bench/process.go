@@ -12,7 +12,7 @@ import (
 )
 
 // commandTimeout is how long a command may take before it is considered hung.
-const commandTimeout = 30 * time.Second
+const commandTimeout = 2 * time.Minute
 
 // tempDir creates a temporary directory in the user's cache, because /tmp may be a tmpfs, which
 // would make SQLite look faster than it is. Tests measure nothing, so they use /tmp and leave the

@@ -6,6 +6,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -234,20 +235,19 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 	return all, err
 }
 
-// closeOldest closes the cursor that the merge will need last, so that busy keys stay open.
+// closeOldest closes the cursors that the merge will need last, so that busy keys stay open. It
+// closes a sixteenth of them, because searching for one cursor per record would dominate the merge.
 //
-// The cursor stays open if its next record has the timestamp that was just emitted. A reopened
-// cursor finds its position by timestamp, so it could not resume between two such records.
+// A cursor stays open if its next record has the timestamp that was just emitted. A reopened cursor
+// finds its position by timestamp, so it could not resume between two such records.
 func (m *historyMerge) closeOldest(emitted time.Time) {
-	oldest := len(m.open) / 2 // the first leaf of the heap
-	for i := oldest + 1; i < len(m.open); i++ {
-		if m.open.Less(oldest, i) {
-			oldest = i
-		}
+	if !slices.ContainsFunc(m.open[len(m.open)/2:], func(mark bookmark) bool { return mark.at.Before(emitted) }) {
+		return // the oldest bookmark is a leaf of the heap
 	}
 
-	if m.open[oldest].at.Before(emitted) {
-		mark := heap.Remove(&m.open, oldest).(bookmark)
+	sort.Sort(m.open) // a sorted slice is still a heap
+	for keep := len(m.open) - 1 - maxOpen/16; len(m.open) > keep && m.open[len(m.open)-1].at.Before(emitted); {
+		mark := m.open.Pop().(bookmark)
 		if !mark.cursor.rewind(mark.at) {
 			mark.cursor = nil
 		}

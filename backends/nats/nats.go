@@ -215,25 +215,6 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (is
 	return is, now, err
 }
 
-// List implements backends.Store. Each response has up to 100,000 names, because JetStream can
-// neither start at a given name nor return smaller pages.
-func (s *Store) List(ctx context.Context, prefix string) (names []string, err error) {
-	_, err = s.withLink(ctx, func(l link) error {
-		for {
-			r, err := l.callAPI("STREAM.INFO", object{"subjects_filter": s.subject(prefix) + ">", "offset": len(names)})
-			for subject := range r.State.Subjects {
-				names = append(names, toName.Replace(subject[len(s.subject("")):]))
-			}
-
-			if err != nil || len(names) >= r.Total {
-				return err
-			}
-		}
-	})
-
-	return names, err
-}
-
 // Delete implements backends.Store. It publishes an empty message to wake watchers, and then purges
 // the document. A full bucket rejects that message, but Delete still purges, because that frees
 // space.

@@ -20,7 +20,7 @@ const maxEagerNames = 16
 func (l link) lastMessage(subject string, eager bool) (reply, error) {
 	// The responses also disagree if another client creates or deletes the document between them.
 	for range 4 {
-		index := sync.OnceValues(func() (reply, error) { return l.callAPI("STREAM.INFO", object{"subjects_filter": subject}) })
+		index := sync.OnceValues(func() (reply, error) { return l.index(subject, 0) })
 		if eager {
 			go index()
 		}
@@ -35,6 +35,10 @@ func (l link) lastMessage(subject string, eager bool) (reply, error) {
 		}
 	}
 
-	return reply{}, &backends.Error{Err: refusal{errors.New("the server cannot read a stored document")},
+	return reply{}, unreadable()
+}
+
+func unreadable() error {
+	return &backends.Error{Err: refusal{errors.New("the server cannot read a stored document")},
 		Remedy: "check the server's log, disk and limit on open files"}
 }

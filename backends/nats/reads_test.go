@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends/backendtest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
@@ -45,6 +46,10 @@ func TestFailedReadIsNotAnAbsentDocument(t *testing.T) {
 	}
 
 	_, _, err := s.Swap(t.Context(), "r/0", "another version", nil)
+	backendtest.Fails(t, err, backendtest.Temporary, "cannot read")
+
+	l, _ := s.connect(backendtest.Within(t, 30*time.Second))
+	_, err = l.streamed(s.subject("r/")+">", 12)
 	backendtest.Fails(t, err, backendtest.Temporary, "cannot read")
 
 	if err := os.Rename(first+".away", first); err != nil {

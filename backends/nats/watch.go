@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -79,7 +80,7 @@ func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) 
 		c := &consumer{name: name}
 
 		_, err := s.withLink(look, func(l link) (err error) {
-			c.Subscription, err = s.subscribe(l, name)
+			c.Subscription, err = l.consume(s.subject(name), object{"deliver_policy": "new", "ack_policy": "none"})
 			return err
 		})
 		if err != nil || ctx.Err() != nil { // the caller may have stopped waiting
@@ -91,18 +92,17 @@ func (s *Store) consumerOf(ctx context.Context, name string) (*consumer, error) 
 	})
 }
 
-// subscribe creates a consumer for a document's future changes.
-func (s *Store) subscribe(l link, name string) (*nats.Subscription, error) {
-	changes, err := l.SubscribeSync(nats.NewInbox())
+// consume creates a consumer of the subjects that match filter. config has its other settings.
+func (l link) consume(filter string, config object) (*nats.Subscription, error) {
+	messages, err := l.SubscribeSync(nats.NewInbox())
 	if err != nil {
 		return nil, err
 	}
 
-	config := object{"deliver_subject": changes.Subject, "deliver_policy": "new", "filter_subject": s.subject(name),
-		"ack_policy": "none", "mem_storage": true, "inactive_threshold": consumerIdleTime}
+	maps.Copy(config, object{"deliver_subject": messages.Subject, "filter_subject": filter, "mem_storage": true, "inactive_threshold": consumerIdleTime})
 	_, err = l.callAPI("CONSUMER.CREATE", object{"stream_name": l.stream, "config": config})
 
-	return changes, err
+	return messages, err
 }
 
 // keepSpare keeps c for consumerIdleTime, because a run usually watches the same document again.

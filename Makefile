@@ -81,7 +81,7 @@ export GORACE := atexit_sleep_ms=0
 test: export GOGC ?= 400
 
 .PHONY: $(RELEASED) install check test lint linux-only needs system-packages downloader installed-servers built-servers \
-	fmt vet staticcheck tidy actionlint vulncheck simulate sim-mutants mistakes mutate clean help
+	fmt vet staticcheck tidy actionlint vulncheck simulate sim-mutants mutate clean help
 
 build: ## build ./lockrun, statically if possible (it starts faster with musl-tools installed)
 	CC='$(BUILD_CC)' $(GO) build $(if $(OVERLAY),-overlay '$(OVERLAY)') -ldflags '$(LDFLAGS) $(STATIC)' -o '$(OUT)' .
@@ -229,10 +229,6 @@ simulate: ## simulate SEEDS seeds twice each; SEED=7 prints one trace, and SHRIN
 	@dir=$$(mktemp -d); trap 'rm -r $$dir' EXIT; $(GO) test -vet=off -c -o $$dir/sim ./internal/testkit/sim; \
 	GOMAXPROCS=1 $$dir/sim -test.run TestSimulate $(if $(SEED),-seed $(SEED) $(if $(SHRINK),-shrink),-seeds $(SEEDS)) $(SIMFLAGS) 2>&1 | \
 		$(MUST_MATCH) | sed -E 's/^(--- FAIL: [A-Za-z]+) .*/\1/'
-
-# The former names of sim-mutants and MUTANT.
-mistakes: sim-mutants
-sim-mutants: export MUTANT ?= $(MISTAKE)
 
 sim-mutants: ## check that the fixed seeds detect each mutant (MUTANT='part of a name' selects some)
 	$(GO) test -count=1 -vet=off -timeout 2h -v ./internal/testkit/sim -run TestSeedsDetectMutants -mutants | $(MUST_MATCH)

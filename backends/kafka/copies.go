@@ -10,7 +10,7 @@ import (
 // A change is displaced if the last record that its writer had read still precedes it, but at
 // another offset than Read-1. Mirroring displaces every change after the first record that it
 // omits or duplicates. In the original topic, a change is displaced only if a failover lost that
-// record and its writer resent it, which can happen to many records at once if the topic is busy.
+// record and its writer resent it, which can happen to many records together if the topic is busy.
 //
 // Displaced changes therefore count only if they moved by the same distance and each writer had
 // read the previous change. For that to happen in the original topic, every one of these writers

@@ -9,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
+	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
 // cursor iterates over one key's runs or refusals, newest first, loading documents on demand.
@@ -148,14 +149,42 @@ func (c *cursor) pop() backends.Record {
 	return rec
 }
 
+// popLoaded pops up to two pages of the records that need no further read. It never stops
+// between two records with the same time, because a cursor is reopened by time.
+func (c *cursor) popLoaded() (records []backends.Record) {
+	unread, hasUnread := c.unread()
+
+	n := 0
+	for i, rec := range c.ready[:min(len(c.ready), 2*state.PageSize)] {
+		if hasUnread && !rec.EndedAt.After(unread) {
+			break
+		}
+		if i+1 == len(c.ready) || c.ready[i+1].EndedAt.Before(rec.EndedAt) {
+			n = i + 1
+		}
+	}
+
+	for range n {
+		records = append(records, c.pop())
+	}
+	return records
+}
+
+// isBehind reports whether at is later than the position at which the cursor was last closed. That
+// can happen while the cursor is blocked, because next then returns only an upper bound.
+func (c *cursor) isBehind(at time.Time) bool { return !c.until.IsZero() && at.After(c.until) }
+
 // rewind frees the loaded records, so that the cursor takes little memory while it is closed. All
 // records that ended after at must have been emitted, and no others. rewind returns false if the
-// cursor must be discarded instead, because a record from the key's document remains.
+// cursor must be discarded instead, as when a record from the key's document remains.
 //
 // The source returns to the first document that has a remaining record. From there it loads both
 // remaining and emitted records again, which c.until tells apart.
 func (c *cursor) rewind(at time.Time) bool {
-	if c.rewound && at.After(c.until) { // at is only an upper bound while the cursor is blocked
+	if c.isBehind(at) {
+		if !c.rewound { // c.left does not yet exclude the records in between
+			return false
+		}
 		at = c.until
 	}
 

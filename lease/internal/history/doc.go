@@ -7,7 +7,8 @@
 //
 // There are two kinds of query. A survey reports on one key at a time (survey.go), and a history
 // query merges the records of all keys by time (merge.go). To limit memory use, both keep only a
-// name and a position for keys that are not currently being read.
+// name and a position for keys that are not currently being read, and the merge a compressed
+// backlog of their next records (backlog.go).
 //
 // Runs and cleanup can modify the store during a query. A record that is being moved between
 // documents can be read twice, so cursors remove duplicates.

@@ -52,6 +52,7 @@ type historyMerge struct {
 	*reporter
 	query        backends.Query
 	open, closed bookmarks
+	backlogs     bookmarks
 	emitted      int
 }
 
@@ -59,6 +60,9 @@ type historyMerge struct {
 // merged. Above the limit, cursors are closed to save memory and reopened when needed. Only tests
 // change it.
 var maxOpen = 16 * keyBatchSize
+
+// maxBacklogs limits the memory of the backlogs, each of which holds a few thousand records.
+const maxBacklogs = 256
 
 // bookmark tracks how far the merge has read one key's runs or refusals, so that the cursor can be
 // closed and reopened.
@@ -68,6 +72,7 @@ type bookmark struct {
 	begun    bool      // true once the cursor has emitted a record
 	at       time.Time // upper bound on the times of the remaining records
 	cursor   *cursor   // while closed, either nil or rewound
+	backlog  *backlog  // set instead of cursor in historyMerge.backlogs
 }
 
 func (m *historyMerge) start(ctx context.Context) error {
@@ -207,13 +212,24 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		n = min(n, m.query.Limit-m.emitted)
 	}
 
-	for err == nil && len(all) < n && len(m.open)+len(m.closed) > 0 {
-		if m.closedComesFirst() {
+	for err == nil && len(all) < n && len(m.open)+len(m.closed)+len(m.backlogs) > 0 {
+		first := m.first()
+		if m.closedComesBefore(*first) {
 			err = m.reopen(ctx)
 			continue
 		}
 
-		mark := heap.Pop(&m.open).(bookmark)
+		mark := heap.Pop(first).(bookmark)
+		if b := mark.backlog; b != nil {
+			all = append(all, b.next)
+
+			var more bool
+			if more, err = b.advance(); more {
+				heap.Push(&m.backlogs, b.bookmark())
+			}
+			continue
+		}
+
 		t := mark.cursor
 		if t.blocked() {
 			// Reduce the readahead when many cursors are open, to bound the total memory use.
@@ -227,7 +243,7 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 		mark.begun = true
 		m.put(mark, true)
 		if len(m.open) > maxOpen {
-			m.closeOldest(mark.at)
+			err = m.closeOldest(mark.at)
 		}
 	}
 	m.emitted += len(all)
@@ -235,39 +251,82 @@ func (m *historyMerge) next(ctx context.Context, n int) (all []backends.Record, 
 	return all, err
 }
 
-// closeOldest closes the cursors that the merge will need last, so that busy keys stay open. It
-// closes a sixteenth of them, because searching for one cursor per record would dominate the merge.
+// closeOldest closes the cursors that the merge will need last, so that busy keys stay open, and
+// moves their loaded records to a backlog. It closes a sixteenth of them, because searching for one
+// cursor per record would dominate the merge.
 //
 // A cursor stays open if its next record has the timestamp that was just emitted. A reopened cursor
 // finds its position by timestamp, so it could not resume between two such records.
-func (m *historyMerge) closeOldest(emitted time.Time) {
+func (m *historyMerge) closeOldest(emitted time.Time) error {
 	if !slices.ContainsFunc(m.open[len(m.open)/2:], func(mark bookmark) bool { return mark.at.Before(emitted) }) {
-		return // the oldest bookmark is a leaf of the heap
+		return nil // the oldest bookmark is a leaf of the heap
 	}
 
 	sort.Sort(m.open) // a sorted slice is still a heap
+
+	var loaded []backends.Record
 	for keep := len(m.open) - 1 - maxOpen/16; len(m.open) > keep && m.open[len(m.open)-1].at.Before(emitted); {
 		mark := m.open.Pop().(bookmark)
-		if !mark.cursor.rewind(mark.at) {
-			mark.cursor = nil
+		if len(m.backlogs) < maxBacklogs {
+			if records := mark.cursor.popLoaded(); len(records) > 0 {
+				loaded, mark.begun = append(loaded, records...), true
+			}
 		}
-		heap.Push(&m.closed, mark)
+		m.close(mark)
 	}
+	if len(loaded) == 0 {
+		return nil
+	}
+
+	b, err := newBacklog(loaded)
+	if err == nil {
+		heap.Push(&m.backlogs, b.bookmark())
+	}
+	return err
 }
 
-// closedComesFirst reports whether a closed cursor may have a newer record than all open cursors,
-// and so must be reopened.
+// close puts mark onto m.closed with its cursor rewound, unless the cursor has no more records.
+func (m *historyMerge) close(mark bookmark) {
+	t, more := mark.cursor, false
+	if mark.at, more = t.next(); !more {
+		return
+	}
+
+	if !t.rewind(mark.at) {
+		mark.cursor = nil
+	}
+	if t.isBehind(mark.at) { // the records in between may still be in a backlog
+		mark.at = t.until
+	}
+	heap.Push(&m.closed, mark)
+}
+
+// first returns m.open or m.backlogs, whichever has the newest bookmark.
+func (m *historyMerge) first() *bookmarks {
+	if len(m.backlogs) > 0 && (len(m.open) == 0 || m.backlogs[0].precedes(m.open[0])) {
+		return &m.backlogs
+	}
+	return &m.open
+}
+
+// closedComesBefore reports whether a closed cursor may have a newer record than all of others, and
+// so must be reopened.
 //
 // If too many cursors are already open, that record must be newer by more than a millisecond. A
 // smaller difference may be a rounding error, because some timestamps come from document names,
 // which have only millisecond precision.
-func (m *historyMerge) closedComesFirst() bool {
-	if len(m.open) == 0 || len(m.closed) == 0 {
-		return len(m.open) == 0
+func (m *historyMerge) closedComesBefore(others bookmarks) bool {
+	if len(others) == 0 || len(m.closed) == 0 {
+		return len(others) == 0
 	}
 
-	ahead := m.closed[0].at.Sub(m.open[0].at)
+	ahead := m.closed[0].at.Sub(others[0].at)
 	return ahead > time.Millisecond || (ahead > 0 && len(m.open) < 2*maxOpen)
+}
+
+func (b bookmark) precedes(other bookmark) bool {
+	order := cmp.Or(other.at.Compare(b.at), strings.Compare(b.key, other.key))
+	return order < 0 || (order == 0 && other.refusals)
 }
 
 // bookmarks is a heap ordered by time, latest first.
@@ -279,10 +338,7 @@ func (h bookmarks) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
 
 func (h *bookmarks) Push(mark any) { *h = append(*h, mark.(bookmark)) }
 
-func (h bookmarks) Less(i, j int) bool {
-	order := cmp.Or(h[j].at.Compare(h[i].at), strings.Compare(h[i].key, h[j].key))
-	return order < 0 || (order == 0 && h[j].refusals)
-}
+func (h bookmarks) Less(i, j int) bool { return h[i].precedes(h[j]) }
 
 func (h *bookmarks) Pop() any {
 	last := (*h)[len(*h)-1]

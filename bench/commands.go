@@ -100,6 +100,7 @@ func compareCommands(b *bench) {
 		for _, c := range subcommands {
 			row("`"+c.line+"`", c.allKeys, c.sampler)
 		}
+		row("`retry`, with a line for each key", true, subject.retry)
 		row("200 runs of package `lock`", false, subject.library)
 		return ""
 	})
@@ -160,6 +161,25 @@ func (s subject) conversion(t tb) sampler {
 	must(t, os.WriteFile(file, []byte(lines.String()), 0o600))
 
 	return timed(t, []string{s.program, "crontab", "-b", s.store, file}, 1, 0)
+}
+
+// retry gets its crontab from a fake crontab command, and runs in a mount namespace that hides the
+// host's system crontabs.
+func (s subject) retry(t tb) sampler {
+	const isolate = `[ ! -d /etc/cron.d ] || mount -t tmpfs none /etc/cron.d
+		[ ! -f /etc/crontab ] || mount --bind /dev/null /etc/crontab
+		PATH=$0:$PATH exec "$@"`
+
+	dir := tempDir(t)
+	var lines strings.Builder
+	fmt.Fprintf(&lines, "HOME=%s\n", dir)
+	for n := range s.keys {
+		fmt.Fprintf(&lines, "%d %d * * * %s -b %s --key task-%d -- true\n", n%60, n%24, s.program, s.store, n)
+	}
+	must(t, os.WriteFile(filepath.Join(dir, "lines"), []byte(lines.String()), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "crontab"), []byte("#!/bin/sh\nexec cat "+dir+"/lines\n"), 0o700))
+
+	return timed(t, []string{"unshare", "--map-root-user", "--mount", "sh", "-ec", isolate, dir, s.program, "retry", "-b", s.store, "task-7"}, 1, 0)
 }
 
 func (s subject) library(t tb) sampler {

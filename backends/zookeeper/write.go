@@ -183,15 +183,10 @@ func (s *Store) removal(n node) request {
 }
 
 // removeEmptyParents returns the requests that remove the directory nodes that deleting name may leave
-// empty. A key's queue node is removed only with the key, because an older release stops waiting if
-// that node vanishes at the wrong moment.
+// empty. For a key, that is the empty queue node which early releases left in the store.
 func (s *Store) removeEmptyParents(name string) (all []request) {
-	kind, rest, _ := strings.Cut(name, "/")
-	switch kind {
-	case "k":
-		return []request{remove(s.path("w/" + rest))}
-	case "w":
-		return nil
+	if key, isKey := strings.CutPrefix(name, "k/"); isKey {
+		return []request{remove(s.path("w/" + key))}
 	}
 
 	for dir := path.Dir(name); strings.Contains(dir, "/"); dir = path.Dir(dir) {

@@ -52,15 +52,14 @@ func TestAReplacerStopsItsOwnRunOrTheOldest(t *testing.T) {
 	}
 }
 
-func TestQueueEntriesOfOlderVersions(t *testing.T) {
+func TestInvalidQueueEntryIsExpired(t *testing.T) {
 	at := clock(0)
-	old := fmt.Sprintf("%016d-owner", at.Now.UnixMicro())
-	places := ParseQueueEntries([]backends.Item{{Name: "w/k/gone"}, {Name: "w/k/" + old, Version: "1", Data: []byte(tickAt(time.Minute))}})
+	ticket := fmt.Sprintf("%016d-owner", at.Now.UnixMicro())
+	places := ParseQueueEntries([]backends.Item{{Name: "q/k/gone"}, {Name: "q/k/" + ticket, Version: "1", Data: []byte(tickAt(time.Minute))}})
 
 	want(t, "queue entries", len(places), 1)
-	want(t, "since", places[0].Since, at.Now)
-	want(t, "until", places[0].Until, clock(time.Minute).Now)
-	want(t, "a ticket of the same instant is higher", blank().NextTicket("a", old, at) > old, true)
+	want(t, "live", places[0].Live(at.Now), false)
+	want(t, "a ticket of the same instant is higher", blank().NextTicket("a", ticket, at) > ticket, true)
 }
 
 func TestWhichWaitersBlockARequest(t *testing.T) {

@@ -118,7 +118,7 @@ type State struct {
 
 // Queued is a run that waits for a key.
 type Queued struct {
-	Holder, Host string // "" if the waiter's version of lockrun does not store them
+	Holder, Host string
 	PID          int
 	RunID        string
 	Since        time.Time

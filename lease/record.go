@@ -19,8 +19,7 @@ func (b *backend) Record(ctx context.Context, r backends.Record) error {
 	}
 	if r.Outcome.Note() {
 		// This record describes an event such as a pause, not a run. Write it to the audit log,
-		// because older versions of lockrun would mistake it for a failed run if it were in the
-		// key's history.
+		// because the key's history holds only runs.
 		return b.RecordAct(ctx, r)
 	}
 	if r.Outcome.Refusal() {

@@ -193,7 +193,7 @@ func (s *Store) Watch(ctx context.Context, name, version string) error {
 }
 
 // Next implements [backends.Notifier]. It reads the document if the notification does not contain
-// it, as is the case with notifications from earlier releases.
+// it.
 func (s *Store) Next(ctx context.Context, name, version string) (backends.Item, error) {
 	next, err := s.watch(ctx, name, version)
 	switch {

@@ -20,8 +20,8 @@ type PauseRule struct {
 // it has a pause of its own.
 //
 // After changing the rules, the caller must pass each key in the scope (every key, for a new drain)
-// to CopyPauseRules or ResumeScope. Until then, older releases and runs that are already waiting do
-// not see the change.
+// to CopyPauseRules or ResumeScope. Until then, runs that are already waiting do not see the
+// change.
 type RulePauser interface {
 	// SetPauseRule sets or replaces the rule for exactly this scope.
 	SetPauseRule(ctx context.Context, scope backends.PauseScope, p backends.Pause) error

@@ -51,9 +51,8 @@ func (c *Cleaner) AfterRecord(ctx context.Context, d *state.Document, at state.M
 	ctx, cancel := context.WithTimeout(ctx, c.store.Timeouts.Request)
 	defer cancel()
 
-	// Do a full cleanup if the last one, at d.Swept, was too long ago. Older versions of lockrun
-	// drop d.Swept when they rewrite the document, so overdue might never be true. To cover that
-	// case, also do one every 16 history pages.
+	// Do a full cleanup if the last one, at d.Swept, was too long ago. Also do one every 16 history
+	// pages, which covers a busy key and a stored document that lacks d.Swept.
 	all := overdue || d.Log.Next%16 == 15
 	_ = s.compact(ctx, all)
 

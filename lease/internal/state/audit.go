@@ -10,8 +10,7 @@ import (
 
 // The audit log records operator actions in one document for the whole store, one record per line,
 // oldest first. It is separate from the keys' documents, so that it can still show who deleted a
-// key with "lockrun forget", and so that older versions of lockrun never mistake an entry for a
-// run.
+// key with "lockrun forget", and so that an entry is never mistaken for a run.
 
 // maxAuditLogSize is the audit log's size limit in bytes, enough for several hundred entries.
 const maxAuditLogSize = 128 << 10

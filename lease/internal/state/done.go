@@ -12,8 +12,7 @@ import (
 
 // With "lockrun done", an operator can declare that a run id has succeeded. The declaration is
 // stored like a real success: RunState.Done is set, and a success record is added, although without
-// a fencing token. Older versions of lockrun therefore also treat the run id as done and the job as
-// healthy.
+// a fencing token.
 
 // MarkDone marks rec.RunID as done and adds rec to the log, without counting an attempt. Any
 // archived state of the run id must already have been restored into the document.

@@ -187,7 +187,7 @@ func (d *Document) ResumeScope(scope backends.PauseScope, at Moment) bool {
 }
 
 // CopyRules copies the store-wide pauses (such as "pause --all") from d.Rules into the key's
-// document, where older versions of lockrun can see them. endOwn ends no pause here; it is called
+// document, where runs that are already waiting see them. endOwn ends no pause here; it is called
 // only to rebuild the stored pauses.
 func (d *Document) CopyRules(at Moment) {
 	d.noteLastUse()

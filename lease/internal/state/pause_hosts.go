@@ -10,8 +10,7 @@ import (
 )
 
 // A drain takes a host out of service: it is a pause that applies to one host rather than to keys.
-// Older versions of lockrun ignore drains, because they look for pauses only in a key's document,
-// where drains are never stored.
+// It is stored with the store-wide rules, and never in a key's document.
 
 // The store keeps a list of past periods in which an operator had paused a host, so that reports do
 // not count the ticks in those periods as missed by that host. These constants limit the number and

@@ -378,7 +378,7 @@ func (d *Document) Schedules() (all Schedules) {
 }
 
 // Foldable reports whether a run id's state may be archived in the compact format for ticks (see
-// ticks.go). Older versions of lockrun cannot read that format.
+// ticks.go).
 //
 // The run id must be a timestamp. If runState has no schedule, that timestamp is ambiguous: the
 // user may have chosen it, or it may be a tick whose schedule field was dropped by an older

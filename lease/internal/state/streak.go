@@ -14,8 +14,7 @@ import (
 
 // With --pause-after, a key is paused automatically after a number of consecutive unsuccessful
 // runs. The pause is set in the same write that records the last failure, so no waiter can acquire
-// the key in between. It is an ordinary pause, so older versions of lockrun also honour it and can
-// resume the key.
+// the key in between. It is stored as an ordinary pause.
 
 // Streak counts a key's consecutive unsuccessful runs. Older versions do not update it and may drop
 // it, which only delays the automatic pause.

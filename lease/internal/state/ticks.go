@@ -27,7 +27,7 @@ import (
 // two minutes without a tick, and 837 more that are done.
 //
 // If a tick failed permanently, its day has a second line with failedSuffix after the date, whose
-// letters encode RunState.Failed. Older versions preserve that line but ignore it.
+// letters encode RunState.Failed.
 
 const (
 	daySeconds = 24 * 60 * 60

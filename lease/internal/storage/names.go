@@ -32,7 +32,7 @@ const (
 	RunStates       Kind = "r/" // KEY/PERIOD/HASH: the archived state of a run id
 	Refusals        Kind = "s/" // KEY/TIME-OWNER: one or more records of refused runs
 	Ticks           Kind = "t/" // KEY/N: the archived state of ticks, as ranges
-	OldQueueEntries Kind = "w/" // KEY/TIME-OWNER: a waiting run of an older version
+	OldQueueEntries Kind = "w/" // KEY/TIME-OWNER: a queue entry that an early release left; only cleaned up
 	Migrations      Kind = "m/" // migration progress markers, which belong to no key
 )
 

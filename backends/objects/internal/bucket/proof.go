@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// proofMarker is the name of an object that records that the server passed prove. Older
-	// releases trust this marker on any server.
+	// proofMarker is the name of an object that records that the server passed prove.
 	proofMarker     = "conditions"
 	proofMarkerText = "The server refuses a write whose condition does not hold.\n"
 
@@ -91,7 +90,7 @@ func (s *Store) prove(ctx context.Context) error {
 			return err
 		}
 		if a.Status < 300 {
-			_ = s.Delete(ctx, proofMarker) // make older releases repeat the check too
+			_ = s.Delete(ctx, proofMarker) // make other hosts repeat the check too
 			return backends.Permanent("the server ignores write conditions, so it could grant the same lease to several hosts",
 				needConditions)
 		}

@@ -110,7 +110,10 @@ func lineWithWorker(t *trial, start cron) {
 
 	h := t.newHost("a")
 	h.put("/root/job.sh", "#!/bin/sh\n/usr/local/bin/order-reconcile &\n")
-	h.put("/root/source", "PATH=/usr/local/bin:/usr/bin:/bin\nLOCKRUN_BACKEND=prod\n* * * * * cd /root && "+line+"\n")
+
+	// The next start needs a line of its own, because supercronic does not start a running line.
+	h.put("/root/source", "PATH=/usr/local/bin:/usr/bin:/bin\nLOCKRUN_BACKEND=prod\n"+
+		"* * * * * cd /root && "+line+"\n* * * * * sleep 30; cd /root && "+line+"\n")
 	start(h, "chmod 755 /root/job.sh && cat /root/source")
 	j := t.nextJob()
 

@@ -75,8 +75,8 @@ func compareCommands(b *bench) {
 		var pairs [][2]subject
 		for _, keys := range counts {
 			pairs = append(pairs, [2]subject{
-				{installed(t, b.lockrun), ".", b.copiedStore(t, "SQLite", jobs, keys), keys},
-				{installed(t, latest.Program), latest.Source, b.copiedStore(t, "SQLite", jobs, keys), keys},
+				{b.lockrun, ".", b.copiedStore(t, "SQLite", jobs, keys), keys},
+				{latest.Program, latest.Source, b.copiedStore(t, "SQLite", jobs, keys), keys},
 			})
 		}
 
@@ -88,6 +88,10 @@ func compareCommands(b *bench) {
 					if allKeys && i > 0 {
 						samples = 1
 					}
+
+					// Install both programs again, because Linux evicts their pages during slow rows.
+					pair[0].program, pair[1].program = installed(t, pair[0].program), installed(t, pair[1].program)
+
 					m := interleave(samples, prepare(pair[0], t), prepare(pair[1], t))
 					figures = append(figures, show(m[0]), ratio(m[0], m[1]))
 				}

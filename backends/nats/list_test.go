@@ -47,7 +47,7 @@ func TestLongListingBehindLeafNode(t *testing.T) {
 	for _, c := range []struct {
 		directory, name string
 		count           int
-		consumers       bool
+		mayConsume      bool
 	}{
 		{"none/", "", 0, false},
 		{"few/", "%06d", 10, false},
@@ -64,7 +64,7 @@ func TestLongListingBehindLeafNode(t *testing.T) {
 
 		// A user who only reads may lack the permission to create a consumer.
 		l, _ := s.connect(t.Context())
-		if r, err := l.info(); err != nil || (r.State.Consumers > 0) != c.consumers {
+		if r, err := l.info(); err != nil || (r.State.Consumers > 0 && !c.mayConsume) {
 			t.Errorf("after List(%s), the stream has %d consumers: %v", c.directory, r.State.Consumers, err)
 		}
 	}

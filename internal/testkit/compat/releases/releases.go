@@ -44,7 +44,7 @@ var All = []Release{
 	{"1.5.0", "e47d0d4", inConfig},            // duplicates in a record's reason
 	{"1.6.0", "c79114a", inConfig},            // notes of acknowledged duplicates and last attempts
 	{"1.7.0", "683fc9a", inConfig},            // awaited queues
-	{"1.7.13", "aa633b3", inConfig},
+	{"1.8.0", "544dcf6", inConfig},            // the grace of a lease
 }
 
 // Latest returns the newest release, the only one whose hosts may share a store with this build.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/limiter"
@@ -60,7 +61,7 @@ func (l *Lease) relayStop(ctx context.Context) {
 		return
 	}
 	if reason.IsUnlock(why) {
-		l.enter(Lost, backends.ErrLost)
+		l.enter(Lost, &core.BrokenError{})
 		return
 	}
 	l.listener.Stop(why)

@@ -117,6 +117,8 @@ func (w *world) hasFallback() bool {
 // checkCommands checks that an operator's command fails only after a fault. This check is needed
 // because no guarantee applies to a failed pause.
 func (w *world) checkCommands() {
+	w.checkBlamedUnlocks()
+
 	for _, c := range w.commands {
 		mayRefuse := c.Verb != Pause && c.refused()
 		mayStopHalfWay := (c.Verb == Forget || c.Verb == Done) && len(w.plan.Stores) > 1 // a run may acquire the key in the meantime

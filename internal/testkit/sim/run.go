@@ -48,6 +48,8 @@ type run struct {
 
 	stopReason string
 	stoppedAt  time.Duration
+	loss       error // what the job was told about the loss of its lease
+	lossAt     time.Duration
 
 	outcome    backends.Outcome // as reported by the run
 	exit       product.Exit

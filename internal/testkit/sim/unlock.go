@@ -2,11 +2,13 @@ package sim
 
 import (
 	"cmp"
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 )
 
 // This file checks that lockrun unlock keeps a key blocked while a live holder's job stops, and no
@@ -112,6 +114,21 @@ func (w *world) checkUnlock(c *command) {
 
 		if r.job.ran.has(c.brokenAt) && r.outcome != backends.Lost {
 			w.violateUnless(w.unlockExemptions(c, r), UnlockWaits, "%s is unlocked, but ends as %s", r.name, r.outcome)
+		}
+		if errors.Is(r.loss, backends.ErrLost) && !r.blamesUnlock() {
+			w.violateUnless(w.unlockExemptions(c, r), TellsUnlock, "%s is unlocked, but would leave its workers running", r.name)
+		}
+	}
+}
+
+// blamesUnlock reports whether r's job was told that an operator had broken its lease.
+func (r *run) blamesUnlock() bool { return errors.As(r.loss, new(*core.BrokenError)) }
+
+// checkBlamedUnlocks checks that no other loss of a lease ends a job's workers.
+func (w *world) checkBlamedUnlocks() {
+	for _, r := range w.runs {
+		if r.blamesUnlock() && len(w.unlocks(r, r.lossAt)) == 0 {
+			w.violate(TellsUnlock, "%s would end its workers, but nobody has unlocked it", r.name)
 		}
 	}
 }

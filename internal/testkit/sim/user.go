@@ -42,7 +42,10 @@ func (u *user) Stop(cause product.Cause, why error) {
 
 	switch {
 	case cause == product.LeaseLost:
-		r.post("lost", func() { r.job.stop(backends.Lost) })
+		r.post("lost", func() {
+			r.loss, r.lossAt = why, now()
+			r.job.stop(backends.Lost)
+		})
 	case cause == product.StopAsked:
 		r.post("stop", func() { r.handleStop(why.Error()) })
 	}

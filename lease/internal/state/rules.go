@@ -249,7 +249,7 @@ func (d *Document) Attach(token int64, at Moment) (*Slot, error) {
 func (d *Document) Renew(owner string, token int64, ttl time.Duration, at Moment) error {
 	l := d.LeaseOf(owner, at)
 	if l == nil || l.Token != token {
-		return backends.ErrLost
+		return d.lossOf(token)
 	}
 	if l.AutoRenewed {
 		ttl = max(ttl, l.TTL)

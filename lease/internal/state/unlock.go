@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -67,4 +68,18 @@ func (d *Document) EndUnlockDelay(owner string) bool {
 		d.free(l.N)
 	}
 	return l != nil
+}
+
+// lossOf returns the error for renewing a lease that is gone. It is a *core.BrokenError if the
+// document shows that an operator has unlocked the lease, because a holder ends its workers only
+// then, and the stop request may arrive much later or not at all.
+func (d *Document) lossOf(token int64) error {
+	rec := d.Log.Find(token)
+	recorded := rec != nil && rec.Outcome == backends.Unlocked
+	delayed := d.FindSlot(func(l *Slot) bool { return l.Token == token && l.IsUnlockDelay() }) != nil
+
+	if recorded || delayed || slices.Contains(d.Broken, token) {
+		return &core.BrokenError{}
+	}
+	return backends.ErrLost
 }

@@ -20,7 +20,7 @@ func startWithPasswordArgument(t *testing.T, env ...string) (*host, *holding, *t
 
 func TestPasswordIsOverwrittenInArguments(t *testing.T) {
 	t.Parallel()
-	_, c, proxy := startWithPasswordArgument(t)
+	h, c, proxy := startWithPasswordArgument(t)
 
 	for _, pid := range processTree(c.cmd.Process.Pid) {
 		if line := procFile(pid, "cmdline"); strings.Contains(line, password) {
@@ -29,9 +29,7 @@ func TestPasswordIsOverwrittenInArguments(t *testing.T) {
 	}
 
 	want := strings.ReplaceAll(strings.Join(c.cmd.Args, "\x00"), password, strings.Repeat("x", len(password))) + "\x00"
-	if got := procFile(c.cmd.Process.Pid, "cmdline"); got != want {
-		t.Errorf("the command line is %q, want %q", got, want)
-	}
+	h.await("the command is visible again, without the password", func() bool { return procFile(c.cmd.Process.Pid, "cmdline") == want })
 
 	proxy.HangUp() // the release has to authenticate again
 	c.release().wants(0).silent()

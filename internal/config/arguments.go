@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
@@ -39,4 +40,36 @@ func MaskArgument(arg string, isStore func(scheme string) bool) string {
 	}
 
 	return scheme + "://" + secret.CoverParameters(rest)
+}
+
+// BlankCommand returns a run's command line, without the program name, with blanks in place of the
+// job's command and the text of --about. c must have been read from that line, which remains valid.
+func (c *Config) BlankCommand(args []string) []string {
+	args = slices.Clone(args)
+	blank := func(i, from int) { args[i] = args[i][:from] + strings.Repeat(" ", len(args[i])-from) }
+
+	options := len(args)
+	if c.shellLine == "" {
+		options -= len(c.Command)
+	}
+	for i := options; i < len(args); i++ {
+		blank(i, 0)
+	}
+
+	for i := 0; i < options; i++ {
+		flag, _, joined := strings.Cut(args[i], "=")
+		o := findOption(RunCommand, strings.TrimLeft(flag, "-"))
+		if o == nil || o.Arg == "" {
+			continue
+		}
+
+		value := len(flag) + len("=")
+		if !joined {
+			i, value = i+1, 0
+		}
+		if o.Name == "command" || o.Name == "about" {
+			blank(i, value)
+		}
+	}
+	return args
 }

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -18,6 +20,33 @@ func TestMaskArgument(t *testing.T) {
 	} {
 		if got, want := MaskArgument(arg, isStore), strings.ReplaceAll(arg, "WORD", "xxxx"); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestBlankCommand(t *testing.T) {
+	// Each word in capitals must become blank, and nothing else.
+	for _, line := range []string{
+		"--key k -- JOB --ABOUT -C", "run --key about -v JOB ARG", "--key c --about TEXT ./JOB ARG", "--key=k -about=A=B -c LINE",
+		"--key k --command=LINE --holder -c --about TEXT", "--about ONE --about TWO --key k -c=LINE --",
+	} {
+		args := strings.Fields(line)
+		want := slices.Clone(args)
+		for i, arg := range want {
+			flag, _, joined := strings.Cut(arg, "=")
+			if arg != strings.ToLower(arg) && joined {
+				want[i] = fmt.Sprintf("%-*s", len(arg), flag+"=")
+			} else if arg != strings.ToLower(arg) {
+				want[i] = strings.Repeat(" ", len(arg))
+			}
+		}
+
+		got := good(t, line).BlankCommand(args)
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if _, problems := Read(AllCommands, got, nil, testCodes); len(problems) > 0 {
+			t.Errorf("%q: %v", got, problems)
 		}
 	}
 }

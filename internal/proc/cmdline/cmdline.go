@@ -1,4 +1,4 @@
-// Package cmdline removes secrets from a process's command line, which every user can read with ps.
+// Package cmdline hides parts of a process's command line, which every user can read with ps.
 package cmdline
 
 import (
@@ -8,22 +8,25 @@ import (
 	"strings"
 )
 
-// originalName names the memory file in which [Overwrite] keeps the original command line.
+// originalName names the memory file that keeps the original command line.
 const originalName = "lockrun-arguments"
 
 // Original returns the command line with which a process was started, even if the process has
-// called [Overwrite]. A user who may not read the process's environment gets the overwritten
+// called [Overwrite] or [Hide]. A user who may not read the process's environment gets the visible
 // version. The result has at least one word, which is empty if the process has exited.
 func Original(pid int) []string {
-	path := fmt.Sprintf("/proc/%d/cmdline", pid)
+	// Read the visible version first. If it is already overwritten, the memory file is complete.
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 
 	descriptors, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", pid))
 	for _, fd := range descriptors {
-		if target, _ := os.Readlink(fd); target == "/memfd:"+originalName+" (deleted)" {
-			path = fd
+		if target, _ := os.Readlink(fd); target != "/memfd:"+originalName+" (deleted)" {
+			continue
+		}
+		if original, _ := os.ReadFile(fd); len(original) == len(text) {
+			text = original
 		}
 	}
 
-	text, _ := os.ReadFile(path)
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
 }

@@ -4,3 +4,6 @@ package cmdline
 
 // Overwrite does nothing on this system.
 func Overwrite(func(arg string) string) {}
+
+// Hide does nothing on this system.
+func Hide(func(args []string) []string) (reveal func()) { return func() {} }

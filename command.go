@@ -15,6 +15,7 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/nested"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/cmdline"
 	"github.com/lockrun/lockrun/internal/proc/input"
 	"github.com/lockrun/lockrun/internal/proc/output"
 	"github.com/lockrun/lockrun/internal/proc/shellline"
@@ -94,6 +95,13 @@ func (c *command) Expect() { c.starter.Prepare() }
 // what it needs to end the lease if lockrun is killed.
 func (c *command) Prepare() { c.instructGuard() }
 
+// hideCommandFor is how long ps omits a starting job's command from lockrun's arguments, so that a
+// job that searches the process list for a copy of itself does not find lockrun.
+//
+// Later the command is visible, so that `pkill -f job.sh` also reaches lockrun and cancels the run.
+// With --retries or --catch-up it is never hidden, because lockrun would start the job again.
+const hideCommandFor = 10 * time.Second
+
 // Work runs the command, and retries it up to --retries times if it fails.
 func (c *command) Work(started func(), ended func(run.Result)) {
 	c.RemoveResult() // again, because the previous holder may have written it during the wait
@@ -107,6 +115,12 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 	if c.Cfg.Retries > 0 {
 		c.input = input.NewCheckpoint(c.In)
 		defer c.closeInput()
+	}
+
+	if c.Cfg.Retries == 0 && c.Cfg.CatchUp == 0 {
+		reveal := cmdline.Hide(c.Cfg.BlankCommand)
+		defer reveal()
+		defer time.AfterFunc(hideCommandFor, reveal).Stop()
 	}
 
 	var last try
@@ -240,11 +254,14 @@ func (c *command) job(try int, timeout time.Duration) supervise.Job {
 		Timeout:     timeout,
 		Descendants: descendantPolicies[c.Cfg.Descendants],
 		Retried:     try <= c.Cfg.Retries,
+		Alarm:       func(s string) { c.UI.Alarm("%s", s) },
 		Warn:        func(s string) { c.UI.Warn("%s", s) },
 		Notice:      func(s string) { c.UI.Notice("%s", s) },
 		Progress:    func(s string) { c.Progress("%s", s) },
 
-		DoubtsCancelled: c.run.DoubtsCancelledJob(),
+		DoubtsCancelled:      c.run.DoubtsCancelledJob(),
+		TrustsExitCode:       c.Cfg.TrustExitCode,
+		RestartsAfterFailure: c.run.RestartsAfterFailure(),
 	}
 
 	if lease := c.run.Lease; lease != nil {

@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 )
 
@@ -15,6 +17,7 @@ type heartbeat struct {
 	deadline supervise.Deadline
 
 	lost     latch // the job must stop because the lease is lost
+	unlocked latch // an operator has broken the lease; raised before lost
 	stopped  latch // the job must stop because of lockrun stop or --replace
 	unleased latch // the job continues without its lease
 	noRetry  latch // no more tries: any of the above
@@ -34,16 +37,19 @@ func newLatch() latch {
 func (l latch) raised() bool { return l.Err() != nil }
 
 func newHeartbeat() *heartbeat {
-	return &heartbeat{lost: newLatch(), stopped: newLatch(), unleased: newLatch(), noRetry: newLatch()}
+	return &heartbeat{lost: newLatch(), unlocked: newLatch(), stopped: newLatch(), unleased: newLatch(), noRetry: newLatch()}
 }
 
 // Deadlines implements run.Job.
 func (h *heartbeat) Deadlines(d holder.Deadlines) { h.deadline.Set(d.Stop, d.Kill) }
 
 // Stop implements run.Job.
-func (h *heartbeat) Stop(cause run.Cause, _ error) {
+func (h *heartbeat) Stop(cause run.Cause, why error) {
 	switch cause {
 	case run.LeaseLost:
+		if errors.As(why, new(*core.BrokenError)) {
+			h.unlocked.raise()
+		}
 		h.lost.raise()
 	case run.StopAsked:
 		h.stopped.raise()
@@ -57,7 +63,7 @@ func (h *heartbeat) Stop(cause run.Cause, _ error) {
 // wait waits for the job to end, and stops the job if the lease is lost or a stop is requested.
 func (h *heartbeat) wait(tree *supervise.Tree) supervise.Result {
 	defer context.AfterFunc(h.stopped, func() { tree.Stop(supervise.CauseStopped) })()
-	defer context.AfterFunc(h.lost, func() { tree.Stop(supervise.CauseLost) })()
+	defer context.AfterFunc(h.lost, func() { tree.Lost(h.unlocked.raised()) })()
 	defer context.AfterFunc(h.unleased, tree.Unleased)()
 
 	return tree.Wait()

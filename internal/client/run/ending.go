@@ -146,6 +146,12 @@ func (r *Run) ownEnd(e Ending) Ending {
 // do that after stopping early, and a success would mark the rest of the run id's work as done.
 func (r *Run) DoubtsCancelledJob() bool { return r.Request.RunID != "" && !r.Spec.TrustExitCode }
 
+// RestartsAfterFailure reports whether the job may start again as soon as this run has failed: for
+// the next tick of --catch-up, or on a host that waits with the same run id and is no standby.
+func (r *Run) RestartsAfterFailure() bool {
+	return r.Spec.CatchUp > 0 || (r.Request.RunID != "" && r.Spec.Wait > 0 && r.Spec.Standby == 0)
+}
+
 // withoutLease adds a warning to e.Reason that the lease was lost before the job finished. The
 // outcome is unchanged.
 func (r *Run) withoutLease(e Ending) Ending {

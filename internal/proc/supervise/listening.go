@@ -7,23 +7,24 @@ import (
 	"fmt"
 	"iter"
 	"os"
-	"slices"
 	"strconv"
 	"strings"
 )
 
-// listens reports whether any of the sockets, given by inode number, accepts clients. It reads the
+// listeningSockets returns the inode numbers of the sockets that accept clients. It reads the
 // kernel's tables for the network namespace of the process pid; see proc_net(5).
-func listens(pid int, sockets []int) bool {
+func listeningSockets(pid int) map[int]bool {
 	const (
 		state, inode         = 3, 9 // columns of the TCP and UDP tables
 		unixFlags, unixInode = 3, 6
 
 		tcpListen, unconnected, acceptsConnections = "0A", "07", "00010000"
 	)
-	isOurs := func(field string) bool {
+
+	sockets := map[int]bool{}
+	add := func(field string) {
 		n, _ := strconv.Atoi(field)
-		return slices.Contains(sockets, n)
+		sockets[n] = true
 	}
 
 	for _, table := range []string{"tcp", "tcp6"} {
@@ -31,38 +32,40 @@ func listens(pid int, sockets []int) bool {
 			if row[state] != tcpListen { // listeners come first, and a busy host has a long list of connections
 				break
 			}
-			if isOurs(row[inode]) {
-				return true
-			}
+			add(row[inode])
 		}
 	}
 
+	hasChosenPort := chosenPorts()
 	for _, table := range []string{"udp", "udp6"} {
 		for row := range socketTable(pid, table, inode) {
-			if row[state] == unconnected && isOurs(row[inode]) && hasChosenPort(row[1]) {
-				return true
+			if row[state] == unconnected && hasChosenPort(row[1]) {
+				add(row[inode])
 			}
 		}
 	}
 
 	for row := range socketTable(pid, "unix", unixInode) {
-		if row[unixFlags] == acceptsConnections && isOurs(row[unixInode]) {
-			return true
+		if row[unixFlags] == acceptsConnections {
+			add(row[unixInode])
 		}
 	}
-	return false
+	return sockets
 }
 
-// hasChosenPort reports whether a local address, as in 0100007F:1FBD, has a port that the kernel
-// would not have assigned. Only that distinguishes a UDP server from a client of DNS or statsd.
-func hasChosenPort(address string) bool {
-	_, hex, _ := strings.Cut(address, ":")
-	port, _ := strconv.ParseInt(hex, 16, 32)
-
+// chosenPorts returns a function that reports whether a local address, as in 0100007F:1FBD, has a
+// port that the kernel would not have assigned. Only that distinguishes a UDP server from a client
+// of DNS or statsd.
+func chosenPorts() func(address string) bool {
 	var first, last int64
 	text, _ := os.ReadFile("/proc/sys/net/ipv4/ip_local_port_range")
 	_, err := fmt.Sscan(string(text), &first, &last)
-	return err == nil && (port < first || port > last)
+
+	return func(address string) bool {
+		_, hex, _ := strings.Cut(address, ":")
+		port, _ := strconv.ParseInt(hex, 16, 32)
+		return err == nil && (port < first || port > last)
+	}
 }
 
 // socketTable yields the rows of /proc/PID/net/NAME that extend to lastColumn, without the heading.

@@ -76,6 +76,7 @@ func roleRun(args []string) {
 		rep.Warnings = append(rep.Warnings, s)
 		os.WriteFile("warning", []byte(s), 0o600)
 	}
+	j.Alarm = j.Warn
 	j.Notice = func(s string) { rep.Notices = append(rep.Notices, s) }
 	j.Progress = func(s string) { os.WriteFile("progress", []byte(s), 0o600) }
 	longestWorkerWait = cmp.Or(p.WorkerWait, longestWorkerWait)

@@ -193,9 +193,10 @@ func (t *Tree) forward(sig syscall.Signal, now time.Duration) {
 		return
 	}
 
-	if t.workers.active || (t.lingering && t.job.Descendants == Wait) {
+	if t.workers.active {
+		t.endWorkersAtSignal(sig)
+	} else if t.lingering && t.job.Descendants == Wait {
 		t.unfinished = true
-		t.endWorkerWait()
 	}
 	if t.stopped {
 		t.signalGroup(unix.SIGCONT)

@@ -54,7 +54,7 @@ func (t *Tree) needsStop(cause Cause) bool {
 		return true
 	}
 
-	endsWorkers := t.workers.active && cause == CauseStopped
+	endsWorkers := t.workers.active && (cause == CauseStopped || t.unlocked.Load())
 	return (endsWorkers || !t.job.Descendants.leaves()) && t.countLeft() > 0
 }
 
@@ -136,7 +136,7 @@ func (t *Tree) isFinished(now time.Duration) bool {
 			return false
 		}
 		if t.stopsDescendants() && !t.stopping {
-			t.noteUnfinishedWork()
+			t.noteUnfinishedWork(now)
 			t.stop(now)
 		}
 	}
@@ -201,12 +201,13 @@ func (t *Tree) stopsDescendants() bool {
 
 // noteUnfinishedWork is called before lockrun terminates the processes that have outlived the
 // command. If a forwarded signal is the reason, it records whether they were part of the work.
-func (t *Tree) noteUnfinishedWork() {
+func (t *Tree) noteUnfinishedWork(now time.Duration) {
 	switch {
+	case t.workers.resultStands:
 	case t.signal != 0 && t.job.Descendants == Wait:
 		t.unfinished = true
 	case isCancellation(t.signal) && t.cancelled == 0 && t.job.Descendants == Auto:
-		if _, found := t.findWorker(); found {
+		if workers, _ := t.findWorkers(now); len(workers) > 0 {
 			t.cancelled = t.signal
 		}
 	}
@@ -256,11 +257,11 @@ func (t *Tree) checkPermission() {
 
 	t.forbidden = true
 
-	effect := "the lock is held until the job exits"
+	report, effect := t.warnf, "the lock is held until the job exits"
 	if t.cause == CauseLost || t.cause == CauseDeadline {
-		effect = "the job keeps running without the lock"
+		report, effect = t.alarmf, "the job keeps running without the lock"
 	}
-	t.warnf("no permission to kill the job, so %s; run lockrun as the job's user", effect)
+	report("no permission to kill the job, so %s; run lockrun as the job's user", effect)
 }
 
 // runsOn reports whether the attempt to stop the job had no effect, because lockrun was not

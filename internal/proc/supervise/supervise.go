@@ -51,6 +51,13 @@ type Job struct {
 	// DoubtsCancelled means that exit code 0 is no success if Result.Cancelled is set.
 	DoubtsCancelled bool
 
+	// TrustsExitCode means that a success stands if a signal arrives during Auto's wait for workers.
+	TrustsExitCode bool
+
+	// RestartsAfterFailure means that the job may start again as soon as it has failed, so Auto
+	// waits for its workers as long as after a success.
+	RestartsAfterFailure bool
+
 	// Stdout and Stderr default to lockrun's own.
 	Stdout, Stderr *os.File
 
@@ -62,9 +69,9 @@ type Job struct {
 	// guard.
 	Keep []*os.File
 
-	// Warn, Notice and Progress each print a one-line message, and may be nil. They must not block,
-	// because blocking would delay killing the job.
-	Warn, Notice, Progress func(string)
+	// Alarm, Warn, Notice and Progress each print a one-line message, and may be nil. They must not
+	// block, because blocking would delay killing the job.
+	Alarm, Warn, Notice, Progress func(string)
 }
 
 // Policy determines what happens to background processes after the command exits on its own.
@@ -102,7 +109,7 @@ type Result struct {
 	Ended bool  // the command itself was reaped
 	Cause Cause // why the job was stopped, or CauseNone
 
-	Signal     syscall.Signal // first termination signal that lockrun forwarded, or 0
+	Signal     syscall.Signal // first termination signal that lockrun forwarded, or 0; see endWorkersAtSignal for an exception
 	StopDenied bool           // lockrun lacked permission to signal the job, which later exited on its own
 
 	// Cancelled is the forwarded SIGTERM or SIGINT that may have made the command exit early, or 0.

@@ -43,6 +43,7 @@ type Tree struct {
 	wakeUp   chan struct{}
 	wanted   atomic.Int32 // the Cause passed to the first call of Stop
 	lost     atomic.Bool  // Stop has been called with CauseLost
+	unlocked atomic.Bool  // see Lost
 	unleased atomic.Bool  // Unleased has been called
 
 	// Only the goroutine that calls Wait may access the remaining fields.
@@ -99,6 +100,13 @@ func (t *Tree) Stop(c Cause) {
 	if t.wanted.CompareAndSwap(int32(CauseNone), int32(c)) {
 		t.wake()
 	}
+}
+
+// Lost calls Stop with CauseLost. unlocked means that an operator has broken the lease in order to
+// end the job, and so also ends the workers that Auto is waiting for.
+func (t *Tree) Lost(unlocked bool) {
+	t.unlocked.Store(unlocked)
+	t.Stop(CauseLost)
 }
 
 // Unleased notifies Wait that the job continues without its lease, so that there is no reason to
@@ -207,6 +215,9 @@ func (t *Tree) finish() Result {
 
 	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal}
 	r.Cancelled, r.Unfinished = t.cancelled, t.unfinished
+	if t.workers.resultStands && t.cause == CauseSignal {
+		r.Cause, r.Signal = CauseNone, 0
+	}
 	r.StopDenied = t.runsOn() && t.gone && t.status.Exited()
 	if t.ended {
 		r.Code = exitCode(t.status)
@@ -242,5 +253,11 @@ func exitCode(s syscall.WaitStatus) int {
 func (t *Tree) warnf(format string, args ...any) {
 	if t.job.Warn != nil {
 		t.job.Warn(fmt.Sprintf(format, args...))
+	}
+}
+
+func (t *Tree) alarmf(format string, args ...any) {
+	if t.job.Alarm != nil {
+		t.job.Alarm(fmt.Sprintf(format, args...))
 	}
 }

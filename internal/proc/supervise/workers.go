@@ -4,13 +4,10 @@ package supervise
 
 import (
 	"fmt"
-	"slices"
+	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/lockrun/lockrun/internal/proc/guard"
-	"github.com/lockrun/lockrun/internal/proc/proctable"
 )
 
 // With the Auto policy, lockrun waits for the processes that outlive the command if they look like
@@ -22,16 +19,22 @@ import (
 // longestWorkerWait limits how long an unrecognised daemon can hold the lease. Tests shorten it.
 var longestWorkerWait = time.Hour
 
-// workerNoticeDelay is how long lockrun waits for workers before it says so.
-const workerNoticeDelay = 2 * time.Second
+// waitAfterFailure lets log filters and mailers finish, without hiding a failure for long.
+const waitAfterFailure = 10 * time.Second
 
-// passivePrograms do no work of their own. Scripts leave them behind as timers and log filters.
-var passivePrograms = []string{"sleep", "tail", "tee", "cat", "logger"}
+// workerNoticeDelay is how long lockrun waits for workers before it says so. Timers get the same
+// time, because the script may have cancelled them just before it exited.
+const workerNoticeDelay = 2 * time.Second
 
 // workerWait is the state of the wait for workers.
 type workerWait struct {
 	active    bool
 	announced bool
+
+	// resultStands means that a signal has ended the workers, but does not affect the job's result.
+	resultStands bool
+
+	hiddenSince map[int]time.Duration // see startOf
 }
 
 // awaitsWorkers reports whether to keep waiting for the processes that have outlived the command.
@@ -40,13 +43,14 @@ func (t *Tree) awaitsWorkers(now time.Duration) bool {
 		return false
 	}
 
-	worker, found := t.findWorker()
-	if !found {
+	workers, timers := t.findWorkers(now)
+	if len(workers) == 0 {
 		return false
 	}
 
-	if limit := t.workerLimit(now); limit != "" {
-		t.warnf("%s, so lockrun no longer waits for %s, which the command left in the background; "+
+	worker := mainWorker(workers)
+	if limit := t.workerLimit(now, timers); limit != "" {
+		t.alarmf("%s, so lockrun no longer waits for %s, which the command left in the background; "+
 			"it keeps running without the lock", limit, worker)
 		if t.tty.suspended { // Ctrl-Z has stopped the workers, and nobody else would resume them
 			t.resume()
@@ -68,16 +72,22 @@ func (t *Tree) awaitsWorkers(now time.Duration) bool {
 }
 
 // workerLimit returns the reason why the wait for workers must end, or "".
-func (t *Tree) workerLimit(now time.Duration) string {
+func (t *Tree) workerLimit(now time.Duration, onlyTimers bool) string {
 	term, _ := t.deadline.get()
+	lost := t.lost.Load() // first, because Lost sets it last
 
 	switch {
-	case now >= term || t.lost.Load() || t.unleased.Load():
+	case t.unlocked.Load(): // stopIfDue is about to end the workers
+	case now >= term || lost || t.unleased.Load():
 		return "the lease is lost"
 	case t.timeoutAt > 0 && now >= t.timeoutAt:
 		return "--timeout has passed"
 	case now >= t.endedAt+longestWorkerWait:
 		return "an hour has passed"
+	case onlyTimers && now >= t.endedAt+workerNoticeDelay:
+		return "only a timer remains"
+	case t.status != 0 && !t.job.RestartsAfterFailure && now >= t.endedAt+waitAfterFailure:
+		return "the command has failed"
 	}
 	return ""
 }
@@ -108,46 +118,31 @@ func (t *Tree) tellGuardOfWorkers() {
 	}
 }
 
-// findWorker describes one of the remaining processes that does work. It finds none if any of the
-// processes may be a daemon, because the others could be that daemon's helpers.
-func (t *Tree) findWorker() (description string, found bool) {
-	left := t.descendants()
-	if len(left) == 0 && seesAll() {
-		return "a process", true // it forked and exited during the scan
-	}
-	if mayIncludeDaemon(left) {
-		return "", false
-	}
+// endWorkersAtSignal is called if a termination signal arrives during the wait for workers. If the
+// command's own result stands, the Result omits the signal, because a standby would otherwise
+// repeat a failed job as if it had been interrupted.
+func (t *Tree) endWorkersAtSignal(sig syscall.Signal) {
+	t.endWorkerWait()
 
-	for _, p := range left {
-		if name := p.Name(); !slices.Contains(passivePrograms, name) {
-			return fmt.Sprintf("%q (PID %d)", name, p.PID), true
-		}
+	switch {
+	case t.status != 0:
+		t.workers.resultStands = true
+	case t.job.TrustsExitCode:
+		t.workers.resultStands = true
+		t.alarmf("%s ends the background processes of the command, so their work may be unfinished; "+
+			"the command has exited with 0, which counts as a success (--trust-exit-code)", SignalName(sig))
+	default:
+		t.unfinished = true
 	}
-	return "", false
 }
 
-// mayIncludeDaemon reports whether any of the processes has its own session, ignores SIGHUP,
-// listens on a socket, or cannot be inspected.
-func mayIncludeDaemon(processes []proctable.Process) bool {
-	session, _ := unix.Getsid(0)
-
-	var sockets []int
-	owner := 0
-	for _, p := range processes {
-		nohup, knowsSignals := p.Ignores(unix.SIGHUP)
-		own, knowsSockets := p.Sockets()
-
-		switch {
-		case p.Session != session:
-			return true
-		case nohup && !inherited.ignored.Has(unix.SIGHUP) && p.Name() != guard.Name:
-			return true
-		case !(knowsSignals && knowsSockets) && !p.Exiting():
-			return true
-		case len(own) > 0:
-			sockets, owner = append(sockets, own...), p.PID
-		}
+// findWorkers returns the workers, and whether they are all timers.
+func (t *Tree) findWorkers(now time.Duration) (workers []leftover, timers bool) {
+	left := t.snapshot(now)
+	if len(left) == 0 && seesAll() {
+		return []leftover{{}}, false // it forked and exited during the scan
 	}
-	return len(sockets) > 0 && listens(owner, sockets)
+
+	workers = workersAmong(left)
+	return workers, areTimers(workers, left)
 }

@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/lockrun/lockrun/internal/proc/proctable"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -91,7 +90,6 @@ func TestOnlyServersCountAsListening(t *testing.T) {
 		}
 	}
 
-	all, _ := proctable.Process{PID: os.Getpid()}.Sockets()
 	for name, c := range map[string]struct {
 		socket  any
 		listens bool
@@ -107,11 +105,8 @@ func TestOnlyServersCountAsListening(t *testing.T) {
 		defer f.Close()
 
 		inode := int(testutil.Must(f.Stat()).Sys().(*syscall.Stat_t).Ino)
-		if got := listens(os.Getpid(), []int{inode}); got != c.listens {
+		if got := listeningSockets(os.Getpid())[inode]; got != c.listens {
 			t.Errorf("%s: listens = %t", name, got)
 		}
-	}
-	if !listens(os.Getpid(), all) {
-		t.Errorf("none of the sockets %v listens", all)
 	}
 }

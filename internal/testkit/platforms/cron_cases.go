@@ -38,6 +38,8 @@ func cronCases(start cron) []testCase {
 		{"examples/jobs.cron runs each tick once on two hosts", func(t *trial) { exampleCrontab(t, start) }},
 		{"a converted crontab runs each tick once on two hosts", func(t *trial) { convertedCrontab(t, start) }},
 		{"the README's line keeps its key for a background worker", func(t *trial) { lineWithWorker(t, start) }},
+		{"a monitor hides no failure, and a timer blocks no tick", func(t *trial) { forgottenHelpers(t, start) }},
+		{"a job does not find lockrun in the process list", func(t *trial) { searchOfProcessList(t, start) }},
 		{"after kill -9 of a cron job's lockrun, the guard frees the key", func(t *trial) { killedLine(t, start) }},
 		{"a job behaves the same with and without lockrun", func(t *trial) { sameJobs(t, start, "true") }},
 		{"a job behaves the same when /tmp is full", func(t *trial) { sameJobs(t, start, fillTmp) }},

@@ -134,7 +134,8 @@ func (k *checker) checkRun(r *run) {
 	if r.stopped > 0 && r.job.seen > r.stopped && !k.lostSince(r, false) {
 		k.violated(ruleStop, fmt.Sprint("the job kept running for ", r.job.seen-r.stopped), r)
 	}
-	if gone := cmp.Or(r.gone, k.now); r.ended > 0 && gone > r.ended+killBound+k.slack {
+	leavesWorker := r.mode == "worker" && k.lostSince(r, false)
+	if gone := cmp.Or(r.gone, k.now); r.ended > 0 && gone > r.ended+killBound+k.slack && !leavesWorker {
 		k.violated(ruleGone, fmt.Sprintf("a process was alive for %v after lockrun exited", gone-r.ended), r)
 	}
 }

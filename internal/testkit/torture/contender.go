@@ -111,7 +111,7 @@ func (tr *trial) contend(p plan) {
 
 	tr.mu.Lock()
 	r.ended = boottime.Now()
-	if p.fault.kind == failover { // the injection above also waited for the successor
+	if p.fault.kind == failover || p.fault.kind == unlockWorker { // the injection above also waited for the successor
 		r.ended = reaped
 	}
 	status := cmd.ProcessState.Sys().(syscall.WaitStatus)
@@ -140,7 +140,7 @@ func (tr *trial) args(r *run) []string {
 	if r.fault.kind != outageAtRelease {
 		args = append(args, "--backend-timeout", tr.timeout.String())
 	}
-	if r.mode != "script" {
+	if r.mode != "script" && r.mode != "worker" {
 		args = append(args, "--descendants", "kill")
 	}
 	if r.key == severalStores {
@@ -263,6 +263,8 @@ func (tr *trial) injectRunFault(r *run, lockrun *os.Process, began <-chan int, e
 		killOrFreeze(f, ended, append(tr.guards(lockrun.Pid), lockrun, job)...)
 	case failover:
 		tr.failOver(r, lockrun)
+	case unlockWorker:
+		tr.unlockWorker(r)
 	case askToStop:
 		tr.askToStop(r)
 	case outageAtRelease:

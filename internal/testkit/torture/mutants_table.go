@@ -72,6 +72,9 @@ var mutants = []mutant{
 		{"lease/internal/history/reporter.go", `"strings"`, `"strings"; "time"`},
 		{"lease/internal/history/reporter.go", `if len(dead) > 0 {`, `if false {`},
 	}},
+	{name: "unlock leaves the workers running", store: "sqlite", fault: "none", key: unlockWorker, rules: []string{ruleOverlap}, edits: []edit{
+		{"heartbeat.go", `tree.Lost(h.unlocked.raised())`, `tree.Lost(false)`},
+	}},
 	{name: "stop does not wait", store: "sqlite", fault: "none", rules: []string{ruleStop}, edits: []edit{
 		{"internal/client/storeset/stop.go", `now := s.fateOf(ctx, h)`, `now := Stopped{Job: h[0].State, Fate: Ended}`},
 	}},

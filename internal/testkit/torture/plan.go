@@ -108,6 +108,9 @@ func (c *config) newPlan(worker, n int) plan {
 	if c.key == failover || c.key == "" && r.IntN(100) < c.failovers {
 		return newFailover(worker, n, r)
 	}
+	if c.key == unlockWorker || c.key == "" && r.IntN(100) < c.failovers {
+		return newUnlockedWorker(worker, n, r)
+	}
 
 	p := plan{key: fmt.Sprintf("lonely-%d-%d", worker, n), slots: 1, ttl: c.ttls[r.IntN(len(c.ttls))], mode: "plain"}
 	p.clock = time.Duration(worker%3-1) * c.skew

@@ -29,7 +29,7 @@ type config struct {
 	workers       int
 	longJobs      int // additional workers; see contendWithLongJobs
 	faultPercent  int // percentage of runs that get a runFault
-	failovers     int // percentage of runs that test a failover
+	failovers     int // percentage of runs that test a failover, and of those that unlock a worker
 	ttls          []time.Duration
 	timeout       time.Duration // --backend-timeout
 	slack         time.Duration // added to time bounds to allow for a busy machine

@@ -14,6 +14,7 @@
 //	stubborn   ignores termination signals
 //	linger     leaves behind a process, in a new session, that ignores termination signals
 //	script     runs such a process as an ordinary child until the work is done
+//	worker     leaves behind an ordinary child, which holds the claims for eight seconds
 //	stray      starts a process that has a new session and an empty environment, and holds
 //	           the claims for one second; then kills lockrun
 //
@@ -43,6 +44,10 @@ import (
 func main() {
 	if os.Args[0] == "stray" {
 		time.Sleep(time.Second)
+		return
+	}
+	if os.Args[0] == "worker" {
+		time.Sleep(8 * time.Second)
 		return
 	}
 	if len(os.Args) < 4 {
@@ -79,11 +84,14 @@ func main() {
 		time.Sleep(200 * time.Millisecond) // give the successor time to start waiting
 	}
 	// The child inherits the claim files, and so holds their locks until it exits.
-	if mode == "linger" || mode == "script" || mode == "stray" {
+	if mode == "linger" || mode == "script" || mode == "stray" || mode == "worker" {
 		cmd := exec.Command("/proc/self/exe")
-		cmd.Stdout, cmd.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: mode != "script"}
+		cmd.Stdout, cmd.SysProcAttr = os.Stdout, &syscall.SysProcAttr{Setsid: mode == "linger" || mode == "stray"}
 		if mode == "stray" {
 			cmd.Args, cmd.Env = []string{"stray"}, []string{}
+		}
+		if mode == "worker" {
+			cmd.Args = []string{"worker"}
 		}
 		for _, c := range claims {
 			cmd.ExtraFiles = append(cmd.ExtraFiles, c.File)

@@ -24,7 +24,8 @@ var Translations = []Translation{
 	{"flock", "-x -e --exclusive", "omit the option, because a lock is exclusive by default"},
 	{"flock", "-s --shared", "use `--slots N` to let N runs share the lock"},
 	{"flock", "-u --unlock", "use `lockrun release`, after `lockrun acquire`"},
-	{"flock", "-o --close -F --no-fork", "omit the option, because the command never inherits the lock from lockrun"},
+	{"flock", "-o --close", "use `--descendants leave`, so that the command's background processes do not keep the lock"},
+	{"flock", "-F --no-fork", "omit the option, because the command never inherits the lock from lockrun"},
 
 	{"ShedLock", "name", "use `--key NAME`"},
 	{"ShedLock", "lockAtMostFor defaultLockAtMostFor", "use `--ttl D` to limit how long a dead host blocks the job, " +

@@ -38,6 +38,7 @@ func TestUsageErrorsIncludeHints(t *testing.T) {
 		"--dry-run -k a -- x":   "lockrun doctor",
 		"status --key a":        "lockrun status KEY",
 		"crontab -k a":          "above the job",
+		"-k a -o -- job":        "use --descendants leave",
 		"status -n":             "see lockrun help status",
 		"status --wait":         "see lockrun help status",
 		"check a":               "lockrun check --prefix a",

@@ -1,9 +1,12 @@
 package crontab
 
 import (
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/lockrun/lockrun/internal/config"
+	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // neededOptions lists the options without which a lock makes a job lose or repeat work. --adopt
@@ -17,6 +20,22 @@ var neededOptions = []struct {
 		"this command is itself a scheduler, whose tasks would be lost while an earlier run holds the lock; see docs/choosing.md#a-frameworks-own-scheduler"},
 	{"attempts", "1", (*plan).worksElsewhere,
 		"lockrun cannot stop work that runs in a container or through ssh; no host will restart an interrupted run; see docs/containers.md"},
+	{"descendants", "leave", (*plan).freesChildren,
+		"under flock -o, the command's background processes do not keep the lock; see docs/options.md#background-processes"},
+}
+
+var flockClose = pattern(`^(--close$|-[sexnu]*o)`)
+
+// freesChildren reports whether the job runs under flock -o. A line that uses & is excluded, because
+// its background process may be flock itself, or the work that needs the lock.
+func (p *plan) freesChildren() bool {
+	return !p.script.Background && !p.script.Runs("wait") && slices.ContainsFunc(p.script.Commands, func(c shellscript.Command) bool {
+		var inOptions bool
+		return slices.ContainsFunc(c.Words[:shellscript.ProgramIn(c.Words)], func(word string) bool {
+			inOptions = path.Base(word) == "flock" || inOptions && strings.IndexAny(word, "-0123456789") == 0
+			return inOptions && flockClose().MatchString(word)
+		})
+	})
 }
 
 // addNeededOptions adds the options that the plain job p needs to directive, its new directive. It

@@ -50,3 +50,29 @@ func TestAdoptWritesNeededOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestAdoptKeepsMeaningOfFlockClose(t *testing.T) {
+	for command, want := range map[string]string{
+		"flock -o /run/a.lock ./job":                            "leave",
+		"cd /srv && /usr/bin/flock -xno a.lock ./job >log 2>&1": "leave",
+		"nice flock -w 5 --close /run/a.lock -c './a && ./b'":   "leave",
+		"timeout -s KILL 1h flock -n -o /run/a.lock ./job":      "leave",
+		"sh -c 'flock -o /run/a.lock ./job'":                    "leave",
+
+		"flock -o /run/a.lock ./job &":                             "",
+		"flock -o /run/a.lock -c './a & ./b'":                      "",
+		"flock -o /run/a.lock -c './a & ./b & wait'":               "",
+		"flock -n /run/a.lock ./job -o out":                        "",
+		"flock -n /run/a.lock bash -o errexit job":                 "",
+		"flock --nonblock /run/a.lock ./job":                       "",
+		"ssh db flock -o /run/a.lock ./job":                        "",
+		"flock -o /run/a.lock ./job # lockrun: --descendants wait": "wait",
+	} {
+		source, findings := Adopt("# lockrun: defaults -b prod --prefix shop/\n@daily "+command, bare())
+		got := Lines(mustWrap(t, source, bare()), bare())[0].Flags.Last("descendants")
+
+		if isReported := strings.Contains(reportOf(findings), "added --descendants leave"); got != want || isReported != (want == "leave") {
+			t.Errorf("%s\ngot %q and %v, want %q", command, got, findings, want)
+		}
+	}
+}

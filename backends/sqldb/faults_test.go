@@ -30,8 +30,7 @@ type database struct {
 // The users "clerk" and "reader" have the password "secret".
 func TestMariaDBFaults(t *testing.T) {
 	t.Parallel()
-	// One case needs a server without TLS, and MariaDB 11.8 generates a certificate by default.
-	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{Args: []string{"--skip-ssl"}})
+	m := testserver.StartMariaDB(t, testserver.MariaDBConfig{})
 	d := &database{url: m.URL(), addr: m.Addr(), socket: m.Socket(), exec: m.Exec, server: m,
 		password: "ALTER USER clerk IDENTIFIED BY '%s'",
 		cut:      "KILL USER clerk", level: "SET GLOBAL TRANSACTION ISOLATION LEVEL %s", readOnly: "SET GLOBAL read_only = %s"}

@@ -62,7 +62,12 @@ func newMariaDB(t TB, config MariaDBConfig) *MariaDB {
 	if err != nil {
 		t.Fatalf("preparing the data of MariaDB: %v", err)
 	}
-	return newDatabase(t, config, "mysql", data, []string{find("mariadbd"), "--no-defaults", ariaOption})
+
+	argv := []string{find("mariadbd"), "--no-defaults", ariaOption}
+	if config.TLS == nil {
+		argv = append(argv, "--skip-ssl") // since 11.4, MariaDB would generate a certificate
+	}
+	return newDatabase(t, config, "mysql", data, argv)
 }
 
 // tmpdirOption gives a process of the named user its own temporary directory. At startup, MariaDB

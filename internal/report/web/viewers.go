@@ -38,6 +38,9 @@ func (v Viewers) check(r *http.Request) error {
 	if account, err := user.LookupId(uid); err == nil {
 		name = account.Username
 	}
+	if uid == sockets.OverflowUID() { // allowing this ID could allow every local user
+		return fmt.Errorf("stored output is hidden from the local user %s; read the output with lockrun logs", name)
+	}
 	return fmt.Errorf("stored output is hidden from the local user %s; to allow it, start lockrun serve with --allow-user %[1]s", name)
 }
 

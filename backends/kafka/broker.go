@@ -45,6 +45,8 @@ type session struct {
 	edges      []int64             // log start and end offsets; -1 if this broker is not the leader
 	mechanisms []string            // SASL mechanisms that the broker offers
 	challenge  []byte              // the broker's last SASL message
+
+	flushingIsReadOnly bool // the user cannot change flushMessages
 }
 
 // throttle records the delay that a response announces.

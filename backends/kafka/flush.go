@@ -23,29 +23,49 @@ func (l *link) lacksFlushing() bool {
 	return value != "" && value != "1"
 }
 
-// enableFlushing sets flushMessages on the existing topic, and waits until the leader reports it.
-func (l *link) enableFlushing(ctx context.Context) error {
-	if len(l.settings) > 0 && !l.lacksFlushing() {
+// errNotApplied describes a hosted broker that drops the settings that a tenant may not edit.
+var errNotApplied = errors.New("flush.messages=1 was not applied, although the broker accepted it")
+
+// enableFlushing sets flushMessages on the existing topic, unless the broker has already accepted
+// that setting, and waits until the leader reports it.
+func (l *link) enableFlushing(ctx context.Context, accepted bool) error {
+	if (accepted || len(l.settings) > 0) && !l.lacksFlushing() {
 		return nil
 	}
-
-	ctx, cancel := context.WithTimeout(ctx, l.timeout)
-	defer cancel()
 	defer l.hangUp()
 
-	// Do not retry with roundTrip, because a broker before Kafka 2.3 always disconnects.
-	topic := alterResource{Type: topicResource, Name: l.topic, Settings: []alterSetting{{Name: flushMessages, Value: "1"}}}
-	err := l.dial(ctx)
-	if err == nil {
-		err = l.send(ctx, alterRequest{Resources: []alterResource{topic}})
+	if !accepted {
+		if err := l.requestFlushing(ctx); err != nil {
+			return err
+		}
 	}
 
-	for err == nil && l.lacksFlushing() {
-		retry.Sleep(ctx, 20*time.Millisecond)
+	// Stop well before the backend timeout, after which lockrun init considers the store down.
+	ctx, cancel := context.WithTimeout(ctx, l.timeout/4)
+	defer cancel()
+
+	var err error
+	for err == nil && l.lacksFlushing() && retry.Sleep(ctx, 20*time.Millisecond) {
 		err = l.send(ctx, l.describeRequests()...)
+	}
+	if l.lacksFlushing() && retry.Ended(ctx) != nil {
+		return errNotApplied
 	}
 
 	return err
+}
+
+func (l *link) requestFlushing(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+
+	// Do not retry with roundTrip, because a broker before Kafka 2.3 always disconnects.
+	if err := l.dial(ctx); err != nil {
+		return err
+	}
+
+	topic := alterResource{Type: topicResource, Name: l.topic, Settings: []alterSetting{{Name: flushMessages, Value: "1"}}}
+	return l.send(ctx, alterRequest{Resources: []alterResource{topic}})
 }
 
 // InitWarning returns a warning if the last Init could not set flush.messages=1, and otherwise "".
@@ -57,6 +77,9 @@ func (s *Store) InitWarning() string {
 func (s *Store) flushingWarning(err error) string {
 	if err == nil {
 		return ""
+	}
+	if errors.Is(err, errNotApplied) {
+		return fmt.Sprintf("%v; without that setting, %s", err, withoutFlushing)
 	}
 
 	cause := diagnose.Checked(s, "", "", err).Cause
@@ -75,6 +98,9 @@ func (s *Store) checkFlushing(l *link) backends.Check {
 
 	check := diagnose.Checked(s, flushMessages, "the brokers do not sync each record, so "+withoutFlushing, nil)
 	check.Remedy = "run lockrun init"
+	if l.flushingIsReadOnly {
+		check.Remedy = "the setting is read-only on this cluster, so check how its provider protects acknowledged writes"
+	}
 
 	return check
 }

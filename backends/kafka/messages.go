@@ -48,6 +48,9 @@ func (l *link) read(a any) (err error) {
 		l.settings = map[string]string{}
 		for _, s := range a.Resources[0].Entries {
 			l.settings[s.Name] = s.Value
+			if s.Name == flushMessages {
+				l.flushingIsReadOnly = s.ReadOnly
+			}
 		}
 	case *alterResponse:
 		c = a.Resources[0].Code

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/segmentio/kafka-go"
+	"github.com/segmentio/kafka-go/protocol"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
@@ -25,6 +27,8 @@ func TestSetups(t *testing.T) {
 
 	t.Run("init enables flushing", func(t *testing.T) { testFlushing(t, k) })
 	t.Run("flushing is forbidden", func(t *testing.T) { testForbiddenFlushing(t, k) })
+	t.Run("flushing is ignored", func(t *testing.T) { testIgnoredFlushing(t, k) })
+	t.Run("flushing is slow or invisible", func(t *testing.T) { testUnseenFlushing(t, k) })
 	t.Run("init while a broker is down", func(t *testing.T) { testInitNeedsBrokers(t, k) })
 	t.Run("another program's transactions", func(t *testing.T) { testTransactions(t, k) })
 	t.Run("copies", func(t *testing.T) { testCopies(t, k) })
@@ -68,17 +72,25 @@ func testFlushing(t *testing.T, k *testserver.Kafka) {
 	}
 }
 
-// A relay makes the setting's value invalid, so that the broker rejects it as a hosted one would.
-func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
+// intercept passes all of k's new connections through a relay, until the test ends.
+func intercept(t *testing.T, k *testserver.Kafka, serve func(r relay, request []byte) []byte) {
 	direct := *k
 	direct.Proxy = nil
-	k.Proxy.Redirect(startRelay(t, &direct, func(r relay, request []byte) []byte {
-		for _, before := range []string{"flush.messages\x00\x01", "flush.messages\x00\x00\x01"} {
-			request = bytes.ReplaceAll(request, []byte(before+"1"), []byte(before+"x"))
-		}
-		return r.forward(request)
-	}))
-	defer k.Proxy.Redirect(direct.Addr())
+	k.Proxy.Redirect(startRelay(t, &direct, serve))
+	t.Cleanup(func() { k.Proxy.Redirect(direct.Addr()) })
+}
+
+// withFlushing replaces the value of flush.messages=1 in a request that creates or alters a topic.
+func withFlushing(request []byte, digit string) []byte {
+	for _, before := range []string{"flush.messages\x00\x01", "flush.messages\x00\x00\x01"} {
+		request = bytes.ReplaceAll(request, []byte(before+"1"), []byte(before+digit))
+	}
+	return request
+}
+
+// A relay makes the setting's value invalid, so that the broker rejects it as a hosted one would.
+func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
+	intercept(t, k, func(r relay, request []byte) []byte { return r.forward(withFlushing(request, "x")) })
 
 	for range 2 {
 		s := driver.Init(t, k.URL("hosted"))
@@ -87,6 +99,46 @@ func testForbiddenFlushing(t *testing.T, k *testserver.Kafka) {
 			t.Errorf("the warning is %q", warning)
 		}
 		backendtest.Release(t, backendtest.Acquire(t, s, "k"))
+	}
+}
+
+// A relay acts like a hosted broker that accepts the setting, ignores it, and reports it as
+// read-only.
+func testIgnoredFlushing(t *testing.T, k *testserver.Kafka) {
+	const entry = "flush.messages\x00\x019"
+	intercept(t, k, func(r relay, request []byte) []byte {
+		return bytes.ReplaceAll(r.forward(withFlushing(request, "9")), []byte(entry+"\x00"), []byte(entry+"\x01"))
+	})
+
+	for _, topic := range []string{"new", "existing"} {
+		s := driver.OpenWith(t, k.URL("ignored"), backends.Options{Timeout: 4 * time.Second})
+		if err := s.Init(t.Context()); err != nil || !strings.Contains(s.InitWarning(), "was not applied") {
+			t.Errorf("init of the %s topic gives %v, and the warning %q", topic, err, s.InitWarning())
+		}
+		backendtest.Findings(t, s, "^advice flush.messages: .*power failure.*read-only.*writes$")
+	}
+}
+
+func testUnseenFlushing(t *testing.T, k *testserver.Kafka) {
+	var staleReads atomic.Int32
+	intercept(t, k, func(r relay, request []byte) []byte {
+		switch kind := kindOf(request); {
+		case kind == protocol.DescribeConfigs && bytes.Contains(request, []byte("invisible")):
+			// Without the permission, a broker likewise responds with an error and no settings.
+			request = bytes.ReplaceAll(request, []byte("invisible"), []byte("no-rights"))
+		case kind == protocol.DescribeConfigs && staleReads.Add(-1) >= 0:
+			return withFlushing(r.forward(request), "9")
+		case kind == protocol.CreateTopics:
+			staleReads.Store(10)
+		}
+		return r.forward(request)
+	})
+
+	for _, topic := range []string{"slow", "invisible"} {
+		s := driver.OpenWith(t, k.URL(topic), backends.Options{Timeout: time.Minute})
+		if err := s.Init(t.Context()); err != nil || s.InitWarning() != "" {
+			t.Errorf("init of the %s topic gives %v, and the warning %q", topic, err, s.InitWarning())
+		}
 	}
 }
 

@@ -95,18 +95,14 @@ func (s *Store) Init(ctx context.Context) error {
 			return err
 		}
 
-		var refusal error
-		if !flushes {
-			refusal = s.enableFlushing(ctx)
-		}
-		s.initWarning.Store(s.flushingWarning(refusal))
+		s.initWarning.Store(s.flushingWarning(s.enableFlushing(ctx, flushes)))
 
 		return nil
 	})
 }
 
-// createTopic creates the topic, and waits until all brokers know about it. It reports whether it
-// has set flushMessages, which it omits if the cluster rejects that setting.
+// createTopic creates the topic, and waits until all brokers know about it. It reports whether the
+// cluster has accepted flushMessages, and omits that setting if the cluster rejects it.
 func (s *Store) createTopic(ctx context.Context) (flushes bool, err error) {
 	// The cluster reports only its live brokers, and the topic would keep too few replicas forever.
 	replicas, listed := min(3, len(s.nodes)), len(slices.Compact(slices.Sorted(slices.Values(s.brokers))))

@@ -12,6 +12,7 @@ import (
 type server struct {
 	addr, database string
 	portHint       string // a remedy to show if the user may have intended another port
+	tlsOnDemand    bool   // PostgreSQL's TLS is not configured
 	connect        func(context.Context) (conn, error)
 }
 

@@ -53,12 +53,14 @@ func (r *refusal) Error() string { return r.text }
 
 // Is matches backends.ErrLogin if the server rejected the user or password.
 func (r *refusal) Is(target error) bool {
-	// PostgreSQL has no specific code for a password rejected by an external authentication
-	// service.
-	method, _, _ := strings.Cut(r.text, " ")
-	byDirectory := r.code == "28000" && slices.Contains([]string{"LDAP", "PAM", "RADIUS"}, method)
+	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies || r.byDirectory())
+}
 
-	return target == backends.ErrLogin && (r.code.in(wrongLogin) || r.code == poolerDenies || byDirectory)
+// byDirectory reports whether an external authentication service rejected the password, for which
+// PostgreSQL has no specific code.
+func (r *refusal) byDirectory() bool {
+	method, _, _ := strings.Cut(r.text, " ")
+	return r.code == "28000" && slices.Contains([]string{"LDAP", "PAM", "RADIUS"}, method)
 }
 
 // lacksFunction reports whether the server lacks one of PostgreSQL's system functions. The same
@@ -152,7 +154,12 @@ func (s *Store) explain(ctx context.Context, err error) error {
 			e.Remedy, e.Permanent = known.remedy, known.permanent
 		}
 	}
-	if r.lacksFunction() {
+	if r.byDirectory() {
+		e.Remedy = "check the user name and password"
+		if s.tlsOnDemand {
+			e.Remedy += "; only if pg_hba.conf has another login method for connections without TLS, add sslmode=disable"
+		}
+	} else if r.lacksFunction() {
 		e.Remedy, e.Permanent = "use a server that has PostgreSQL's advisory locks and pg_notify, or choose another store", true
 	} else if r.code.in(notOurs) {
 		e.Err = reword.Wrap("the table "+s.shownTable()+" does not have lockrun's schema: "+err.Error(), err)

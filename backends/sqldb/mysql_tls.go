@@ -37,10 +37,12 @@ func (o *mysqlTLSOffer) connect(ctx context.Context, plain *mysql.Config) (conn,
 		return c, err
 	}
 
-	preferred := plain.Clone()
-	preferred.TLS, preferred.AllowFallbackToPlaintext = opportunisticTLS(plain.Addr), true
-
-	c, err := connectMySQL(ctx, preferred)
+	// Repeat a handshake that was dropped, so that a load balancer's failover does not turn
+	// encryption off. A refusal would only recur, and count towards max_connect_errors again.
+	c, err := connectOfferingTLS(ctx, plain)
+	if errors.As(err, new(handshakeError)) && codeOf(err) == hungUp {
+		c, err = connectOfferingTLS(ctx, plain)
+	}
 	if !errors.As(err, new(handshakeError)) {
 		return c, err
 	}
@@ -50,6 +52,33 @@ func (o *mysqlTLSOffer) connect(ctx context.Context, plain *mysql.Config) (conn,
 		o.plainUntil.Store(new(time.Now().Add(plainPeriod)))
 	}
 	return c, err
+}
+
+// connectOfferingTLS connects with TLS if the server supports it.
+func connectOfferingTLS(ctx context.Context, plain *mysql.Config) (conn, error) {
+	var log alertLog
+	preferred := plain.Clone()
+	preferred.TLS, preferred.AllowFallbackToPlaintext, preferred.Logger = opportunisticTLS(plain.Addr), true, &log
+
+	c, err := connectMySQL(ctx, preferred)
+	if alert := log.alert.Load(); err != nil && alert != nil {
+		return nil, handshakeError{alert}
+	}
+	return c, err
+}
+
+// alertLog is a mysql.Logger that keeps a TLS alert from the server. Under TLS 1.3, the refusal of
+// a client without a certificate arrives at the first read. The driver then returns the same error
+// as for a dropped connection, which must not turn encryption off, and only logs the cause.
+type alertLog struct{ alert atomic.Pointer[net.OpError] }
+
+func (l *alertLog) Print(values ...any) {
+	for _, v := range values {
+		err, _ := v.(error)
+		if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "remote error" {
+			l.alert.Store(op)
+		}
+	}
 }
 
 // handshakeError marks the failure of a TLS handshake.

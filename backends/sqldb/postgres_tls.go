@@ -118,8 +118,13 @@ func defaultCertificate(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 func mayWorkWithoutTLS(err error, password string) bool {
 	tries := explainTries(err)
 
+	// PgBouncer checks a certificate instead of requesting the password.
+	wantsCertificate := func(err error) bool {
+		return codeOf(err) == poolerDenies && mentions(err.Error(), "certificate authentication failed")
+	}
 	afterPassword := func(err error) bool {
-		return errors.Is(err, backends.ErrLogin) || (codeOf(err) == "28000" && mentions(err.Error(), `role "`))
+		rejected := errors.Is(err, backends.ErrLogin) && !wantsCertificate(err)
+		return rejected || (codeOf(err) == "28000" && mentions(err.Error(), `role "`))
 	}
 	if slices.ContainsFunc(tries, afterPassword) {
 		return password == ""
@@ -127,6 +132,6 @@ func mayWorkWithoutTLS(err error, password string) bool {
 
 	return slices.ContainsFunc(tries, func(err error) bool {
 		byPooler := codeOf(err) == poolerRefuses && mentions(err.Error(), "login rejected", "no authentication method")
-		return codeOf(err) == "28000" || byPooler || mentions(err.Error(), "remote error: tls:")
+		return codeOf(err) == "28000" || byPooler || wantsCertificate(err) || mentions(err.Error(), "remote error: tls:", "no gssapi provider")
 	})
 }

@@ -211,7 +211,7 @@ func (s *Store) create() error {
 	dir := filepath.Dir(path)
 	if s.isDefault() {
 		if err := home.CreateDir(dir); err != nil {
-			return err
+			return cmp.Or(s.checkParent(), err)
 		}
 	}
 	d, err := os.Open(dir)

@@ -3,15 +3,20 @@ package sqlite
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // Init implements [backends.Initer]. It creates the database, as the first run would.
@@ -130,10 +135,31 @@ func (s *Store) checkPath() error {
 	switch {
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
-	case s.isDefault():
-		return nil // the first run also creates the directory
+	case s.isDefault() && firstMissing(s.file()) != s.file(): // the first run also creates the directory
+		return s.checkParent()
 	}
 	return unix.Access(filepath.Dir(s.file()), unix.W_OK|unix.X_OK)
+}
+
+// checkParent returns an error if the default store's directory is missing, and this user cannot
+// create it.
+func (s *Store) checkParent() error {
+	dir, parent := filepath.Dir(s.file()), filepath.Dir(firstMissing(s.file()))
+	err := unix.Access(parent, unix.W_OK|unix.X_OK)
+	if err == nil || parent == dir {
+		return nil
+	}
+
+	e := &backends.Error{Err: fmt.Errorf("cannot create the directory %s in %s: %w", dir, parent, err), Permanent: true,
+		Remedy: "set XDG_STATE_HOME to a directory that this user can write"}
+	if errors.Is(err, unix.EACCES) && !strings.HasPrefix(dir, "/nonexistent/") { // that home must never exist
+		owner := strconv.Itoa(os.Geteuid())
+		if account, err := user.LookupId(owner); err == nil {
+			owner = account.Username
+		}
+		e.Remedy = "run as root: install -d -m 700 -o " + ui.ShellWord(owner) + " " + ui.ShellWord(dir)
+	}
+	return e
 }
 
 // checkJournal only warns about a journal mode other than WAL, because runs work in any mode.

@@ -3,7 +3,6 @@
 package invocation
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -19,7 +18,6 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/internal/report/observe"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -54,7 +52,7 @@ type Invocation struct {
 	// purposes, such as the result file.
 	ExitCode func(cfg *config.Config, err error) int
 
-	removedResult os.FileInfo // gives the next result file its permissions; may be nil
+	result resultMode
 }
 
 // Configure sets the invocation's options, and creates a printer from them.
@@ -142,25 +140,6 @@ func (inv *Invocation) StoreFailure(err error) string {
 		return text
 	}
 	return "store unavailable: " + text
-}
-
-// RemoveResult removes an earlier --result-file, which would pass for this run's result if lockrun
-// were killed.
-func (inv *Invocation) RemoveResult() {
-	if inv.Cfg.ResultFile != "" {
-		inv.removedResult = cmp.Or(observe.RemoveResult(inv.Cfg.ResultFile), inv.removedResult)
-	}
-}
-
-// WriteResult writes the --result-file, if one is configured.
-func (inv *Invocation) WriteResult(rec backends.Record, code int, message string) {
-	if inv.Cfg.ResultFile == "" {
-		return
-	}
-
-	if err := observe.WriteResult(inv.Cfg.ResultFile, inv.removedResult, rec, code, message); err != nil {
-		inv.UI.Warn("cannot write the result file: %v", err)
-	}
 }
 
 // Watched reports whether someone is likely to read messages as they appear, on a terminal or in a

@@ -56,7 +56,7 @@ func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *ca
 
 	e := r.Do(job)
 	job.starter.Discard() // kills the idle guard if the job never started
-	laterelease.Repeat(inv, r)
+	repeater := laterelease.Repeat(inv, r)
 
 	if e.IsRun() {
 		// Ignore the error: an observer that needs the path reports it.
@@ -67,6 +67,7 @@ func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *ca
 
 	observers.Wait(signals.Signals)
 	job.output.Flush(signals.Signals, e.CutShort())
+	repeater.Await(inv, signals)
 	return r, e
 }
 

@@ -3,11 +3,13 @@ package testscripts
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -115,4 +117,101 @@ func TestTheRepeaterEndsWithTheLease(t *testing.T) {
 		t.Fatal("no process repeats the release")
 	}
 	h.await("the repeater exits", func() bool { return h.repeater() == 0 })
+}
+
+// wantsRecordedFailure waits until the history has the result of a job that exited with 3.
+func (h *host) wantsRecordedFailure() {
+	h.t.Helper()
+	h.await("the history has the job's result", func() bool {
+		return strings.Contains(h.lockrun(0, "history", "--json", "job").stdout(), `"exit_code":3`)
+	})
+}
+
+func TestTheRepeaterOutwaitsTheBackendTimeout(t *testing.T) {
+	t.Parallel()
+
+	redis := testserver.StartRedis(t, testserver.RedisConfig{})
+	proxy := testserver.StartProxy(t, redis.Addr())
+	h := newHost(t, "redis://"+proxy.Addr(), "")
+	job := h.hold("job", 3, "--ttl", "45m", "--backend-timeout", "1s")
+
+	proxy.Delay(600 * time.Millisecond) // in each direction
+	proxy.DropExisting()
+	job.release().wants(3).wantsMessage("lockrun: warning: cannot release the lock")
+	h.at(redis.URL()).wantsRecordedFailure()
+}
+
+func TestAShortLeaseSurvivesALostRepetition(t *testing.T) {
+	t.Parallel()
+
+	redis := testserver.StartRedis(t, testserver.RedisConfig{})
+	proxy := testserver.StartProxy(t, redis.Addr())
+	h := newHost(t, "redis://"+proxy.Addr(), "")
+	job := h.hold("job", 3, "--ttl", "18s", "--heartbeat", "1s", "--backend-timeout", "1s")
+
+	proxy.Refuse()
+	job.release().wants(3)
+
+	repeater := h.repeater()
+	if repeater == 0 {
+		t.Fatal("no process repeats the release")
+	}
+	testutil.Check(t, syscall.Kill(repeater, syscall.SIGSTOP))
+	proxy.Heal()
+	lost := proxy.LoseRequest("", testserver.KeepOpen)
+	testutil.Check(t, syscall.Kill(repeater, syscall.SIGCONT))
+
+	h.await("the proxy swallows a request", lost)
+	h.at(redis.URL()).wantsRecordedFailure()
+}
+
+func TestAContainerWaitsForTheRepeater(t *testing.T) {
+	t.Parallel()
+	need(t, "unshare")
+	if exec.Command("unshare", "--pid", "--fork", "--mount-proc", "true").Run() != nil {
+		t.Skip("needs a PID namespace")
+	}
+
+	const waiting = `repeating the release of "job"`
+	const stay = `echo $?; until test -e end; do sleep 0.05; done; exit 3`
+
+	for name, c := range map[string]struct {
+		init         string // PID 1, whose arguments are lockrun's command line
+		waits, stays bool
+	}{
+		"as PID 1":               {init: `exec "$@"`, waits: true},
+		"as a child of PID 1":    {init: `"$@"; exit`, waits: true},
+		"until SIGTERM":          {init: `"$@" & until test -e stop; do sleep 0.05; done; kill $!; wait $!; ` + stay, waits: true, stays: true},
+		"not with a timeout":     {init: `LOCKRUN_BACKEND_TIMEOUT=1s "$@"; ` + stay, stays: true},
+		"not as a later process": {init: `sh -c '"$@"; exit' sh "$@"; ` + stay, stays: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+
+			redis := testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
+			h := newHost(t, redis.URL(), "")
+			inside := h.with("CI=true")
+			inside.binary = "unshare"
+			job := &holding{key: "job", run: inside.start("--pid", "--kill-child", "--mount-proc", "sh", "-c", c.init, "sh",
+				"lockrun", "--key", "job", "--ttl", "45m", "--", "sh", "-c", holdScript, "job", "job", "3")}
+			job.awaitJob()
+
+			redis.Kill()
+			job.release()
+			if c.waits {
+				h.await("lockrun waits for the repeater", func() bool { return strings.Contains(job.stderr(), waiting) })
+			}
+			if c.stays {
+				h.touch("stop")
+				h.await("lockrun exits with the job's code", func() bool { return job.stdout() == "3\n" })
+			}
+
+			redis.Restart()
+			h.wantsRecordedFailure()
+			h.touch("end")
+			if output := job.wants(3).stderr(); strings.Contains(output, waiting) != c.waits {
+				t.Errorf("lockrun printed: %s", output)
+			}
+		})
+	}
 }

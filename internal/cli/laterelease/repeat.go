@@ -2,17 +2,20 @@ package laterelease
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"syscall"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/invocation"
+	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/client/run"
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
+	"github.com/lockrun/lockrun/internal/ui"
 )
 
 // RepeaterName is the name of the background process that repeats an unanswered release.
@@ -24,6 +27,9 @@ const RepeaterName = "job-release"
 // detachTimeout limits the wait for the repeater to let go of the caller's files.
 const detachTimeout = time.Second
 
+// awaitTimeout is how long after the job's end lockrun may wait for the repeater.
+const awaitTimeout = time.Minute
+
 type repeatOrders struct {
 	Stores  stores
 	Timeout time.Duration
@@ -31,12 +37,19 @@ type repeatOrders struct {
 	Output  []byte // Run.End.Output, because JSON would change a string that is not UTF-8
 }
 
-// Repeat starts the repeater if a store has not answered r's release. Call it once r has ended.
-func Repeat(inv *invocation.Invocation, r *run.Run) {
+// Repeater is the background process that repeats a release.
+type Repeater struct {
+	release holder.PendingRelease
+	exited  <-chan struct{}
+}
+
+// Repeat starts the repeater if a store has not answered r's release, and otherwise returns nil.
+// Call it once r has ended.
+func Repeat(inv *invocation.Invocation, r *run.Run) *Repeater {
 	u, pending := r.Unreleased()
 	s := storesOf(inv.Cfg)
 	if !pending || !s.needNotice(r.Stores) {
-		return
+		return nil
 	}
 
 	o := repeatOrders{Stores: s.absolute(), Timeout: inv.Cfg.BackendTimeout, Run: u, Output: []byte(u.End.Output)}
@@ -46,13 +59,29 @@ func Repeat(inv *invocation.Invocation, r *run.Run) {
 	repeater, err := process.Start(cmd, o, new(bool))
 	if err != nil {
 		inv.UI.Info("cannot start the background process that repeats the release: %v", err)
-		return
+		return nil
 	}
 	supervise.NoteDaemon()
 
 	select {
 	case <-repeater.Answered:
 	case <-time.After(detachTimeout):
+	}
+	return &Repeater{release: u.PendingRelease, exited: repeater.Exited}
+}
+
+// Await waits for the repeater if lockrun's exit is likely to kill it, as it does in a container or
+// a systemd unit. The repeater keeps running if the wait ends first. p may be nil.
+func (p *Repeater) Await(inv *invocation.Invocation, signals *invocation.Signals) {
+	if p == nil || inv.Cfg.ExplicitBackendTimeout || signals.Requested() {
+		return
+	}
+
+	deadline := min(p.release.EndedAt+awaitTimeout, p.release.Until)
+	left, endsWithLockrun := deadline-boottime.Now(), os.Getpid() == 1 || os.Getppid() == 1
+	if endsWithLockrun && left > 0 && p.release.From < deadline {
+		inv.Progress("repeating the release of %q for up to %s", inv.Cfg.Key, ui.Duration(left.Round(time.Second)))
+		signals.Await(p.exited, time.After(left))
 	}
 }
 
@@ -67,7 +96,10 @@ func RepeaterMain(open func(*config.Config) *storeset.Set) error {
 	process.Answer(true)
 	process.Detach()
 
-	set := o.Stores.open(open, o.Timeout)
+	// The stores' clients must not cut short the longer timeouts that RepeatRelease derives from
+	// set.Timeout.
+	set := o.Stores.open(open, max(o.Timeout, o.Run.Until-boottime.Now()))
+	set.Timeout = o.Timeout
 	defer set.Close()
 
 	o.Run.End.Output = string(o.Output)

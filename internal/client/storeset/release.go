@@ -20,6 +20,10 @@ type Unreleased struct {
 
 // RepeatRelease repeats the release in each store until the store responds or the lease has
 // expired. now is the clock that the times in u refer to.
+//
+// Its requests have long and growing timeouts, because MySQL counts each abandoned connection
+// towards max_connect_errors, and then blocks the host or proxy for all its clients. The first
+// timeout is a fraction of the lease, so that a request that is lost can still be repeated.
 func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.Duration) error {
 	if !retry.Sleep(ctx, u.From-now()) {
 		return retry.Ended(ctx)
@@ -40,8 +44,14 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 		}
 
 		delays := retry.Backoff{First: 100 * time.Millisecond, Most: 2 * time.Second}
+		timeout := max(min((u.Until-now())/6, time.Minute), s.Timeout)
 		for now() < u.Until {
-			_, err = holder.Call(ctx, s.Timeout, report)
+			sentAt := now()
+			_, err = holder.Call(ctx, min(timeout, u.Until-sentAt), report)
+			if now()-sentAt >= timeout {
+				timeout *= 2
+			}
+
 			if err == nil || backends.IsRefusal(err) || !retry.Sleep(ctx, delays.Next()) {
 				break
 			}

@@ -8,6 +8,7 @@ import (
 
 var kubernetesCases = []testCase{
 	{"cronjob.yaml: a deleted pod shuts down before its successor starts", deletedJobPod},
+	{"cronjob.yaml: a pod repeats its release after a short outage", podAfterOutage},
 	{"deployment.yaml: a deleted pod hands over", deletedServicePod},
 	{"deployment.yaml: a killed container is not Ready while it waits for its own lease", killedServiceContainer},
 	{"serve.yaml: other pods can read the metrics, but not job output", servesThePage},
@@ -56,6 +57,24 @@ func deletedJobPod(t *trial) {
 	n.awaitCompletion("by-hand")
 	wantText(n.log("job-name=by-hand"), "done")
 	t.wantNoNewJob()
+}
+
+// podAfterOutage removes the schedule, because lockrun itself waits for the store to record a tick.
+func podAfterOutage(t *trial) {
+	store := startOpenRedis(t)
+
+	n := t.newNamespace("shop")
+	n.apply(example("kubernetes/cronjob.yaml", "kubernetes://$(NAMESPACE)", store.url, `"--schedule", "30 2 * * *", `, "", `"--wait", "15m", `, ""))
+	n.start("order-reconcile", "first")
+	j := t.nextJob()
+
+	store.stop()
+	j.exit(0)
+	await("the release fails", func() bool { return strings.Contains(n.log("job-name=first"), "cannot release the lock") })
+	store.start()
+
+	n.awaitCompletion("first")
+	store.wantReleased(j.Key)
 }
 
 // startDeployment applies deployment.yaml, and returns once one pod runs the service and the other

@@ -80,6 +80,27 @@ func startOwnRedis(t *trial) *server {
 	return s
 }
 
+// startOpenRedis starts a Redis without a password that pods can also reach.
+func startOpenRedis(t *trial) *server {
+	s, port := t.newServer()
+	check(os.Mkdir(s.dir, 0o755))
+
+	s.url = "redis://" + nodeAddress + ":" + port
+	s.argv = []string{"redis-server", "--bind", nodeAddress, "--port", port, "--protected-mode", "no", "--dir", s.dir, "--appendonly", "yes"}
+	s.isReady = func() bool { return try("redis-cli", "-u", s.url, "ping").output == "PONG\n" }
+
+	s.start()
+	return s
+}
+
+// wantReleased checks that key is free, and that its run is recorded as a success.
+func (s *server) wantReleased(key string) {
+	if status := try("lockrun", "status", "-b", s.url, key); status.code != 1 {
+		fail("the key is not free: %s", status.output)
+	}
+	wantText(try("lockrun", "history", "-b", s.url, "--json", key).must(), `"outcome":"succeeded"`)
+}
+
 func asPostgres(program string, args ...string) []string {
 	programs, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + program) // the pattern is valid
 	if len(programs) == 0 {

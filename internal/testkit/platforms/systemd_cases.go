@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os/exec"
 	"strings"
 	"time"
 )
@@ -10,7 +9,9 @@ var systemdCases = []testCase{
 	{"the timer runs a tick once on two hosts", timerRunsOnce},
 	{"a stopped unit shuts its job down, and frees the key", stoppedUnit},
 	{"a unit keeps the key for a background worker, until it is stopped", unitWithWorker},
-	{"a unit does not wait for the repetition of its release", unitWithoutStore},
+	{"a unit repeats its release after a short outage", unitAfterOutage},
+	{"a unit repeats its release for only a minute", func(t *trial) { unitWithoutStore(t, false) }},
+	{"a unit repeats its release until it is stopped", func(t *trial) { unitWithoutStore(t, true) }},
 	{"after kill -9 of a unit's lockrun, the guard frees the key", killedUnit},
 	{"lockrun survives a system call filter", filteredLockrun},
 	{"the guard survives a system call filter", filteredGuard},
@@ -99,24 +100,43 @@ func unitWithWorker(t *trial) {
 	t.stopReconciling(h, j)
 }
 
-// unitWithoutStore has its own store, which is down when the job ends.
-func unitWithoutStore(t *trial) {
-	const line = "ExecStart=lockrun -b redis://127.0.0.1:6390 --key k --ttl 45m -- /usr/local/bin/order-reconcile\n#"
-
-	store := exec.Command("redis-server", "--port", "6390", "--bind", "127.0.0.1", "--save", "")
-	check(store.Start())
+// endUnitDuringOutage runs a unit whose own store is down when the job ends, and returns once
+// lockrun's release has failed.
+func endUnitDuringOutage(t *trial) (*host, *server) {
+	store := startOpenRedis(t)
 
 	h := t.newHost("a")
+	line := "ExecStart=lockrun -b " + store.url + " --key k --ttl 45m -- /usr/local/bin/order-reconcile\n#"
 	h.put(unitDir+reconcileUnit, example("systemd/"+reconcileUnit, "ExecStart=", line))
 	h.boot().sh("systemctl start --no-block " + reconcileUnit).must()
 	j := t.nextJob()
 
-	check(store.Process.Kill())
-	_ = store.Wait() // reports the signal
+	store.stop()
 	j.exit(0)
+	await("the release fails", func() bool { return strings.Contains(h.sh("journalctl -q").output, "cannot release the lock") })
 
+	return h, store
+}
+
+func unitAfterOutage(t *trial) {
+	h, store := endUnitDuringOutage(t)
+	store.start()
+
+	wantText(h.awaitEnd(reconcileUnit), "success")
+	store.wantReleased("k")
+}
+
+func unitWithoutStore(t *trial, stopped bool) {
+	h, _ := endUnitDuringOutage(t)
+
+	limit := 90 * time.Second
+	if stopped {
+		h.sh("systemctl stop --no-block " + reconcileUnit).must()
+		limit = 20 * time.Second
+	}
+
+	awaitWithin(limit, "the unit ends", func() bool { return h.show(reconcileUnit, "ActiveState") == "inactive" })
 	wantText(h.awaitEnd(reconcileUnit), "success") // after TimeoutStopSec, the result would be timeout
-	wantText(h.sh("journalctl -q").output, "cannot release the lock")
 }
 
 func killedUnit(t *trial) {

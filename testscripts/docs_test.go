@@ -230,7 +230,27 @@ func (d *document) console(block string) {
 
 // matchesTranscript reports whether got is the output that want shows. In want, the line "..."
 // stands for one or more lines.
+// lockrun queues its messages, so the job's output may overtake them.
 func matchesTranscript(got, want string) bool {
+	return matchesLines(got, want) || matchesLines(messagesLast(got), messagesLast(want))
+}
+
+func isMessage(line string) bool { return strings.HasPrefix(line, "lockrun: ") }
+
+// messagesLast moves lockrun's messages to the end of text.
+func messagesLast(text string) string {
+	var output, messages string
+	for line := range strings.Lines(text) {
+		if isMessage(line) {
+			messages += line
+		} else {
+			output += line
+		}
+	}
+	return output + messages
+}
+
+func matchesLines(got, want string) bool {
 	pattern := regexp.QuoteMeta(variableText.ReplaceAllString(want, " "))
 	pattern = strings.ReplaceAll(pattern, "\n"+regexp.QuoteMeta("...")+"\n", "\n(.*\n)+")
 	return regexp.MustCompile("^" + pattern + "$").MatchString(variableText.ReplaceAllString(got, " "))

@@ -18,6 +18,8 @@ type terminal struct {
 	input  io.Writer
 	screen string // path of the file that receives the terminal's output
 	seen   int    // number of output lines consumed so far
+
+	seenMessages int // likewise for lockrun's messages, which the job's output may overtake
 }
 
 func (d *document) terminal(name string) *terminal {
@@ -80,14 +82,20 @@ func (t *terminal) await(want string) {
 		return strings.Join(strings.Fields(variableText.ReplaceAllString(line, " ")), " ")
 	}
 
+	seen := &t.seen
+	if isMessage(want) {
+		t.seenMessages = max(t.seenMessages, t.seen)
+		seen = &t.seenMessages
+	}
+
 	for end := time.Now().Add(waitLimit); ; time.Sleep(20 * time.Millisecond) {
 		text, err := os.ReadFile(t.screen)
 		testutil.Check(t.t, err)
 
 		lines := strings.Split(string(text), "\n")
-		for t.seen < len(lines)-1 {
-			t.seen++
-			if plain(lines[t.seen-1]) == plain(want) {
+		for *seen < len(lines)-1 {
+			*seen++
+			if plain(lines[*seen-1]) == plain(want) {
 				return
 			}
 		}

@@ -35,6 +35,8 @@ func (g *generator) outageAtRelease() {
 	o := Outage{At: line.At + 1500*time.Millisecond, Store: g.IntN(len(g.plan.Stores)), For: 6*time.Second + g.upTo(20*time.Second)}
 	if o.Silent = g.either(); g.IntN(3) == 0 {
 		o = g.withStoreError(o)
+	} else if o.Silent && g.plan.Seed/kindsOfPlans%6 == 2 { // long enough for several timeouts
+		o.For *= 40
 	}
 	g.add(o)
 

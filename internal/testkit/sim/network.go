@@ -233,6 +233,9 @@ func (x *exchange[T]) finish(value T, err error) {
 		if err == nil {
 			x.p.responses++
 		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			x.p.timedOutAt = append(x.p.timedOutAt, now())
+		}
 		if x.fate != delivered {
 			x.p.mishaps[x.nthMishap].to = now()
 		}

@@ -38,7 +38,8 @@ type process struct {
 	gone         atomic.Bool // a copy of dead for use outside events
 	calls        int         // calls to a store
 	requests     int         // calls that were sent
-	responses    int         // successful responses
+	firstSentAt  time.Duration
+	responses    int // successful responses
 	frozen       span
 	cutTill      time.Duration
 	firstFaultAt time.Duration
@@ -46,6 +47,7 @@ type process struct {
 	mishaps      []span          // faults not caused by an outage; a request's span lasts until it ends
 	errorPeriod  span            // the latest series of permanent errors
 	downAt       []time.Duration // when requests met an outage
+	timedOutAt   []time.Duration // when requests reached their deadline
 	rejectedAt   []time.Duration // when a server rejected the password
 	harmedAt     time.Duration
 	copiedAt     time.Duration    // when the record store received the run's record
@@ -154,7 +156,9 @@ func (p *process) nextFate(to *server) fate {
 }
 
 func (p *process) sent() {
-	p.requests++
+	if p.requests++; p.requests == 1 {
+		p.firstSentAt = now()
+	}
 	if p.mishap.Harm != "" && p.requests == p.mishap.Request {
 		p.harm()
 	}

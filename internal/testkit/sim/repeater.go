@@ -56,7 +56,7 @@ func (w *world) repeatedBy(r *run) time.Duration {
 	}
 
 	enough := w.reaction() + 3*time.Second
-	for _, free := range gaps(lasts, w.hindrances(r)) {
+	for _, free := range gaps(lasts, append(w.hindrances(r), w.lostRepetitions(r)...)) {
 		if free.length() >= enough {
 			return free.from + enough
 		}
@@ -64,9 +64,54 @@ func (w *world) repeatedBy(r *run) time.Duration {
 	return never
 }
 
-// checkRepeater checks that r's repeater gave up once the lease had expired.
+// firstRepetitionTimeout returns the timeout of a repeater's first request, if the lease lasts for
+// remaining.
+func firstRepetitionTimeout(remaining time.Duration) time.Duration {
+	return max(requestTimeout, min(remaining/6, time.Minute))
+}
+
+// lostRepetitions returns the periods in which r's repeater may still wait for a request that got
+// no response. A timeout that has doubled exceeds the first one by the sum of the earlier ones.
+func (w *world) lostRepetitions(r *run) (all []span) {
+	ends := []time.Duration{r.cutTill}
+	for _, o := range w.outages {
+		if o.Silent || o.Stalls {
+			ends = append(ends, o.At+o.For)
+		}
+	}
+
+	started := cmp.Or(r.repeater, r.process).life.from
+	for _, end := range ends {
+		if elapsed := end - started; elapsed > 0 {
+			all = append(all, span{end, end + firstRepetitionTimeout(r.TTL) + elapsed + time.Second})
+		}
+	}
+	return all
+}
+
+// checkRepeater checks that r's repeater abandoned few requests, and gave up once the lease had
+// expired.
 func (w *world) checkRepeater(r *run) {
-	if p := r.repeater; p != nil && p.life.to > r.life.to+r.TTL+2*faultLasts {
+	p := r.repeater
+	if p == nil {
+		return
+	}
+
+	if p.life.to > p.life.from+r.TTL+faultLasts {
 		w.violate(NoPileUp, "%s is still running at %v, although the lease of %s has expired", p.name, p.life.to, r.name)
+	}
+	if len(p.timedOutAt) == 0 {
+		return
+	}
+
+	// The lease lasted at least until the last timeout, which its end may have cut short.
+	active, allowed := slices.Max(p.timedOutAt)-p.firstSentAt, 1
+	for timeout := firstRepetitionTimeout(active); timeout < active; timeout *= 2 {
+		active, allowed = active-timeout, allowed+1
+	}
+
+	leases := len(p.clients) * len(r.keyNames())
+	if got := len(slices.Compact(slices.Clone(p.timedOutAt))); got > allowed*leases {
+		w.violate(FewAbandoned, "%s has abandoned %d requests, but its timeouts allow only %d", p.name, got, allowed*leases)
 	}
 }

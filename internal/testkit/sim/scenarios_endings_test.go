@@ -32,7 +32,7 @@ func TestUnansweredReleaseScenarios(t *testing.T) {
 		{"the key is free soon after the outage", "succeeded succeeded",
 			Plan{Steps: []Step{job, Outage{At: 1 * s, For: 10 * s}, next}}},
 		{"so is an additional key", "succeeded succeeded",
-			Plan{Steps: []Step{withKey, Outage{At: 1 * s, For: 10 * s, Silent: true}, Run{At: 30 * s, Key: "web"}}}},
+			Plan{Steps: []Step{withKey, Outage{At: 1 * s, For: 10 * s, Silent: true}, Run{At: 75 * s, Key: "web"}}}},
 		{"so is the key in a second store", "succeeded succeeded",
 			Plan{Stores: []Store{{}, {}}, Steps: []Step{job, Outage{At: 1 * s, Store: 1, For: 10 * s}, next}}},
 		{"so is the key in a fallback store", "succeeded succeeded",

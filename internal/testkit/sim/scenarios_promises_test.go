@@ -34,6 +34,15 @@ var promiseScenarios = []scenario{
 		Plan{Stores: []Store{{}, {Role: storeset.Fallback}}, Steps: []Step{
 			Run{Job: 120 * s}, Outage{At: 17 * s, Store: 1, For: 180 * s, Says: "login"}}}},
 
+	{"a short lease is released although a repetition is lost", "succeeded succeeded",
+		Plan{Steps: []Step{Run{TTL: 120 * s, Job: 2 * s}, Outage{At: 1 * s, For: 10 * s, Silent: true}, Run{At: 45 * s}}}},
+
+	{"a repeated release doubles its timeout during a long stall", "succeeded succeeded",
+		Plan{Steps: []Step{Run{TTL: 2700 * s, Job: 2 * s}, Outage{At: 1 * s, For: 400 * s, Silent: true}, Run{At: 500 * s}}}},
+
+	{"the last repetition ends with the lease", "succeeded succeeded",
+		Plan{Steps: []Step{Run{TTL: 120 * s, Job: 2 * s}, Outage{At: 1 * s, For: 200 * s, Silent: true}, Run{At: 210 * s}}}},
+
 	{"a run gives up during an outage", "unavailable",
 		Plan{Steps: []Step{Outage{For: 60 * s}, Run{At: 1 * s}}}},
 

@@ -2,6 +2,7 @@ package invocation
 
 import (
 	"os"
+	"sync"
 	"syscall"
 
 	"github.com/lockrun/lockrun/backends"
@@ -10,24 +11,28 @@ import (
 
 // resultMode remembers the permissions of the --result-file while that file is removed.
 type resultMode struct {
-	model   os.FileInfo // gives the next result file its permissions; may be nil
-	created os.FileMode // the permissions of a new file, under the umask
+	model os.FileInfo // gives the next result file its permissions; may be nil
 }
+
+// newFileMode returns the permissions of a new result file. The only portable way to read the umask
+// changes it briefly, so call newFileMode first before any process can be started.
+var newFileMode = sync.OnceValue(func() os.FileMode {
+	umask := syscall.Umask(0o077)
+	syscall.Umask(umask)
+	return 0o644 &^ os.FileMode(umask)
+})
 
 // note considers a file that the run has removed as the new model. Another run that found no file,
 // such as a skip, writes one with the default permissions, which must not replace the user's
 // choice. Only other permissions that are stricter than the model's do so.
 func (m *resultMode) note(removed os.FileInfo) {
+	usual := newFileMode()
 	if removed == nil || int(removed.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
 		return
 	}
 
 	mode := removed.Mode().Perm()
-	if m.model == nil {
-		umask := syscall.Umask(0o077) // the only portable way to read it
-		syscall.Umask(umask)
-		m.model, m.created = removed, 0o644&^os.FileMode(umask)
-	} else if mode != m.created && mode&^m.model.Mode() == 0 {
+	if m.model == nil || (mode != usual && mode&^m.model.Mode() == 0) {
 		m.model = removed
 	}
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,16 +13,18 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // pauseMargin keeps the advised pause in force for a host whose cron starts the job late.
 const pauseMargin = 5 * time.Minute
 
-// secondStarts returns a finding for each job that its new schedule would start again today.
+// secondStarts returns a finding for each job that its new schedule would start again in the
+// same day, week, month or year.
 func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (findings []crontab.Finding) {
 	now := time.Now()
 	moved := slices.DeleteFunc(slices.Clone(changes), func(c crontab.Change) bool {
-		return c.Move == nil || !c.Move.SameDay(now, c.Move.To.After(now))
+		return c.Move == nil || c.Move.SharedPeriod(now, c.Move.To.After(now)) == schedule.NoPeriod
 	})
 
 	var keys []string
@@ -40,38 +43,57 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (finding
 			}
 			entry = entries[stores[0]][c.Key]
 		}
-		if !startsAgain(c.Move, entry, now) {
-			continue
+		if period := startsAgain(c.Move, entry, now); period != schedule.NoPeriod {
+			findings = append(findings, crontab.Finding{Line: c.Line, Text: describeSecondStart(c, period, entry != nil, now)})
 		}
-
-		start := c.Move.To.After(now)
-		problem := fmt.Sprintf("the new schedule would start %q a second time today, at %s", c.Key, start.Local().Format("15:04 MST"))
-		adviser := terminal.AdviserOfLine(c.Flags)
-		if entry == nil {
-			problem, adviser = problem+", and its store cannot be queried for a pause", adviser.Unvalidated()
-		}
-
-		length := (start.Sub(now) + c.Move.Settings.Splay + pauseMargin).Round(time.Minute)
-		findings = append(findings, crontab.Finding{Line: c.Line, Text: problem + "; first skip that start with: " + adviser.Pause(c.Key, length)})
 	}
 	return findings
 }
 
-// startsAgain reports whether the next tick of the new schedule would be the job's second start of
-// the day. e is the job's entry, or nil if the store is unavailable.
-func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) bool {
+var periodNames = map[schedule.Period]string{
+	schedule.Day: "today", schedule.Week: "this week", schedule.Month: "this month", schedule.Year: "this year",
+}
+
+// describeSecondStart returns the problem and its remedy. It advises a pause only for today,
+// because a pause of days or months would also block retries.
+func describeSecondStart(c crontab.Change, period schedule.Period, hasStore bool, now time.Time) string {
+	start := c.Move.To.After(now)
+	problem := fmt.Sprintf("the new schedule would start %q a second time %s, at ", c.Key, periodNames[period])
+
+	if period != schedule.Day {
+		problem += start.Local().Format("2006-01-02 15:04 MST")
+		if !hasStore {
+			problem += ", if the job has run on its old schedule, which its store cannot confirm"
+		}
+		return problem + "; apply the new schedule after that time"
+	}
+
+	problem += start.Local().Format("15:04 MST")
+	adviser := terminal.AdviserOfLine(c.Flags)
+	if !hasStore {
+		problem, adviser = problem+", and its store cannot be queried for a pause", adviser.Unvalidated()
+	}
+
+	length := (start.Sub(now) + c.Move.Settings.Splay + pauseMargin).Round(time.Minute)
+	return problem + "; first skip that start with: " + adviser.Pause(c.Key, length)
+}
+
+// startsAgain returns the period in which the next tick of the new schedule would be the job's
+// second start, or NoPeriod. e is the job's entry, or nil if the store is unavailable.
+func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) (period schedule.Period) {
 	last, next := m.From.Before(now), m.To.After(now)
 
 	// Assume that the old tick has run if the store cannot show it, or cannot show it yet because
 	// the run may still be waiting.
-	isUnknown := e == nil || !m.Recorded || now.Sub(last)-m.Settings.Splay < m.Settings.Wait
-	ranToday := isUnknown && m.SameDay(last, next)
+	if e == nil || !m.Recorded || now.Sub(last)-m.Settings.Splay < m.Settings.Wait {
+		period = m.SharedPeriod(last, next)
+	}
 	if e == nil {
-		return ranToday
+		return period
 	}
 
 	if pause := health.PauseOf(e); pause != nil && (pause.ExpiresAt == nil || pause.ExpiresAt.After(next.Add(m.Settings.Splay))) {
-		return false
+		return schedule.NoPeriod
 	}
 
 	// If the job has run on the new schedule, another host has it already, and a refusal would only
@@ -86,10 +108,14 @@ func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) bool {
 		case m.To.Has(tick):
 			ranOnNew = true
 		case ranOnNew && m.From.Has(tick):
-			return false
-		default:
-			ranToday = ranToday || m.SameDay(tick, next) && tick.Before(next)
+			return schedule.NoPeriod
+		case tick.Before(next):
+			period = cmp.Or(period, m.SharedPeriod(tick, next))
 		}
 	}
-	return ranToday && (m.Recorded || !ranOnNew)
+
+	if ranOnNew && !m.Recorded {
+		return schedule.NoPeriod
+	}
+	return period
 }

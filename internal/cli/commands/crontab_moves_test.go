@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
@@ -37,6 +39,17 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		return times + " lockrun -b prod -k pay --attempts 1 --schedule '" + times + "' -- pay"
 	}
 
+	once := func(times string) string { return pay(times, "--attempts 1") }
+	first, fifteenth := once("0 2 1 * *"), once("0 2 15 * *")
+
+	messages := map[string]string{
+		"weekly":            `today, at .*: lockrun pause`,
+		"later this week":   `this week, at 2030-01-1[^;]*; apply the new schedule after that time$`,
+		"later this month":  `this month, at 2030-01-1`,
+		"later this year":   `this year, at 2030-0[67]`,
+		"monthly, no store": `its store cannot confirm; apply`,
+	}
+
 	for name, c := range map[string]struct {
 		old, next string
 		entry     *core.Entry
@@ -64,6 +77,26 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		"now twice a day":     {early, pay("0 2,15 * * *", "--attempts 1"), ran("10T02:00"), false},
 		"was twice a day":     {pay("0 2,14 * * *", "--attempts 1"), late, ran("10T02:00"), false},
 		"only another option": {late, late + " --ttl 5m", ran("10T02:00"), false},
+
+		// Now is a Thursday.
+		"later this week":        {once("0 2 * * mon"), once("0 2 * * fri"), ran("07T02:00"), true},
+		"Sunday ends the week":   {once("0 2 * * mon"), once("0 2 * * sun"), ran("07T02:00"), true},
+		"later this month":       {first, fifteenth, ran("01T02:00"), true},
+		"later this year":        {once("@yearly"), once("0 2 1 7 *"), ran("01T00:00"), true},
+		"quarterly to monthly":   {once("0 2 1 */3 *"), fifteenth, ran("01T02:00"), true},
+		"monthly, no store":      {first, fifteenth, nil, true},
+		"monthly, first lock":    {"0 2 1 * * pay # lockrun: skip", fifteenth, ran(), true},
+		"monthly, paused":        {once("0 2 10 * *"), fifteenth, paused(new(at("15T02:01"))), false},
+		"Monday begins the week": {once("0 2 * * sun"), once("0 2 * * fri"), ran("06T02:00"), false},
+		"day has passed":         {first, once("0 2 5 * *"), ran("01T02:00"), false},
+		"old day is to come":     {fifteenth, once("0 2 20 * *"), nil, false},
+		"did not run this month": {first, fifteenth, ran(), false},
+		"now twice a month":      {first, once("0 2 1,15 * *"), ran("01T02:00"), false},
+		"was twice a month":      {once("0 2 1,20 * *"), fifteenth, ran("01T02:00"), false},
+		"was daily":              {early, once("0 2 * * fri"), ran("09T02:00"), false},
+		"monthly, no --attempts": {pay("0 2 1 * *", ""), pay("0 2 15 * *", ""), ran("01T02:00"), false},
+		// February's run is on January 31 in the old zone. To wait until after it would lose it.
+		"next month's run": {first, "CRON_TZ=Asia/Tokyo\n" + first, ran("01T02:00"), false},
 	} {
 		o := crontab.Options{Zone: "UTC", Program: "lockrun", Commands: Rows()}
 		convert := func(text string) string {
@@ -75,8 +108,13 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		}
 
 		changes, _ := crontab.Compare(convert(c.old), convert(c.next), o)
-		if m := changes[0].Move; (m != nil && startsAgain(m, c.entry, now)) != c.want {
+		if m := changes[0].Move; (m != nil && startsAgain(m, c.entry, now) != schedule.NoPeriod) != c.want {
 			t.Errorf("%s: want %v", name, c.want)
+		} else if want, isChecked := messages[name]; isChecked {
+			got := describeSecondStart(changes[0], startsAgain(changes[0].Move, c.entry, now), c.entry != nil, now)
+			if !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("%s: got %s, want %s", name, got, want)
+			}
 		}
 	}
 }

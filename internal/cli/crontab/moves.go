@@ -10,17 +10,36 @@ import (
 )
 
 // Move is a new schedule or time zone for a job that has --attempts and runs at most once a day.
-// Attempts are counted per tick, so they do not prevent a second start on the day of the move.
+// Attempts are counted per tick, so they do not prevent a second start in the period of the move.
 type Move struct {
 	From, To *schedule.Schedule
 	Settings *config.Input // of the new line
 
 	// Recorded is set if the old line records its ticks in the new line's main store.
 	Recorded bool
+
+	longest schedule.Period // in which both schedules fire at most once
 }
 
-// SameDay reports whether a and b are on the same date in the old or the new time zone.
-func (m *Move) SameDay(a, b time.Time) bool { return m.From.SameDay(a, b) || m.To.SameDay(a, b) }
+// SharedPeriod returns the shortest period that contains both earlier and next, a tick of the new
+// schedule, and in which each schedule fires at most once.
+func (m *Move) SharedPeriod(earlier, next time.Time) schedule.Period {
+	if m.From.SameDay(earlier, next) || m.To.SameDay(earlier, next) {
+		return schedule.Day
+	}
+
+	// Each time has its date in its own schedule's zone. Otherwise a change of zone could put next
+	// month's run into this month, and the user would be advised to skip that run.
+	year, month, day := earlier.In(m.From.After(earlier).Location()).Date()
+	earlier = time.Date(year, month, day, 12, 0, 0, 0, next.Location())
+
+	for period := schedule.Week; period <= m.longest; period++ {
+		if m.To.SamePeriod(period, earlier, next) {
+			return period
+		}
+	}
+	return schedule.NoPeriod
+}
 
 // moveOf returns the move from the installed entry was to e, or nil.
 func moveOf(was, e *entry) *Move {
@@ -38,7 +57,8 @@ func moveOf(was, e *entry) *Move {
 	}
 
 	sameStore := len(old.Backends) > 0 && len(settings.Backends) > 0 && old.Backends[0].Same(settings.Backends[0])
-	return &Move{From: from, To: to, Settings: settings, Recorded: was.key == e.key && old.Schedule != "" && sameStore}
+	recorded := was.key == e.key && old.Schedule != "" && sameStore
+	return &Move{From: from, To: to, Settings: settings, Recorded: recorded, longest: schedule.CommonPeriod(from, to)}
 }
 
 // ticksAndSettings returns the times at which the job starts, or nil if they are invalid, and its

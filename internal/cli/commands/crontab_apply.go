@@ -18,7 +18,7 @@ import (
 // applyCrontab converts a source file, lists the changes, and installs the result. With --system
 // but no --to, it prints the result instead of installing it.
 func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) error {
-	o.ForThisHost, o.NeedsUsers = true, inv.Cfg.To != ""
+	o.ForThisHost, o.NeedsUsers, o.Source = true, inv.Cfg.To != "", source
 
 	next, findings := crontab.Wrap(source, o)
 	if next == "" && printFindings(inv, findings) {
@@ -173,10 +173,15 @@ func review(inv *invocation.Invocation, old installed.Crontab, next string, o cr
 		return nil, invocation.ErrFailed
 	}
 
+	o.HasOtherSettings = hasOtherSettings(inv, old, o)
 	changes, findings := crontab.Compare(old.Text, next, o)
-	if err := refuseHarm(inv, old, changes); err != nil { // before printRisks can advise --force
+
+	faults := slices.DeleteFunc(slices.Clone(findings), func(f crontab.Finding) bool { return !f.Fatal })
+	if err := refuseHarm(inv, old, changes, faults); err != nil { // before printRisks can advise --force
 		return nil, err
 	}
+
+	findings = slices.DeleteFunc(findings, func(f crontab.Finding) bool { return f.Fatal })
 	return changes, printRisks(inv, findings, "if the change is intended and you have read docs/crontab.md#if-a-key-changes")
 }
 

@@ -6,9 +6,10 @@ import (
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 )
 
-// refuseHarm rejects changes that would delete, repeat or fail to protect a job. With --force it
-// only warns. No message advises --force, because that would also override all other checks.
-func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []crontab.Change) error {
+// refuseHarm rejects changes that would delete, repeat or fail to protect a job, and the faults
+// that [crontab.Compare] found. With --force it only warns. No message advises --force, because
+// that would also override all other checks.
+func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []crontab.Change, faults []crontab.Finding) error {
 	report := inv.UI.Err
 	if inv.Cfg.Force {
 		report = inv.UI.Warn
@@ -18,7 +19,7 @@ func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []cro
 	replacesOld := !inv.Cfg.System || inv.Cfg.To != ""
 
 	var strayRemedy string
-	findings := secondStarts(inv, changes)
+	findings := append(faults, secondStarts(inv, changes)...)
 	for _, c := range changes {
 		switch {
 		case c.Detaches:
@@ -26,8 +27,8 @@ func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []cro
 		case c.Stray && replacesOld:
 			report("line %d of %s (%s) is missing from the new file, and would be deleted", c.Line, old.Name(), c.Name)
 			inv.UI.Flush()
-			strayRemedy = "; first take those lines out of " + old.Name() + ", and keep any that this host needs in a separate file in /etc/cron.d; " +
-				"see docs/cron.md#jobs-that-only-one-host-has"
+			strayRemedy = "; first take those lines out of " + old.Name() + "; " +
+				"for a job that this host needs and the new file does not replace, see docs/cron.md#jobs-that-only-one-host-has"
 		}
 	}
 
@@ -35,10 +36,26 @@ func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []cro
 		f.Fatal = !inv.Cfg.Force
 		printFinding(inv, f)
 	}
-	if inv.Cfg.Force || (findings == nil && strayRemedy == "") {
+	if inv.Cfg.Force || (len(findings) == 0 && strayRemedy == "") {
 		return nil
 	}
 
 	inv.UI.Err("nothing was changed%s", strayRemedy)
 	return invocation.ErrFailed
+}
+
+// hasOtherSettings returns the function for [crontab.Options.HasOtherSettings].
+func hasOtherSettings(inv *invocation.Invocation, old installed.Crontab, o crontab.Options) func(string) bool {
+	cron, known := installed.CronOf(o.Host), map[string]bool{}
+
+	// A file that this host's cron does not read may be meant for another host.
+	isForOtherHost := inv.Cfg.To != "" && !cron.File(old.Path, inv.Env).IsRead()
+
+	return func(user string) bool {
+		if _, cached := known[user]; !cached {
+			account, _ := installed.AccountOf(user, inv.Env) // cron's environment rarely depends on it
+			known[user] = isForOtherHost || cron.MayConfigure(account, old, inv.Env)
+		}
+		return known[user]
+	}
 }

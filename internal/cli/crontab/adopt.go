@@ -45,7 +45,7 @@ func Adopt(text string, o Options) (string, []Finding) {
 	_, grouped := Wrap(source, bare)
 
 	return source, slices.Concat(a.warnUnprefixedKeys(plans), a.warnNumberedKeys(plans), a.reportAddedOptions(plans),
-		warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), grouped)
+		warnUncapturedLogs(plans), warnChangedMeaning(plans, findings), warnReinstalls(source, bare), grouped)
 }
 
 // plansOf returns the plans of all jobs that are not marked "skip".

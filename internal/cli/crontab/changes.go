@@ -62,14 +62,15 @@ type entry struct {
 	about                     string   // generated from command
 	steps                     string   // see stepsOf
 	operands                  []string // see operandsOf
-	hasDirective              bool
-	variables                 uint64 // digest of the variables set above the line
-	plan                      *plan  // nil for @reboot and invalid lines
+	selectors                 []string // see operandsOf
+	variables                 uint64   // digest of the variables set above the line
+	plan                      *plan    // nil for @reboot and invalid lines
+	job                       *plan    // like plan, but also set for @reboot lines
 }
 
 // Compare returns the changes that result from replacing the crontab old with the converted crontab
 // next. The findings report jobs that would run twice, and are Risky if a key changes or a job
-// loses its lock by accident.
+// loses its lock by accident. With o.ForThisHost, a fault that next introduces is Fatal.
 func Compare(old, next string, o Options) ([]Change, []Finding) {
 	before, varsBefore := entriesOf(old, o)
 	after, varsAfter := entriesOf(next, o)
@@ -88,6 +89,7 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 		}
 		r.check(e)
 	}
+	r.checkFaults(before)
 
 	prefixes := map[string]bool{}
 	for _, e := range after {
@@ -134,9 +136,9 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 		plans[p.line] = p
 	}
 
-	directives := map[int]bool{}
-	for _, p := range slices.AppendSeq(slices.Clone(c.atReboot), maps.Values(plans)) {
-		directives[p.line] = p.directive.line > 0
+	withReboots := maps.Clone(plans)
+	for _, p := range c.atReboot {
+		withReboots[p.line] = p
 	}
 
 	vars = map[string][]string{}
@@ -153,7 +155,7 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 			vars[name] = append(vars[name], value)
 		case content != "" && content[0] != '#':
 			e := c.entryOf(i+1, content, plans[i+1])
-			e.variables, e.hasDirective = digest, directives[i+1]
+			e.variables, e.job = digest, withReboots[i+1]
 			all = append(all, e)
 		}
 	}
@@ -190,7 +192,8 @@ func (c *converter) entryOf(line int, text string, p *plan) *entry {
 	}
 	if len(e.command) <= maxCommand {
 		code, _ := cutInput(e.command)
-		e.about, e.operands = about(shellscript.Read(unescape(code), nil), nil), operandsOf(e.command)
+		e.about = about(shellscript.Read(unescape(code), nil), nil)
+		e.operands, e.selectors = operandsOf(e.command)
 	}
 	return e
 }

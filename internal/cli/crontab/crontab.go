@@ -52,6 +52,12 @@ type Options struct {
 	Jobs     config.Jobs     // options for every job; no line breaks
 	Prefix   string          // prepended to every key
 
+	// Source is the file that was converted, if the new crontab of [Compare] came from one.
+	Source string
+	// HasOtherSettings reports whether the user's jobs may get settings from neither the crontab nor
+	// the config files in Jobs. It may be nil.
+	HasOtherSettings func(user string) bool
+
 	CheckStores func([]config.Store) error // validates store URLs; may be nil
 	CheckURL    func(config.Store) error   // like CheckStores, but opens nothing; may be nil
 	adopting    bool                       // also warn about programs that follow a wrapper's option values

@@ -195,7 +195,8 @@ const (
 	markSkip = `write "# lockrun: skip" in place of any key or option comments`
 	markOK   = `add "# lockrun: ok"`
 
-	skipOrOK        = "to run the job on every host, " + markSkip + "; " + markOK + " only if any one host can do all of the work"
+	runEverywhere   = "to run the job on every host, " + markSkip
+	skipOrOK        = runEverywhere + "; " + markOK + " only if any one host can do all of the work"
 	okIfShared      = markOK + " only if the files are on shared storage and any host can do the work"
 	skipIfSelective = "if the test picks one host, or every host needs the job, " + markSkip + "; otherwise, if all hosts get the same answer, "
 	skipOrUniform   = skipIfSelective + markOK

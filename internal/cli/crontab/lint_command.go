@@ -1,7 +1,6 @@
 package crontab
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -29,27 +28,42 @@ var maintenanceCommands = []struct{ programs, args string }{
 
 var localDir = pattern(`^/(tmp|var/(tmp|log|cache|crash|lib/php\w*))(/|$)`)
 
+const onlyOneHost = ", but with a lock only one host would run it; "
+
 // checkHostLocal warns about jobs that must run on every host.
 func checkHostLocal(p *plan, _ *jobIndex) string {
-	if slices.ContainsFunc(p.script.Writes, func(file string) bool {
+	if work := hostMaintenance(p.script); work != "" {
+		return work + onlyOneHost + p.hostRemedy()
+	}
+	if writesHeartbeatFile(p.script) {
+		return "the job updates a per-host file" + onlyOneHost + p.hostRemedy()
+	}
+	return ""
+}
+
+// hostMaintenance describes how s maintains the host that runs it, or returns "".
+func hostMaintenance(s shellscript.Script) string {
+	if slices.ContainsFunc(s.Writes, func(file string) bool {
 		return strings.HasPrefix(file, "/proc/sys/") || strings.HasPrefix(file, "/sys/")
 	}) {
-		return "the job changes local kernel settings, but with a lock only one host would run it; " + p.hostRemedy()
+		return "the job changes local kernel settings"
 	}
 
-	for _, c := range p.script.Commands {
-		if c = inContainer(c); !c.Substituted && (isMaintenance(c) || removesTempFiles(c, p.script)) {
-			return fmt.Sprintf("%s performs per-host maintenance, but with a lock only one host would run it; %s", c.Name(), p.hostRemedy())
+	for _, c := range s.Commands {
+		if maintainsHost(c, s) {
+			return inContainer(c).Name() + " performs per-host maintenance"
 		}
 	}
 
-	if rotatesLocalLog(p.script) {
-		return "the job cleans up a local log, but with a lock only one host would run it; " + p.hostRemedy()
-	}
-	if writesHeartbeatFile(p.script) {
-		return "the job updates a per-host file, but with a lock only one host would run it; " + p.hostRemedy()
+	if rotatesLocalLog(s) {
+		return "the job cleans up a local log"
 	}
 	return ""
+}
+
+func maintainsHost(c shellscript.Command, s shellscript.Script) bool {
+	c = inContainer(c)
+	return !c.Substituted && (isMaintenance(c) || removesTempFiles(c, s))
 }
 
 // hostRemedy returns the advice for a job whose effect depends on the host that runs it.

@@ -24,19 +24,23 @@ var releaseDir = pattern(`/(releases|revisions|deploys|builds)/[\w.-]*\d|[/_-]20
 // differ between hosts.
 func checkUnstableKey(p *plan, _ *jobIndex) string {
 	text := os.Expand(p.command, func(name string) string { return p.vars.get(name) })
-	host, _, _ := strings.Cut(p.Host.Name, ".")
 
 	switch {
 	case p.hasExplicitKey():
 	case releaseDir().MatchString(text):
 		return "the key is derived from the command, which contains a release directory, " +
 			"so hosts on different releases would use different keys; " + nameKey
-	// Require a digit, because a host name such as "backup" may match by coincidence.
-	case strings.ContainsAny(host, "0123456789") && hasWord(text, host):
+	case p.namesThisHost(text):
 		return "the key is derived from the command, which contains this host's name, " +
 			"so each host would use a different key; if every host needs the job, " + markSkip + "; otherwise, " + nameKey
 	}
 	return ""
+}
+
+// namesThisHost requires a digit in the host's name, because "backup" may match by coincidence.
+func (p *plan) namesThisHost(text string) bool {
+	host, _, _ := strings.Cut(p.Host.Name, ".")
+	return strings.ContainsAny(host, "0123456789") && hasWord(text, host)
 }
 
 func hasWord(text, word string) bool {
@@ -195,13 +199,17 @@ func checkUndefinedStore(p *plan, _ *jobIndex) string {
 	for _, st := range p.stores {
 		// A store named on the command line gets a separate warning.
 		if p.ForThisHost && st.IsUndefined() && !slices.Contains(p.Jobs.Flags["backend"], st.URL) {
-			if commandLike().MatchString(st.URL) && config.IsVariable(st.From) {
-				return "the value of " + st.From + " is neither a URL nor the name of a store, so the job would not start; " + oneValuePerLine
-			}
-			return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; define it", unlessCommand(st.URL))
+			return describeUndefined(st, "define it")
 		}
 	}
 	return ""
+}
+
+func describeUndefined(st config.Store, remedy string) string {
+	if commandLike().MatchString(st.URL) && config.IsVariable(st.From) {
+		return "the value of " + st.From + " is neither a URL nor the name of a store, so the job would not start; " + oneValuePerLine
+	}
+	return fmt.Sprintf("no config file on this host defines [backends.%s], so the job would not start; %s", unlessCommand(st.URL), remedy)
 }
 
 // hasStandby reports whether the user configured a standby for failover. The short standby that the

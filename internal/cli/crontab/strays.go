@@ -19,9 +19,11 @@ func (r *rollout) isStray(was *entry) bool {
 	_, err := schedule.ParseIn(was.times, "UTC")
 
 	switch {
-	case was.isLocked(), was.hasDirective, errors.Is(err, schedule.ErrNever):
+	case was.isLocked(), was.job != nil && was.job.directive.line > 0, errors.Is(err, schedule.ErrNever):
 		return false
 	case was.times == "@reboot" && r.hadLock: // a source file passes these lines through unmarked
+		return false
+	case was.reinstalls() && slices.ContainsFunc(r.after, func(e *entry) bool { return strings.Contains(e.steps, " crontab --apply") }):
 		return false
 	}
 	return !slices.ContainsFunc(r.after, func(e *entry) bool { return r.isVersionOf(was, e) })
@@ -39,7 +41,7 @@ func (r *rollout) isVersionOf(was, e *entry) bool {
 	case (isNew || sameTimes) && strings.Contains(e.steps, was.steps):
 		return true
 	}
-	return isNew && sameTimes && (keepsOperands(was, e) || movedIntoScript(was, e))
+	return isNew && sameTimes && keepsSelectors(was, e) && (keepsOperands(was, e) || movedIntoScript(was, e))
 }
 
 var stepSeparator = pattern(`[\s'"]*[;&|(){}'"][\s;&|(){}'"]*`)
@@ -52,17 +54,26 @@ func stepsOf(command string) string {
 }
 
 // operandsOf returns the programs that do the work of command, and the directories and data that
-// they work on. It omits tests, wrappers, options, numbers and logs, which ordinary edits change.
-func operandsOf(command string) (operands []string) {
+// they work on. selectors are the long options and numbers of those programs, which may select a
+// part of the data. Both omit tests, wrappers, short options and logs, which ordinary edits change.
+func operandsOf(command string) (operands, selectors []string) {
 	code, _ := cutInput(command)
-	s := shellscript.ReadPastOptions(unescape(code), func(name string) string { return "$" + name })
+	s := shellscript.ReadPastWrappers(unescape(code), func(name string) string { return "$" + name })
 	hasWork := slices.ContainsFunc(s.Commands, isWork)
 
 	words := slices.Concat(s.Reads, s.Writes, s.Appends)
 	for _, c := range s.Commands {
-		if !hasWork || isWork(c) || c.Name() == "cd" {
-			words = append(words, c.Words[c.At:]...)
+		if c.Name() == "sleep" || hasWork && !isWork(c) && c.Name() != "cd" {
+			continue
 		}
+
+		words = append(words, c.Words[c.At:]...)
+		if !c.Substituted {
+			selectors = append(selectors, selectorsIn(c.Args())...)
+		}
+	}
+	for _, m := range numberInVariable().FindAllStringSubmatch(code, -1) {
+		selectors = append(selectors, m[1])
 	}
 
 	for _, word := range words {
@@ -73,7 +84,34 @@ func operandsOf(command string) (operands []string) {
 			operands = append(operands, word)
 		}
 	}
-	return operands
+	return operands, selectors
+}
+
+var (
+	selector         = pattern(`^(--[^=]+)(?:=(\d+)$)?|^(?:-[a-zA-Z]*)?(\d+)$`)
+	numberInVariable = pattern(`(?:^|[\s;&(])\w+=(\d+)\b`)
+)
+
+func selectorsIn(args []string) (selectors []string) {
+	for _, arg := range args {
+		if m := selector().FindStringSubmatch(arg); m != nil {
+			selectors = append(selectors, m[1:]...)
+		}
+	}
+	return slices.DeleteFunc(selectors, func(s string) bool { return s == "" })
+}
+
+// keepsSelectors reports whether e has each selector of was at least as often.
+func keepsSelectors(was, e *entry) bool {
+	left := slices.Clone(e.selectors)
+	for _, s := range was.selectors {
+		i := slices.Index(left, s)
+		if i < 0 {
+			return false
+		}
+		left = slices.Delete(left, i, i+1)
+	}
+	return true
 }
 
 // keepsOperands reports whether e has all operands of was, possibly with longer paths.

@@ -26,6 +26,14 @@ func TestStrays(t *testing.T) {
 		{"@daily pg_dump crm", "@daily pg_dump shop", "pg_dump"},
 		{"@daily backup.sh", "@hourly backup.sh --db", "backup.sh"},
 		{"@daily cd a && ./sync\n@hourly ./sync", "@daily cd a && ./sync", "sync"},
+		{"@daily export.sh --shard 1", keyed("export.sh --shard 2"), "export.sh"},
+		{"@daily export.sh --shard=1", keyed("export.sh --shard=2"), "export.sh"},
+		{"@daily export.sh -s1", keyed("export.sh -s2"), "export.sh"},
+		{"@daily SHARD=1 export.sh", keyed("SHARD=2 export.sh"), "export.sh"},
+		{"@daily export.sh --shard 1 --of 2", keyed("export.sh --shard 2 --of 2"), "export.sh"},
+		{"@daily export.sh --shard 2 --of 2", keyed("export.sh --shard 1 --of 2"), "export.sh"},
+		{"@daily export.sh --us", keyed("export.sh --eu"), "export.sh"},
+		{"@daily export.sh --us", "# lockrun: --key export\n@daily ./nightly", "export.sh"},
 
 		// Edits that lockrun advises.
 		{dump, "SHELL=/bin/bash\n" + keyed("set -o pipefail; pg_dump shop | gzip >shop.gz"), ""},
@@ -44,7 +52,12 @@ func TestStrays(t *testing.T) {
 		{"* * * * * cd app && ./worker", "# lockrun: ok\n* * * * * cd app && lockrun -b prod --key worker -- ./worker", ""},
 
 		// Other ordinary changes.
-		{"@daily ./send --days 1 # nightly", keyed("/srv/send --days 2 --all"), ""},
+		{"@daily ./send --days 1 # nightly", keyed("/srv/send --all --days=1"), ""},
+		{"@daily nice -n 10 timeout --signal KILL 60 flock --wait 5 lock ./send 1", keyed("./send 1"), ""},
+		{"@daily cronic ./send --all", keyed("./send --all -v"), ""},
+		{"@daily sleep 30; ./send >/dev/null 2>&1", keyed("./send"), ""},
+		{"@daily sleep 30; curl -s https://example.org/ping", keyed("curl -fs https://example.org/ping"), ""},
+		{"@daily curl -sm 10 https://example.org/cron", keyed("curl -fsm10 https://example.org/cron"), ""},
 		{"@daily ./send", "@hourly ./send", ""},
 		{"@reboot tunnel a", "@reboot sleep 30; tunnel a -v", ""},
 		{shared + "@reboot tunnel a\n@reboot old", "@reboot tunnel b" + source, ""},

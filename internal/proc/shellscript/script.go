@@ -119,6 +119,13 @@ func ReadPastOptions(line string, variable func(name string) string) Script {
 	return read(line, variable, true)
 }
 
+// ReadPastWrappers is like ReadPastOptions, but also knows the wrapper cronic.
+func ReadPastWrappers(line string, variable func(name string) string) Script {
+	return read(cronic().ReplaceAllString(line, "chronic$1"), variable, true) // both take a command
+}
+
+var cronic = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\bcronic(\s)`) })
+
 func read(line string, variable func(name string) string, pastOptions bool) Script {
 	file, err := syntax.NewParser().Parse(strings.NewReader(strings.ToValidUTF8(line, "?")), "")
 	if err != nil {

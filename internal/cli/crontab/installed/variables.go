@@ -3,12 +3,14 @@ package installed
 import (
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/config"
 )
 
 // Variables is the environment that cron gives to a job.
@@ -149,4 +151,23 @@ func (c Cron) hasOldBusyBox() bool {
 func (c Cron) readFile(name string) string {
 	text, _ := os.ReadFile(c.path(name))
 	return string(text)
+}
+
+// MayConfigure reports whether the account's jobs may get lockrun settings that the caller, whose
+// environment is callerEnv, does not see in the crontab or in its own config files.
+func (c Cron) MayConfigure(a Account, in Crontab, callerEnv []string) bool {
+	usual := filepath.Join(config.Variable(callerEnv, "HOME"), ".config")
+	if dir := config.Variable(callerEnv, "XDG_CONFIG_HOME"); dir != "" && !crontab.SameFile(dir, usual) {
+		if _, err := os.Stat(filepath.Join(usual, "lockrun", "config.toml")); err == nil {
+			return true
+		}
+	}
+
+	v := c.Variables(a, in, map[string]string{"PATH": c.defaultPath()}, nil) // PATH is no setting
+	// An unknown cron, such as systemd-cron, may read this file without PAM.
+	readEnvironment(v.Values, c.readFile("etc/environment"))
+
+	return v.Warning != "" || slices.ContainsFunc(v.Env(), func(pair string) bool {
+		return strings.HasPrefix(pair, "LOCKRUN_") || strings.HasPrefix(pair, "XDG_CONFIG_HOME=")
+	})
 }

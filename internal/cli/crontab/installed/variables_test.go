@@ -76,3 +76,23 @@ func TestUmask(t *testing.T) {
 		}
 	}
 }
+
+func TestMayConfigure(t *testing.T) {
+	const pam, pamEnv = "etc/pam.d/cron", "session required pam_env.so\n"
+
+	for name, c := range map[string]struct {
+		cron Cron
+		want bool
+	}{
+		"Debian":           {hostWith(t, crontab.Vixie, "linux", pam, pamEnv, "etc/environment", "LANG=C\n"), false},
+		"inherited PATH":   {hostWith(t, crontab.Vixie, "linux", "etc/default/cron", "EXTRA_OPTS=-P\n"), false},
+		"/etc/environment": {hostWith(t, crontab.Vixie, "linux", pam, pamEnv, "etc/environment", "LOCKRUN_BACKEND=prod\n"), true},
+		"pam_env.conf":     {hostWith(t, crontab.Vixie, "linux", pam, pamEnv, "etc/security/pam_env.conf", "XDG_CONFIG_HOME DEFAULT=/srv\n"), true},
+		"BusyBox":          {hostWith(t, crontab.BusyBox, "linux"), true},
+		"supercronic":      {hostWith(t, crontab.Supercronic, "linux"), true},
+	} {
+		if c.cron.MayConfigure(Account{name: "shop"}, Crontab{}, nil) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
+	}
+}

@@ -72,6 +72,16 @@ func doRetry(inv *invocation.Invocation) error {
 		tick = ticks.Before(time.Now()).UTC().Format(time.RFC3339)
 	}
 
+	// A report can name a tick of an earlier schedule. Do not offer the line's latest tick instead,
+	// because the earlier schedule may have done that work.
+	at, isTime := config.TimeOfTick(tick)
+	isNoTick := isTime && ticks != nil && !ticks.Has(at)
+	if zoneIsKnown := schedule.HasZone(line.Schedule()) || line.CallsDirectly(); isNoTick && zoneIsKnown {
+		inv.UI.Err("nothing ran: %s is not a tick of %s, so the job's schedule may have changed; its next tick is %s",
+			tick, line, ticks.After(time.Now()).UTC().Format(time.RFC3339))
+		return invocation.ErrUsage
+	}
+
 	job.Command, job.Input, err = line.With(retryOptions(inv, tick))
 	if err != nil {
 		inv.UI.Err("nothing ran: cannot run %s: %v; %s; run the job manually with %s", line, err, schedule.RetryCaution, terminal.ToRepeat+runIDOption(tick))
@@ -98,11 +108,8 @@ func doRetry(inv *invocation.Invocation) error {
 		inv.UI.Announce("%s exited with %d", line, code)
 	}
 
-	// The run has rejected a time that is not a tick, and listed the nearest ticks. lockrun check
-	// can suggest such a time if the job failed before its schedule was changed.
-	at, isTime := config.TimeOfTick(tick)
-	if code == config.CodeNamed(inv.Manual.ExitCodes, "usage") && isTime && ticks != nil && !ticks.Has(at) {
-		inv.UI.Err("%s; if the job's schedule has changed, run one of the nearest ticks instead, or omit --run-id to run the latest tick", schedule.RetryCaution)
+	if isNoTick && code == config.CodeNamed(inv.Manual.ExitCodes, "usage") {
+		inv.UI.Err("the job's schedule may have changed, so wait for its next tick")
 	}
 	return invocation.Exited(code)
 }

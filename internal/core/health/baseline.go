@@ -17,6 +17,7 @@ type baseline struct {
 	schedule, zone string
 	every          time.Duration
 	due            time.Time // when the next run is expected
+	missed         time.Time // the start for which the job is late
 	cron           *schedule.Schedule
 	delay          time.Duration // between a tick and its run's start, as with --splay
 	service        bool          // runs without a schedule now, and has never finished
@@ -48,7 +49,14 @@ func baselineOf(e *core.Entry) (b baseline) {
 	if i >= 0 && i <= maxManualRuns {
 		b.useSchedule(&runs[i], servedUntil(runs))
 	}
+	b.compare(e, runs)
 
+	return b
+}
+
+// compare advances the due time past the ticks that e's runs and pauses excuse, and sets b.missed
+// if the remaining tick is overdue.
+func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 	for _, r := range slices.Backward(runs) {
 		b.excuseTicksOf(runs)
 
@@ -68,7 +76,9 @@ func baselineOf(e *core.Entry) (b baseline) {
 		}
 	}
 
-	return b
+	if !b.due.IsZero() && e.At.Sub(b.due) > b.slack() {
+		b.missed = b.due
+	}
 }
 
 // baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its
@@ -79,7 +89,7 @@ func baselineWithoutRuns(e *core.Entry) (b baseline) {
 		// slack here.
 		stillBlocked := s.Fate == core.TickSkipped && e.At.Sub(s.First) > b.slack()
 		if s.Fate == core.TickMissed || stillBlocked {
-			return baseline{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First}
+			return baseline{schedule: s.Schedule, zone: s.Zone, cron: parsed(s.Schedule, s.Zone), due: s.First, missed: s.First}
 		}
 	}
 	return b
@@ -174,6 +184,14 @@ func (b *baseline) next(now time.Time, pause *backends.State) time.Time {
 	}
 
 	return schedule.Latest(b.due, b.cron.After(now))
+}
+
+// latest returns the most recent tick, or the zero time if the schedule is unknown.
+func (b *baseline) latest(now time.Time) time.Time {
+	if b.cron == nil {
+		return time.Time{}
+	}
+	return b.cron.Before(now)
 }
 
 // tooLong reports whether a run in progress is slow.

@@ -89,6 +89,13 @@ func TestAHolderWithoutHeartbeatMayBeDead(t *testing.T) {
 	}
 }
 
+func TestAdviceForALateJobNamesItsLatestTick(t *testing.T) {
+	last := scheduled(ago(backends.Succeeded, 5*hour+14*time.Minute))
+	last[0].Schedule = "0 * * * *"
+
+	wants(t, "the advice", adviceText(jobWithRecords(last)), "lockrun retry k --run-id 2026-12-17T08:00:00Z")
+}
+
 func TestRetryIsNotSuggestedForAGoFunction(t *testing.T) {
 	failure := scheduled(ago(backends.Failed, 5*hour))
 	failure[0].Tries = 1

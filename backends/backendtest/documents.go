@@ -56,6 +56,7 @@ var cases = map[string]func(t *testing.T, open Opener){
 	"output snapshots":          func(t *testing.T, open Opener) { snapshottest.Lifecycle(t, opened(t, open), "k") },
 	"a long run is done":        testLongRun,
 	"an operator marks a run":   testOperatorsMark,
+	"expected schedules":        testExpect,
 	"a lost document":           testLostDocument,
 	"a rival after data loss":   testRival,
 	"an interrupted request":    testInterrupted,

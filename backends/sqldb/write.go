@@ -132,11 +132,15 @@ func (s *Store) notifying(expression string) string {
 func (s *Store) withReadBack(write statement) string {
 	data := fmt.Sprintf(s.data, "CASE WHEN version = $2 THEN version ELSE data END")
 	text := write.text + "; SELECT " + s.clock + "; SELECT " + s.columns + ", " + data + " FROM {table} WHERE name = $1"
+	return s.begin + s.inlined(text, write.values)
+}
 
+// inlined returns the SQL text with the table's name and the values of its parameters.
+func (s *Store) inlined(text string, values []string) string {
 	pairs := []string{"{table}", s.table}
-	for i, value := range write.values {
+	for i, value := range values {
 		pairs = append(pairs, fmt.Sprint("$", i+1), s.value(value))
 	}
 
-	return s.begin + strings.NewReplacer(pairs...).Replace(text)
+	return strings.NewReplacer(pairs...).Replace(text)
 }

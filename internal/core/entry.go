@@ -24,7 +24,9 @@ type Entry struct {
 	Ticks   []Stretch   // past ticks that have not run to completion, oldest first, in UTC
 	Started []time.Time // the ticks that were started, in order; see Selection.Within
 
-	Schedules []SeenSchedule // the key's current and recent schedules
+	Schedules []SeenSchedule // the current and recent schedules of the key's runs
+	Expected  []Expectation  // oldest first; includes those that runs have superseded
+	Ledger    []Stretch      // like Ticks, but regardless of Expected, which must not affect a run
 
 	Began  time.Time   // when the key was first used or last forgotten; zero if unknown
 	Roster *Roster     // see Selection.Roster; nil for a key without a schedule

@@ -44,6 +44,11 @@ func (s Stretch) Has(t time.Time) bool { return !t.Before(s.First) && !t.After(s
 // change between surveys: the range grows as more ticks are missed, and shrinks or disappears as
 // they are caught up.
 func (e *Entry) Missed() (all []backends.Record) {
+	about := e.States[0].About
+	if len(e.Recent) == 0 && len(e.Expected) > 0 {
+		about = e.Expected[len(e.Expected)-1].About
+	}
+
 	for _, s := range slices.Backward(e.Ticks) {
 		if s.Fate != TickMissed {
 			continue
@@ -55,7 +60,7 @@ func (e *Entry) Missed() (all []backends.Record) {
 		}
 
 		all = append(all, backends.Record{Key: e.Key, RunID: s.First.Format(time.RFC3339), Schedule: s.Schedule, Zone: s.Zone, Ticks: s.Ticks,
-			Outcome: backends.Missed, Reason: reason, StartedAt: s.First, EndedAt: s.Last, About: e.States[0].About, Backend: e.Store})
+			Outcome: backends.Missed, Reason: reason, StartedAt: s.First, EndedAt: s.Last, About: about, Backend: e.Store})
 	}
 
 	return all

@@ -67,7 +67,7 @@ func unusedKeys(inv *invocation.Invocation) []unusedKey {
 
 func wasUsed(e *core.Entry) bool {
 	isRun := func(r backends.Record) bool { return !health.IsMark(&r) }
-	return slices.ContainsFunc(e.Recent, isRun) || len(e.Running()) > 0 || len(e.Ticks) > 0
+	return slices.ContainsFunc(e.Recent, isRun) || len(e.Running()) > 0 || len(e.Ticks) > 0 || len(e.Expected) > 0
 }
 
 // keysLike returns used keys that start with the same letter as key, followed by other keys, which

@@ -58,7 +58,7 @@ func TestAYearOfMinutesTakesNoMoreMemoryThanADay(t *testing.T) {
 
 	allocations := func(days int) float64 {
 		gap := core.Stretch{Fate: core.TickMissed, Schedule: "* * * * *", Zone: "UTC", First: now.AddDate(0, 0, -days), Last: now}
-		key := &core.Entry{Ticks: []core.Stretch{gap}}
+		key := &core.Entry{Ledger: []core.Stretch{gap}}
 
 		return testing.AllocsPerRun(10, func() {
 			if got := newLedger(gap.Schedule, gap.Zone, key).owedBetween(gap.First, now); got.Sub(gap.First) != time.Minute {

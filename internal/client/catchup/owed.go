@@ -25,7 +25,7 @@ func newLedger(expr, zone string, key *core.Entry) ledger {
 	l := ledger{expr: expr, zone: zone, cron: schedule.Recorded(expr, zone), key: key}
 	if key != nil && l.cron != nil {
 		other := func(s core.Stretch) bool { return !schedule.SameTicks(s.Schedule, s.Zone, expr, zone) }
-		l.stretches = slices.DeleteFunc(slices.Clone(key.Ticks), other)
+		l.stretches = slices.DeleteFunc(slices.Clone(key.Ledger), other)
 	}
 
 	return l

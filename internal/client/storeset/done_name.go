@@ -68,6 +68,9 @@ func namesIn(entries []*core.Entry) (all []runName) {
 		for _, s := range slices.Backward(e.Schedules) {
 			all = append(all, runName{schedule: s.Schedule, zone: s.Zone})
 		}
+		for _, x := range slices.Backward(e.Expected) {
+			all = append(all, runName{schedule: x.Schedule, zone: x.Zone})
+		}
 	}
 	return all
 }

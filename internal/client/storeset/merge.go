@@ -87,6 +87,9 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 		e.Roster = roster.Merge(e.Roster, c.entry.Roster)
 		e.Drains = slices.Concat(e.Drains, c.entry.Drains)
 		e.States = mergeStates(e.States, c.Member, c.entry.States)
+		if e.Expected == nil && c.Is(Backend) { // the job may list its stores in another order
+			e.Expected = c.entry.Expected
+		}
 
 		if err := g.fillGaps(e, c.Member); err != nil {
 			c.entry = nil

@@ -59,7 +59,7 @@ func (s *Set) CloseTwin(ctx context.Context, r backends.Request, refusal error) 
 // endedElsewhere returns the ticks that are missed or unfinished according to the store `own`, but
 // have finished according to another store. e is the key's entry in `own`.
 func (v *Visit) endedElsewhere(ctx context.Context, own *Member, e *core.Entry) (ended []time.Time) {
-	open := slices.DeleteFunc(slices.Clone(e.Ticks), func(s core.Stretch) bool {
+	open := slices.DeleteFunc(slices.Clone(e.Ledger), func(s core.Stretch) bool {
 		return s.Fate == core.TickPaused || s.Fate == core.TickRunning
 	})
 	if len(open) == 0 {
@@ -92,6 +92,9 @@ func (f *fallback) EndedTicks(ctx context.Context, key string, within []core.Str
 func (f *fallback) CloseTicks(ctx context.Context, key string, ticks []time.Time) error {
 	return f.with(ctx, key, func(name string) error { return f.store.CloseTicks(ctx, name, ticks) })
 }
+
+// Expect does nothing, because only a job's first store expects its schedule.
+func (f *fallback) Expect(context.Context, []core.InstalledJob) error { return nil }
 
 func (f *fallback) CloseTwin(ctx context.Context, r backends.Request) error {
 	return f.with(ctx, r.Key, func(name string) error {

@@ -19,8 +19,9 @@ type baseline struct {
 	due            time.Time // when the next run is expected
 	missed         time.Time // the start for which the job is late
 	cron           *schedule.Schedule
-	delay          time.Duration // between a tick and its run's start, as with --splay
-	service        bool          // runs without a schedule now, and has never finished
+	delay          time.Duration    // between a tick and its run's start, as with --splay
+	service        bool             // runs without a schedule now, and has never finished
+	expected       core.Expectation // the source of schedule, unless a run is
 }
 
 // maxManualRuns is how many consecutive runs may omit --schedule before the job is no longer
@@ -28,7 +29,7 @@ type baseline struct {
 const maxManualRuns = 3
 
 func baselineOf(e *core.Entry) (b baseline) {
-	runs := slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })
+	runs := startedOf(e)
 
 	took := durations(runs)
 	b.usual, b.longest, b.successes = median(took), slices.Max(append(took, 0)), len(took)
@@ -147,8 +148,7 @@ func (b *baseline) useSchedule(r *backends.Record, last time.Time) {
 	}
 
 	if b.every == 0 {
-		next := cron.After(last)
-		b.every = cron.After(next).Sub(next)
+		b.every = intervalAfter(cron, last)
 		b.due = last.Add(b.every).Round(time.Minute)
 	}
 
@@ -165,6 +165,12 @@ func (b *baseline) useSchedule(r *backends.Record, last time.Time) {
 	if r.StartedAt.Before(cron.After(tick)) && !IsMark(r) {
 		b.delay = min(max(r.StartedAt.Sub(tick), 0), time.Hour)
 	}
+}
+
+// intervalAfter returns the time between the first two ticks after t.
+func intervalAfter(cron *schedule.Schedule, t time.Time) time.Duration {
+	next := cron.After(t)
+	return cron.After(next).Sub(next)
 }
 
 const minSlack = 2 * time.Minute

@@ -103,5 +103,9 @@ func possibleBlockers(e *core.Entry) (manual []backends.Record) {
 // StartedRuns returns the job's runs in progress, followed by its recent runs and marks.
 func StartedRuns(e *core.Entry) []backends.Record {
 	own := runningOf(&core.Entry{States: OwnRuns(e)})
-	return append(own, slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })...)
+	return append(own, startedOf(e)...)
+}
+
+func startedOf(e *core.Entry) []backends.Record {
+	return slices.DeleteFunc(slices.Clone(e.Recent), func(r backends.Record) bool { return !r.Outcome.Started() })
 }

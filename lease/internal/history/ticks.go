@@ -18,7 +18,8 @@ func (r *reporter) gaps(s *snapshot, q backends.Query) []backends.Record {
 		return nil
 	}
 
-	e := core.Entry{Key: s.Key, Store: r.store.Name(), States: s.States(s.at), Ticks: s.Fates(s.at)}
+	s.Settle(s.at)
+	e := core.Entry{Key: s.Key, Store: r.store.Name(), States: s.States(s.at), Ticks: s.ReportedFates(s.at), Expected: s.Expectations()}
 	return e.Missed()
 }
 

@@ -18,7 +18,10 @@ func (d *Document) Fates(at Moment) (all []core.Stretch) {
 	for i := range b.Calendars {
 		all = append(all, b.fates(&b.Calendars[i])...)
 	}
+	return oldestFirst(all)
+}
 
+func oldestFirst(all []core.Stretch) []core.Stretch {
 	slices.SortStableFunc(all, func(a, b core.Stretch) int { return a.First.Compare(b.First) })
 	return all
 }
@@ -69,7 +72,7 @@ func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.D
 	}
 
 	interval := cron.After(tick).Sub(tick)
-	return min(delay, latestStart) + min(max(interval/10, 2*time.Minute), time.Hour)
+	return max(min(delay, latestStart), b.splay) + min(max(interval/10, 2*time.Minute), time.Hour)
 }
 
 // SeenSchedules returns the schedules recorded in the ledger. The caller must call Settle first.

@@ -92,9 +92,8 @@ func (l *Ledger) begin(expr, zone string, after int64) *Calendar {
 	return l.current()
 }
 
-// trim drops ranges of ticks that ended before the given Unix time, and enforces the ledger's size
-// limits.
-func (l *Ledger) trim(before int64) {
+// trimTicks drops ranges of ticks that ended before the given Unix time, and limits their number.
+func (l *Ledger) trimTicks(before int64) {
 	kept := map[entry]int{}
 
 	for i := len(l.Calendars) - 1; i >= 0; i-- {
@@ -116,6 +115,11 @@ func (l *Ledger) trim(before int64) {
 			}
 		}
 	}
+}
+
+// trim is like trimTicks, but also drops calendars.
+func (l *Ledger) trim(before int64) {
+	l.trimTicks(before)
 
 	// A calendar is spare if the key no longer uses its schedule and c.Open is empty. Keep it until
 	// it expires, because the schedule may be used again. If there are too many calendars, evict

@@ -83,8 +83,8 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	return size() < before
 }
 
-// LastUse returns when the key last had a run or was paused individually. Cleanup, and pauses set
-// by --all or --prefix, do not count as use.
+// LastUse returns when the key last had a run, a new expectation or a pause of its own. Cleanup, and
+// pauses set by --all or --prefix, do not count as use.
 func (d *Document) LastUse() time.Time {
 	times := d.uses()
 	if len(times) == 0 && d.Used.IsZero() {
@@ -111,6 +111,9 @@ func (d *Document) uses() (times []time.Time) {
 	}
 	for _, l := range d.Slots {
 		times = append(times, l.Renewed, l.Hold)
+	}
+	for _, x := range d.Expected {
+		times = append(times, time.Unix(x.Since, 0))
 	}
 
 	own, ended := d.ownPauses()

@@ -10,8 +10,8 @@ import (
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Settle updates d.Ledger and d.FinalAttempts. d.Ledger lists the ticks that have no completed run,
-// and d.FinalAttempts lists the runs that used the last attempt allowed by --attempts.
+// Settle updates d.Ledger, d.Expected and d.FinalAttempts. The first two list the ticks that have no
+// completed run, and d.FinalAttempts lists the runs that used the last attempt allowed by --attempts.
 //
 // Call it both before and after each change to the document. The first call is needed because the
 // change may remove a lease or pause that explains why a tick did not run.
@@ -21,14 +21,21 @@ import (
 func (d *Document) Settle(at Moment) {
 	d.updateFinalAttempts(at)
 
+	k := d.Retention(backends.Keep{})
+	expiry := at.Early.Add(-max(k.Age, k.DoneAge)).Unix()
+	if d.Ledger.readable() { // otherwise leave the update to a host that can parse the schedules
+		d.settleLedger(at, expiry)
+		d.settleExpected(at, expiry)
+	}
+}
+
+// settleLedger updates d.Ledger, and drops the ticks before the Unix time expiry.
+func (d *Document) settleLedger(at Moment, expiry int64) {
 	// Do not start tracking ticks if the key has no schedule, or if the store-wide pause rules have
 	// not been loaded. Without the rules, a paused tick would look like a missed one.
 	if len(d.Ledger.Calendars) == 0 && (d.RulesUnread || !d.namesSchedule()) {
 		d.Ledger = Ledger{}
 		return
-	}
-	if !d.Ledger.readable() {
-		return // leave the update to a host that can parse the schedules
 	}
 
 	b := newBookkeeper(d, at)
@@ -37,7 +44,16 @@ func (d *Document) Settle(at Moment) {
 		b.follow(r)
 	}
 	b.enterUntil(at.Now.Unix())
+	b.enterRuns(runs)
 
+	b.Token = d.Token
+	b.trim(expiry)
+}
+
+// enterRuns records which ticks have started or completed, according to runs and to the document's
+// recent run ids.
+func (b *bookkeeper) enterRuns(runs []backends.Record) {
+	d := b.d
 	for _, r := range runs {
 		if _, marked := d.Runs[r.RunID]; !marked {
 			b.enterRun(r.RunID, r.Outcome != backends.NotStarted, func() bool { return r.Outcome == backends.Succeeded || conclusive(r) })
@@ -47,10 +63,6 @@ func (d *Document) Settle(at Moment) {
 		runState := d.Runs[id]
 		b.enterRun(id, runState.Attempts > 0, func() bool { return !runState.Done.IsZero() || d.standbyRefusal(id) != nil })
 	}
-
-	k := d.Retention(backends.Keep{})
-	b.Token = d.Token
-	b.trim(at.Early.Add(-max(k.Age, k.DoneAge)).Unix())
 }
 
 // namesSchedule reports whether any lease or recent record has a schedule. It avoids parsing the
@@ -66,6 +78,7 @@ type bookkeeper struct {
 	d      *Document
 	at     Moment            // the current time
 	parsed []backends.Record // cached result of the records method
+	splay  time.Duration     // how late a run may start, if no run shows that yet
 }
 
 func newBookkeeper(d *Document, at Moment) *bookkeeper {

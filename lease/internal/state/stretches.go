@@ -103,3 +103,14 @@ func (all stretches) with(cron *schedule.Schedule, e entry, from, to int64) (res
 func (all stretches) upTo(cron *schedule.Schedule, t int64) stretches {
 	return all.with(cron, absent, t+1, math.MaxInt64)
 }
+
+// withoutUnstarted returns the list without the ticks in [from, to] for which no run has started.
+func (all stretches) withoutUnstarted(cron *schedule.Schedule, from, to int64) stretches {
+	result := all
+	for _, s := range all {
+		if first, last := max(s.first, from), min(s.last, to); first <= last && s.entry == s.entry.unstarted() {
+			result = result.with(cron, absent, first, last)
+		}
+	}
+	return result
+}

@@ -23,12 +23,20 @@ type Abilities struct {
 
 	IdleCloser interface{ CloseIdleConnections() } // for servers with a low connection limit; must not block
 
+	batcher   batcher
 	creator   backends.Creator
 	metered   backends.Metered
 	uncertain backends.Blurred
 	expiring  expiring
 	versioner versioner
 	warner    warner
+}
+
+// batcher is implemented by stores that are slow at many concurrent writes.
+type batcher interface {
+	// SwapAll is like Swap for each item, whose Version is the expected one, but in one request. It
+	// ignores conflicts.
+	SwapAll(ctx context.Context, items []backends.Item) error
 }
 
 // expiring is implemented by stores such as Kafka, whose server deletes old documents
@@ -66,6 +74,7 @@ func abilitiesOf(s backends.Store) (can Abilities) {
 	can.Initer, _ = s.(backends.Initer)
 	can.IdleCloser, _ = s.(interface{ CloseIdleConnections() })
 
+	can.batcher, _ = s.(batcher)
 	can.creator, _ = s.(backends.Creator)
 	can.metered, _ = s.(backends.Metered)
 	can.uncertain, _ = s.(backends.Blurred)

@@ -1,0 +1,48 @@
+package backendtest
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/storekit/parallel"
+	"github.com/lockrun/lockrun/lease"
+)
+
+// testExpect lets two hosts install a crontab concurrently, while one of its jobs is running.
+func testExpect(t *testing.T, open Opener) {
+	s := opened(t, open)
+	b := lease.New(s, backends.Options{Timeout: waitLimit})
+	hosts := []core.Backend{core.Of(b), core.Of(lease.New(opened(t, open), backends.Options{Timeout: waitLimit}))}
+	running := granted(t, b, Request("k0"))
+
+	var jobs []core.InstalledJob
+	for i := range 5 {
+		jobs = append(jobs, core.InstalledJob{Key: fmt.Sprint("k", i), Schedule: "@yearly", Zone: "UTC", About: `it's $1; \`})
+	}
+	if err := parallel.Each(len(hosts), func(i int) error { return hosts[i].Expect(t.Context(), jobs) }); err != nil {
+		t.Fatal(err)
+	}
+
+	before := load(t, s, "k/k1")
+	if err := hosts[0].Expect(t.Context(), jobs); err != nil || !same(load(t, s, "k/k1"), before) {
+		t.Errorf("a repetition has changed the store, or failed: %v", err)
+	}
+	if err := running.Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
+		t.Errorf("the running job has lost its lease: %v", err)
+	}
+
+	for e, err := range hosts[0].Survey(t.Context(), core.Selection{}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		jobs = slices.DeleteFunc(jobs, func(job core.InstalledJob) bool {
+			return job.Key == e.Key && len(e.Expected) == 1 && e.Expected[0].About == job.About
+		})
+	}
+	if len(jobs) > 0 {
+		t.Errorf("the store does not expect %+v exactly once", jobs)
+	}
+}

@@ -72,7 +72,8 @@ func installCrontab(inv *invocation.Invocation, place installed.Place, next stri
 		return invocation.ErrFailed
 	}
 
-	if target, isFile := place.(installed.File); isFile {
+	target, isFile := place.(installed.File)
+	if isFile {
 		if err := checkTarget(inv, target, old, next, o); err != nil {
 			return err
 		}
@@ -82,15 +83,26 @@ func installCrontab(inv *invocation.Invocation, place installed.Place, next stri
 	if err != nil {
 		return err
 	}
-	if err := checkNewKeys(inv, changes); err != nil {
+	silent, err := checkNewKeys(inv, changes)
+	if err != nil {
 		return err
 	}
 
 	same := old.Text == next && !old.Ignored
-	if err := inv.Print(listOf(changes, same)); err != nil || inv.Cfg.Print || same {
+	if err := inv.Print(listOf(changes, same)); err != nil || inv.Cfg.Print {
 		return err
 	}
 
+	if !same {
+		err = replaceCrontab(inv, place, old, next)
+	}
+	if isRun := !isFile || (target.IsRead() && target.WouldBeTrusted()); err == nil && isRun {
+		expectJobs(inv, old, next, o, silent)
+	}
+	return err
+}
+
+func replaceCrontab(inv *invocation.Invocation, place installed.Place, old installed.Crontab, next string) error {
 	copied, err := place.Replace(old, next)
 	switch {
 	case err != nil:
@@ -124,7 +136,8 @@ func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Optio
 			return err
 		}
 		// Only warn, because the keys may belong to a file that was not compared.
-		warnOfClashes(inv, takenKeys(inv, changes))
+		clashes, _ := takenKeys(inv, changes)
+		warnOfClashes(inv, clashes)
 		list += listOf(changes, old.Text == next)
 	}
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
@@ -33,12 +34,12 @@ func (k clash) String() string {
 // Any other clash is only a warning. The store keeps a job's old description until the job's next
 // run, so a new host can find a clash after an edit, and refusing would leave that host without the
 // job.
-func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) error {
-	clashes := takenKeys(inv, changes)
+func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) (silentStores, error) {
+	clashes, silent := takenKeys(inv, changes)
 
 	if inv.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
 		warnOfClashes(inv, clashes)
-		return nil
+		return silent, nil
 	}
 
 	for _, k := range clashes {
@@ -46,7 +47,7 @@ func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) error {
 		inv.UI.Flush()
 	}
 	inv.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
-	return invocation.ErrFailed
+	return nil, invocation.ErrFailed
 }
 
 func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
@@ -58,7 +59,7 @@ func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
 
 // takenKeys queries the stores for clashes. An unreachable store is not an error, because a host
 // must be able to install its crontab during an outage.
-func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []clash) {
+func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []clash, silent silentStores) {
 	newKeys := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
@@ -71,9 +72,12 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 	}
 
 	for st, wanted := range newKeys {
-		keys := slices.Sorted(maps.Keys(wanted))
+		keys, began := slices.Sorted(maps.Keys(wanted)), time.Now()
 
 		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry { return entriesIn(ctx, inv, st, keys) })
+		if known == nil && time.Since(began) >= inv.Cfg.BackendTimeout {
+			silent = append(silent, st)
+		}
 		if known == nil {
 			inv.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
 				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Unvalidated().Doctor())
@@ -83,12 +87,15 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 			if known[key] == nil {
 				continue
 			}
+
+			// Only a run's description counts, because an edit does not update an expectation's.
+			known[key].Expected = nil
 			if other := health.Evaluate(known[key]).About; other != "" && !wanted[key].IsDescribedAs(other) {
 				clashes = append(clashes, clash{Change: wanted[key], other: other})
 			}
 		}
 	}
-	return clashes
+	return clashes, silent
 }
 
 // entriesIn returns the entries that st has for keys, or nil if the store fails.

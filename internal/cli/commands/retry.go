@@ -221,11 +221,15 @@ func jobOf(inv *invocation.Invocation, l cronLine) (installed.Job, error) {
 
 // ticksOf returns the schedule from which the run ids of l are derived, or nil.
 func ticksOf(l cronLine, zone string) *schedule.Schedule {
-	s, err := schedule.ParseIn(l.Schedule(), cmp.Or(strings.TrimPrefix(zone, ":"), schedule.SystemZone()))
-	if err != nil || l.Flags["run-id"] != nil {
+	if l.Flags["run-id"] != nil {
 		return nil
 	}
-	return s
+	return scheduleIn(l.Schedule(), zone)
+}
+
+// scheduleIn parses expr as a cron job with this value of TZ would, and returns nil on error.
+func scheduleIn(expr, tz string) *schedule.Schedule {
+	return schedule.Recorded(expr, cmp.Or(strings.TrimPrefix(tz, ":"), schedule.SystemZone()))
 }
 
 // retryOptions returns the options that make a line run one tick immediately, even if that tick has

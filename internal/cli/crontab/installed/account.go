@@ -45,7 +45,8 @@ func AccountOf(name string, env []string) (Account, error) {
 	return Account{name: u.Username, home: u.HomeDir, uid: u.Uid, gid: u.Gid}, nil
 }
 
-func (a Account) isOther() bool { return a.uid != strconv.Itoa(os.Getuid()) }
+// IsOther reports whether a is not the current user's account.
+func (a Account) IsOther() bool { return a.uid != strconv.Itoa(os.Getuid()) }
 
 // hasPrivateGroup reports whether the account is not root and its primary group has the same name
 // as the user.
@@ -55,7 +56,7 @@ func (a Account) hasPrivateGroup() bool {
 }
 
 // Usable reports whether the current user can start a process as a.
-func (a Account) Usable() bool { return !a.isOther() || os.Getuid() == 0 }
+func (a Account) Usable() bool { return !a.IsOther() || os.Getuid() == 0 }
 
 // Access is a kind of file access.
 type Access string
@@ -88,7 +89,7 @@ func (a Account) IsDenied(access Access, path string) bool {
 // credential returns the user and group IDs that cron would use for the account, or nil for the
 // current user. id is the path of id(1).
 func (a Account) credential(id string) (*syscall.Credential, error) {
-	if !a.isOther() {
+	if !a.IsOther() {
 		return nil, nil
 	}
 

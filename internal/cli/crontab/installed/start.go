@@ -41,7 +41,7 @@ func (j Job) Run(stdout, stderr *os.File) (code int, _ error) {
 		*stream = to
 
 		mayPage := stream == &cmd.Stdout && isatty.IsTerminal(uintptr(ui.FdOf(to)))
-		if j.Account.isOther() || mayPage {
+		if j.Account.IsOther() || mayPage {
 			pipe, finish, err := output.Relay(to)
 			if err != nil {
 				return 0, fmt.Errorf("cannot create a pipe: %w", err)

@@ -80,6 +80,8 @@ func (c *command) carryOut(set *storeset.Set, told *command) (err error) {
 		var marked storeset.Marked
 		marked, err = set.MarkDone(c.ctx, storeset.DoneRequest{Key: c.Key, RunID: c.RunID, By: c.name})
 		told.foundDone = marked.Already != nil
+	case Apply:
+		err = c.apply(set)
 	case Prune:
 		removed := func(key string) { told.keys = append(told.keys, key) }
 		err = set.Prune(c.ctx, storeset.PruneRequest{PruneOptions: core.PruneOptions{Idle: c.For, OnIdle: removed}})

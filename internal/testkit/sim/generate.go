@@ -38,6 +38,8 @@ func Plans(seed uint64) []Plan {
 	switch seed % 4 {
 	case 0:
 		return append(plans, generateUnlock(seed))
+	case 1:
+		return append(plans, generateApplies(seed))
 	case 2:
 		return append(plans, generateTzdata(seed))
 	}

@@ -18,6 +18,9 @@ type Plan struct {
 	Steps  []Step
 
 	MixedTzdata bool // some runs have a Shift, and only the rule OneTwin is checked
+	Applies     bool // the plan has Apply commands, and only the rules for expectations are checked
+
+	IgnoresApplies bool // the Apply commands do nothing; Play sets this for its comparison
 }
 
 // Store describes a store's role and capabilities.
@@ -97,7 +100,8 @@ type Run struct {
 // Verb is the subcommand that an operator runs.
 type Verb string
 
-// Each verb is a lockrun subcommand. Table is history including the missed ticks.
+// Each verb is a lockrun subcommand. Apply is crontab --apply, and Table is history including the
+// missed ticks.
 const (
 	Pause   Verb = "pause"
 	Resume  Verb = "resume"
@@ -105,6 +109,7 @@ const (
 	Unlock  Verb = "unlock"
 	Forget  Verb = "forget"
 	Done    Verb = "done"
+	Apply   Verb = "apply"
 	Prune   Verb = "prune"
 	History Verb = "history"
 	Table   Verb = "history with gaps"
@@ -121,6 +126,8 @@ type Command struct {
 	Prefix string        // with All
 	For    time.Duration // the duration of a pause, or --idle for prune
 	RunID  string        // the run id to mark as done or to forget
+
+	Schedule string // of the job that Apply installs
 
 	Mishap Mishap
 }

@@ -44,6 +44,8 @@ type Result struct {
 	Ticks      map[string][]string          // by key, the ticks whose jobs started, in run order
 	Histories  map[string][]backends.Record // by key, including gaps
 	Reached    map[string]int               // how often each rare case and each exemption occurred
+
+	runs []runSummary
 }
 
 // Violation describes how a rule was violated.
@@ -74,10 +76,15 @@ func Play(t *testing.T, plan Plan) (result Result) {
 			}
 			if r.life.from < w.calmAt {
 				result.Outcomes = append(result.Outcomes, cmp.Or(string(r.outcome), "killed"))
+				result.runs = append(result.runs, r.summary())
 			}
 		}
 	})
 
+	if plan.Applies && !plan.IgnoresApplies {
+		plan.IgnoresApplies = true
+		result.Violations = append(result.Violations, compareRuns(result.runs, Play(t, plan).runs)...)
+	}
 	return result
 }
 

@@ -120,6 +120,8 @@ func (w *world) play() {
 	case !w.recovers():
 	case w.plan.MixedTzdata:
 		w.checkTzdata()
+	case w.plan.Applies:
+		w.checkExpectedTicks()
 	default:
 		w.checkRuns()
 		w.checkOrdinaryEvent()

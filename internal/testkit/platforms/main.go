@@ -35,6 +35,8 @@ type platform struct {
 	start func()   // called inside the sandbox, before the first case
 	cases []testCase
 
+	withRelease bool // the cases need the previous release
+
 	summary func() string // printed after the last case; may be nil
 }
 
@@ -52,6 +54,7 @@ var platforms = []platform{
 	{name: "busybox", start: hostsFrom("bookworm"), cases: busyBoxCases},
 	{name: "supercronic", parts: []string{supercronicPart}, start: hostsFrom("bookworm"), cases: cronCases(supercronic)},
 	{name: "events", start: hostsFrom("bookworm"), cases: eventCases(), summary: eventTable},
+	{name: "schedules", withRelease: true, start: hostsFrom("bookworm"), cases: scheduleCases},
 	{name: "exim", parts: []string{eximPart}, start: hostsFrom(eximPart), cases: eximCases},
 	{name: "docker", parts: []string{dockerPart, clientPart, composePart, golangPart}, start: startDocker, cases: dockerCases},
 	{name: "gitea", parts: []string{giteaPart, giteaRunnerPart}, start: startGitea, cases: giteaCases},

@@ -13,7 +13,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/lockrun/lockrun/internal/testkit/compat/releases"
 )
+
+// previousRelease is the name of the previous release's binary in programsDir.
+const previousRelease = "lockrun-previous"
 
 // Directories that the enter script adds to the sandbox's Debian root.
 const (
@@ -59,7 +64,20 @@ func prepareSandbox(ctx context.Context, cache string, chosen []platform) (box s
 		return box, err
 	}
 
-	for _, argv := range box.preparations(chosen) {
+	commands := box.preparations(chosen)
+	if slices.ContainsFunc(chosen, func(p platform) bool { return p.withRelease }) {
+		if err := releases.Latest().Build(); err != nil {
+			return box, err
+		}
+
+		built, err := releases.Latest().Built()
+		if err != nil {
+			return box, err
+		}
+		commands = append(commands, []string{"install", built.Program, filepath.Join(box.dir, "programs", previousRelease)})
+	}
+
+	for _, argv := range commands {
 		if err := attachedCommand(ctx, argv...).Run(); err != nil {
 			return box, fmt.Errorf("%s: %w", strings.Join(argv, " "), err)
 		}

@@ -84,7 +84,7 @@ func storeURL(t tb, name string) string {
 
 var drivers = map[string]func(*backends.URL, backends.Options) (backends.Store, error){
 	"sqlite": sqlite.Open, "redis": redis.Open, "postgres": sqldb.Open, "etcd": etcd.Open,
-	"kafka": kafka.Open,
+	"kafka": kafka.Open, "mysql": sqldb.Open,
 }
 
 // openStore opens a store in this process. The store connects on its first request.

@@ -17,8 +17,10 @@ func TestAnsibleExample(t *testing.T) {
 	need(t, "ansible-playbook", "bash", "root", "unshare", "cron")
 	h := exampleHost(t)
 
-	testutil.WriteFile(t, h.file("config.toml"), "[backends.prod]\nurl = '"+h.backend+"'\n", 0o600)
-	h = h.with("LOCKRUN_CONFIG=" + h.file("config.toml"))
+	// Define the store where cron's jobs would find it.
+	h.bash(`mkdir -p .config/lockrun`).wants(0)
+	testutil.WriteFile(t, h.file(".config/lockrun/config.toml"), "[backends.prod]\nurl = '"+h.backend+"'\n", 0o600)
+	h = h.with("HOME="+h.file(""), "XDG_CONFIG_HOME="+h.file(".config"))
 	h.program("manage.py", `echo "$LOCKRUN_KEY $1" >>ran`)
 
 	// By default, Ansible polls a thousand times a second and writes to the user's real home
@@ -36,6 +38,17 @@ func TestAnsibleExample(t *testing.T) {
 	if output := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(output, "shop/invoices") || !strings.Contains(output, "changed=1") {
 		t.Errorf("unexpected output from ansible-playbook:\n%s", output)
 	}
+
+	// The store did not exist during the first play. The second changes no host, but records the jobs.
+	h.lockrun(0, "init")
+	h.lockrun(1, "check")
+	if output := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(output, "changed=0") {
+		t.Errorf("the second play reports a change:\n%s", output)
+	}
+	if jobs := h.lockrun(0, "status").stdout(); !strings.Contains(jobs, "shop/invoices") || !strings.Contains(jobs, "shop/sessions") {
+		t.Errorf("the store expects only these jobs:\n%s", jobs)
+	}
+
 	if output := h.lockrun(0, "crontab", "--system", "--check", "cron.d/shop").stderr(); output != "" {
 		t.Errorf("crontab --check printed %s", output)
 	}

@@ -31,9 +31,10 @@
       ansible.builtin.debug:
         var: compared.stdout_lines
 
+    # Apply on every play, so that a store that was down or has been replaced learns the schedules.
     - name: Install them
       ansible.builtin.command:
         argv: [lockrun, crontab, --apply, --system, "-", --to, "{{ cron_file }}"]
         stdin: "{{ lookup('ansible.builtin.template', 'jobs.cron') }}"
-      when: compared.stdout != 'nothing changes'
-      changed_when: true
+      register: applied
+      changed_when: applied.stdout != 'nothing changes'

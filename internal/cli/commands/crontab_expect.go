@@ -32,17 +32,17 @@ func expectJobs(inv *invocation.Invocation, old installed.Crontab, next string, 
 	var all sync.WaitGroup
 	for i, st := range stores {
 		if slices.ContainsFunc(silent, st.Same) {
-			errs[i] = fmt.Errorf("no response within %s", ui.Duration(inv.Cfg.BackendTimeout))
+			errs[i] = fmt.Errorf("cannot record the schedules on %s: no response within %s", st.Shown(), ui.Duration(inv.Cfg.BackendTimeout))
 		} else {
 			all.Go(func() { errs[i] = expectIn(inv, st, jobs[st]) })
 		}
 	}
 	all.Wait()
 
-	for i, err := range errs {
+	for _, err := range errs {
 		if err != nil {
-			inv.UI.Announce("cannot record the schedules in %s, so lockrun check does not know of new or moved jobs "+
-				"until they run or the file is applied again: %v", stores[i].Shown(), err)
+			inv.UI.Announce("%v (the crontab is installed, but lockrun check will not know of new or moved jobs "+
+				"until they run or you apply the file again)", err)
 			inv.UI.Flush()
 		}
 	}
@@ -54,7 +54,7 @@ func expectIn(inv *invocation.Invocation, st config.Store, jobs []core.Installed
 
 	store, err := inv.Open(&cfg, st)
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot record the schedules on %s: %w", st.Shown(), err)
 	}
 	defer store.Close()
 

@@ -49,7 +49,9 @@ func editedCrontab(t *trial) {
 	hosts := []*host{t.newHost("new"), t.newHost("old")}
 	hosts[1].install(programsDir+"/"+previousRelease, "lockrun")
 	for _, h := range hosts {
-		h.put("/root/job.sh", `echo "$LOCKRUN_KEY $LOCKRUN_RUN_ID" >>/root/log`)
+		for _, j := range editedJobs(func(int) time.Time { return time.Time{} }) {
+			h.put("/root/"+j.key+".sh", `echo "$LOCKRUN_KEY $LOCKRUN_RUN_ID" >>/root/log`)
+		}
 		h.put("/root/log", "")
 		h.powerOn("/usr/sbin/cron", "-f")
 	}
@@ -63,7 +65,7 @@ func editedCrontab(t *trial) {
 		source := sourceOf(t, jobs, timesOf)
 		for _, h := range hosts {
 			write(h.liveFile("/root/jobs.cron"), source)
-			h.sh("lockrun crontab --apply /root/jobs.cron").must()
+			h.sh("lockrun crontab --apply --force /root/jobs.cron").must() // added looks like retired with a new key
 		}
 	}
 
@@ -97,15 +99,15 @@ func editedCrontab(t *trial) {
 }
 
 func sourceOf(t *trial, jobs []editedJob, timesOf func(editedJob) string) string {
-	source := fmt.Sprintf("MAILTO=\"\"\n# lockrun: defaults -b %s --ttl 10m --timeout 1h --standby 2h\n", t.store())
+	source := fmt.Sprintf("# lockrun: defaults -b %s --ttl 10m --timeout 1h --standby 2h\n", t.store())
 
 	for _, j := range jobs {
 		switch times := timesOf(j); {
 		case times == "":
 		case j.key == "broken": // the shell cannot open the log, so it never starts lockrun
-			source += fmt.Sprintf("# lockrun: ok\n%s /usr/local/bin/lockrun -b '%s' --key broken --schedule '%[1]s' -- sh job.sh >>/missing/log\n", times, t.store())
+			source += fmt.Sprintf("# lockrun: ok\n%s /usr/local/bin/lockrun -b '%s' --key broken --schedule '%[1]s' -- sh broken.sh >>/missing/log\n", times, t.store())
 		default:
-			source += fmt.Sprintf("# lockrun: --key %s --attempts 1\n%s sh job.sh %[1]s\n", j.key, times)
+			source += fmt.Sprintf("# lockrun: --key %s --attempts 1\n%s sh %[1]s.sh\n", j.key, times)
 		}
 	}
 	return source

@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -44,5 +45,33 @@ func testExpect(t *testing.T, open Opener) {
 	}
 	if len(jobs) > 0 {
 		t.Errorf("the store does not expect %+v exactly once", jobs)
+	}
+}
+
+func testSwapAll(t *testing.T, open Opener) {
+	s := opened(t, open)
+	batcher, ok := s.(interface {
+		SwapAll(context.Context, []backends.Item) error
+	})
+	if !ok {
+		return // the documents are written one by one instead
+	}
+
+	current, outdated := put(t, s, "k/current", "", "old"), put(t, s, "k/outdated", "", "older")
+	put(t, s, outdated.Name, outdated.Version, "old")
+	put(t, s, "k/taken", "", "old")
+
+	items := []backends.Item{current, {Name: "k/absent"}, outdated, {Name: "k/taken"}, {Name: "k/deleted", Version: current.Version}}
+	for i := range items {
+		items[i].Data = []byte("new")
+	}
+	if err := batcher.SwapAll(t.Context(), items); err != nil {
+		t.Fatal(err)
+	}
+
+	for i, want := range []string{"new", "new", "old", "old", ""} {
+		if got := load(t, s, items[i].Name); string(got.Data) != want || got.Version == current.Version {
+			t.Errorf("got %+v, want the data %q and a new version", got, want)
+		}
 	}
 }

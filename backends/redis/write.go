@@ -108,8 +108,7 @@ func (s *Store) swap(ctx context.Context, name, version string, data []byte, oth
 	mine, stamped := documents.Stamp(data)
 	written := backends.Item{Name: name, Version: mine, Data: data}
 
-	keys := []any{s.at(name), s.index(s.tag(name))}
-	args := []any{version, name, stamped, s.twin(name), notification.Seal(ctx, version, written)}
+	keys, args := s.swapArguments(ctx, version, written, stamped)
 	if other != nil {
 		keys = append(keys, s.at(other.Name))
 		args = append(args, other.Version)
@@ -170,6 +169,13 @@ func (s *Store) confirmed(answer any) error {
 		Err:    fmt.Errorf("only %d of %d replicas confirmed the write", n, s.replicas),
 		Remedy: "check the replicas, or lower wait_replicas",
 	}
+}
+
+// swapArguments returns the keys and arguments with which the swap script replaces version by
+// written, whose stored form is stamped.
+func (s *Store) swapArguments(ctx context.Context, version string, written backends.Item, stamped []byte) (keys, args []any) {
+	name := written.Name
+	return []any{s.at(name), s.index(s.tag(name))}, []any{version, name, stamped, s.twin(name), notification.Seal(ctx, version, written)}
 }
 
 // sendSwap runs the swap script and returns its reply, followed by the reply to WAIT if replicas

@@ -17,6 +17,7 @@ type baseline struct {
 	schedule, zone string
 	every          time.Duration
 	due            time.Time // when the next run is expected
+	served         time.Time // see servedUntil
 	missed         time.Time // the start for which the job is late
 	cron           *schedule.Schedule
 	delay          time.Duration    // between a tick and its run's start, as with --splay
@@ -46,9 +47,10 @@ func baselineOf(e *core.Entry) (b baseline) {
 		return baselineWithoutRuns(e)
 	}
 
+	b.served = servedUntil(runs)
 	i := slices.IndexFunc(runs, func(r backends.Record) bool { return r.Schedule != "" })
 	if i >= 0 && i <= maxManualRuns {
-		b.useSchedule(&runs[i], servedUntil(runs))
+		b.useSchedule(&runs[i], b.served)
 	}
 	b.compare(e, runs)
 
@@ -63,7 +65,7 @@ func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 
 		// A backfill excuses the ticks that passed while it held the key, but not a tick that had
 		// been missed earlier.
-		if !IsBackfill(&r) || b.due.After(r.StartedAt.Add(-time.Minute)) {
+		if !b.due.After(r.EndedAt) && (!IsBackfill(&r) || b.due.After(r.StartedAt.Add(-time.Minute))) {
 			b.excuseUntil(r.EndedAt)
 		}
 	}
@@ -131,9 +133,11 @@ func (b *baseline) excuseUntil(end time.Time) {
 // excuseTicksOf advances the due time while that tick already has a run, such as one that ran ahead
 // of schedule. It stops at the first tick without a run.
 func (b *baseline) excuseTicksOf(runs []backends.Record) {
-	ranAhead := func(r backends.Record) bool { return r.RunID == b.due.UTC().Format(time.RFC3339) }
+	hasRun := func(id string) bool {
+		return slices.ContainsFunc(runs, func(r backends.Record) bool { return r.RunID == id })
+	}
 
-	for b.cron != nil && !b.due.IsZero() && slices.ContainsFunc(runs, ranAhead) {
+	for b.cron != nil && !b.due.IsZero() && hasRun(b.due.UTC().Format(time.RFC3339)) {
 		b.due = b.cron.After(b.due)
 	}
 }

@@ -43,14 +43,9 @@ func (b baseline) expecting(e *core.Entry) baseline {
 			continue
 		}
 
-		last := x.Since
-		if len(runs) > 0 {
-			last = schedule.Latest(last, servedUntil(runs))
-		}
-
-		earlier := b
+		earlier, last := b, schedule.Latest(x.Since, b.served)
 		b = baseline{schedule: x.Schedule, zone: x.Zone, cron: cron, due: cron.After(last), every: intervalAfter(cron, last),
-			delay: max(earlier.delay, x.Splay), expected: x}
+			served: earlier.served, delay: max(earlier.delay, x.Splay), expected: x}
 		b.compare(e, runs)
 
 		if !earlier.missed.IsZero() && !earlier.missed.After(x.Cutoff) {

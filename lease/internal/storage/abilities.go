@@ -32,10 +32,10 @@ type Abilities struct {
 	warner    warner
 }
 
-// batcher is implemented by stores that are slow at many concurrent writes.
+// batcher is implemented by stores that can write many documents in few round trips.
 type batcher interface {
-	// SwapAll is like Swap for each item, whose Version is the expected one, but in one request. It
-	// ignores conflicts.
+	// SwapAll is like Swap for each item, whose Version is the expected one. It ignores
+	// conflicts.
 	SwapAll(ctx context.Context, items []backends.Item) error
 }
 

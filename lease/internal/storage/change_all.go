@@ -43,7 +43,7 @@ func (c *Client) viewsOf(ctx context.Context, keys []string) (views []View, _ er
 	return views, err
 }
 
-// changeTogether tries to make all changes in one request, and returns the views that result. It
+// changeTogether tries to make all changes in one batch, and returns the views that result. It
 // leaves conflicts and the errors of single keys to changeEach.
 func (c *Client) changeTogether(ctx context.Context, keys []string, views []View, decide Decision) ([]View, error) {
 	var writes []backends.Item

@@ -101,10 +101,15 @@ func (s *Store) Attend(owner string) string {
 }
 
 func proofOf(owner string, ino uint64) (proof string, at int64) {
+	at = offsetOf(owner)
+	return fmt.Sprintf("live-%d-%d", ino, at), at
+}
+
+// offsetOf returns the byte that owner locks.
+func offsetOf(owner string) int64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(owner))
-	at = int64(firstProof | h.Sum64()>>2)
-	return fmt.Sprintf("live-%d-%d", ino, at), at
+	return int64(firstProof | h.Sum64()>>2)
 }
 
 // File implements [backends.Witness]. It returns the open file that holds the lock for proof, or
@@ -116,16 +121,20 @@ func (s *Store) File(proof string) *os.File {
 }
 
 // Ended implements [backends.Witness]. It reports whether the file lock for proof has definitely
-// been released.
+// been released, and no process of its run is visible.
 func (s *Store) Ended(proof string) bool {
+	at, unlocked := s.isUnlocked(proof)
+	return unlocked && !survivors.remain(at)
+}
+
+func (s *Store) isUnlocked(proof string) (at int64, unlocked bool) {
 	mu.Lock()
 	defer mu.Unlock()
 	var ino uint64
-	var at int64
 	_, err := fmt.Sscanf(proof, "live-%d-%d", &ino, &at)
 	_, mine := held[s.path+proof]
 	p := pins[s.path]
-	return err == nil && !mine && p.file != nil && p.ino == ino && !locked(p.file, at, 1)
+	return at, err == nil && !mine && p.file != nil && p.ino == ino && !locked(p.file, at, 1)
 }
 
 // Leave implements [backends.Witness]. It releases the file lock that [Store.Attend] took for
@@ -141,10 +150,14 @@ func (s *Store) Leave(owner string) {
 	}
 }
 
-// countAlive counts the liveness proofs in a document whose locks may still be held.
+// countAlive counts the liveness proofs in a document whose holders may be alive. It searches no
+// processes, because a released lease can still have a proof.
 func (s *Store) countAlive(data []byte) (n int) {
 	for text := range strings.SplitSeq(string(data), `"`) {
-		if strings.HasPrefix(text, "live-") && !s.Ended(text) {
+		if !strings.HasPrefix(text, "live-") {
+			continue
+		}
+		if at, unlocked := s.isUnlocked(text); !unlocked || survivors.areKnown(at) {
 			n++
 		}
 	}

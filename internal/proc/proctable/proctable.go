@@ -181,18 +181,24 @@ func (p Process) RunsThisProgram() bool {
 	return program != "" && program == readLink("/proc/self/exe")
 }
 
-// HasVariable reports whether the process's initial environment contains variable, given as
-// NAME=VALUE. The call can hang while the kernel holds the lock on that process's memory map.
-func (p Process) HasVariable(variable string) bool {
+// Variable returns the value of a variable in the process's initial environment, or "". The call
+// can hang while the kernel holds the lock on that process's memory map.
+func (p Process) Variable(name string) string {
 	var buf [8192]byte
 	env, _ := readFile(pathOf(p.PID, "environ"), buf[:0])
 
 	for len(env) > 0 {
 		var entry []byte
 		entry, env = cut(env, 0)
-		if string(entry) == variable {
-			return true
+		if key, value := cut(entry, '='); string(key) == name {
+			return string(value)
 		}
 	}
-	return false
+	return ""
+}
+
+// HasVariable is like Variable, but tests for an entry NAME=VALUE, whose value must not be empty.
+func (p Process) HasVariable(variable string) bool {
+	name, value := cut([]byte(variable), '=')
+	return len(value) > 0 && p.Variable(string(name)) == string(value)
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -78,6 +79,10 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 		}
 	}
 
+	if s.hasEmptySystemFile() {
+		return SystemFile + " exists but is empty", "restore its contents"
+	}
+
 	if outer := Variable(s.env, "LOCKRUN_STORE"); outer != "" && nested(s.env) && !isEmbedded(outer) {
 		return "the outer lockrun uses " + outer, "a lockrun call inside another lockrun job does not inherit the store, so pass --backend to both"
 	}
@@ -92,6 +97,21 @@ func (s *resolver) signOfSharedStore() (why, remedy string) {
 	}
 	return "", ""
 }
+
+// hasEmptySystemFile reports whether a failed deployment seems to have emptied the host's config
+// file. A user whose default store exists has been using that store on purpose.
+func (s *resolver) hasEmptySystemFile() bool {
+	file, err := os.Stat(SystemFile)
+	if err != nil || !file.Mode().IsRegular() || file.Size() > 0 {
+		return false
+	}
+
+	_, err = os.Stat(defaultDatabase(s.getenv, os.Geteuid()))
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// defaultDatabase is replaced in tests, which must not depend on root's real store.
+var defaultDatabase = home.Database
 
 // isEmbedded reports whether name, the name of an open store, looks like the default store of any
 // user.

@@ -58,3 +58,35 @@ func TestSignsOfASharedStore(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptySystemFileIsASignUntilTheDefaultStoreExists(t *testing.T) {
+	oldFile, oldDatabase := SystemFile, defaultDatabase
+	defer func() { SystemFile, defaultDatabase = oldFile, oldDatabase }()
+
+	empty, missing := file(t, "empty.toml", ""), t.TempDir()+"/missing"
+	link := t.TempDir() + "/link.toml"
+	if err := os.Symlink(os.DevNull, link); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, c := range map[string]struct {
+		system, database, flags string
+		refused                 bool
+	}{
+		"a failed deployment":    {system: empty, database: missing, refused: true},
+		"a store in use":         {system: empty, database: empty},
+		"a selected store":       {system: empty, database: missing, flags: "-b redis://h"},
+		"a local store by name":  {system: empty, database: missing, flags: "--config " + file(t, "c.toml", "backend = ''")},
+		"a comment":              {system: file(t, "comment.toml", "# nothing\n"), database: missing},
+		"a link to /dev/null":    {system: link, database: missing},
+		"--config /dev/null":     {system: missing, database: missing, flags: "--config " + os.DevNull},
+		"an empty personal file": {system: missing, database: missing, flags: "--config " + empty},
+	} {
+		SystemFile, defaultDatabase = c.system, func(func(string) string, int) string { return c.database }
+
+		_, got := resolved(t, "--key k "+c.flags+" -- x", "HOME="+t.TempDir())
+		if refused := len(got) == 1 && got[0].Exit == exitConfig && strings.Contains(got[0].Text, "is empty"); refused != c.refused || len(got) > 0 && !refused {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}

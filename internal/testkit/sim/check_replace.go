@@ -14,7 +14,9 @@ import (
 // run finished the job in its place.
 func (w *world) checkOneFinishes(r *run, rivals []*run) {
 	// A run that replaces the holder of one of r's additional keys does a job of its own.
-	isOtherJob := func(o *run) bool { return o.whole == nil && o.Key != r.Key && r.stopReason == "replaced by "+o.name }
+	isOtherJob := func(o *run) bool {
+		return o.whole == nil && slices.Contains(r.keyNames()[1:], o.Key) && r.stopReason == "replaced by "+o.name
+	}
 
 	replaced := r.outcome == backends.Stopped && strings.HasPrefix(r.stopReason, "replaced") && !slices.ContainsFunc(w.runs, isOtherJob)
 	gaveWay := r.Replace && r.outcome == backends.Skipped && !slices.ContainsFunc(rivals, r.leavesTo)

@@ -48,7 +48,8 @@ func (s *Series) Take(ctx context.Context, acq *storeset.Acquisition) error {
 			return err
 		}
 
-		err := acq.Lease.Abandon()
+		// The run has been waiting, so it also waits for a store that fails now.
+		_, err := holder.Reach(ctx, acq.Options, func(context.Context) error { return acq.Lease.Abandon() })
 		acq.Lease = nil
 		if err != nil {
 			return err

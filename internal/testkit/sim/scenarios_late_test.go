@@ -18,6 +18,14 @@ func TestLateReportScenarios(t *testing.T) {
 				Run{At: 80372 * ms, Wait: 60 * s, Mishap: Mishap{Harm: "kill-lockrun", After: 278 * ms}},
 			}}},
 
+		{"a run with --catch-up keeps waiting if it cannot give an unused lease back", "succeeded done done succeeded",
+			Plan{Seed: 47301899, Stores: []Store{{Watches: true}}, Steps: []Step{
+				Command{At: 57436 * ms, Verb: "pause", For: 15525 * ms},
+				Run{At: 60003 * ms, Schedule: everyTenSeconds, Slots: 2, Wait: 60 * s, Job: 15090 * ms},
+				Run{At: 60344 * ms, Schedule: everyTenSeconds, Slots: 2, Wait: 60 * s},
+				Run{At: 70584 * ms, Schedule: everyTenSeconds, CatchUp: 10 * s, Slots: 2, Wait: 60 * s, Mishap: Mishap{Flaky: 20}},
+			}}},
+
 		{"a run waits for a late report before concluding that no attempt is left", "succeeded done",
 			Plan{Steps: []Step{
 				Run{RunID: "x", Attempts: 1, Job: 2 * s},

@@ -121,6 +121,8 @@ func (c *converter) wrap(p *plan) string {
 	}
 
 	switch {
+	case p.locked == nil && strings.HasPrefix(p.command, "@AppleNotOnBattery"):
+		c.fail(p.line, "only macOS's cron understands @AppleNotOnBattery, so the converted job would exit 127; %s", markSkip)
 	case len(command) > maxCommand:
 		c.fail(p.line, "the command would be too long for cron (%d bytes, at most %d); move it into a script, and keep its key and redirections in the crontab",
 			len(command), maxCommand)

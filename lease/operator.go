@@ -30,6 +30,10 @@ func (b *backend) unlock(ctx context.Context, key string, decide storage.Decisio
 	var d *state.Document
 	var at state.Moment
 	err := b.legacy.Operate(ctx, key, func(current *state.Document, now state.Moment) error {
+		if err := b.legacy.RequireOwnLeases(key); err != nil {
+			return err
+		}
+
 		d, at = current, now
 		return decide(d, at)
 	})

@@ -141,7 +141,7 @@ func (o *oldTables) leases(ctx context.Context) (rows [][]string, found bool, er
 			rows, err = o.read(ctx, o.table(suffix),
 				"job_name", "slot", "token", "attempt_count", "run_id", "holder", "host", "pid", "waited_us",
 				inMicros("acquire_time"), inMicros("expire_time"), inMicros("hold_time"),
-				"released", "(released = 0 AND expire_time > UTC_TIMESTAMP(6))", "0", "0")
+				"released", "(released = 0 AND expire_time > UTC_TIMESTAMP(6))", "0")
 		}
 		if found || err != nil {
 			break

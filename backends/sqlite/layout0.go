@@ -163,28 +163,18 @@ func (o *oldTables) Keys(ctx context.Context) ([]layout0.Key, error) {
 
 	leases, err := o.rows(ctx, `SELECT key, slot, token, attempt, run_id, holder, host, pid, (waited+500)/1000,
 		acquired, expires, hold, released OR recorded, NOT released AND boot=? AND (expires_boot>? OR expires>?),
-		loose, (ttl+500)/1000, owner, live FROM leases`, boottime.BootID(), int64(boottime.Now()), time.Now().UnixMicro())
+		(ttl+500)/1000, owner, live FROM leases`, boottime.BootID(), int64(boottime.Now()), time.Now().UnixMicro())
 	if err != nil {
 		return nil, err
 	}
 	for _, r := range leases {
-		if o.died(r[16], layout0.Number(r[17])) {
+		if o.died(r[15], layout0.Number(r[16])) {
 			r[13] = "0"
 		}
 	}
 
 	keys, err := o.rows(ctx, `SELECT key, token, starts, pause_by, pause_reason, paused, pause_until FROM keys`)
 	return layout0.KeysOfRows(leases, keys), err
-}
-
-// End implements layout0.Embedded.
-func (o *oldTables) End(ctx context.Context, key string, token int64) error {
-	if o.Preview() {
-		return nil
-	}
-	_, err := o.rows(ctx, `UPDATE leases SET released=1, recorded=1, hold=0, hold_boot=0
-		WHERE key=? AND token=? AND NOT released`, key, token)
-	return err
 }
 
 // died reports whether a holder running the old release has released its liveness lock in the -live

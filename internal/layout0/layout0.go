@@ -71,10 +71,6 @@ type Embedded interface {
 	// Preview reports whether the store is open read-only. In that case Fence does not block the
 	// old release, and the data is merged into a copy that is private to this process.
 	Preview() bool
-
-	// End revokes a lease without writing a record. The holder detects the loss at its next
-	// heartbeat.
-	End(ctx context.Context, key string, token int64) error
 }
 
 // Staged is a Source whose data occupies the location of the current documents. Its store returns
@@ -128,10 +124,7 @@ type Lease struct {
 	Expires, Hold time.Time
 	Live          bool // held at the time it was read
 	Recorded      bool // released, or its end is otherwise in the history
-
-	// These fields matter only for an Embedded source, which stays in use while the lease is live.
-	Attachable bool // a script may renew and release it by its token
-	TTL        time.Duration
+	TTL           time.Duration
 }
 
 // Record is a run or a refusal.

@@ -37,7 +37,7 @@ func Duration(micros int64) time.Duration { return time.Duration(micros) * time.
 // includes the effects of a run that ends between the two queries. The columns are:
 //
 //	leases: key, slot, token, attempt, run id, holder, host, pid, waited, acquired, expires,
-//	        hold, recorded, live, loose, ttl
+//	        hold, recorded, live, ttl
 //	keys:   key, token, starts, paused by, reason, at, until
 func KeysOfRows(leases, keys [][]string) []Key {
 	byKey := map[string][]Lease{}
@@ -46,7 +46,7 @@ func KeysOfRows(leases, keys [][]string) []Key {
 			Slot: int(Number(r[1])), Token: Number(r[2]), Attempt: int(Number(r[3])), RunID: r[4],
 			Holder: r[5], Host: r[6], PID: int(Number(r[7])), Waited: Duration(Number(r[8])),
 			At: Time(r[9]), Expires: Time(r[10]), Hold: Time(r[11]), Recorded: r[12] == "1", Live: r[13] == "1",
-			Attachable: r[14] == "1", TTL: Duration(Number(r[15])),
+			TTL: Duration(Number(r[14])),
 		})
 	}
 

@@ -221,55 +221,36 @@ func TestSQLiteNoticesADeadOldHolder(t *testing.T) {
 	today.exits(0, "history --json").contains("crashed")
 }
 
-func TestSQLiteUnlocksAnOldJob(t *testing.T) {
+func TestSQLiteLeavesAnOldLeaseToItsRelease(t *testing.T) {
 	t.Parallel()
 	old, today := hosts(t, oldest, sqliteURL(t))
-	job := old.start("-k k --ttl 1h --heartbeat 50ms --hold-at-least 1h").running()
-	token := today.exits(0, "status --json k").objects()[0]["token"]
+	job := old.start("-k k --ttl 1h --heartbeat 50ms").running()
 
-	today.exits(75, fmt.Sprintf("release -k k --token %.0f", token))
-	today.exits(0, "unlock --force k")
+	today.exits(69, "unlock --force k").contains("use the unlock command of that release")
+	today.exits(75, "-k k -- true")
+	old.exits(0, "unlock --force k")
 	job.stopped().wants(79)
 
-	today.checkHistory([]object{{"token": token, "outcome": "unlocked"}})
 	today.exits(0, "-k k -- printenv LOCKRUN_ATTEMPT").prints("2")
+	today.exits(0, "history --json --outcome unlocked").contains(`"key":"k"`)
 }
 
 func TestSQLiteIsUpgradedWhileAScriptHoldsALease(t *testing.T) {
 	t.Parallel()
-	for _, options := range []string{"", "--while-pid " + samples["while-pid"]} {
-		old, today := hosts(t, oldest, sqliteURL(t))
-		lease := " -k k --token " + old.exits(0, "acquire -k k --run-id 1 --ttl 1h "+options).stdout
-
-		today.exits(0, "renew -v"+lease).contains("for 1h")
-		today.exits(75, "-k k -- true")
-		today.exits(0, "release --status 0"+lease)
-
-		today.exits(76, "-k k --run-id 1 -- true")
-		today.exits(0, "-k k -- true").prints("")
-		today.exits(0, "history --json --outcome succeeded").contains(`"run_id":"1"`)
-		today.exits(0, "history --json --outcome crashed,lost").prints("")
-	}
-}
-
-func TestSQLiteKeepsAnOldScriptsRenewal(t *testing.T) {
-	t.Parallel()
 	old, today := hosts(t, oldest, sqliteURL(t))
-	lease := " -k k --token " + old.exits(0, "acquire -k k --ttl 1h").stdout
-	today.exits(0, "renew --ttl 2h"+lease)
+	lease := " -k k --token " + old.exits(0, "acquire -k k --run-id 1 --ttl 1h").stdout
+	today.exits(75, "-k k -- true")
+	today.exits(75, "release --status 0"+lease)
 
-	old.exits(0, "renew --ttl 3h"+lease) // as the script's lockrun-minder would
+	old.exits(0, "renew --ttl 3h"+lease)
 	if left := today.exits(0, "status --json k").objects()[0]["expires_in_s"].(float64); left <= 2*3600 {
 		t.Errorf("the lease expires in %.0f seconds, want about three hours", left)
 	}
+	old.exits(0, "release"+lease)
 
-	old.exits(0, "renew --ttl 1s"+lease) // simulate the passing of the three hours
-	old.await(`"free"`, "status --json k")
-
-	today.exits(75, "-k k -- true")
-	today.exits(0, "history --json --outcome crashed").prints("")
-	today.exits(0, "release"+lease)
+	today.exits(76, "-k k --run-id 1 -- true")
 	today.exits(0, "-k k -- true").prints("")
+	today.exits(0, "history --json --outcome crashed,lost").prints("")
 }
 
 // The oldest release assigned a run to the nearest tick, which here is two hours in the future.

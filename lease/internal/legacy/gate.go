@@ -138,26 +138,20 @@ func (g *Gate) RequireMigratedOrUsed(ctx context.Context) error {
 // Operate calls storage.Client.Change for an operator command, after checking that the store has
 // been migrated.
 func (g *Gate) Operate(ctx context.Context, key string, decide storage.Decision) error {
-	err := g.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
+	return g.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
 		if err := g.RequireMigrated(ctx, d); err != nil {
 			return err
 		}
 		return decide(d, at)
 	})
-	if err != nil || g.heldByOldJob(key) == nil {
-		return err
-	}
-
-	g.expire() // synchronise now, so that a 0.1.0 job sees an unlock immediately
-	return g.Upgrade(ctx)
 }
 
-// expire forces the next call to Upgrade to check the old data again.
-func (g *Gate) expire() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	g.next = time.Time{}
+// RequireOwnLeases returns an error if a 0.1.0 job holds key. Only that release can end the lease.
+func (g *Gate) RequireOwnLeases(key string) error {
+	if g.heldByOldJob(key) == nil {
+		return nil
+	}
+	return backends.Permanent("a job of lockrun "+layout0.Release+" holds the key", "let it finish, or use the unlock command of that release")
 }
 
 // checkLayout returns layout0.ErrUnmigrated if the store has data from version 0.1.0 that requires

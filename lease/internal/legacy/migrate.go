@@ -149,12 +149,6 @@ func (m *migration) finish(ctx context.Context) error {
 // store, held keys are migrated too, because that store must remain usable while such jobs are
 // running.
 func (m *migration) migrateKey(ctx context.Context, k layout0.Key) error {
-	if m.embedded() && !m.DryRun {
-		if err := m.settle(ctx, m.source.(layout0.Embedded), &k); err != nil {
-			return err
-		}
-	}
-
 	held := k.Held()
 	if held != nil {
 		m.busy[k.Name] = held

@@ -158,7 +158,11 @@ func (m *merger) runs(ctx context.Context, old []entry) error {
 }
 
 func (m *merger) readLog(ctx context.Context) (log *state.Log, all []entry, err error) {
-	d, err := m.current(ctx)
+	var d *state.Document
+	err = m.change(ctx, func(current *state.Document, _ state.Moment) error {
+		d = current
+		return storage.ErrUnchanged
+	})
 	if err != nil {
 		return nil, nil, err
 	}

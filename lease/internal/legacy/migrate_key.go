@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -63,15 +64,6 @@ func (m *merger) change(ctx context.Context, edit storage.Decision) error {
 		d.Did = "migrated"
 		return nil
 	})
-}
-
-// current reads the key's document.
-func (m *merger) current(ctx context.Context) (d *state.Document, err error) {
-	err = m.change(ctx, func(is *state.Document, _ state.Moment) error {
-		d = is
-		return storage.ErrUnchanged
-	})
-	return d, err
 }
 
 // marks migrates what version 0.1.0 recorded about each run id (its attempt count and whether it
@@ -203,7 +195,7 @@ func (m *merger) state(ctx context.Context) error {
 		mergePause(d, m.old.Pause, at)
 
 		if m.origin == "" {
-			d.Slots = slices.DeleteFunc(d.Slots, func(l state.Slot) bool { return mirrorsOldLease(&l) })
+			d.Slots = slices.DeleteFunc(d.Slots, func(l state.Slot) bool { return strings.HasPrefix(l.Owner, state.OldOwner) && !l.Released })
 			d.Layout.Checked = !busy
 		}
 		for _, l := range m.old.Leases {

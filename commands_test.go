@@ -16,7 +16,6 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/drivers"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
-	"github.com/lockrun/lockrun/lease"
 )
 
 func TestStatusOfSlotsAndOddKeys(t *testing.T) {
@@ -144,7 +143,7 @@ func TestCheckRequiresRecentSuccess(t *testing.T) {
 func TestReportsWarnOfANewerKey(t *testing.T) {
 	s, open := inMemory()
 	addRuns(t, s, "readable", backends.End{Outcome: backends.Succeeded})
-	_, _, _ = s.Swap(t.Context(), lease.KeyName("new"), "", []byte(`{"lockrun":2}`))
+	_, _, _ = s.Swap(t.Context(), "k/new", "", []byte(`{"lockrun":2}`))
 
 	for _, name := range []string{"status", "history", "metrics"} {
 		got := invoke(t, open, nil, name)

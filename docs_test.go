@@ -289,7 +289,15 @@ func TestDocsListEveryFieldOutcomeAndMetric(t *testing.T) {
 	same("field", 0, fieldsOf(t, backends.Record{}))
 	same("field", 1, fieldsOf(t, terminal.StatusLine{}))
 	same("outcome", 0, strings.Fields(strings.Trim(fmt.Sprint(config.AllOutcomes), "[]")))
-	same("metric", 0, metrics.Names())
+
+	var ofStore []string
+	measuredByRuns := regexp.MustCompile(`_acquire_|_failures_|_fallbacks_`)
+	for _, f := range metrics.Families {
+		if !measuredByRuns.MatchString(f.Name) {
+			ofStore = append(ofStore, f.Name)
+		}
+	}
+	same("metric", 0, ofStore)
 }
 
 // fieldsOf returns the field names in the JSON encoding of v.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 func TestAnUnlockIsNotRepeatedBecauseTheClockJumped(t *testing.T) {
@@ -21,8 +22,8 @@ func TestAnUnlockIsNotRepeatedBecauseTheClockJumped(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	held, _, _ := steady.(public).store.Raw.Load(t.Context(), KeyName("k"))
-	if _, _, err := store.Swap(t.Context(), KeyName("k"), "", held[0].Data); err != nil {
+	held, _, _ := steady.(public).store.Raw.Load(t.Context(), storage.KeyName("k"))
+	if _, _, err := store.Swap(t.Context(), storage.KeyName("k"), "", held[0].Data); err != nil {
 		t.Fatal(err)
 	}
 

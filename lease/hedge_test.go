@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 // delays holds a connection's latency for each request and for the response to a write.
@@ -131,7 +132,7 @@ func TestASupersededReleaseAttemptDoesNotWrite(t *testing.T) {
 		if _, err := l.Report(ctx, Success, 0); err != nil {
 			t.Fatal(err)
 		}
-		if err := data.Delete(ctx, KeyName(r.Key)); err != nil {
+		if err := data.Delete(ctx, storage.KeyName(r.Key)); err != nil {
 			t.Fatal(err)
 		}
 		<-ctx.Done()

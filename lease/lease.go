@@ -70,10 +70,6 @@ func newBackend(s backends.Store, o backends.Options) *backend {
 	return b
 }
 
-// KeyName returns the name of a key's document in the store. Names are at most 850 bytes, within
-// the 1024-byte limit of object stores.
-func KeyName(key string) string { return storage.KeyName(key) }
-
 // Drift returns the maximum assumed drift between two clocks over the duration d.
 func Drift(d time.Duration) time.Duration { return state.Drift(d) }
 

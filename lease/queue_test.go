@@ -3,6 +3,7 @@ package lease
 import (
 	"context"
 	"errors"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
+	"github.com/lockrun/lockrun/lease/internal/storage"
 )
 
 // billed is a store that charges for each request and has no change notifications.
@@ -131,7 +133,7 @@ func TestAWaiterThatLosesARaceDoesNotListTheWholeQueue(t *testing.T) {
 		testutil.Check(t, l.Release(t.Context(), Success))
 		testutil.Check(t, <-waited)
 
-		items, _, err := s.Load(t.Context(), KeyName(r.Key))
+		items, _, err := s.Load(t.Context(), storage.KeyName(r.Key))
 		testutil.Check(t, err)
 		_, _, err = s.Swap(t.Context(), items[0].Name, items[0].Version, items[0].Data)
 		testutil.Check(t, err)
@@ -275,10 +277,8 @@ func TestABackendKeepsNothingOfFinishedRuns(t *testing.T) {
 	_ = lost.Renew(t.Context(), time.Minute)
 	testutil.Check(t, b.Pause(t.Context(), "other", backends.Pause{}))
 
-	for _, key := range []string{"k", "other"} {
-		if _, cached := b.store.Cached(key); cached {
-			t.Errorf("the document of %s is cached", key)
-		}
+	if n := reflect.ValueOf(b.store).Elem().FieldByName("cache").Len(); n > 0 {
+		t.Errorf("%d documents are cached", n)
 	}
 	if n := len(b.owners.byID); n > 0 {
 		t.Errorf("%d owners are kept", n)

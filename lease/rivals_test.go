@@ -78,7 +78,7 @@ func TestReportFindsDuplicates(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				store := memory.New(nil)
-				s := scene{flush: func() { testutil.Check(t, store.Delete(t.Context(), lease.KeyName("k"))) }}
+				s := scene{flush: func() { testutil.Check(t, store.Delete(t.Context(), "k/k")) }}
 				s.acquire = func(runID string, provisional time.Duration) core.Lease {
 					r := backends.Request{Key: "k", Owner: backends.NewOwner(), Slots: 1, TTL: time.Minute, RunID: runID, Provisional: provisional}
 					return core.LeaseOf(testutil.Must(lease.New(store, backends.Options{}).Acquire(t.Context(), r)))

@@ -12,7 +12,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
-	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lock"
 )
 
@@ -51,7 +50,7 @@ func TestAGrantThatNeverArrivedDoesNotUseUpAPayment(t *testing.T) {
 		start(store)
 		start(store)
 
-		testutil.Check(t, store.Delete(t.Context(), lease.KeyName("k")))
+		testutil.Check(t, store.Delete(t.Context(), "k/k"))
 		synctest.Wait()
 		close(failedOver)
 

@@ -9,7 +9,6 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
-	"github.com/lockrun/lockrun/lease"
 	"github.com/lockrun/lockrun/lock"
 )
 
@@ -20,7 +19,7 @@ func TestARivalCancelsTheFunctionWithinAMinute(t *testing.T) {
 		defer client.Close()
 
 		err := client.Run(t.Context(), "k", func(ctx context.Context) error {
-			testutil.Check(t, store.Delete(ctx, lease.KeyName("k")))
+			testutil.Check(t, store.Delete(ctx, "k/k"))
 			if !retry.Sleep(ctx, 150*time.Second) {
 				t.Error("the function was cancelled although it had no rival")
 			}

@@ -48,16 +48,14 @@ func readRepo(t *testing.T, name string) string {
 }
 
 // The example rules and dashboard must query only metrics that lockrun exports, so that renaming a
-// metric cannot silently break them. They must also use every metric in metrics.Names.
+// metric cannot silently break them. They must also use every metric of a store.
 func TestPrometheusExamplesMatchMetrics(t *testing.T) {
 	tier.Only(t, tier.Tools)
 	t.Parallel()
 	known := map[string]bool{} // false until an example uses a required metric
+	measuredByRuns := regexp.MustCompile(`_acquire_|_failures_|_fallbacks_`)
 	for _, f := range metrics.Families {
-		known[f.Name] = true
-	}
-	for _, name := range metrics.Names() {
-		known[name] = false
+		known[f.Name] = measuredByRuns.MatchString(f.Name)
 	}
 
 	suffix := regexp.MustCompile(`_(bucket|sum|count)$`)

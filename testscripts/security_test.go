@@ -20,7 +20,6 @@ import (
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // These tests expose lockrun to hostile servers and data, and look for leaked secrets.
@@ -150,7 +149,7 @@ func TestControlCharactersInStore(t *testing.T) {
 	s := testserver.StartRedis(t, testserver.RedisConfig{})
 	h := newHost(t, s.URL(), "")
 	c := h.hold("job", 0, "--ttl", "60s", "--heartbeat", "1s")
-	names, _ := s.Must("KEYS", "*"+lease.KeyName("job")).([]any)
+	names, _ := s.Must("KEYS", "*k/job").([]any)
 	if len(names) != 1 {
 		t.Fatalf("the lease's Redis keys are %q, want exactly one", names)
 	}

@@ -82,7 +82,7 @@ func testLongRun(t *testing.T, open Opener) {
 func testLostDocument(t *testing.T, open Opener) {
 	earlier := granted(t, lease.New(opened(t, open), backends.Options{}), Request("k"))
 	s := opened(t, open)
-	if err := s.Delete(t.Context(), lease.KeyName("k")); err != nil {
+	if err := s.Delete(t.Context(), "k/k"); err != nil {
 		t.Fatal(err)
 	}
 	later := granted(t, lease.New(s, backends.Options{}), Request("k"))

@@ -26,7 +26,7 @@ func testRival(t *testing.T, open Opener) {
 	wantRival("under the lease", false)
 
 	other := opened(t, open)
-	if err := other.Delete(t.Context(), lease.KeyName("k")); err != nil {
+	if err := other.Delete(t.Context(), "k/k"); err != nil {
 		t.Fatal(err)
 	}
 	wantRival("without the document", false)

@@ -154,7 +154,7 @@ func (p lonePrimary) testSuccessFoundByReading(t *testing.T) {
 		for _, terminated = range p.waiting() { // PostgreSQL's wait may have been cancelled already
 			p.terminate(terminated)
 		}
-		items, _, _ := reader.Load(t.Context(), lease.KeyName("k"))
+		items, _, _ := reader.Load(t.Context(), "k/k")
 		return bytes.Contains(items[0].Data, []byte(backends.Succeeded))
 	})
 

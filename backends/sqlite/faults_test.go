@@ -102,7 +102,7 @@ func TestGuard(t *testing.T) {
 	path := file(t)
 	s := opened(t, path, backends.Options{})
 	hold(t, nil, path)
-	data, _, err := s.Load(t.Context(), lease.KeyName("k"))
+	data, _, err := s.Load(t.Context(), "k/k")
 	if err != nil {
 		t.Fatal(err)
 	}

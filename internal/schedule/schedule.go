@@ -22,15 +22,6 @@ const day = 24 * time.Hour
 // RetryCaution precedes all advice to rerun a tick, even today's, because mail may be read later.
 const RetryCaution = "if the job takes its date from the clock, a retry on a later day processes the wrong date"
 
-// TickOf returns the run id of a run that starts at now: its tick, formatted as RFC 3339 in UTC.
-func TickOf(expr string, now time.Time) (string, error) {
-	s, err := Parse(expr)
-	if err != nil {
-		return "", err
-	}
-	return s.Tick(now).UTC().Format(time.RFC3339), nil
-}
-
 // Tick returns the tick of a run that starts at now. This is normally the latest past tick, so that
 // a manual rerun retries the previous run. If the next tick is imminent, Tick returns the next tick
 // instead, because cron fires slightly early on some hosts.

@@ -78,7 +78,7 @@ func TestTickOf(t *testing.T) {
 		// A skipped day: Samoa went from 29 to 31 December 2011, at 10:00Z.
 		{"CRON_TZ=Pacific/Apia 0 12 30 12 *", "2011-12-30T11:00:00Z", "2011-12-30T10:00:00Z"},
 	} {
-		got, err := TickOf(c.expr, at(t, c.now))
+		got, err := runIDOf(c.expr, at(t, c.now))
 		if err != nil || got != c.want {
 			t.Errorf("%s at %s: %s, %v; want %s", c.expr, c.now, got, err, c.want)
 		}
@@ -166,12 +166,12 @@ func FuzzSchedule(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, expr string, unix int64) {
 		now := time.Unix(unix%(1<<36), 0)
-		id, err := TickOf(expr, now)
+		id, err := runIDOf(expr, now)
 		if err != nil {
 			return
 		}
 		tick := at(t, id)
-		if again, err := TickOf(expr, tick); err != nil || again != id {
+		if again, err := runIDOf(expr, tick); err != nil || again != id {
 			t.Errorf("%q: the tick of %s is %s, %v", expr, id, again, err)
 		}
 	})
@@ -218,4 +218,13 @@ func TestMeets(t *testing.T) {
 			t.Errorf("%s and %s: want %t; %v, %v", c.a, c.b, c.want, errA, errB)
 		}
 	}
+}
+
+// runIDOf returns the run id of a run that starts at now: its tick, formatted as RFC 3339 in UTC.
+func runIDOf(expr string, now time.Time) (string, error) {
+	s, err := Parse(expr)
+	if err != nil {
+		return "", err
+	}
+	return s.Tick(now).UTC().Format(time.RFC3339), nil
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
-	"github.com/lockrun/lockrun/lease"
 )
 
 func TestOneRunWinsWithStoresInOppositeOrders(t *testing.T) {
@@ -47,7 +46,7 @@ func TestOneRunWinsWithStoresInOppositeOrders(t *testing.T) {
 func rewrite(t *testing.T, s *sharedStore, pattern, with string) {
 	t.Helper()
 
-	items, _, _ := s.Load(t.Context(), lease.KeyName("k"))
+	items, _, _ := s.Load(t.Context(), "k/k")
 	data := regexp.MustCompile(pattern).ReplaceAll(items[0].Data, []byte(with))
 	if _, _, err := s.Swap(t.Context(), items[0].Name, items[0].Version, data); err != nil || string(data) == string(items[0].Data) {
 		t.Fatalf("%v: %s", err, data)

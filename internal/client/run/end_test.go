@@ -13,7 +13,6 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/client/holder"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // fullDisk is a store that rejects all writes while full is set.
@@ -152,7 +151,7 @@ func TestLosingAnyKeyWarnsOfAPossibleOverlap(t *testing.T) {
 				spec := Spec{With: []holder.Key{{Name: "db", Slots: 1}, {Name: "disk", Slots: 2}}}
 
 				e := newRun(t, store, spec).Do(job(func() Result {
-					if err := store.Delete(t.Context(), lease.KeyName(key)); err != nil {
+					if err := store.Delete(t.Context(), "k/"+key); err != nil {
 						t.Error(err)
 					}
 					return result

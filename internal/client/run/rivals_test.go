@@ -19,7 +19,6 @@ import (
 	"github.com/lockrun/lockrun/internal/storekit/besteffort"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // hooks collects the events of runs.
@@ -53,7 +52,7 @@ func healthIn(t *testing.T, store backends.Store) health.Verdict {
 func duplicated(t *testing.T, store backends.Store, spec Spec) job {
 	return func() Result {
 		time.Sleep(time.Second)
-		testutil.Check(t, store.Delete(t.Context(), lease.KeyName("k")))
+		testutil.Check(t, store.Delete(t.Context(), "k/k"))
 		if got := alerts(newRun(t, store, spec), jobReturning(Result{})); len(got) > 0 {
 			t.Errorf("the duplicate fires %v", got)
 		}

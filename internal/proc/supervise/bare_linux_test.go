@@ -61,7 +61,7 @@ func TestPIDOneReaps(t *testing.T) {
 	signals, j := Listen(), shell(`for i in $(seq 30); do (sleep 0.0$((i % 9)) &); done; exit 5`)
 	j.Descendants = Wait
 	for range 4 {
-		wantExit(t, testutil.Must(Start(j, signals, nil)), 5)
+		wantExit(t, testutil.Must(new(Starter).Start(j, signals, nil)), 5)
 		if all := testutil.Must(filepath.Glob("/proc/[0-9]*")); len(all) != 1 {
 			t.Errorf("there are zombies among %v", all)
 		}

@@ -30,14 +30,14 @@ func TestExitCodesAndSignals(t *testing.T) {
 	}
 	signals := Listen()
 	for _, n := range []int{0, 1, 2, 64, 69, 75, 79, 124, 125, 126, 127, 128, 129, 130, 131, 137, 143, 254, 255} {
-		wantExit(t, testutil.Must(Start(shell(fmt.Sprint("exit ", n)), signals, nil)), n)
+		wantExit(t, testutil.Must(new(Starter).Start(shell(fmt.Sprint("exit ", n)), signals, nil)), n)
 	}
 	for n := 1; n <= 64; n++ {
 		switch syscall.Signal(n) {
 		case unix.SIGCHLD, unix.SIGCONT, unix.SIGSTOP, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG,
 			unix.SIGWINCH, 32, 33: // these signals do not terminate a process, or are reserved by libc
 		default:
-			wantExit(t, testutil.Must(Start(shell(fmt.Sprintf("kill -%d $$", n)), signals, nil)), 128+n)
+			wantExit(t, testutil.Must(new(Starter).Start(shell(fmt.Sprintf("kill -%d $$", n)), signals, nil)), 128+n)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func TestOtherChildrenAreNotReaped(t *testing.T) {
 	}
 	j := shell("until test -e done; do (setsid true &); sleep 0.02; done; sleep 600 & exit 6")
 	j.Descendants = Kill
-	tree := testutil.Must(Start(j, Listen(), nil))
+	tree := testutil.Must(new(Starter).Start(j, Listen(), nil))
 	go func() {
 		for range 50 {
 			if err := exec.Command("sh", "-c", "exit 3").Run(); fmt.Sprint(err) != "exit status 3" {
@@ -148,7 +148,7 @@ func TestThreadsComeAndGo(t *testing.T) {
 	if delegated(t, "exec") {
 		return
 	}
-	tree := testutil.Must(Start(shell("until test -e done; do sleep 0.02; done; exit 3"), Listen(), nil))
+	tree := testutil.Must(new(Starter).Start(shell("until test -e done; do sleep 0.02; done; exit 3"), Listen(), nil))
 	for range 200 {
 		var thread sync.WaitGroup
 		thread.Go(runtime.LockOSThread) // a goroutine that exits while locked terminates its OS thread

@@ -67,7 +67,7 @@ func TestImpossibleArguments(t *testing.T) {
 	}
 	s := Listen()
 	for arg, want := range map[string]error{strings.Repeat("x", 4<<20): unix.E2BIG, "a\x00b": unix.EINVAL} {
-		_, err := Start(Job{Path: "/bin/true", Argv: []string{"true", arg}}, s, nil)
+		_, err := new(Starter).Start(Job{Path: "/bin/true", Argv: []string{"true", arg}}, s, nil)
 		var se *StartError
 		if !errors.As(err, &se) || se.Code != 126 || !errors.Is(err, want) {
 			t.Errorf("Start returned %v", err)

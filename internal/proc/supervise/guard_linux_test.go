@@ -196,7 +196,7 @@ func TestLateGuardReadsDeadlineExtensionsFirst(t *testing.T) {
 		return
 	}
 	d := new(Deadline)
-	tree := testutil.Must(Start(shell("sleep 4; exit 4"), Listen(), d))
+	tree := testutil.Must(new(Starter).Start(shell("sleep 4; exit 4"), Listen(), d))
 	guard := testutil.Must(os.FindProcess(tree.guard.pid))
 	guard.Signal(unix.SIGSTOP)
 	d.Set(never, boottime.Now()+3*time.Second)

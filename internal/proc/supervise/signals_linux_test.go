@@ -55,7 +55,7 @@ func TestSignalBeforeTheStart(t *testing.T) {
 		for where == "in the channel" && len(signals.C()) == 0 {
 			time.Sleep(time.Millisecond)
 		}
-		wantExit(t, testutil.Must(Start(shell("exec sleep 60"), signals, nil)), 128+int(unix.SIGUSR2))
+		wantExit(t, testutil.Must(new(Starter).Start(shell("exec sleep 60"), signals, nil)), 128+int(unix.SIGUSR2))
 		syscall.Kill(os.Getpid(), unix.SIGHUP)
 		if sig := <-signals.C(); sig != unix.SIGHUP {
 			t.Errorf("%s: the signal after Wait is %v", where, sig)

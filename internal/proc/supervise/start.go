@@ -20,12 +20,6 @@ import (
 // again, because a lease renewal may have extended the deadline in the meantime.
 var ErrTooLate = errors.New("its deadline has passed")
 
-// Start starts a job and its helper processes. To start the helper processes in advance, use a
-// [Starter] instead.
-func Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {
-	return new(Starter).Start(j, signals, d)
-}
-
 // Start starts the job. On success, the caller must call Wait on the returned Tree. On failure, the
 // error is a *StartError and no process of the job remains.
 func (s *Starter) Start(j Job, signals *Signals, d *Deadline) (*Tree, error) {

@@ -41,9 +41,9 @@ func written(s *Set) string {
 
 func TestEveryMetricIsWritten(t *testing.T) {
 	text := written(filled())
-	for _, name := range Names() {
-		if !strings.Contains(text, "# TYPE "+name+" ") || !strings.Contains(text, "# HELP "+name+" ") {
-			t.Errorf("%s is missing", name)
+	for f := range ofStore {
+		if name := f.Name; !strings.Contains(text, "# TYPE "+name+" ") || !strings.Contains(text, "# HELP "+name+" ") {
+			t.Errorf("%s is missing", f.Name)
 		}
 	}
 }

@@ -30,16 +30,6 @@ var ofStore = map[*Family]func(*printer, *series){
 	waiters:        func(p *printer, s *series) { p.value(float64(s.waiters)) },
 }
 
-// Names returns the names of the metrics that a Set provides.
-func Names() (names []string) {
-	for _, f := range Families {
-		if ofStore[f] != nil {
-			names = append(names, f.Name)
-		}
-	}
-	return names
-}
-
 // Print writes the set to w, sorting each metric's samples by job. Each write consists of whole
 // lines, and Print stops at the first write error.
 func (s *Set) Print(w io.Writer) {

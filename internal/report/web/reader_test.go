@@ -198,7 +198,7 @@ func TestADeletedKeyLeavesThePage(t *testing.T) {
 		h := New(t.Context(), optionsFor(core.Of(b)))
 		wants(t, "the page", get(t, h, "/").Body.String(), "retired needs attention")
 
-		_ = s.Delete(t.Context(), lease.KeyName("retired"))
+		_ = s.Delete(t.Context(), "k/retired")
 		time.Sleep(time.Minute)
 
 		for _, path := range []string{"/", "/metrics", "/api/status", "/api/history"} {

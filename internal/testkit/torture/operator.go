@@ -10,7 +10,6 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
-	"github.com/lockrun/lockrun/lease"
 )
 
 // operate runs random operator commands until the trial ends, even during faults. One command in
@@ -89,7 +88,7 @@ func (tr *trial) deleteEntry(open backends.OpenFunc, inj *injection) {
 	defer cancel()
 
 	names, _ := store.List(ctx, "q/"+inj.key+"/")
-	names = append(names, lease.KeyName(inj.key))
+	names = append(names, "k/"+inj.key)
 	_ = store.Delete(ctx, names[inj.IntN(len(names))])
 }
 

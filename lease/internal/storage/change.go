@@ -182,15 +182,6 @@ func (c *Client) updateCache(d *state.Document, v View, written bool) {
 	}
 }
 
-// Cached returns the cached view of the key's document, if there is one.
-func (c *Client) Cached(key string) (v View, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-
-	v, ok = c.cache[key]
-	return v, ok
-}
-
 // useCached returns the key's cached view to a caller that will modify the decoded document. The
 // cache therefore drops its reference to that document, and keeps the rest of the view.
 func (c *Client) useCached(key string) (v View, ok bool) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/lockrun/lockrun/internal/proc/guard"
 	"github.com/lockrun/lockrun/internal/proc/proctable"
+	"github.com/lockrun/lockrun/internal/sys/sockets"
 )
 
 // snapshot describes the processes that have outlived the command.
@@ -25,7 +26,7 @@ func (t *Tree) snapshot(now time.Duration) []leftover {
 
 	for i, p := range processes {
 		nohup, knowsSignals := p.Ignores(unix.SIGHUP)
-		sockets, knowsSockets := p.Sockets()
+		own, knowsSockets := p.Sockets()
 		opaque := !(knowsSignals && knowsSockets) && !p.Exiting()
 
 		l := leftover{pid: p.PID, parent: p.Parent, name: p.Name(), age: now - t.workers.startOf(p, now)}
@@ -36,14 +37,14 @@ func (t *Tree) snapshot(now time.Duration) []leftover {
 			l.sleeps = sleepLength(p.Arguments())
 		}
 
-		for _, socket := range sockets {
+		for _, socket := range own {
 			owners[socket], socketOwner = append(owners[socket], i), p.PID
 		}
 		left[i], written[l.outputs[0]], written[l.outputs[1]] = l, true, true
 	}
 
 	if len(owners) > 0 {
-		for socket := range listeningSockets(socketOwner) {
+		for socket := range sockets.Listening(socketOwner) {
 			for _, i := range owners[socket] {
 				left[i].daemonlike = true
 			}

@@ -1,4 +1,4 @@
-// Package sockets identifies the local user behind a TCP connection.
+// Package sockets reads the kernel's socket tables on Linux; see proc_net(5).
 package sockets
 
 import (
@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"net/netip"
 	"os"
 	"strings"
@@ -38,26 +39,34 @@ func OverflowUID() string {
 
 // ownerIn returns the owner of a socket in one of the kernel's tables, or "".
 func ownerIn(table, local, remote string) string {
-	const uidColumn, inodeColumn = 7, 9
-
-	file, err := os.Open(table)
-	if err != nil {
-		return ""
-	}
-	defer file.Close()
-
-	addresses := ": " + local + " " + remote + " "
-	for rows := bufio.NewScanner(file); rows.Scan(); {
-		if !strings.Contains(rows.Text(), addresses) {
-			continue
-		}
-
+	for row := range rows(table, inode) {
 		// A socket that its process has closed has no inode, and may appear to belong to root.
-		if row := strings.Fields(rows.Text()); len(row) > inodeColumn && row[inodeColumn] != "0" {
-			return row[uidColumn]
+		if row[localAddress] == local && row[remoteAddress] == remote && row[inode] != "0" {
+			return row[user]
 		}
 	}
 	return ""
+}
+
+// The columns of the TCP and UDP tables.
+const localAddress, remoteAddress, state, user, inode = 1, 2, 3, 7, 9
+
+// rows yields the rows of a table that extend to lastColumn, without the heading.
+func rows(table string, lastColumn int) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		f, err := os.Open(table)
+		if err != nil {
+			return
+		}
+		defer f.Close()
+
+		lines := bufio.NewScanner(f)
+		for lines.Scan(); lines.Scan(); {
+			if row := strings.Fields(lines.Text()); len(row) > lastColumn && !yield(row) {
+				return
+			}
+		}
+	}
 }
 
 // tableAddress formats the last size bytes of a's IP address, and its port, as the kernel does.

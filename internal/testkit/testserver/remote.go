@@ -31,8 +31,9 @@ func Isolate(t *testing.T, body func()) {
 		return
 	}
 
-	if testing.Short() || exec.Command("unshare", "--mount", "--net", "ip", "link").Run() != nil {
-		t.Skip("needs a server in a network namespace")
+	notShort(t, "a server in a network namespace")
+	if exec.Command("unshare", "--mount", "--net", "ip", "link").Run() != nil {
+		Missing(t, "this test needs ip, and permission to create mount and network namespaces")
 	}
 	t.Parallel()
 

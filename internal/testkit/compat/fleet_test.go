@@ -137,12 +137,21 @@ func TestRangesOfTicks(t *testing.T) {
 		// Run ids count as ticks once the key has a schedule.
 		first.exits(0, "-k k --schedule", "CRON_TZ=UTC * * * * *", "--", "true")
 		first.exits(1, "-k k "+tick(failed)+" -- false")
+		var ranges string
 		for i, h := range []host{first, second} { // the second host extends the first one's ranges
 			for n := i * ticks; n < (i+1)*ticks; n++ {
 				if n != failed {
 					h.exits(0, "-k k "+tick(n)+" -- true")
 				}
 			}
+
+			before := ranges
+			if ranges = h.documents("t/k/"); ranges == before {
+				t.Fatalf("host %d has stored no ticks as ranges: %q", i, ranges)
+			}
+		}
+		if single := first.documents("r/k/"); strings.Count(single, "\x00") > 1 { // the failed tick may need one
+			t.Errorf("ticks have documents of their own: %q", single)
 		}
 
 		for n := range 2 * ticks {

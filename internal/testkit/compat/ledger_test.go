@@ -35,18 +35,30 @@ func (d daily) args() []string {
 // cannot backdate a run. Ticks count as missed only after a key's first run.
 func (h host) ranDaysAgo(job daily, days int) {
 	h.t.Helper()
-	url, err := backends.ParseURL(h.store())
-	testutil.Check(h.t, err)
-	store, err := sqlite.Open(url, backends.Options{})
-	testutil.Check(h.t, err)
-
-	b := lease.New(backdate.Store{Store: store, Behind: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
+	b := lease.New(backdate.Store{Store: h.openSQLite(), Behind: time.Since(job.latest.AddDate(0, 0, -days))}, backends.Options{})
 	defer b.Close()
 
 	l, err := b.Acquire(h.t.Context(), backends.Request{Key: "k", Owner: backends.NewOwner(), Holder: "earlier",
 		TTL: time.Hour, Slots: 1, RunID: job.id(days), Schedule: job.schedule(), Zone: "UTC"})
 	testutil.Check(h.t, err)
 	testutil.Check(h.t, l.Release(h.t.Context(), backends.End{Outcome: backends.Succeeded}))
+}
+
+func (h host) openSQLite() backends.Store {
+	return testutil.Must(sqlite.Open(testutil.Must(backends.ParseURL(h.store())), backends.Options{}))
+}
+
+// documents returns the documents whose names have the prefix, each followed by a NUL byte.
+func (h host) documents(prefix string) (text string) {
+	store := h.openSQLite()
+	defer store.Close()
+
+	items, _, err := store.Load(h.t.Context(), testutil.Must(store.List(h.t.Context(), prefix))...)
+	testutil.Check(h.t, err)
+	for _, it := range items {
+		text += string(it.Data) + "\x00"
+	}
+	return text
 }
 
 // store returns the URL of the host's store.

@@ -37,7 +37,7 @@ func TestSetups(t *testing.T) {
 
 // otherProgram returns a client that does not use lockrun's code.
 func otherProgram(t *testing.T, k *testserver.Kafka) *kafka.Client {
-	transport := &kafka.Transport{MetadataTTL: 100 * time.Millisecond}
+	transport := &kafka.Transport{MetadataTTL: 5 * time.Second} // also the timeout of its metadata requests
 	t.Cleanup(transport.CloseIdleConnections)
 
 	return &kafka.Client{Addr: kafka.TCP(k.Addr()), Transport: transport, Timeout: time.Minute}

@@ -22,7 +22,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/report/observe"
-	"github.com/lockrun/lockrun/internal/storekit/retry"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/ui"
 )
@@ -107,7 +107,7 @@ func (c *command) Work(started func(), ended func(run.Result)) {
 	c.RemoveResult() // again, because the previous holder may have written it during the wait
 	began := boottime.Now()
 	// Double the delay, because jitter subtracts up to half of it.
-	delays := retry.Backoff{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)}
+	delays := backoff.Delays{First: 2 * c.Cfg.RetryDelay, Most: max(2*c.Cfg.RetryDelay, time.Hour)}
 
 	if shellline.DetachesImmediately(c.path, c.Cfg.Command) {
 		c.UI.Alarm("setsid exits immediately without waiting for the job, so the lock is released while the job is still running; use setsid -w, or remove setsid")

@@ -17,6 +17,7 @@ import (
 	"github.com/lockrun/lockrun/backends/internal/cloudauth/awsauth"
 	"github.com/lockrun/lockrun/backends/internal/deleteprobe"
 	"github.com/lockrun/lockrun/backends/internal/scheme"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/documents"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
@@ -169,7 +170,7 @@ func (s *Store) get(ctx context.Context, names []string) (found []backends.Item,
 		left = append(left, key(name))
 	}
 
-	pauses := retry.Backoff{First: 50 * time.Millisecond, Most: time.Second}
+	pauses := backoff.Delays{First: 50 * time.Millisecond, Most: time.Second}
 	for len(left) > 0 {
 		n := min(len(left), 100)
 		var r batch

@@ -12,6 +12,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/internal/cloudauth"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
@@ -52,7 +53,7 @@ func (s *Store) describe(ctx context.Context, expected ...int) (description, *ht
 
 // Init implements backends.Initer. It waits until the table is ready for use.
 func (s *Store) Init(ctx context.Context) error {
-	pauses := retry.Backoff{First: 50 * time.Millisecond, Most: 2 * time.Second}
+	pauses := backoff.Delays{First: 50 * time.Millisecond, Most: 2 * time.Second}
 
 	for {
 		ready, err := s.createIfMissing(ctx)

@@ -85,7 +85,7 @@ func (l *Lease) renewLoop(ctx context.Context) {
 	every := l.Timing.Heartbeat
 
 	// Start with a short delay, so that several retries fit in before the job must stop.
-	firstDelays := retry.Backoff{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, maxRenewalDelay)}
+	firstDelays := backoff.Delays{First: min(max(every/20, 10*time.Millisecond), 250*time.Millisecond), Most: min(every, maxRenewalDelay)}
 	delays := firstDelays
 
 	due := l.lastSent() + every

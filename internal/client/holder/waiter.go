@@ -21,7 +21,7 @@ type waiter struct {
 	run  waiting.Run
 	seen waiting.Seen
 
-	delays         retry.Backoff
+	delays         backoff.Delays
 	outageReported bool
 }
 
@@ -62,7 +62,7 @@ func newWaiter(req backends.Request, o Options) *waiter {
 		KeyWaitStart: o.Now() - req.Waited, StoreWaitStart: o.started, NextTick: o.nextTick,
 	}
 
-	return &waiter{Options: o, run: run, delays: retry.Backoff{First: 25 * time.Millisecond, Most: time.Second}}
+	return &waiter{Options: o, run: run, delays: backoff.Delays{First: 25 * time.Millisecond, Most: time.Second}}
 }
 
 // loop retries op, waiting between tries, until op succeeds or the run gives up. It returns nil on

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/client/holder"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 )
 
@@ -43,7 +44,7 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 			return none, store.ReportFor(ctx, key, owner, end, now()-u.EndedAt)
 		}
 
-		delays := retry.Backoff{First: 100 * time.Millisecond, Most: 2 * time.Second}
+		delays := backoff.Delays{First: 100 * time.Millisecond, Most: 2 * time.Second}
 		timeout := max(min((u.Until-now())/6, time.Minute), s.Timeout)
 		for now() < u.Until {
 			sentAt := now()

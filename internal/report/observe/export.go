@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -78,7 +79,7 @@ func (c collector) export(ctx context.Context, body []byte) error {
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 
-	delays := retry.Backoff{First: 200 * time.Millisecond, Most: time.Second}
+	delays := backoff.Delays{First: 200 * time.Millisecond, Most: time.Second}
 	for try := 1; ; try++ {
 		err := c.post(ctx, body)
 

@@ -1,4 +1,4 @@
-// Package retry provides the timeouts, delays and loop with which requests to a store are retried.
+// Package retry provides the timeouts and the loop with which requests to a store are retried.
 package retry
 
 import (
@@ -9,14 +9,13 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/dial"
-	"github.com/lockrun/lockrun/internal/storekit/jitter"
 )
 
 // UntilAnswered retries f with backoff until f succeeds, returns a refusal (see
 // [backends.IsRefusal]) or a permanent error, or ctx is done. f must be idempotent.
 func UntilAnswered(ctx context.Context, f func() error) error {
 	var why error // the last try often just times out, so prefer an earlier error
-	for back := (Backoff{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
+	for back := (backoff.Delays{First: 20 * time.Millisecond, Most: 500 * time.Millisecond}); ; {
 		err := f()
 		if err == nil || backends.IsRefusal(err) || backends.IsPermanent(err) {
 			return err
@@ -60,18 +59,4 @@ func Ended(ctx context.Context) error {
 		return context.DeadlineExceeded
 	}
 	return ctx.Err()
-}
-
-// Backoff generates exponential delays that double from First up to Most. Jitter shortens each
-// delay by up to half, so that hosts do not retry in lockstep.
-type Backoff struct{ First, Most, cur time.Duration }
-
-// Next returns the next delay.
-func (b *Backoff) Next() time.Duration {
-	if b.cur == 0 {
-		b.cur = b.First
-	}
-	d := b.cur/2 + jitter.N(b.cur/2+1)
-	b.cur = min(2*b.cur, b.Most)
-	return d
 }

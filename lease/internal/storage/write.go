@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/storekit/backoff"
 	"github.com/lockrun/lockrun/internal/storekit/jitter"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
@@ -21,7 +22,7 @@ var errNoWrites = &backends.Error{
 // Write performs a compare-and-swap. If the store repeatedly reports a conflict although the
 // version is unchanged, it is rejecting writes, and Write returns errNoWrites.
 func (c *Client) Write(ctx context.Context, name, version string, data []byte) (View, error) {
-	back := retry.Backoff{First: 20 * time.Millisecond, Most: time.Second}
+	back := backoff.Delays{First: 20 * time.Millisecond, Most: time.Second}
 
 	for try := 1; ; try++ {
 		v := View{sent: boottime.Now()}

@@ -1,4 +1,4 @@
-// Package backoff keeps the delays between retries from running past a deadline.
+// Package backoff chooses the delays between retries, and keeps them from running past a deadline.
 //
 // A deadline is the moment after which a success comes too late: the job is stopped, the lease
 // expires, or the run gives up. It usually outlasts the timeout of a single request, so it travels

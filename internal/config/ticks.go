@@ -1,7 +1,6 @@
 package config
 
 import (
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/schedule"
@@ -30,14 +29,6 @@ func (s *resolver) validateTicks() {
 	s.validateCatchUp(hadSchedule)
 }
 
-// TimeOfTick parses a run id as an RFC 3339 time between 1970 and 9999.
-func TimeOfTick(id string) (_ time.Time, ok bool) {
-	t, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1)) // RFC 3339 allows lower case and a space
-	return t, err == nil && t.Unix() >= 0 && t.UTC().Year() <= 9999
-}
-
-func nameOfTick(t time.Time) string { return t.UTC().Format(time.RFC3339) }
-
 // validateBackfill checks that the run id is a tick of the schedule, and normalises it to the id
 // that the scheduled run would use, so that both count as the same run.
 func (s *resolver) validateBackfill() {
@@ -48,7 +39,7 @@ func (s *resolver) validateBackfill() {
 		return // checkSchedule has reported the error
 	}
 
-	switch t, isTime := TimeOfTick(c.RunID); {
+	switch t, isTime := schedule.ParseTime(c.RunID); {
 	case !isTime:
 		s.conflict("with --schedule, --run-id must be one of the scheduled times, but %s is not a valid time; use a value such as %s, or remove one of the options",
 			both, ui.Quoted(c.RunID), cron.Tick(time.Now()).Format(time.RFC3339))
@@ -56,7 +47,7 @@ func (s *resolver) validateBackfill() {
 		s.conflict("--schedule %s, evaluated in %s, is not due at %s; the nearest scheduled times are %s and %s", both, ui.Quoted(c.Schedule), cron.Zone(),
 			c.RunID, cron.Before(t).Format(time.RFC3339), cron.After(t).Format(time.RFC3339))
 	default:
-		c.RunID, c.BackfillZone = nameOfTick(t), cron.Zone()
+		c.RunID, c.BackfillZone = schedule.RunID(t), cron.Zone()
 	}
 }
 
@@ -64,15 +55,15 @@ func (s *resolver) validateBackfill() {
 // spelled differently from the tick's id and therefore counts as a separate run.
 func (s *resolver) warnAboutSpelling() {
 	c := s.cfg
-	t, isTime := TimeOfTick(c.RunID)
-	if !isTime || nameOfTick(t) == c.RunID {
+	t, isTime := schedule.ParseTime(c.RunID)
+	if !isTime || schedule.RunID(t) == c.RunID {
 		return
 	}
 
 	if cron, err := schedule.Parse(c.Schedule); err == nil && cron.Has(t) {
 		s.warnSerious("the run id %s overrides the schedule set by %s and spells a scheduled time differently, so the job could run twice for that time; "+
 			"write the run id as %s, or pass --schedule too",
-			c.RunID, s.chosen["schedule"].from, nameOfTick(t))
+			c.RunID, s.chosen["schedule"].from, schedule.RunID(t))
 	}
 }
 

@@ -101,10 +101,10 @@ func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) (period schedule
 	// job is then being moved back.
 	var ranOnNew bool
 	for _, r := range health.StartedRuns(e) { // newest first
-		tick, err := time.Parse(time.RFC3339, r.RunID)
+		tick, isTime := schedule.ParseTime(r.RunID)
 
 		switch {
-		case err != nil:
+		case !isTime:
 		case m.To.Has(tick):
 			ranOnNew = true
 		case ranOnNew && m.From.Has(tick):

@@ -12,6 +12,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 var doneRow = &config.Command{
@@ -118,7 +119,7 @@ var timeLike = regexp.MustCompile(`^(\d{4}[-/.]\d\d?[-/.]\d\d?($|[ Tt_]\d)|\d{8}
 // warnOfOddTick warns if the run that was marked may not be the tick that the user meant.
 func warnOfOddTick(inv *invocation.Invocation, marked storeset.Marked) {
 	key := inv.Cfg.Keys[0]
-	at, isTime := config.TimeOfTick(marked.RunID)
+	at, isTime := schedule.ParseTime(marked.RunID)
 	asTick := at.UTC().Format(time.RFC3339)
 
 	switch {

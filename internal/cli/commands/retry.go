@@ -39,7 +39,7 @@ var retryRow = &config.Command{
 func checkRetry(in *config.Input) {
 	in.Jobs = in.ForJobs()
 
-	if tick, isTime := config.TimeOfTick(in.RunID); isTime {
+	if tick, isTime := schedule.ParseTime(in.RunID); isTime {
 		in.RunID = tick.UTC().Format(time.RFC3339)
 	}
 	if in.RunID != "" && ui.ShellWord(in.RunID) != in.RunID {
@@ -74,7 +74,7 @@ func doRetry(inv *invocation.Invocation) error {
 
 	// A report can name a tick of an earlier schedule. Do not offer the line's latest tick instead,
 	// because the earlier schedule may have done that work.
-	at, isTime := config.TimeOfTick(tick)
+	at, isTime := schedule.ParseTime(tick)
 	isNoTick := isTime && ticks != nil && !ticks.Has(at)
 	if zoneIsKnown := schedule.HasZone(line.Schedule()) || line.CallsDirectly(); isNoTick && zoneIsKnown {
 		inv.UI.Err("nothing ran: %s is not a tick of %s, so the job's schedule may have changed; its next tick is %s",

@@ -111,8 +111,8 @@ func (l *Listener) announceTick() {
 
 // aheadOfItsTick reports whether --run-id names a future tick, according to the store's clock.
 func (l *Listener) aheadOfItsTick() bool {
-	tick, err := time.Parse(time.RFC3339, l.Cfg.RunID)
-	return err == nil && l.Cfg.Schedule != "" && tick.After(l.run.Lease.AcquiredAt)
+	tick, isTime := schedule.ParseTime(l.Cfg.RunID)
+	return isTime && l.Cfg.Schedule != "" && tick.After(l.run.Lease.AcquiredAt)
 }
 
 // announceOutage warns that the job is starting although a store is unavailable.

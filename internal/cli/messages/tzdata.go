@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/lockrun/lockrun/backends"
-	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -18,7 +17,7 @@ func tzdataWarning(req backends.Request, previous *backends.Record) string {
 
 	own, err := schedule.Parse(req.Schedule)
 	recorded := schedule.Recorded(previous.Schedule, previous.Zone)
-	previousTick, isTime := config.TimeOfTick(previous.RunID)
+	previousTick, isTime := schedule.ParseTime(previous.RunID)
 	if err != nil || recorded == nil || !isTime {
 		return ""
 	}
@@ -30,7 +29,7 @@ func tzdataWarning(req backends.Request, previous *backends.Record) string {
 		return ""
 	}
 	// After an update, --catch-up can run ticks of the old rules. Only the first new tick warns.
-	if tick, _ := config.TimeOfTick(req.RunID); !own.Has(tick) {
+	if tick, _ := schedule.ParseTime(req.RunID); !own.Has(tick) {
 		return ""
 	}
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -28,9 +27,7 @@ type runName struct {
 // nameRun normalises a run id that an operator has entered. entries holds the key's entry from each
 // store, starting with the main store.
 func (s *Set) nameRun(ctx context.Context, entries []*core.Entry, id string) (runName, error) {
-	// RFC 3339 also allows lower case, and a space instead of the T.
-	at, err := time.Parse(time.RFC3339, strings.Replace(strings.ToUpper(id), " ", "T", 1))
-	isTime := err == nil
+	at, isTime := schedule.ParseTime(id)
 
 	known := namesIn(entries)
 	if i := slices.IndexFunc(known, func(n runName) bool { return n.id == id }); i >= 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // A job's health normally depends on the run that ended last. A backfill is the exception, because
@@ -18,7 +19,7 @@ func tickOf(r *backends.Record) time.Time {
 		return time.Time{}
 	}
 
-	tick, _ := time.Parse(time.RFC3339, r.RunID) // a parse error yields the zero time
+	tick, _ := schedule.ParseTime(r.RunID)
 	return tick
 }
 

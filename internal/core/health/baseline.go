@@ -158,8 +158,8 @@ func (b *baseline) useSchedule(r *backends.Record, last time.Time) {
 
 	// Old records have no time zone, so cron may be in this host's zone. Trust cron only if the run
 	// id is one of its ticks.
-	tick, err := time.Parse(time.RFC3339, r.RunID)
-	if err != nil || !cron.Before(tick).Equal(tick) {
+	tick, isTime := schedule.ParseTime(r.RunID)
+	if !isTime || !cron.Before(tick).Equal(tick) {
 		return
 	}
 

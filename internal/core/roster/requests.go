@@ -24,8 +24,7 @@ func requestsIn(e *core.Entry) (all []request) {
 			return
 		}
 
-		tick, err := time.Parse(time.RFC3339, runID)
-		if err == nil {
+		if tick, isTime := schedule.ParseTime(runID); isTime {
 			a.tick = tick.UTC()
 			all = append(all, a)
 		}

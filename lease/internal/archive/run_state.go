@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease/internal/state"
 	"github.com/lockrun/lockrun/lease/internal/storage"
@@ -94,7 +95,7 @@ var ErrTicksFull = errors.New("the list of past scheduled runs is too large to s
 func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runStates map[string]state.RunState) error {
 	byName := map[string][]time.Time{}
 	for id := range runStates {
-		tick, _ := state.TickOf(id)
+		tick, _ := schedule.ParseTick(id)
 		name := storage.TicksName(d.Key, tick)
 		byName[name] = append(byName[name], tick)
 	}
@@ -131,7 +132,7 @@ func EraseRunState(ctx context.Context, store *storage.Client, name, id string, 
 			return state.Marshal(blank), nil
 		}
 
-		tick, _ := state.TickOf(id)
+		tick, _ := schedule.ParseTick(id)
 		lines := state.ParseTicks(it.Data)
 		lines.Erase(tick)
 		return lines.Encode(), nil

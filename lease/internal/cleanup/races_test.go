@@ -14,6 +14,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/testkit/hookstore"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	. "github.com/lockrun/lockrun/lease/internal/leasetest"
@@ -224,7 +225,7 @@ func TestTicksAreNotArchivedIntoATombstone(t *testing.T) {
 		// An older version has replaced the tick ranges with a tombstone, and its delete is
 		// delayed.
 		s := Basic(memory.New(nil))
-		tick, _ := state.TickOf(minute(0).RunID)
+		tick, _ := schedule.ParseTick(minute(0).RunID)
 		_, _, err := s.Swap(t.Context(), storage.TicksName("k", tick), "", []byte{})
 		testutil.Check(t, err)
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/layout0"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/diagnose"
 	"github.com/lockrun/lockrun/internal/storekit/reword"
 	"github.com/lockrun/lockrun/lease/internal/state"
@@ -89,8 +90,8 @@ func doneEarly(n state.LayoutNote, r backends.Request) error {
 		return nil
 	}
 
-	tick, err := time.Parse(time.RFC3339, r.RunID)
-	if err != nil || tick.After(n.Early) {
+	tick, isTime := schedule.ParseTime(r.RunID)
+	if !isTime || tick.After(n.Early) {
 		return nil
 	}
 	return &backends.DoneError{Key: r.Key, RunID: r.RunID, At: n.Early}

@@ -93,7 +93,7 @@ func (m *merger) marks(ctx context.Context, marks []layout0.Mark) error {
 	}
 
 	for _, mark := range marks {
-		if tick, ok := state.TickOf(mark.RunID); ok && !mark.Done.IsZero() && tick.After(now.Late.Add(time.Minute)) {
+		if tick, ok := schedule.ParseTick(mark.RunID); ok && !mark.Done.IsZero() && tick.After(now.Late.Add(time.Minute)) {
 			m.count.Ahead = append(m.count.Ahead, backends.DoneError{Key: m.old.Name, RunID: mark.RunID, At: mark.Done})
 		}
 	}
@@ -109,7 +109,7 @@ func mergeMarks(d *state.Document, marks []layout0.Mark, at state.Moment) {
 		if have, known := d.Runs[old.RunID]; known {
 			d.Runs[old.RunID] = mergeMark(have, old)
 		}
-		if tick, ok := state.TickOf(old.RunID); ok && tick.After(at.Early) {
+		if tick, ok := schedule.ParseTick(old.RunID); ok && tick.After(at.Early) {
 			d.Layout.Early = schedule.Latest(d.Layout.Early, old.Done)
 		}
 	}
@@ -135,7 +135,7 @@ func (m *merger) archiveMarks(ctx context.Context, d *state.Document, marks []la
 	ticks := map[string]state.RunState{}
 	var others []layout0.Mark
 	for _, old := range marks {
-		tick, isTick := state.TickOf(old.RunID)
+		tick, isTick := schedule.ParseTick(old.RunID)
 		if isTick && m.marksSeen >= busySchedule && at.Now.Sub(tick) > past {
 			ticks[old.RunID] = mergeMark(state.RunState{}, old)
 		} else {

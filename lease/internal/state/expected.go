@@ -109,7 +109,7 @@ func (d *Document) losesRun(from, to *schedule.Schedule, next, now time.Time) bo
 
 	return slices.ContainsFunc([]*schedule.Schedule{from, to}, func(zone *schedule.Schedule) bool {
 		for id, runState := range d.Runs {
-			if tick, isTick := TickOf(id); isTick && runState.Started() && zone.SamePeriod(period, tick, next) {
+			if tick, isTick := schedule.ParseTick(id); isTick && runState.Started() && zone.SamePeriod(period, tick, next) {
 				return false
 			}
 		}

@@ -34,7 +34,7 @@ func (b *bookkeeper) fates(c *Calendar) (all []core.Stretch) {
 
 	open := c.Open.upTo(cron, b.at.Now.Unix())
 	for _, l := range b.d.Slots {
-		if t, isTick := TickOf(l.RunID); isTick && l.Live(b.at) && open.at(t.Unix()).fate() == core.TickInterrupted {
+		if t, isTick := schedule.ParseTick(l.RunID); isTick && l.Live(b.at) && open.at(t.Unix()).fate() == core.TickInterrupted {
 			open = open.with(cron, running, t.Unix(), t.Unix())
 		}
 	}
@@ -66,7 +66,7 @@ func (b *bookkeeper) dueTick(c *Calendar, now time.Time) (tick time.Time, isDue 
 func (b *bookkeeper) gracePeriod(cron *schedule.Schedule, tick time.Time) time.Duration {
 	var delay time.Duration
 	for _, r := range b.records() {
-		if t, isTick := TickOf(r.RunID); isTick && r.Attempt <= 1 && punctual(cron, r, t) {
+		if t, isTick := schedule.ParseTick(r.RunID); isTick && r.Attempt <= 1 && punctual(cron, r, t) {
 			delay = max(delay, r.StartedAt.Add(-r.Waited).Sub(t))
 		}
 	}
@@ -91,7 +91,7 @@ func (d *Document) SeenSchedules() (all []core.SeenSchedule) {
 // non-zero result, so each gap is reported once.
 func (d *Document) Uncounted(r backends.Request, at Moment) time.Time {
 	c := d.Ledger.find(r.Schedule, r.Zone)
-	own, isTick := TickOf(r.RunID)
+	own, isTick := schedule.ParseTick(r.RunID)
 	if r.Schedule == "" || c == nil || !c.Over || !isTick || !d.Ledger.readable() {
 		return time.Time{}
 	}
@@ -162,7 +162,7 @@ func (d *Document) Started(ranges []TickLines, within []core.Stretch) (ticks []t
 		lines.eachStarted(add)
 	}
 	for id, runState := range d.Runs {
-		if tick, isTick := TickOf(id); isTick && runState.Started() {
+		if tick, isTick := schedule.ParseTick(id); isTick && runState.Started() {
 			add(tick)
 		}
 	}
@@ -170,7 +170,7 @@ func (d *Document) Started(ranges []TickLines, within []core.Stretch) (ticks []t
 	// entry in d.Runs for an unsuccessful run.
 	for _, line := range d.Log.Recent {
 		r := ParseRecord(line)
-		if tick, isTick := TickOf(r.RunID); isTick && r.Outcome.Started() {
+		if tick, isTick := schedule.ParseTick(r.RunID); isTick && r.Outcome.Started() {
 			add(tick)
 		}
 	}

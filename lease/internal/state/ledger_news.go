@@ -26,7 +26,7 @@ func (d *Document) EnterRefusal(r backends.Record) bool {
 	}
 
 	c := d.Ledger.current()
-	t, isTick := TickOf(r.RunID)
+	t, isTick := schedule.ParseTick(r.RunID)
 	if c == nil || c.cron() == nil || !isTick || r.Outcome != backends.Skipped || !c.is(r.Schedule, r.Zone) {
 		return false
 	}

@@ -119,7 +119,7 @@ func (d *Document) standbyRefusal(id string) error {
 // started. Otherwise a standby could run an old tick after a newer one and overwrite the newer
 // result.
 func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
-	own, isTick := TickOf(r.RunID)
+	own, isTick := schedule.ParseTick(r.RunID)
 	if !r.LatestTick || !isTick {
 		return nil
 	}
@@ -131,7 +131,7 @@ func (d *Document) newerTickRefusal(r backends.Request, at Moment) error {
 
 	for _, id := range d.newestRunIDs() {
 		runState := d.Runs[id]
-		tick, isTick := TickOf(id)
+		tick, isTick := schedule.ParseTick(id)
 		if !isTick || !tick.After(own) || !cron.Has(tick) {
 			continue
 		}
@@ -301,7 +301,7 @@ func (d *Document) RunIDsToArchive() []string {
 	lastTick := map[string]string{} // keyed by schedule
 	for _, id := range ids {
 		expr := d.Runs[id].Schedule
-		_, isTick := TickOf(id)
+		_, isTick := schedule.ParseTick(id)
 		if isTick && (lastTick[expr] != "" || len(lastTick) < recentSchedules) {
 			lastTick[expr] = max(lastTick[expr], id)
 		}
@@ -388,7 +388,7 @@ func (d *Document) Schedules() (all Schedules) {
 //   - It ran within LatestEnd of that tick.
 //   - It is no longer the current tick.
 func (all Schedules) Foldable(id string, runState RunState, at Moment) bool {
-	tick, isTick := TickOf(id)
+	tick, isTick := schedule.ParseTick(id)
 	tooManyAttempts := runState.Done.IsZero() && runState.Attempts > maxAttemptsInRanges
 	// The tick range encoding cannot represent these states.
 	if !isTick || runState.unknown != "" || runState.isDeclared() || tooManyAttempts {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 func TestStandbyUsesLastAttemptOfItsRunID(t *testing.T) {
@@ -106,7 +107,7 @@ func TestWhichTicksAreFoldable(t *testing.T) {
 	want(t, "a past tick of a key that also has a rarer schedule", all.Foldable(tickAt(0), RunState{At: at.Now}, at), true)
 
 	for _, id := range []string{"2026-01-01T01:00:00+01:00", "1969-01-01T00:00:00Z"} {
-		_, isTick := TickOf(id)
+		_, isTick := schedule.ParseTick(id)
 		want(t, id, isTick, false)
 	}
 }

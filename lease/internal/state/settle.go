@@ -154,7 +154,7 @@ func (b *bookkeeper) needsProcessing(l *Slot) bool {
 // detected correctly. It infers from the run record r whether the schedule has been changed or
 // removed.
 func (b *bookkeeper) follow(r backends.Record) {
-	tick, isTick := TickOf(r.RunID)
+	tick, isTick := schedule.ParseTick(r.RunID)
 	c := b.current()
 
 	switch {
@@ -273,7 +273,7 @@ func (b *bookkeeper) enterUntil(now int64) {
 // enterRun records in the ledger whether the tick with this run id has started or completed, as
 // reported by `started` and `over` respectively. It does nothing if id is not a tick.
 func (b *bookkeeper) enterRun(id string, started bool, over func() bool) {
-	t, isTick := TickOf(id)
+	t, isTick := schedule.ParseTick(id)
 	if !isTick {
 		return
 	}

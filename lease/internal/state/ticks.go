@@ -38,13 +38,6 @@ const (
 	failedSuffix = "-failed"
 )
 
-// TickOf parses a run id as a tick, which is an RFC 3339 time in UTC, and reports whether it is
-// one.
-func TickOf(id string) (time.Time, bool) {
-	t, err := time.Parse(time.RFC3339, id)
-	return t, err == nil && t.Unix() >= 0 && t.UTC().Format(time.RFC3339) == id
-}
-
 // TickLines is a parsed document of archived ticks, which has one line per day in the format
 // described above. It maps the date at the start of each line to the remaining fields.
 type TickLines map[string]string

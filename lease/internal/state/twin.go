@@ -26,10 +26,10 @@ func (d *Document) twinOf(r backends.Request) (twin string) {
 		return ""
 	}
 
-	own, isTick := TickOf(r.RunID)
+	own, isTick := schedule.ParseTick(r.RunID)
 	nearest := maxTwinDistance
 	for id, runState := range d.Runs {
-		other, otherIsTick := TickOf(id)
+		other, otherIsTick := schedule.ParseTick(id)
 		distance := other.Sub(own).Abs()
 		isNearer := distance < nearest || (distance == nearest && (twin == "" || id < twin))
 
@@ -141,7 +141,7 @@ func (d *Document) CloseTwin(r backends.Request, at Moment) bool {
 		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
 		d.countAttempts(r.RunID, 0, at.Now, at)
 		changed = true
-	} else if tick, _ := TickOf(r.RunID); held.Attempts > 0 {
+	} else if tick, _ := schedule.ParseTick(r.RunID); held.Attempts > 0 {
 		changed = d.CloseTicks([]time.Time{tick})
 	}
 

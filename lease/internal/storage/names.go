@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
 
@@ -144,7 +145,7 @@ func RunStateNames(key, id string, since, now time.Time) (names []string) {
 func ArchiveNames(key, id string, age time.Duration, at state.Moment) []string {
 	// Add an hour to allow for clock skew between the store's servers.
 	names := RunStateNames(key, id, at.Early.Add(-age), at.Late.Add(time.Hour))
-	if tick, ok := state.TickOf(id); ok {
+	if tick, ok := schedule.ParseTick(id); ok {
 		names = append(names, TicksName(key, tick))
 	}
 	return names

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/lease/internal/state"
 )
@@ -185,7 +186,7 @@ func ArchivedRunState(it backends.Item, id string) (runState state.RunState, fou
 		return runState, false
 	}
 
-	if tick, ok := state.TickOf(id); ok && Ticks.Has(it.Name) {
+	if tick, ok := schedule.ParseTick(id); ok && Ticks.Has(it.Name) {
 		return state.ParseTicks(it.Data).RunState(tick)
 	}
 

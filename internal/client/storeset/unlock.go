@@ -104,7 +104,7 @@ func (v *Visit) breakAdditional(ctx context.Context, main backends.State, why st
 }
 
 // awaitUnlocked frees each run's slots when its job has ended or its delay is over, and returns the
-// runs whose delay ran out. A holder frees its own slots unless it runs an older version of lockrun.
+// runs whose delay ran out. A holder frees its own slots, but may not have reached every store yet.
 func (v *Visit) awaitUnlocked(ctx context.Context, runs []unlockedRun, why string) (unconfirmed []backends.State) {
 	began := time.Now()
 

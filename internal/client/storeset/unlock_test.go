@@ -91,7 +91,7 @@ func TestAnInterruptedUnlockKeepsTheKeyBlocked(t *testing.T) {
 	})
 }
 
-// A holder with an older version of lockrun completes its record, but does not free the slot.
+// A holder's record may be complete before all of its slots are free.
 func TestUnlockFreesTheKeyOnceTheRecordShowsTheEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newUnlockScene(t, ofRun)

@@ -285,9 +285,9 @@ const fewestRecent = 5
 // noteForgetting detects that the key was deleted with `lockrun forget` and recreated since the
 // last poll, so that [Feed.Gone] can report the old records as deleted.
 //
-// A recreated key has a later creation time, e.Began. If an older lockrun version has erased
-// e.Began, noteForgetting instead checks whether all previously seen runs have disappeared from the
-// key's history.
+// A recreated key has a later creation time, e.Began. If the stored document lacks e.Began,
+// noteForgetting instead checks whether all previously seen runs have disappeared from the key's
+// history.
 func (f *Feed) noteForgetting(e *core.Entry) {
 	p, known := f.keys[e.Key]
 	seen := func(r backends.Record) bool { return r.Token != 0 && r.Token <= p.newest }

@@ -90,8 +90,8 @@ var ErrTicksFull = errors.New("the list of past scheduled runs is too large to s
 // tick (a scheduled time).
 //
 // Ticks returns ErrTicksFull if an archive document is full, and the caller must then store the
-// states elsewhere. It also returns ErrTicksFull if an older version of lockrun is about to delete
-// the document (see storage.IsTombstone), because anything added would be lost.
+// states elsewhere. It also returns ErrTicksFull if the document is a tombstone that an early
+// release left (see storage.IsTombstone).
 func Ticks(ctx context.Context, store *storage.Client, d *state.Document, runStates map[string]state.RunState) error {
 	byName := map[string][]time.Time{}
 	for id := range runStates {

@@ -92,8 +92,8 @@ func (s *sweeper) needsStop(name string) bool {
 }
 
 // needsOutput reports whether the named saved output must be kept because its run ended within the
-// retention period. Older versions of lockrun put the start time in the name, so for a name before
-// that period, needsOutput looks for an unexpired record that refers to the output.
+// retention period. Outputs of early releases have the start time in their names, so for a name
+// before that period, needsOutput looks for an unexpired record that refers to the output.
 func (s *sweeper) needsOutput(name string) bool {
 	refers := func(r backends.Record) bool { return r.Output == name && !state.Expired(r, s.retention, s.at) }
 	return path.Base(name) >= storage.TimeName(s.recordsSince()) || s.d.Log.Newest(refers) != nil

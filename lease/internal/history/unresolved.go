@@ -13,9 +13,8 @@ import (
 // readUnresolved adds each key's unresolved runs to entries, if r.withUnresolved is set. A run is
 // unresolved if its last permitted attempt was interrupted.
 //
-// An older version of lockrun may have resolved a run and archived its state without removing it
-// from FinalAttempts in the key's document. readUnresolved therefore looks up the run ids in that
-// list in the archive too.
+// In data of early releases, FinalAttempts can still list a run that was resolved and archived.
+// readUnresolved therefore looks up the run ids in that list in the archive too.
 func (r *reporter) readUnresolved(ctx context.Context, snapshots []*snapshot, entries []*core.Entry) error {
 	if !r.withUnresolved {
 		return nil

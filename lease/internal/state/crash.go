@@ -59,9 +59,8 @@ func (d *Document) CollectCrashes(r backends.Request, at Moment) (crashes []back
 			rec = new(l.CrashRecord(d.Key, at))
 		}
 
-		// A lease that was never released usually means a crash, but older versions of lockrun also
-		// leave one behind after recording the outcome "lost". Report a crash only if the run's
-		// record agrees.
+		// A lease that was never released usually means a crash, but in data of early releases one
+		// also remains after the outcome "lost". Report a crash only if the run's record agrees.
 		if rec.Outcome == backends.Crashed {
 			l.CrashReported = true
 			d.Did = "found crashed by " + r.Holder

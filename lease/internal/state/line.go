@@ -20,7 +20,7 @@ func EncodeRecord(r backends.Record) string {
 		name, value, _ := strings.Cut(member, `"`)
 		return value == ":null" || (name == "failures" && r.Outcome == backends.Succeeded)
 	})
-	if r.Owner != "" { // older versions may drop this member
+	if r.Owner != "" { // optional in the stored format
 		members = append(members, `owner":`+string(Marshal(r.Owner)))
 	}
 	if !r.LastSeen.IsZero() {

@@ -89,8 +89,7 @@ func (l *Log) Counted(r backends.Record) backends.Record {
 }
 
 // Failures returns the number of consecutive unsuccessful runs. Normally the latest record has this
-// number in its Failures field. Older versions of lockrun do not set the field, so their records
-// are counted one by one.
+// number in its Failures field. Records that lack the field are counted one by one.
 func (l *Log) Failures() (n int) {
 	for _, line := range slices.Backward(l.Recent) {
 		switch r := ParseRecord(line); {

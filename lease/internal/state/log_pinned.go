@@ -15,7 +15,7 @@ import (
 // effect. While the last records are of these kinds, Log.Pinned keeps copies of the earlier records
 // that health checks need. It also keeps a run that had a duplicate, until a later run succeeds.
 //
-// If an older version of lockrun drops Log.Pinned, health checks fall back to the recent records.
+// If a stored document lacks Log.Pinned, health checks fall back to the recent records.
 
 // pin recomputes l.Pinned after r has been added to the log. l.Pinned keeps copies of the records
 // that health checks need, in case newer records push them out of l.Recent.

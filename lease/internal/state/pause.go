@@ -154,8 +154,8 @@ func (d *Document) addPause(p Pause, at Moment) {
 }
 
 // Resume ends a pause that was set on this key individually. If there is none, it releases this key
-// from a "pause --all" or "pause --prefix" set by an older version of lockrun, as that version
-// would. If neither kind of pause exists, it returns backends.ErrNotHeld.
+// from a "pause --all" or "pause --prefix" that an early release stored only in the key. If neither
+// kind of pause exists, it returns backends.ErrNotHeld.
 func (d *Document) Resume(at Moment) error {
 	if d.endOwn(Pause.byName, at) || d.endOwn(func(p Pause) bool { return p.Scope == "" }, at) {
 		d.Streak.Count = 0

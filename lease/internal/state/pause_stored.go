@@ -112,11 +112,11 @@ func (d *Document) rulesInForce(at Moment) (all []Pause) {
 }
 
 // liftedCopy reports whether an older version of lockrun resumed this key during a store-wide
-// pause, judging by the past pause p. If so, all hosts exempt the key from the store-wide pause.
+// pause, judging by the past pause p. If so, the key is exempt from the store-wide pause.
 //
-// Older versions cannot see a store-wide pause, so it is copied into the key's document, and they
-// resume the key by ending that copy. They also end the copy when they replace it with a new pause,
-// so p does not count if another pause began exactly when p ended.
+// A store-wide pause is copied into the key's document, and early releases stored a resume by
+// ending that copy. They also ended the copy when they replaced it with a new pause, so p does not
+// count if another pause began exactly when p ended.
 func (d *Document) liftedCopy(p Pause) bool {
 	follows := func(next Pause) bool { return next.role() != copied && Micros(next.At).Equal(p.Until) }
 	return p.role() == copied && !slices.ContainsFunc(d.Pauses, follows) && (d.Pause == nil || !follows(*d.Pause))

@@ -8,8 +8,8 @@ import (
 )
 
 // DecodeRoster parses the key's roster, the summary of its runs per host. It returns an empty
-// roster if data is invalid or belongs to a deleted key of the same name. Older versions of lockrun
-// leave the roster behind when they delete a key.
+// roster if data is invalid or belongs to a deleted key of the same name. Early releases left the
+// roster behind when they deleted a key.
 func (d *Document) DecodeRoster(data []byte) *core.Roster {
 	r := &core.Roster{}
 	if json.Unmarshal(data, r) != nil || r.Noted.Before(d.Beginning()) {

@@ -26,8 +26,8 @@ type RunState struct {
 	// Declared is set to the same time as Done when an operator marks the run id as done with
 	// "lockrun done". It stays zero if the run id had never been attempted.
 	//
-	// Declared is not a boolean because older versions of lockrun change Done without updating it.
-	// A stale boolean would attribute a later successful run to the operator.
+	// Declared is not a boolean because early releases changed Done without updating it. A stale
+	// boolean would attribute a later successful run to the operator.
 	Declared time.Time `json:"declared,omitzero"`
 
 	unknown unknown
@@ -88,8 +88,8 @@ func (d *Document) ownRunRefusal(r backends.Request, at Moment) error {
 }
 
 // standbyRefusal returns an error if a standby must not retry this run id. A standby takes over
-// after a host failure, but not, for example, after the job itself has failed. Older versions of
-// lockrun do not set RunState.Failed, so the run history is checked as well.
+// after a host failure, but not, for example, after the job itself has failed. Run states of early
+// releases lack RunState.Failed, so the run history is checked as well.
 func (d *Document) standbyRefusal(id string) error {
 	runState := d.Runs[id]
 	markedFailed := runState.Failed == runState.Attempts

@@ -16,7 +16,7 @@ import (
 // Call it both before and after each change to the document. The first call is needed because the
 // change may remove a lease or pause that explains why a tick did not run.
 //
-// Older versions of lockrun do not update d.Ledger, so Settle adds their runs from the document's
+// A stored ledger may lack the runs of early releases, so Settle adds them from the document's
 // recent records.
 func (d *Document) Settle(at Moment) {
 	d.updateFinalAttempts(at)

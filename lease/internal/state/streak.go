@@ -16,12 +16,12 @@ import (
 // runs. The pause is set in the same write that records the last failure, so no waiter can acquire
 // the key in between. It is stored as an ordinary pause.
 
-// Streak counts a key's consecutive unsuccessful runs. Older versions do not update it and may drop
-// it, which only delays the automatic pause.
+// Streak counts a key's consecutive unsuccessful runs. In data of early releases it may be missing
+// or out of date, which only delays the automatic pause.
 type Streak struct {
 	Count int   `json:"n,omitempty"`
 	Limit int   `json:"limit,omitempty"` // the latest run's backends.Request.PauseAfter
-	After int64 `json:"after,omitempty"` // token of the preceding success; used to detect a success recorded by an older version
+	After int64 `json:"after,omitempty"` // token of the preceding success; shows whether Count is out of date
 
 	unknown unknown
 }
@@ -127,8 +127,8 @@ func (l *Log) superseded(r backends.Record, at Moment) bool {
 	return r.EndedAt.Before(at.Early) && (byLast || slices.ContainsFunc(l.All(), follows))
 }
 
-// failuresInARow returns d.Streak.Count, or 0 if an older version has since recorded a success
-// without resetting the count.
+// failuresInARow returns d.Streak.Count, or 0 if the log has a success that did not reset the
+// count.
 func (d *Document) failuresInARow() int {
 	if d.Streak.After != d.Log.lastSuccessToken() {
 		return 0
@@ -171,9 +171,8 @@ func (d *Document) restartStreak(success addedRecord, at Moment) {
 	}
 }
 
-// pauseSelf pauses the key indefinitely because too many runs in a row have failed. The failure
-// count is reset now rather than on resume, because the key may be resumed by an older version of
-// lockrun, which would not reset it.
+// pauseSelf pauses the key indefinitely because too many runs in a row have failed. It also resets
+// the failure count, so that a resume need not.
 func (d *Document) pauseSelf(at Moment) {
 	why := fmt.Sprintf("%d runs in a row have not succeeded", d.Streak.Count)
 	if d.Streak.Count == 1 {

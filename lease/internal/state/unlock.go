@@ -9,9 +9,9 @@ import (
 	"github.com/lockrun/lockrun/internal/core"
 )
 
-// The job of an unlocked lease may still be running, so its slot stays occupied for an unlock delay.
-// The delay is stored as a released lease with a lock delay, which older versions of lockrun also
-// honour. Unlike a minimum hold, a lock delay also keeps the run id out of the key's other slots.
+// The job of an unlocked lease may still be running, so its slot stays occupied for an unlock
+// delay. The delay is stored as a released lease with a lock delay. Unlike a minimum hold, a lock
+// delay also keeps the run id out of the key's other slots.
 
 // unlockMargin is the part of an unlock delay that allows for sending the stop request, and for
 // killed processes to exit.

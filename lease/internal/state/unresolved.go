@@ -15,11 +15,11 @@ import (
 //
 // An entry is added when the last permitted attempt gets its lease, in the same write that grants
 // or confirms the lease. The entry is removed by the write that reports a normal exit. If the entry
-// outlives the lease, the attempt must have been interrupted, even if an older version of lockrun
-// has since cleaned up the expired lease.
+// outlives the lease, the attempt must have been interrupted, even if the expired lease has since
+// been removed.
 //
-// Older versions do not update the list, so each entry is checked against its RunState, which they
-// do update.
+// In data of early releases the list can be out of date, so each entry is checked against its
+// RunState.
 
 const (
 	maxUnresolved    = 20 // maximum number of interrupted run ids remembered per key

@@ -106,8 +106,8 @@ func PackName(newest string) string { return newest + packSuffix }
 func IsPack(name string) bool { return strings.HasSuffix(name, packSuffix) }
 
 // OutputName returns the document name for a run's saved output. The names sort by end time, which
-// decides the outputs to keep. Older versions of lockrun use the start time, so readers must take
-// the name from the run's record.
+// decides the outputs to keep. Outputs of early releases have the start time instead, so readers
+// must take the name from the run's record.
 func OutputName(r backends.Record) string {
 	return fmt.Sprintf("%s%s-%d", Outputs.Dir(r.Key), TimeName(cmp.Or(r.EndedAt, r.StartedAt)), r.Token)
 }

@@ -52,7 +52,7 @@ func Repeat(inv *invocation.Invocation, r *run.Run) *Repeater {
 		return nil
 	}
 
-	o := repeatOrders{Stores: s.absolute(), Timeout: inv.Cfg.BackendTimeout, Run: u, Output: []byte(u.End.Output)}
+	o := repeatOrders{Stores: s.absolute(), Timeout: u.Timeout(inv.Cfg.BackendTimeout), Run: u, Output: []byte(u.End.Output)}
 	o.Run.End.Output = ""
 
 	cmd := &exec.Cmd{Args: []string{RepeaterName}, Env: absoluteVariables(inv.Env), SysProcAttr: &syscall.SysProcAttr{Setsid: true}}
@@ -96,10 +96,7 @@ func RepeaterMain(open func(*config.Config) *storeset.Set) error {
 	process.Answer(true)
 	process.Detach()
 
-	// The stores' clients must not cut short the longer timeouts that RepeatRelease derives from
-	// set.Timeout.
-	set := o.Stores.open(open, max(o.Timeout, o.Run.Until-boottime.Now()))
-	set.Timeout = o.Timeout
+	set := o.Stores.open(open, o.Timeout)
 	defer set.Close()
 
 	o.Run.End.Output = string(o.Output)

@@ -19,12 +19,18 @@ type Unreleased struct {
 	Outage     bool // the run continued without one of its backends
 }
 
-// RepeatRelease repeats the release in each store until the store responds or the lease has
-// expired. now is the clock that the times in u refer to.
+// Timeout returns the timeout with which to open the stores for [Set.RepeatRelease].
 //
-// Its requests have long and growing timeouts, because MySQL counts each abandoned connection
-// towards max_connect_errors, and then blocks the host or proxy for all its clients. The first
-// timeout is a fraction of the lease, so that a request that is lost can still be repeated.
+// It is long, because MySQL counts each abandoned connection towards max_connect_errors, and then
+// blocks the host or proxy for all its clients. It is only a fraction of the remaining lease, so
+// that a lost request can still be repeated, even if a client library waits for it that long.
+func (u Unreleased) Timeout(backendTimeout time.Duration) time.Duration {
+	return max(min((u.Until-u.From)/6, time.Minute), backendTimeout)
+}
+
+// RepeatRelease repeats the release in each store until the store responds or the lease has
+// expired. The timeout doubles whenever it is reached. now is the clock that the times in u refer
+// to.
 func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.Duration) error {
 	if !retry.Sleep(ctx, u.From-now()) {
 		return retry.Ended(ctx)
@@ -45,7 +51,7 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 		}
 
 		delays := backoff.Delays{First: 100 * time.Millisecond, Most: 2 * time.Second}
-		timeout := max(min((u.Until-now())/6, time.Minute), s.Timeout)
+		timeout := s.Timeout
 		for now() < u.Until {
 			sentAt := now()
 			_, err = holder.Call(ctx, min(timeout, u.Until-sentAt), report)

@@ -25,6 +25,8 @@ type process struct {
 	random *rand.Rand
 	far    time.Duration // see Run.Far
 
+	timeout time.Duration // of the stores; 0 selects the default
+
 	clients   []client // nil until the process has opened its stores
 	snapshots snapshotWrites
 
@@ -96,6 +98,7 @@ func newProcess(w *world, kind, host string, mishap Mishap) *process {
 // launch runs main in a goroutine with the stores of p's host. The process exits when main returns.
 func (p *process) launch(main func(*storeset.Set)) {
 	set := storeset.New()
+	set.Timeout = cmp.Or(p.timeout, set.Timeout)
 	for _, c := range p.openClients() {
 		set.Add(storeset.Opened(cmp.Or(c.server.Role, storeset.Backend), c.backend))
 	}

@@ -25,7 +25,7 @@ func (p *process) openClients() []client {
 
 	for _, s := range p.w.serversOf(p.host) {
 		c := &connection{p: p, server: s, account: new(account)}
-		backend := lease.New(connect(c), backends.Options{Keep: backends.Keep{Runs: p.w.plan.Keep}})
+		backend := lease.New(connect(c), backends.Options{Keep: backends.Keep{Runs: p.w.plan.Keep}, Timeout: p.timeout})
 		if !s.Witnesses { // the embedded store has no connections
 			reopen.Enable(backend, c.reopen)
 		}

@@ -23,6 +23,7 @@ func (r *run) startRepeater(ended *product.Run) {
 		r.w.reach("a release is repeated in the background")
 		p := newProcess(r.w, "repeater", r.host, Mishap{Flaky: r.mishap.Flaky})
 		p.far, p.cutTill, r.repeater = r.far, r.cutTill, p
+		p.timeout = release.Timeout(requestTimeout)
 
 		for i, c := range p.openClients() {
 			c.account.rejections = slices.Clone(r.clients[i].account.rejections)
@@ -106,7 +107,13 @@ func (w *world) checkRepeater(r *run) {
 
 	// The lease lasted at least until the last timeout, which its end may have cut short.
 	active, allowed := slices.Max(p.timedOutAt)-p.firstSentAt, 1
-	for timeout := firstRepetitionTimeout(active); timeout < active; timeout *= 2 {
+
+	// The lookup of a key's name in a fallback store keeps the first timeout.
+	growth := time.Duration(2)
+	if slices.ContainsFunc(p.clients, func(c client) bool { return c.server.Role == storeset.Fallback }) {
+		growth = 1
+	}
+	for timeout := firstRepetitionTimeout(active); timeout < active; timeout *= growth {
 		active, allowed = active-timeout, allowed+1
 	}
 

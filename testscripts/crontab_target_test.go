@@ -29,6 +29,11 @@ set +e
 `
 	const installed = `(new|changed) .*\nlockrun: installed.*\n`
 
+	const (
+		initStore = `sed -i s,/var/lib/prod.db,/run/prod.db, /etc/lockrun/config.toml; lockrun init -b prod; `
+		countJobs = ` lockrun status -b prod --json | grep -c shop/report`
+	)
+
 	for name, c := range map[string]struct{ script, says string }{
 		"an ordinary file":      {`$apply /etc/cron.d/shop; $apply /etc/cron.d/shop`, installed + `nothing changes\n`},
 		"the main file":         {`echo '0 3 * * * www report' >/etc/crontab; $apply /etc/crontab`, installed},
@@ -55,7 +60,15 @@ set +e
 		"a private program":     {`chmod 700 /run/lockrun; $apply /etc/cron.d/shop`, `.* line 2: "www" cannot start /run/lockrun, .*\n` + installed},
 		"a private config file": {`chmod 700 /etc/lockrun; $apply /etc/cron.d/shop`, `.* "www" cannot read /etc/lockrun/config.toml, .*\n` + installed},
 		"a private password": {`sed -i s/prod/secret/ source; echo a >/etc/pass; chmod 640 /etc/pass; $apply /etc/cron.d/shop 2>&1 | grep warning
-			chgrp 33 /etc/pass; $apply /etc/cron.d/shop`, `.* "www" cannot read /etc/pass, .*\nnothing changes\n`},
+			chgrp 33 /etc/pass; $apply /etc/cron.d/shop`, `.* "www" cannot read /etc/pass, .*\nnothing changes\nlockrun: cannot record the schedules .*\n`},
+
+		"the store expects another user's job": {initStore + `$apply /etc/cron.d/shop;` + countJobs, installed + `1\n`},
+		"but not if that user has a config file": {initStore + `sed -i '/^www/s,:/:,:/run/www:,' /etc/passwd; mkdir -p www/.config/lockrun; : >www/.config/lockrun/config.toml
+			$apply /etc/cron.d/shop;` + countJobs, installed + `0\n`},
+		"or if the line names one": {initStore + `: >www/own.toml; sed -i 's,-k report,& --config /run/www/own.toml,' source
+			$apply /etc/cron.d/shop;` + countJobs, installed + `0\n`},
+		"or if another file has a second schedule": {initStore + `sed 's/^0 3/0 4/' source | lockrun crontab --system >/etc/cron.d/other
+			$apply /etc/cron.d/shop 2>/dev/null;` + countJobs, `new .*\n0\n`},
 
 		"a private source": {`chmod 600 source; $apply /etc/cron.d/a; lockrun crontab --apply --system - --to /etc/cron.d/b <source
 			chmod 644 source; $apply /etc/cron.d/c; umask 077; $apply /etc/cron.d/d; stat -c %a /etc/cron.d/?`,

@@ -93,6 +93,14 @@ func (b *initer) InitWarning() string {
 
 func (b *backend) Name() string { return b.store.Name() }
 
+// Absence implements core.Backend.
+func (b *backend) Absence() error {
+	if s, ok := b.store.Raw.(interface{ Absence() error }); ok {
+		return s.Absence()
+	}
+	return nil
+}
+
 // Doctor runs the store's own checks, if it has any.
 func (b *backend) Doctor(ctx context.Context) []backends.Check {
 	if d := b.store.Can.Doctor; d != nil {

@@ -37,6 +37,18 @@ func DefaultPath(getenv func(string) string, uid int) (string, error) {
 	return path, nil
 }
 
+// Absence returns an error if the database file is missing or empty. A read-only store treats such
+// a file as a database in which no job has run yet.
+func (s *Store) Absence() error {
+	switch info, err := os.Stat(s.path); {
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("the database file %s has disappeared", s.path)
+	case err == nil && info.Size() == 0:
+		return fmt.Errorf("the database file %s has been truncated", s.path)
+	}
+	return nil // reading the store reports any other error
+}
+
 type opResult struct {
 	items []backends.Item
 	rows  [][]string

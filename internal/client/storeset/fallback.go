@@ -51,6 +51,7 @@ func Whole(b core.Backend) core.Backend {
 
 func (f *fallback) whole() core.Backend { return f.store }
 
+func (f *fallback) Absence() error                              { return f.store.Absence() }
 func (f *fallback) Name() string                                { return f.store.Name() }
 func (f *fallback) Close() error                                { return f.store.Close() }
 func (f *fallback) CloseIdleConnections()                       { f.store.CloseIdleConnections() }

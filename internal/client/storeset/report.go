@@ -50,6 +50,15 @@ func (r Report) clockOf(ctx context.Context, m *Member) (time.Time, error) {
 	return retry.Within(ctx, r.Timeout, b.Now)
 }
 
+// Absence implements survey.Source for the main store.
+func (r Report) Absence() error {
+	b, err := r.Main().Open()
+	if err != nil {
+		return err
+	}
+	return b.Absence()
+}
+
 // Survey yields each key once, with its leases, pause and runs merged from all stores.
 func (r Report) Survey(ctx context.Context, sel core.Selection) iter.Seq2[*core.Entry, error] {
 	sel.Skipped = r.Skipped

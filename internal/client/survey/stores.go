@@ -17,6 +17,7 @@ type Source interface {
 	snapshot.Reader
 	Name() string
 	Now(ctx context.Context) (time.Time, error)
+	Absence() error // see core.Backend
 	Close() error
 }
 

@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/backends/sqlite"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/retry"
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // slowStore delays each poll, but not the probes between polls.
@@ -103,19 +105,21 @@ func TestAnUnreadStoreHasNoMissingJobs(t *testing.T) {
 	})
 }
 
-type namedStore struct {
+// storeInFile has the data of flaky, but is absent whenever a real SQLite store is.
+type storeInFile struct {
 	*flaky
-	name string
+	file core.Backend
 }
 
-func (s namedStore) Name() string { return s.name }
+func (s storeInFile) Absence() error { return s.file.Absence() }
 
 func TestAVanishedSQLiteFileIsAnOutage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "lockrun.db")
+	db := testutil.Must(sqlite.Open(&backends.URL{Scheme: "sqlite", Path: file}, backends.Options{ReadOnly: true}))
 
 	synctest.Test(t, func(t *testing.T) {
 		store, _ := newFlaky()
-		h := New(t.Context(), optionsFor(namedStore{store, "sqlite:" + file}))
+		h := New(t.Context(), optionsFor(storeInFile{store, core.Of(lease.New(db, backends.Options{}))}))
 		shows := func(want string) {
 			t.Helper()
 			time.Sleep(time.Minute)

@@ -47,7 +47,7 @@ type reader struct {
 	interval time.Duration // between polls; pollInterval except in tests
 	timeout  time.Duration // for the first request of a poll
 	source   survey.Source // nil until opened
-	file     sqliteFile
+	existed  bool          // see checkExists
 	cache    cache
 	metrics  metrics.Set
 	feed     survey.Feed
@@ -123,11 +123,21 @@ func (r *reader) run(ctx context.Context) {
 func (r *reader) backOff(ctx context.Context, delay time.Duration) {
 	for ; delay > probeInterval; delay -= probeInterval {
 		retry.Sleep(ctx, probeInterval)
-		if _, err := retry.Within(ctx, r.timeout, r.source.Now); err != nil || r.file.check(r.source.Name()) != nil {
+		if _, err := retry.Within(ctx, r.timeout, r.source.Now); err != nil || r.checkExists() != nil {
 			return
 		}
 	}
 	retry.Sleep(ctx, delay)
+}
+
+// checkExists returns an error if the store's data has disappeared since an earlier call. Such a
+// store would otherwise look like one in which no job has run yet.
+func (r *reader) checkExists() error {
+	err := r.source.Absence()
+	if r.existed = r.existed || err == nil; !r.existed {
+		return nil
+	}
+	return err
 }
 
 func (r *reader) close() {
@@ -176,7 +186,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
-	if err := r.file.check(r.source.Name()); err != nil {
+	if err := r.checkExists(); err != nil {
 		return View{}, err
 	}
 
@@ -192,7 +202,7 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		r.add(jobs, hosts, e, news)
 	})
 	if err == nil { // the file may have appeared or disappeared during the poll
-		err = r.file.check(r.source.Name())
+		err = r.checkExists()
 	}
 	if err != nil {
 		return View{}, err

@@ -26,6 +26,8 @@ type flaky struct {
 	dead  atomic.Bool
 }
 
+func (f *flaky) Absence() error { return nil }
+
 func (f *flaky) Now(ctx context.Context) (time.Time, error) {
 	f.polls.Add(1)
 	if f.dead.Load() {

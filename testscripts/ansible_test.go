@@ -39,7 +39,7 @@ func TestAnsibleExample(t *testing.T) {
 		t.Errorf("unexpected output from ansible-playbook:\n%s", output)
 	}
 
-	// The store did not exist during the first play. The second changes no host, but records the jobs.
+	// The store did not exist during the first play. The second records the jobs.
 	h.lockrun(0, "init")
 	h.lockrun(1, "check")
 	if output := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(output, "changed=0") {

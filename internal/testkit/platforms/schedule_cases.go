@@ -10,7 +10,7 @@ import (
 
 var scheduleCases = []testCase{{"jobs are added, moved, slowed down and retired in a mixed fleet", editedCrontab}}
 
-// editedJob is a job whose line changes. Its ticks are given in minutes since the case's first tick.
+// editedJob is a job whose line changes. Its ticks are minutes since the case's first tick.
 type editedJob struct {
 	key           string
 	before, after string // the time fields, or "" if the crontab lacks the job
@@ -113,8 +113,8 @@ func sourceOf(t *trial, jobs []editedJob, timesOf func(editedJob) string) string
 	return source
 }
 
-// wantAlarmsUntil polls check, which must report a job from two minutes after its first missed tick,
-// and no other job.
+// wantAlarmsUntil polls check, which must report a job from two minutes after its first missed
+// tick, and no other job.
 func wantAlarmsUntil(t *trial, jobs []editedJob, tick func(int) time.Time, end time.Time) {
 	for ; time.Now().Before(end); time.Sleep(5 * time.Second) {
 		began, report := time.Now(), t.lockrun("check").output

@@ -20,8 +20,8 @@ import (
 
 // Expectation is a schedule that a host has installed. Its times are Unix seconds.
 //
-// Since is when it was installed, and Over is set once the ledger has seen a run of a later tick.
-// The expectation accounts for the time up to Until.
+// In its Calendar, Since is when it was installed, and Over is set once the ledger has seen a run
+// of a later tick. The expectation accounts for the time up to Until.
 type Expectation struct {
 	Calendar
 

@@ -83,8 +83,8 @@ func (d *Document) Expire(k backends.Keep, at Moment) bool {
 	return size() < before
 }
 
-// LastUse returns when the key last had a run, a new expectation or a pause of its own. Cleanup, and
-// pauses set by --all or --prefix, do not count as use.
+// LastUse returns when the key last had a run, a new expectation or a pause of its own. Cleanup,
+// and pauses set by --all or --prefix, do not count as use.
 func (d *Document) LastUse() time.Time {
 	times := d.uses()
 	if len(times) == 0 && d.Used.IsZero() {

@@ -114,6 +114,11 @@ echo migrated >>log; test -e fixed`)
 	h.bash(forget).wants(0)
 	startReplicas(0)
 	h.wantLog("migrated\nserving\nserving\nserving\n")
+
+	// The script's own exit code 76 is a failure, although lockrun uses that code for "done".
+	h.program("migrate", "exit 76")
+	h.with("VERSION=v3").bash(entrypoint).wants(1)
+	h.wantLog("")
 }
 
 func TestRecipeFrameworkScheduler(t *testing.T) {

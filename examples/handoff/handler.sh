@@ -4,8 +4,8 @@
 #
 #     handler.sh ORDER        prints the response; the worker is started by $SUBMIT TOKEN ORDER (a queue, systemd-run, at)
 #
-# Each order leaves a key in the store. Remove old ones daily with "lockrun prune --prefix order- --idle 30d", and show
-# them as one job with "lockrun serve --group order-".
+# Each order leaves a key in the store. Remove old ones daily with "lockrun prune -b prod --prefix order- --idle 30d", and
+# show them as one job with "lockrun serve -b prod --group order-".
 set -eu
 order=${1:?usage: handler.sh ORDER}
 submit=${SUBMIT:-"systemd-run --user $(dirname "$0")/worker.sh"}

@@ -131,7 +131,7 @@ func TestCheckLimitsTheWaitBehindABusyKey(t *testing.T) {
 func TestSkipAfterStoreDataLossWarns(t *testing.T) {
 	store, _ := inMemory()
 
-	for kind, warnings := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held.* TTL; if that exceeds two intervals.* see docs/waiting.md#"}, refusal.Job: nil} {
+	for kind, warnings := range map[refusal.Kind][]string{refusal.Remembered: {"nothing ran: the store lost data while ann held.* TTL; if that exceeds two intervals.* see docs/options.md#"}, refusal.Job: nil} {
 		held := &backends.HeldError{Key: "k", Holder: "ann", Cause: refusal.Cause{Kind: kind}}
 		refusing := faulty{Backend: store.Open(), faults: faults{"acquire": fails(held)}}
 

@@ -60,7 +60,7 @@ var Options = []Option{
 	{Name: "heartbeat", at: func(c *Config) any { return &c.Heartbeat }, scope: ofLease, Arg: "D", Def: "TTL/3",
 		Help: "lease renewal interval, at most TTL/2"},
 	{Name: "wait", at: func(c *Config) any { return &c.Wait }, scope: ofLease, zero: true, Arg: "D|forever", Def: "0",
-		Help: "how long to wait if the lock is held or the store is unavailable. 0 gives up immediately"},
+		Help: "how long to wait if the lock is held or the store is unavailable. 0 gives up immediately. Under cron, allow at most two intervals of the schedule"},
 	{Name: "hold-at-least", at: func(c *Config) any { return &c.HoldAtLeast }, scope: ofLease, zero: true, Arg: "D", Def: "0",
 		Help: "minimum time to hold the lock, measured from the start of the run, even if the job finishes sooner"},
 	{Name: "lock-delay", at: func(c *Config) any { return &c.LockDelay }, scope: ofLease, zero: true, Arg: "D", Def: "0",

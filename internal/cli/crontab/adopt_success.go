@@ -17,7 +17,7 @@ const (
 		`and add "; exit $rc" after the last one (with sh -c, do all this inside its quotes; inside double quotes, escape each $)`
 
 	countsItself = "Matomo's core:archive counts the processes that show its command, including lockrun, so it can exit 0 without archiving; " +
-		`see "process list" in docs/cron.md#convert-a-crontab`
+		`see "process list" in docs/crontab.md#jobs-that-need-extra-care`
 )
 
 var matomoArchiver = pattern(`\score:archive($|[^\w:-])`)

@@ -314,7 +314,7 @@ func TestDateAdvice(t *testing.T) {
 // A line holds its keys while it sleeps, so per-minute runs would join the queue faster than they
 // leave it.
 func TestSharedKeyIsNotAdvisedForFrequentSleepers(t *testing.T) {
-	const hazard = `see "Script's own lock" in docs/cron.md#convert-a-crontab`
+	const hazard = `see "Script's own lock" in docs/crontab.md#jobs-that-need-extra-care`
 
 	for other, sleeps := range map[string]bool{
 		"* * * * * sleep 25; flock -n l b":               true,
@@ -337,7 +337,7 @@ func TestSharedKeyIsNotAdvisedForFrequentSleepers(t *testing.T) {
 		}
 	}
 
-	if !strings.Contains(testutil.ReadFile(t, "../../../docs/cron.md"), "**Script's own lock,**") {
-		t.Error("docs/cron.md lacks the row that the warning cites")
+	if !strings.Contains(testutil.ReadFile(t, "../../../docs/crontab.md"), "**Script's own lock,**") {
+		t.Error("docs/crontab.md lacks the row that the warning cites")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"os/signal"
 	"os/user"
@@ -22,6 +23,7 @@ import (
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/report/web"
+	"github.com/lockrun/lockrun/internal/sys/home"
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
@@ -39,10 +41,18 @@ var serveRow = &config.Command{
 // doServe serves the web dashboard until it receives SIGTERM or SIGINT.
 func doServe(inv *invocation.Invocation) (err error) {
 	page := pageOptions(inv)
+	page.Advise = terminal.AdviserForAnyShell(inv.Cfg, embeddedURL())
 	if page.Viewers, err = viewers(inv.Cfg.AllowUsers); err != nil {
 		return err
 	}
 	return serveUntilStopped(inv, page)
+}
+
+// embeddedURL returns the URL of this user's embedded store. If the user has none and no other
+// store is selected, serve exits before it suggests any command.
+func embeddedURL() string {
+	embedded := url.URL{Scheme: "sqlite", Path: home.Database(os.Getenv, os.Geteuid())}
+	return embedded.String()
 }
 
 // viewers returns the IDs of root, this user and the named users.
@@ -136,6 +146,6 @@ func pageOptions(inv *invocation.Invocation) web.Options {
 	return web.Options{
 		Open:    func() (survey.Source, error) { return openSource(inv, requireMain) },
 		Timeout: inv.Cfg.BackendTimeout, Zone: time.Local,
-		Prefix: inv.Cfg.Prefix, Groups: inv.Cfg.Groups, Advise: terminal.AdviserFor(inv.Cfg),
+		Prefix: inv.Cfg.Prefix, Groups: inv.Cfg.Groups,
 	}
 }

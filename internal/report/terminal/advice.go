@@ -24,6 +24,9 @@ import (
 type Adviser struct {
 	// The options that select each kind of store.
 	stores, record, fallback []string
+
+	embedded     bool   // stores names the file of the embedded store
+	precondition string // what the shell must provide; "" if the options suffice
 }
 
 // AdviserFor returns an Adviser whose commands select the stores with the same options as the
@@ -54,6 +57,55 @@ func AdviserFor(cfg *config.Config) Adviser {
 	return a
 }
 
+// AdviserForAnyShell returns an Adviser for readers who may not share this process's variables,
+// configuration files or user. Its commands name the stores however cfg selected them, and name the
+// embedded store by embeddedURL. The exception is a URL that would not work without its secret; see
+// [Adviser.Precondition].
+func AdviserForAnyShell(cfg *config.Config, embeddedURL string) Adviser {
+	if cfg.BackendsFlagged {
+		return AdviserFor(cfg)
+	}
+
+	var shown []string
+	var secretSource string
+	for _, st := range cfg.Backends {
+		store := cmp.Or(st.Name, st.URL)
+		shown = append(shown, withoutSecrets(store))
+		if withoutSecrets(store) != store {
+			secretSource = st.From
+		}
+	}
+
+	if secretSource != "" {
+		a := AdviserFor(cfg)
+		a.precondition = fmt.Sprintf("commands on this page omit -b because the store's URL contains a secret, so run them where %s selects %s",
+			secretSource, strings.Join(shown, " and "))
+		return a
+	}
+
+	named, embedded := *cfg, cfg.Backends[0].URL == ""
+	named.BackendsFlagged = true
+	if embedded {
+		named.Backends = []config.Store{{URL: embeddedURL}}
+	}
+
+	a := AdviserFor(&named)
+	a.embedded = embedded
+	return a
+}
+
+// Precondition returns a sentence that says where the commands select the right stores, or "" if
+// they name those stores.
+func (a Adviser) Precondition() string { return a.precondition }
+
+// WithoutEmbedded returns an Adviser whose commands do not name the embedded store's file.
+func (a Adviser) WithoutEmbedded() Adviser {
+	if i := slices.Index(a.stores, "-b"); a.embedded && i >= 0 {
+		a.stores = a.stores[:i]
+	}
+	return a
+}
+
 // AdviserOf returns an Adviser whose commands select the given stores. It removes passwords and
 // tokens from URLs.
 func AdviserOf(namesOrURLs []string) (a Adviser) {
@@ -73,19 +125,24 @@ func AdviserOfLine(flags config.Flags) Adviser {
 	return a
 }
 
-// storeOption returns flag and the store without its secrets, or nil if the store is an invalid
-// URL. It gives a placeholder for a URL that would name another store without its misplaced secret.
+// storeOption returns flag and the store without its secrets, or nil if the store is an invalid URL.
 func storeOption(flag, nameOrURL string) []string {
+	if store := withoutSecrets(nameOrURL); store != "" {
+		return []string{flag, store}
+	}
+	return nil
+}
+
+// withoutSecrets returns a store's name or its URL without secrets, or "" for an invalid URL. It
+// gives a placeholder for a URL that would name another store without its misplaced secret.
+func withoutSecrets(nameOrURL string) string {
 	if strings.ContainsAny(nameOrURL, ":/") {
 		nameOrURL = backends.WithoutSecrets(nameOrURL)
 	}
 	if decoded, _ := url.PathUnescape(nameOrURL); secret.IsMisplacedIn(decoded) && !strings.HasPrefix(nameOrURL, "sqlite:") {
-		nameOrURL = "URL"
+		return "URL"
 	}
-	if nameOrURL == "" {
-		return nil
-	}
-	return []string{flag, nameOrURL}
+	return nameOrURL
 }
 
 func (a Adviser) options() []string { return slices.Concat(a.stores, a.record, a.fallback) }
@@ -107,7 +164,9 @@ func (a Adviser) Unvalidated() Adviser {
 // Retry returns the command that runs a tick of a crontab job. An empty tick means the latest one.
 func (a Adviser) Retry(key, tick string, attempts int) string {
 	a.record, a.fallback = nil, nil // retry rejects these options, and uses those of the crontab line
-	return a.line("retry", key, runOptions(tick, attempts)...)
+
+	// retry would take the file's URL for another store than that of a line without -b.
+	return a.WithoutEmbedded().line("retry", key, runOptions(tick, attempts)...)
 }
 
 // Run returns the command that runs an unscheduled job. It has a placeholder for the job's own

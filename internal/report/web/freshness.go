@@ -41,6 +41,7 @@ func (v *View) lifetime() time.Duration {
 // Warning is the banner of a page whose data is stale.
 type Warning struct {
 	Problem, Detail string
+	AsOf            string // the part of Detail that gives the time of the data
 	Title           string // replaces the page's title
 }
 
@@ -63,7 +64,8 @@ func (p *Page) Warning() Warning {
 
 	switch {
 	case !p.At.IsZero():
-		w.Detail += "The data below is from " + p.At.Format("15:04:05 MST on 2 Jan") + "."
+		w.AsOf = "The data below is from " + p.At.Format("15:04:05 MST on 2 Jan") + "."
+		w.Detail += w.AsOf
 	case p.Err != nil:
 		w.Detail = "Every attempt to read the store has failed since lockrun serve started."
 	}

@@ -31,7 +31,8 @@ func (g groups) jobOf(key string) (name string, grouped bool) {
 // group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
 	keys, troubled int
-	worstKey       string // the key whose verdict represents the group
+	members        []string // the keys, for the search
+	worstKey       string   // the key whose verdict represents the group
 }
 
 // urgency orders health states from least to most urgent. Paused ranks below OK, so that a group
@@ -42,6 +43,7 @@ var urgency = []health.Health{health.Unknown, health.Paused, health.OK, health.S
 // ties in favour of the key with the newest run.
 func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 	j.keys++
+	j.members = append(j.members, e.Key)
 	if !v.Health.Good() {
 		j.troubled++
 	}

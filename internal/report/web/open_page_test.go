@@ -14,14 +14,20 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/record/reason"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
-// TestOpenPageInChromium checks how pages behave while they stay open. Each scenario of the script
-// has its own site, below /NAME/.
-func TestOpenPageInChromium(t *testing.T) {
+func TestOpenPageInChromium(t *testing.T)   { runScenarios(t, "testdata/open_page.js") }
+func TestHeldOutputInChromium(t *testing.T) { runScenarios(t, "testdata/held_output.js") }
+func TestControlsInChromium(t *testing.T)   { runScenarios(t, "testdata/controls.js") }
+
+// runScenarios runs a browser script. Each of its scenarios has its own site, below /NAME/.
+func runScenarios(t *testing.T, script string) {
 	tier.Only(t, tier.Tools)
 	testserver.Need(t, "chromium")
 
@@ -41,7 +47,7 @@ func TestOpenPageInChromium(t *testing.T) {
 	}))
 	defer s.CloseClientConnections()
 
-	testserver.Browser(t, "testdata/open_page.js", s.URL)
+	testserver.Browser(t, script, s.URL)
 }
 
 // siteStore can fail, and its name shows how many actions preceded the latest poll.
@@ -64,10 +70,14 @@ func (s *siteStore) Now(ctx context.Context) (time.Time, error) {
 // site is a server behind a reverse proxy. A request for do?action=NAME changes the state of the
 // store, the server or the proxy.
 type site struct {
-	t       *testing.T
-	store   *siteStore
-	save    func(output string)
-	printed int // lines of the running job "k"
+	t      *testing.T
+	store  *siteStore
+	advise terminal.Adviser
+
+	// The current run of the job "k".
+	lease  backends.Lease
+	save   func(output string)
+	output string
 
 	frozen sync.RWMutex // locked while the server is frozen
 	mu     sync.Mutex
@@ -83,8 +93,8 @@ func newSite(t *testing.T) *site {
 		s.finish("report", backends.Succeeded)
 	}
 
-	_, s.save = s.store.start(t)
-	s.print(100)
+	s.lease, s.save = s.store.start(t)
+	s.printRows(100)
 	s.start()
 
 	return s
@@ -94,8 +104,11 @@ func newSite(t *testing.T) *site {
 func (s *site) start() {
 	s.alive, s.stop = context.WithCancel(s.t.Context())
 
-	page := New(s.alive, optionsFor(newSnapshotStore())).(*server)
-	page.reader = newReader(optionsFor(s.store))
+	idle, options := optionsFor(newSnapshotStore()), optionsFor(s.store)
+	idle.Advise, options.Groups = s.advise, []string{"tenants/"}
+
+	page := New(s.alive, idle).(*server)
+	page.reader = newReader(options)
 	page.reader.interval = 200 * time.Millisecond
 	go page.reader.run(s.alive)
 
@@ -108,26 +121,50 @@ func (s *site) finish(key string, outcome backends.Outcome) {
 		end.Output = strings.Repeat("wide ", 100) + "\ngave up\n"
 	}
 
-	request := backends.Request{Key: key, Owner: backends.NewOwner(), Holder: "web-1", TTL: time.Hour, Slots: 1}
+	s.finishOn("web-1", key, end)
+}
+
+func (s *site) finishOn(holder, key string, end backends.End) {
+	request := backends.Request{Key: key, Owner: backends.NewOwner(), Holder: holder, TTL: time.Hour, Slots: 1}
 	l, err := s.store.Acquire(s.t.Context(), core.Request{Request: request})
 	if err == nil {
 		err = l.Release(s.t.Context(), end)
 	}
+	s.check(err)
+}
+
+// print adds text to the live output.
+func (s *site) print(text string) {
+	s.output += text
+	s.save(s.stored())
+}
+
+// stored returns the end of the live output. Like a real snapshot, it starts in the middle of a line
+// once the output is long.
+func (s *site) stored() string { return s.output[max(0, len(s.output)-3500):] }
+
+func (s *site) printRows(n int) {
+	first, rows := strings.Count(s.output, "row-"), ""
+	for i := range n {
+		rows += fmt.Sprintf("\x1b[32mrow-%03d\x1b[0m <imported>\nok\n", first+i)
+	}
+	s.print(rows)
+}
+
+func (s *site) check(err error) {
 	if err != nil {
 		s.t.Error(err)
 	}
 }
 
-// print adds n lines to the live output. Like a real snapshot, the stored part starts in the middle
-// of a line once the output is long.
-func (s *site) print(n int) {
-	s.printed += n
+// interrupt leaves an unresolved run of key.
+func (s *site) interrupt(key, runID string) {
+	_, err := s.store.Acquire(s.t.Context(), core.Plain(backends.Request{Key: key, RunID: runID, Attempts: 1,
+		Owner: backends.NewOwner(), Holder: "web-1", TTL: time.Hour, Slots: 1}))
+	s.check(err)
 
-	var all strings.Builder
-	for i := range s.printed {
-		fmt.Fprintf(&all, "\x1b[32mrow-%03d\x1b[0m <imported>\nok\n", i)
-	}
-	s.save(all.String()[max(0, all.Len()-3500):])
+	_, err = s.store.Break(s.t.Context(), key, 0, "anna")
+	s.check(err)
 }
 
 func (s *site) do(action, key string) {
@@ -137,7 +174,27 @@ func (s *site) do(action, key string) {
 	case "succeed":
 		s.finish(key, backends.Succeeded)
 	case "print":
-		s.print(15)
+		s.printRows(15)
+	case "print-text":
+		s.print(key)
+	case "end-run":
+		s.check(s.lease.Release(s.t.Context(), backends.End{Outcome: backends.Outcome(key), Output: s.stored() + "gave up\n"}))
+	case "start-run":
+		s.lease, s.save = s.store.start(s.t)
+		s.output = ""
+	case "fail-many":
+		for i := range 49 {
+			s.finish(fmt.Sprint("broken-", i), backends.Failed)
+		}
+	case "fail-with-long-names":
+		long := strings.Repeat("long", 20)
+		s.finishOn(long, key, backends.End{Outcome: backends.Failed, Reason: reason.WithNoOutput("", "/var/log/"+long)})
+	case "interrupt":
+		s.interrupt(key, "payroll")
+	case "select-store":
+		s.advise = terminal.AdviserForAnyShell(&config.Config{Backends: []config.Store{{URL: key, From: "LOCKRUN_BACKEND"}}}, "")
+		s.stop()
+		s.start()
 	case "stop-store", "start-store":
 		s.store.down.Store(action == "stop-store")
 	case "freeze-server":

@@ -1,10 +1,12 @@
 package web
 
 import (
+	"fmt"
 	"html/template"
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
@@ -29,7 +31,8 @@ type Page struct {
 
 	Search     search
 	Look, Rest []*Job // rows that need attention, and the others
-	Folded     int    // number of hidden jobs
+	Folded     int    // number of jobs that are hidden to keep the list short
+	Hidden     hiddenProblems
 	Hosts      []HostRow
 
 	Job    *Job
@@ -66,7 +69,9 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"choicesAfter": func(j *Job, r *backends.Record) []terminal.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
 		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 
-		"run":              advise.Run,
+		"plural":           plural,
+		"precondition":     advise.Precondition,
+		"firstRun":         advise.WithoutEmbedded().Run,
 		"logs":             advise.Logs,
 		"choicesToResolve": func(r UnresolvedRun) []terminal.Choice { return choicesToResolve(advise, r) },
 		"row": func(w Window, j *Job) any {
@@ -144,14 +149,45 @@ func (p *Page) rows() {
 	for _, j := range p.Jobs {
 		switch {
 		case !p.Search.matchesJob(j):
+			p.Hidden.add(j)
 		case p.Search == "" && !all && (len(p.Jobs) > 40 && j.State == stateFine && j.Remarks(p.W) == nil || len(p.Look) == 40 || len(p.Rest) == 100):
 			p.Folded++
+			p.Hidden.add(j)
 		case j.Trouble():
 			p.Look = append(p.Look, j)
 		default:
 			p.Rest = append(p.Rest, j)
 		}
 	}
+}
+
+// hiddenProblems counts the problems of the jobs that the overview does not list.
+type hiddenProblems struct{ trouble, unresolved int }
+
+func (h *hiddenProblems) add(j *Job) {
+	switch {
+	case j.Trouble():
+		h.trouble++
+	case len(j.unresolved) > 0:
+		h.unresolved++
+	}
+}
+
+// String returns a clause such as "9 need attention", or "" if no problem is hidden.
+func (h hiddenProblems) String() string {
+	var clauses []string
+	add := func(n int, singular, plural string) {
+		switch {
+		case n == 1:
+			clauses = append(clauses, "1 "+singular)
+		case n > 1:
+			clauses = append(clauses, fmt.Sprint(n, " ", plural))
+		}
+	}
+
+	add(h.trouble, "needs attention", "need attention")
+	add(h.unresolved, "has an unresolved run", "have unresolved runs")
+	return strings.Join(clauses, " and ")
 }
 
 // job prepares a job's page, which lists the runs within the window.

@@ -1,11 +1,13 @@
 package web
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core/health"
+	"github.com/lockrun/lockrun/internal/record/unresolved"
 )
 
 // search is the text of the search box, in lower case and without surrounding blanks. The empty
@@ -16,24 +18,55 @@ func newSearch(text string) search { return search(strings.ToLower(strings.TrimS
 
 func (s search) isPartOf(text string) bool { return strings.Contains(strings.ToLower(text), string(s)) }
 
-// matchesJob reports whether s is part of the job's key or description, or names its health or
-// state. A state must match in full, or the first letters of a key would match unrelated jobs.
+// startsWordOf reports whether s occurs in text at the start of a word.
+func (s search) startsWordOf(text string) bool {
+	return strings.Contains(" "+strings.ToLower(text), " "+string(s))
+}
+
+// matchesJob reports whether s is part of one of the job's keys, its description or the id of an
+// unresolved run, or describes the job's condition.
 func (s search) matchesJob(j *Job) bool {
-	if s == "" || s.isPartOf(j.Key+"\n"+j.About) || string(s) == string(j.Health) {
+	if s == "" || s.isPartOf(j.Key+"\n"+j.About) || slices.ContainsFunc(j.members, s.isPartOf) {
 		return true
 	}
 
-	switch s {
-	case "healthy":
-		return j.Health == health.OK
-	case "failing":
-		return j.State == stateFailing
-	case "running":
-		return len(j.Held) > 0
-	case "paused":
-		return j.Pause != nil
+	// These names must match in full, because the page does not show all of them.
+	isState := func(x backends.State) bool { return string(s) == string(x.State) }
+	if string(s) == string(j.Health) || slices.ContainsFunc(j.states, isState) {
+		return true
 	}
-	return slices.ContainsFunc(j.states, func(x backends.State) bool { return string(s) == string(x.State) })
+
+	isRunID := func(r unresolved.Run) bool { return s.isPartOf(r.RunID) }
+	return slices.ContainsFunc(j.unresolved, isRunID) || slices.ContainsFunc(j.conditions(), s.startsWordOf)
+}
+
+// summaryDetails matches the end of a job's summary, from its first time, host or number.
+var summaryDetails = regexp.MustCompile(`( (at|on|by|for|since|yesterday) |[,;\d]).*`)
+
+// conditions returns the phrases with which the page describes the job's health and last outcome.
+func (j *Job) conditions() (all []string) {
+	if j.Trouble() {
+		all = append(all, string(j.Health), j.State.String(), "needs attention", "unhealthy")
+	}
+	if j.Trouble() || (j.Last == nil && strings.HasPrefix(j.Summary, "Has not")) {
+		all = append(all, summaryDetails.ReplaceAllString(j.Summary, ""))
+	}
+	if j.Health == health.OK {
+		all = append(all, "healthy")
+	}
+	if len(j.Held) > 0 {
+		all = append(all, "running")
+	}
+	if j.Pause != nil {
+		all = append(all, "paused")
+	}
+	if len(j.unresolved) > 0 {
+		all = append(all, "unresolved")
+	}
+	if j.Last != nil {
+		all = append(all, string(j.Last.Outcome), outcomePhrase(j.Last))
+	}
+	return all
 }
 
 // matchesHost reports whether s is part of the holder's name, names its state, or matches a job that

@@ -9,7 +9,7 @@ import (
 
 func TestSearch(t *testing.T) {
 	h := New(t.Context(), optionsFor(newShop(morning)))
-	rowName := regexp.MustCompile(`<th scope="row">.*?<(?:a [^>]*|b)>([^<]*)`)
+	rowName := regexp.MustCompile(`<th scope="row">.*?<[ab] [^>]*>([^<]*)`)
 
 	for _, c := range []struct{ by, query, want string }{
 		{"", " Backup\t", "backup"},
@@ -21,7 +21,14 @@ func TestSearch(t *testing.T) {
 		{"", "paused", "price-import"},
 		{"", "running", "search-index product-images settlement"},
 		{"", "held", "search-index product-images settlement"},
-		{"", "lat", ""},
+		{"", "lat", "backup"},
+		{"", "fail", "supplier-invoices"},
+		{"", "exit code 2", "supplier-invoices"},
+		{"", "not started", "backup"},
+		{"", "attention", "supplier-invoices backup search-index"},
+		{"", "ailed", ""},
+		{"", "fre", ""},
+		{"", "worker", ""},
 		{"host", "web", "web-1 web-2"},
 		{"host", "failed", "web-1 worker-1"},
 	} {

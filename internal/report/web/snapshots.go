@@ -1,14 +1,18 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
+	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
 // maxShownSnapshots limits the store requests and the page size for a job with many slots or many
@@ -85,7 +89,14 @@ type Output struct {
 // Running reports whether the run still holds its lease.
 func (o *Output) Running() bool { return o.Run.Outcome == running }
 
-func (o *Output) found() bool { return o.Run.Output != "" || o.Snapshot != nil }
+// ID identifies the run across refreshes, whether it is running or has ended. A run without a lease
+// has no token.
+func (o *Output) ID() string {
+	return fmt.Sprint(cmp.Or(o.Run.Token, o.Run.StartedAt.UnixMicro()), " ", o.Run.Key)
+}
+
+// Found reports whether any output is stored.
+func (o *Output) Found() bool { return o.Run.Output != "" || o.Snapshot != nil }
 
 // outputOf returns the Output for r, and registers it with the page for loadSnapshots.
 func (p *Page) outputOf(r *backends.Record) *Output {
@@ -113,6 +124,43 @@ func (p *Page) selectOutputs() {
 	for _, r := range others[:min(len(others), maxShownSnapshots)] {
 		p.Others = append(p.Others, p.outputOf(r))
 	}
+}
+
+// AwaitedOutput returns the first of the page's running jobs that has stored no output, or nil.
+func (p *Page) AwaitedOutput() *backends.Record {
+	for _, o := range p.Others {
+		isOwnRun := o.Run.Reason == "" // otherwise the run may be dead, or is another job's
+		if o.Running() && isOwnRun && !o.Found() && o.Err == nil {
+			return o.Run
+		}
+	}
+	return nil
+}
+
+// WhyNoOutput explains why a run's page has no output. It returns "" if the page has the output or
+// an error about it, or if no command ran.
+func (p *Page) WhyNoOutput() string {
+	r, o := p.Run, p.Others[0]
+	if o.Found() || o.Err != nil || !r.Outcome.Started() || health.IsMark(r) {
+		return ""
+	}
+
+	newer := 0
+	for _, x := range p.Job.Runs {
+		if x.EndedAt.After(r.EndedAt) && x.Output != "" {
+			newer++
+		}
+	}
+
+	switch {
+	case r.Outcome == backends.Succeeded, terminal.EndIsUnknown(r):
+		return "No output is stored, because such a run keeps its output only if it is recent and used --live-output"
+	case newer >= maxOutputs && p.Job.keys > 0:
+		return fmt.Sprintf("The page has the output of only the last %d unsuccessful runs of a group, but lockrun logs may have more", maxOutputs)
+	case newer >= maxOutputs:
+		return fmt.Sprintf("Any output has expired, because only the last %d unsuccessful runs keep theirs", maxOutputs)
+	}
+	return "No output was kept: " + terminal.WhereOutputIs(r)
 }
 
 // loadSnapshots reads the snapshots of the runs whose output the page shows.

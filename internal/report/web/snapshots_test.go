@@ -3,6 +3,8 @@ package web
 import (
 	"context"
 	"errors"
+	"html"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -113,5 +115,40 @@ func TestPageSurvivesAFailedSnapshotRead(t *testing.T) {
 		store.hangs.Store(false)
 		time.Sleep(time.Minute)
 		wants(t, "the job", get(t, h, "/job?key=k").Body.String(), "card 1")
+	})
+}
+
+func TestPagesSayWhyThereIsNoOutput(t *testing.T) {
+	withPayments(t, func(p payments) {
+		t := p.t
+		oldestRun := func(groups ...string) string {
+			options := optionsFor(p.snapshotStore)
+			options.Groups = groups
+			h := New(t.Context(), options)
+
+			links := regexp.MustCompile(`<td><a href="(run[^"]*)`).FindAllStringSubmatch(get(t, h, "/job?key=k").Body.String(), -1)
+			return text(get(t, h, "/"+html.UnescapeString(links[len(links)-1][1])).Body.String())
+		}
+
+		first := p.start("")
+		wants(t, "the running job", p.page(""), "The run on web-1 has stored no output yet")
+
+		p.end(first, time.Second, backends.End{Outcome: backends.Failed})
+		wants(t, "the silent failure", oldestRun(), "No output was kept: check for a log file on web-1")
+
+		for range maxOutputs {
+			p.end(p.start(""), time.Second, backends.End{Outcome: backends.Failed, Output: "no connection"})
+		}
+		wants(t, "the old failure", oldestRun(), "Any output has expired")
+		wants(t, "the old failure of a group", oldestRun("k"), "lockrun logs may have more")
+
+		p.end(p.start(""), time.Second, backends.End{Outcome: backends.Succeeded})
+		h := New(t.Context(), optionsFor(p.snapshotStore))
+		wants(t, "the success", get(t, h, "/"+newestRun(t, p.html(""))).Body.String(), "only if it is recent and used --live-output")
+
+		p.start("card 1")
+		if page := p.page(""); strings.Contains(page, "no output") {
+			t.Errorf("the page of a job with output says that there is none:\n%s", page)
+		}
 	})
 }

@@ -32,7 +32,7 @@ func (p *Page) selectUnresolved() {
 		shown := UnresolvedRun{Run: r, Record: p.Job.recordOf(r), job: p.Job}
 		if i < maxShownSnapshots {
 			// A snapshot can outlive its run's record.
-			placeholder := &backends.Record{Key: r.Key, Token: r.Token, Holder: r.Holder, Outcome: backends.Crashed}
+			placeholder := &backends.Record{Key: r.Key, Token: r.Token, Holder: r.Holder, StartedAt: r.StartedAt, Outcome: backends.Crashed}
 			shown.Output = p.outputOf(cmp.Or(shown.Record, placeholder))
 		}
 		p.Unresolved = append(p.Unresolved, shown)
@@ -66,7 +66,7 @@ func (r UnresolvedRun) OutputIsKnown() bool {
 	}
 
 	recordIsComplete := r.Record != nil && outputs < maxOutputs
-	return r.Output.found() || !r.Reported || recordIsComplete
+	return r.Output.Found() || !r.Reported || recordIsComplete
 }
 
 // UnresolvedRemark summarizes the job's unresolved runs, or returns "" if there are none.

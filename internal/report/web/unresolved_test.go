@@ -32,6 +32,7 @@ func TestUnresolvedRunStaysOnThePage(t *testing.T) {
 		body := func(path string) string { return get(t, h, path).Body.String() }
 
 		wants(t, "the overview", body("/"), "><span>1 run is unresolved</span> </h1>", "1 unresolved run, started", "bad.svg")
+		wants(t, "a search", body("/?q=nothing"), "Of the jobs that the search hides, 1 has an unresolved run")
 		wants(t, "/metrics", body("/metrics"), `lockrun_unresolved_runs{key="`+name+`"} 1`, `lockrun_job_healthy{key="`+name+`"} 1`)
 
 		job := body("/job?key=shop/pay")

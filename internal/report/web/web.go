@@ -10,8 +10,9 @@
 // pages.go and lane.go render the result. An HTTP request accesses the store only to read the
 // output snapshots that its page shows (snapshots.go).
 //
-// Each response states how long its data counts as current (freshness.go). page/script.js updates
-// the document in place, and shows a warning if that time passes without a newer response.
+// Each response states how long its data counts as current (freshness.go). The script in
+// page/script updates the document in place, and shows a warning if that time passes without a
+// newer response.
 package web
 
 import (
@@ -50,6 +51,10 @@ type Options struct {
 
 //go:embed page
 var files embed.FS
+
+// scriptParts lists the files of script.js. They are served as one file, so that a browser cannot
+// combine cached parts of different releases.
+var scriptParts = []string{"refresh.js", "update.js", "output.js", "input.js"}
 
 type server struct {
 	reader *reader
@@ -93,7 +98,10 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	switch name {
-	case "style.css", "script.js", "ok.svg", "bad.svg":
+	case "script.js":
+		h.Set("Cache-Control", "max-age=300")
+		send(w, r, http.StatusOK, "text/javascript; charset=utf-8", writeScript)
+	case "style.css", "ok.svg", "bad.svg":
 		h.Set("Cache-Control", "max-age=300")
 		http.ServeFileFS(w, r, files, "page/"+name)
 	case "events":
@@ -102,6 +110,13 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.api(w, r, name)
 	default:
 		s.page(w, r, name)
+	}
+}
+
+func writeScript(w io.Writer) {
+	for _, name := range scriptParts {
+		part, _ := files.ReadFile("page/script/" + name) // the files are embedded
+		_, _ = w.Write(part)
 	}
 }
 

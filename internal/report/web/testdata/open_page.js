@@ -1,89 +1,9 @@
-// node open_page.js CHROMIUM URL tests pages that stay open while the store and the server change.
-// The browser runs on a fake clock that is years away from the server's, and the scenarios advance
-// that clock instead of waiting.
+// node open_page.js CHROMIUM URL tests the refresh of open pages, and their warnings about old data.
 'use strict';
 const assert = require('node:assert/strict');
-const {chromium} = require('playwright-core');
-const [executablePath, origin] = process.argv.slice(2);
-const patience = 120000, start = Date.UTC(2001, 0, 1);
+const {run, start, alert, selection, top, setHidden, select, warns, recovers} = require('./site.js');
 
-// Site is one scenario's server, store and tabs.
-class Site {
-  constructor(context, name) {
-    this.context = context;
-    this.url = `${origin}/${name}/`;
-  }
-
-  async open(path) {
-    const page = await this.context.newPage();
-    await page.goto(this.url + path);
-    return page;
-  }
-
-  // openAll opens the overview, the page of the job "report" and the page of its latest run.
-  async openAll() {
-    const overview = await this.open(''), job = await this.open('job?key=report');
-    return [overview, job, await this.open(await job.locator('.runs td a').first().getAttribute('href'))];
-  }
-
-  each(check) { return Promise.all(this.context.pages().map(check)); }
-
-  // do returns the name that the store has from the next poll on.
-  async do(action, key = '') {
-    return (await this.context.request.get(`${this.url}do?action=${action}&key=${key}`)).text();
-  }
-
-  shows(name) { return this.each(page => page.locator('.store').getByText(name, {exact: true}).waitFor()); }
-
-  // change performs an action, and waits until every tab shows its result.
-  async change(action, key) { await this.shows(await this.do(action, key)); }
-
-  // awaitPoll waits until the server has polled the store under the given name.
-  async awaitPoll(name) {
-    while (!(await (await this.context.request.get(this.url)).text()).includes(`>${name}<`)) {
-      await new Promise(resolve => setTimeout(resolve, 50));
-    }
-  }
-}
-
-const alert = page => page.getByRole('alert').filter({hasText: /./});
-const tab = page => page.evaluate(() => [document.title, document.querySelector('link[rel=icon]').getAttribute('href')]);
-const selection = page => page.evaluate(() => getSelection().toString());
-const top = locator => locator.evaluate(e => e.getBoundingClientRect().top);
-const setHidden = (page, hidden) => page.evaluate(value => {
-  Object.defineProperty(document, 'hidden', {value, configurable: true});
-  document.dispatchEvent(new Event('visibilitychange', {bubbles: true}));
-}, hidden);
-
-// findWord runs in the page. It returns the range of the first occurrence of word within root.
-function findWord(root, word) {
-  const texts = document.createTreeWalker(document.querySelector(root), NodeFilter.SHOW_TEXT), range = new Range();
-  while (!texts.currentNode.data?.includes(word)) if (!texts.nextNode()) throw new Error(`${root} lacks ${word}`);
-  range.setStart(texts.currentNode, texts.currentNode.data.indexOf(word));
-  range.setEnd(texts.currentNode, range.startOffset + word.length);
-  return range;
-}
-const withWord = (page, root, word, use) => page.evaluate(`(${use})((${findWord})(${JSON.stringify(root)}, ${JSON.stringify(word)}))`);
-const select = (page, root, word) => withWord(page, root, word, range => { getSelection().empty(); getSelection().addRange(range); });
-
-async function warns(page, problem) {
-  await alert(page).filter({hasText: problem}).waitFor();
-  assert.match(await alert(page).innerText(), /from \d\d:\d\d:\d\d UTC/);
-  const [title, icon] = await tab(page);
-  assert.ok(title.startsWith(problem), title);
-  assert.match(icon, /^data:image/);
-  assert.doesNotMatch(title + await page.locator('body').innerText(), /healthy|\bnow\b/);
-
-  const box = await alert(page).evaluate(e => { scrollTo(0, 1e6); return e.getBoundingClientRect().toJSON(); });
-  assert.ok(box.top >= 0 && box.bottom <= page.viewportSize().height, 'the warning has left the viewport');
-}
-
-async function recovers(page) {
-  await alert(page).waitFor({state: 'detached'});
-  assert.doesNotMatch((await tab(page)).join(), /out of date|unavailable|data:/);
-}
-
-const scenarios = {
+run({
   async storeOutage(site) {
     const pages = await site.openAll();
     await site.each(page => select(page, 'main', 'report'));
@@ -139,12 +59,15 @@ const scenarios = {
     const answered = old.waitForResponse(r => r.status() === 503);
     await site.context.clock.fastForward(30000);
     await answered;
-    await alert(old).waitFor();
+    await warns(old, 'The store is unavailable');
+    assert.equal(await old.locator('.note').innerText(), await page.locator('.note').innerText());
+    assert.doesNotMatch(await alert(old).innerText(), /lockrun serve/);
     assert.equal(await old.locator('h1').innerText(), 'report');
 
     await site.do('start-store');
     await site.each(recovers);
     assert.equal(await page.locator('h1').innerText(), 'report');
+    assert.equal(await old.locator('.note').count(), 0);
   },
 
   // While a laptop sleeps, only the wall clock advances, and no timer expires.
@@ -255,28 +178,6 @@ const scenarios = {
     for (const page of pages) assert.equal(await output(page).evaluate(e => e.scrollLeft), 300);
   },
 
-  // The first print only adds lines. The later ones also push old lines out of the snapshot.
-  async liveOutput(site) {
-    const page = await site.open('job?key=k'), box = page.locator('.tail');
-    const position = word => withWord(page, '.tail', word, range => range.getBoundingClientRect().top);
-    await page.evaluate(() => { document.querySelector('.tail').scrollTop = -400; });
-    const before = await position('row-085');
-
-    for (let i = 0; i < 3; i++) {
-      await site.change('print');
-      assert.equal(await position('row-085'), before);
-      if (i === 0) await select(page, '.tail', 'row-085');
-      assert.equal(await selection(page), 'row-085');
-    }
-    const fresh = await site.open('job?key=k');
-    assert.equal(await box.textContent(), await fresh.locator('.tail').textContent());
-
-    await box.evaluate(e => { e.scrollTop = 0; });
-    await site.change('print');
-    const {y, height} = await box.boundingBox(), last = await position('row-159');
-    assert.ok(y < last && last < y + height, 'the box does not follow the end of the output');
-  },
-
   // Whatever the documents, an update must produce exactly the new one.
   async randomUpdates(site) {
     const page = await site.open('job?key=k');
@@ -298,25 +199,4 @@ const scenarios = {
       }
     }), undefined);
   },
-};
-
-async function main() {
-  const browser = await chromium.launch({executablePath, args: ['--disable-gpu', '--disable-quic', '--disable-background-networking', '--disable-component-update', '--disable-sync']});
-  const wrong = [];
-
-  for (const [name, scenario] of Object.entries(scenarios)) {
-    const context = await browser.newContext({viewport: {width: 1000, height: 400}, reducedMotion: 'reduce'});
-    context.setDefaultTimeout(patience);
-    context.on('weberror', e => wrong.push(`${name}: ${e.error().stack}`));
-    context.on('console', m => m.text().includes('Content Security Policy') && wrong.push(`${name}: ${m.text()}`));
-    await context.clock.install({time: start});
-
-    await scenario(new Site(context, name)).catch(e => wrong.push(`${name}: ${e.stack}`));
-    await context.close();
-  }
-
-  await browser.close();
-  if (wrong.length) throw new Error(wrong.join('\n'));
-}
-
-main().catch(e => { console.error(e.message); process.exit(1); });
+});

@@ -58,6 +58,7 @@ var platforms = []platform{
 	{name: "exim", parts: []string{eximPart}, start: hostsFrom(eximPart), cases: eximCases},
 	{name: "docker", parts: []string{dockerPart, clientPart, composePart, golangPart}, start: startDocker, cases: dockerCases},
 	{name: "gitea", parts: []string{giteaPart, giteaRunnerPart}, start: startGitea, cases: giteaCases},
+	{name: "nginx", parts: []string{nginxPart}, start: func() {}, cases: nginxCases},
 	{name: "gvisor", parts: []string{"trixie"}, start: hostsFrom("trixie"), cases: gvisorCases},
 	{name: "arm64", parts: []string{"arm64"}, start: func() {}, cases: arm64Cases},
 }

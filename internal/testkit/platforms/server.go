@@ -31,10 +31,11 @@ const firstPassword = "first"
 var lastPort atomic.Int32
 
 func (t *trial) newServer() (s *server, port string) {
-	s = &server{dir: filepath.Join(scratchDir, t.id+"-server")}
+	port = fmt.Sprint(6400 + lastPort.Add(1))
+	s = &server{dir: filepath.Join(scratchDir, t.id+"-server-"+port)}
 	t.cleanups = append(t.cleanups, s.stop)
 
-	return s, fmt.Sprint(6400 + lastPort.Add(1))
+	return s, port
 }
 
 func (s *server) start() {

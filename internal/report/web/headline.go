@@ -11,9 +11,10 @@ import (
 )
 
 // tally counts the jobs of a view by health. A key whose health is unknown is counted only if it is
-// paused.
+// paused or scheduled.
 type tally struct {
 	trouble, fine, running int
+	expected               int // scheduled jobs that have not run yet
 	paused                 []*Job
 }
 
@@ -24,6 +25,8 @@ func tallyOf(jobs []*Job) (t tally) {
 			t.trouble++
 		case j.Pause != nil:
 			t.paused = append(t.paused, j)
+		case j.Health == health.Unknown && j.Schedule != "" && j.Last == nil && j.State == stateRest:
+			t.expected++
 		case j.Health == health.Unknown: // may be only an additional key of other jobs
 		case j.State == stateRunning:
 			t.fine++
@@ -57,6 +60,8 @@ func (p *Page) headline() {
 		p.Tone, p.Head = toneLate, allOf(len(t.paused), t.paused[0])+" paused"
 	case len(t.paused) > 0:
 		p.Head = counted(t.fine, "job") + " healthy"
+	case t.expected > 0:
+		p.Tone, p.Head, p.Sub = toneCalm, counted(t.fine, "job")+" healthy", p.lastTrouble()
 	default:
 		i := slices.IndexFunc(p.Jobs, func(j *Job) bool { return j.Health != health.Unknown })
 		p.Tone, p.Head, p.Sub = toneCalm, allOf(t.fine, p.Jobs[i])+" healthy", p.lastTrouble()
@@ -67,6 +72,10 @@ func (p *Page) headline() {
 	}
 	if len(t.paused) > 0 && t.trouble == 0 {
 		p.Sub = p.oldestPause(t.paused)
+	}
+
+	if t.expected > 0 {
+		p.Sub += " " + agreeing(t.expected, "job has", "jobs have") + " not run yet."
 	}
 
 	if unresolved > 0 && t.trouble > 0 {
@@ -109,20 +118,25 @@ func allOf(n int, first *Job) string {
 }
 
 // counted returns "1 NOUN is" or "N NOUNs are".
-func counted(n int, noun string) string {
+func counted(n int, noun string) string { return agreeing(n, noun+" is", noun+"s are") }
+
+// agreeing returns n, followed by the words that agree with it.
+func agreeing(n int, singular, plural string) string {
 	if n == 1 {
-		return plural(n, noun) + " is"
+		return "1 " + singular
 	}
-	return plural(n, noun) + " are"
+	return fmt.Sprint(n, " ", plural)
 }
 
 // others summarizes the healthy jobs, for use below a headline about unhealthy ones.
 func (t tally) others() string {
 	text := fmt.Sprintf("The other %d jobs are healthy", t.fine)
-	switch t.fine {
-	case 0:
+	switch {
+	case t.fine == 0:
 		return ""
-	case 1:
+	case t.expected > 0:
+		text = counted(t.fine, "job") + " healthy"
+	case t.fine == 1:
 		text = "The other job is healthy"
 	}
 

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"html/template"
 	"maps"
 	"net/url"
@@ -176,17 +175,12 @@ func (h *hiddenProblems) add(j *Job) {
 // String returns a clause such as "9 need attention", or "" if no problem is hidden.
 func (h hiddenProblems) String() string {
 	var clauses []string
-	add := func(n int, singular, plural string) {
-		switch {
-		case n == 1:
-			clauses = append(clauses, "1 "+singular)
-		case n > 1:
-			clauses = append(clauses, fmt.Sprint(n, " ", plural))
-		}
+	if h.trouble > 0 {
+		clauses = append(clauses, agreeing(h.trouble, "needs attention", "need attention"))
 	}
-
-	add(h.trouble, "needs attention", "need attention")
-	add(h.unresolved, "has an unresolved run", "have unresolved runs")
+	if h.unresolved > 0 {
+		clauses = append(clauses, agreeing(h.unresolved, "has an unresolved run", "have unresolved runs"))
+	}
 	return strings.Join(clauses, " and ")
 }
 

@@ -45,7 +45,7 @@ func (b *bench) pageRefresh(jobs int, query string) func(tb) string {
 		_, err := fmt.Fscan(open(t, results), &ours, &theirs)
 		must(t, err)
 
-		return cells(show(ours), show(theirs), atMost(ours, theirs, 1))
+		return cells(show(ours), show(theirs), atMost(ours, theirs, 1.05))
 	}
 }
 

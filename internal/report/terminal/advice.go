@@ -125,7 +125,8 @@ func AdviserOfLine(flags config.Flags) Adviser {
 	return a
 }
 
-// storeOption returns flag and the store without its secrets, or nil if the store is an invalid URL.
+// storeOption returns flag and the store without its secrets, or nil if the store is an invalid
+// URL.
 func storeOption(flag, nameOrURL string) []string {
 	if store := withoutSecrets(nameOrURL); store != "" {
 		return []string{flag, store}

@@ -139,8 +139,8 @@ func (s *site) print(text string) {
 	s.save(s.stored())
 }
 
-// stored returns the end of the live output. Like a real snapshot, it starts in the middle of a line
-// once the output is long.
+// stored returns the end of the live output. Like a real snapshot, it starts in the middle of a
+// line once the output is long.
 func (s *site) stored() string { return s.output[max(0, len(s.output)-3500):] }
 
 func (s *site) printRows(n int) {

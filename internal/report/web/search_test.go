@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/backends"
 )
 
 func TestSearch(t *testing.T) {
@@ -39,6 +41,12 @@ func TestSearch(t *testing.T) {
 		if got := strings.Join(names, " "); got != c.want {
 			t.Errorf("%q finds %q, want %q", c.query, got, c.want)
 		}
+	}
+}
+
+func TestSearchFindsACrash(t *testing.T) {
+	if j := jobWithRecords(scheduled(ago(backends.Crashed, hour))); !newSearch("crashed").matchesJob(j) {
+		t.Errorf("the search does not find the job whose summary is %q", j.Summary)
 	}
 }
 

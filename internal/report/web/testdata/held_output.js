@@ -8,8 +8,8 @@ const waiting = page => page.getByText('Newer output is waiting');
 const position = (page, word) => withWord(page, 'main', word, range => range.getBoundingClientRect().top);
 const scroll = (page, top) => box(page).evaluate((e, top) => { e.scrollTop = top; }, top);
 
-// read starts to read the word in the first output box. It returns a check that the box has kept its
-// text, and the word its place on the screen.
+// read starts to read the word in the first output box. It returns a check that the box has kept
+// its text, and the word its place on the screen.
 async function read(page, word, {scrolled, selected}) {
   const pre = await page.locator('pre.output').first().elementHandle(), text = await pre.textContent();
   await pre.evaluate(e => e.closest('[tabindex]').focus());

@@ -1,4 +1,5 @@
-// node open_page.js CHROMIUM URL tests the refresh of open pages, and their warnings about old data.
+// node open_page.js CHROMIUM URL tests the refresh of open pages, and their warnings about old
+// data.
 'use strict';
 const assert = require('node:assert/strict');
 const {run, start, alert, selection, top, setHidden, select, warns, recovers} = require('./site.js');

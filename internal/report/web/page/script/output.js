@@ -35,7 +35,8 @@ function holdOutput(next) {
   return anchor(read.map(boxOf));
 }
 
-// heldCopy returns a copy of section whose heading and caption stay true whatever the job does next.
+// heldCopy returns a copy of section whose heading and caption stay true whatever the job does
+// next.
 function heldCopy(section, isOutputWaiting) {
   const held = section.cloneNode(true), button = document.createElement('button');
   held.classList.add('held');

@@ -109,6 +109,8 @@ var differingJobs = []realJob{
 		differs: difference{row: "Variables", in: []aspect{ofFiles}}},
 	{name: "inspects its parent", script: `cat /proc/$PPID/comm >parent`,
 		differs: difference{row: "Parent and group", in: []aspect{ofFiles}}},
+	{name: "searches the process list", script: `grep -c -e "--ke[y]" /proc/$PPID/cmdline >found || :`,
+		differs: difference{row: "Process list", in: []aspect{ofFiles}}},
 	{name: "starts a session", argv: []string{"perl", "-MPOSIX", "-e", `exit(setsid() < 0)`},
 		differs: difference{row: "Parent and group", in: []aspect{ofExit}}},
 	{name: "leaves a process on a terminal", only: onTerminal, callerSetup: leaveWorkers, script: `later &`,

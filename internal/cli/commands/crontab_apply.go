@@ -24,12 +24,18 @@ func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) 
 	if next == "" && printFindings(inv, findings) {
 		return invocation.ErrUsage
 	}
+
+	// Leave mere warnings to review, which may refuse their lines with another remedy.
+	var warnings []crontab.Finding
+	if !slices.ContainsFunc(findings, func(f crontab.Finding) bool { return f.Risky }) {
+		warnings, findings = findings, nil
+	}
 	if err := printRisks(inv, findings, "if your cron accepts this crontab anyway"); err != nil {
 		return err
 	}
 
 	if inv.Cfg.System && inv.Cfg.To == "" {
-		return printSystemCrontab(inv, next, o)
+		return printSystemCrontab(inv, next, warnings, o)
 	}
 
 	place, err := placeOfCrontab(inv, o)
@@ -37,7 +43,7 @@ func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) 
 		inv.UI.Err("%v; omit --apply and install the printed crontab yourself", err)
 		return invocation.ErrFailed
 	}
-	return installCrontab(inv, place, next, o)
+	return installCrontab(inv, place, next, warnings, o)
 }
 
 func placeOfCrontab(inv *invocation.Invocation, o crontab.Options) (installed.Place, error) {
@@ -52,7 +58,7 @@ func placeOfCrontab(inv *invocation.Invocation, o crontab.Options) (installed.Pl
 	return file, err
 }
 
-func installCrontab(inv *invocation.Invocation, place installed.Place, next string, o crontab.Options) error {
+func installCrontab(inv *invocation.Invocation, place installed.Place, next string, warnings []crontab.Finding, o crontab.Options) error {
 	if !inv.Cfg.Print {
 		unlock, err := installed.Lock(inv.Env)
 		if err != nil {
@@ -79,7 +85,7 @@ func installCrontab(inv *invocation.Invocation, place installed.Place, next stri
 		}
 	}
 
-	changes, err := review(inv, old, next, o)
+	changes, err := review(inv, old, next, warnings, o)
 	if err != nil {
 		return err
 	}
@@ -118,7 +124,7 @@ func replaceCrontab(inv *invocation.Invocation, place installed.Place, old insta
 
 // printSystemCrontab prints the converted crontab next. Because its destination is unknown, the
 // changes are listed relative to each system crontab that shares a key with it.
-func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Options) error {
+func printSystemCrontab(inv *invocation.Invocation, next string, warnings []crontab.Finding, o crontab.Options) error {
 	olds := crontabsSharingAKey(inv, next, o)
 	if olds == nil {
 		inv.UI.Announce("nothing to compare with: the new crontab shares no key with any system crontab; specify the installed file with --to")
@@ -131,10 +137,12 @@ func printSystemCrontab(inv *invocation.Invocation, next string, o crontab.Optio
 			inv.UI.Announce("compared with %s", old.Path)
 		}
 
-		changes, err := review(inv, old, next, o)
+		changes, err := review(inv, old, next, warnings, o)
 		if err != nil {
 			return err
 		}
+		warnings = nil // print them only once
+
 		// Only warn, because the keys may belong to a file that was not compared.
 		clashes, _ := takenKeys(inv, changes)
 		warnOfClashes(inv, clashes)
@@ -179,8 +187,8 @@ func crontabsSharingAKey(inv *invocation.Invocation, next string, o crontab.Opti
 }
 
 // review returns the changes from old to next. Without --force, it rejects changes that are
-// probably unintended.
-func review(inv *invocation.Invocation, old installed.Crontab, next string, o crontab.Options) ([]crontab.Change, error) {
+// probably unintended. It prints the conversion's warnings, except for the lines that it refuses.
+func review(inv *invocation.Invocation, old installed.Crontab, next string, warnings []crontab.Finding, o crontab.Options) ([]crontab.Change, error) {
 	if crontab.HasJobs(old.Text) && !crontab.HasJobs(next) && !inv.Cfg.Force {
 		inv.UI.Err("the file contains no jobs, so nothing was changed; to remove all jobs, add --force")
 		return nil, invocation.ErrFailed
@@ -190,6 +198,11 @@ func review(inv *invocation.Invocation, old installed.Crontab, next string, o cr
 	changes, findings := crontab.Compare(old.Text, next, o)
 
 	faults := slices.DeleteFunc(slices.Clone(findings), func(f crontab.Finding) bool { return !f.Fatal })
+	for _, w := range warnings {
+		if inv.Cfg.Force || !slices.ContainsFunc(faults, func(f crontab.Finding) bool { return f.Line == w.Line }) {
+			printFinding(inv, w)
+		}
+	}
 	if err := refuseHarm(inv, old, changes, faults); err != nil { // before printRisks can advise --force
 		return nil, err
 	}

@@ -83,7 +83,7 @@ var samples = map[string]string{
 	"FILE": "file.out", "SIZE": "1KB", "LIST": "failed,lost", "NAME=N": "lost=9", "EVENT=COMMAND": "started=true",
 	"URL": "http://TAKEN/", "URL|NAME": "sqlite://DIR/other.db", "ADDR": "TAKEN", "D|TIME": "1d|2026-01-01",
 	"ttl": "1m", "wait": "0|10ms", "timeout": "1m", "backend-timeout": "1m", "hook-timeout": "1m", "splay": "1ms",
-	"KEY=N": "pool=2", "P": "team/", "LINE": "true", "config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
+	"allow-user": "root", "KEY=N": "pool=2", "P": "team/", "LINE": "true", "config": "empty.toml", "while-pid": strconv.Itoa(os.Getpid()),
 }
 
 func (o option) values() []string {

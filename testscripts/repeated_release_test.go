@@ -169,7 +169,7 @@ func TestAContainerWaitsForTheRepeater(t *testing.T) {
 	t.Parallel()
 	need(t, "unshare")
 	if exec.Command("unshare", "--pid", "--fork", "--mount-proc", "true").Run() != nil {
-		t.Skip("needs a PID namespace")
+		testserver.Missing(t, "this test needs permission to create a PID namespace")
 	}
 
 	const waiting = `repeating the release of "job"`

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"golang.org/x/sys/unix"
 
 	"github.com/lockrun/lockrun/internal/testkit/sandbox"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
@@ -146,8 +147,12 @@ func need(t *testing.T, whats ...string) {
 	}
 }
 
-// condition implements the script condition [have:WHAT], as in [have:sqlite3].
+// condition implements the script conditions [fuse] and [have:WHAT], as in [have:sqlite3].
 func condition(cond string) (bool, error) {
+	if cond == "fuse" { // optional even in CI, because containers lack it
+		return unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) == nil, nil
+	}
+
 	what, ok := strings.CutPrefix(cond, "have:")
 	if !ok {
 		return false, fmt.Errorf("unknown condition %q", cond)

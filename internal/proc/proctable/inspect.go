@@ -54,12 +54,6 @@ func (p Process) Sockets() (inodes []int, known bool) {
 // File returns the name of the file that the process has open as fd, such as "pipe:[4711]", or "".
 func (p Process) File(fd int) string { return readLink(pathOf(p.PID, "fd/"+strconv.Itoa(fd))) }
 
-// IsPipe reports whether the process's descriptor fd is a pipe, which may have a name.
-func (p Process) IsPipe(fd int) bool {
-	var stat syscall.Stat_t
-	return syscall.Stat(pathOf(p.PID, "fd/"+strconv.Itoa(fd)), &stat) == nil && stat.Mode&syscall.S_IFMT == syscall.S_IFIFO
-}
-
 // Arguments returns the process's command line.
 func (p Process) Arguments() (args []string) {
 	line, _ := readFile(pathOf(p.PID, "cmdline"), nil)

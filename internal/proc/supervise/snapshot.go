@@ -51,9 +51,8 @@ func (t *Tree) snapshot(now time.Duration) []leftover {
 		}
 	}
 
-	// Test the file's type last, because that can block if the file is on a dead file server.
 	for i, p := range processes {
-		if input := p.File(unix.Stdin); written[input] && p.IsPipe(unix.Stdin) {
+		if input := p.File(unix.Stdin); written[input] && (strings.HasPrefix(input, "pipe:") || readsNamedPipe(p.PID)) {
 			left[i].input = input
 		}
 	}

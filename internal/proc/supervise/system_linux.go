@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"fmt"
 	"os"
 	"os/signal"
 	"runtime"
@@ -47,6 +48,14 @@ func allows(get, set uintptr) bool {
 // hasAdopted reports whether this process has any child, and so may have adopted an orphan.
 func hasAdopted() bool {
 	return unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) != unix.ECHILD
+}
+
+// readsNamedPipe reports whether the process's stdin is a named pipe. Unlike stat(2), it uses only
+// the kernel's cache, so a dead file server cannot block the supervision of the job.
+func readsNamedPipe(pid int) bool {
+	var stat unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, fmt.Sprintf("/proc/%d/fd/0", pid), unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &stat)
+	return err == nil && stat.Mode&unix.S_IFMT == unix.S_IFIFO
 }
 
 // setForeground makes group the foreground process group of tty. It blocks SIGTTOU during the call,

@@ -20,6 +20,8 @@ func allowsSubreaper() bool { return false }
 
 func hasAdopted() bool { return false }
 
+func readsNamedPipe(int) bool { return false }
+
 func setForeground(tty, group int) bool {
 	uncatch(syscall.SIGTTOU)
 	return guard.SetForeground(tty, group)

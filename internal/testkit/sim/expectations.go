@@ -94,6 +94,7 @@ func (w *world) checkExpectedTicks() {
 	}
 
 	var changes []change
+	var startDelay time.Duration
 	for _, c := range w.commands {
 		if c.Verb == Apply {
 			changes = append(changes, change{c.At, c.Schedule, true})
@@ -105,6 +106,7 @@ func (w *world) checkExpectedTicks() {
 		}
 		if r.started() && r.Key == defaultKey && r.Schedule != "" {
 			changes = append(changes, change{r.At, r.Schedule, false})
+			startDelay = max(startDelay, r.At%cadenceOf(r.Schedule).every)
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.at, b.at) })
@@ -125,9 +127,10 @@ func (w *world) checkExpectedTicks() {
 
 		last := changes[next-1]
 		ran := slices.ContainsFunc(w.runs, func(r *run) bool { return r.RunID == nameOf(tick) && r.started() })
-		// A run on another schedule cancels the latest tick if that is not yet two minutes old.
+		// A run on another schedule cancels the latest tick if that is not yet overdue by two
+		// minutes, plus the delay with which the job has been starting.
 		mayBeCancelled := slices.ContainsFunc(changes[next:], func(c change) bool {
-			return !c.applied && c.schedule != last.schedule && c.at < tick+2*time.Minute
+			return !c.applied && c.schedule != last.schedule && c.at <= tick+2*time.Minute+startDelay
 		})
 
 		switch {

@@ -55,12 +55,14 @@ var periodNames = map[schedule.Period]string{
 }
 
 // describeSecondStart returns the problem and its remedy. It advises a pause only for today,
-// because a pause of days or months would also block retries.
+// because a pause of days or months would also block retries, and only if that pause would end
+// before the following start.
 func describeSecondStart(c crontab.Change, period schedule.Period, hasStore bool, now time.Time) string {
 	start := c.Move.To.After(now)
+	pauseEnd := c.Move.LatestStart(start).Add(pauseMargin)
 	problem := fmt.Sprintf("the new schedule would start %q a second time %s, at ", c.Key, periodNames[period])
 
-	if period != schedule.Day {
+	if period != schedule.Day || !pauseEnd.Before(c.Move.To.After(start)) {
 		problem += start.Local().Format("2006-01-02 15:04 MST")
 		if !hasStore {
 			problem += ", if the job has run on its old schedule, which its store cannot confirm"
@@ -74,8 +76,7 @@ func describeSecondStart(c crontab.Change, period schedule.Period, hasStore bool
 		problem, adviser = problem+", and its store cannot be queried for a pause", adviser.Unvalidated()
 	}
 
-	length := (start.Sub(now) + c.Move.Settings.Splay + pauseMargin).Round(time.Minute)
-	return problem + "; first skip that start with: " + adviser.Pause(c.Key, length)
+	return problem + "; first skip that start with: " + adviser.Pause(c.Key, pauseEnd.Sub(now).Round(time.Minute))
 }
 
 // startsAgain returns the period in which the next tick of the new schedule would be the job's
@@ -92,7 +93,8 @@ func startsAgain(m *crontab.Move, e *core.Entry, now time.Time) (period schedule
 		return period
 	}
 
-	if pause := health.PauseOf(e); pause != nil && (pause.ExpiresAt == nil || pause.ExpiresAt.After(next.Add(m.Settings.Splay))) {
+	pause, outlastsAnyPause := health.PauseOf(e), m.Settings.Wait == config.WaitForever
+	if pause != nil && !outlastsAnyPause && (pause.ExpiresAt == nil || pause.ExpiresAt.After(m.LatestStart(next))) {
 		return schedule.NoPeriod
 	}
 

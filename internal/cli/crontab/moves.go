@@ -21,6 +21,11 @@ type Move struct {
 	longest schedule.Period // in which both schedules fire at most once
 }
 
+// LatestStart returns until when the run of a tick may start, because it waits for a pause to end.
+func (m *Move) LatestStart(tick time.Time) time.Time {
+	return tick.Add(m.Settings.Splay).Add(m.Settings.Wait)
+}
+
 // SharedPeriod returns the shortest period that contains both earlier and next, a tick of the new
 // schedule, and in which each schedule fires at most once.
 func (m *Move) SharedPeriod(earlier, next time.Time) schedule.Period {

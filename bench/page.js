@@ -43,10 +43,8 @@ async function main() {
   }
 
   for (let i = 0; i < samples; i++) {
-    for (const {page, times} of i % 2 ? sides.toReversed() : sides) {
-      await nextPoll(page.url());
-      times.push(await page.evaluate(timeRefresh));
-    }
+    await Promise.all(urls.map(nextPoll)); // so that one server's polls do not always slow down the other's page
+    for (const {page, times} of i % 2 ? sides.toReversed() : sides) times.push(await page.evaluate(timeRefresh));
   }
 
   await browser.close();

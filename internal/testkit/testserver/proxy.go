@@ -269,7 +269,8 @@ func (p *Proxy) pump(l *link, from, to net.Conn, passes func(p *Proxy, b []byte)
 		}
 		if pass {
 			time.Sleep(delay)
-			_, err = to.Write(buf[:n])
+			// If this fails, the other pump ends the link, once it has forwarded that side's last data.
+			_, _ = to.Write(buf[:n])
 		}
 		if err != nil {
 			p.set(l.end)

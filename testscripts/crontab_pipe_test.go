@@ -3,11 +3,14 @@ package testscripts
 import (
 	"strings"
 	"testing"
+
+	"github.com/lockrun/lockrun/internal/testkit/tier"
 )
 
 // Debian's crontab program installs empty input, so a failed conversion must give it something that
 // it rejects.
 func TestFailedConversionInstallsNothing(t *testing.T) {
+	tier.Only(t, tier.Tools)
 	t.Parallel()
 	need(t, "root", "unshare", "cron", "bash")
 	h := newCronHost(t, "web-1", t.TempDir(), "")

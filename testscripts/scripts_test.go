@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -136,11 +137,25 @@ func have(what string) bool {
 	return err == nil
 }
 
+// checkTier rejects a program that only make ci installs, unless its tier is selected. Otherwise a
+// test in the wrong tier would fail only on a fresh machine.
+func checkTier(what string) error {
+	table, err := os.ReadFile(filepath.Join(repo, "scripts", "install-test-needs"))
+	if err != nil {
+		return err
+	}
+	if !tier.Selected(tier.Tools) && regexp.MustCompile(`(?m)^ci (sbin/)?`+regexp.QuoteMeta(what)+` `).Match(table) {
+		return fmt.Errorf("make test does not install %s; move this test to the tier %s", what, tier.Tools)
+	}
+	return nil
+}
+
 // need skips the test with a visible notice if a prerequisite is missing. In CI, it fails the test
 // instead.
 func need(t *testing.T, whats ...string) {
 	t.Helper()
 	for _, what := range whats {
+		testutil.Check(t, checkTier(what))
 		if !have(what) {
 			testserver.Missing(t, what+" is missing here")
 		}
@@ -156,6 +171,9 @@ func condition(cond string) (bool, error) {
 	what, ok := strings.CutPrefix(cond, "have:")
 	if !ok {
 		return false, fmt.Errorf("unknown condition %q", cond)
+	}
+	if err := checkTier(what); err != nil {
+		return false, err
 	}
 	if have(what) {
 		return true, nil

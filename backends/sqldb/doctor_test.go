@@ -61,8 +61,7 @@ func TestDoctorDetectsMariaDBReplica(t *testing.T) {
 	awaitReplicas(t, s, "0 connected", false)
 
 	replica := testserver.StartMariaDB(t, testserver.MariaDBConfig{Args: []string{"--server-id=2", "--rpl-semi-sync-slave-enabled"}})
-	_, port, _ := net.SplitHostPort(primary.Addr())
-	replica.Exec("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_USER = 'root', MASTER_PORT = " + port)
+	replica.SetPrimary(primary.Addr())
 	replica.Exec("START SLAVE")
 	awaitReplicas(t, s, "1 connected", true)
 
@@ -76,7 +75,7 @@ func TestDoctorDetectsMariaDBReplica(t *testing.T) {
 
 	// An asynchronous replica cannot acknowledge a commit in place of the semi-synchronous one.
 	second := testserver.StartMariaDB(t, testserver.MariaDBConfig{Args: []string{"--server-id=3"}})
-	second.Exec("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_USER = 'root', MASTER_PORT = " + port)
+	second.SetPrimary(primary.Addr())
 	second.Exec("START SLAVE")
 	awaitReplicas(t, s, "2 connected, and commits wait for a replica", false)
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 )
@@ -121,9 +122,16 @@ func ReplicateMariaDB(t TB, settings ...string) (Replicated, *MariaDB) {
 	replica := StartMariaDB(t, MariaDBConfig{Args: []string{"--server-id=2", "--read-only", "--rpl-semi-sync-slave-enabled"}})
 
 	link := StartProxy(t, primary.Addr())
-	replica.Exec(fmt.Sprintf("CHANGE MASTER TO master_host='127.0.0.1', master_port=%d, master_user='root'", link.port))
+	replica.SetPrimary(link.Addr())
 
 	return semiSynchronous(primary, replica, link, "Rpl_semi_sync_master_clients", settings), primary
+}
+
+// SetPrimary makes a MariaDB server replicate from addr, once START SLAVE is run. The link
+// has no TLS, which a replica requires by default since 11.4.
+func (m *MariaDB) SetPrimary(addr string) {
+	host, port, _ := net.SplitHostPort(addr)
+	m.Exec(fmt.Sprintf("CHANGE MASTER TO master_host='%s', master_port=%s, master_user='root', master_ssl=0, master_ssl_verify_server_cert=0", host, port))
 }
 
 // ReplicateMySQL is like ReplicateMariaDB, for MySQL.

@@ -72,7 +72,8 @@ func StartMariaDBPair(t TB) Pair {
 }
 
 func (m *MariaDB) replicateFrom(primary *MariaDB) {
-	m.Exec(fmt.Sprintf("CHANGE MASTER TO master_host='127.0.0.1', master_port=%d, master_user='root', master_use_gtid=current_pos", primary.port))
+	m.SetPrimary(primary.Addr())
+	m.Exec("CHANGE MASTER TO master_use_gtid=current_pos")
 	m.Exec("START SLAVE")
 }
 

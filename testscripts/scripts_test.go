@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -137,25 +136,12 @@ func have(what string) bool {
 	return err == nil
 }
 
-// checkTier rejects a program that only make ci installs, unless its tier is selected. Otherwise a
-// test in the wrong tier would fail only on a fresh machine.
-func checkTier(what string) error {
-	table, err := os.ReadFile(filepath.Join(repo, "scripts", "install-test-needs"))
-	if err != nil {
-		return err
-	}
-	if !tier.Selected(tier.Tools) && regexp.MustCompile(`(?m)^ci (sbin/)?`+regexp.QuoteMeta(what)+` `).Match(table) {
-		return fmt.Errorf("make test does not install %s; move this test to the tier %s", what, tier.Tools)
-	}
-	return nil
-}
-
 // need skips the test with a visible notice if a prerequisite is missing. In CI, it fails the test
 // instead.
 func need(t *testing.T, whats ...string) {
 	t.Helper()
 	for _, what := range whats {
-		testutil.Check(t, checkTier(what))
+		testutil.Check(t, tier.CheckNeed(repo, what))
 		if !have(what) {
 			testserver.Missing(t, what+" is missing here")
 		}
@@ -172,7 +158,7 @@ func condition(cond string) (bool, error) {
 	if !ok {
 		return false, fmt.Errorf("unknown condition %q", cond)
 	}
-	if err := checkTier(what); err != nil {
+	if err := tier.CheckNeed(repo, what); err != nil {
 		return false, err
 	}
 	if have(what) {

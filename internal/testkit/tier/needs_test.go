@@ -42,3 +42,21 @@ func TestUnavailablePackageCostsNoOtherPackage(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyToolsMayNeedWhatCIInstalls(t *testing.T) {
+	defer func(was Tier) { selected = was }(selected)
+
+	for _, c := range []struct {
+		tier    Tier
+		program string
+		allowed bool
+	}{
+		{Base, "cron", false}, {Base, "busybox", false}, {Guard, "cron", false},
+		{Base, "curl", true}, {Tools, "cron", true}, {"", "cron", true},
+	} {
+		selected = c.tier
+		if err := CheckNeed(repository, c.program); (err == nil) != c.allowed {
+			t.Errorf("%s in the tier %q: got %v, want allowed=%t", c.program, c.tier, err, c.allowed)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -59,6 +60,19 @@ func Only(t *testing.T, tiers ...Tier) {
 	if !Selected(tiers...) {
 		t.Skipf("not in the tier %s", selected)
 	}
+}
+
+// CheckNeed rejects a program that only make ci installs, unless Tools is selected. Otherwise a
+// test in the wrong tier would fail only on a fresh machine. root is the repository's directory.
+func CheckNeed(root, program string) error {
+	table, err := os.ReadFile(filepath.Join(root, "scripts", "install-test-needs"))
+	if err != nil {
+		return err
+	}
+	if !Selected(Tools) && regexp.MustCompile(`(?m)^ci (sbin/)?`+regexp.QuoteMeta(program)+` `).Match(table) {
+		return fmt.Errorf("make test does not install %s; move this test to the tier %s", program, Tools)
+	}
+	return nil
 }
 
 // Restrict omits the tests that declare no tier, if a tier other than Base is selected. Call it

@@ -11,33 +11,24 @@ import (
 	"github.com/lockrun/lockrun/internal/testkit/testutil"
 )
 
-// The previous release must keep an expectation through each of its writes, and run a job whose
-// key holds nothing else.
+// Each release must read the other's expectations, and keep them through each of its writes.
 func TestAnExpectationInAMixedFleet(t *testing.T) {
 	t.Parallel()
 	url := sqliteURL(t)
 	old, today := hosts(t, releases.Latest(), url)
 	today.exits(0, "init")
 
-	const fakeCrontab = "#!/bin/sh\nif [ $1 = -l ]; then cat installed; else cat >installed; fi\n"
-	testutil.WriteFile(t, filepath.Join(today.dir, "crontab"), fakeCrontab, 0o755)
-	today.write("installed", "")
-	today = today.with("PATH=" + today.dir + ":" + sandbox.Path())
-
-	// No tick of these schedules falls into the test.
-	month := time.Now().UTC().AddDate(0, 6, 0).Month()
-	scheduleOn := func(day int) string { return fmt.Sprintf("0 0 %d %d *", day, month) }
 	apply := func(day int) {
-		today.write("jobs", fmt.Sprintf("%s true # lockrun: --key k -b %s\n", scheduleOn(day), url))
-		today.with("TZ=UTC").exits(0, "crontab --apply jobs")
+		today.applyCrontab(fmt.Sprintf("%s true # lockrun: --key k -b %s", scheduleOn(day), url))
 	}
 	wantNext := func(day int) {
 		t.Helper()
-		today.exits(1, "status --json k").contains(fmt.Sprintf("-%02d-%02dT00:00:00.000000Z", month, day))
+		old.wantNextTick("k", day)
+		today.wantNextTick("k", day)
 	}
 
 	apply(10)
-	old.exits(1, "status --json k").contains(`"health":"unknown"`)
+	wantNext(10)
 	old.exits(0, "pause k")
 	old.exits(0, "resume k")
 	old.exits(0, "prune")
@@ -56,4 +47,24 @@ func TestAnExpectationInAMixedFleet(t *testing.T) {
 
 	old.exits(0, "forget k")
 	today.exits(1, "check").contains("nothing was checked")
+}
+
+// distantMonth has no tick that falls into a test.
+var distantMonth = time.Now().UTC().AddDate(0, 6, 0).Month()
+
+func scheduleOn(day int) string { return fmt.Sprintf("0 0 %d %d *", day, distantMonth) }
+
+// applyCrontab installs one line through a fake crontab program.
+func (h host) applyCrontab(line string) {
+	const fakeCrontab = "#!/bin/sh\ntouch installed; if [ $1 = -l ]; then cat installed; else cat >installed; fi\n"
+	testutil.WriteFile(h.t, filepath.Join(h.dir, "crontab"), fakeCrontab, 0o755)
+
+	h.write("jobs", line+"\n")
+	h.with("PATH="+h.dir+":"+sandbox.Path(), "TZ=UTC").exits(0, "crontab --apply jobs")
+}
+
+// wantNextTick checks that the job's next tick is that of scheduleOn(day).
+func (h host) wantNextTick(key string, day int) {
+	h.t.Helper()
+	h.exits(1, "status --json "+key).contains(fmt.Sprintf("-%02d-%02dT00:00:00.000000Z", distantMonth, day))
 }

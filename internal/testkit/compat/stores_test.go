@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -120,6 +121,11 @@ func testData(t *testing.T, s store, r releases.Release) {
 	if r.AtLeast("1.3.0") {
 		old.seedInterruptedRun()
 		today.checkInterruptedRun()
+	}
+
+	if r.AtLeast("1.9.0") {
+		old.applyCrontab(fmt.Sprintf("%s true # lockrun: --key expected -b '%s'", scheduleOn(10), s.url(spaceOf(r))))
+		today.wantNextTick("expected", 10)
 	}
 
 	if r == releases.Latest() {

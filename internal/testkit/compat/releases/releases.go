@@ -45,6 +45,7 @@ var All = []Release{
 	{"1.6.0", "c79114a", inConfig},            // notes of acknowledged duplicates and last attempts
 	{"1.7.0", "683fc9a", inConfig},            // awaited queues
 	{"1.8.0", "544dcf6", inConfig},            // the grace of a lease
+	{"1.9.0", "8b5a37b", inConfig},            // expected schedules
 }
 
 // Latest returns the newest release, the only one whose hosts may share a store with this build.

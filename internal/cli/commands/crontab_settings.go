@@ -3,6 +3,7 @@ package commands
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -54,6 +55,11 @@ func (s *jobSettings) of(l crontab.Line) (*config.Config, *schedule.Schedule) {
 
 	cfg, problems := config.Read(s.inv.Manual.Commands, argv, job.env, s.inv.Manual.ExitCodes)
 	if len(problems) > 0 || cfg.Help || cfg.RunID != "" || !schedule.Same(cfg.Schedule, l.Times()) || !s.reaches(cfg.Backends[0], job) {
+		return nil, nil
+	}
+
+	// BusyBox passes the daemon's own TZ to jobs.
+	if s.cron.Kind == crontab.BusyBox && !schedule.HasZone(cfg.Schedule) {
 		return nil, nil
 	}
 	return cfg, scheduleIn(cfg.Schedule, config.Variable(job.env, "TZ"))
@@ -121,15 +127,32 @@ func (s *jobSettings) reaches(st config.Store, job jobEnvironment) bool {
 		return err == nil && exists(u.Path)
 	}
 
-	given := map[string]bool{"host": len(u.Hosts) > 0, "dbname": len(u.Path) > 1, "user": u.User != ""}
+	given := parametersOf(u)
 	for name, parameter := range placeVariables[u.Scheme] {
-		if callers(name) != jobs(name) && !given[parameter] && u.Param(parameter) == "" {
+		if callers(name) != jobs(name) && !given[parameter] {
 			return false
 		}
 	}
 
 	// These URLs leave the cluster, account or database role to the user's own name and files.
-	hasRole := given["user"] || u.Param("user") != ""
-	isPersonal := slices.Contains([]string{"kubernetes", "dynamodb"}, u.Scheme) || (placeVariables[u.Scheme]["PGUSER"] != "" && !hasRole)
+	isPersonal := slices.Contains([]string{"kubernetes", "dynamodb"}, u.Scheme) || (placeVariables[u.Scheme]["PGUSER"] != "" && !given["user"])
 	return !job.isOther || !isPersonal
+}
+
+// parametersOf returns the parameters of placeVariables for which a run ignores the environment.
+func parametersOf(u *backends.URL) map[string]bool {
+	given := map[string]bool{"dbname": len(u.Path) > 1, "user": u.User != ""}
+	for _, addr := range u.Addrs("") {
+		host, port, _ := net.SplitHostPort(addr)
+		given["host"], given["port"] = given["host"] || host != "", given["port"] || port != ""
+	}
+	for name := range u.Query {
+		given[name] = given[name] || u.Param(name) != ""
+	}
+
+	// With such a complete URL, the PostgreSQL store uses its own defaults.
+	if given["user"] && given["host"] && given["dbname"] && !given["service"] {
+		given["port"], given["options"] = true, true
+	}
+	return given
 }

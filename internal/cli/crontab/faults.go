@@ -111,8 +111,14 @@ func (e *entry) lockOnLocalJob() string {
 	}) {
 		remedy = p.hostRemedy()
 	}
+	if c := s.Commands; len(c) == 1 && c[0].Name() == "systemctl" && slices.Contains(c[0].Args(), "start") {
+		remedy += waitForUnit
+	}
 	return work + onlyOneHost + remedy
 }
+
+// waitForUnit completes the remedy for a line that may start a job rather than a service.
+const waitForUnit = "; but if the unit is a oneshot job that only one host should run, write systemctl start --wait instead"
 
 func isShared(st config.Store) bool {
 	u, err := backends.ParseURL(st.URL)

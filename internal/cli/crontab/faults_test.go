@@ -94,6 +94,11 @@ func TestLockOnLocalJobIsRefused(t *testing.T) {
 		"echo 3 >/proc/sys/vm/drop_caches":            onlySkip,
 		"service agent status || service agent start": onlySkip,
 		"pgrep agent || sudo systemctl start agent":   onlySkip,
+		"systemctl restart agent":                     onlySkip,
+
+		// With skip alone, every host would run a oneshot unit.
+		"systemctl start invoices.service":          markSkip + waitForUnit,
+		"sudo systemctl start invoices 2>/dev/null": markSkip + waitForUnit,
 
 		// With skip alone, every host would charge the cards.
 		"./charge_cards && systemctl reload nginx": skipOrOK,

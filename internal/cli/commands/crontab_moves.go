@@ -62,7 +62,7 @@ func describeSecondStart(c crontab.Change, period schedule.Period, hasStore bool
 	pauseEnd := c.Move.LatestStart(start).Add(pauseMargin)
 	problem := fmt.Sprintf("the new schedule would start %q a second time %s, at ", c.Key, periodNames[period])
 
-	if period != schedule.Day || !pauseEnd.Before(c.Move.To.After(start)) {
+	if period != schedule.Day || !c.IsLiteral() || !pauseEnd.Before(c.Move.To.After(start)) {
 		problem += start.Local().Format("2006-01-02 15:04 MST")
 		if !hasStore {
 			problem += ", if the job has run on its old schedule, which its store cannot confirm"

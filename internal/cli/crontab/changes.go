@@ -54,6 +54,12 @@ func (c Change) IsDescribedAs(about string) bool {
 	return about == c.About || (isGenerated && slices.Contains(c.generatedAbouts, about))
 }
 
+// IsLiteral reports whether a command can name the job's key and stores, because the shell computes
+// none of them.
+func (c Change) IsLiteral() bool {
+	return !isComputed(c.Key) && !slices.ContainsFunc(slices.Concat(c.Flags["backend"], c.Flags["record"], c.Flags["fallback"]), isComputed)
+}
+
 // entry is a crontab line that runs a command, in the form that Compare uses.
 type entry struct {
 	line                      int
@@ -104,7 +110,7 @@ func Compare(old, next string, o Options) ([]Change, []Finding) {
 		if c.Stray = strays < maxCandidates && r.isStray(e); c.Stray { // each search reads all of after
 			strays++
 		}
-		c.Retired = e.key != "" && e.isUnder(prefixes)
+		c.Retired = e.key != "" && e.isUnder(prefixes) && c.IsLiteral()
 		changes = append(changes, c)
 	}
 	return append(changes, variables...), r.sorted()

@@ -5,7 +5,8 @@
 #     nagios.sh
 #     nagios.sh order-reconcile --succeeded-within 26h
 #
-# WARNING means that an interrupted run has no attempts left and needs "lockrun retry" or "lockrun done".
+# WARNING means that an interrupted run has no attempts left and needs "lockrun retry" or "lockrun done", or that a
+# host has gone silent.
 # UNKNOWN means that the store is unreachable or contains no jobs, or that an option is invalid.
 
 # report STATE: prints the output of lockrun check. Notifications usually show only the first line,
@@ -31,7 +32,7 @@ fi
 case $status in
 0)
 	case $said in
-	*"has an unresolved run"*) report WARNING; exit 1 ;;
+	*"has an unresolved run"* | *"these hosts have gone silent"*) report WARNING; exit 1 ;;
 	esac
 	case ${1-} in
 	"" | -*) echo "OK: all jobs are fine" ;;

@@ -66,4 +66,10 @@ func TestAnsibleExample(t *testing.T) {
 	if ran := h.read(h.file("ran")); ran != "shop/invoices send_invoices\n" {
 		t.Errorf("the jobs logged %q, want one run of shop/invoices", ran)
 	}
+
+	const unreachable = "backend_timeout = '100ms'\n[backends.prod]\nurl = 'redis://127.0.0.1:1'\n"
+	testutil.WriteFile(t, h.file(".config/lockrun/config.toml"), unreachable, 0o600)
+	if output := h.bash(play, repo).slow().wants(0).stdout(); !strings.Contains(output, "cannot record the schedules") {
+		t.Errorf("the play hides that the store is unavailable:\n%s", output)
+	}
 }

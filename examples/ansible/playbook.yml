@@ -38,3 +38,9 @@
         stdin: "{{ lookup('ansible.builtin.template', 'jobs.cron') }}"
       register: applied
       changed_when: applied.stdout != 'nothing changes'
+
+    # lockrun exits 0 if it has installed the file but cannot record the schedules in the store.
+    - name: Show lockrun's messages
+      ansible.builtin.debug:
+        var: applied.stderr_lines
+      when: applied.stderr | default('') != ''

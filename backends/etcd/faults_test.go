@@ -6,9 +6,11 @@ import (
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/backends/backendtest"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/storekit/httpclient"
 	"github.com/lockrun/lockrun/internal/testkit/snapshottest"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
+	"github.com/lockrun/lockrun/lease"
 )
 
 // enableLogins creates the users root, reader (read-only) and writer, and turns on authentication.
@@ -70,6 +72,18 @@ func TestErrors(t *testing.T) {
 	backendtest.Refuses(t, reader, backendtest.Permanent, "grant-permission")
 	backendtest.Refuses(t, at("root:right@"+plain.Addr()), backendtest.Permanent, "remove the user")
 	testServerFaults(t, plain)
+}
+
+// etcd 3.4 checks no permissions in nested transactions, so the store must not use them.
+func TestAReaderCannotRecordASchedule(t *testing.T) {
+	t.Parallel()
+	server := testserver.StartEtcd(t)
+	enableLogins(t, server)
+	reader := driver.Open(t, "etcd://reader:right@"+server.Addr())
+
+	err := core.Of(lease.New(reader, backends.Options{})).Expect(t.Context(), []core.InstalledJob{{Key: "k", Schedule: "@daily", Zone: "UTC"}})
+	backendtest.Fails(t, err, true, "grant-permission")
+	backendtest.Sees(t, reader, 0)
 }
 
 // etcd returns the same status for an exceeded limit as for a wrong password.

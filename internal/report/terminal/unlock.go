@@ -48,7 +48,7 @@ func (a Adviser) forDeadHolder(l backends.State) Choice {
 	case l.RunID == "":
 		advice.Caution = "another run is waiting, and may start the job from the beginning once the lock is free"
 	default:
-		advice.Caution = "another run is waiting for the lock, but can repeat " + shownKey(l.RunID) + " only if --attempts allows another attempt"
+		advice.Caution = "another run is waiting for the lock, and may repeat " + shownKey(l.RunID) + ", unless a limit such as --attempts prevents that"
 	}
 	return advice
 }

@@ -15,10 +15,10 @@ import (
 // This file works out which ticks a job with several stores has missed. A range of missed ticks is
 // called a gap.
 //
-// Gaps are read only from the main store. Another store may see only this host's runs, and would
-// count the ticks that other hosts ran as missed. The other stores are used only to shrink the
-// gaps: if one of them shows that a tick started while the main store was unavailable, that tick
-// was not missed.
+// Gaps are read only from the store that expects the job's schedule, or else from the main store.
+// Another store may see only this host's runs, and would count the ticks that other hosts ran as
+// missed. The other stores are used only to shrink the gaps: if one of them shows that a tick
+// started while the main store was unavailable, that tick was not missed.
 
 // fillGaps checks the ticks that e lists as missed against another store, m. If m shows that a tick
 // did start, fillGaps removes that tick from the list.

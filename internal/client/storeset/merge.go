@@ -75,6 +75,8 @@ func (g *merger) yieldBefore(end string, yield func(*core.Entry, error) bool) bo
 // merge adds to e the data that the other stores have for e.Key. The job's health is later computed
 // from the merged entry, so that every command reports the same health.
 func (g *merger) merge(e *core.Entry) *core.Entry {
+	g.adoptExpectation(e)
+
 	for _, c := range g.cursors {
 		if c.entry == nil || c.entry.Key != e.Key {
 			continue
@@ -87,9 +89,6 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 		e.Roster = roster.Merge(e.Roster, c.entry.Roster)
 		e.Drains = slices.Concat(e.Drains, c.entry.Drains)
 		e.States = mergeStates(e.States, c.Member, c.entry.States)
-		if e.Expected == nil && c.Is(Backend) { // the job may list its stores in another order
-			e.Expected = c.entry.Expected
-		}
 
 		if err := g.fillGaps(e, c.Member); err != nil {
 			c.entry = nil
@@ -100,6 +99,22 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 	}
 
 	return e
+}
+
+// adoptExpectation gives e the expectations of another store, if the job lists its stores in
+// another order than the report. It also takes that store's ticks, because no other store tracks
+// the ticks of an expected schedule.
+func (g *merger) adoptExpectation(e *core.Entry) {
+	for _, c := range g.cursors {
+		if e.Expected != nil || c.entry == nil || c.entry.Key != e.Key || !c.Is(Backend) || c.entry.Expected == nil {
+			continue
+		}
+
+		e.Expected, e.Ticks = c.entry.Expected, c.entry.Ticks
+		if e.Known {
+			_ = g.fillGaps(e, g.set.Main()) // after an error, the ticks remain listed as missed
+		}
+	}
 }
 
 // mergeStates combines two views of one key: `own` is the state known so far, and `other` is the

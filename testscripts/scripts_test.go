@@ -126,6 +126,8 @@ func have(what string) bool {
 		return sandbox.WithC
 	case "unshare":
 		return exec.Command("unshare", "--mount", "--propagation", "private", "true").Run() == nil
+	case "userns": // on a host that maps every user
+		return exec.Command("sh", "-c", "grep -q 4294967295 /proc/self/uid_map && unshare --map-user=65534 true").Run() == nil
 	case "strace":
 		return exec.Command("strace", "-o", os.DevNull, "true").Run() == nil
 	case "cron":

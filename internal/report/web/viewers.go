@@ -27,7 +27,7 @@ func (v Viewers) check(r *http.Request) error {
 
 	uid, found := senderOf(r)
 	switch {
-	case !found:
+	case !found || sockets.IsAmbiguous(uid):
 		return errors.New("stored output is hidden, because lockrun serve cannot identify the local user who opened this page; " +
 			"read the output with lockrun logs")
 	case slices.Contains(v, uid):
@@ -37,9 +37,6 @@ func (v Viewers) check(r *http.Request) error {
 	name := uid
 	if account, err := user.LookupId(uid); err == nil {
 		name = account.Username
-	}
-	if uid == sockets.OverflowUID() { // allowing this ID could allow every local user
-		return fmt.Errorf("stored output is hidden from the local user %s; read the output with lockrun logs", name)
 	}
 	return fmt.Errorf("stored output is hidden from the local user %s; to allow it, start lockrun serve with --allow-user %[1]s", name)
 }

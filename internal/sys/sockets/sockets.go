@@ -3,7 +3,6 @@ package sockets
 
 import (
 	"bufio"
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"iter"
@@ -28,13 +27,6 @@ func Owner(local, remote netip.AddrPort) (uid string, found bool) {
 		}
 	}
 	return "", false
-}
-
-// OverflowUID returns the ID that Owner reports for every user whom this process's user namespace
-// does not map.
-func OverflowUID() string {
-	text, _ := os.ReadFile("/proc/sys/kernel/overflowuid")
-	return cmp.Or(strings.TrimSpace(string(text)), "65534")
 }
 
 // ownerIn returns the owner of a socket in one of the kernel's tables, or "".

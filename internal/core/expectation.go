@@ -21,7 +21,8 @@ type InstalledJob struct {
 	Splay          time.Duration
 
 	// Changed means that the host's own line had another schedule until now. Only then may the job
-	// return to a schedule that its key has used before, because the host may be out of date.
+	// return to a schedule that its key has used before, because the host may be out of date. Any
+	// host may restore the schedule of the key's last run.
 	Changed bool
 }
 

@@ -61,3 +61,18 @@ func (s *Schedule) atMostOncePer(p Period) bool {
 	}
 	return true
 }
+
+// ByDates reports whether the schedule selects its days by date, regardless of the weekday.
+func (s *Schedule) ByDates() bool { return s.days.ofWeek == everyDay.ofWeek && !s.days.either }
+
+// MonthOf returns the month that contains t in the schedule's time zone.
+func (s *Schedule) MonthOf(t time.Time) (year int, month time.Month) {
+	year, month, _ = t.In(s.loc).Date()
+	return year, month
+}
+
+// Month returns the first and the last second of a month in the schedule's time zone.
+func (s *Schedule) Month(year int, month time.Month) (first, last time.Time) {
+	first = time.Date(year, month, 1, 0, 0, 0, 0, s.loc)
+	return first, time.Date(year, month+1, 1, 0, 0, 0, 0, s.loc).Add(-time.Second)
+}

@@ -163,10 +163,15 @@ func TestAChangedScheduleHidesNoMiss(t *testing.T) {
 	onBothReleases(t, "a host from an old image", func(f *fleet) {
 		f.ran(at1501, "1 15:01")
 		f.at("2 08:00").change(at1241)
-		f.wantWrite(f.at("2 09:00").apply(at1501), false)
-		f.at("2 14:00").want(health.Late, "2 12:41×1")
+		f.wantWrite(f.at("2 09:00").apply(at1501), true) // indistinguishable from a rollback
+		f.at("2 14:00").want(health.OK).wantNext("2 15:01")
+		f.at("2 16:02").want(health.Late, "2 15:01×1")
+	})
 
-		f.run(at1241, "2 12:41", backends.Succeeded)
+	onBothReleases(t, "a host from an old image, after the new schedule has run", func(f *fleet) {
+		f.ran(at1501, "1 15:01")
+		f.at("2 08:00").change(at1241)
+		f.ran(at1241, "2 12:41")
 		f.wantWrite(f.apply(at1501), false)
 		f.wantWrite(f.change(at1241), false)
 	})

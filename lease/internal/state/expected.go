@@ -45,6 +45,7 @@ func (d *Document) Expect(job core.InstalledJob, at Moment) bool {
 	// The last expectation does not count as used if a host with the old line has superseded it.
 	// Otherwise only that host could complete the change.
 	current, replaced := d.Ledger.current(), d.Expected[:max(len(d.Expected)-1, 0)]
+	ranLast := current != nil && current.is(job.Schedule, job.Zone)
 	pending := d.pendingExpectation()
 	if pending != nil {
 		current = &pending.Calendar
@@ -52,7 +53,8 @@ func (d *Document) Expect(job core.InstalledJob, at Moment) bool {
 
 	isExpected := current != nil && current.is(job.Schedule, job.Zone)
 	wasUsed := d.Ledger.find(job.Schedule, job.Zone) != nil || slices.ContainsFunc(replaced, isJobs)
-	if isExpected || (wasUsed && !job.Changed) || schedule.Recorded(job.Schedule, job.Zone) == nil {
+	mayRestore := job.Changed || ranLast
+	if isExpected || (wasUsed && !mayRestore) || schedule.Recorded(job.Schedule, job.Zone) == nil {
 		return false
 	}
 
@@ -99,22 +101,6 @@ func (d *Document) pendingExpectation() *Expectation {
 func (d *Document) lostSchedule(x *Expectation) bool {
 	manual := slices.DeleteFunc(d.Log.Records(), func(r backends.Record) bool { return r.Schedule != "" })
 	return health.Supersedes(manual, time.Unix(x.Since, 0))
-}
-
-// losesRun reports whether a change of schedule at now leaves a day, week, month or year without
-// its run. That happens if the period contains next, the old schedule's next tick, and the new
-// schedule's tick in that period has passed.
-func (d *Document) losesRun(from, to *schedule.Schedule, next, now time.Time) bool {
-	period := schedule.CommonPeriod(from, to)
-
-	return slices.ContainsFunc([]*schedule.Schedule{from, to}, func(zone *schedule.Schedule) bool {
-		for id, runState := range d.Runs {
-			if tick, isTick := schedule.ParseTick(id); isTick && runState.Started() && zone.SamePeriod(period, tick, next) {
-				return false
-			}
-		}
-		return zone.SamePeriod(period, to.Before(now), next)
-	})
 }
 
 // settleExpected updates d.Expected, and drops what ended before the Unix time expiry. The ledger

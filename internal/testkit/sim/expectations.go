@@ -91,13 +91,13 @@ func (w *world) checkExpectedTicks() {
 		at       time.Duration
 		schedule string
 		applied  bool
+		delay    time.Duration // how long after its tick the run started
 	}
 
 	var changes []change
-	var startDelay time.Duration
 	for _, c := range w.commands {
 		if c.Verb == Apply {
-			changes = append(changes, change{c.At, c.Schedule, true})
+			changes = append(changes, change{c.At, c.Schedule, true, 0})
 		}
 	}
 	for _, r := range w.runs {
@@ -105,11 +105,19 @@ func (w *world) checkExpectedTicks() {
 			return // --catch-up starts ticks at other times
 		}
 		if r.started() && r.Key == defaultKey && r.Schedule != "" {
-			changes = append(changes, change{r.At, r.Schedule, false})
-			startDelay = max(startDelay, r.At%cadenceOf(r.Schedule).every)
+			changes = append(changes, change{r.At, r.Schedule, false, r.At % cadenceOf(r.Schedule).every})
 		}
 	}
 	slices.SortFunc(changes, func(a, b change) int { return cmp.Compare(a.at, b.at) })
+
+	previousDelay := func(at time.Duration) time.Duration {
+		for _, c := range slices.Backward(changes) {
+			if !c.applied && c.at < at {
+				return c.delay
+			}
+		}
+		return 0
+	}
 
 	history := w.carryOut(Command{Verb: Table}).records
 	gaps := backends.Query{Outcomes: []backends.Outcome{backends.Missed}}.Select(history)
@@ -128,9 +136,9 @@ func (w *world) checkExpectedTicks() {
 		last := changes[next-1]
 		ran := slices.ContainsFunc(w.runs, func(r *run) bool { return r.RunID == nameOf(tick) && r.started() })
 		// A run on another schedule cancels the latest tick if that is not yet overdue by two
-		// minutes, plus the delay with which the job has been starting.
+		// minutes, plus the delay with which the previous run started.
 		mayBeCancelled := slices.ContainsFunc(changes[next:], func(c change) bool {
-			return !c.applied && c.schedule != last.schedule && c.at <= tick+2*time.Minute+startDelay
+			return !c.applied && c.schedule != last.schedule && c.at <= tick+2*time.Minute+previousDelay(c.at)
 		})
 
 		switch {

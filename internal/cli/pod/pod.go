@@ -35,7 +35,7 @@ func IsContainerCommand() bool {
 // Run is a lockrun process that is running a job or waiting for its lock.
 type Run struct {
 	proctable.Process
-	Cfg *config.Config
+	Cfg *config.Config // Command and About may be blank while the job is starting
 }
 
 // Runs returns the runs of key in this container. Outside a pod it returns nil.

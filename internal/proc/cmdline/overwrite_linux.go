@@ -28,6 +28,7 @@ func Overwrite(mask func(arg string) string) {
 	}
 
 	if !slices.Equal(masked, os.Args) {
+		keepOriginal()
 		show(masked)
 	}
 }
@@ -45,7 +46,6 @@ func Hide(edit func(args []string) []string) (reveal func()) {
 }
 
 func show(args []string) {
-	keepOriginal()
 	for i, arg := range args {
 		copy(memory[i], arg)
 	}
@@ -53,8 +53,10 @@ func show(args []string) {
 
 // keepOriginal saves the command line for Original. If that fails, Original returns the visible
 // arguments, which is better than showing a secret.
-var keepOriginal = sync.OnceFunc(func() {
+//
+// Hide must not call it, because a system call filter may kill a process that creates a memory file.
+func keepOriginal() {
 	if fd, err := unix.MemfdCreate(originalName, unix.MFD_CLOEXEC); err == nil {
 		_, _ = unix.Write(fd, []byte(strings.Join(os.Args, "\x00")+"\x00"))
 	}
-})
+}

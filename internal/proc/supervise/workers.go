@@ -23,13 +23,14 @@ var longestWorkerWait = time.Hour
 const waitAfterFailure = 10 * time.Second
 
 // workerNoticeDelay is how long lockrun waits for workers before it says so. Timers get the same
-// time, because the script may have cancelled them just before it exited.
+// time after the last other work, which may have cancelled them just before it exited.
 const workerNoticeDelay = 2 * time.Second
 
 // workerWait is the state of the wait for workers.
 type workerWait struct {
 	active    bool
 	announced bool
+	workSeen  time.Duration // when a worker other than a timer was last seen
 
 	// resultStands means that a signal has ended the workers, but does not affect the job's result.
 	resultStands bool
@@ -46,6 +47,10 @@ func (t *Tree) awaitsWorkers(now time.Duration) bool {
 	workers, timers := t.findWorkers(now)
 	if len(workers) == 0 {
 		return false
+	}
+
+	if !timers {
+		t.workers.workSeen = now
 	}
 
 	worker := mainWorker(workers)
@@ -84,7 +89,7 @@ func (t *Tree) workerLimit(now time.Duration, onlyTimers bool) string {
 		return "--timeout has passed"
 	case now >= t.endedAt+longestWorkerWait:
 		return "an hour has passed"
-	case onlyTimers && now >= t.endedAt+workerNoticeDelay:
+	case onlyTimers && now >= max(t.endedAt, t.workers.workSeen)+workerNoticeDelay:
 		return "only a timer remains"
 	case t.status != 0 && !t.job.RestartsAfterFailure && now >= t.endedAt+waitAfterFailure:
 		return "the command has failed"

@@ -23,9 +23,10 @@ type Unreleased struct {
 //
 // It is long, because MySQL counts each abandoned connection towards max_connect_errors, and then
 // blocks the host or proxy for all its clients. It is only a fraction of the remaining lease, so
-// that a lost request can still be repeated, even if a client library waits for it that long.
+// that a lost request can still be repeated, even if a client library waits for it that long. The
+// cap leaves time for a second request in the minute for which a container waits.
 func (u Unreleased) Timeout(backendTimeout time.Duration) time.Duration {
-	return max(min((u.Until-u.From)/6, time.Minute), backendTimeout)
+	return max(min((u.Until-u.From)/6, 30*time.Second), backendTimeout)
 }
 
 // RepeatRelease repeats the release in each store until the store responds or the lease has

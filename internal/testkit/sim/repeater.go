@@ -68,7 +68,7 @@ func (w *world) repeatedBy(r *run) time.Duration {
 // firstRepetitionTimeout returns the timeout of a repeater's first request, if the lease lasts for
 // remaining.
 func firstRepetitionTimeout(remaining time.Duration) time.Duration {
-	return max(requestTimeout, min(remaining/6, time.Minute))
+	return max(requestTimeout, min(remaining/6, 30*time.Second))
 }
 
 // lostRepetitions returns the periods in which r's repeater may still wait for a request that got

@@ -38,7 +38,7 @@ var promiseScenarios = []scenario{
 		Plan{Steps: []Step{Run{TTL: 120 * s, Job: 2 * s}, Outage{At: 1 * s, For: 10 * s, Silent: true}, Run{At: 45 * s}}}},
 
 	{"a repeated release doubles its timeout during a long stall", "succeeded succeeded",
-		Plan{Steps: []Step{Run{TTL: 2700 * s, Job: 2 * s}, Outage{At: 1 * s, For: 400 * s, Silent: true}, Run{At: 500 * s}}}},
+		Plan{Steps: []Step{Run{TTL: 2700 * s, Job: 2 * s}, Outage{At: 1 * s, For: 200 * s, Silent: true}, Run{At: 250 * s}}}},
 
 	{"the last repetition ends with the lease", "succeeded succeeded",
 		Plan{Steps: []Step{Run{TTL: 120 * s, Job: 2 * s}, Outage{At: 1 * s, For: 200 * s, Silent: true}, Run{At: 210 * s}}}},

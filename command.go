@@ -171,7 +171,7 @@ func (c *command) resultOf(t try) run.Result {
 	result := run.Result{
 		Tries: t.number, StartedAt: t.startedAt, Duration: boottime.Now() - t.startedAt,
 		Failed: t.Code != 0, Cause: stopCauses[t.Cause], StopDenied: t.StopDenied, Survivors: !t.Gone,
-		Signal: supervise.SignalName(t.Signal), Signalled: t.Cause == supervise.CauseSignal,
+		Signal: supervise.SignalName(t.Signal), Signalled: t.Cause == supervise.CauseSignal, WorkersKilled: t.WorkersKilled,
 		KeepsOutput: c.Cfg.KeepOutput > 0, Output: c.output.String(), DiskFull: c.output.MetFullDisk(),
 	}
 

@@ -269,8 +269,8 @@ type End struct {
 	// "cancellation" if a context was cancelled.
 	Signal string
 
-	// Interrupted means that something other than a signal, such as a panic, cut the job short. Its
-	// only effect is to start the lock delay.
+	// Interrupted means that work was cut short although Signal is empty, as by a panic. Its only
+	// effect is to start the lock delay.
 	Interrupted bool
 }
 

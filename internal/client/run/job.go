@@ -65,6 +65,10 @@ type Result struct {
 
 	Signalled bool // a signal has reached the job, through this process or straight from the terminal
 
+	// WorkersKilled means that a signal ended the job's background processes without affecting its
+	// result. Their remote work may continue, so the lock delay starts.
+	WorkersKilled bool
+
 	Cancellation Cancellation
 
 	// Detail explains a failure if the exit code is not sufficient. If Cause is TimeIsUp, Detail

@@ -46,7 +46,8 @@ func (r *Run) endOf(e Ending) backends.End {
 	job := e.Job
 	end := backends.End{
 		Outcome: e.Outcome, Reason: r.withOutage(e.Reason),
-		ExitCode: job.ExitCode, Tries: job.Tries, Duration: job.Duration, Signal: job.Signal, Interrupted: job.Panicked,
+		ExitCode: job.ExitCode, Tries: job.Tries, Duration: job.Duration, Signal: job.Signal,
+		Interrupted: job.Panicked || job.WorkersKilled,
 	}
 	if e.Outcome == backends.Succeeded {
 		return end

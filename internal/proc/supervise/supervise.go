@@ -121,6 +121,10 @@ type Result struct {
 	// code says nothing about their work.
 	Unfinished bool
 
+	// WorkersKilled is true if a forwarded signal ended the workers, but Code stands as the job's
+	// result.
+	WorkersKilled bool
+
 	// Gone is true if every descendant is dead or was left running on purpose. Do not release the
 	// lease if Gone is false, because a process that survived SIGKILL may still be working.
 	Gone bool

@@ -214,7 +214,7 @@ func (t *Tree) finish() Result {
 	t.detach()
 
 	r := Result{Ended: t.ended, Cause: t.cause, Gone: t.gone, Left: t.left, Signal: t.signal}
-	r.Cancelled, r.Unfinished = t.cancelled, t.unfinished
+	r.Cancelled, r.Unfinished, r.WorkersKilled = t.cancelled, t.unfinished, t.workers.resultStands
 	if t.workers.resultStands && t.cause == CauseSignal {
 		r.Cause, r.Signal = CauseNone, 0
 	}

@@ -50,7 +50,7 @@ func newCommand(inv *invocation.Invocation, r *run.Run, signals *invocation.Sign
 	owner := r.Request.Owner
 	cmd.instructGuard = sync.OnceFunc(func() {
 		cmd.starter.Prepare()
-		cmd.starter.SetCrashOrders(laterelease.EncodeOrders(inv.Cfg, r.Stores, owner))
+		cmd.starter.SetCrashOrders(laterelease.EncodeOrders(inv.Cfg, owner))
 	})
 	return cmd
 }

@@ -174,6 +174,10 @@ type Options struct {
 	// the store nor need write permission. A missing SQLite database then appears to be empty.
 	ReadOnly bool
 
+	// NoCreate keeps a missing SQLite database from being created. It then appears to be empty, and
+	// rejects writes.
+	NoCreate bool
+
 	// Timeout bounds operations that have no caller's context, such as reconnecting. It corresponds
 	// to --backend-timeout.
 	Timeout time.Duration

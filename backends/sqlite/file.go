@@ -129,7 +129,7 @@ func (s *Store) connect() error {
 		home.RestrictRootDir()
 	}
 	if errors.Is(err, fs.ErrNotExist) || err == nil && st.Size == 0 {
-		if s.readOnly {
+		if s.readOnly || s.noCreate {
 			return nil // a nil connection reads as an empty store
 		}
 		if err = s.create(); err == nil {

@@ -47,6 +47,7 @@ const checkpointSize = 256 << 10
 type Store struct {
 	path     string
 	readOnly bool
+	noCreate bool
 	syncs    chan struct{} // holds one element for each sync in progress
 	turn     chan struct{} // a one-element semaphore that guards the fields below
 	c        *conn         // nil if the file is missing or not yet open
@@ -71,7 +72,7 @@ var (
 )
 
 // Open returns the store for a URL of the form sqlite:///absolute/path. The first operation opens
-// the file, and creates it unless o.ReadOnly is set.
+// the file, and creates it unless o.ReadOnly or o.NoCreate is set.
 func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 	if err := scheme.Check(u, "sqlite"); err != nil {
 		return nil, err
@@ -84,7 +85,7 @@ func Open(u *backends.URL, o backends.Options) (backends.Store, error) {
 		return nil, u.Wrong("the URL must contain an absolute path to a file", "sqlite:///var/lib/lockrun/lockrun.db, with three slashes")
 	}
 	return &Store{
-		path: filepath.Clean(u.Path), readOnly: o.ReadOnly,
+		path: filepath.Clean(u.Path), readOnly: o.ReadOnly, noCreate: o.NoCreate,
 		syncs: make(chan struct{}, maxSyncs), turn: make(chan struct{}, 1),
 	}, nil
 }
@@ -135,6 +136,9 @@ func (s *Store) Swap(ctx context.Context, name, version string, data []byte) (ba
 
 	written := false // do may retry the callback after the write has succeeded
 	a, err := s.do(ctx, func(c *conn, a *opResult) (err error) {
+		if c == nil && s.noCreate { // not a conflict, which the caller would retry immediately
+			return backends.Permanent("the database file has been deleted", "")
+		}
 		if !written {
 			written, err = c.change(text, name, version, is.Version, append([]byte{}, data...))
 		}

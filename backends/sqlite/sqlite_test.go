@@ -3,6 +3,7 @@ package sqlite
 import (
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -35,4 +36,27 @@ func opened(t testing.TB, path string, o backends.Options) *Store {
 		t.Fatal(err)
 	}
 	return s.(*Store)
+}
+
+func TestNoCreateLeavesADeletedFileMissing(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lockrun.db")
+	creator, s := opened(t, path, backends.Options{}), opened(t, path, backends.Options{NoCreate: true})
+	defer creator.Close()
+	defer s.Close()
+
+	_, _, err := creator.Load(t.Context(), "k/x")
+	testutil.Check(t, err)
+	item, _, err := s.Swap(t.Context(), "k/x", "", []byte("held"))
+	testutil.Check(t, err)
+	testutil.Check(t, os.Remove(path))
+
+	if _, _, err := s.Swap(t.Context(), "k/x", item.Version, nil); err == nil || errors.Is(err, backends.ErrConflict) {
+		t.Errorf("the write returned %v, want an error other than a conflict", err)
+	}
+	if items, _, err := s.Load(t.Context(), "k/x"); err != nil || items[0].Version != "" {
+		t.Errorf("got %v, %v; want an empty store", items, err)
+	}
+	if _, err := os.Stat(path); err == nil {
+		t.Error("the file was created again")
+	}
 }

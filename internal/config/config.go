@@ -30,6 +30,7 @@ type Config struct {
 
 	ReadOnly   bool // open the stores read-only
 	KeepLayout bool // opening a store must not migrate it
+	NoCreate   bool // opening a store must not create a missing file
 
 	JobKeep map[string]backends.Keep // prune: Keep for each key that has a [jobs.KEY] table
 

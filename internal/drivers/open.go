@@ -90,7 +90,7 @@ func Open(cfg *config.Config) (_ core.Backend, err error) {
 	}
 	secret.SetOrigin(u, st.Origin())
 
-	o := backends.Options{Keep: cfg.Keep, ReadOnly: cfg.ReadOnly, Timeout: cfg.BackendTimeout}
+	o := backends.Options{Keep: cfg.Keep, ReadOnly: cfg.ReadOnly, NoCreate: cfg.NoCreate, Timeout: cfg.BackendTimeout}
 	store, again, err := reopen.Open(open, u, o)
 	if err != nil {
 		return nil, err

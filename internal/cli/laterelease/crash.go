@@ -20,14 +20,9 @@ type crashOrders struct {
 	With       []string
 }
 
-// EncodeOrders returns the orders for a run's guard, or "" if no store needs to be notified of a
-// crash.
-func EncodeOrders(cfg *config.Config, set *storeset.Set, owner string) string {
+// EncodeOrders returns the orders for a run's guard.
+func EncodeOrders(cfg *config.Config, owner string) string {
 	o := crashOrders{stores: storesOf(cfg), Key: cfg.Key, Owner: owner, With: holder.Names(cfg.With)}
-	if !o.needNotice(set) {
-		return ""
-	}
-
 	encoded, _ := json.Marshal(o) // cannot fail for these field types
 	return string(encoded)
 }

@@ -17,7 +17,7 @@ import (
 
 // Each URL stands for an in-memory store. Like the real guard, the test decodes the orders and
 // reopens the stores.
-func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
+func TestTheGuardEndsTheLeaseInEachStore(t *testing.T) {
 	const redis, other, sqlite = "redis://127.0.0.1:1", "redis://127.0.0.1:2", "sqlite:///nowhere/lockrun.db"
 
 	for name, c := range map[string]struct {
@@ -28,7 +28,7 @@ func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 	}{
 		"several stores": {backends: []string{redis, other}, want: map[string]string{redis: backends.Free, other: backends.Free}},
 		"a fallback": {backends: []string{sqlite}, fallback: other,
-			want: map[string]string{sqlite: backends.Held, other: backends.Free}},
+			want: map[string]string{sqlite: backends.Free, other: backends.Free}},
 		"SQLite with a lock delay": {backends: []string{sqlite}, delay: time.Hour, want: map[string]string{sqlite: backends.LockDelay}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestTheGuardEndsTheLeaseInEachStoreThatNeedsIt(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			if err := ExpireLease(EncodeOrders(cfg, r.Stores, r.Request.Owner), open.Stores); err != nil {
+			if err := ExpireLease(EncodeOrders(cfg, r.Request.Owner), open.Stores); err != nil {
 				t.Fatal(err)
 			}
 

@@ -47,12 +47,11 @@ type Repeater struct {
 // Call it once r has ended.
 func Repeat(inv *invocation.Invocation, r *run.Run) *Repeater {
 	u, pending := r.Unreleased()
-	s := storesOf(inv.Cfg)
-	if !pending || !s.needNotice(r.Stores) {
+	if !pending {
 		return nil
 	}
 
-	o := repeatOrders{Stores: s.absolute(), Timeout: u.Timeout(inv.Cfg.BackendTimeout), Run: u, Output: []byte(u.End.Output)}
+	o := repeatOrders{Stores: storesOf(inv.Cfg).absolute(), Timeout: u.Timeout(inv.Cfg.BackendTimeout), Run: u, Output: []byte(u.End.Output)}
 	o.Run.End.Output = ""
 
 	cmd := &exec.Cmd{Args: []string{RepeaterName}, Env: absoluteVariables(inv.Env), SysProcAttr: &syscall.SysProcAttr{Setsid: true}}

@@ -167,7 +167,7 @@ func TestAShortLeaseSurvivesALostRepetition(t *testing.T) {
 
 func TestAContainerWaitsForTheRepeater(t *testing.T) {
 	t.Parallel()
-	need(t, "unshare")
+	need(t, "unshare", "setsid")
 	if exec.Command("unshare", "--pid", "--fork", "--mount-proc", "true").Run() != nil {
 		testserver.Missing(t, "this test needs permission to create a PID namespace")
 	}
@@ -175,15 +175,19 @@ func TestAContainerWaitsForTheRepeater(t *testing.T) {
 	const waiting = `repeating the release of "job"`
 	const stay = `echo $?; until test -e end; do sleep 0.05; done; exit 3`
 
+	const script = `sh -c '"$@"; exit' sh "$@"; `
+
 	for name, c := range map[string]struct {
 		init         string // PID 1, whose arguments are lockrun's command line
 		waits, stays bool
 	}{
-		"as PID 1":               {init: `exec "$@"`, waits: true},
-		"as a child of PID 1":    {init: `"$@"; exit`, waits: true},
-		"until SIGTERM":          {init: `"$@" & until test -e stop; do sleep 0.05; done; kill $!; wait $!; ` + stay, waits: true, stays: true},
-		"not with a timeout":     {init: `LOCKRUN_BACKEND_TIMEOUT=1s "$@"; ` + stay, stays: true},
-		"not as a later process": {init: `sh -c '"$@"; exit' sh "$@"; ` + stay, stays: true},
+		"as PID 1":                         {init: `exec "$@"`, waits: true},
+		"as a child of PID 1":              {init: `"$@"; exit`, waits: true},
+		"until SIGTERM":                    {init: `"$@" & until test -e stop; do sleep 0.05; done; kill $!; wait $!; ` + stay, waits: true, stays: true},
+		"not with a timeout":               {init: `LOCKRUN_BACKEND_TIMEOUT=1s "$@"; ` + stay, stays: true},
+		"in the group of PID 1":            {init: script + "exit", waits: true},
+		"in the group of a child of PID 1": {init: "setsid " + script + "exit", waits: true},
+		"not in a job of cron":             {init: `(setsid ` + script + `exit); ` + stay, stays: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -192,7 +196,7 @@ func TestAContainerWaitsForTheRepeater(t *testing.T) {
 			h := newHost(t, redis.URL(), "")
 			inside := h.with("CI=true")
 			inside.binary = "unshare"
-			job := &holding{key: "job", run: inside.start("--pid", "--kill-child", "--mount-proc", "sh", "-c", c.init, "sh",
+			job := &holding{key: "job", run: inside.start("--pid", "--kill-child", "--mount-proc", "setsid", "sh", "-c", c.init, "sh",
 				"lockrun", "--key", "job", "--ttl", "45m", "--", "sh", "-c", holdScript, "job", "job", "3")}
 			job.awaitJob()
 

@@ -13,6 +13,7 @@ import (
 	"github.com/lockrun/lockrun/internal/client/storeset"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/process"
+	"github.com/lockrun/lockrun/internal/proc/proctable"
 	"github.com/lockrun/lockrun/internal/proc/supervise"
 	"github.com/lockrun/lockrun/internal/sys/boottime"
 	"github.com/lockrun/lockrun/internal/ui"
@@ -77,11 +78,24 @@ func (p *Repeater) Await(inv *invocation.Invocation, signals *invocation.Signals
 	}
 
 	deadline := min(p.release.EndedAt+awaitTimeout, p.release.Until)
-	left, endsWithLockrun := deadline-boottime.Now(), os.Getpid() == 1 || os.Getppid() == 1
-	if endsWithLockrun && left > 0 && p.release.From < deadline {
+	left := deadline - boottime.Now()
+	if left > 0 && p.release.From < deadline && isMainCommand() {
 		inv.Progress("repeating the release of %q for up to %s", inv.Cfg.Key, ui.Duration(left.Round(time.Second)))
 		signals.Await(p.exited, time.After(left))
 	}
+}
+
+// isMainCommand reports whether lockrun seems to be the command of a container or systemd unit, or
+// part of its script. A script's processes share the process group of PID 1 or of its child, whereas
+// cron and interactive shells start a new group for each job.
+func isMainCommand() bool {
+	group := syscall.Getpgrp()
+	if os.Getpid() == 1 || os.Getppid() == 1 || group == 1 {
+		return true
+	}
+
+	leader, _ := proctable.Read(group) // the zero value if the leader has exited
+	return leader.Parent == 1 && proctable.Available()
 }
 
 // RepeaterMain is the repeater's main function. open returns the stores of a configuration.

@@ -29,8 +29,8 @@ func doRun(inv *invocation.Invocation) error {
 		return catchUp(inv, signals)
 	}
 
-	r, e := runOnce(inv, signals, nil)
-	defer r.Close()
+	_, e, closeRun := runOnce(inv, signals, nil)
+	defer closeRun()
 
 	return invocation.ErrorOf(e)
 }
@@ -38,8 +38,8 @@ func doRun(inv *invocation.Invocation) error {
 // runOnce performs one complete run. Package run makes all decisions about the lease; runOnce
 // supplies the job, a listener that prints messages, and the observers (hooks, pings, metrics and
 // traces). It waits for the observers last, so that they can neither change the exit code nor delay
-// killing the job.
-func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (*run.Run, run.Ending) {
+// killing the job. The caller must call closeRun once it no longer needs the stores.
+func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *catchup.Series) (_ *run.Run, _ run.Ending, closeRun func()) {
 	inv.RemoveResult()
 	span := observe.StartSpan(inv.Cfg, inv.Env)
 
@@ -68,7 +68,11 @@ func runOnce(inv *invocation.Invocation, signals *invocation.Signals, series *ca
 	observers.Wait(signals.Signals)
 	job.output.Flush(signals.Signals, e.CutShort())
 	repeater.Await(inv, signals)
-	return r, e
+
+	return r, e, func() {
+		r.Close()
+		job.starter.Close()
+	}
 }
 
 // outcomeObserver extends the observers with the run's exit code, which the result file and the
@@ -111,8 +115,8 @@ func catchUp(inv *invocation.Invocation, signals *invocation.Signals) error {
 	result := catchup.Run(inv.Cfg.CatchUp, func(series *catchup.Series) (finished, catchup.End) {
 		runs++
 
-		r, e := runOnce(inv, signals, series)
-		defer r.Close()
+		r, e, closeRun := runOnce(inv, signals, series)
+		defer closeRun()
 
 		end, stopAsked := r.EndOfTurn(e)
 		if stopAsked {

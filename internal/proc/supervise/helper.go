@@ -132,13 +132,15 @@ func (h helper) hangUp() { unix.Close(int(h.Socket)) }
 
 // discard kills and reaps the helper, if there is one.
 func (h helper) discard() {
-	if h.pid == 0 {
-		return
+	if h.pid != 0 {
+		h.kill()
+		wait4(h.pid, nil, 0)
 	}
+}
 
+func (h helper) kill() {
 	unix.Kill(h.pid, unix.SIGKILL)
 	h.hangUp()
-	wait4(h.pid, nil, 0)
 }
 
 // onPermanentThread calls f asynchronously on an OS thread that never exits. The returned channel

@@ -105,6 +105,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 	d := new(Deadline)
 	d.Set(never, boottime.Now()+cmp.Or(p.Deadline, time.Hour))
 	var s Starter
+	defer s.Close()
 	defer s.Discard()
 	s.SetCrashOrders(p.CrashOrders)
 	t, err := s.Start(j, Listen(), d)

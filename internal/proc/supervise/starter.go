@@ -18,6 +18,7 @@ type Starter struct {
 	running  bool               // a job is running, so new helpers would be mistaken for its processes
 	orders   *guard.CrashOrders // nil if there are none
 	retired  helper             // the previous job's guard, kept to release the lease if lockrun dies
+	killed   int                // PID of the retired guard that Close must reap, or 0
 }
 
 // Prepare starts the helper processes in the background, unless they are already running. The
@@ -73,7 +74,7 @@ func newCrashOrders(text string) *guard.CrashOrders {
 }
 
 // Discard kills any idle helper processes and clears the instructions set by SetCrashOrders. It
-// does not affect a running job.
+// does not affect a running job. Call Close afterwards.
 func (s *Starter) Discard() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,8 +82,23 @@ func (s *Starter) Discard() {
 	if s.prepared != nil {
 		s.prepared.discard()
 	}
-	s.retired.discard()
+	if s.retired.pid != 0 {
+		s.retired.kill()
+		s.killed = s.retired.pid
+	}
 	s.prepared, s.retired, s.orders = nil, helper{}, nil
+}
+
+// Close reaps the finished job's guard, which Discard has killed. The guard takes a noticeable part
+// of a short run to exit, so the caller should do its remaining work first.
+func (s *Starter) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	if s.killed != 0 {
+		wait4(s.killed, nil, 0)
+		s.killed = 0
+	}
 }
 
 // take returns helper processes that are ready to start a job. It uses the helpers from Prepare if

@@ -14,10 +14,20 @@ func crontabCases(start cron, dryRun string) []testCase {
 		{"retry runs a job in the same environment as cron", func(t *trial) { retryLikeCron(t, start) }},
 		{"lockrun rejects the same lines as cron", func(t *trial) { refusedLines(t, dryRun) }},
 		{"two applications are adopted, edited and retried on one store", func(t *trial) { twoApplications(t, start) }},
+		{"a job exits promptly in an outage", func(t *trial) { cronJobDuringOutage(t, start) }},
 	}
 }
 
-var busyBoxCases = []testCase{{"retry runs a job in the same environment as cron", retryLikeBusyBox}}
+var busyBoxCases = []testCase{
+	{"retry runs a job in the same environment as cron", retryLikeBusyBox},
+	{"a job exits promptly in an outage", func(t *trial) { cronJobDuringOutage(t, busyBoxService) }},
+}
+
+// busyBoxService starts BusyBox's cron as a child of PID 1.
+func busyBoxService(h *host, printCrontab string) {
+	h.put(unitDir+"crond.service", "[Service]\nExecStart=/usr/bin/busybox crond -f -c /root/crontabs\n")
+	h.boot().sh("mkdir /root/crontabs && " + printCrontab + " >/root/crontabs/root && systemctl start crond").must()
+}
 
 // observe is a job that records its environment, user, working directory and umask in a file named
 // after its key and tick.

@@ -10,7 +10,10 @@ import (
 	"regexp"
 )
 
-const pauseImage = "registry.example/pause:1"
+const (
+	pauseImage  = "registry.example/pause:1"
+	scriptImage = "registry.example/script:1" // has a shell, unlike the examples' images
+)
 
 // image is a container image that is built locally from a few programs, so that nothing is pulled.
 type image struct {
@@ -29,6 +32,8 @@ func importImages() {
 	images := []image{
 		{name: pauseImage, files: map[string]string{"sleep": "/bin/busybox"}, User: "65535", Entrypoint: []string{"/sleep", "2147483647"}},
 		{name: "registry.example/platform/lockrun:1.0", files: map[string]string{"usr/bin/lockrun": lockrun}, User: installerUser()},
+		{name: scriptImage, files: map[string]string{"bin/sh": "/bin/busybox", "bin/lockrun": lockrun, "usr/local/bin/order-reconcile": job},
+			Env: []string{"PATH=/bin"}},
 
 		// A third-party image, which has no lockrun, time zone database or /etc/passwd.
 		{name: "vendor.example/reports:4.2", files: map[string]string{"app/report": job, "app/sleep": "/bin/busybox", "app/wget": "/bin/busybox"},

@@ -8,7 +8,8 @@ import (
 
 var kubernetesCases = []testCase{
 	{"cronjob.yaml: a deleted pod shuts down before its successor starts", deletedJobPod},
-	{"cronjob.yaml: a pod repeats its release after a short outage", podAfterOutage},
+	{"cronjob.yaml: a pod repeats its release after a short outage", func(t *trial) { podAfterOutage(t) }},
+	{"cronjob.yaml: a pod's script repeats its release after a short outage", scriptAfterOutage},
 	{"deployment.yaml: a deleted pod hands over", deletedServicePod},
 	{"deployment.yaml: a killed container is not Ready while it waits for its own lease", killedServiceContainer},
 	{"serve.yaml: other pods can read the metrics, but not job output", servesThePage},
@@ -60,21 +61,29 @@ func deletedJobPod(t *trial) {
 }
 
 // podAfterOutage removes the schedule, because lockrun itself waits for the store to record a tick.
-func podAfterOutage(t *trial) {
+func podAfterOutage(t *trial, edits ...string) {
 	store := startOpenRedis(t)
 
 	n := t.newNamespace("shop")
-	n.apply(example("kubernetes/cronjob.yaml", "kubernetes://$(NAMESPACE)", store.url, `"--schedule", "30 2 * * *", `, "", `"--wait", "15m", `, ""))
+	cronJob := example("kubernetes/cronjob.yaml", "kubernetes://$(NAMESPACE)", store.url, `"--schedule", "30 2 * * *", `, "", `"--wait", "15m", `, "")
+	n.apply(edited(cronJob, edits...))
 	n.start("order-reconcile", "first")
 	j := t.nextJob()
 
 	store.stop()
 	j.exit(0)
 	await("the release fails", func() bool { return strings.Contains(n.log("job-name=first"), "cannot release the lock") })
+	time.Sleep(restOfOutage)
 	store.start()
 
 	n.awaitCompletion("first")
 	store.wantReleased(j.Key)
+}
+
+// scriptAfterOutage runs lockrun as a grandchild of PID 1.
+func scriptAfterOutage(t *trial) {
+	podAfterOutage(t, "registry.example/order-reconcile:1.0", scriptImage,
+		`command: ["lockrun"]`, `command: [sh, -c, '(lockrun "$@"; exit); exit', sh]`)
 }
 
 // startDeployment applies deployment.yaml, and returns once one pod runs the service and the other

@@ -1,6 +1,9 @@
 package main
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // startScripts runs each script every minute with the README's line, using the script's name as its
 // key.
@@ -39,4 +42,24 @@ func searchOfProcessList(t *trial, start cron) {
 	startScripts(t, start, map[string]string{"guarded": `ps ax >list; test "$(grep -cF "$0" list)" -gt 1 || exec order-reconcile`})
 
 	t.nextJob().exit(0)
+}
+
+// cronJobDuringOutage checks that a job's script does not wait for the repeated release, although
+// cron is a child of PID 1 in a PID namespace. The host outlives the job, and so does the repeater.
+func cronJobDuringOutage(t *trial, start cron) {
+	store := startOpenRedis(t)
+
+	h := t.newHost("a")
+	h.put("/root/source", "PATH=/usr/local/bin:/usr/bin:/bin\n* * * * * mkdir /root/once || exit; "+
+		"lockrun -b "+store.url+" --key k --ttl 45m -- order-reconcile; touch /root/exited\n")
+	start(h, "cat /root/source")
+	j := t.nextJob()
+
+	store.stop()
+	j.exit(0)
+	awaitWithin(40*time.Second, "lockrun exits", func() bool { return h.sh("test -e /root/exited").code == 0 })
+
+	store.start()
+	await("the key is free", func() bool { return try("lockrun", "status", "-b", store.url, "k").code == 1 })
+	store.wantReleased("k")
 }

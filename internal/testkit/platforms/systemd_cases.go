@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"time"
 )
@@ -9,12 +10,15 @@ var systemdCases = []testCase{
 	{"the timer runs a tick once on two hosts", timerRunsOnce},
 	{"a stopped unit shuts its job down, and frees the key", stoppedUnit},
 	{"a unit keeps the key for a background worker, until it is stopped", unitWithWorker},
-	{"a unit repeats its release after a short outage", unitAfterOutage},
+	{"a unit repeats its release after a short outage", func(t *trial) { unitAfterOutage(t, "%s") }},
+	{"a unit's script repeats its release after a short outage", func(t *trial) { unitAfterOutage(t, "/bin/sh -c '%s; exit'") }},
+	{"a unit's nested script repeats its release after a short outage", func(t *trial) { unitAfterOutage(t, nestedScript) }},
 	{"a unit repeats its release for only a minute", func(t *trial) { unitWithoutStore(t, false) }},
 	{"a unit repeats its release until it is stopped", func(t *trial) { unitWithoutStore(t, true) }},
 	{"after kill -9 of a unit's lockrun, the guard frees the key", killedUnit},
 	{"lockrun survives a system call filter", filteredLockrun},
 	{"the guard survives a system call filter", filteredGuard},
+	{"a job runs although its unit forbids memory files", unitWithoutMemoryFiles},
 	{"a stopped service hands over", func(t *trial) { stoppedService(t, false) }},
 	{"a stopped service hands over, also after MAINPID=", func(t *trial) { stoppedService(t, true) }},
 	{"a service hands over after kill -9", killedService},
@@ -32,6 +36,10 @@ const (
 	// of 30 s minus one heartbeat. A handover within this limit cannot have waited for the lease to
 	// expire.
 	handoverLimit = 19 * time.Second
+
+	// restOfOutage is how long a store stays down after lockrun's own release has failed, which
+	// gives a unit or container that does not wait the time to end.
+	restOfOutage = 7 * time.Second
 )
 
 func timerRunsOnce(t *trial) {
@@ -100,13 +108,16 @@ func unitWithWorker(t *trial) {
 	t.stopReconciling(h, j)
 }
 
+// nestedScript runs a command as a grandchild of the unit's main process.
+const nestedScript = "/bin/sh -c '(%s; exit); exit'"
+
 // endUnitDuringOutage runs a unit whose own store is down when the job ends, and returns once
-// lockrun's release has failed.
-func endUnitDuringOutage(t *trial) (*host, *server) {
+// lockrun's release has failed. execStart is the unit's command, with %s for lockrun's line.
+func endUnitDuringOutage(t *trial, execStart string) (*host, *server) {
 	store := startOpenRedis(t)
 
 	h := t.newHost("a")
-	line := "ExecStart=lockrun -b " + store.url + " --key k --ttl 45m -- /usr/local/bin/order-reconcile\n#"
+	line := "ExecStart=" + fmt.Sprintf(execStart, "lockrun -b "+store.url+" --key k --ttl 45m -- /usr/local/bin/order-reconcile") + "\n#"
 	h.put(unitDir+reconcileUnit, example("systemd/"+reconcileUnit, "ExecStart=", line))
 	h.boot().sh("systemctl start --no-block " + reconcileUnit).must()
 	j := t.nextJob()
@@ -118,8 +129,9 @@ func endUnitDuringOutage(t *trial) (*host, *server) {
 	return h, store
 }
 
-func unitAfterOutage(t *trial) {
-	h, store := endUnitDuringOutage(t)
+func unitAfterOutage(t *trial, execStart string) {
+	h, store := endUnitDuringOutage(t, execStart)
+	time.Sleep(restOfOutage)
 	store.start()
 
 	wantText(h.awaitEnd(reconcileUnit), "success")
@@ -127,7 +139,7 @@ func unitAfterOutage(t *trial) {
 }
 
 func unitWithoutStore(t *trial, stopped bool) {
-	h, _ := endUnitDuringOutage(t)
+	h, _ := endUnitDuringOutage(t, "%s")
 
 	limit := 90 * time.Second
 	if stopped {
@@ -181,6 +193,17 @@ func filteredGuard(t *trial) {
 	if j.isAlive() {
 		fail("the job outlived its lease")
 	}
+}
+
+// unitWithoutMemoryFiles omits the setting that the manual advises, so the filter kills a process
+// that creates a memory file.
+func unitWithoutMemoryFiles(t *trial) {
+	h := t.newHost("a")
+	h.put(unitDir+reconcileUnit, example("systemd/"+reconcileUnit, "ExecStart=",
+		"SystemCallFilter=~memfd_create\nExecStart=lockrun -b prod --key k -- echo reconciled\n#"))
+
+	h.boot().sh("systemctl start " + reconcileUnit).must()
+	wantText(t.history("k", "succeeded"), h.name)
 }
 
 // startRelays starts the relay service on two hosts, and returns once the second host is waiting as

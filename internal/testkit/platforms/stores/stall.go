@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
 )
@@ -44,6 +45,7 @@ func stallCells() []*cell {
 	return []*cell{
 		{store: store{name: "MySQL 8.4"}, kind: serverStall, custom: func(h *host) { playServerStall(h, testserver.StartMySQL) }},
 		{store: store{name: "MariaDB"}, kind: serverStall, custom: func(h *host) { playServerStall(h, testserver.StartMariaDB) }},
+		{store: store{name: "MariaDB behind a proxy"}, kind: serverStall, custom: playStalledReleases},
 	}
 }
 
@@ -69,7 +71,7 @@ type stallingServer struct {
 	addr   string
 }
 
-func playServerStall(h *host, start func(testserver.TB, testserver.MariaDBConfig) *testserver.MariaDB) {
+func newStallingServer(h *host, start func(testserver.TB, testserver.MariaDBConfig) *testserver.MariaDB) stallingServer {
 	testserver.Need(h, "ss")
 
 	server := start(h, testserver.MariaDBConfig{Args: []string{
@@ -89,6 +91,11 @@ func playServerStall(h *host, start func(testserver.TB, testserver.MariaDBConfig
 	s.must(conn.Close())
 	s.await("the server counts a closed connection", func() bool { return s.count("SUM_CONNECT_ERRORS") == 1 })
 
+	return s
+}
+
+func playServerStall(h *host, start func(testserver.TB, testserver.MariaDBConfig) *testserver.MariaDB) {
+	s := newStallingServer(h, start)
 	s.must(errors.Join(
 		s.stall(func() *process { return s.spawn("run", "--key", "plain", "--", "true") }),
 		s.stall(func() *process { return s.spawn("check", "check") }),
@@ -96,6 +103,36 @@ func playServerStall(h *host, start func(testserver.TB, testserver.MariaDBConfig
 		s.stallRenewals(),
 		s.stallStandbys(),
 	))
+}
+
+// playStalledReleases ends ten jobs during a stall of two minutes. The server counts each connection
+// that their repeated releases abandon, because a proxy closes it without lockrun's precautions.
+func playStalledReleases(h *host) {
+	s := newStallingServer(h, testserver.StartMariaDB)
+	proxied := s
+	proxied.addr = testserver.StartProxy(h, s.addr).Addr()
+	s.use(proxied.url("job"))
+
+	var jobs []*process
+	for i := range 10 {
+		key := fmt.Sprint("job-", i)
+		jobs = append(jobs, s.spawn(key, "--key", key, "--ttl", "45m", "--", "sh", "-c", "echo yes >"+key+"; until test -e end; do sleep 0.1; done"))
+		s.await("the job starts", func() bool { return s.read(key) != "" })
+	}
+
+	s.server.Freeze()
+	s.write("end", "")
+	time.Sleep(2 * time.Minute)
+	queued := s.queued()
+	s.thaw()
+
+	if limit := s.number("SELECT @@max_connect_errors"); queued >= limit {
+		s.must(fmt.Errorf("  the releases opened %d connections, and the server blocks a host after %d", queued, limit))
+	}
+	for _, p := range jobs {
+		s.wantExit(0, p)
+		s.wantExit(0, s.spawn("after-"+p.name, "--key", p.name, "--wait", "1m", "--", "true"))
+	}
 }
 
 // scrapeServe starts serve and requests its metrics, because serve reads the store only on demand.

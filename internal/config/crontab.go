@@ -13,9 +13,9 @@ import (
 
 // Call is the content of a command line alone, without environment variables or config files.
 type Call struct {
-	Subcommand, Key, Schedule string
-	Flags                     Flags
-	Command                   []string
+	Subcommand, Key string
+	Flags           Flags
+	Command         []string
 
 	line commandLine
 }
@@ -25,7 +25,7 @@ func Inspect(subcommands Commands, argv []string) (Call, error) {
 	cl, err := parseArgs(subcommands, argv)
 	s := &resolver{commandLine: cl}
 
-	return Call{Subcommand: cl.subcommand.Name, Key: s.rawValue("key"), Schedule: s.rawValue("schedule"), Flags: cl.options, Command: cl.args, line: cl}, err
+	return Call{Subcommand: cl.subcommand.Name, Key: s.rawValue("key"), Flags: cl.options, Command: cl.args, line: cl}, err
 }
 
 // Flags holds the raw values of a run's options, by Option.Name.

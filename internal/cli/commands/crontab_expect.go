@@ -117,7 +117,7 @@ func sameTicks(a, b crontab.Line) bool {
 
 	zoneOf := func(l crontab.Line) (expr, zone string) {
 		expr = cmp.Or(l.Schedule(), l.Times())
-		if ticks := scheduleIn(expr, l.Variables()["TZ"]); ticks != nil {
+		if ticks := crontab.ScheduleIn(expr, l.Variables()["TZ"]); ticks != nil {
 			zone = ticks.Zone()
 		}
 		return expr, zone

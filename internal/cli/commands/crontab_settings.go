@@ -62,7 +62,7 @@ func (s *jobSettings) of(l crontab.Line) (*config.Config, *schedule.Schedule) {
 	if s.cron.Kind == crontab.BusyBox && !schedule.HasZone(cfg.Schedule) {
 		return nil, nil
 	}
-	return cfg, scheduleIn(cfg.Schedule, config.Variable(job.env, "TZ"))
+	return cfg, crontab.ScheduleIn(cfg.Schedule, config.Variable(job.env, "TZ"))
 }
 
 func (s *jobSettings) environmentOf(user string, vars map[string]string) jobEnvironment {

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -224,12 +223,7 @@ func ticksOf(l cronLine, zone string) *schedule.Schedule {
 	if l.Flags["run-id"] != nil {
 		return nil
 	}
-	return scheduleIn(l.Schedule(), zone)
-}
-
-// scheduleIn parses expr as a cron job with this value of TZ would, and returns nil on error.
-func scheduleIn(expr, tz string) *schedule.Schedule {
-	return schedule.Recorded(expr, cmp.Or(strings.TrimPrefix(tz, ":"), schedule.SystemZone()))
+	return crontab.ScheduleIn(l.Schedule(), zone)
 }
 
 // retryOptions returns the options that make a line run one tick immediately, even if that tick has

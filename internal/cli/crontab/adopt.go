@@ -206,8 +206,7 @@ func (p *plan) restorable() bool {
 		}
 	}
 
-	zone := cmp.Or(strings.TrimPrefix(p.vars.get("TZ"), ":"), p.Zone)
-	had, err := schedule.ParseIn(p.flags.Last("schedule"), zone)
+	had, err := p.ticksOf(p.job, p.flags.Last("schedule"))
 	sameZone := err == nil && schedule.SameZone(had.Zone(), p.cronZone())
 
 	return sameZone && schedule.Same(p.flags.Last("schedule"), p.times)

@@ -45,7 +45,7 @@ func (a *adoption) addNeededOptions(p *plan, directive config.Flags) {
 	if directive["key"] != nil { // a config file may have settings for the new key
 		key = p.prefix + directive.Last("key")
 	}
-	flags, env := config.Flags{"key": {key}}.Over(p.flags), p.vars.forLockrun()
+	flags := config.Flags{"key": {key}}.Over(p.flags)
 	reread := rereadPastOptions([]*plan{p})[0]
 
 	for _, option := range neededOptions {
@@ -53,8 +53,8 @@ func (a *adoption) addNeededOptions(p *plan, directive config.Flags) {
 			continue
 		}
 
-		without, _ := p.Jobs.Resolve(flags, env) // an invalid value counts as given
-		_, conflict := p.Jobs.Resolve(config.Flags{option.name: {option.value}}.Over(flags), env)
+		without, _ := p.settingsOf(p.job, flags)
+		_, conflict := p.settingsOf(p.job, config.Flags{option.name: {option.value}}.Over(flags))
 		if !without.Given(option.name) && conflict == nil {
 			directive[option.name] = []string{option.value}
 			a.added[[2]string{key, option.name}] = true

@@ -1,7 +1,6 @@
 package crontab
 
 import (
-	"cmp"
 	"strings"
 
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
@@ -60,7 +59,7 @@ func (c *converter) checkWrapped(j *job) {
 			c.reportProblem(j.line, "the command starts with a shell builtin or a variable assignment, but lockrun runs it without a shell; %s", remedy)
 		}
 
-		expr := cmp.Or(call.Schedule, j.vars.get("LOCKRUN_SCHEDULE"))
+		expr := j.scheduleText(call.Flags)
 		if expr != "" && !strings.Contains(expr, shellscript.Unknown) {
 			c.checkSchedule(j, expr, call.Flags["catch-up"] != nil || j.vars.get("LOCKRUN_CATCH_UP") != "")
 		}
@@ -74,7 +73,7 @@ func needsShell(word string) bool {
 // checkSchedule verifies that the --schedule value expr matches the line's time fields and time
 // zone. With --catch-up, cron may start the line at any time, so the time fields may differ.
 func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
-	s, err := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(j.vars.get("TZ"), ":"), c.Zone))
+	s, err := c.ticksOf(j, expr)
 	if err != nil {
 		c.reportProblem(j.line, "%s", j.scheduleError(expr, err))
 		j.isRefused = true

@@ -167,7 +167,7 @@ func (e *entry) reinstalls() bool {
 		args := c.Args()
 
 		switch {
-		case slices.ContainsFunc(c.Words[:c.At+1], mayTargetOther), e.job.callsLockrun(c):
+		case slices.ContainsFunc(c.Words[:c.At+1], mayTargetOther), isLockrun(c.Words[c.At], e.job.Program):
 			return false
 		case !crontabProgram().MatchString(c.Words[c.At]), anyAmong("python python3 perl php ruby node", c.Words[:c.At]):
 		case slices.Equal(args, []string{"-l"}):
@@ -179,10 +179,6 @@ func (e *entry) reinstalls() bool {
 		}
 	}
 	return slices.ContainsFunc(files, func(file string) bool { return !lists || !mayProduce(s, file) })
-}
-
-func (p *plan) callsLockrun(c shellscript.Command) bool {
-	return c.Name() == "lockrun" || c.Words[c.At] == p.Program
 }
 
 // mayProduce reports whether another command of s may write file, the input of crontab.

@@ -77,7 +77,7 @@ func (c *converter) callsDirectly(j *job) bool {
 		return false
 	}
 	words := wordsOf(call.Args, j.vars)
-	return len(words) > 0 && c.isLockrun(words[0])
+	return len(words) > 0 && isLockrun(words[0], c.Program)
 }
 
 // Schedule returns the line's --schedule, or "" if it is absent or known only at run time.
@@ -118,7 +118,7 @@ func (l Line) With(options []string) (command, input string, _ error) {
 func (l Line) PrintsExitCode(command string, jobs config.Jobs) bool {
 	c, vars := l.converter, l.job.vars
 	call := readShell(command, vars, c.Program, c.Commands).calls[0]
-	settings, _ := jobs.Resolve(call.Flags, vars.forLockrun()) // the run reports invalid settings
+	settings, _ := (&Options{Jobs: jobs}).settingsOf(l.job, call.Flags) // the run reports invalid settings
 	script := shellscript.Read(command, nil)
 
 	return settings.Verbose && !script.RedirectsErrors && !script.Mute

@@ -39,7 +39,7 @@ func (c *converter) gapsOf(j *job) (g gaps) {
 			continue
 		}
 
-		settings, _ := c.Jobs.Resolve(call.Flags, j.vars.forLockrun()) // an invalid value counts as given
+		settings, _ := c.settingsOf(j, call.Flags)
 		g.store = g.store || (!settings.Given("backend") && c.callsDirectly(j))
 		g.schedule = g.schedule || !slices.ContainsFunc(repeatOptions, settings.Given)
 	}
@@ -117,7 +117,7 @@ func (p *plan) asAdvised() *plan {
 
 	j := *p.job
 	j.directive.flags = p.flags
-	settings, _ := p.Jobs.Resolve(p.flags.Over(p.common), p.vars.forLockrun())
+	settings, _ := p.settingsOf(p.job, p.flags.Over(p.common))
 
 	return &plan{job: &j, Options: p.Options, settings: settings}
 }

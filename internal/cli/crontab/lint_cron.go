@@ -124,7 +124,7 @@ func checkIgnoredCronTZ(p *plan, _ *jobIndex) string {
 // followsCronTZ reports whether the ticks of the job, or those that it is advised to get, depend on
 // whether cron obeys CRON_TZ=zone. A --schedule that names another zone has settled that question.
 func (p *plan) followsCronTZ(zone string) bool {
-	expr := cmp.Or(p.flags.Last("schedule"), p.vars.get("LOCKRUN_SCHEDULE"))
+	expr := p.scheduleText(p.flags)
 	if !p.byHand && strings.HasPrefix(expr, "CRON_TZ="+zone+" ") {
 		return true
 	}

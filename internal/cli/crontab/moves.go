@@ -2,7 +2,6 @@ package crontab
 
 import (
 	"cmp"
-	"strings"
 	"time"
 
 	"github.com/lockrun/lockrun/internal/config"
@@ -69,9 +68,8 @@ func moveOf(was, e *entry) *Move {
 // ticksAndSettings returns the times at which the job starts, or nil if they are invalid, and its
 // settings as far as the line shows them.
 func (p *plan) ticksAndSettings() (*schedule.Schedule, *config.Input) {
-	settings, _ := p.Jobs.Resolve(p.flags, p.vars.forLockrun()) // the conversion reports any error
-	expr := cmp.Or(p.flags.Last("schedule"), p.vars.get("LOCKRUN_SCHEDULE"), p.times)
-	ticks, _ := schedule.ParseIn(expr, cmp.Or(strings.TrimPrefix(p.vars.get("TZ"), ":"), p.Zone))
+	settings, _ := p.settingsOf(p.job, p.flags) // the conversion reports any error
+	ticks, _ := p.ticksOf(p.job, cmp.Or(p.scheduleText(p.flags), p.times))
 
 	return ticks, settings
 }

@@ -72,9 +72,7 @@ func (c *converter) plan(jobs []*job) (plans []*plan) {
 // resolve computes the settings that a run of p would have. Invalid options in a directive are
 // fatal, as they are on the command line.
 func (c *converter) resolve(p *plan) {
-	env := p.vars.forLockrun()
-
-	p.settings, p.settingsErr = c.Jobs.Resolve(p.flags, env)
+	p.settings, p.settingsErr = c.settingsOf(p.job, p.flags)
 	p.stores = p.settings.Backends
 	namesStore := p.directive.flags["backend"] != nil || p.defaults.flags["backend"] != nil
 	if p.settingsErr == nil && namesStore && c.CheckStores != nil {
@@ -83,7 +81,7 @@ func (c *converter) resolve(p *plan) {
 
 	switch {
 	case p.settingsErr == nil, p.locked != nil:
-	case p.defaults.flags != nil && (p.directive.flags == nil || c.defaultsCauseError(p, env)):
+	case p.defaults.flags != nil && (p.directive.flags == nil || c.defaultsCauseError(p)):
 		c.fail(p.defaults.line, "%s", withoutSecrets(p.settingsErr.Error()))
 		p.settingsErr = nil
 	case p.directive.flags != nil:
@@ -104,8 +102,8 @@ func (c *converter) resolve(p *plan) {
 
 // defaultsCauseError reports whether p's settings would fail with the same error without the job's
 // own directive.
-func (c *converter) defaultsCauseError(p *plan, env []string) bool {
-	settings, err := c.Jobs.Resolve(p.common, env)
+func (c *converter) defaultsCauseError(p *plan) bool {
+	settings, err := c.settingsOf(p.job, p.common)
 	if err == nil && c.CheckStores != nil {
 		err = c.CheckStores(settings.Backends)
 	}

@@ -83,7 +83,7 @@ func (r *shellReader) command(words []string) {
 	at := shellscript.ProgramIn(words)
 
 	for i, word := range words {
-		if path.Base(word) != "lockrun" && word != r.lockrun {
+		if !isLockrun(word, r.lockrun) {
 			continue
 		}
 

@@ -103,7 +103,7 @@ func (c *converter) startsOfCommand(line string, args []*syntax.Word, vars *vari
 		if !isComputed(words[at]) {
 			return c.startsIn(words[at], vars)
 		}
-	case len(program) == 1 && c.isLockrun(program[0]):
+	case len(program) == 1 && isLockrun(program[0], c.Program):
 		return []start{{argv: words[at+1:], vars: vars}}
 	}
 	return nil

@@ -2,7 +2,6 @@ package crontab
 
 import (
 	"cmp"
-	"path"
 	"slices"
 	"strings"
 
@@ -63,7 +62,7 @@ func (c *converter) unwrap(j *job) (*job, config.Flags) {
 
 	words, _ := literalWords(unescape(call))
 	code, _ := literalWords(word)
-	if len(words) == 0 || len(code) != 1 || !c.isLockrun(words[0]) || !strings.Contains(code[0], log) {
+	if len(words) == 0 || len(code) != 1 || !isLockrun(words[0], c.Program) || !strings.Contains(code[0], log) {
 		return nil, nil
 	}
 
@@ -85,10 +84,6 @@ func (c *converter) unwrap(j *job) (*job, config.Flags) {
 		}
 	}
 	return &inner, flags
-}
-
-func (c *converter) isLockrun(word string) bool {
-	return path.Base(word) == "lockrun" || word == c.Program
 }
 
 // cutCalls returns a hand-written command without its lockrun calls. If it cannot remove all of
@@ -128,7 +123,7 @@ func (c *converter) cutCall(command string, vars *variables) string {
 func (c *converter) callOfLockrun(args []*syntax.Word, vars *variables) ([]*syntax.Word, config.Call) {
 	start := slices.IndexFunc(args, func(arg *syntax.Word) bool {
 		words := wordsOf([]*syntax.Word{arg}, vars)
-		return len(words) > 0 && c.isLockrun(words[0])
+		return len(words) > 0 && isLockrun(words[0], c.Program)
 	})
 	if start < 0 {
 		return nil, config.Call{}

@@ -141,7 +141,7 @@ func adoptCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 
 func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
 	result, findings := convert(text, o)
-	if printFindings(inv, findings) {
+	if printFindings(inv, findings, crontab.Error) {
 		return invocation.ErrUsage
 	}
 	return inv.Print(result)
@@ -160,23 +160,19 @@ func SpoilPipe(inv *invocation.Invocation) {
 	}
 }
 
-// printFindings prints the findings and reports whether any is fatal.
-func printFindings(inv *invocation.Invocation, findings []crontab.Finding) (fatal bool) {
+// printFindings prints the findings, as errors from the severity fatal upwards, and reports whether
+// there is such an error.
+func printFindings(inv *invocation.Invocation, findings []crontab.Finding, fatal crontab.Severity) (failed bool) {
 	for _, f := range findings {
-		printFinding(inv, f)
-		fatal = fatal || f.Fatal
+		if f.Severity >= fatal {
+			inv.UI.Err("%s", f)
+			failed = true
+		} else {
+			inv.UI.Warn("%s", f)
+		}
+		inv.UI.Flush() // the printer drops messages when its queue is full
 	}
-	return fatal
-}
-
-// printFinding prints f and flushes, because the printer drops messages when its queue is full.
-func printFinding(inv *invocation.Invocation, f crontab.Finding) {
-	if f.Fatal {
-		inv.UI.Err("line %d: %s", f.Line, f.Text)
-	} else {
-		inv.UI.Warn("line %d: %s", f.Line, f.Text)
-	}
-	inv.UI.Flush()
+	return failed
 }
 
 func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
@@ -189,10 +185,11 @@ func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 
 	var report strings.Builder
 	for _, f := range findings {
-		if f.Warning {
-			printFinding(inv, f)
+		if f.Severity == crontab.Warning {
+			inv.UI.Warn("%s", f)
+			inv.UI.Flush()
 		} else {
-			fmt.Fprintf(&report, "line %d: %s\n", f.Line, ui.OneLine(f.Text))
+			fmt.Fprintln(&report, ui.OneLine(f.String()))
 		}
 	}
 

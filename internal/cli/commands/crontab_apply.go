@@ -21,13 +21,13 @@ func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) 
 	o.ForThisHost, o.NeedsUsers, o.Source = true, inv.Cfg.To != "", source
 
 	next, findings := crontab.Wrap(source, o)
-	if next == "" && printFindings(inv, findings) {
+	if next == "" && printFindings(inv, findings, crontab.Error) {
 		return invocation.ErrUsage
 	}
 
 	// Leave mere warnings to review, which may refuse their lines with another remedy.
 	var warnings []crontab.Finding
-	if !slices.ContainsFunc(findings, func(f crontab.Finding) bool { return f.Risky }) {
+	if !slices.ContainsFunc(findings, func(f crontab.Finding) bool { return f.Severity == crontab.Risk }) {
 		warnings, findings = findings, nil
 	}
 	if err := printRisks(inv, findings, "if your cron accepts this crontab anyway"); err != nil {
@@ -197,17 +197,17 @@ func review(inv *invocation.Invocation, old installed.Crontab, next string, warn
 	o.HasOtherSettings = hasOtherSettings(inv, old, o)
 	changes, findings := crontab.Compare(old.Text, next, o)
 
-	faults := slices.DeleteFunc(slices.Clone(findings), func(f crontab.Finding) bool { return !f.Fatal })
+	faults := slices.DeleteFunc(slices.Clone(findings), func(f crontab.Finding) bool { return f.Severity != crontab.Fault })
 	for _, w := range warnings {
 		if inv.Cfg.Force || !slices.ContainsFunc(faults, func(f crontab.Finding) bool { return f.Line == w.Line }) {
-			printFinding(inv, w)
+			printFindings(inv, []crontab.Finding{w}, crontab.Error)
 		}
 	}
 	if err := refuseHarm(inv, old, changes, faults); err != nil { // before printRisks can advise --force
 		return nil, err
 	}
 
-	findings = slices.DeleteFunc(findings, func(f crontab.Finding) bool { return f.Fatal })
+	findings = slices.DeleteFunc(findings, func(f crontab.Finding) bool { return f.Severity == crontab.Fault })
 	return changes, printRisks(inv, findings, "if the change is intended and you have read docs/crontab.md#if-a-key-changes")
 }
 
@@ -215,15 +215,18 @@ func review(inv *invocation.Invocation, old installed.Crontab, next string, warn
 // [invocation.ErrFailed]. forceIf completes the error message with the condition under which
 // --force is appropriate.
 func printRisks(inv *invocation.Invocation, findings []crontab.Finding, forceIf string) error {
-	for i := range findings {
-		findings[i].Fatal = findings[i].Risky && !inv.Cfg.Force
-	}
-
-	if printFindings(inv, findings) {
+	if printFindings(inv, findings, lowestRefused(inv)) {
 		inv.UI.Err("nothing was changed; %s, add --force", forceIf)
 		return invocation.ErrFailed
 	}
 	return nil
+}
+
+func lowestRefused(inv *invocation.Invocation) crontab.Severity {
+	if inv.Cfg.Force {
+		return crontab.Error
+	}
+	return crontab.Risk
 }
 
 func listOf(changes []crontab.Change, sameText bool) string {

@@ -44,7 +44,7 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (finding
 			entry = entries[stores[0]][c.Key]
 		}
 		if period := startsAgain(c.Move, entry, now); period != schedule.NoPeriod {
-			findings = append(findings, crontab.Finding{Line: c.Line, Text: describeSecondStart(c, period, entry != nil, now)})
+			findings = append(findings, crontab.Finding{Line: c.Line, Text: describeSecondStart(c, period, entry != nil, now), Severity: crontab.Fault})
 		}
 	}
 	return findings

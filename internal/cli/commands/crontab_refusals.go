@@ -23,7 +23,7 @@ func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []cro
 	for _, c := range changes {
 		switch {
 		case c.Detaches:
-			findings = append(findings, crontab.Finding{Line: c.Line, Text: crontab.DetachedWork})
+			findings = append(findings, crontab.Finding{Line: c.Line, Text: crontab.DetachedWork, Severity: crontab.Fault})
 		case c.Stray && replacesOld:
 			report("line %d of %s (%s) is missing from the new file, and would be deleted", c.Line, old.Name(), c.Name)
 			inv.UI.Flush()
@@ -32,10 +32,7 @@ func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []cro
 		}
 	}
 
-	for _, f := range findings {
-		f.Fatal = !inv.Cfg.Force
-		printFinding(inv, f)
-	}
+	printFindings(inv, findings, lowestRefused(inv))
 	if inv.Cfg.Force || (len(findings) == 0 && strayRemedy == "") {
 		return nil
 	}

@@ -16,7 +16,7 @@ import (
 // Adopt converts a crontab to a source file for --apply: the jobs without their lockrun calls, with
 // the shared options in a defaults directive and a key directive above each job.
 //
-// If a finding is fatal, Adopt returns "" and the line numbers refer to text. Otherwise they refer
+// After an [Error], Adopt returns "" and the line numbers refer to text. Otherwise they refer
 // to the source file, which is the file that the user will edit.
 func Adopt(text string, o Options) (string, []Finding) {
 	if converted, findings := Wrap(text, o); converted == "" {
@@ -140,7 +140,7 @@ func (a *adoption) warnUnprefixedKeys(plans []*plan) []Finding {
 
 	text := fmt.Sprintf("unprefixed keys like %q may collide with another application's keys in the store, and only one of the colliding jobs would run; "+
 		"give this application its own namespace with --prefix NAME/", plans[i].key())
-	return []Finding{{Line: plans[i].line, Text: text, Warning: true}}
+	return []Finding{{Line: plans[i].line, Text: text, Severity: Warning}}
 }
 
 // adopt returns the job's line for the source file, preceded by a directive if the job needs one.

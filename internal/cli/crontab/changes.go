@@ -75,8 +75,8 @@ type entry struct {
 }
 
 // Compare returns the changes that result from replacing the crontab old with the converted crontab
-// next. The findings report jobs that would run twice, and are Risky if a key changes or a job
-// loses its lock by accident. With o.ForThisHost, a fault that next introduces is Fatal.
+// next. The findings report jobs that would run twice, and are a [Risk] if a key changes or a job
+// loses its lock by accident. With o.ForThisHost, they include each [Fault] that next introduces.
 func Compare(old, next string, o Options) ([]Change, []Finding) {
 	before, varsBefore := entriesOf(old, o)
 	after, varsAfter := entriesOf(next, o)

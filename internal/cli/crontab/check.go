@@ -15,7 +15,7 @@ func Check(text string, o Options) []Finding {
 	_, jobs := c.parse(text)
 
 	if len(jobs) > 0 && toUnixText(text) != text {
-		c.reportProblem(1, "cron cannot read carriage returns or a byte order mark; convert the file with lockrun crontab to remove them")
+		c.report(Problem, 1, "cron cannot read carriage returns or a byte order mark; convert the file with lockrun crontab to remove them")
 	}
 
 	for _, j := range jobs {
@@ -24,7 +24,7 @@ func Check(text string, o Options) []Finding {
 		case j.shell.wrapped():
 			c.checkWrapped(j)
 		default:
-			c.reportProblem(j.line, `the job has no lock; run lockrun crontab to add one, or write "# lockrun: skip" above the job`)
+			c.report(Problem, j.line, `the job has no lock; run lockrun crontab to add one, or write "# lockrun: skip" above the job`)
 		}
 	}
 
@@ -44,19 +44,19 @@ func (c *converter) checkWrapped(j *job) {
 	j.isRefused = j.shell.err != nil
 	switch sh := j.shell; {
 	case sh.err != nil && j.input != "" && !c.Host.Cron.literal():
-		c.reportProblem(j.line, "%s; %s", j.shellError(), cutAtPercent)
+		c.report(Problem, j.line, "%s; %s", j.shellError(), cutAtPercent)
 	case sh.err != nil:
-		c.reportProblem(j.line, "%s", j.shellError())
+		c.report(Problem, j.line, "%s", j.shellError())
 	case sh.acquires: // with lockrun acquire, the script decides what the lock covers
 	case len(sh.outside) > 0:
-		c.reportProblem(j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
+		c.report(Problem, j.line, "%s runs outside the lock; %s", ui.Quoted(sh.outside[0]), remedy)
 	case sh.truncates != "":
-		c.reportProblem(j.line, "the output redirection is outside the lock, so it truncates %s even when the job is skipped; %s", ui.Quoted(sh.truncates), remedy)
+		c.report(Problem, j.line, "the output redirection is outside the lock, so it truncates %s even when the job is skipped; %s", ui.Quoted(sh.truncates), remedy)
 	}
 
 	for _, call := range j.shell.calls {
 		if len(call.Command) > 0 && needsShell(call.Command[0]) {
-			c.reportProblem(j.line, "the command starts with a shell builtin or a variable assignment, but lockrun runs it without a shell; %s", remedy)
+			c.report(Problem, j.line, "the command starts with a shell builtin or a variable assignment, but lockrun runs it without a shell; %s", remedy)
 		}
 
 		expr := j.scheduleText(call.Flags)
@@ -75,7 +75,7 @@ func needsShell(word string) bool {
 func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 	s, err := c.ticksOf(j, expr)
 	if err != nil {
-		c.reportProblem(j.line, "%s", j.scheduleError(expr, err))
+		c.report(Problem, j.line, "%s", j.scheduleError(expr, err))
 		j.isRefused = true
 		return
 	}
@@ -92,19 +92,19 @@ func (c *converter) checkSchedule(j *job, expr string, catchesUp bool) {
 				right = "--schedule 'CRON_TZ=" + s.Zone() + " " + j.times + "'"
 			}
 		}
-		c.reportProblem(j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; "+
+		c.report(Problem, j.line, "--schedule %s differs from the line's time fields, so runs may be skipped; "+
 			"if each start should run the job, even after an earlier start on any host has succeeded, write %s; "+
 			"if you are moving a daily job, first read docs/cron.md#move-a-daily-job", ui.Quoted(expr), right)
 	case schedule.SameZone(s.Zone(), zone):
 	case isKnown:
-		c.reportProblem(j.line, "--schedule uses the time zone %s, but cron uses %s; write %s", s.Zone(), zone, right)
+		c.report(Problem, j.line, "--schedule uses the time zone %s, but cron uses %s; write %s", s.Zone(), zone, right)
 	case variable != "" && schedule.SameZone(s.Zone(), variable): // checkIgnoredCronTZ warns
 	default:
 		source := "this machine's time zone"
 		if c.Host.zoneFromTZ {
 			source = "TZ in your environment"
 		}
-		c.reportProblem(j.line, "--schedule uses the time zone %s, but %s is %s; write %s", s.Zone(), source, zone, right)
+		c.report(Problem, j.line, "--schedule uses the time zone %s, but %s is %s; write %s", s.Zone(), source, zone, right)
 	}
 }
 

@@ -8,7 +8,6 @@
 package crontab
 
 import (
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -64,15 +63,6 @@ type Options struct {
 	grouping    bool                       // report each lint warning once, as if its rule were shared
 }
 
-// Finding is an error or a warning about one line.
-type Finding struct {
-	Line    int
-	Text    string // the problem and its remedy
-	Fatal   bool   // the crontab cannot be converted
-	Warning bool   // a lint warning: the line may be correct as written
-	Risky   bool   // installing the crontab requires --force
-}
-
 // converter makes one pass over a crontab, to convert or inspect it, and collects the findings.
 type converter struct {
 	Options
@@ -82,7 +72,7 @@ type converter struct {
 	atReboot []*plan         // the @reboot lines, which are only validated
 }
 
-// Wrap returns the crontab with each job wrapped in a lockrun call, or "" if a finding is fatal.
+// Wrap returns the crontab with each job wrapped in a lockrun call, or "" if a finding is an [Error].
 func Wrap(text string, o Options) (string, []Finding) {
 	c := &converter{Options: o}
 	lines, jobs := c.parse(text)
@@ -103,8 +93,8 @@ func Wrap(text string, o Options) (string, []Finding) {
 }
 
 func (c *converter) result(lines []string) (string, []Finding) {
-	if slices.ContainsFunc(c.findings, func(k Finding) bool { return k.Fatal }) {
-		return "", slices.DeleteFunc(c.sorted(), func(k Finding) bool { return !k.Fatal })
+	if slices.ContainsFunc(c.findings, Finding.isError) {
+		return "", slices.DeleteFunc(c.sorted(), func(k Finding) bool { return !k.isError() })
 	}
 	return strings.Join(append(lines, ""), "\n"), c.sorted()
 }
@@ -132,41 +122,4 @@ func (c *converter) wrap(p *plan) string {
 		c.warnOnce(p.line, "the jobs specify no store, so a host without a config file would use its own local locks and duplicate the other hosts' runs; add -b NAME")
 	}
 	return p.head + command
-}
-
-func (c *converter) warn(line int, text string) {
-	c.findings = append(c.findings, Finding{Line: line, Text: text, Warning: true})
-}
-
-func (c *converter) fail(line int, format string, a ...any) {
-	finding := Finding{Line: line, Text: fmt.Sprintf(format, a...), Fatal: true}
-	// Drop a repeated finding, because an invalid defaults directive fails for every job below it.
-	if n := len(c.findings); n == 0 || c.findings[n-1] != finding {
-		c.findings = append(c.findings, finding)
-	}
-}
-
-func (c *converter) risk(line int, format string, a ...any) {
-	c.findings = append(c.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...), Risky: true})
-}
-
-func (c *converter) reportProblem(line int, format string, a ...any) {
-	c.findings = append(c.findings, Finding{Line: line, Text: fmt.Sprintf(format, a...)})
-}
-
-// warnOnce is like warn, but reports each text only for the first line that has the problem.
-func (c *converter) warnOnce(line int, text string) {
-	if c.warned == nil {
-		c.warned = map[string]bool{}
-	}
-
-	if !c.warned[text] {
-		c.warn(line, text)
-	}
-	c.warned[text] = true
-}
-
-func (c *converter) sorted() []Finding {
-	slices.SortStableFunc(c.findings, func(a, b Finding) int { return a.Line - b.Line })
-	return c.findings
 }

@@ -32,7 +32,7 @@ func optionsFor(h Host) Options {
 }
 
 func withoutWarnings(findings []Finding) []Finding {
-	return slices.DeleteFunc(findings, func(f Finding) bool { return f.Warning })
+	return slices.DeleteFunc(findings, func(f Finding) bool { return f.Severity == Warning })
 }
 
 func keysIn(t *testing.T, text string) (keys []string) {

@@ -19,9 +19,9 @@ import (
 // accept more syntax.
 func (h Host) isDebian() bool { return h.Cron == Vixie && runtime.GOOS == "linux" }
 
-// reportRejected adds a Risky finding for syntax that the host's cron rejects.
+// reportRejected adds a Risk for syntax that the host's cron rejects.
 func (c *converter) reportRejected(line int, format string, a ...any) {
-	c.risk(line, "%s does not accept %s", c.Host.Cron, fmt.Sprintf(format, a...))
+	c.report(Risk, line, "%s does not accept %s", c.Host.Cron, fmt.Sprintf(format, a...))
 }
 
 // checkVariableLine reports a variable assignment that the host's cron would reject.
@@ -49,12 +49,12 @@ func (c *converter) checkVariableLine(line int, text string) {
 const nicknames = "@reboot @yearly @annually @monthly @weekly @daily @midnight @hourly"
 
 // checkJobLine reports a job line that the host's cron would reject or misread, unless the line
-// already has a fatal finding.
+// already has an Error.
 func (c *converter) checkJobLine(line int, text string) {
 	const remedy = "write numbers, names like mon, ranges like 1-5, or steps like 5-59/10"
 
 	h, last := c.Host, len(c.findings)-1
-	hasFailed := last >= 0 && c.findings[last].Fatal && c.findings[last].Line == line
+	hasFailed := last >= 0 && c.findings[last].isError() && c.findings[last].Line == line
 	if c.lenient || hasFailed || !h.isDebian() && h.Cron != Cronie && h.Cron != BusyBox {
 		return
 	}
@@ -79,7 +79,7 @@ func (c *converter) checkJobLine(line int, text string) {
 	case wrong != "":
 		c.reportRejected(line, "%s in the time fields; %s", ui.Quoted(wrong), remedy)
 	case days != "" && h.Cron == Vixie:
-		c.risk(line, "in %s, the weekday range %s matches no days because it runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
+		c.report(Risk, line, "in %s, the weekday range %s matches no days because it runs backwards; write %s", h.Cron, ui.Quoted(days), forwards)
 	case days != "" && h.Cron == Cronie:
 		c.warn(line, fmt.Sprintf("some versions of cronie do not accept the weekday range %s; write %s", ui.Quoted(days), forwards))
 	case h.Cron != Vixie:

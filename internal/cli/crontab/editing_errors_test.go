@@ -9,7 +9,7 @@ import (
 )
 
 func risksIn(findings []Finding) []Finding {
-	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return !f.Risky })
+	return slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Severity != Risk })
 }
 
 func TestConflictingDirectives(t *testing.T) {

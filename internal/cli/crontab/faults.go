@@ -13,7 +13,7 @@ import (
 // A fault is a problem for which --apply refuses a line, unless the installed crontab has it
 // already. Faults are not lint rules, because an installed line must draw no new warning.
 
-// checkFaults adds a fatal finding for each fault that the new crontab introduces.
+// checkFaults adds a finding for each fault that the new crontab introduces.
 func (r *rollout) checkFaults(before []*entry) {
 	// A new host has no job to lose, and may get its config file after its crontab.
 	if !r.ForThisHost || len(before) == 0 {
@@ -50,7 +50,7 @@ func (r *rollout) checkFaults(before []*entry) {
 	delete(affected, "")
 	for fault, plans := range affected {
 		f := adviseOnce(plans, fault)[0]
-		r.fail(f.Line, "%s", f.Text)
+		r.report(Fault, f.Line, "%s", f.Text)
 	}
 }
 
@@ -195,7 +195,7 @@ func warnReinstalls(source string, o Options) (findings []Finding) {
 	entries, _ := entriesOf(source, o)
 	for _, e := range entries {
 		if e.reinstalls() && !e.job.directive.ok {
-			findings = append(findings, Finding{Line: e.line, Text: reinstalls, Warning: true})
+			findings = append(findings, Finding{Line: e.line, Text: reinstalls, Severity: Warning})
 		}
 	}
 	return findings

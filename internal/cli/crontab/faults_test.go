@@ -14,7 +14,7 @@ func refusalsOf(t *testing.T, installed, source string, o Options) string {
 	o.ForThisHost, o.Source = true, source
 
 	_, findings := Compare(installed, mustWrap(t, source, o), o)
-	return reportOf(slices.DeleteFunc(findings, func(f Finding) bool { return !f.Fatal }))
+	return reportOf(slices.DeleteFunc(findings, func(f Finding) bool { return f.Severity != Fault }))
 }
 
 // wantRefused checks that only the introduction of the faulty line is refused, with the text want.

@@ -86,7 +86,7 @@ func (c *converter) parse(text string) (lines []string, jobs []*job) {
 	return lines, jobs
 }
 
-// split returns the lines of text. If text is binary or too large, it adds a fatal finding and
+// split returns the lines of text. If text is binary or too large, it adds an Error and
 // returns nil.
 func (c *converter) split(text string) (lines []string) {
 	if strings.Contains(text, "\x00") {

@@ -70,7 +70,7 @@ func (c *converter) plan(jobs []*job) (plans []*plan) {
 }
 
 // resolve computes the settings that a run of p would have. Invalid options in a directive are
-// fatal, as they are on the command line.
+// errors, as they are on the command line.
 func (c *converter) resolve(p *plan) {
 	p.settings, p.settingsErr = c.settingsOf(p.job, p.flags)
 	p.stores = p.settings.Backends

@@ -39,7 +39,7 @@ func (c *converter) checkStarts(p *plan) {
 			return name != "command" && slices.ContainsFunc(values, isComputed)
 		})
 		if err := c.Jobs.CheckValues(literal); err != nil {
-			c.reportProblem(p.line, wouldNotStart+"%s", withoutSecrets(err.Error()))
+			c.report(Problem, p.line, wouldNotStart+"%s", withoutSecrets(err.Error()))
 			p.settingsErr = nil
 			return
 		}

@@ -40,7 +40,7 @@ schedule = "@daily"
 func reportOf(findings []Finding) (report string) {
 	for _, f := range findings {
 		kind := "error"
-		if f.Warning {
+		if f.Severity == Warning {
 			kind = "warning"
 		}
 		report += fmt.Sprintf("%d %s: %s\n", f.Line, kind, f.Text)

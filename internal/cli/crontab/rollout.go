@@ -108,7 +108,7 @@ func (r *rollout) checkLock(e *entry) {
 	}
 
 	if was := slices.Concat(r.goneByKey[e.plan.prefix+directive.flags.Last("key")], r.byCommand[e.command]); len(was) > 0 {
-		r.risk(e.line, `the job %q would lose its lock, and run on every host; its "# lockrun: skip" may be left over from a deleted job`, was[0].key)
+		r.report(Risk, e.line, `the job %q would lose its lock, and run on every host; its "# lockrun: skip" may be left over from a deleted job`, was[0].key)
 	}
 }
 
@@ -131,7 +131,7 @@ func (r *rollout) checkKey(e *entry) {
 	}
 
 	if was := slices.MinFunc(alike, func(a, b *entry) int { return a.line - b.line }); was.key != e.key {
-		r.risk(e.line, "this job's key seems to have changed from %q to %q, so the job would run twice until every host has the new crontab; %s",
+		r.report(Risk, e.line, "this job's key seems to have changed from %q to %q, so the job would run twice until every host has the new crontab; %s",
 			was.key, e.key, howToKeep(was.key, e.plan))
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
-// Undo returns the crontab without its lockrun calls, or "" if a finding is fatal.
+// Undo returns the crontab without its lockrun calls, or "" if a finding is an [Error].
 func Undo(text string, o Options) (string, []Finding) {
 	c := &converter{Options: o, lenient: true}
 	lines, jobs := c.parse(text)
@@ -95,7 +95,7 @@ func (c *converter) cutCalls(j *job) string {
 	}
 
 	if readShell(unescape(command), j.vars, c.Program, c.Commands).wrapped() {
-		c.reportProblem(j.line, "lockrun was not removed from this line, because the line is not a simple lockrun invocation; edit it by hand")
+		c.report(Problem, j.line, "lockrun was not removed from this line, because the line is not a simple lockrun invocation; edit it by hand")
 		return j.command
 	}
 	return command

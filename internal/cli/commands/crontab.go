@@ -15,6 +15,7 @@ import (
 	"github.com/mattn/go-isatty"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
+	"github.com/lockrun/lockrun/internal/cli/crontab/apply"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 	"github.com/lockrun/lockrun/internal/config"
@@ -118,7 +119,7 @@ func doCrontab(inv *invocation.Invocation) error {
 	case inv.Cfg.Check:
 		return checkCrontab(inv, text, o)
 	case inv.Cfg.Apply:
-		return applyCrontab(inv, text, o)
+		return apply.Run(inv, text, o)
 	case inv.Cfg.Adopt:
 		return adoptCrontab(inv, text, o)
 	case inv.Cfg.Undo:
@@ -141,7 +142,11 @@ func adoptCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 
 func convertCrontab(inv *invocation.Invocation, convert func(string, crontab.Options) (string, []crontab.Finding), text string, o crontab.Options) error {
 	result, findings := convert(text, o)
-	if printFindings(inv, findings, crontab.Error) {
+	for _, f := range findings {
+		printFinding(inv, f)
+	}
+
+	if slices.ContainsFunc(findings, func(f crontab.Finding) bool { return f.Severity == crontab.Error }) {
 		return invocation.ErrUsage
 	}
 	return inv.Print(result)
@@ -160,19 +165,14 @@ func SpoilPipe(inv *invocation.Invocation) {
 	}
 }
 
-// printFindings prints the findings, as errors from the severity fatal upwards, and reports whether
-// there is such an error.
-func printFindings(inv *invocation.Invocation, findings []crontab.Finding, fatal crontab.Severity) (failed bool) {
-	for _, f := range findings {
-		if f.Severity >= fatal {
-			inv.UI.Err("%s", f)
-			failed = true
-		} else {
-			inv.UI.Warn("%s", f)
-		}
-		inv.UI.Flush() // the printer drops messages when its queue is full
+// printFinding prints f and flushes, because the printer drops messages when its queue is full.
+func printFinding(inv *invocation.Invocation, f crontab.Finding) {
+	if f.Severity == crontab.Error {
+		inv.UI.Err("%s", f)
+	} else {
+		inv.UI.Warn("%s", f)
 	}
-	return failed
+	inv.UI.Flush()
 }
 
 func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) error {
@@ -186,8 +186,7 @@ func checkCrontab(inv *invocation.Invocation, text string, o crontab.Options) er
 	var report strings.Builder
 	for _, f := range findings {
 		if f.Severity == crontab.Warning {
-			inv.UI.Warn("%s", f)
-			inv.UI.Flush()
+			printFinding(inv, f)
 		} else {
 			fmt.Fprintln(&report, ui.OneLine(f.String()))
 		}

@@ -51,7 +51,7 @@ func (k unusedKey) String() string {
 // unusedKeys returns the given keys that no job has used in the main store. It returns nil if the
 // store does not respond within hintTimeout.
 func unusedKeys(inv *invocation.Invocation) []unusedKey {
-	return within(hintTimeout, func(ctx context.Context) (all []unusedKey) {
+	return invocation.Within(hintTimeout, func(ctx context.Context) (all []unusedKey) {
 		set := storeset.New(inv.Stores(inv.Cfg).Main())
 		defer set.Close()
 
@@ -114,20 +114,4 @@ func nearestKey(key string, known []string) string {
 func addsPrefix(long, short string) bool {
 	prefix, found := strings.CutSuffix(long, short)
 	return found && strings.TrimRight(prefix, "/:.-_") != prefix
-}
-
-// within returns the result of query, or the zero value if limit passes first. It returns on time
-// even if a client library ignores the deadline.
-func within[T any](limit time.Duration, query func(context.Context) T) (result T) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-
-	done := make(chan T, 1)
-	go func() { done <- query(ctx) }()
-
-	select {
-	case result = <-done:
-	case <-ctx.Done():
-	}
-	return result
 }

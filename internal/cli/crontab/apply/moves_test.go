@@ -1,4 +1,4 @@
-package commands
+package apply
 
 import (
 	"regexp"
@@ -98,7 +98,7 @@ func TestMovedJobStartsAgain(t *testing.T) {
 		// February's run is on January 31 in the old zone. To wait until after it would lose it.
 		"next month's run": {first, "CRON_TZ=Asia/Tokyo\n" + first, ran("01T02:00"), false},
 	} {
-		o := crontab.Options{Zone: "UTC", Program: "lockrun", Commands: Rows()}
+		o := crontab.Options{Zone: "UTC", Program: "lockrun", Commands: Commands}
 		convert := func(text string) string {
 			converted, _ := crontab.Wrap("# lockrun: defaults -b prod\n"+text, o)
 			if !strings.Contains(converted, "pay") {

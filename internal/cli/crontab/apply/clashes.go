@@ -1,4 +1,4 @@
-package commands
+package apply
 
 import (
 	"cmp"
@@ -74,7 +74,7 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 	for st, wanted := range newKeys {
 		keys, began := slices.Sorted(maps.Keys(wanted)), time.Now()
 
-		known := within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry { return entriesIn(ctx, inv, st, keys) })
+		known := invocation.Within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry { return entriesIn(ctx, inv, st, keys) })
 		if known == nil && time.Since(began) >= inv.Cfg.BackendTimeout {
 			silent = append(silent, st)
 		}

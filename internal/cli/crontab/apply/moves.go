@@ -1,4 +1,4 @@
-package commands
+package apply
 
 import (
 	"cmp"
@@ -37,7 +37,7 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (finding
 		var entry *core.Entry
 		if stores := c.Move.Settings.Backends; len(stores) > 0 && !stores[0].IsUndefined() {
 			if _, queried := entries[stores[0]]; !queried {
-				entries[stores[0]] = within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry {
+				entries[stores[0]] = invocation.Within(inv.Cfg.BackendTimeout, func(ctx context.Context) map[string]*core.Entry {
 					return entriesIn(ctx, inv, stores[0], keys)
 				})
 			}

@@ -1,4 +1,5 @@
-package commands
+// Package apply implements "lockrun crontab --apply".
+package apply
 
 import (
 	"errors"
@@ -15,9 +16,9 @@ import (
 	"github.com/lockrun/lockrun/internal/ui"
 )
 
-// applyCrontab converts a source file, lists the changes, and installs the result. With --system
+// Run converts a source file, lists the changes, and installs the result. With --system
 // but no --to, it prints the result instead of installing it.
-func applyCrontab(inv *invocation.Invocation, source string, o crontab.Options) error {
+func Run(inv *invocation.Invocation, source string, o crontab.Options) error {
 	o.ForThisHost, o.NeedsUsers, o.Source = true, inv.Cfg.To != "", source
 
 	next, findings := crontab.Wrap(source, o)
@@ -261,4 +262,19 @@ func listOf(changes []crontab.Change, sameText bool) string {
 		}
 	}
 	return list.String()
+}
+
+// printFindings prints the findings, as errors from the severity fatal upwards, and reports whether
+// there is such an error.
+func printFindings(inv *invocation.Invocation, findings []crontab.Finding, fatal crontab.Severity) (failed bool) {
+	for _, f := range findings {
+		if f.Severity >= fatal {
+			inv.UI.Err("%s", f)
+			failed = true
+		} else {
+			inv.UI.Warn("%s", f)
+		}
+		inv.UI.Flush() // the printer drops messages when its queue is full
+	}
+	return failed
 }

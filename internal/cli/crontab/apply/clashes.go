@@ -33,33 +33,25 @@ func (k clash) String() string {
 //
 // Any other clash is only a warning. The store keeps a job's old description until the job's next
 // run, so a new host can find a clash after an edit, and refusing would leave that host without the
-// job.
-func checkNewKeys(inv *invocation.Invocation, changes []crontab.Change) (silentStores, error) {
-	clashes, silent := takenKeys(inv, changes)
+// job. If the destination is unknown, the key may belong to a file that was not compared.
+func (a *application) checkNewKeys(changes []crontab.Change) silentStores {
+	clashes, silent := a.takenKeys(changes)
 
-	if inv.Cfg.Force || !slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
-		warnOfClashes(inv, clashes)
-		return silent, nil
+	severity := crontab.Warning
+	if !a.onlyPrints() && slices.ContainsFunc(clashes, func(k clash) bool { return k.Adopted }) {
+		severity = crontab.Risk
 	}
 
 	for _, k := range clashes {
-		inv.UI.Err("%s", k)
-		inv.UI.Flush()
+		a.gate.add(objection{Finding: crontab.Finding{Text: k.String(), Severity: severity}, remedy: "if the existing key belongs to the same job"})
 	}
-	inv.UI.Err("nothing was changed; if the existing key belongs to the same job, add --force")
-	return nil, invocation.ErrFailed
-}
-
-func warnOfClashes(inv *invocation.Invocation, clashes []clash) {
-	for _, k := range clashes {
-		inv.UI.Warn("%s", k)
-		inv.UI.Flush()
-	}
+	return silent
 }
 
 // takenKeys queries the stores for clashes. An unreachable store is not an error, because a host
 // must be able to install its crontab during an outage.
-func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []clash, silent silentStores) {
+func (a *application) takenKeys(changes []crontab.Change) (clashes []clash, silent silentStores) {
+	inv := a.inv
 	newKeys := map[config.Store]map[string]crontab.Change{} // by store and key
 	for _, change := range changes {
 		if !change.NewKey || change.About == "" || change.Store == nil || change.Store.IsUndefined() {
@@ -79,8 +71,8 @@ func takenKeys(inv *invocation.Invocation, changes []crontab.Change) (clashes []
 			silent = append(silent, st)
 		}
 		if known == nil {
-			inv.UI.Announce("cannot query %s to check whether other jobs already use the new keys; see %s",
-				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Unvalidated().Doctor())
+			a.gate.add(a.notice("cannot query %s to check whether other jobs already use the new keys; see %s",
+				st.Shown(), terminal.AdviserOf([]string{cmp.Or(st.Name, st.URL)}).Unvalidated().Doctor()))
 		}
 
 		for _, key := range keys {

@@ -19,9 +19,9 @@ import (
 // pauseMargin keeps the advised pause in force for a host whose cron starts the job late.
 const pauseMargin = 5 * time.Minute
 
-// secondStarts returns a finding for each job that its new schedule would start again in the
+// secondStarts objects to each job that its new schedule would start again in the
 // same day, week, month or year.
-func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (findings []crontab.Finding) {
+func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (objections []objection) {
 	now := time.Now()
 	moved := slices.DeleteFunc(slices.Clone(changes), func(c crontab.Change) bool {
 		return c.Move == nil || c.Move.SharedPeriod(now, c.Move.To.After(now)) == schedule.NoPeriod
@@ -44,10 +44,10 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (finding
 			entry = entries[stores[0]][c.Key]
 		}
 		if period := startsAgain(c.Move, entry, now); period != schedule.NoPeriod {
-			findings = append(findings, crontab.Finding{Line: c.Line, Text: describeSecondStart(c, period, entry != nil, now), Severity: crontab.Fault})
+			objections = append(objections, fault(c.Line, describeSecondStart(c, period, entry != nil, now)))
 		}
 	}
-	return findings
+	return objections
 }
 
 var periodNames = map[schedule.Period]string{

@@ -1,44 +1,68 @@
 package apply
 
 import (
+	"fmt"
+
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
 	"github.com/lockrun/lockrun/internal/cli/invocation"
 )
 
-// refuseHarm rejects changes that would delete, repeat or fail to protect a job, and the faults
-// that [crontab.Compare] found. With --force it only warns. No message advises --force, because
-// that would also override all other checks.
-func refuseHarm(inv *invocation.Invocation, old installed.Crontab, changes []crontab.Change, faults []crontab.Finding) error {
-	report := inv.UI.Err
-	if inv.Cfg.Force {
-		report = inv.UI.Warn
-	}
+// compare returns the changes from old to the new crontab, and objects to those that would delete,
+// repeat or fail to protect a job, or that are probably unintended.
+func (a *application) compare(old installed.Crontab) []crontab.Change {
+	o := a.o
+	o.HasOtherSettings = hasOtherSettings(a.inv, old, o)
+	changes, findings := crontab.Compare(old.Text, a.next, o)
 
-	// A system crontab that is only compared may not be the one that the result will replace.
-	replacesOld := !inv.Cfg.System || inv.Cfg.To != ""
-
-	var strayRemedy string
-	findings := append(faults, secondStarts(inv, changes)...)
-	for _, c := range changes {
-		switch {
-		case c.Detaches:
-			findings = append(findings, crontab.Finding{Line: c.Line, Text: crontab.DetachedWork, Severity: crontab.Fault})
-		case c.Stray && replacesOld:
-			report("line %d of %s (%s) is missing from the new file, and would be deleted", c.Line, old.Name(), c.Name)
-			inv.UI.Flush()
-			strayRemedy = "; first take those lines out of " + old.Name() + "; " +
-				"for a job that this host needs and the new file does not replace, see docs/cron.md#jobs-that-only-one-host-has"
+	var faults, risks []objection
+	for _, f := range findings {
+		if f.Severity == crontab.Fault {
+			faults = append(faults, objection{Finding: f, hidesWarning: true})
+		} else {
+			risks = append(risks, objection{Finding: f, remedy: "if the change is intended and you have read docs/crontab.md#if-a-key-changes"})
 		}
 	}
 
-	printFindings(inv, findings, lowestRefused(inv))
-	if inv.Cfg.Force || (len(findings) == 0 && strayRemedy == "") {
+	a.gate.add(a.warnings...)
+	a.warnings = nil
+	a.gate.add(a.strays(old, changes)...)
+	a.gate.add(faults...)
+	a.gate.add(secondStarts(a.inv, changes)...)
+	a.gate.add(detachedWork(changes)...)
+	a.gate.add(risks...)
+
+	return changes
+}
+
+func fault(line int, text string) objection {
+	return objection{Finding: crontab.Finding{Line: line, Text: text, Severity: crontab.Fault}}
+}
+
+// strays objects to deleting the jobs that only this host has.
+func (a *application) strays(old installed.Crontab, changes []crontab.Change) (objections []objection) {
+	if a.onlyPrints() { // old may not be the crontab that the result will replace
 		return nil
 	}
 
-	inv.UI.Err("nothing was changed%s", strayRemedy)
-	return invocation.ErrFailed
+	for _, c := range changes {
+		if c.Stray {
+			o := fault(0, fmt.Sprintf("line %d of %s (%s) is missing from the new file, and would be deleted", c.Line, old.Name(), c.Name))
+			o.remedy = "first take those lines out of " + old.Name() + "; " +
+				"for a job that this host needs and the new file does not replace, see docs/cron.md#jobs-that-only-one-host-has"
+			objections = append(objections, o)
+		}
+	}
+	return objections
+}
+
+func detachedWork(changes []crontab.Change) (objections []objection) {
+	for _, c := range changes {
+		if c.Detaches {
+			objections = append(objections, fault(c.Line, crontab.DetachedWork))
+		}
+	}
+	return objections
 }
 
 // hasOtherSettings returns the function for [crontab.Options.HasOtherSettings].

@@ -15,44 +15,40 @@ import (
 
 // checkTarget rejects a --to file that is unsafe to replace. It warns if cron would not run the
 // jobs in that file, or would run them twice.
-func checkTarget(inv *invocation.Invocation, target installed.File, old installed.Crontab, next string, o crontab.Options) error {
-	if problem := replacementProblem(target, old, o); problem != "" && !inv.Cfg.Force {
-		inv.UI.Err("nothing was changed: %s %s, or add --force", old.Path, problem)
-		return invocation.ErrFailed
-	}
-
-	warn := func(format string, a ...any) {
-		inv.UI.Warn(format, a...)
-		inv.UI.Flush()
+func (a *application) checkTarget(target installed.File, old installed.Crontab) error {
+	if problem := replacementProblem(target, old); problem != "" {
+		if err := a.gate.end("nothing was changed: " + old.Path + " " + problem + ", or add --force"); err != nil {
+			return err
+		}
 	}
 
 	if link := target.Link(); link != "" {
-		warn("%s is a symbolic link and will be replaced by a regular file; its target %s is left unchanged", old.Path, link)
+		a.gate.warn("%s is a symbolic link and will be replaced by a regular file; its target %s is left unchanged", old.Path, link)
 	}
 
 	switch {
 	case !target.IsRead():
-		warn("this host's cron does not read %s; to have cron run the jobs, use --to /etc/cron.d/NAME", old.Path)
+		a.gate.warn("this host's cron does not read %s; to have cron run the jobs, use --to /etc/cron.d/NAME", old.Path)
 		return nil
 	case !target.WouldBeTrusted():
-		warn("cron ignores %s unless it belongs to root; run this as root", old.Path)
+		a.gate.warn("cron ignores %s unless it belongs to root; run this as root", old.Path)
 	}
 
-	duplicatesIn := crontab.Duplicates(next, o)
+	duplicatesIn := crontab.Duplicates(a.next, a.o)
 	// Ignore unreadable files: root can read them all, and any other user was warned above.
-	others, _ := installed.CronOf(o.Host).System()
+	others, _ := installed.CronOf(a.o.Host).System()
 	for _, other := range others {
 		if target.IsAt(other.Path) {
 			continue
 		}
 		for _, duplicate := range duplicatesIn(other.Text) {
-			warn("line %d of %s runs the job %q too, but without a lock; if it does the same work, remove that line", duplicate.Line, other.Path, duplicate.Key)
+			a.gate.warn("line %d of %s runs the job %q too, but without a lock; if it does the same work, remove that line", duplicate.Line, other.Path, duplicate.Key)
 		}
 	}
 
-	for _, file := range requiredFiles(inv, next, o) {
-		if file.isDenied(inv) {
-			warn("line %d: %s cannot %s %s, so the job would not start; change the file's location, owner or permissions",
+	for _, file := range requiredFiles(a.inv, a.next, a.o) {
+		if file.isDenied(a.inv) {
+			a.gate.warn("line %d: %s cannot %s %s, so the job would not start; change the file's location, owner or permissions",
 				file.line, ui.Quoted(file.user), file.access, file.path)
 		}
 	}
@@ -60,7 +56,7 @@ func checkTarget(inv *invocation.Invocation, target installed.File, old installe
 }
 
 // replacementProblem returns why target must not be replaced, with the remedy, or "".
-func replacementProblem(target installed.File, old installed.Crontab, o crontab.Options) string {
+func replacementProblem(target installed.File, old installed.Crontab) string {
 	isEmpty := strings.TrimSpace(old.Text) == ""
 	inCronD := filepath.Base(filepath.Dir(old.Path)) == "cron.d" // possibly in an image that is being built
 

@@ -17,7 +17,7 @@ var limitSources = map[string][]string{
 		`backends/key.go check\("key", key, #,`, `backends/key.go check\("run id", id, #,`,
 		`backends/key.go check\("holder", name, #,`, `backends/key.go check\("description", words, #,`,
 	},
-	"`crontab --prefix`": {`internal/cli/crontab/key.go MaxPrefix = #`},
+	"`crontab --prefix`": {`internal/cli/crontab/read_key.go MaxPrefix = #`},
 	"`--reason`":         {`backends/key.go check\("reason", words, #,`},
 
 	"`--slots`, `--retries`, `--attempts`, `--pause-after`": {`internal/config/values.go case \*int:\s+n, err = o.number\(text, #\)`},

@@ -1,20 +1,44 @@
 // Package crontab wraps the jobs of a crontab in lockrun calls and unwraps them again. It also
 // checks hand-written lockrun lines, warns where a lock may change a job's behaviour, and compares
-// two crontabs. Package installed reads and writes the crontab files.
+// two crontabs. It takes text, and returns text and findings. Package installed reads and writes
+// this host's crontabs, and package apply installs a converted one.
 //
 // A converted line has the form that [Wrap] generates, and a plain line does not call lockrun. A
 // directive is a "# lockrun:" comment, which sets options for the next job or, with "defaults", for
 // all following jobs. A source file contains plain lines and directives.
+//
+// # Stages
+//
+// The files are named for these stages, in order:
+//
+//  1. read: parse the text into jobs, and plan each job's key and options.
+//  2. call: find and validate the lockrun calls that a line already has. Planning uses this stage.
+//  3. convert: write the converted lines ([Wrap]). [Check] and [Undo] take this stage's place.
+//  4. lint: warn about the plans.
+//  5. adopt: write a source file, convert it, and add the warnings that only [Adopt] gives.
+//  6. compare: match a converted crontab with the installed one ([Compare]).
+//
+// line.go gives --apply and retry access to an installed line. settings.go answers the questions
+// about a line that several stages share.
+//
+// # Readers that differ on purpose
+//
+// Where is the call? readShell guesses generously, so that nothing is locked twice; keys depend on
+// it. startsOf reports only certain arguments, for refusals. unwrap recognises the converted text
+// of any release. callsDirectly says whether the environment is cron's. callOfLockrun finds
+// positions for editing.
+//
+// Which store? resolve and checkStarts use the caller's files, because the line may be for another
+// host. jobSettings.of in package apply and checkStoreOf in package commands use cron's
+// environment. In doubt, the first records nothing, and the second refuses to run the job.
+//
+// Which zone? cronZone is written into a line, alike under every cron. startZone is the zone that
+// this host's cron obeys. runZone is the job's TZ, in which lockrun reads a schedule.
 package crontab
 
 import (
-	"path"
-	"slices"
-	"strings"
-
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/proc/shellscript"
-	"github.com/lockrun/lockrun/internal/schedule"
 )
 
 // Limits on the size of a crontab. Debian's cron accepts 10,000 lines, and cronie accepts 10,000
@@ -70,56 +94,4 @@ type converter struct {
 	findings []Finding
 	warned   map[string]bool // texts that warnOnce has reported
 	atReboot []*plan         // the @reboot lines, which are only validated
-}
-
-// Wrap returns the crontab with each job wrapped in a lockrun call, or "" if a finding is an [Error].
-func Wrap(text string, o Options) (string, []Finding) {
-	c := &converter{Options: o}
-	lines, jobs := c.parse(text)
-	plans := c.plan(jobs)
-
-	for _, p := range plans {
-		switch {
-		case p.directive.skip:
-		case p.locked != nil:
-			c.checkWrapped(p.locked)
-		default:
-			lines[p.line-1] = c.wrap(p)
-		}
-	}
-
-	c.lint(plans)
-	return c.result(lines)
-}
-
-func (c *converter) result(lines []string) (string, []Finding) {
-	if slices.ContainsFunc(c.findings, Finding.isError) {
-		return "", slices.DeleteFunc(c.sorted(), func(k Finding) bool { return !k.isError() })
-	}
-	return strings.Join(append(lines, ""), "\n"), c.sorted()
-}
-
-// wrap returns the job's converted line.
-func (c *converter) wrap(p *plan) string {
-	if _, err := schedule.Parse(p.flags.Last("schedule")); err != nil {
-		c.fail(p.line, "%s", p.timesError(p.flags.Last("schedule"), err))
-	}
-
-	command := p.text(slices.Concat(p.aboutFlag(), p.extras()), p.logRedirection())
-	if len(command) > maxCommand {
-		command, _ = p.shortened()
-	}
-
-	switch {
-	case p.locked == nil && strings.HasPrefix(p.command, "@AppleNotOnBattery"):
-		c.fail(p.line, "only macOS's cron understands @AppleNotOnBattery, so the converted job would exit 127; %s", markSkip)
-	case len(command) > maxCommand:
-		c.fail(p.line, "the command would be too long for cron (%d bytes, at most %d); move it into a script, and keep its key and redirections in the crontab",
-			len(command), maxCommand)
-	case path.Base(p.vars.get("SHELL")) == "fish" && strings.Contains(p.forShell(c.Host.Cron), `\`):
-		c.fail(p.line, "the fish shell would change the backslashes in this command; move it into a script")
-	case p.flags["backend"] == nil && p.vars.get("LOCKRUN_BACKEND") == "":
-		c.warnOnce(p.line, "the jobs specify no store, so a host without a config file would use its own local locks and duplicate the other hosts' runs; add -b NAME")
-	}
-	return p.head + command
 }

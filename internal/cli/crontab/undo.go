@@ -8,7 +8,6 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/lockrun/lockrun/internal/config"
-	"github.com/lockrun/lockrun/internal/proc/shellscript"
 )
 
 // Undo returns the crontab without its lockrun calls, or "" if a finding is an [Error].
@@ -39,51 +38,6 @@ func Undo(text string, o Options) (string, []Finding) {
 		}
 	}
 	return c.result(lines)
-}
-
-// wrappedLine matches a line converted by any release. It captures the lockrun call, the argument
-// of -c, the operator and target of a log redirection, and the remaining text.
-var wrappedLine = pattern(`^((?:(?:[^\s'\\%]|'[^']*'|\\.)+[ \t]+)+?)-c[ \t]+((?:'[^']*'|\\')+|[\w+=.,:/@-]+)(?: (2?>>)([^\s%]+))?` +
-	`((?:[ \t]+#.*|%.*|[ \t]*))$`)
-
-// unwrap returns the original job and lockrun's flags if j is a single lockrun call with -c.
-// Otherwise it returns nil.
-func (c *converter) unwrap(j *job) (*job, config.Flags) {
-	text := j.command + j.input
-	if len(text) > maxCommand {
-		return nil, nil
-	}
-
-	m := wrappedLine().FindStringSubmatch(text)
-	if m == nil {
-		return nil, nil
-	}
-	call, word, operator, log, behind := m[1], m[2], m[3], m[4], m[5]
-
-	words, _ := literalWords(unescape(call))
-	code, _ := literalWords(word)
-	if len(words) == 0 || len(code) != 1 || !isLockrun(words[0], c.Program) || !strings.Contains(code[0], log) {
-		return nil, nil
-	}
-
-	flags, err := config.ParseFlags(words[1:])
-	if err != nil || flags["key"] == nil {
-		return nil, nil
-	}
-
-	inner := *j
-	inner.command, inner.input = cutInput(code[0] + behind)
-	if inner.checkLength() != nil {
-		return nil, nil
-	}
-
-	c.readCommand(&inner)
-	if operator == ">>" {
-		if s := shellscript.Read(inner.forShell(c.Host.Cron), j.vars.get); s.Log != log || !s.AppendsBoth {
-			return nil, nil // the user added this redirection, and the job depends on it
-		}
-	}
-	return &inner, flags
 }
 
 // cutCalls returns a hand-written command without its lockrun calls. If it cannot remove all of

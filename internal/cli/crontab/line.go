@@ -52,33 +52,12 @@ func (l Line) Literal(option string) bool {
 	return !strings.Contains(strings.Join(l.Flags[option], " "), shellscript.Unknown)
 }
 
-var leadingCd = pattern(`^cd\s+[^;&|]+&&\s*`)
-
 // CallsDirectly reports whether lockrun receives cron's environment unchanged, rather than through
 // a shell profile, env or sudo.
 func (l Line) CallsDirectly() bool { return l.converter.callsDirectly(l.job) }
 
 // Calls reports whether the line invokes lockrun by the path program.
 func (l Line) Calls(program string) bool { return strings.Contains(l.job.command, escape(program)+" ") }
-
-func (c *converter) callsDirectly(j *job) bool {
-	file := parseInPlace(leadingCd().ReplaceAllString(j.forShell(c.Host.Cron), ""))
-	if file == nil || len(file.Stmts) == 0 {
-		return false
-	}
-
-	first := file.Stmts[0]
-	for list, ok := first.Cmd.(*syntax.BinaryCmd); ok; list, ok = first.Cmd.(*syntax.BinaryCmd) {
-		first = list.X
-	}
-
-	call, ok := first.Cmd.(*syntax.CallExpr)
-	if !ok || len(call.Assigns) > 0 {
-		return false
-	}
-	words := wordsOf(call.Args, j.vars)
-	return len(words) > 0 && isLockrun(words[0], c.Program)
-}
 
 // Schedule returns the line's --schedule, or "" if it is absent or known only at run time.
 func (l Line) Schedule() string {
@@ -196,4 +175,32 @@ func (c *converter) endOfOptionsInQuotes(line string, args []*syntax.Word) (at i
 		}
 	}
 	return 0, false
+}
+
+// Times returns the line's time fields.
+func (l Line) Times() string { return l.job.times }
+
+// Arguments returns lockrun's arguments if cron certainly starts lockrun with these options, and
+// with the environment that it gives to the line. Otherwise it returns nil. Only the job's command
+// may contain computed words.
+func (l Line) Arguments() []string {
+	j, c := l.job, l.converter
+
+	beginsWithLockrun := c.callsDirectly(j) && !leadingCd().MatchString(j.forShell(c.Host.Cron))
+	starts := c.startsOf(j)
+	if !beginsWithLockrun || len(j.shell.calls) != 1 || len(starts) != 1 || starts[0].vars == nil {
+		return nil
+	}
+
+	call, err := inspect(c.Commands, starts[0].argv)
+	if err != nil || !starts[0].showsOptions(call, nil) {
+		return nil
+	}
+
+	for name, values := range call.Flags {
+		if name != "command" && slices.ContainsFunc(values, isComputed) {
+			return nil
+		}
+	}
+	return starts[0].argv
 }

@@ -71,7 +71,7 @@ type entry struct {
 	selectors                 []string // see operandsOf
 	variables                 uint64   // digest of the variables set above the line
 	plan                      *plan    // nil for @reboot and invalid lines
-	job                       *plan    // like plan, but also set for @reboot lines
+	planOrReboot              *plan    // like plan, but also set for @reboot lines
 }
 
 // Compare returns the changes that result from replacing the crontab old with the converted crontab
@@ -161,7 +161,7 @@ func entriesOf(text string, o Options) (all []*entry, vars map[string][]string) 
 			vars[name] = append(vars[name], value)
 		case content != "" && content[0] != '#':
 			e := c.entryOf(i+1, content, plans[i+1])
-			e.variables, e.job = digest, withReboots[i+1]
+			e.variables, e.planOrReboot = digest, withReboots[i+1]
 			all = append(all, e)
 		}
 	}

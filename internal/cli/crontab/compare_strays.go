@@ -19,7 +19,7 @@ func (r *rollout) isStray(was *entry) bool {
 	_, err := schedule.ParseIn(was.times, "UTC")
 
 	switch {
-	case was.isLocked(), was.job != nil && was.job.directive.line > 0, errors.Is(err, schedule.ErrNever):
+	case was.isLocked(), was.planOrReboot != nil && was.planOrReboot.directive.line > 0, errors.Is(err, schedule.ErrNever):
 		return false
 	case was.times == "@reboot" && r.hadLock: // a source file passes these lines through unmarked
 		return false

@@ -25,7 +25,7 @@ func (r *rollout) checkFaults(before []*entry) {
 
 	affected := map[string][]*plan{}
 	for _, e := range r.after {
-		if e.job == nil || e.job.directive.ok {
+		if e.planOrReboot == nil || e.planOrReboot.directive.ok {
 			continue
 		}
 
@@ -33,7 +33,7 @@ func (r *rollout) checkFaults(before []*entry) {
 		switch was := r.predecessor[e]; {
 		case losesLocks && e.reinstalls():
 			fault = reinstalls
-		case e.job.directive.skip, was != nil && was.text == e.text && was.variables == e.variables:
+		case e.planOrReboot.directive.skip, was != nil && was.text == e.text && was.variables == e.variables:
 		default:
 			// A hand-written call can have the form of a converted one, and a key for each host.
 			isGenerated := e.line > len(source) || strings.Trim(source[e.line-1], blanks) != e.text
@@ -44,7 +44,7 @@ func (r *rollout) checkFaults(before []*entry) {
 				fault = problem
 			}
 		}
-		affected[fault] = append(affected[fault], e.job)
+		affected[fault] = append(affected[fault], e.planOrReboot)
 	}
 
 	delete(affected, "")
@@ -59,12 +59,12 @@ var otherLockrun = pattern(`lockrun( +-\S+)* +(--lockfile|-L)`)
 
 // whyNotStarted returns the reason why lockrun would certainly refuse e on this host, or "".
 func (e *entry) whyNotStarted() string {
-	if e == nil || e.job == nil || e.job.locked == nil {
+	if e == nil || e.planOrReboot == nil || e.planOrReboot.locked == nil {
 		return ""
 	}
 
 	// Starting from nothing, checkStarts finds only what no other config file or variable can cure.
-	c, p := &converter{Options: *e.job.Options}, *e.job
+	c, p := &converter{Options: *e.planOrReboot.Options}, *e.planOrReboot
 	p.settingsErr, p.stores = nil, nil
 	c.checkStarts(&p)
 
@@ -154,11 +154,11 @@ var crontabProgram = pattern(`^((/usr(/local)?)?/bin/)?crontab$`)
 // reinstalls reports whether e, a line of a user's crontab, replaces that crontab with a file that
 // lockrun has not converted.
 func (e *entry) reinstalls() bool {
-	if e.job == nil || e.job.System || len(e.command) > maxCommand || !strings.Contains(e.command, "crontab") {
+	if e.planOrReboot == nil || e.planOrReboot.System || len(e.command) > maxCommand || !strings.Contains(e.command, "crontab") {
 		return false
 	}
 
-	s := e.job.readPastWrappers()
+	s := e.planOrReboot.readPastWrappers()
 	mayTargetOther := func(word string) bool { return among("su sudo doas runuser ssh "+containerClients, path.Base(word)) }
 
 	var lists bool
@@ -167,7 +167,7 @@ func (e *entry) reinstalls() bool {
 		args := c.Args()
 
 		switch {
-		case slices.ContainsFunc(c.Words[:c.At+1], mayTargetOther), isLockrun(c.Words[c.At], e.job.Program):
+		case slices.ContainsFunc(c.Words[:c.At+1], mayTargetOther), isLockrun(c.Words[c.At], e.planOrReboot.Program):
 			return false
 		case !crontabProgram().MatchString(c.Words[c.At]), anyAmong("python python3 perl php ruby node", c.Words[:c.At]):
 		case slices.Equal(args, []string{"-l"}):
@@ -194,7 +194,7 @@ func mayProduce(s shellscript.Script, file string) bool {
 func warnReinstalls(source string, o Options) (findings []Finding) {
 	entries, _ := entriesOf(source, o)
 	for _, e := range entries {
-		if e.reinstalls() && !e.job.directive.ok {
+		if e.reinstalls() && !e.planOrReboot.directive.ok {
 			findings = append(findings, Finding{Line: e.line, Text: reinstalls, Severity: Warning})
 		}
 	}

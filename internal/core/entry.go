@@ -28,6 +28,9 @@ type Entry struct {
 	Expected  []Expectation  // oldest first; includes those that runs have superseded
 	Ledger    []Stretch      // like Ticks, but regardless of Expected, which must not affect a run
 
+	Remembered Remembered
+	LeftBehind []LeftBehind
+
 	Began  time.Time   // when the key was first used or last forgotten; zero if unknown
 	Roster *Roster     // see Selection.Roster; nil for a key without a schedule
 	Drains []PauseRule // of all hosts: recently ended drains, oldest first, then current ones

@@ -6,12 +6,16 @@ import (
 )
 
 // Expecter stores the schedules that hosts have installed, so that reports need not wait for a run
-// to learn them. No rule that grants, refuses or catches up a run reads them.
+// to learn them. An expectation alone never affects a run, but a move does; see [Remembered].
 type Expecter interface {
-	// Expect makes the store expect each job's schedule from now on. It writes nothing for a job
-	// whose schedule it expects already. [backends.Options.Timeout] bounds each request, and Expect
-	// gives up at the first error.
+	// Expect makes the store expect each job's schedule from now on, and records or drops its key's
+	// remembered schedules. It writes nothing for a job that changes neither.
+	// [backends.Options.Timeout] bounds each request, and Expect gives up at the first error.
 	Expect(ctx context.Context, jobs []InstalledJob) error
+
+	// SkippableStart returns the twin of job's tick if Expect would record a move for job, and both
+	// that twin and the key's last run have succeeded. Otherwise it returns nil. It writes nothing.
+	SkippableStart(ctx context.Context, job InstalledJob, tick time.Time) (*Twin, error)
 }
 
 // InstalledJob is a scheduled job in a host's crontab.
@@ -19,11 +23,30 @@ type InstalledJob struct {
 	Key, About     string
 	Schedule, Zone string // see Request
 	Splay          time.Duration
+	Attempts       int
 
 	// Changed means that the host's own line had another schedule until now. Only then may the job
 	// return to a schedule that its key has used before, because the host may be out of date. Any
 	// host may restore the schedule of the key's last run.
 	Changed bool
+
+	// Previous holds the schedule of each line that the host had for the key until now.
+	Previous []ZonedSchedule
+
+	// MayMove means that the host had and has only one line for the key, that the line keeps its
+	// first store, that its old and new settings are certain, and that the change is not forced.
+	MayMove bool
+
+	// NewCommand means that the line's command has changed.
+	NewCommand bool
+
+	// Shared means that the host now has the key on two schedules, so that neither is expected.
+	Shared bool
+}
+
+// ZonedSchedule returns the job's schedule and zone.
+func (j InstalledJob) ZonedSchedule() ZonedSchedule {
+	return ZonedSchedule{Schedule: j.Schedule, Zone: j.Zone}
 }
 
 // Expectation is a schedule that the store was told to expect.

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -24,20 +25,37 @@ type TickKeeper interface {
 	CloseTicks(ctx context.Context, key string, ticks []time.Time) error
 
 	// CloseTwin records that r's tick need not run, if r would be refused for good with a
-	// [*TwinError]. If the twin has succeeded, it marks r's tick as done.
-	CloseTwin(ctx context.Context, r backends.Request) error
+	// [*TwinError]. If the twin has succeeded, it marks r's tick as done. It returns the success
+	// record of that mark, or nil if it wrote none.
+	CloseTwin(ctx context.Context, r backends.Request) (mark *backends.Record, _ error)
 }
 
-// TwinError wraps a refusal that is due to the twin of the run's tick: the same scheduled time,
-// computed with other rules for the time zone.
-type TwinError struct {
-	Refusal    error
-	Tick, Twin string // run ids
-	Zone       string
+// Twin is a started tick that stands for the same run as another tick.
+type Twin struct {
+	ZonedSchedule
+	RunID  string
+	Holder string // of its last attempt; "" if that record has been archived
 }
+
+// TwinError wraps a refusal that is due to the twin of the run's tick: either the same scheduled
+// time, computed with other rules for the time zone, or a tick of another remembered schedule.
+type TwinError struct {
+	Refusal  error
+	Tick     string // a run id
+	Schedule ZonedSchedule
+	Twin     Twin
+}
+
+// Moved reports whether the twin belongs to another schedule.
+func (e *TwinError) Moved() bool { return !e.Schedule.Same(e.Twin.ZonedSchedule) }
 
 func (e *TwinError) Unwrap() error { return e.Refusal }
 
 func (e *TwinError) Error() string {
-	return fmt.Sprintf("tick %s repeats the tick %s, which was computed with different tzdata for %s: %v", e.Tick, e.Twin, e.Zone, e.Refusal)
+	if e.Moved() {
+		return fmt.Sprintf("the job has moved, and tick %s of the schedule %s repeats the tick %s of the schedule %s, which started on %s: %v",
+			e.Tick, e.Schedule, e.Twin.RunID, e.Twin.ZonedSchedule, cmp.Or(e.Twin.Holder, "an unknown host"), e.Refusal)
+	}
+	return fmt.Sprintf("tick %s repeats the tick %s, which was computed with different tzdata for %s: %v",
+		e.Tick, e.Twin.RunID, e.Schedule.Zone, e.Refusal)
 }

@@ -1,6 +1,9 @@
 package schedule
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
 // Period is a unit of the calendar. Longer units compare greater.
 type Period int
@@ -32,6 +35,19 @@ func (p Period) start(wall time.Time) time.Time {
 // SamePeriod reports whether a and b are in the same period p in the schedule's time zone.
 func (s *Schedule) SamePeriod(p Period, a, b time.Time) bool {
 	return p != NoPeriod && p.start(a.In(s.loc)).Equal(p.start(b.In(s.loc)))
+}
+
+// periods caches the results of Period by times, because each takes a search of the calendar.
+var periods sync.Map
+
+// Period returns the longest period in which s fires at most once, or NoPeriod.
+func (s *Schedule) Period() Period {
+	p, known := periods.Load(s.times)
+	if !known {
+		p = CommonPeriod(s, s)
+		periods.Store(s.times, p)
+	}
+	return p.(Period)
 }
 
 // CommonPeriod returns the longest period in which both a and b fire at most once, or NoPeriod.

@@ -186,7 +186,7 @@ func (l *Listener) refused(e run.Ending) {
 	case e.Exit != run.Skipped && e.Exit != run.Done:
 		l.PrintError(err)
 	case errors.As(err, new(*core.TwinError)):
-		l.warn(twinWarning(e.Reason))
+		l.warn(twinWarning(e))
 	case errors.Is(err, catchup.ErrNotOwed):
 		l.Progress("nothing to do: %v; %s; to run that tick anyway, add --run-id %s", err, schedule.RetryCaution, l.run.Request.RunID)
 	default:

@@ -37,9 +37,3 @@ func tzdataWarning(req backends.Request, previous *backends.Record) string {
 		"either the hosts have different tzdata, or tzdata was updated after that run; see docs/time-zones.md#keep-tzdata-up-to-date",
 		req.Key, previous.Holder, previous.RunID, req.Zone)
 }
-
-// twinWarning explains a refusal that wraps a *core.TwinError. Like tzdataWarning, it suggests no
-// remedy.
-func twinWarning(refusal string) string {
-	return fmt.Sprintf("nothing ran: %s; see docs/time-zones.md#keep-tzdata-up-to-date", refusal)
-}

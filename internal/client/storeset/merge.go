@@ -89,6 +89,9 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 		e.Roster = roster.Merge(e.Roster, c.entry.Roster)
 		e.Drains = slices.Concat(e.Drains, c.entry.Drains)
 		e.States = mergeStates(e.States, c.Member, c.entry.States)
+		if e.Remembered.Schedules == nil && c.Is(Backend) {
+			e.Remembered, e.LeftBehind = c.entry.Remembered, c.entry.LeftBehind
+		}
 
 		if err := g.fillGaps(e, c.Member); err != nil {
 			c.entry = nil

@@ -48,7 +48,7 @@ func baselineOf(e *core.Entry) (b baseline) {
 	}
 
 	b.served = servedUntil(runs)
-	i := slices.IndexFunc(runs, func(r backends.Record) bool { return r.Schedule != "" })
+	i := slices.IndexFunc(runs, func(r backends.Record) bool { return r.Schedule != "" && !IsLeftBehindMark(&r, &e.Remembered) })
 	if i >= 0 && i <= maxManualRuns {
 		b.useSchedule(&runs[i], b.served)
 	}
@@ -79,9 +79,24 @@ func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 		}
 	}
 
-	if !b.due.IsZero() && e.At.Sub(b.due) > b.slack() {
-		b.missed = b.due
+	if b.due.IsZero() || e.At.Sub(b.due) <= b.slack() {
+		return
 	}
+	if b.twinHasStarted(&e.Remembered, runs) {
+		b.due = b.cron.After(b.due)
+		b.compare(e, runs)
+		return
+	}
+	b.missed = b.due
+}
+
+// twinHasStarted reports whether one of runs is a twin of the due tick.
+func (b *baseline) twinHasStarted(m *core.Remembered, runs []backends.Record) bool {
+	own := core.ZonedSchedule{Schedule: b.schedule, Zone: b.zone}
+
+	return m.Limited && b.cron != nil && slices.ContainsFunc(runs, func(r backends.Record) bool {
+		return !IsMark(&r) && m.Twins(own, b.due, core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}, tickOf(&r))
+	})
 }
 
 // baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its

@@ -5,6 +5,8 @@ import "strings"
 const (
 	marked = "marked as done"
 	undone = "undone: "
+
+	repetition = "the job has moved, and this tick repeats the tick "
 )
 
 // Marked returns the reason for a success that an operator recorded with "lockrun done". why may be
@@ -15,6 +17,13 @@ func Marked(why string) string { return strings.TrimSuffix(marked+": "+why, ": "
 func IsMarked(reason string) bool {
 	return strings.HasPrefix(strings.TrimPrefix(reason, undone), marked)
 }
+
+// Repetition returns the reason for the mark of a tick that was refused because the tick twin of
+// another schedule had succeeded.
+func Repetition(twin string) string { return Marked(repetition + twin) }
+
+// IsRepetition reports whether reason came from [Repetition].
+func IsRepetition(reason string) bool { return strings.HasPrefix(reason, Repetition("")) }
 
 // Undone amends a [Marked] reason to show that "lockrun forget" revoked the mark.
 func Undone(reason string) string { return undone + reason }

@@ -38,10 +38,7 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 	d.Log.NoteUnmarked()
 	d.Log.add(Dated(rec, at), k, at)
 
-	d.countAttempts(id, 0, time.Time{}, at)
-	d.noteSchedule(id, rec.Schedule, rec.Zone)
-	d.countAttempts(id, 0, at.Now, at)
-
+	d.setDone(id, rec.Schedule, rec.Zone, at)
 	if runState := d.Runs[id]; runState.Attempts > 0 {
 		runState.Declared = runState.Done
 		d.SetRunState(id, runState)
@@ -49,6 +46,13 @@ func (d *Document) MarkDone(rec backends.Record, k backends.Keep, at Moment) err
 
 	d.Did = "marked as done by " + rec.Holder
 	return nil
+}
+
+// setDone sets the done-mark of a run id, without a record.
+func (d *Document) setDone(id, schedule, zone string, at Moment) {
+	d.countAttempts(id, 0, time.Time{}, at)
+	d.noteSchedule(id, schedule, zone)
+	d.countAttempts(id, 0, at.Now, at)
 }
 
 // recordCrashesOf records a crash for each expired lease of the run id. Call it before marking the

@@ -54,7 +54,7 @@ func (d *Document) Expect(job core.InstalledJob, at Moment) bool {
 	isExpected := current != nil && current.is(job.Schedule, job.Zone)
 	wasUsed := d.Ledger.find(job.Schedule, job.Zone) != nil || slices.ContainsFunc(replaced, isJobs)
 	mayRestore := job.Changed || ranLast
-	if isExpected || (wasUsed && !mayRestore) || schedule.Recorded(job.Schedule, job.Zone) == nil {
+	if isExpected || job.Shared || (wasUsed && !mayRestore) || schedule.Recorded(job.Schedule, job.Zone) == nil {
 		return false
 	}
 

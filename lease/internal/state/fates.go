@@ -37,6 +37,9 @@ func (b *bookkeeper) fates(c *Calendar) (all []core.Stretch) {
 		if t, isTick := schedule.ParseTick(l.RunID); isTick && l.Live(b.at) && open.at(t.Unix()).fate() == core.TickInterrupted {
 			open = open.with(cron, running, t.Unix(), t.Unix())
 		}
+		if l.Live(b.at) && !l.Provisional {
+			open = b.d.withoutTwinsOf(l.RunID, c, open)
+		}
 	}
 	if last, isDue := b.dueTick(c, b.at.Now); isDue {
 		open = open.with(cron, due, last.Unix(), last.Unix())

@@ -224,7 +224,7 @@ func (d *Document) AbandonIfDone(r backends.Request, at Moment) bool {
 	if r.RunID == "" || r.Rerun || d.LeaseOf(r.Owner, at) == nil {
 		return false
 	}
-	if twin := d.twinOf(r); d.Runs[r.RunID].Done.IsZero() && d.Runs[twin].Done.IsZero() {
+	if d.Runs[r.RunID].Done.IsZero() && d.firstDone(d.twinsOf(r)) == "" {
 		return false
 	}
 

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -34,6 +36,10 @@ type RunState struct {
 }
 
 func (r RunState) isDeclared() bool { return !r.Done.IsZero() && r.Declared.Equal(r.Done) }
+
+func (r RunState) zonedSchedule() core.ZonedSchedule {
+	return core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}
+}
 
 // Started reports whether the run id has been attempted or marked as done. If so, r is worth
 // keeping, because a later run with the same id may have to be refused.
@@ -240,7 +246,9 @@ func (d *Document) LastZone(r backends.Request) string {
 	if l := d.FindSlot(func(l *Slot) bool { return l.Owner != r.Owner && same(l.Schedule, l.Zone) }); l != nil {
 		return l.Zone
 	}
-	if last := d.Log.Newest(func(r backends.Record) bool { return same(r.Schedule, r.Zone) }); last != nil {
+	if last := d.Log.Newest(func(r backends.Record) bool {
+		return same(r.Schedule, r.Zone) && !health.IsLeftBehindMark(&r, &d.Remembered.Remembered)
+	}); last != nil {
 		return last.Zone
 	}
 	for _, id := range d.newestRunIDs() {
@@ -257,7 +265,9 @@ func (d *Document) OtherSchedule(r backends.Request) bool {
 		return false
 	}
 
-	last := d.Log.Newest(func(r backends.Record) bool { return r.Schedule != "" })
+	last := d.Log.Newest(func(r backends.Record) bool {
+		return r.Schedule != "" && !health.IsLeftBehindMark(&r, &d.Remembered.Remembered)
+	})
 	return last != nil && last.Schedule != r.Schedule && !schedule.Same(last.Schedule, r.Schedule)
 }
 

@@ -63,6 +63,14 @@ func (b *bookkeeper) enterRuns(runs []backends.Record) {
 	for _, id := range d.newestRunIDs() {
 		runState := d.Runs[id]
 		b.enterRun(id, runState.Attempts > 0, func() bool { return !runState.Done.IsZero() || d.standbyRefusal(id) != nil })
+
+		// A live lease may still give its attempt back, so only reports count it; see fates.
+		isLive := func(l *Slot) bool { return l.RunID == id && l.Live(b.at) }
+		if d.Remembered.Limited && d.StartedAttempts(id) > 0 && d.FindSlot(isLive) == nil {
+			for i, c := range b.Calendars {
+				b.Calendars[i].Open = d.withoutTwinsOf(id, &c, c.Open)
+			}
+		}
 	}
 }
 

@@ -3,25 +3,70 @@ package state
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
-// Hosts with different tzdata compute different ticks, and therefore different run ids, for the same
-// local time. Two such ticks are twins, and their job must run only once.
+// Two ticks are twins if they stand for the same run, so that their job must run only once. That
+// has two causes. Hosts with different tzdata compute different ticks, and therefore different run
+// ids, for the same local time. And after a job has moved, its key remembers the old schedule and
+// the new one (moves.go), each of which has a tick in the same period.
 //
 // The relation is symmetric, because a standby or --catch-up can request the earlier tick after the
 // later one has started, and because --catch-up can request a tick that another host computed.
 
+// twinsOf returns the run ids of the twins of r's tick that have been attempted.
+func (d *Document) twinsOf(r backends.Request) []string {
+	twins := d.movedTwinsOf(r)
+	if shifted := d.shiftedTwinOf(r); shifted != "" {
+		twins = append(twins, shifted)
+	}
+	return twins
+}
+
+// movedTwinsOf returns the attempted twins of r's tick on other remembered schedules, in order.
+func (d *Document) movedTwinsOf(r backends.Request) (twins []string) {
+	if d.Remembered.Schedules == nil || r.Attempts == 0 || r.Rerun {
+		return nil
+	}
+
+	own, isTick := schedule.ParseTick(r.RunID)
+	for id, runState := range d.Runs {
+		other, otherIsTick := schedule.ParseTick(id)
+		attempted := isTick && otherIsTick && id != r.RunID && runState.Attempts > 0
+
+		if attempted && d.Remembered.Twins(scheduleOf(r), own, runState.zonedSchedule(), other) {
+			twins = append(twins, id)
+		}
+	}
+	slices.Sort(twins)
+	return twins
+}
+
+func scheduleOf(r backends.Request) core.ZonedSchedule {
+	return core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}
+}
+
+// firstDone returns the first of the run ids that is done, or "".
+func (d *Document) firstDone(ids []string) string {
+	if i := slices.IndexFunc(ids, func(id string) bool { return !d.Runs[id].Done.IsZero() }); i >= 0 {
+		return ids[i]
+	}
+	return ""
+}
+
 // maxTwinDistance is the largest change of a zone's UTC offset that is recognised.
 const maxTwinDistance = 2 * time.Hour
 
-// twinOf returns the run id of the nearest twin of r's tick that has been attempted, or "".
-func (d *Document) twinOf(r backends.Request) (twin string) {
+// shiftedTwinOf returns the run id of the nearest attempted tick that is r's tick by other tzdata,
+// or "".
+func (d *Document) shiftedTwinOf(r backends.Request) (twin string) {
 	if r.Schedule == "" || r.Zone == "" || r.Rerun {
 		return ""
 	}
@@ -76,35 +121,60 @@ func isShifted(cron *schedule.Schedule, a, b time.Time) bool {
 	return shifted.Sub(tick).Abs() < neighbour.Sub(tick).Abs()/2
 }
 
-// twinRefusal returns a *core.TwinError if the twin of r's tick prevents granting a lease. own is
-// the refusal that r's own run id causes, or nil.
+// twinRefusal returns a *core.TwinError if a twin of r's tick prevents granting a lease. own is the
+// refusal that r's own run id causes, or nil.
 func (d *Document) twinRefusal(r backends.Request, own error, at Moment) error {
-	twin := r
-	if twin.RunID = d.twinOf(r); twin.RunID == "" {
-		return nil
-	}
+	twins, twin := d.twinsOf(r), r
+	twin.RunID = d.firstDone(twins)
 
 	var err error
 	switch runState := d.Runs[r.RunID]; {
-	case !runState.Done.IsZero() && runState.Attempts > 0: // the tick has run, so its twin does not matter
-	case !d.Runs[twin.RunID].Done.IsZero():
+	case !runState.Done.IsZero() && runState.Attempts > 0: // the tick has run, so its twins do not matter
+	case twin.RunID != "":
 		err = d.ownRunRefusal(twin, at)
 	case own == nil:
-		err = d.unfinishedTwinRefusal(r, twin, at)
+		for i := 0; i < len(twins) && err == nil; i++ {
+			twin.RunID = twins[i]
+			used := d.attemptsOf(r, at) + d.attemptsOfAll(r, twins, at) - d.attemptsOf(twin, at)
+			err = d.unfinishedTwinRefusal(r, twin, used, at)
+		}
 	}
 	if err == nil {
 		return nil
 	}
-	return &core.TwinError{Refusal: err, Tick: r.RunID, Twin: twin.RunID, Zone: r.Zone}
+	return &core.TwinError{Refusal: err, Tick: r.RunID, Schedule: scheduleOf(r), Twin: *d.describeTwin(twin.RunID)}
 }
 
-// unfinishedTwinRefusal refuses r while the job of twin may be running, or if the two ticks together
-// have used all attempts.
-func (d *Document) unfinishedTwinRefusal(r, twin backends.Request, at Moment) error {
-	used := d.attemptsOf(r, at)
+func (d *Document) describeTwin(id string) *core.Twin {
+	twin := &core.Twin{RunID: id, ZonedSchedule: d.Runs[id].zonedSchedule()}
+	twin.Holder = d.lastOf(id, health.JobRan).Holder
+	return twin
+}
+
+// lastOf returns the lease of a run id as a record, or else its newest record that matches. The
+// result is empty if the document has neither.
+func (d *Document) lastOf(id string, match func(*backends.Record) bool) backends.Record {
+	if l := d.FindSlot(func(l *Slot) bool { return l.RunID == id && !l.Released }); l != nil {
+		return l.Record(d.Key)
+	}
+	return *cmp.Or(d.Log.Newest(func(r backends.Record) bool { return r.RunID == id && match(&r) }), &backends.Record{})
+}
+
+// attemptsOfAll returns the sum of attemptsOf for the run ids.
+func (d *Document) attemptsOfAll(r backends.Request, ids []string, at Moment) (n int) {
+	for _, r.RunID = range ids {
+		n += d.attemptsOf(r, at)
+	}
+	return n
+}
+
+// unfinishedTwinRefusal refuses r while the job of twin may be running, or if no attempt is left.
+// used counts the attempts of r's tick and of its other twins.
+func (d *Document) unfinishedTwinRefusal(r, twin backends.Request, used int, at Moment) error {
 	twin.Standby = false // a failure of the twin only counts as an attempt
 	if r.Attempts > 0 {
-		twin.Attempts -= used // positive, because r's own run id has an attempt left
+		twin.Attempts -= used
+		twin.Attempts = max(twin.Attempts, 1) // 0 would mean no limit
 	}
 
 	err := cmp.Or(d.ownRunRefusal(twin, at), d.unreportedRefusal(twin, at))
@@ -115,36 +185,64 @@ func (d *Document) unfinishedTwinRefusal(r, twin backends.Request, at Moment) er
 	return err
 }
 
-// ShareAttempts lowers the attempt limit of r's new lease l by the attempts of its tick's twin, so
+// ShareAttempts lowers the attempt limit of r's new lease l by the attempts of its tick's twins, so
 // that an interrupted last attempt is reported.
 func (d *Document) ShareAttempts(l *Slot, r backends.Request, at Moment) {
-	if l.MaxAttempts == 0 {
-		return
-	}
-	if r.RunID = d.twinOf(r); r.RunID != "" {
-		l.MaxAttempts = max(1, l.MaxAttempts-d.attemptsOf(r, at))
+	if l.MaxAttempts > 0 {
+		l.MaxAttempts = max(1, l.MaxAttempts-d.attemptsOfAll(r, d.twinsOf(r), at))
 	}
 }
 
-// CloseTwin records that r's tick need not run if its twin refuses r for good, and reports whether
-// the document changed. If the twin has succeeded, the tick is marked as done. If the twin has used
-// all attempts, the tick is only removed from the ledger, so that a higher limit can still run it.
-func (d *Document) CloseTwin(r backends.Request, at Moment) bool {
-	err := d.RunRefusal(r, at)
-	if !errors.As(err, new(*core.TwinError)) || !d.Runs[r.RunID].Done.IsZero() {
-		return false
+// CloseTwin records that r's tick need not run if a twin refuses r for good, and reports whether
+// the document changed. If the twin has succeeded, the tick is marked as done. If the twins have
+// used all attempts, the tick is only removed from the ledger, so that a higher limit can still run
+// it.
+//
+// mark is the success record that CloseTwin has added under markOwner, or nil.
+func (d *Document) CloseTwin(r backends.Request, markOwner string, k backends.Keep, at Moment) (mark *backends.Record, changed bool) {
+	refusal, isTwin := errors.AsType[*core.TwinError](d.RunRefusal(r, at))
+	if !isTwin || !d.Runs[r.RunID].Done.IsZero() {
+		return nil, false
 	}
 
-	changed := false
-	if held, isHeld := errors.AsType[*backends.HeldError](err); !isHeld {
-		d.countAttempts(r.RunID, 0, time.Time{}, at)
-		d.noteSchedule(r.RunID, r.Schedule, r.Zone)
-		d.countAttempts(r.RunID, 0, at.Now, at)
+	tick, _ := schedule.ParseTick(r.RunID)
+	if held, isHeld := errors.AsType[*backends.HeldError](refusal); isHeld {
+		changed = held.Attempts > 0 && d.CloseTicks([]time.Time{tick})
+	} else {
+		mark = &backends.Record{Key: d.Key, RunID: r.RunID, Schedule: r.Schedule, Zone: r.Zone, Outcome: backends.Succeeded,
+			Reason: reason.Repetition(refusal.Twin.RunID), Holder: r.Holder, Host: r.Host, PID: r.PID, Owner: markOwner}
+
+		if !refusal.Moved() || d.successWouldHide(refusal.Schedule.Cron(), tick, at) || d.MarkDone(*mark, k, at) != nil {
+			mark = nil
+			d.setDone(r.RunID, r.Schedule, r.Zone, at)
+		}
 		changed = true
-	} else if tick, _ := schedule.ParseTick(r.RunID); held.Attempts > 0 {
-		changed = d.CloseTicks([]time.Time{tick})
 	}
 
 	d.Did = "found repeated by " + r.Holder
-	return changed
+	return mark, changed
+}
+
+// successWouldHide reports whether a success record for tick could hide a failure, or the miss of a
+// later period's run.
+func (d *Document) successWouldHide(cron *schedule.Schedule, tick time.Time, at Moment) bool {
+	periodEnded := at.Now.After(tick) && !cron.SamePeriod(cron.Period(), tick, at.Now)
+	return periodEnded || !d.lastRunSucceeded()
+}
+
+// withoutTwinsOf returns c's open ticks without the missed or skipped twin of the started tick id.
+func (d *Document) withoutTwinsOf(id string, c *Calendar, open stretches) stretches {
+	tick, isTick := schedule.ParseTick(id)
+	if !d.Remembered.Limited || !isTick || len(open) == 0 {
+		return open
+	}
+
+	own := core.ZonedSchedule{Schedule: c.Schedule, Zone: c.Zone}
+	for _, twin := range []time.Time{c.cron().Before(tick), c.cron().After(tick)} {
+		is := open.at(twin.Unix())
+		if (is == missed || is == skipped) && d.Remembered.Twins(own, twin, d.Runs[id].zonedSchedule(), tick) {
+			open = open.with(c.cron(), absent, twin.Unix(), twin.Unix())
+		}
+	}
+	return open
 }

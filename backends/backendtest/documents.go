@@ -57,6 +57,7 @@ var cases = map[string]func(t *testing.T, open Opener){
 	"a long run is done":        testLongRun,
 	"an operator marks a run":   testOperatorsMark,
 	"expected schedules":        testExpect,
+	"a moved job":               testMove,
 	"swaps in a batch":          testSwapAll,
 	"a lost document":           testLostDocument,
 	"a rival after data loss":   testRival,

@@ -2,12 +2,15 @@ package backendtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/schedule"
 	"github.com/lockrun/lockrun/internal/storekit/parallel"
 	"github.com/lockrun/lockrun/lease"
 )
@@ -45,6 +48,41 @@ func testExpect(t *testing.T, open Opener) {
 	}
 	if len(jobs) > 0 {
 		t.Errorf("the store does not expect %+v exactly once", jobs)
+	}
+}
+
+// testMove moves a daily job, and requests the ticks of both schedules for one day.
+func testMove(t *testing.T, open Opener) {
+	b := core.Of(lease.New(opened(t, open), backends.Options{Timeout: waitLimit}))
+	from, to := core.ZonedSchedule{Schedule: "0 6 * * *", Zone: "UTC"}, core.ZonedSchedule{Schedule: "0 3 * * *", Zone: "UTC"}
+
+	job := core.InstalledJob{Key: "k", Schedule: to.Schedule, Zone: to.Zone, Attempts: 1, Previous: []core.ZonedSchedule{from}, MayMove: true}
+	if err := b.Expect(t.Context(), []core.InstalledJob{job}); err != nil {
+		t.Fatal(err)
+	}
+
+	day := time.Now().AddDate(0, 0, 2).Truncate(24 * time.Hour) // has not ended when the tick is marked
+	request := func(s core.ZonedSchedule) backends.Request {
+		r := Request("k")
+		r.Schedule, r.Zone, r.Attempts = s.Schedule, s.Zone, 1
+		r.RunID = schedule.RunID(s.Cron().After(day))
+		return r
+	}
+	first, second := request(to), request(from)
+	if err := granted(t, core.Public(b), first).Release(t.Context(), backends.End{Outcome: backends.Succeeded}); err != nil {
+		t.Fatal(err)
+	}
+
+	if _, err := b.Acquire(t.Context(), core.Plain(second)); !errors.As(err, new(*core.TwinError)) {
+		t.Fatalf("the old schedule's tick got %v", err)
+	}
+	if mark, err := b.CloseTwin(t.Context(), second); mark == nil || err != nil {
+		t.Fatalf("CloseTwin = %v, %v", mark, err)
+	}
+
+	second.Attempts = 0 // so that only the mark can refuse it
+	if _, err := b.Acquire(t.Context(), core.Plain(second)); !errors.As(err, new(*backends.DoneError)) {
+		t.Errorf("the marked tick got %v", err)
 	}
 }
 

@@ -19,6 +19,7 @@ type Line struct {
 	Key    string
 	Flags  config.Flags // may contain shellscript.Unknown
 
+	command   []string // the arguments after lockrun's options
 	job       *job
 	converter *converter
 }
@@ -36,7 +37,7 @@ func Lines(text string, o Options) (found []Line) {
 
 		for _, call := range j.shell.calls {
 			if key := cmp.Or(call.Key, j.vars.get("LOCKRUN_KEY")); key != "" && call.Subcommand == "run" {
-				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, job: j, converter: c})
+				found = append(found, Line{Number: j.line, User: j.user, Key: key, Flags: call.Flags, command: call.Command, job: j, converter: c})
 			}
 		}
 	}
@@ -203,4 +204,18 @@ func (l Line) Arguments() []string {
 		}
 	}
 	return starts[0].argv
+}
+
+var substitution = pattern("\\$\\([^)]*|`[^`]*`|\\$\\{?\\w+")
+
+// Work returns a digest of what the line runs, regardless of its times and lockrun's options. Like
+// a generated key, it covers the user and the variables that the command references.
+func (l Line) Work() string {
+	j := *l.job
+	j.name, j.command = "", cmp.Or(l.Flags.Last("command"), strings.Join(l.command, " "))
+
+	if isComputed(j.command) { // all substitutions look alike in j.command
+		return j.key(substitution().FindAllString(l.job.command, -1)...)
+	}
+	return j.key()
 }

@@ -1,6 +1,6 @@
 // Package apply implements "lockrun crontab --apply". It converts a source file, checks the result
 // against this host and its stores, passes the gate, installs the crontab, and makes each job's
-// store expect its schedule.
+// store expect its schedule and remember its move.
 //
 // A check adds objections to the gate, and prints nothing. Only the gate decides whether they stop
 // the installation, and whether to advise --force.
@@ -25,6 +25,9 @@ type application struct {
 
 	next     string      // the converted crontab
 	warnings []objection // of the conversion, until compare adds them to the gate
+
+	jobs  []certainJob // nil unless this host's cron will run the crontab
+	skips []skip       // the second starts that the gate has not seen, because a mark can prevent them
 }
 
 // Run converts a source file, lists the changes, and installs the result. With --system but no
@@ -101,9 +104,16 @@ func (a *application) install(place installed.Place) error {
 		}
 	}
 
+	if isRun := !isFile || (target.IsRead() && target.WouldBeTrusted()); isRun {
+		a.jobs = a.certainJobs(old)
+	}
+
 	changes := a.compare(old)
 	silent := a.checkNewKeys(changes)
 	if err := a.gate.decide(); err != nil {
+		return err
+	}
+	if err := a.skipSecondStarts(); err != nil {
 		return err
 	}
 
@@ -115,8 +125,8 @@ func (a *application) install(place installed.Place) error {
 	if !same {
 		err = a.replace(place, old)
 	}
-	if isRun := !isFile || (target.IsRead() && target.WouldBeTrusted()); err == nil && isRun {
-		expectJobs(a.inv, old, a.next, a.o, silent)
+	if err == nil {
+		expectJobs(a.inv, a.jobs, silent)
 	}
 	return err
 }

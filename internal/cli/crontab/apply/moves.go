@@ -20,9 +20,9 @@ import (
 const pauseMargin = 5 * time.Minute
 
 // secondStarts objects to each job that its new schedule would start again in the
-// same day, week, month or year.
-func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (objections []objection) {
-	now := time.Now()
+// same day, week, month or year, unless that start can be skipped.
+func (a *application) secondStarts(changes []crontab.Change) (objections []objection) {
+	inv, now := a.inv, time.Now()
 	moved := slices.DeleteFunc(slices.Clone(changes), func(c crontab.Change) bool {
 		return c.Move == nil || c.Move.SharedPeriod(now, c.Move.To.After(now)) == schedule.NoPeriod
 	})
@@ -43,8 +43,15 @@ func secondStarts(inv *invocation.Invocation, changes []crontab.Change) (objecti
 			}
 			entry = entries[stores[0]][c.Key]
 		}
-		if period := startsAgain(c.Move, entry, now); period != schedule.NoPeriod {
-			objections = append(objections, fault(c.Line, describeSecondStart(c, period, entry != nil, now)))
+
+		period := startsAgain(c.Move, entry, now)
+		if period == schedule.NoPeriod {
+			continue
+		}
+
+		refusal := fault(c.Line, describeSecondStart(c, period, entry != nil, now))
+		if entry == nil || !a.planSkip(refusal, c.Move.To.After(now), period) {
+			objections = append(objections, refusal)
 		}
 	}
 	return objections

@@ -28,7 +28,7 @@ func (a *application) compare(old installed.Crontab) []crontab.Change {
 	a.warnings = nil
 	a.gate.add(a.strays(old, changes)...)
 	a.gate.add(faults...)
-	a.gate.add(secondStarts(a.inv, changes)...)
+	a.gate.add(a.secondStarts(changes)...)
 	a.gate.add(detachedWork(changes)...)
 	a.gate.add(risks...)
 

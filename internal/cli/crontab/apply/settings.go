@@ -106,6 +106,11 @@ var postgresVariables = map[string]string{
 	"PGHOST": "host", "PGPORT": "port", "PGDATABASE": "dbname", "PGUSER": "user", "PGSERVICE": "service", "PGOPTIONS": "options",
 }
 
+// reachesAll reports whether each of stores is the same for the caller as for the job of l.
+func (s *jobSettings) reachesAll(l crontab.Line, stores []config.Store) bool {
+	return !slices.ContainsFunc(stores, func(st config.Store) bool { return !s.reaches(st, s.environmentOf(l.User, l.Variables())) })
+}
+
 // reaches reports whether st is the same existing store for the caller as for a job.
 func (s *jobSettings) reaches(st config.Store, job jobEnvironment) bool {
 	callers := func(name string) string { return config.Variable(s.inv.Env, name) }

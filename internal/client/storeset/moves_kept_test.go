@@ -57,6 +57,24 @@ func TestJobsThatShareAKeyRunEveryTick(t *testing.T) {
 	}
 }
 
+// One deployment moves hosts a and b from 06:00 to 03:00, and hosts c and d from 14:00 to 06:00.
+func TestARegionTakesTheOthersTimeInAnyOrder(t *testing.T) {
+	for _, order := range []string{"abcd", "acbd", "acdb", "cabd", "cadb", "cdab"} {
+		for when, earlier := range map[string]string{"2 10:00": at6, "2 22:00": at6, "2 23:00": at9} {
+			c := newCrontabs(t, 1).apply("ab", earlier).apply("cd", at14).apply("ab", at6).until(when)
+			for _, host := range order {
+				c.apply(string(host), map[bool]string{true: at3, false: at6}[host < 'c'])
+			}
+
+			c.starts = nil
+			c.until("4 12:00").wantStarts("3 03:00 a, 3 06:00 c, 4 03:00 a, 4 06:00 c")
+
+			// A later move of that region is recorded again.
+			c.apply("c", at16).until("5 23:00").wantStarts("5 03:00 a, 5 06:00 d")
+		}
+	}
+}
+
 func TestAMoveLosesNoPeriodsRun(t *testing.T) {
 	for _, tc := range []struct{ from, to, movedAt, until, want string }{
 		{"30 23 * * *", "30 0 * * *", "1 23:45", "3 12:00", "1 23:30 a, 2 00:30 a, 3 00:30 a"},

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"reflect"
 	"slices"
 	"time"
 
@@ -19,6 +20,13 @@ import (
 // Remembered is core.Remembered as a part of a key's document.
 type Remembered struct {
 	core.Remembered
+
+	// Taken is a schedule to which a second job on the key has changed, at the Unix time TakenAt.
+	// The first job's hosts may be about to leave it. Their move must not be recorded, because the
+	// second job would then look like a host that was left behind.
+	Taken   core.ZonedSchedule `json:"taken,omitzero"`
+	TakenAt int64              `json:"taken_at,omitempty"`
+
 	unknown unknown
 }
 
@@ -27,30 +35,52 @@ const maxRemembered = 4
 // Remember updates d.Remembered after a host has installed job, and reports whether d has changed.
 // began is when the caller first tried to record job, so that a repeated call changes nothing.
 func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) bool {
-	m, before, own := &d.Remembered, d.Remembered.Remembered, job.ZonedSchedule()
+	m, before, own := &d.Remembered, d.Remembered, job.ZonedSchedule()
 	isNewest := func() bool { return m.Index(own) >= 0 && !m.IsEarlier(own) }
 
 	if moved := d.schedulesAfterMove(job); moved != nil {
 		if !slices.Equal(moved, m.Schedules) || m.MovedAt < began.Unix() {
 			m.Schedules, m.MovedAt = moved, at.Now.Unix()
 		}
-	} else if isOtherJob := !isNewest() && !slices.ContainsFunc(job.Previous, own.Same); isOtherJob || job.NewCommand || job.Shared {
-		*m = Remembered{}
+	} else {
+		isOtherJob := !isNewest() && !slices.ContainsFunc(job.Previous, own.Same)
+		if isOtherJob || job.NewCommand || job.Shared {
+			m.Remembered = core.Remembered{}
+		}
+		if d.takesSchedule(job) && (m.Taken != own || m.TakenAt < began.Unix()) {
+			m.Taken, m.TakenAt = own, at.Now.Unix()
+		}
 	}
 	if isNewest() {
 		m.Limited = job.Attempts > 0
 	}
 
-	changed := !slices.Equal(m.Schedules, before.Schedules) || m.MovedAt != before.MovedAt || m.Limited != before.Limited
+	changed := !reflect.DeepEqual(*m, before)
 	if changed {
 		d.Did = "told of a host's schedule"
 	}
 	return changed
 }
 
+// takesSchedule reports whether job changes between two schedules whose runs have alternated.
+func (d *Document) takesSchedule(job core.InstalledJob) bool {
+	if len(job.Previous) != 1 {
+		return false
+	}
+
+	from, to := d.Ledger.find(job.Previous[0].Schedule, job.Previous[0].Zone), d.Ledger.find(job.Schedule, job.Zone)
+	return from != nil && to != nil && from != to && from.Latest > to.Since && to.Latest > from.Since
+}
+
+// isTaken reports whether a second job has changed to s, and s has not run since.
+func (d *Document) isTaken(s core.ZonedSchedule) bool {
+	c := d.Ledger.find(s.Schedule, s.Zone)
+	return c != nil && c.Latest <= d.Remembered.TakenAt && s.Same(d.Remembered.Taken)
+}
+
 // schedulesAfterMove returns what the key remembers once job is installed, or nil if job is no move.
 func (d *Document) schedulesAfterMove(job core.InstalledJob) []core.ZonedSchedule {
-	if !job.MayMove || job.NewCommand || job.Shared || len(job.Previous) != 1 {
+	if !job.MayMove || job.NewCommand || job.Shared || len(job.Previous) != 1 || d.isTaken(job.Previous[0]) {
 		return nil
 	}
 

@@ -37,6 +37,9 @@ type InstalledJob struct {
 	// first store, that its old and new settings are certain, and that the change is not forced.
 	MayMove bool
 
+	// PreviousAbout is the description of that line before the change, if MayMove is set.
+	PreviousAbout string
+
 	// NewCommand means that the line's command has changed.
 	NewCommand bool
 

@@ -86,7 +86,10 @@ func (d *Document) schedulesAfterMove(job core.InstalledJob) []core.ZonedSchedul
 
 	from, to := job.Previous[0], job.ZonedSchedule()
 	knowsFrom, knowsTo := d.Remembered.Index(from) >= 0, d.Remembered.Index(to) >= 0
-	if from.Same(to) || from.Cron() == nil || to.Cron() == nil || (!(knowsFrom && knowsTo) && d.hasRunOn(to)) {
+	if from.Same(to) || from.Cron() == nil || to.Cron() == nil {
+		return nil
+	}
+	if !(knowsFrom && knowsTo) && (d.hasRunOn(to) || d.lastRanOtherJob(from, job.PreviousAbout)) {
 		return nil
 	}
 
@@ -96,6 +99,15 @@ func (d *Document) schedulesAfterMove(job core.InstalledJob) []core.ZonedSchedul
 	}
 	all = append(all, from, to)
 	return all[max(len(all)-maxRemembered, 0):]
+}
+
+// lastRanOtherJob reports whether the last run on the schedule s has a description other than about.
+// A line with that description may be a copy that has got its own command, and now gets its own time.
+func (d *Document) lastRanOtherJob(s core.ZonedSchedule, about string) bool {
+	c := Calendar{Schedule: s.Schedule, Zone: s.Zone}
+	last := d.Log.Newest(func(r backends.Record) bool { return health.JobRan(&r) && c.is(r.Schedule, r.Zone) })
+
+	return last != nil && about != "" && last.About != "" && last.About != about
 }
 
 // hasRunOn reports whether the document shows a run with the schedule s. A mark is no run.

@@ -55,7 +55,8 @@ func (a *application) certainJobs(old installed.Crontab) (jobs []certainJob) {
 
 		if j.Changed && len(had) == 1 && len(has) == 1 && !a.gate.forced {
 			if was, ticks := settings.of(had[0]); ticks != nil && was.Backends[0].Same(cfg.Backends[0]) {
-				j.MayMove, j.Previous[0] = true, core.ZonedSchedule{Schedule: was.Schedule, Zone: ticks.Zone()}
+				j.MayMove, j.PreviousAbout = true, was.About
+				j.Previous[0] = core.ZonedSchedule{Schedule: was.Schedule, Zone: ticks.Zone()}
 			}
 		}
 		jobs = append(jobs, j)

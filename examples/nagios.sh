@@ -6,7 +6,7 @@
 #     nagios.sh order-reconcile --succeeded-within 26h
 #
 # WARNING means that an interrupted run has no attempts left and needs "lockrun retry" or "lockrun done", or that a
-# host has gone silent.
+# host has gone silent or still has a job's old schedule.
 # UNKNOWN means that the store is unreachable or contains no jobs, or that an option is invalid.
 
 # report STATE: prints the output of lockrun check. Notifications usually show only the first line,
@@ -32,7 +32,7 @@ fi
 case $status in
 0)
 	case $said in
-	*"has an unresolved run"* | *"these hosts have gone silent"*) report WARNING; exit 1 ;;
+	*"has an unresolved run"* | *"these hosts have gone silent"* | *"left behind by a move"*) report WARNING; exit 1 ;;
 	esac
 	case ${1-} in
 	"" | -*) echo "OK: all jobs are fine" ;;

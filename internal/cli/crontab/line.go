@@ -212,10 +212,39 @@ var substitution = pattern("\\$\\([^)]*|`[^`]*`|\\$\\{?\\w+")
 // a generated key, it covers the user and the variables that the command references.
 func (l Line) Work() string {
 	j := *l.job
-	j.name, j.command = "", cmp.Or(l.Flags.Last("command"), strings.Join(l.command, " "))
+	command := cmp.Or(l.Flags.Last("command"), strings.Join(l.command, " "))
+	j.name, j.command = "", strings.Join(append(l.surroundings(command), command), "\n")
 
 	if isComputed(j.command) { // all substitutions look alike in j.command
 		return j.key(substitution().FindAllString(l.job.command, -1)...)
 	}
 	return j.key()
+}
+
+// surroundings returns the redirections and the other commands of a line that passes command to
+// lockrun. It omits command's own log, to which the conversion appends depending on the options.
+func (l Line) surroundings(command string) (parts []string) {
+	line := l.job.forShell(l.converter.Host.Cron)
+	file := parseInPlace(line)
+	if file == nil {
+		return nil
+	}
+
+	text := func(n syntax.Node) string { return line[n.Pos().Offset():n.End().Offset()] }
+	syntax.Walk(file, func(node syntax.Node) bool {
+		switch n := node.(type) {
+		case *syntax.Redirect:
+			if n.Op != syntax.AppOut || !strings.Contains(command, text(n.Word)) {
+				parts = append(parts, n.Op.String()+text(n.Word))
+			}
+		case *syntax.CallExpr:
+			if own, _ := l.converter.callOfLockrun(n.Args, l.job.vars); own == nil {
+				parts = append(parts, text(n))
+			}
+		default:
+			return true
+		}
+		return false
+	})
+	return parts
 }

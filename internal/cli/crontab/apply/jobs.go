@@ -23,26 +23,35 @@ type certainJob struct {
 }
 
 // certainJobs returns the certain jobs of the new crontab, each with how it differs from the lines
-// that this host has for its key while old is installed.
+// that this host has for its key while old is installed. One job stands for all the lines that
+// share a key and a first store, because each comparison reads all of that key's lines.
 func (a *application) certainJobs(old installed.Crontab) (jobs []certainJob) {
 	settings, lines := newJobSettings(a.inv, old, a.o), crontab.Lines(a.next, a.o)
 	before, after := linesByKey(crontab.Lines(old.Text, a.o)), linesByKey(lines)
 	elsewhere := linesByKey(linesElsewhere(settings.cron, old, a.o))
 
-	for _, l := range lines {
+	type place struct {
+		store config.Store
+		key   string
+	}
+	seen := map[place]bool{}
+
+	for _, l := range slices.Backward(lines) {
 		cfg, ticks := settings.of(l)
-		if ticks == nil {
+		if ticks == nil || seen[place{cfg.Backends[0], cfg.Key}] {
 			continue
 		}
+		seen[place{cfg.Backends[0], cfg.Key}] = true
 
 		had, has := slices.Concat(before[l.Key], elsewhere[l.Key]), slices.Concat(after[l.Key], elsewhere[l.Key])
 		differs := func(other crontab.Line) bool { return !sameTicks(l, other) }
+		work := l.Work()
 		j := certainJob{line: l.Number, stores: cfg.Backends, reachesAll: settings.reachesAll(l, cfg.Backends[1:])}
 		j.InstalledJob = core.InstalledJob{
 			Key: cfg.Key, About: cfg.About, Schedule: cfg.Schedule, Zone: ticks.Zone(), Splay: cfg.Splay, Attempts: cfg.Attempts,
 			Changed:    slices.ContainsFunc(before[l.Key], differs),
 			Shared:     slices.ContainsFunc(has, differs),
-			NewCommand: had != nil && !slices.ContainsFunc(had, func(was crontab.Line) bool { return was.Work() == l.Work() }),
+			NewCommand: had != nil && !slices.ContainsFunc(had, func(was crontab.Line) bool { return was.Work() == work }),
 		}
 
 		for _, was := range had {

@@ -124,7 +124,9 @@ func testData(t *testing.T, s store, r releases.Release) {
 	}
 
 	if r.AtLeast("1.9.0") {
-		old.applyCrontab(fmt.Sprintf("%s true # lockrun: --key expected -b '%s'", scheduleOn(10), s.url(spaceOf(r))))
+		// --apply writes nothing unless the job has the same variables that select the store.
+		variables := strings.Join(s.env, "\n")
+		old.applyCrontab(fmt.Sprintf("%s\n%s true # lockrun: --key expected -b '%s'", variables, scheduleOn(10), s.url(spaceOf(r))))
 		today.wantNextTick("expected", 10)
 	}
 

@@ -54,13 +54,16 @@ var distantMonth = time.Now().UTC().AddDate(0, 6, 0).Month()
 
 func scheduleOn(day int) string { return fmt.Sprintf("0 0 %d %d *", day, distantMonth) }
 
-// applyCrontab installs one line through a fake crontab program.
-func (h host) applyCrontab(line string) {
+// applyCrontab installs lines through a fake crontab program, in UTC.
+func (h host) applyCrontab(lines string) { h.tryCrontab("UTC", lines).wants(0) }
+
+// tryCrontab is like applyCrontab, but takes the host's time zone, and permits a refusal.
+func (h host) tryCrontab(zone, lines string) result {
 	const fakeCrontab = "#!/bin/sh\ntouch installed; if [ $1 = -l ]; then cat installed; else cat >installed; fi\n"
 	testutil.WriteFile(h.t, filepath.Join(h.dir, "crontab"), fakeCrontab, 0o755)
 
-	h.write("jobs", line+"\n")
-	h.with("PATH="+h.dir+":"+sandbox.Path(), "TZ=UTC").exits(0, "crontab --apply jobs")
+	h.write("jobs", lines+"\n")
+	return h.with("PATH="+h.dir+":"+sandbox.Path(), "TZ="+zone).try("crontab --apply jobs")
 }
 
 // wantNextTick checks that the job's next tick is that of scheduleOn(day).

@@ -58,6 +58,25 @@ func exampleCrontab(t *trial, start cron) {
 	wantEachTickOnce(t, hosts)
 }
 
+// readmeCrontab changes only the store and the schedule of the README's line. The case is not for
+// supercronic, which logs the exit code of a skipped run as an error.
+func readmeCrontab(t *trial, start cron) {
+	const daily, everyMinute = "0 2 * * *", "* * * * *"
+	line := edited(documented("README.md", "(?s)```crontab\n(.*?)```"),
+		"redis://redis.example:6379", t.store(), daily, everyMinute, daily, everyMinute)
+
+	var hosts []*host
+	for _, name := range []string{"a", "b"} {
+		h := t.newHost(name)
+		h.put("/root/job.sh", "#!/bin/sh\nexec /usr/local/bin/order-reconcile\n")
+		h.put("/root/source", line+"\n")
+		start(h, "chmod 755 /root/job.sh && cat /root/source")
+		hosts = append(hosts, h)
+	}
+
+	wantEachTickOnce(t, hosts)
+}
+
 func startConverted(t *trial, start cron, name, options string) *host {
 	h := t.newHost(name)
 	h.put("/root/source", "PATH=/usr/local/bin:/usr/bin:/bin\n* * * * * order-reconcile 'two words' \"it's\"\n")

@@ -11,6 +11,7 @@ import (
 // for checking the syntax of a crontab.
 func crontabCases(start cron, dryRun string) []testCase {
 	return []testCase{
+		{"the README's crontab line runs each tick once on two hosts", func(t *trial) { readmeCrontab(t, start) }},
 		{"retry runs a job in the same environment as cron", func(t *trial) { retryLikeCron(t, start) }},
 		{"lockrun rejects the same lines as cron", func(t *trial) { refusedLines(t, dryRun) }},
 		{"two applications are adopted, edited and retried on one store", func(t *trial) { twoApplications(t, start) }},

@@ -58,12 +58,16 @@ func startCronHost(t *trial, name, store string) *host {
 	h.put(passwordFile, firstPassword)
 	check(os.Chmod(h.file(passwordFile), 0o600))
 
+	h.collectMail()
+	h.powerOn("/usr/sbin/cron", "-f")
+	return h
+}
+
+// collectMail installs a sendmail that appends to mailbox. Call it before the host is powered on.
+func (h *host) collectMail() {
 	h.put(mailbox, "")
 	h.put("/usr/sbin/sendmail", fmt.Sprintf("#!/bin/sh\nprintf '%%s\\n%s' \"$(cat)\" >>%s\n", endOfMail, mailbox))
 	check(os.Chmod(h.file("/usr/sbin/sendmail"), 0o755))
-
-	h.powerOn("/usr/sbin/cron", "-f")
-	return h
 }
 
 // applyRecipe adopts a plain crontab with the README's command, adds --attempts 1 to the payment,

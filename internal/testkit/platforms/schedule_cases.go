@@ -8,7 +8,10 @@ import (
 	"time"
 )
 
-var scheduleCases = []testCase{{"jobs are added, moved, slowed down and retired in a mixed fleet", editedCrontab}}
+var scheduleCases = []testCase{
+	{"jobs are added, moved, slowed down and retired in a mixed fleet", editedCrontab},
+	{"payments are moved, rolled back and paused while a host is left behind", movedPayments},
+}
 
 // editedJob is a job whose line changes. Its ticks are minutes since the case's first tick.
 type editedJob struct {

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"github.com/lockrun/lockrun/internal/cli/crontab"
 	"github.com/lockrun/lockrun/internal/cli/crontab/installed"
@@ -27,7 +26,7 @@ type application struct {
 	warnings []objection // of the conversion, until compare adds them to the gate
 
 	jobs  []certainJob // nil unless this host's cron will run the crontab
-	skips []skip       // the second starts that the gate has not seen, because a mark can prevent them
+	skips []skip       // the second starts that a mark will prevent
 }
 
 // Run converts a source file, lists the changes, and installs the result. With --system but no
@@ -40,7 +39,7 @@ func Run(inv *invocation.Invocation, source string, o crontab.Options) error {
 
 	// Mere warnings come later, because they do not matter if the destination is wrong.
 	objections := objectionsOf(findings, "if your cron accepts this crontab anyway")
-	if slices.ContainsFunc(objections, func(o objection) bool { return o.Severity >= crontab.Risk }) {
+	if worstOf(objections) >= crontab.Risk {
 		a.gate.add(objections...)
 	} else {
 		a.warnings = objections

@@ -32,12 +32,23 @@ func objectionsOf(findings []crontab.Finding, remedy string) (objections []objec
 	return objections
 }
 
+func worstOf(objections []objection) (worst crontab.Severity) {
+	for _, o := range objections {
+		worst = max(worst, o.Severity)
+	}
+	return worst
+}
+
 // gate collects the objections of all checks. Because --force overrides them all, a check must not
 // print its own refusal: the advice for one refusal could override another that the user never saw.
 type gate struct {
 	ui     *ui.Printer
 	forced bool
 	checks [][]objection
+
+	// ifForced holds the faults that only a forced run would have. They take the place of advice to
+	// use --force.
+	ifForced []objection
 }
 
 // add adds the objections of one check.
@@ -59,6 +70,10 @@ func (g *gate) end(text string) error {
 func (g *gate) decide() error {
 	refuses := func(o objection) bool {
 		return o.Severity == crontab.Error || (o.Severity >= crontab.Risk && !g.forced)
+	}
+
+	if !g.forced && worstOf(slices.Concat(g.checks...)) == crontab.Risk {
+		g.add(g.ifForced...)
 	}
 
 	// The checks after the last refusal only remark on a crontab that will not be installed.
@@ -101,7 +116,7 @@ func (g *gate) decide() error {
 
 // conclude prints the closing line for the most severe refusals, and returns their error.
 func (g *gate) conclude(refusals []objection) error {
-	worst := slices.MaxFunc(refusals, func(a, b objection) int { return int(a.Severity - b.Severity) }).Severity
+	worst := worstOf(refusals)
 
 	var remedies []string
 	for _, o := range refusals {

@@ -39,7 +39,8 @@ func (a *application) planSkip(refusal objection, tick time.Time, period schedul
 	if twin == nil || err != nil {
 		return false
 	}
-	a.skips = append(a.skips, s)
+
+	a.skips, a.gate.ifForced = append(a.skips, s), append(a.gate.ifForced, refusal)
 	return true
 }
 

@@ -75,6 +75,31 @@ func TestARegionTakesTheOthersTimeInAnyOrder(t *testing.T) {
 	}
 }
 
+// One deployment moves a job from 06:00 to 03:00, and adds a second job at 06:00. Host b, which has
+// only the first job, applies last.
+func TestALateMoveKeepsASecondLineAtTheOldTime(t *testing.T) {
+	const other = at6 + ";other"
+
+	for name, tc := range map[string]struct {
+		deploy func(*crontabs)
+		want   string
+	}{
+		"on a new host":             {func(c *crontabs) { c.apply("a", at3).apply("c", other) }, "3 03:00 a, 3 06:00 c"},
+		"on the same host":          {func(c *crontabs) { c.apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
+		"in two applications":       {func(c *crontabs) { c.apply("a", at3).apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
+		"after another host's move": {func(c *crontabs) { c.apply("d", at6).apply("d", at3).apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
+	} {
+		for state, off := range map[string]string{"has run": "", "has never run": "ab"} {
+			t.Run(name+", and the job "+state, func(t *testing.T) {
+				c := newCrontabs(t, 1).apply("ab", at6).whileOff(off, "2 12:00")
+				tc.deploy(c)
+				c.apply("b", at3).starts = nil
+				c.until("3 23:00").wantStarts(tc.want)
+			})
+		}
+	}
+}
+
 func TestAMoveLosesNoPeriodsRun(t *testing.T) {
 	for _, tc := range []struct{ from, to, movedAt, until, want string }{
 		{"30 23 * * *", "30 0 * * *", "1 23:45", "3 12:00", "1 23:30 a, 2 00:30 a, 3 00:30 a"},

@@ -21,7 +21,7 @@ import (
 type Remembered struct {
 	core.Remembered
 
-	// Taken is a schedule to which a second job on the key has changed, at the Unix time TakenAt.
+	// Taken is a schedule that a second job on the key may have taken at the Unix time TakenAt.
 	// The first job's hosts may be about to leave it. Their move must not be recorded, because the
 	// second job would then look like a host that was left behind.
 	Taken   core.ZonedSchedule `json:"taken,omitzero"`
@@ -43,12 +43,13 @@ func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) b
 			m.Schedules, m.MovedAt = moved, at.Now.Unix()
 		}
 	} else {
+		if taken, found := d.scheduleTakenBy(job); found && (m.Taken != taken || m.TakenAt < began.Unix()) {
+			m.Taken, m.TakenAt = taken, at.Now.Unix()
+		}
+
 		isOtherJob := !isNewest() && !slices.ContainsFunc(job.Previous, own.Same)
 		if isOtherJob || job.NewCommand || job.Shared {
 			m.Remembered = core.Remembered{}
-		}
-		if d.takesSchedule(job) && (m.Taken != own || m.TakenAt < began.Unix()) {
-			m.Taken, m.TakenAt = own, at.Now.Unix()
 		}
 	}
 	if isNewest() {
@@ -62,8 +63,26 @@ func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) b
 	return changed
 }
 
-// takesSchedule reports whether job changes between two schedules whose runs have alternated.
-func (d *Document) takesSchedule(job core.InstalledJob) bool {
+// scheduleTakenBy returns the schedule that job, which is no move, may give to a second job.
+func (d *Document) scheduleTakenBy(job core.InstalledJob) (_ core.ZonedSchedule, found bool) {
+	m, own := &d.Remembered, job.ZonedSchedule()
+
+	// job describes only one of the host's lines, so assume that the added line has the schedule on
+	// which the first job has run so far.
+	if job.Shared && len(job.Previous) == 1 {
+		had := job.Previous[0]
+		if i := m.Index(had); i > 0 && !d.hasRunOn(had) {
+			had = m.Schedules[i-1]
+		}
+		return had, true
+	}
+
+	hadMovedJob := slices.ContainsFunc(job.Previous, func(s core.ZonedSchedule) bool { return m.Index(s) >= 0 })
+	return own, (m.IsEarlier(own) && !hadMovedJob) || d.hasAlternated(job)
+}
+
+// hasAlternated reports whether job changes between two schedules whose runs have alternated.
+func (d *Document) hasAlternated(job core.InstalledJob) bool {
 	if len(job.Previous) != 1 {
 		return false
 	}
@@ -72,10 +91,11 @@ func (d *Document) takesSchedule(job core.InstalledJob) bool {
 	return from != nil && to != nil && from != to && from.Latest > to.Since && to.Latest > from.Since
 }
 
-// isTaken reports whether a second job has changed to s, and s has not run since.
+// isTaken reports whether a second job may have taken s, and s has not run since.
 func (d *Document) isTaken(s core.ZonedSchedule) bool {
-	c := d.Ledger.find(s.Schedule, s.Zone)
-	return c != nil && c.Latest <= d.Remembered.TakenAt && s.Same(d.Remembered.Taken)
+	m, c := &d.Remembered, d.Ledger.find(s.Schedule, s.Zone)
+	hasRunSince := c != nil && c.Latest > m.TakenAt
+	return m.TakenAt != 0 && !hasRunSince && s.Same(m.Taken)
 }
 
 // schedulesAfterMove returns what the key remembers once job is installed, or nil if job is no move.

@@ -43,7 +43,7 @@ func Plans(seed uint64) []Plan {
 	case 2:
 		return append(plans, generateTzdata(seed))
 	}
-	return plans
+	return append(plans, generateMoves(seed))
 }
 
 // Generate returns the main plan for a seed.

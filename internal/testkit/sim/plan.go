@@ -19,6 +19,7 @@ type Plan struct {
 
 	MixedTzdata bool // some runs have a Shift, and only the rule OneTwin is checked
 	Applies     bool // the plan has Apply commands, and only the rules for expectations are checked
+	Moves       bool // the plan has Installs, and is checked by checkMoves
 
 	IgnoresApplies bool // the Apply commands do nothing; Play sets this for its comparison
 }
@@ -45,7 +46,8 @@ type Store struct {
 	Drift   int           // how fast the store's clock gains, in parts per million
 }
 
-// Step is a timed event in a plan: a [Run], [Command], [Drain], [Program], [Outage] or [ClockStep].
+// Step is a timed event in a plan: a [Run], [Command], [Install], [Drain], [Program], [Outage] or
+// [ClockStep].
 type Step interface {
 	start() time.Duration
 	play(w *world)
@@ -61,6 +63,8 @@ type Run struct {
 	Far time.Duration // added to the one-way latency of each of the run's requests
 
 	Shift time.Duration // how much later the host's tzdata puts the tick; RunID must include it
+
+	Work string // tells apart different jobs on one key, in a plan with Moves
 
 	With string // additional keys, such as "web heavy=2"
 
@@ -132,6 +136,22 @@ type Command struct {
 	Mishap Mishap
 }
 
+// Install is lockrun crontab --apply on one host, for the lines with the default key. Unlike the
+// verb Apply, it can move a job. The Installs of a plan must not overlap.
+type Install struct {
+	At   time.Duration
+	Host string
+
+	From, To string // the schedules of the host's lines before and after, separated by "; "
+	Attempts int    // of the new line
+
+	NewCommand bool
+	Force      bool
+	Unchecked  bool // it finds no second start, as if the job had run only after that check
+
+	Mishap Mishap
+}
+
 // Drain is lockrun pause --host, or resume --host.
 type Drain struct {
 	At     time.Duration
@@ -195,6 +215,7 @@ type ClockStep struct {
 
 func (r Run) start() time.Duration       { return r.At }
 func (c Command) start() time.Duration   { return c.At }
+func (i Install) start() time.Duration   { return i.At }
 func (p Program) start() time.Duration   { return p.At }
 func (d Drain) start() time.Duration     { return d.At }
 func (o Outage) start() time.Duration    { return o.At }

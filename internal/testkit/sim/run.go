@@ -111,7 +111,7 @@ func (r *run) spec() product.Spec {
 	}
 
 	if r.Schedule != "" {
-		s.Zone = "UTC"
+		s.Zone, _ = zoneOf(r.Schedule)
 	}
 	if r.Anyway && !r.w.hasFallback() {
 		s.OnUnavailable = product.RunAnyway

@@ -40,7 +40,8 @@ func simplifications(plan Plan) (all []Plan) {
 		p.Steps, p.Stores = slices.Clone(p.Steps), slices.Clone(p.Stores)
 		change(&p)
 
-		if !slices.ContainsFunc(p.Steps, hasDuplicateKey) {
+		lacksTicks := p.Moves && slices.ContainsFunc(p.Steps, isUnscheduledRun)
+		if !lacksTicks && !slices.ContainsFunc(p.Steps, hasDuplicateKey) {
 			all = append(all, p)
 		}
 	}
@@ -74,6 +75,11 @@ func simplifications(plan Plan) (all []Plan) {
 func hasDuplicateKey(step Step) bool {
 	r, isRun := step.(Run)
 	return isRun && holder.CheckKeys(cmp.Or(r.Key, defaultKey), r.additionalKeys()) != nil
+}
+
+func isUnscheduledRun(step Step) bool {
+	r, isRun := step.(Run)
+	return isRun && r.Schedule == ""
 }
 
 // withOneZero returns copies of the struct v, each with one more field set to zero. It never zeroes

@@ -25,6 +25,7 @@ type world struct {
 	runs       []*run
 	drains     []*drain
 	commands   []*command
+	installs   []*install
 	programs   map[string][]client // by host, the clients of a Program until a run takes them over
 	outages    []Outage
 	undone     []undone // the writes that outages rolled back
@@ -63,6 +64,8 @@ func faultsEnd(step Step) time.Duration {
 	case Run:
 		end += step.Job + step.Mishap.After + step.Mishap.For
 	case Command:
+		end += step.Mishap.After + step.Mishap.For
+	case Install:
 		end += step.Mishap.After + step.Mishap.For
 	case Drain:
 		end += step.Mishap.After + step.Mishap.For
@@ -122,6 +125,8 @@ func (w *world) play() {
 		w.checkTzdata()
 	case w.plan.Applies:
 		w.checkExpectedTicks()
+	case w.plan.Moves:
+		w.checkMoves()
 	default:
 		w.checkRuns()
 		w.checkOrdinaryEvent()

@@ -1,0 +1,48 @@
+package sim
+
+import "time"
+
+func init() { promiseScenarios = append(promiseScenarios, moveScenarios...) }
+
+const (
+	dailyAt3  = "0 3 * * *"
+	dailyAt6  = "0 6 * * *"
+	dailyAt9  = "0 9 * * *"
+	dailyAt14 = "0 14 * * *"
+)
+
+// payment returns the run that cron starts on host for schedule, n days after the epoch.
+func payment(n time.Duration, host, schedule, work string) Run {
+	return Run{At: calendarOf(schedule).next(n*day) + s, Host: host, Schedule: schedule, Attempts: 1, Work: work}
+}
+
+func move(at time.Duration, host, from, to string) Install {
+	return Install{At: at, Host: host, From: from, To: to, Attempts: 1}
+}
+
+// moveScenarios are orders of hosts that few seeds reach.
+var moveScenarios = []scenario{
+	{"a new host adds a second job at the old time between two hosts' moves", "succeeded succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			payment(1, "a", dailyAt6, ""),
+			move(day+20*time.Hour, "a", dailyAt6, dailyAt3),
+			move(day+21*time.Hour, "c", "", dailyAt6),
+			move(day+22*time.Hour, "b", dailyAt6, dailyAt3),
+			payment(2, "b", dailyAt3, ""),
+			payment(2, "c", dailyAt6, "second"),
+		}}},
+
+	{"a region moves again once the time that it has taken has run", "succeeded succeeded done",
+		Plan{Moves: true, Steps: []Step{
+			payment(1, "a", dailyAt6, ""),
+			payment(1, "c", dailyAt14, "regional"),
+			payment(2, "a", dailyAt6, ""),
+			payment(2, "c", dailyAt14, "regional"),
+			move(2*day+20*time.Hour, "c", dailyAt14, dailyAt6),
+			move(2*day+21*time.Hour, "a", dailyAt6, dailyAt3),
+			payment(3, "a", dailyAt3, ""),
+			payment(3, "c", dailyAt6, "regional"),
+			move(3*day+7*time.Hour, "c", dailyAt6, dailyAt9),
+			payment(3, "c", dailyAt9, "regional"),
+		}}},
+}

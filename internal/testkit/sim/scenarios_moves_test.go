@@ -32,6 +32,14 @@ var moveScenarios = []scenario{
 			payment(2, "c", dailyAt6, "second"),
 		}}},
 
+	{"--apply does not skip the twin of a failure, although a backfill has succeeded since", "failed succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			Run{At: 2*day + 6*time.Hour, Schedule: dailyAt6, Attempts: 2, Fails: true},
+			Run{At: 2*day + 7*time.Hour, Schedule: dailyAt6, Attempts: 2, RunID: nameOf(day + 6*time.Hour)},
+			Install{At: 2*day + 8*time.Hour, From: dailyAt6, To: dailyAt9, Attempts: 2},
+			Run{At: 2*day + 9*time.Hour, Schedule: dailyAt9, Attempts: 2},
+		}}},
+
 	{"a region moves again once the time that it has taken has run", "succeeded succeeded done",
 		Plan{Moves: true, Steps: []Step{
 			payment(1, "a", dailyAt6, ""),

@@ -35,7 +35,7 @@ var promiseScenarios = []scenario{
 			Run{Job: 120 * s}, Outage{At: 17 * s, Store: 1, For: 180 * s, Says: "login"}}}},
 
 	{"a short lease is released although a repetition is lost", "succeeded succeeded",
-		Plan{Steps: []Step{Run{TTL: 120 * s, Job: 2 * s}, Outage{At: 1 * s, For: 10 * s, Silent: true}, Run{At: 45 * s}}}},
+		Plan{Steps: []Step{Run{TTL: 60 * s, Job: 2 * s}, Outage{At: 1 * s, For: 10 * s, Silent: true}, Run{At: 33 * s}}}},
 
 	{"a repeated release doubles its timeout during a long stall", "succeeded succeeded",
 		Plan{Steps: []Step{Run{TTL: 2700 * s, Job: 2 * s}, Outage{At: 1 * s, For: 200 * s, Silent: true}, Run{At: 250 * s}}}},

@@ -112,20 +112,32 @@ func (m moves) checkStart(r *run) {
 	}
 }
 
+// countsAsSuccess reports whether o had succeeded by the given time, or had rerun a tick that was
+// marked as done because of a twin. A rerun does not remove that mark, whatever its outcome.
+func (m moves) countsAsSuccess(o *run, by time.Duration) bool {
+	if o.job.outcome == backends.Succeeded && o.job.ran.to <= by {
+		return true
+	}
+
+	closed := func(r *run) bool { return r.sameRun(o) && r.outcome == backends.Done && r.life.from < o.life.from }
+	skipped := func(i *install) bool { return i.skipped != nil && i.tick == o.tick().at && i.life.from < o.life.from }
+	return o.Rerun && o.mayHaveUsedAttempt(by) && (slices.ContainsFunc(m.runs, closed) || slices.ContainsFunc(m.installs, skipped))
+}
+
 // checkDone checks that r was refused as done because its tick or a twin had succeeded. An earlier
 // run or an Install may have found that twin, and marked the tick.
 func (m moves) checkDone(r *run) {
 	var causes []*run
 	for _, o := range m.runs {
 		found := func(by *run) bool {
-			return by.sameRun(r) && by.life.from <= r.refusedAt && o.job.ran.to < by.acquiring().to+longestDelay && m.mayRepeat(by, o)
+			return by.sameRun(r) && by.life.from <= r.refusedAt && m.countsAsSuccess(o, by.acquiring().to+longestDelay) && m.mayRepeat(by, o)
 		}
 		skipped := func(i *install) bool {
 			marked := i.skipped != nil || i.faulted()
 			return marked && i.tick == r.tick().at && i.life.from < r.refusedAt && m.maySkipFor(i, o)
 		}
 
-		if o.job.outcome == backends.Succeeded && (slices.ContainsFunc(m.runs, found) || slices.ContainsFunc(m.installs, skipped)) {
+		if slices.ContainsFunc(m.runs, found) || slices.ContainsFunc(m.installs, skipped) {
 			causes = append(causes, o)
 		}
 	}
@@ -210,7 +222,7 @@ func (m moves) precedesMove(i *install) bool {
 
 // maySkipFor reports whether the success of o may have allowed i to skip its tick.
 func (m moves) maySkipFor(i *install, o *run) bool {
-	if o.job.outcome != backends.Succeeded || o.job.ran.to > i.life.to {
+	if !m.countsAsSuccess(o, i.life.to) {
 		return false
 	}
 

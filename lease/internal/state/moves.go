@@ -78,7 +78,8 @@ func (d *Document) scheduleTakenBy(job core.InstalledJob) (_ core.ZonedSchedule,
 	}
 
 	hadMovedJob := slices.ContainsFunc(job.Previous, func(s core.ZonedSchedule) bool { return m.Index(s) >= 0 })
-	return own, (m.IsEarlier(own) && !hadMovedJob) || d.hasAlternated(job)
+	joinsOtherJob := !slices.ContainsFunc(job.Previous, own.Same) && d.lastRanOtherJob(own, job.About)
+	return own, (m.IsEarlier(own) && !hadMovedJob) || d.hasAlternated(job) || joinsOtherJob
 }
 
 // hasAlternated reports whether job changes between two schedules whose runs have alternated.
@@ -122,7 +123,7 @@ func (d *Document) schedulesAfterMove(job core.InstalledJob) []core.ZonedSchedul
 }
 
 // lastRanOtherJob reports whether the last run on the schedule s has a description other than about.
-// A line with that description may be a copy that has got its own command, and now gets its own time.
+// That is the store's only sign that two commands share s.
 func (d *Document) lastRanOtherJob(s core.ZonedSchedule, about string) bool {
 	c := Calendar{Schedule: s.Schedule, Zone: s.Zone}
 	last := d.Log.Newest(func(r backends.Record) bool { return health.JobRan(&r) && c.is(r.Schedule, r.Zone) })

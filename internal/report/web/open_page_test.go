@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends"
 	"github.com/lockrun/lockrun/internal/config"
 	"github.com/lockrun/lockrun/internal/core"
+	"github.com/lockrun/lockrun/internal/core/snapshot"
 	"github.com/lockrun/lockrun/internal/record/reason"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 	"github.com/lockrun/lockrun/internal/testkit/testserver"
@@ -53,7 +54,7 @@ func runScenarios(t *testing.T, script string) {
 // siteStore can fail, and its name shows how many actions preceded the latest poll.
 type siteStore struct {
 	*snapshotStore
-	down            atomic.Bool
+	down, deleted   atomic.Bool
 	actions, polled atomic.Int32
 }
 
@@ -65,6 +66,13 @@ func (s *siteStore) Now(ctx context.Context) (time.Time, error) {
 		return time.Time{}, errors.New("connection refused")
 	}
 	return s.snapshotStore.Now(ctx)
+}
+
+func (s *siteStore) Snapshot(ctx context.Context, key string, token int64) (*snapshot.Snapshot, error) {
+	if s.deleted.Load() {
+		return nil, nil
+	}
+	return s.snapshotStore.Snapshot(ctx, key, token)
 }
 
 // site is a server behind a reverse proxy. A request for do?action=NAME changes the state of the
@@ -178,10 +186,18 @@ func (s *site) do(action, key string) {
 	case "print-text":
 		s.print(key)
 	case "end-run":
-		s.check(s.lease.Release(s.t.Context(), backends.End{Outcome: backends.Outcome(key), Output: s.stored() + "gave up\n"}))
+		end := backends.End{Outcome: backends.Outcome(key)}
+		if end.Outcome != backends.Succeeded { // a success has only its snapshot
+			end.Output = s.stored() + "gave up\n"
+		}
+		s.check(s.lease.Release(s.t.Context(), end))
 	case "start-run":
 		s.lease, s.save = s.store.start(s.t)
 		s.output = ""
+	case "delete-snapshots":
+		s.store.deleted.Store(true)
+	case "pause":
+		s.check(s.store.Pause(s.t.Context(), key, backends.Pause{By: "maria", Reason: strings.Repeat("new API ", 20)}))
 	case "fail-many":
 		for i := range 49 {
 			s.finish(fmt.Sprint("broken-", i), backends.Failed)

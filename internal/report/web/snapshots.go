@@ -110,7 +110,7 @@ func (p *Page) selectOutputs() {
 	p.selectUnresolved()
 
 	isShown := func(r *backends.Record) bool {
-		return slices.ContainsFunc(p.outputs, func(o *Output) bool { return o.Run == r })
+		return slices.ContainsFunc(p.outputs, func(o *Output) bool { return o.ID() == (&Output{Run: r}).ID() })
 	}
 	if failure := p.Job.Failure(); failure != nil && !slices.ContainsFunc(p.Unresolved, UnresolvedRun.isFailure) {
 		p.Failure = p.outputOf(failure)
@@ -118,8 +118,9 @@ func (p *Page) selectOutputs() {
 
 	// The oldest runs come first, because they are the ones that may be hung.
 	others := slices.SortedFunc(slices.Values(p.Job.Held), func(a, b *backends.Record) int { return a.StartedAt.Compare(b.StartedAt) })
-	if len(others) == 0 && len(p.Job.Runs) > 0 && p.Job.Failure() == nil && !isShown(p.Job.Runs[0]) {
-		others = p.Job.Runs[:1]
+	latest := slices.IndexFunc(p.Job.Runs, func(r *backends.Record) bool { return !r.Outcome.Refusal() && !health.IsMark(r) })
+	if len(others) == 0 && latest >= 0 && !isShown(p.Job.Runs[latest]) {
+		others = p.Job.Runs[latest : latest+1]
 	}
 	for _, r := range others[:min(len(others), maxShownSnapshots)] {
 		p.Others = append(p.Others, p.outputOf(r))

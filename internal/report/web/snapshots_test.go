@@ -16,6 +16,7 @@ import (
 	"github.com/lockrun/lockrun/backends/memory"
 	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/core/snapshot"
+	"github.com/lockrun/lockrun/internal/testkit/testutil"
 	"github.com/lockrun/lockrun/lease"
 )
 
@@ -150,5 +151,18 @@ func TestPagesSayWhyThereIsNoOutput(t *testing.T) {
 		if page := p.page(""); strings.Contains(page, "no output") {
 			t.Errorf("the page of a job with output says that there is none:\n%s", page)
 		}
+	})
+}
+
+func TestJobPageShowsTheLatestOutputHoweverTheRunEnded(t *testing.T) {
+	withPayments(t, func(p payments) {
+		for _, outcome := range []backends.Outcome{backends.Stopped, backends.Failed} {
+			l, _ := p.snapshotStore.start(p.t)
+			p.end(l, time.Second, backends.End{Outcome: outcome, Output: "card 1\n"})
+			wantsInOrder(p.t, p.page(""), "Output of the run that "+outcome.Traits().Phrase, "card 1 The run started")
+		}
+
+		testutil.Check(p.t, p.Pause(p.t.Context(), "k", backends.Pause{By: "maria"}))
+		wantsInOrder(p.t, p.page(""), "Output of the run that failed", "card 1 The run started")
 	})
 }

@@ -1,143 +1,226 @@
-// node held_output.js CHROMIUM URL tests that an output box keeps its text while it is being read.
+// node held_output.js CHROMIUM URL tests that an output box that is in use takes no update.
 'use strict';
 const assert = require('node:assert/strict');
-const {run, selection, withWord, select, warns, recovers} = require('./site.js');
+const {run, selection, withWord, warns, recovers} = require('./site.js');
 
-const box = page => page.locator('.tail').first();
-const waiting = page => page.getByText('Newer output is waiting');
-const position = (page, word) => withWord(page, 'main', word, range => range.getBoundingClientRect().top);
-const scroll = (page, top) => box(page).evaluate((e, top) => { e.scrollTop = top; }, top);
+const box = page => page.locator('.box').first();
+const held = page => page.getByText('This box is held');
+const waiting = page => page.getByText(/Newer output is waiting/);
+const place = (page, word) => withWord(page, 'main', word, range => range.getBoundingClientRect().toJSON());
 
-// read starts to read the word in the first output box. It returns a check that the box has kept
-// its text, and the word its place on the screen.
-async function read(page, word, {scrolled, selected}) {
-  const pre = await page.locator('pre.output').first().elementHandle(), text = await pre.textContent();
-  await pre.evaluate(e => e.closest('[tabindex]').focus());
-  if (scrolled) await scroll(page, -400);
-  if (selected) await select(page, 'pre.output', word);
-  const place = await position(page, word);
+async function open(site, path = 'job?key=k', viewport = {width: 1280, height: 800}) {
+  const page = await site.open(path);
+  await page.setViewportSize(viewport);
+  return page;
+}
+
+// scrollsTo waits until the first box has come to rest at the given offset from its end.
+async function scrollsTo(page, offset) {
+  while (await box(page).evaluate(e => e.scrollTop) !== offset) await new Promise(resolve => setTimeout(resolve, 20));
+}
+
+async function wheel(page, offset) {
+  await box(page).hover();
+  await page.mouse.wheel(0, offset - await box(page).evaluate(e => e.scrollTop));
+  await scrollsTo(page, offset);
+}
+
+// drag moves the mouse from the start of one word to the end of another, and leaves its button down.
+async function drag(page, first, last) {
+  const from = await place(page, first), to = await place(page, last);
+  await page.mouse.move(from.left + 1, from.top + 5);
+  await page.mouse.down();
+  await page.mouse.move(to.right - 1, to.top + 5, {steps: 3});
+}
+
+// remember returns a check that the first box has kept its text and selection, and that word has
+// kept its place in the window.
+async function remember(page, word) {
+  const pre = await page.locator('pre.output').first().elementHandle();
+  const text = await pre.textContent(), selected = await selection(page), {top} = await place(page, word);
 
   return async () => {
-    assert.ok(await pre.evaluate(e => e.isConnected && document.activeElement.contains(e) && document.activeElement !== document.body), 'the box is gone, or has lost the focus');
-    assert.equal(await pre.textContent(), text);
-    assert.ok(Math.abs(await position(page, word) - place) <= 1, 'the text has moved');
-    assert.equal(await selection(page), selected ? word : '');
-    assert.equal(await waiting(page).count(), 1);
+    assert.ok(await pre.evaluate(e => e.isConnected), 'the box is gone');
+    assert.ok(await pre.textContent() === text, 'the text has changed');
+    assert.equal(await selection(page), selected);
+    const now = await place(page, word);
+    assert.ok(Math.abs(now.top - top) <= 1, `the text has moved from ${top} to ${now.top}`);
   };
 }
 
 async function showsLast(page, word) {
-  await box(page).getByText(word).waitFor();
-  const {y, height} = await box(page).boundingBox(), last = await position(page, word);
-  assert.ok(y < last && last < y + height, 'the box does not follow the end of the output');
-  assert.equal(await waiting(page).count(), 0);
+  const shown = page.locator('.box', {hasText: word});
+  await shown.waitFor();
+  const {y, height} = await shown.boundingBox(), {top} = await place(page, word);
+  assert.ok(y < top && top < Math.min(y + height, page.viewportSize().height), 'the box does not follow the end of the output');
+}
+
+async function restart(site, outcome, text) {
+  for (const [action, argument] of [['end-run', outcome], ['start-run'], ['print-text', text]]) await site.change(action, argument);
 }
 
 // The snapshot is almost full at first, so the action "print" pushes old lines out of it.
 run({
-  async untouched(site) {
-    const page = await site.open('job?key=k');
-    for (const last of ['row-114', 'row-129']) {
+  async follows(site) {
+    const page = await open(site);
+    const leaveAlone = () => {}, click = () => box(page).click(), upAndBack = async () => { await wheel(page, -200); await wheel(page, 0); };
+    for (const [touch, last] of [[leaveAlone, 'row-114'], [click, 'row-129'], [upAndBack, 'row-144']]) {
+      await touch();
       await site.change('print');
       await showsLast(page, last);
     }
     await site.change('end-run', 'failed');
     assert.match(await page.locator('pre.output').innerText(), /gave up$/);
-    assert.equal(await waiting(page).count(), 0);
+    assert.equal(await page.getByRole('button').count(), 0);
   },
 
-  async selectionAtTheEnd(site) {
-    const page = await site.open('job?key=k');
-    await select(page, '.tail', 'row-099');
-    await site.change('print-text', 'one\ntwo\n');
+  async dragAtTheEnd(site) {
+    const page = await open(site);
+    await drag(page, 'row-098', 'row-099');
+    const isKept = await remember(page, 'row-099');
+    await site.change('print-text', 'more\n'.repeat(29) + 'final\n');
+    await page.mouse.up();
+    await isKept();
+    assert.equal(await waiting(page).count(), 1);
+    assert.doesNotMatch(await page.locator('section.output').innerText(), /paused/i);
+
+    await page.getByRole('button').click();
+    await showsLast(page, 'final');
+  },
+
+  async buttonDown(site) {
+    const page = await open(site);
+    await box(page).hover();
+    await page.mouse.down();
+    const isKept = await remember(page, 'row-099');
+    await site.change('print-text', 'one\n');
+    await page.mouse.up();
+    await site.change('print-text', 'two\n');
+    await isKept();
+
+    await page.reload();
     await showsLast(page, 'two');
-    assert.equal(await selection(page), 'row-099');
   },
 
-  async addedLines(site) {
-    const page = await site.open('job?key=k');
-    await scroll(page, -400);
-    const place = await position(page, 'row-085');
-
-    for (const [text, want] of [['10%', /10%$/], ['\r100%\n', /ok\n100%\n$/], ['next\n', /next\n$/]]) {
-      await site.change('print-text', text);
-      assert.match(await box(page).textContent(), want);
-      assert.equal(await position(page, 'row-085'), place);
-      if (text.endsWith('\n')) await select(page, '.tail', 'row-085');
-    }
-    assert.equal(await selection(page), 'row-085');
-    assert.equal(await waiting(page).count(), 0);
-  },
-
-  async oldLinesLeaveTheStore(site) {
-    const page = await site.open('job?key=k');
-    await site.change('print');
-    const isKept = await read(page, 'row-100', {scrolled: true});
-    for (let i = 0; i < 2; i++) {
-      await site.change('print');
-      await isKept();
-    }
-
-    await scroll(page, 0);
-    await showsLast(page, 'row-144');
-  },
-
-  async runFailsAndRestarts(site) {
-    const page = await site.open('job?key=k'), isKept = await read(page, 'row-085', {scrolled: true, selected: true});
-    await site.change('end-run', 'timeout');
-    await isKept();
-    assert.match(await page.locator('.lead').innerText(), /Ran out of time/);
-
-    await site.change('start-run');
-    await site.change('print-text', 'second run\n');
-    await isKept();
-    assert.equal(await page.locator('pre', {hasText: 'second run'}).count(), 1);
-
-    await page.keyboard.press('Tab');
-    await page.keyboard.press('Enter');
-    await page.locator('pre', {hasText: 'gave up'}).waitFor();
-    assert.equal(await waiting(page).count(), 0);
-    assert.match(await page.evaluate(() => document.activeElement.textContent.slice(-20)), /gave up$/);
-  },
-
-  async nextRunStarts(site) {
-    const page = await site.open('job?key=k'), isKept = await read(page, 'row-099', {selected: true});
-    for (const [action, argument] of [['end-run', 'stopped'], ['start-run'], ['print-text', 'second run\n']]) await site.change(action, argument);
+  async readOnByKeyboard(site) {
+    const page = await open(site);
+    while (!await box(page).evaluate(e => e === document.activeElement)) await page.keyboard.press('Tab');
+    await page.keyboard.press('Home');
+    await scrollsTo(page, await box(page).evaluate(e => e.clientHeight - e.scrollHeight));
+    const isKept = await remember(page, 'row-000');
+    await restart(site, 'stopped', 'second run\n');
     await isKept();
 
+    await page.keyboard.press('End');
+    await scrollsTo(page, 0);
+    await site.change('print-text', 'goes on\n');
+    assert.match(await box(page).textContent(), /row-099/);
     const heading = text => page.locator('section', {hasText: text}).locator('h2').innerText();
     assert.match(await heading('row-099'), /^Earlier output of the run that started .* on web-2$/);
     assert.equal(await heading('second run'), 'Output so far');
 
-    await page.getByRole('button').click();
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Enter');
     await page.getByText('row-099').waitFor({state: 'detached'});
     assert.match(await page.evaluate(() => document.activeElement.textContent), /^second run/);
   },
 
-  async excerpt(site) {
-    await site.awaitPoll(await site.do('fail', 'report'));
-    const page = await site.open('job?key=report'), isKept = await read(page, 'wide', {selected: true});
-    await site.change('fail', 'report');
-    await isKept();
+  async brushedWallDisplay(site) {
+    const page = await open(site, undefined, {width: 1280, height: 1000});
+    await wheel(page, -40);
+    await site.change('end-run', 'stopped');
+    assert.match(await page.locator('.lead').innerText(), /Was stopped/);
 
-    await page.evaluate(() => getSelection().empty());
-    await site.change('succeed', 'report');
-    assert.equal(await page.locator('pre.output').count(), 0);
+    for (const text of ['second run', 'third run']) {
+      await site.change('start-run');
+      await site.change('print-text', 'line\n'.repeat(30) + text);
+      await showsLast(page, text);
+      await site.change('end-run', 'stopped');
+    }
+    assert.equal(await held(page).count(), 1);
+  },
+
+  // In the next two scenarios the page is too short to scroll, so only blank space can keep the box
+  // in its place.
+  async contentAboveShrinks(site) {
+    for (const [action, argument] of [['end-run', 'failed'], ['start-run'], ['print-text', 'second run\n']]) await site.awaitPoll(await site.do(action, argument));
+    const page = await open(site, undefined, {width: 390, height: 3000});
+    await drag(page, 'second run', 'second run');
+    await page.mouse.up();
+    const {top} = await place(page, 'second run');
+
+    await site.change('end-run', 'succeeded');
+    assert.ok(Math.abs((await place(page, 'second run')).top - top) <= 1, 'the text has moved');
+  },
+
+  async contentAboveGrows(site) {
+    const page = await open(site, undefined, {width: 390, height: 3000});
+    await wheel(page, -400);
+    const isKept = await remember(page, 'row-085');
+    await site.change('pause', 'k');
+    await isKept();
+  },
+
+  async runPage(site) {
+    await site.awaitPoll(await site.do('end-run', 'succeeded'));
+    const page = await open(site);
+    await page.getByRole('link', {name: 'Run details'}).click();
+    await page.waitForURL('**/run?*');
+    await page.mouse.wheel(0, 600);
+    while (await page.evaluate('scrollY') < 600) await new Promise(resolve => setTimeout(resolve, 20));
+    const isKept = await remember(page, 'row-020');
+
+    await site.change('delete-snapshots');
+    await isKept();
+    assert.equal(await held(page).count(), 1);
+    assert.equal(await waiting(page).count(), 0);
+
+    await page.getByRole('button').click();
+    await box(page).waitFor({state: 'detached'});
+  },
+
+  async selectedFailure(site) {
+    await site.awaitPoll(await site.do('fail', 'report'));
+    const page = await open(site, 'job?key=report'), link = page.locator('section.output').first().getByRole('link', {name: 'Run details'});
+    const target = await link.getAttribute('href');
+    await drag(page, 'wide', 'gave up');
+    await page.mouse.up();
+    const isKept = await remember(page, 'gave up');
+
+    for (const [key, isHeld] of [['job-01', 0], ['report', 1]]) {
+      await site.change('fail', key);
+      await isKept();
+      assert.equal(await link.getAttribute('href'), target);
+      assert.deepEqual([await waiting(page).count(), await held(page).count()], [0, isHeld]);
+    }
   },
 
   async warnsWhileHeld(site) {
-    const page = await site.open('job?key=k'), isKept = await read(page, 'row-085', {scrolled: true});
+    const page = await open(site, undefined, {width: 1000, height: 400});
+    await wheel(page, -400);
     await site.change('end-run', 'failed');
-    await isKept();
 
     for (const [part, problem] of [['store', 'The store is unavailable'], ['server', 'This page is out of date']]) {
+      await page.evaluate('scrollTo(0, 0)');
+      const isKept = await remember(page, 'row-085');
       await site.do('stop-' + part);
       await site.context.clock.fastForward(30000);
+      await page.getByRole('alert').getByText(problem).waitFor();
+      await isKept();
+
       await warns(page, problem);
       await site.do('start-' + part);
       await site.context.clock.fastForward(5000);
       await recovers(page);
       assert.match(await box(page).textContent(), /^row-000/);
     }
+  },
+
+  async withoutJavaScript(site) {
+    const page = await site.context.browser().newPage({javaScriptEnabled: false});
+    await page.goto(site.url + 'job?key=k');
+    await showsLast(page, 'row-099');
+    assert.equal(await page.locator('button').count(), 0);
+    await page.close();
   },
 });

@@ -22,7 +22,7 @@ const remaining = () => warning.dataset.lifetime - age();
 function warn() {
   if (warning.hasChildNodes()) return;
   const {problem, detail, title, icon} = warning.dataset;
-  warning.append(Object.assign(document.createElement('b'), {textContent: problem + '.'}), ' ' + detail);
+  keepPlace(() => warning.append(Object.assign(document.createElement('b'), {textContent: problem + '.'}), ' ' + detail));
   setTab(title, icon);
   for (const e of document.querySelectorAll('[data-stale]')) e.textContent = e.dataset.stale;
 }
@@ -79,11 +79,11 @@ const hasData = page => 'hasData' in $('#warning', page).dataset;
 function adoptError(next) {
   const note = $('.note', next), own = warning.dataset, {problem} = $('#warning', next).dataset;
   if (!note) return;
-  if ($('.note')) patch($('.note'), note, new Set()); else $('.lead').after(note);
+  keepPlace(() => $('.note') ? patch($('.note'), note, new Set()) : $('.lead').after(note));
   if (own.problem === problem) return;
 
   Object.assign(own, {problem, detail: own.asOf, title: own.title.replace(own.problem, problem), lifetime: 0});
-  warning.replaceChildren();
+  keepPlace(() => warning.replaceChildren());
   warn();
 }
 

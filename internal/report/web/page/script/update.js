@@ -7,12 +7,10 @@ function update(next) {
   for (let node of [document.activeElement, anchorNode, focusNode, ...scrolledSideways]) {
     for (; node; node = node.parentNode) inUse.add(node);
   }
-  const restorePlace = holdOutput(next);
+  holdOutput(next);
 
   setTab(next.title, $('link[rel=icon]', next).getAttribute('href'));
-  for (const part of ['header', '#warning', 'main']) patch($(part), $(part, next), inUse);
-
-  restorePlace();
+  keepPlace(() => { for (const part of ['header', '#warning', 'main']) patch($(part), $(part, next), inUse); });
   if (!tip.hidden) described.isConnected ? describe(described) : hide();
 }
 

@@ -63,7 +63,7 @@ var outcomeTable = []Traits{
 	{Outcome: Succeeded, Kind: KindSuccess, Released: true, Phrase: "succeeded",
 		Explanation: "The command ended without an error, and the lease was released."},
 	{Outcome: Failed, Kind: KindFailure, Released: true, Conclusive: true, Phrase: "failed",
-		Explanation: "The command itself ended with an error. The lease was released, so the next run can start immediately."},
+		Explanation: "The command itself ended with an error. The lease was released."},
 	{Outcome: Lost, Kind: KindCutOff, Phrase: "lost its lease and was stopped",
 		Explanation: "The lease could not be renewed, so the command was stopped before another host could acquire the lease."},
 	{Outcome: TimedOut, Kind: KindFailure, Released: true, Conclusive: true, Phrase: "ran out of time",

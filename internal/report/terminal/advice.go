@@ -62,24 +62,25 @@ func AdviserFor(cfg *config.Config) Adviser {
 // embedded store by embeddedURL. The exception is a URL that would not work without its secret; see
 // [Adviser.Precondition].
 func AdviserForAnyShell(cfg *config.Config, embeddedURL string) Adviser {
-	if cfg.BackendsFlagged {
-		return AdviserFor(cfg)
-	}
-
 	var shown []string
-	var secretSource string
+	var withSecret *config.Store
 	for _, st := range cfg.Backends {
 		store := cmp.Or(st.Name, st.URL)
 		shown = append(shown, withoutSecrets(store))
 		if withoutSecrets(store) != store {
-			secretSource = st.From
+			withSecret = &st
 		}
 	}
 
-	if secretSource != "" {
-		a := AdviserFor(cfg)
+	switch a := AdviserFor(cfg); {
+	case cfg.BackendsFlagged && withSecret != nil:
+		a.precondition = "commands on this page omit the password or token from the URL after -b, so add it before you run them"
+		return a
+	case cfg.BackendsFlagged:
+		return a
+	case withSecret != nil:
 		a.precondition = fmt.Sprintf("commands on this page omit -b because the store's URL contains a secret, so run them where %s selects %s",
-			secretSource, strings.Join(shown, " and "))
+			withSecret.From, strings.Join(shown, " and "))
 		return a
 	}
 
@@ -94,8 +95,8 @@ func AdviserForAnyShell(cfg *config.Config, embeddedURL string) Adviser {
 	return a
 }
 
-// Precondition returns a sentence that says where the commands select the right stores, or "" if
-// they name those stores.
+// Precondition returns a sentence that says what the commands need to reach the stores, or "" if
+// they work as shown.
 func (a Adviser) Precondition() string { return a.precondition }
 
 // WithoutEmbedded returns an Adviser whose commands do not name the embedded store's file.

@@ -2,8 +2,10 @@ package web
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core/health"
 	"github.com/lockrun/lockrun/internal/report/terminal"
 )
 
@@ -21,6 +23,32 @@ func choices(advise terminal.Adviser, j *Job) []terminal.Choice {
 		return nil
 	}
 	return advise.Choices(j.facts(j.Key))
+}
+
+// choicesToResume returns the commands that end the pauses of the page's job, except one that the
+// advice for its failure has too.
+func choicesToResume(advise terminal.Adviser, p *Page) []terminal.Choice {
+	j := p.Job
+	switch {
+	case j.Misdated: // as in check, the only advice is to correct the clock
+		return nil
+	case j.keys > 0:
+		return advise.ChoicesToResumeScopes(strings.TrimSuffix(j.Key, "*"), p.rules)
+	}
+
+	return slices.DeleteFunc(advise.ChoicesToResume(j.Key, j.Pause, p.rules), func(c terminal.Choice) bool {
+		return j.PausedItself && j.Health == health.Failed && c.Line == advise.Resume(j.Key)
+	})
+}
+
+// choicesForRun returns the actions for the page's run. A pause would refuse a rerun, so the
+// commands that end it come first.
+func choicesForRun(advise terminal.Adviser, p *Page) []terminal.Choice {
+	key, pause := p.Run.Key, p.Job.Pause
+	if p.Job.keys > 0 {
+		pause = p.Job.pauses[key]
+	}
+	return append(advise.ChoicesToResume(key, pause, p.rules), advise.ChoicesAfter(p.Job.facts(key), p.Run)...)
 }
 
 // choicesToResolve returns the ways to resolve r. If r is also the job's failure, they include what

@@ -75,7 +75,7 @@ func (c *chart) rules(usual time.Duration) {
 		y := -c.height(d)
 		fmt.Fprintf(c, `<line class="rule" x2="100%%" y1="%.1f" y2="%.1f"/>`, y, y)
 		if far := y + c.height(usual); usual == 0 || far > 14 || far < -14 {
-			fmt.Fprintf(c, `<text x="-10" y="%.1f">%s</text>`, y+4, strings.TrimSuffix(span(d), " s"))
+			fmt.Fprintf(c, `<text x="-10" y="%.1f">%s</text>`, y+4, span(d))
 		}
 	}
 }

@@ -127,6 +127,14 @@ func TestAVanishedSQLiteFileIsAnOutage(t *testing.T) {
 		}
 
 		shows("<title>No runs yet")
+		shows("database file is missing or empty: <code>memory:")
+		if page := get(t, h, "/").Body.String(); strings.Contains(page, "ok.svg") || strings.Contains(text(page), "unavailable") {
+			t.Errorf("the page has the OK icon or a banner:\n%s", page)
+		}
+		if code := get(t, h, "/healthz").Code; code != 200 {
+			t.Errorf("/healthz returns %d", code)
+		}
+
 		for want, lose := range map[string]func(string) error{
 			"has disappeared":    os.Remove,
 			"has been truncated": func(path string) error { return os.Truncate(path, 0) },
@@ -138,4 +146,15 @@ func TestAVanishedSQLiteFileIsAnOutage(t *testing.T) {
 			shows("<title>The store is unavailable")
 		}
 	})
+}
+
+func TestOnlyAStoreWithJobsHasTheOKIcon(t *testing.T) {
+	store, options := newFlaky()
+	for _, want := range []bool{false, true} {
+		page := get(t, New(t.Context(), options), "/").Body.String()
+		if strings.Contains(page, "ok.svg") != want || strings.Contains(page, "database file") {
+			t.Errorf("want the OK icon: %t, and no file:\n%s", want, page)
+		}
+		run(t, store, "k", backends.Succeeded)
+	}
 }

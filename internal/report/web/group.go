@@ -31,8 +31,10 @@ func (g groups) jobOf(key string) (name string, grouped bool) {
 // group summarizes the keys of a grouped job. It is zero for an ordinary job.
 type group struct {
 	keys, troubled int
-	members        []string // the keys, for the search
-	worstKey       string   // the key whose verdict represents the group
+	members        []string                   // the keys, for the search
+	pauses         map[string]*backends.State // by key
+	expected       int                        // the keys that have yet to run and are not paused
+	worstKey       string                     // the key whose verdict represents the group
 }
 
 // urgency orders health states from least to most urgent. Paused ranks below OK, so that a group
@@ -48,10 +50,22 @@ func (j *Job) addToGroup(e *core.Entry, v health.Verdict) {
 		j.troubled++
 	}
 
+	pause := health.PauseOf(e)
+	if pause != nil {
+		j.pauses[e.Key] = pause
+	} else if v.AwaitsFirstRun(e) {
+		j.expected++
+	}
+
+	if v.Next.IsZero() || (!j.Next.IsZero() && j.Next.Before(v.Next)) {
+		v.Next = j.Next
+	}
+	j.Next = v.Next
+
 	worse := slices.Index(urgency, v.Health) - slices.Index(urgency, j.Health)
 	newer := v.Last != nil && (j.Last == nil || v.Last.EndedAt.After(j.Last.EndedAt))
 	if worse > 0 || worse == 0 && newer {
-		j.worstKey, j.Verdict, j.Pause = e.Key, v, health.PauseOf(e)
+		j.worstKey, j.Verdict, j.Pause = e.Key, v, pause
 		j.Every, j.Schedule, j.About, j.Bad = 0, "", "", 0 // these describe one key, not the group
 	}
 
@@ -74,6 +88,8 @@ func (j *Job) describeGroup() {
 	case j.Trouble():
 		j.Summary += fmt.Sprintf(", %d unhealthy", j.troubled)
 		j.Detail = j.worstKey + " is " + j.State.String()
+	case j.Pause != nil && j.expected > 0:
+		j.Summary += fmt.Sprintf(", %d paused", len(j.pauses))
 	case j.Pause != nil:
 		j.Summary += ", all paused"
 	}

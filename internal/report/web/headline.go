@@ -25,7 +25,8 @@ func tallyOf(jobs []*Job) (t tally) {
 			t.trouble++
 		case j.Pause != nil:
 			t.paused = append(t.paused, j)
-		case j.Health == health.Unknown && j.Schedule != "" && j.Last == nil && j.State == stateRest:
+			t.expected += min(j.expected, 1) // a group that is only partly paused
+		case j.Health == health.Unknown && (j.Schedule != "" || j.expected > 0) && j.Last == nil && j.State == stateRest:
 			t.expected++
 		case j.Health == health.Unknown: // may be only an additional key of other jobs
 		case j.State == stateRunning:
@@ -56,6 +57,8 @@ func (p *Page) headline() {
 		p.Tone, p.Head, p.Sub = toneLate, counted(unresolved, "run")+" unresolved", p.lastTrouble()
 	case t.fine == 0 && len(t.paused) == 0:
 		p.Head = "No runs yet"
+	case t.fine == 0 && t.expected > 0:
+		p.Tone, p.Head = toneLate, counted(len(t.paused), "job")+" paused"
 	case t.fine == 0:
 		p.Tone, p.Head = toneLate, allOf(len(t.paused), t.paused[0])+" paused"
 	case len(t.paused) > 0:

@@ -62,17 +62,18 @@ func functions(advise terminal.Adviser) template.FuncMap {
 		"happened": explain, "red": red, "runGlyph": runGlyph, "runSummary": runSummary, "excerpt": excerptOf, "plain": plain,
 		"whereOutputIs": terminal.WhereOutputIs, "nameOf": nameOf, "aside": aside, "showSchedule": showSchedule,
 		"hasDuration": terminal.HasDuration, "endIsUnknown": terminal.EndIsUnknown, "lastHeartbeat": terminal.LastHeartbeat, "whenAndWhere": whenAndWhere,
-		"mayBeDead":    mayBeDead,
-		"doctor":       advise.Doctor,
-		"choices":      func(j *Job) []terminal.Choice { return choices(advise, j) },
-		"choicesAfter": func(j *Job, r *backends.Record) []terminal.Choice { return advise.ChoicesAfter(j.facts(r.Key), r) },
-		"full":         func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
+		"mayBeDead": mayBeDead,
+		"doctor":    advise.Doctor,
+		"choices":   func(j *Job) []terminal.Choice { return choices(advise, j) },
+		"full":      func(t, now time.Time) string { return t.In(now.Location()).Format("Mon 2 Jan 2006, 15:04:05 MST") },
 
 		"plural":           plural,
 		"precondition":     advise.Precondition,
 		"firstRun":         advise.WithoutEmbedded().Run,
 		"logs":             advise.Logs,
 		"choicesToResolve": func(r UnresolvedRun) []terminal.Choice { return choicesToResolve(advise, r) },
+		"choicesToResume":  func(p *Page) []terminal.Choice { return choicesToResume(advise, p) },
+		"choicesForRun":    func(p *Page) []terminal.Choice { return choicesForRun(advise, p) },
 		"row": func(w Window, j *Job) any {
 			return struct {
 				W Window
@@ -141,15 +142,26 @@ func (p *Page) overview() {
 	p.W.Many = len(p.Rest)+len(p.Look) > 60
 }
 
-// rows selects the jobs to list. If there are many, it hides the healthy ones and limits the number
+// RestWindow returns the window for the lanes of p.Rest. It counts the folded jobs too, so that the
+// healthy rows of a large store stay cheap to refresh.
+func (p *Page) RestWindow() Window {
+	w := p.W
+	w.Many = len(p.Rest)+len(p.Look)+p.Folded > 60
+	return w
+}
+
+// rows selects the jobs to list. After 40 rows it hides the healthy ones, and it limits the number
 // of rows, unless the request is a search or has the parameter "all".
 func (p *Page) rows() {
 	all := p.Query.Get("all") != ""
 	for _, j := range p.Jobs {
+		isFull := len(p.Look) == 40 || len(p.Rest) == 100
+		isLong := len(p.Look)+len(p.Rest) >= 40
+
 		switch {
 		case !p.Search.matchesJob(j):
 			p.Hidden.add(j)
-		case p.Search == "" && !all && (len(p.Jobs) > 40 && j.State == stateFine && j.Remarks(p.W) == nil || len(p.Look) == 40 || len(p.Rest) == 100):
+		case p.Search == "" && !all && (isFull || (isLong && j.State == stateFine && j.Remarks(p.W) == nil)):
 			p.Folded++
 			p.Hidden.add(j)
 		case j.Trouble():

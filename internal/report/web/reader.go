@@ -34,9 +34,12 @@ type View struct {
 	Err   error     // set if the last poll failed
 	Jobs  []*Job    // worst first
 
+	Missing bool // the store's file has been missing or empty since the server started
+
 	staleAt time.Time // when a newer View is overdue, on this host's clock; zero before the first poll
 	fleet   roster.Fleet
 	audit   []backends.Record // operator actions, newest first
+	rules   []core.PauseRule  // read only if a key is paused
 	groups  groups
 	metrics *metrics.Set
 }
@@ -195,20 +198,25 @@ func (r *reader) poll(ctx context.Context) (View, error) {
 		return View{}, err
 	}
 
-	jobs, hosts := map[string]*Job{}, roster.Fleet{}
+	jobs, hosts, anyPaused := map[string]*Job{}, roster.Fleet{}, false
 	r.metrics.Begin()
 	err = r.feed.Poll(ctx, r.source, func(e *core.Entry, news []survey.News) {
-		now = e.At
+		now, anyPaused = e.At, anyPaused || health.PauseOf(e) != nil
 		r.add(jobs, hosts, e, news)
 	})
 	if err == nil { // the file may have appeared or disappeared during the poll
 		err = r.checkExists()
 	}
+	var rules []core.PauseRule
+	if err == nil && anyPaused && !r.o.MetricsOnly {
+		rules, err = r.source.PauseRules(ctx)
+	}
 	if err != nil {
 		return View{}, err
 	}
 
-	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), fleet: hosts, audit: audit, groups: r.o.Groups, metrics: r.metrics.End()}
+	v := View{Store: r.source.Name(), At: now.In(r.o.Zone), Missing: !r.existed,
+		fleet: hosts, audit: audit, rules: rules, groups: r.o.Groups, metrics: r.metrics.End()}
 	r.snapshots.reset(r.source)
 	r.cache.tidy(r.feed.Gone)
 	for name, j := range jobs {
@@ -248,7 +256,7 @@ func (r *reader) add(jobs map[string]*Job, fleet roster.Fleet, e *core.Entry, ne
 	}
 
 	if jobs[name] == nil {
-		jobs[name] = &Job{Key: name}
+		jobs[name] = &Job{Key: name, group: group{pauses: map[string]*backends.State{}}}
 	}
 	jobs[name].addToGroup(e, verdict)
 }

@@ -46,7 +46,10 @@ var summaryDetails = regexp.MustCompile(`( (at|on|by|for|since|yesterday) |[,;\d
 // conditions returns the phrases with which the page describes the job's health and last outcome.
 func (j *Job) conditions() (all []string) {
 	if j.Trouble() {
-		all = append(all, string(j.Health), j.State.String(), "needs attention", "unhealthy")
+		all = append(all, string(j.Health), j.State.String(), "needs attention", "need attention", "unhealthy")
+	}
+	if j.State == stateLate || len(j.Gaps) > 0 {
+		all = append(all, "missed ticks")
 	}
 	if j.Trouble() || (j.Last == nil && strings.HasPrefix(j.Summary, "Has not")) {
 		all = append(all, summaryDetails.ReplaceAllString(j.Summary, ""))
@@ -72,6 +75,10 @@ func (j *Job) conditions() (all []string) {
 // matchesHost reports whether s is part of the holder's name, names its state, or matches a job that
 // the holder ran.
 func (s search) matchesHost(h *holder) bool {
+	if s == "running" { // one of the holder's jobs may be running on another host
+		return h.running != nil || s.isPartOf(h.name)
+	}
+
 	isInState := h.member != nil && string(s) == string(h.member.State)
 	return isInState || s.isPartOf(h.name) || slices.ContainsFunc(h.jobs, s.matchesJob)
 }

@@ -28,10 +28,13 @@ func TestSearch(t *testing.T) {
 		{"", "exit code 2", "supplier-invoices"},
 		{"", "not started", "backup"},
 		{"", "attention", "supplier-invoices backup search-index"},
+		{"", "need attention", "supplier-invoices backup search-index"},
+		{"", "missed", "backup cart-cleanup"},
 		{"", "ailed", ""},
 		{"", "fre", ""},
 		{"", "worker", ""},
 		{"host", "web", "web-1 web-2"},
+		{"host", "running", "jobs-7d9f4-x2klp web-1 web-2 worker-1 worker-2"},
 		{"host", "failed", "web-1 worker-1"},
 	} {
 		var names []string
@@ -56,5 +59,12 @@ func TestTheSearchBoxIsAlwaysPresent(t *testing.T) {
 		for _, path := range []string{"/", "/?by=host"} {
 			wants(t, path, get(t, h, path).Body.String(), `<input type="search"`)
 		}
+	}
+}
+
+func TestSearchForRunningOmitsIdleHosts(t *testing.T) {
+	idle := &holder{name: "web-1", jobs: []*Job{{Held: []*backends.Record{{Holder: "web-2"}}}}}
+	if newSearch("running").matchesHost(idle) {
+		t.Error("the search finds a host whose job is running elsewhere")
 	}
 }

@@ -155,7 +155,7 @@ func (p *Page) WhyNoOutput() string {
 
 	switch {
 	case r.Outcome == backends.Succeeded, terminal.EndIsUnknown(r):
-		return "No output is stored, because such a run keeps its output only if it is recent and used --live-output"
+		return "No output is stored: the job printed nothing, or its output was not kept. Such a run keeps its output only if it is recent and used --live-output"
 	case newer >= maxOutputs && p.Job.keys > 0:
 		return fmt.Sprintf("The page has the output of only the last %d unsuccessful runs of a group, but lockrun logs may have more", maxOutputs)
 	case newer >= maxOutputs:

@@ -290,7 +290,7 @@ func TestManyJobsFitIntoASmallPage(t *testing.T) {
 	if err != nil || size > 20_000 {
 		t.Errorf("got %d compressed bytes and error %v, want at most 20,000 and no error", size, err)
 	}
-	wants(t, "the overview", text(string(page)), "All 600 jobs are healthy", "Show the other 600 jobs")
+	wants(t, "the overview", text(string(page)), "All 600 jobs are healthy", "Show the other 560 jobs")
 }
 
 func TestASharedKeyNamesTheJobThatHoldsIt(t *testing.T) {

@@ -1,7 +1,7 @@
 // node controls.js CHROMIUM URL tests the search box, the keyboard, suggested commands and phones.
 'use strict';
 const assert = require('node:assert/strict');
-const {run, alert} = require('./site.js');
+const {run, alert, warns} = require('./site.js');
 
 const names = page => page.locator('tbody th a').allInnerTexts();
 const lists = (page, want) => page.waitForFunction(want => [...document.querySelectorAll('tbody th a')].map(a => a.textContent).join() === want, want);
@@ -31,6 +31,32 @@ run({
     await site.do('start-server');
     await site.context.clock.resume();
     await site.context.clock.fastForward(15000);
+    await lists(page, 'report');
+  },
+
+  async searchAfterRestartWithoutStore(site) {
+    const page = await site.open(''), all = (await names(page)).join(), list = page.getByRole('table');
+    await page.keyboard.press('/');
+    await page.keyboard.type('job-0');
+    await lists(page, Array.from({length: 10}, (_, i) => 'job-0' + i).join());
+    for (const action of ['stop-server', 'stop-store', 'start-server']) await site.do(action);
+
+    for (let i = 0; i < 2; i++) {
+      await page.getByRole('searchbox').press('7');
+      await list.waitFor({state: 'hidden'});
+      await page.getByText('The list is hidden').waitFor();
+
+      await page.keyboard.press('Escape');
+      await list.waitFor();
+      await lists(page, all);
+      await warns(page, 'The store is unavailable');
+    }
+
+    await page.getByRole('searchbox').fill('report');
+    await list.waitFor({state: 'hidden'});
+    await site.do('start-store');
+    await site.context.clock.fastForward(5000);
+    await list.waitFor();
     await lists(page, 'report');
   },
 

@@ -118,6 +118,7 @@ run({
     const heading = text => page.locator('section', {hasText: text}).locator('h2').innerText();
     assert.match(await heading('row-099'), /^Earlier output of the run that started .* on web-2$/);
     assert.equal(await heading('second run'), 'Output so far');
+    assert.match(await held(page).innerText(), /Newer output is below/);
 
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');

@@ -83,8 +83,28 @@ function copySearchToURL() {
   history.replaceState(null, '', url);
 }
 
+// While searches get no answer, the list is hidden, because it must match the box. Clearing the box
+// shows the last page that had no search.
+let isUnanswered = false, unfiltered;
+
+function saveUnfiltered(next) {
+  if (searchBox()?.defaultValue === '' && $('input[type=search]', next)?.defaultValue) unfiltered = document.cloneNode(true);
+}
+
+function matchListToSearch() {
+  if (isUnanswered && isSearchPending() && !searchBox().value && unfiltered) {
+    update(unfiltered);
+    unfiltered = null; // the update has taken its nodes
+    warning.dataset.lifetime = 0;
+    warn();
+  }
+  const isHidden = document.body.classList.toggle('unanswered', isUnanswered && isSearchPending());
+  $('#unanswered')?.toggleAttribute('hidden', !isHidden);
+}
+
 let soon;
 function searchSoon() {
+  matchListToSearch();
   clearTimeout(soon);
   soon = setTimeout(refresh, 150);
 }

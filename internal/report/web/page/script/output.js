@@ -17,16 +17,19 @@ const sectionsInUse = () => outputsOf(document).filter(s => !s.matches('.release
 function holdOutput(next) {
   for (const section of sectionsInUse().toReversed()) {
     const successor = outputsOf(next).find(s => s.dataset.key === section.dataset.key);
-    if (!successor) $('.lead', next).after(heldCopy(section));
-    else if (section.matches('.held') || !boxOf(section).isEqualNode(boxOf(successor))) successor.replaceWith(heldCopy(section, successor));
+    if (successor && !section.matches('.held') && boxOf(section).isEqualNode(boxOf(successor))) continue;
+
+    const held = heldCopy(section, successor, next);
+    if (successor) successor.replaceWith(held); else $('.lead', next).after(held);
   }
 }
 
 // heldCopy returns a copy of section whose heading and caption stay true whatever the job does next.
-function heldCopy(section, successor) {
+function heldCopy(section, successor, next) {
   const held = section.cloneNode(true), text = s => boxOf(s).textContent.trimEnd();
-  const [status, label] = !successor ? ['The page no longer has this output.', 'Close']
-    : text(held).endsWith(text(successor)) ? ['No newer output is waiting.', 'Release'] : ['Newer output is waiting.', 'Show it'];
+  const isWaiting = successor && !text(held).endsWith(text(successor)), isBelow = !successor && $('.output.snapshot:not(.held)', next);
+  const status = isWaiting ? 'Newer output is waiting.' : isBelow ? 'Newer output is below.' : 'There is no newer output.';
+  const label = isWaiting ? 'Show it' : successor ? 'Release' : 'Close';
   const links = [...(successor ?? held).querySelectorAll('.hint a')].flatMap(a => [' ', a]);
 
   held.classList.add('held');

@@ -97,7 +97,9 @@ async function refresh() {
   // A response that was delayed beyond its lifetime must not clear the warning.
   const lifetime = next && +$('#warning', next).dataset.lifetime;
   const isLate = lifetime > 0 && sinceRequest() >= lifetime;
-  if (next && !isLate && (hasData(next) || !hasData(document))) {
+  isUnanswered = !next || isLate || (!hasData(next) && hasData(document));
+  if (!isUnanswered) {
+    saveUnfiltered(next);
     update(next);
     age = sinceRequest; // last, so that the data also ages if the update throws
   } else if (next && !isLate) {
@@ -105,6 +107,7 @@ async function refresh() {
   } else if (isSearchPending()) {
     warn();
   }
+  matchListToSearch();
 
   setTimers();
   if (again) { again = false; refresh(); }

@@ -26,8 +26,12 @@ type pruner struct {
 	*Cleaner
 	core.PruneOptions
 
-	minimal atomic.Bool  // true if documents of forgotten keys remain to be deleted
-	retired atomic.Int64 // a lower bound for the fencing tokens of new keys, already stored by retire
+	// retiring is a one-element semaphore that guards retired and retireErr.
+	retiring  chan struct{}
+	retired   int64 // a lower bound for the fencing tokens of new keys, already stored by retire
+	retireErr error
+
+	minimal atomic.Bool // true if documents of forgotten keys remain to be deleted
 	mu      sync.Mutex
 	sum     core.Pruned
 	removed map[string]bool // for each key in the audit log, whether it was removed as idle
@@ -35,7 +39,7 @@ type pruner struct {
 
 // Prune implements core.Cleaner.
 func (c *Cleaner) Prune(ctx context.Context, o core.PruneOptions) (core.Pruned, error) {
-	p := &pruner{Cleaner: c, PruneOptions: o}
+	p := &pruner{Cleaner: c, PruneOptions: o, retiring: make(chan struct{}, 1)}
 	if err := p.loadAuditedKeys(ctx); err != nil {
 		return core.Pruned{}, c.store.Explain("prune", err)
 	}
@@ -178,12 +182,8 @@ func (p *pruner) pruneKey(ctx context.Context, s *sweeper, it backends.Item) err
 // leaves the deletion to later steps of Prune.
 func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.Item, at state.Moment) error {
 	if !d.Archived && d.Log.Next == 0 && d.UntilRemovable(at) <= 0 {
-		if d.Token > p.retired.Load() {
-			past := at.Early.UnixMicro() // tokens are timestamps, so this one value exceeds those of all idle keys
-			if err := p.retire(ctx, past); err != nil {
-				return err
-			}
-			p.retired.Store(past)
+		if err := p.retireOnce(ctx, d.Token, at); err != nil {
+			return err
 		}
 
 		err := p.store.Remove(ctx, it)
@@ -195,6 +195,19 @@ func (p *pruner) removeKey(ctx context.Context, d *state.Document, it backends.I
 	p.minimal.Store(true)
 	d.Forget(at)
 	return p.store.Replace(ctx, it, d.Encode(at))
+}
+
+// retireOnce retires token unless another worker has done so. The workers share one write and its
+// error, because concurrent writes of the same document would conflict.
+func (p *pruner) retireOnce(ctx context.Context, token int64, at state.Moment) error {
+	p.retiring <- struct{}{}
+	defer func() { <-p.retiring }()
+
+	if token > p.retired && p.retireErr == nil {
+		p.retired = at.Early.UnixMicro() // tokens are timestamps, so this one value exceeds those of all idle keys
+		p.retireErr = p.retire(ctx, p.retired)
+	}
+	return p.retireErr
 }
 
 // cleanDirectories cleans every kind of per-key document. It scans only the documents whose names

@@ -57,6 +57,22 @@ func TestAnOutageAtTheEndDoesNotBlockTheKey(t *testing.T) {
 	}
 }
 
+// A container waits for the repeater, which must therefore not outlast the outage.
+func TestTheRepeaterGivesUpOnAnUnusableFallback(t *testing.T) {
+	t.Parallel()
+
+	redis := testserver.StartRedis(t, testserver.RedisConfig{Persist: true})
+	h := newHost(t, redis.URL(), "")
+	testutil.WriteFile(t, h.file("fallback.db"), strings.Repeat("not a database", 100), 0o600)
+
+	job := h.hold("job", 3, "--ttl", "45m", "--backend-timeout", "1s", "--on-unavailable", "fallback", "--fallback", "sqlite://"+h.file("fallback.db"))
+	redis.Kill()
+	job.release().wants(3)
+	redis.Restart()
+	h.wantsRecordedFailure()
+	h.await("the repeater exits", func() bool { return h.repeater() == 0 })
+}
+
 func TestTheRepeaterKeepsNothingOfItsCaller(t *testing.T) {
 	t.Parallel()
 	need(t, "bash")

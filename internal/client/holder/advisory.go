@@ -71,6 +71,15 @@ func hasAdvisoryPart(l core.Lease) bool {
 	return false
 }
 
+// holdsAdvisory reports whether an optional store has granted a part of l.
+func holdsAdvisory(l core.Lease) bool {
+	if l, isCombined := l.(*leases); isCombined {
+		return slices.ContainsFunc(l.all, func(part heldIn) bool { return holdsAdvisory(part.Lease) })
+	}
+	_, isGranted := l.(advisoryLease)
+	return isGranted
+}
+
 // withAtLeast extends the deadline of ctx so that at least d remains. A cancellation of ctx still
 // applies.
 func withAtLeast(ctx context.Context, d time.Duration) (context.Context, context.CancelFunc) {

@@ -16,6 +16,8 @@ type PendingRelease struct {
 	EndedAt time.Duration // when the job ended
 
 	From, Until time.Duration // when the release may be repeated; the lease expires at Until
+
+	HoldsAdvisory bool // an optional store has granted its lease; see [Advisory]
 }
 
 // Pending returns the release that a store has left unanswered, or nil. It also returns nil if
@@ -34,6 +36,7 @@ func (r *report) notePending(result delivery) {
 	}
 
 	p := &PendingRelease{End: r.end, EndedAt: r.endedAt, From: r.options.Now(), Until: r.Deadlines().Expiry}
+	p.HoldsAdvisory = holdsAdvisory(r.granted)
 
 	// Another process does not know how often this one has sent a rejected password.
 	if r.passwordRejected.Load() || result.PasswordRejected || errors.Is(r.Cause(), backends.ErrLogin) {

@@ -38,8 +38,8 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 	}
 
 	return s.eachLease(ctx, u.Key, u.Owner, u.With, func(m *Member, key, owner string) (err error) {
-		end := u.End
-		if m.Is(Fallback) && !u.Outage {
+		end, isAdvisory := u.End, m.Is(Fallback) && !u.Outage
+		if isAdvisory {
 			end = holder.Noted(end, BesideNote+s.Name())
 		}
 
@@ -60,7 +60,9 @@ func (s *Set) RepeatRelease(ctx context.Context, u Unreleased, now func() time.D
 				timeout *= 2
 			}
 
-			if err == nil || backends.IsRefusal(err) || !retry.Sleep(ctx, delays.Next()) {
+			// A broken fallback store that has granted no lease must not keep a container waiting.
+			isUnusable := isAdvisory && !u.HoldsAdvisory && backends.IsPermanent(err)
+			if err == nil || backends.IsRefusal(err) || isUnusable || !retry.Sleep(ctx, delays.Next()) {
 				break
 			}
 		}

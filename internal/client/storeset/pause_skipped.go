@@ -22,12 +22,17 @@ type SkippedTicks struct {
 // again according to resumed, the result of passing keys to [Set.Resume]. It omits the ticks for
 // which a run is waiting or has started in any store, and fails if a Backend store is unavailable.
 func (s *Set) SkippedByPause(ctx context.Context, keys Keys, resumed Resumed) (all []SkippedTicks, _ error) {
+	sel := core.Selection{Keys: slices.Compact(slices.Sorted(slices.Values(resumed.withPausedTicks))), Prefix: keys.Prefix, Queues: true, Skipped: s.Skipped}
+	if len(sel.Keys) == 0 {
+		return nil, nil
+	}
+
 	paused, taken := map[string][]core.Stretch{}, map[string][]time.Time{}
 
 	v := s.Visit(Backend)
 	v.Each(Leases, func(m *Member, b core.Backend) error {
 		// A survey lists the queues first, so it misses no waiter that is just acquiring its key.
-		for e, err := range b.Survey(ctx, core.Selection{Keys: keys.Names, Prefix: keys.Prefix, Queues: true, Skipped: s.Skipped}) {
+		for e, err := range b.Survey(ctx, sel) {
 			if err != nil {
 				return err
 			}

@@ -47,20 +47,24 @@ func compareApply(b *bench) {
 }
 
 // compareCheckOfExpected measures check on a store in which every job has both a history and an
-// expectation. The previous release reads the same jobs without expectations, because it is slower
-// with fields that it does not know.
+// move. Each release writes its own store, because it is slower with fields that it does not know.
 func compareCheckOfExpected(b *bench) {
 	jobs := scheduledJobs{keys: b.jobs / 5, schedule: "0 2 * * *", zone: "UTC"}
 	b.header(fmt.Sprintf("CPU time of `check`, %d jobs on Redis", jobs.keys), "ratio to release "+releases.Latest().Version, "goal")
 
 	for _, name := range []string{"no job is expected", "every job has moved"} {
 		b.row(name, func(t tb) string {
-			documents, ours := jobs.documents(t), installed(t, b.lockrun)
-			url, plain := b.copiedStore(t, "Redis", documents, jobs.keys), b.copiedStore(t, "Redis", documents, jobs.keys)
-			if name == "every job has moved" {
-				newCronHost(t, ours, url, jobs.keys).apply(3)
+			documents := jobs.documents(t)
+			check := func(program string) sampler {
+				url := b.copiedStore(t, "Redis", documents, jobs.keys)
+				if name == "every job has moved" {
+					host := newCronHost(t, program, url, jobs.keys)
+					host.apply(2)
+					host.apply(3)
+				}
+				return reportCPU(t, program, "check", url)
 			}
-			return ratioCells(b.pairs, reportCPU(t, ours, "check", url), reportCPU(t, programOf(t, releases.Latest()), "check", plain), regressionLimit)
+			return ratioCells(b.pairs, check(installed(t, b.lockrun)), check(programOf(t, releases.Latest())), regressionLimit)
 		})
 	}
 }

@@ -12,7 +12,7 @@ var moveMutants = []mutant{
 	{"moves: a period ignores the twin's zone", MovedOnce, inSchedule, `tickB.In(«b.loc»)`, `a.loc`},
 	{"moves: a move back is not recorded", MovedOnce, inState, `!(«knowsFrom && knowsTo»)`, `false`},
 	{"moves: a key remembers only two schedules", MovedOnce, inState, `len(all)-«maxRemembered»`, `2`},
-	{"moves: an unchanged old line drops the move", MovedOnce, inState, `!slices.ContainsFunc(job.Previous, own.Same)`, `true`},
+	{"moves: an unchanged old line drops the move", MovedOnce, inState, `!isNewest() && «!slices.ContainsFunc(job.Previous, own.Same)»`, `true`},
 	{"moves: a taken schedule stays taken", MovedOnce, inState, `hasRunSince := «c != nil && c.Latest > m.TakenAt»`, `c != nil && false`},
 	{"moves: --apply does not mark the tick that it skips", MovedOnce, inStoreset, `RunID: «schedule.RunID(start.Tick)»`, `twin.RunID`},
 

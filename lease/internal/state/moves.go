@@ -42,7 +42,7 @@ func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) b
 		if !slices.Equal(moved, m.Schedules) || m.MovedAt < began.Unix() {
 			m.Schedules, m.MovedAt = moved, at.Now.Unix()
 		}
-	} else {
+	} else if !d.Gone() { // a key that does not exist has no job that could move
 		if taken, found := d.scheduleTakenBy(job); found && (m.Taken != taken || m.TakenAt < began.Unix()) {
 			m.Taken, m.TakenAt = taken, at.Now.Unix()
 		}

@@ -44,6 +44,10 @@ func TestJobsThatShareAKeyRunEveryTick(t *testing.T) {
 
 		"a copy gets its own time and command": {func(c *crontabs) { copied(c).apply("b", at9+";other") }, "3 06:00 a, 3 09:00 b"},
 		"the same in two applications":         {func(c *crontabs) { copied(c).apply("b", at9).apply("b", at9+";other") }, "3 06:00 a, 3 09:00 b"},
+		"the same with the command first":      {func(c *crontabs) { copied(c).apply("b", at6+";other").apply("b", at9+";other") }, "3 06:00 a, 3 09:00 b"},
+		"the same before any run": {func(c *crontabs) {
+			c.apply("ab", at6).apply("b", at6+";other").apply("b", at9+";other")
+		}, "3 06:00 a, 3 09:00 b"},
 
 		"a forced move": {func(c *crontabs) { c.forced = true; copied(c).apply("b", at9) }, "3 06:00 a, 3 09:00 b"},
 		"no --attempts": {func(c *crontabs) { c.attempts = 0; copied(c).apply("b", at9) }, "3 06:00 a, 3 09:00 b"},
@@ -150,6 +154,22 @@ func TestWhatAKeyRemembers(t *testing.T) {
 		c := newCrontabs(t, 1).apply("ab", at6).until("2 12:00").apply("ab", at6)
 		if text := string(c.document().Data); strings.Contains(text, "remembered") {
 			t.Errorf("the document is %s", text)
+		}
+	})
+
+	t.Run("a new command only until its next run", func(t *testing.T) {
+		c := newCrontabs(t, 1).apply("ab", at6).until("1 12:00").apply("ab", at6+";v2").until("2 12:00")
+		if text := string(c.document().Data); strings.Contains(text, "remembered") {
+			t.Errorf("the document is %s", text)
+		}
+		want(c.apply("a", at3+";v2"), at6, at3)
+	})
+
+	t.Run("no new command without --attempts", func(t *testing.T) {
+		c := newCrontabs(t, 1)
+		c.attempts = 0
+		if before := c.apply("a", at6).until("1 12:00").document().Version; c.apply("a", at6+";v2").document().Version != before {
+			t.Error("the store was written")
 		}
 	})
 

@@ -138,6 +138,9 @@ func (w *world) takenBy(m remembered, i *install) (schedules []string, orNone bo
 		}
 		return schedules, false
 
+	case i.NewCommand && i.From == i.To && i.Attempts > 0: // the line may be a copy that will get its own time
+		return i.to, !w.hasRun(i.To, span{}, i).surely // otherwise the key may not exist
+
 	case m.has(i.to[0]) && i.to[0] != m.newest() && !slices.ContainsFunc(i.from, m.has):
 		return i.to[:1], false
 

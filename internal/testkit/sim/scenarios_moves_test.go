@@ -32,6 +32,15 @@ var moveScenarios = []scenario{
 			payment(2, "c", dailyAt6, "second"),
 		}}},
 
+	{"a copy gets its own command, and then its own time", "succeeded succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			payment(1, "a", dailyAt6, ""),
+			Install{At: day + 20*time.Hour, Host: "b", From: dailyAt6, To: dailyAt6, Attempts: 1, NewCommand: true},
+			move(day+21*time.Hour, "b", dailyAt6, dailyAt9),
+			payment(2, "a", dailyAt6, ""),
+			payment(2, "b", dailyAt9, "second"),
+		}}},
+
 	{"--apply does not skip the twin of a failure, although a backfill has succeeded since", "failed succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
 			Run{At: 2*day + 6*time.Hour, Schedule: dailyAt6, Attempts: 2, Fails: true},

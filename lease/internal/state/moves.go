@@ -77,8 +77,14 @@ func (d *Document) scheduleTakenBy(job core.InstalledJob) (_ core.ZonedSchedule,
 		return had, true
 	}
 
+	// A copy of the first job's line may get its own command now, and its own time next.
+	keepsTime := slices.ContainsFunc(job.Previous, own.Same)
+	if keepsTime && job.NewCommand && job.Attempts > 0 {
+		return own, true
+	}
+
 	hadMovedJob := slices.ContainsFunc(job.Previous, func(s core.ZonedSchedule) bool { return m.Index(s) >= 0 })
-	joinsOtherJob := !slices.ContainsFunc(job.Previous, own.Same) && d.lastRanOtherJob(own, job.About)
+	joinsOtherJob := !keepsTime && d.lastRanOtherJob(own, job.About)
 	return own, (m.IsEarlier(own) && !hadMovedJob) || d.hasAlternated(job) || joinsOtherJob
 }
 
@@ -92,11 +98,20 @@ func (d *Document) hasAlternated(job core.InstalledJob) bool {
 	return from != nil && to != nil && from != to && from.Latest > to.Since && to.Latest > from.Since
 }
 
+// settleTaken drops Remembered.Taken once that schedule has run again. The ledger must be up to date.
+func (d *Document) settleTaken() {
+	m := &d.Remembered
+	if m.TakenAt == 0 {
+		return
+	}
+	if c := d.Ledger.find(m.Taken.Schedule, m.Taken.Zone); c != nil && c.Latest > m.TakenAt {
+		m.Taken, m.TakenAt = core.ZonedSchedule{}, 0
+	}
+}
+
 // isTaken reports whether a second job may have taken s, and s has not run since.
 func (d *Document) isTaken(s core.ZonedSchedule) bool {
-	m, c := &d.Remembered, d.Ledger.find(s.Schedule, s.Zone)
-	hasRunSince := c != nil && c.Latest > m.TakenAt
-	return m.TakenAt != 0 && !hasRunSince && s.Same(m.Taken)
+	return d.Remembered.TakenAt != 0 && s.Same(d.Remembered.Taken)
 }
 
 // schedulesAfterMove returns what the key remembers once job is installed, or nil if job is no move.

@@ -79,6 +79,12 @@ func TestARegionTakesTheOthersTimeInAnyOrder(t *testing.T) {
 	}
 }
 
+func TestARegionTakesATimeThatWasLeftBeforeItRan(t *testing.T) {
+	c := newCrontabs(t, 1).apply("ab", at6).apply("c", at14).whileOff("ab", "2 22:00")
+	c.apply("a", at3).apply("c", at6).apply("b", at3).starts = nil
+	c.until("4 12:00").wantStarts("3 03:00 a, 3 06:00 c, 4 03:00 a, 4 06:00 c")
+}
+
 // One deployment moves a job from 06:00 to 03:00, and adds a second job at 06:00. Host b, which has
 // only the first job, applies last.
 func TestALateMoveKeepsASecondLineAtTheOldTime(t *testing.T) {

@@ -22,6 +22,7 @@ var moveMutants = []mutant{
 	{"moves: a run without --attempts has twins", PeriodRuns, inState, `Schedules == nil || «r.Attempts == 0»`, `false`},
 	{"moves: a forced change is a move", PeriodRuns, inState, `!job.MayMove`, `false`},
 	{"moves: a change to a schedule that has run is a move", PeriodRuns, inState, `d.hasRunOn(to)`, `false`},
+	{"moves: a change to a time that another job has left is a move", PeriodRuns, inState, `d.Remembered.IsEarlier(to)`, `false`},
 	{"moves: another job's move keeps the earlier schedules", PeriodRuns, inState, `if «knowsFrom» {`, `true`},
 	{"moves: a new command keeps the move", PeriodRuns, inState, `isOtherJob || «job.NewCommand»`, `false`},
 	{"moves: a second line keeps the move", PeriodRuns, inState, "|| «job.Shared» {\n\t\t\tm.Remembered", `false`},

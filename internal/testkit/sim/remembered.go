@@ -173,6 +173,9 @@ func (w *world) recordsMove(m remembered, i *install) answer {
 
 	var hasRun answer
 	if !m.hasBoth(i.From, i.To) {
+		if m.has(i.To) && i.To != m.newest() { // the moved job has left that time to another
+			return answer{}
+		}
 		hasRun = w.hasRun(i.To, span{}, i)
 	}
 

@@ -41,6 +41,16 @@ var moveScenarios = []scenario{
 			payment(2, "b", dailyAt9, "second"),
 		}}},
 
+	{"a region takes a time that another has left before its first run", "succeeded succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			payment(1, "c", dailyAt14, "regional"),
+			move(day+20*time.Hour, "a", dailyAt6, dailyAt3),
+			move(day+21*time.Hour, "c", dailyAt14, dailyAt6),
+			move(day+22*time.Hour, "b", dailyAt6, dailyAt3),
+			payment(2, "b", dailyAt3, ""),
+			payment(2, "c", dailyAt6, "regional"),
+		}}},
+
 	{"--apply does not skip the twin of a failure, although a backfill has succeeded since", "failed succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
 			Run{At: 2*day + 6*time.Hour, Schedule: dailyAt6, Attempts: 2, Fails: true},

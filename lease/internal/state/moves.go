@@ -125,7 +125,8 @@ func (d *Document) schedulesAfterMove(job core.InstalledJob) []core.ZonedSchedul
 	if from.Same(to) || from.Cron() == nil || to.Cron() == nil {
 		return nil
 	}
-	if !(knowsFrom && knowsTo) && (d.hasRunOn(to) || d.lastRanOtherJob(from, job.PreviousAbout)) {
+	wasUsed := d.hasRunOn(to) || d.Remembered.IsEarlier(to)
+	if !(knowsFrom && knowsTo) && (wasUsed || d.lastRanOtherJob(from, job.PreviousAbout)) {
 		return nil
 	}
 

@@ -110,6 +110,26 @@ func TestALateMoveKeepsASecondLineAtTheOldTime(t *testing.T) {
 	}
 }
 
+// The old time runs before host b leaves it, and before the new time has ever run.
+func TestASlowDeploymentKeepsTheSecondJob(t *testing.T) {
+	const other = at6 + ";other"
+
+	for name, tc := range map[string]struct {
+		deploy func(*crontabs)
+		want   string
+	}{
+		"on the same host": {func(c *crontabs) { c.apply("a", at3, other) }, "3 03:00 a, 3 06:00 a"},
+		"on a new host":    {func(c *crontabs) { c.apply("a", at3).apply("c", other) }, "3 03:00 a, 3 06:00 c"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCrontabs(t, 1).apply("ab", at6).until("2 04:00")
+			tc.deploy(c)
+			c.until("2 12:00").apply("b", at3).starts = nil
+			c.until("3 23:00").wantStarts(tc.want)
+		})
+	}
+}
+
 func TestAMoveLosesNoPeriodsRun(t *testing.T) {
 	for _, tc := range []struct{ from, to, movedAt, until, want string }{
 		{"30 23 * * *", "30 0 * * *", "1 23:45", "3 12:00", "1 23:30 a, 2 00:30 a, 3 00:30 a"},

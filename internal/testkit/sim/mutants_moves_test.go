@@ -12,8 +12,8 @@ var moveMutants = []mutant{
 	{"moves: a period ignores the twin's zone", MovedOnce, inSchedule, `tickB.In(«b.loc»)`, `a.loc`},
 	{"moves: a move back is not recorded", MovedOnce, inState, `!(«knowsFrom && knowsTo»)`, `false`},
 	{"moves: a key remembers only two schedules", MovedOnce, inState, `len(all)-«maxRemembered»`, `2`},
-	{"moves: an unchanged old line drops the move", MovedOnce, inState, `!isNewest() && «!slices.ContainsFunc(job.Previous, own.Same)»`, `true`},
-	{"moves: a taken schedule stays taken", MovedOnce, inState, `m.Taken.Zone); «c != nil && c.Latest > m.TakenAt»`, `c != nil && false`},
+	{"moves: an unchanged old line drops the move", MovedOnce, inState, `!isNewest() && «!keepsTime»`, `true`},
+	{"moves: a taken schedule stays taken", MovedOnce, inState, `m.Taken.Zone); «c != nil && c.Latest > m.TakenUntil»`, `c != nil && false`},
 	{"moves: --apply does not mark the tick that it skips", MovedOnce, inStoreset, `RunID: «schedule.RunID(start.Tick)»`, `twin.RunID`},
 
 	{"moves: ticks of different frequencies are twins", PeriodRuns, inSchedule, `period == b.Period()`, `true`},
@@ -30,6 +30,7 @@ var moveMutants = []mutant{
 	{"moves: a region does not take the other's time", PeriodRuns, inState, `|| «d.hasAlternated(job)»`, `false`},
 	{"moves: a new host does not take the old time", PeriodRuns, inState, `m.IsEarlier(own) && «!hadMovedJob»`, `hadMovedJob && false`},
 	{"moves: a copy with its own command does not take its time", PeriodRuns, inState, `if «keepsTime» && job.NewCommand`, `false`},
+	{"moves: a schedule is taken only until its next tick", PeriodRuns, inState, `taken.Cron().After(began)`, `began`},
 	{"moves: a second line does not take the old time", PeriodRuns, inState, `return had, «true»`, `false`},
 	{"moves: --apply skips the twin of a failure", PeriodRuns, inState, `done := «d.firstDone(twins)»`, `append(twins, "")[0]`},
 

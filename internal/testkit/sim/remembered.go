@@ -19,6 +19,7 @@ type remembered struct {
 
 	taken   string   // a schedule that a second job may have taken, from which no move is recorded
 	takenBy *install // nil if there is no such schedule
+	expiry  span     // a run of a later tick frees that schedule
 }
 
 // transition is a possible result of an Install.
@@ -113,12 +114,23 @@ func (w *world) transitions(m remembered, i *install) (all []transition) {
 		next.schedules = nil
 	}
 
+	// The line may be a copy that gets its own command now, and its own time next.
+	if i.NewCommand && i.From == i.To && i.Attempts > 0 {
+		wasTaken := m.taken == i.To && !w.hasRun(i.To, m.expiry, i).surely
+		if wasTaken || !w.hasRun(i.To, span{}, i).surely { // without a run, the key may not exist
+			all = append(all, transition{next, false})
+		}
+		next.taken, next.takenBy, next.expiry = i.To, i, i.effect()
+		return append(all, transition{next, false})
+	}
+
 	taken, orNone := w.takenBy(m, i)
 	if orNone {
 		all = append(all, transition{next, false})
 	}
 	for _, schedule := range taken {
-		next.taken, next.takenBy = schedule, i
+		ticks, effect := calendarOf(schedule), i.effect()
+		next.taken, next.takenBy, next.expiry = schedule, i, span{ticks.next(effect.from - w.blur()), ticks.next(effect.to + w.blur())}
 		all = append(all, transition{next, false})
 	}
 	return all
@@ -137,9 +149,6 @@ func (w *world) takenBy(m remembered, i *install) (schedules []string, orNone bo
 			schedules = append(schedules, m.schedules[n-1])
 		}
 		return schedules, false
-
-	case i.NewCommand && i.From == i.To && i.Attempts > 0: // the line may be a copy that will get its own time
-		return i.to, !w.hasRun(i.To, span{}, i).surely // otherwise the key may not exist
 
 	case m.has(i.to[0]) && i.to[0] != m.newest() && !slices.ContainsFunc(i.from, m.has):
 		return i.to[:1], false
@@ -181,7 +190,7 @@ func (w *world) recordsMove(m remembered, i *install) answer {
 
 	isFree := answer{true, true}
 	if m.taken == i.From {
-		isFree = w.hasRun(i.From, m.takenBy.effect(), i)
+		isFree = w.hasRun(i.From, m.expiry, i)
 	}
 	return answer{surely: isFree.surely && !hasRun.maybe, maybe: isFree.maybe && !hasRun.surely}
 }

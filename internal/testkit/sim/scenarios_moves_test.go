@@ -51,6 +51,16 @@ var moveScenarios = []scenario{
 			payment(2, "c", dailyAt6, "regional"),
 		}}},
 
+	{"the second job's time runs before the last host leaves it", "succeeded succeeded succeeded",
+		Plan{Moves: true, Steps: []Step{
+			payment(1, "a", dailyAt6, ""),
+			move(2*day+4*time.Hour, "a", dailyAt6, dailyAt3+lineSeparator+dailyAt6),
+			payment(2, "a", dailyAt6, "second"),
+			move(2*day+7*time.Hour, "b", dailyAt6, dailyAt3),
+			payment(3, "b", dailyAt3, ""),
+			payment(3, "a", dailyAt6, "second"),
+		}}},
+
 	{"--apply does not skip the twin of a failure, although a backfill has succeeded since", "failed succeeded succeeded",
 		Plan{Moves: true, Steps: []Step{
 			Run{At: 2*day + 6*time.Hour, Schedule: dailyAt6, Attempts: 2, Fails: true},
@@ -59,7 +69,7 @@ var moveScenarios = []scenario{
 			Run{At: 2*day + 9*time.Hour, Schedule: dailyAt9, Attempts: 2},
 		}}},
 
-	{"a region moves again once the time that it has taken has run", "succeeded succeeded done",
+	{"a region moves again once the time that it has taken has run twice", "succeeded succeeded done",
 		Plan{Moves: true, Steps: []Step{
 			payment(1, "a", dailyAt6, ""),
 			payment(1, "c", dailyAt14, "regional"),
@@ -69,7 +79,9 @@ var moveScenarios = []scenario{
 			move(2*day+21*time.Hour, "a", dailyAt6, dailyAt3),
 			payment(3, "a", dailyAt3, ""),
 			payment(3, "c", dailyAt6, "regional"),
-			move(3*day+7*time.Hour, "c", dailyAt6, dailyAt9),
-			payment(3, "c", dailyAt9, "regional"),
+			payment(4, "a", dailyAt3, ""),
+			payment(4, "c", dailyAt6, "regional"),
+			move(4*day+7*time.Hour, "c", dailyAt6, dailyAt9),
+			payment(4, "c", dailyAt9, "regional"),
 		}}},
 }

@@ -21,11 +21,11 @@ import (
 type Remembered struct {
 	core.Remembered
 
-	// Taken is a schedule that a second job on the key may have taken at the Unix time TakenAt.
-	// The first job's hosts may be about to leave it. Their move must not be recorded, because the
-	// second job would then look like a host that was left behind.
-	Taken   core.ZonedSchedule `json:"taken,omitzero"`
-	TakenAt int64              `json:"taken_at,omitempty"`
+	// Taken is a schedule that two jobs on the key may share, until it runs a tick that is later than
+	// the Unix time TakenUntil. One job's hosts may be about to leave it. Their move must not be
+	// recorded, because the other job would then look like a host that was left behind.
+	Taken      core.ZonedSchedule `json:"taken,omitzero"`
+	TakenUntil int64              `json:"taken_until,omitempty"`
 
 	unknown unknown
 }
@@ -43,11 +43,17 @@ func (d *Document) Remember(job core.InstalledJob, began time.Time, at Moment) b
 			m.Schedules, m.MovedAt = moved, at.Now.Unix()
 		}
 	} else if !d.Gone() { // a key that does not exist has no job that could move
-		if taken, found := d.scheduleTakenBy(job); found && (m.Taken != taken || m.TakenAt < began.Unix()) {
-			m.Taken, m.TakenAt = taken, at.Now.Unix()
+		keepsTime := slices.ContainsFunc(job.Previous, own.Same)
+
+		if taken, found := d.scheduleTakenBy(job); found && taken.Cron() != nil {
+			// A deployment may span one tick. By the next, the first job's new schedule has run.
+			m.Taken, m.TakenUntil = taken, taken.Cron().After(began).Unix()
+		} else if keepsTime && job.NewCommand && job.Attempts > 0 && !d.isTaken(own) {
+			// A copy of the line may get its own command now, and its own time next.
+			m.Taken, m.TakenUntil = own, began.Unix()
 		}
 
-		isOtherJob := !isNewest() && !slices.ContainsFunc(job.Previous, own.Same)
+		isOtherJob := !isNewest() && !keepsTime
 		if isOtherJob || job.NewCommand || job.Shared {
 			m.Remembered = core.Remembered{}
 		}
@@ -77,14 +83,8 @@ func (d *Document) scheduleTakenBy(job core.InstalledJob) (_ core.ZonedSchedule,
 		return had, true
 	}
 
-	// A copy of the first job's line may get its own command now, and its own time next.
-	keepsTime := slices.ContainsFunc(job.Previous, own.Same)
-	if keepsTime && job.NewCommand && job.Attempts > 0 {
-		return own, true
-	}
-
 	hadMovedJob := slices.ContainsFunc(job.Previous, func(s core.ZonedSchedule) bool { return m.Index(s) >= 0 })
-	joinsOtherJob := !keepsTime && d.lastRanOtherJob(own, job.About)
+	joinsOtherJob := !slices.ContainsFunc(job.Previous, own.Same) && d.lastRanOtherJob(own, job.About)
 	return own, (m.IsEarlier(own) && !hadMovedJob) || d.hasAlternated(job) || joinsOtherJob
 }
 
@@ -98,20 +98,20 @@ func (d *Document) hasAlternated(job core.InstalledJob) bool {
 	return from != nil && to != nil && from != to && from.Latest > to.Since && to.Latest > from.Since
 }
 
-// settleTaken drops Remembered.Taken once that schedule has run again. The ledger must be up to date.
+// settleTaken drops Remembered.Taken once it has expired. The ledger must be up to date.
 func (d *Document) settleTaken() {
 	m := &d.Remembered
-	if m.TakenAt == 0 {
+	if m.TakenUntil == 0 {
 		return
 	}
-	if c := d.Ledger.find(m.Taken.Schedule, m.Taken.Zone); c != nil && c.Latest > m.TakenAt {
-		m.Taken, m.TakenAt = core.ZonedSchedule{}, 0
+	if c := d.Ledger.find(m.Taken.Schedule, m.Taken.Zone); c != nil && c.Latest > m.TakenUntil {
+		m.Taken, m.TakenUntil = core.ZonedSchedule{}, 0
 	}
 }
 
-// isTaken reports whether a second job may have taken s, and s has not run since.
+// isTaken reports whether two jobs may share s.
 func (d *Document) isTaken(s core.ZonedSchedule) bool {
-	return d.Remembered.TakenAt != 0 && s.Same(d.Remembered.Taken)
+	return d.Remembered.TakenUntil != 0 && s.Same(d.Remembered.Taken)
 }
 
 // schedulesAfterMove returns what the key remembers once job is installed, or nil if job is no move.

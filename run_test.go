@@ -135,7 +135,8 @@ func TestRunOnAFaultyStore(t *testing.T) {
 			[]string{"cannot read the history, so --ttl auto falls back to 1m: .*denied"}},
 		"TTL too short for the store": {faults{"acquire": fails(&backends.UsageError{Why: "too short"})}, "--on-unavailable run -- true",
 			codeUsage, backends.NotStarted, []string{"too short"}},
-		"late grant": {faults{"acquire": delayed, "release": fails(denied)}, "-v --grace 59.9s -- true", codeLost, backends.NotStarted,
+		// Without --backend-timeout, lockrun would also announce a wait if the tests run in a container.
+		"late grant": {faults{"acquire": delayed, "release": fails(denied)}, "-v --backend-timeout 5s --grace 59.9s -- true", codeLost, backends.NotStarted,
 			[]string{"acquired token", `"k": the lease ran out before the command could start \(memory:\)`, "cannot release the lock, .*denied"}},
 		"outage while waiting": {faults{"acquire": fails(&backends.HeldError{}, holder.ErrNoAnswer, backends.ErrVersion)}, "-v --wait 1h --backend-timeout 5ms -- true",
 			codeUnavailable, backends.Unavailable, []string{"waiting: ", "; still waiting", "; the command was not started"}},

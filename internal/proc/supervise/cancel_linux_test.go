@@ -273,6 +273,19 @@ func TestCleanupKilledByTheGuard(t *testing.T) {
 	s.want(0, CauseDeadline)
 }
 
+// The same holds if lockrun is frozen just after it has read the clock.
+func TestCleanupKilledByTheGuardDuringACheck(t *testing.T) {
+	t.Parallel()
+	s := beginWorker(t, plan{Script: "trap 'exit 0' TERM; " + worker + " & wait", Stall: true, During: true, Term: time.Second, Kill: time.Second})
+	s.signal("lockrun", unix.SIGTERM)
+	s.awaitFile("log", "SIGCONT\n")
+
+	s.cue()
+	s.awaitDead("worker")
+	s.write("thaw", "\n")
+	s.want(0, CauseDeadline)
+}
+
 // A shell's background processes ignore SIGINT, so waiting for them would delay every Ctrl-C.
 func TestOtherSignalsAreFollowedByTerm(t *testing.T) {
 	t.Parallel()

@@ -50,7 +50,7 @@ type plan struct {
 	Term, Kill time.Duration // new SIGTERM and SIGKILL deadlines, relative to when "cue" is written
 	Freeze     bool          // stop lockrun with SIGSTOP, so that only the guard can enforce the deadline
 	Stall      bool          // block Wait just after it reads the clock, until the file "thaw" contains a line
-	During     bool          // apply Freeze while Wait runs, instead of before it starts
+	During     bool          // apply Freeze or Stall while Wait runs, instead of before it starts
 }
 
 func (p plan) json() string { return string(testutil.Must(json.Marshal(p))) }
@@ -114,7 +114,7 @@ func (p plan) run(j Job) (_ Result, err error) {
 	}
 	defer t.Close()
 	switch {
-	case (p.Freeze && !p.During) || p.Stall || p.Timeout > 0: // these settings must be applied before Wait starts
+	case ((p.Freeze || p.Stall) && !p.During) || p.Timeout > 0: // these settings must be applied before Wait starts
 		p.onCue(t)
 	case p.Stop || p.Kill > 0:
 		go p.onCue(t)
@@ -135,6 +135,7 @@ func (p plan) onCue(t *Tree) {
 	}
 	if p.Stall {
 		t.deadline.mu.Lock() // blocks Wait, which takes this mutex just after reading the clock
+		t.wake()
 		go func() {
 			awaitLine("thaw")
 			t.deadline.mu.Unlock()

@@ -83,7 +83,7 @@ func (t *Tree) mayBeKilledByGuard() bool {
 
 	pastDeadline := boottime.Now() >= kill
 	commandKilled := t.status.Signaled() && t.status.Signal() == unix.SIGKILL
-	waitedFor := t.job.Descendants == Wait // lockrun does not know whether the descendants exited or were killed
+	waitedFor := t.job.Descendants == Wait || t.cleaningUp // lockrun does not know whether the descendants exited or were killed
 
 	return pastDeadline && (commandKilled || waitedFor)
 }

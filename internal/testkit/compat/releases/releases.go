@@ -46,6 +46,7 @@ var All = []Release{
 	{"1.7.0", "683fc9a", inConfig},            // awaited queues
 	{"1.8.0", "544dcf6", inConfig},            // the grace of a lease
 	{"1.9.0", "8b5a37b", inConfig},            // expected schedules
+	{"1.10.0", "80af1d0", inConfig},           // remembered schedules
 }
 
 // Latest returns the newest release, the only one whose hosts may share a store with this build.

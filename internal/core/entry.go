@@ -31,6 +31,10 @@ type Entry struct {
 	Remembered Remembered
 	LeftBehind []LeftBehind
 
+	// Pauses holds every pause that blocks the key, whereas States shows only the one that ends
+	// last. The key's own pause, which is resumed by name, has no Scope.
+	Pauses []PauseRule
+
 	Began  time.Time   // when the key was first used or last forgotten; zero if unknown
 	Roster *Roster     // see Selection.Roster; nil for a key without a schedule
 	Drains []PauseRule // of all hosts: recently ended drains, oldest first, then current ones

@@ -88,6 +88,7 @@ func (g *merger) merge(e *core.Entry) *core.Entry {
 		e.Records = unite(e.Records, c.entry.Records)
 		e.Roster = roster.Merge(e.Roster, c.entry.Roster)
 		e.Drains = slices.Concat(e.Drains, c.entry.Drains)
+		e.Pauses = slices.Concat(e.Pauses, c.entry.Pauses)
 		e.States = mergeStates(e.States, c.Member, c.entry.States)
 		if e.Remembered.Schedules == nil && c.Is(Backend) {
 			e.Remembered, e.LeftBehind = c.entry.Remembered, c.entry.LeftBehind

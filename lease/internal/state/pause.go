@@ -1,10 +1,12 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/lockrun/lockrun/backends"
+	"github.com/lockrun/lockrun/internal/core"
 	"github.com/lockrun/lockrun/internal/schedule"
 )
 
@@ -100,6 +102,23 @@ func (d *Document) pauseFor(r backends.Request, at Moment) *Pause {
 		return &all[i]
 	}
 	return nil
+}
+
+// ActivePauses returns all pauses that block the key, its own first.
+func (d *Document) ActivePauses(at Moment) (all []core.PauseRule) {
+	own, _ := d.ownPauses()
+	for _, p := range own {
+		if p.At = Micros(p.At); p.lasts(at) {
+			all = append(all, p.asRule())
+		}
+	}
+
+	for _, p := range d.rulesInForce(at) {
+		// The copy of a rule that the store has lost has no scope, and "resume --all" ends it.
+		p.At, p.Scope = Micros(p.At), cmp.Or(p.Scope, backends.PrefixScope(""))
+		all = append(all, p.asRule())
+	}
+	return all
 }
 
 // Paused reports whether any pause covers the key.

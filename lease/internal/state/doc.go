@@ -15,6 +15,8 @@
 //     forget.go).
 //   - A run id that has succeeded is refused for as long as its RunState is retained (run_state.go,
 //     ticks.go, retention.go).
+//   - A tick is refused while its twin runs or once that has succeeded, and twins share their
+//     attempts, for as long as the twin's RunState is in the document (twin.go).
 //   - A paused key grants no new lease, unless the request comes from within a job that is still
 //     running and is covered by the same pause (pause.go).
 //   - The write that reaches the limit of consecutive failures also pauses the key (streak.go).

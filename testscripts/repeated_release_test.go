@@ -203,6 +203,7 @@ func TestAContainerWaitsForTheRepeater(t *testing.T) {
 		"not with a timeout":               {init: `LOCKRUN_BACKEND_TIMEOUT=1s "$@"; ` + stay, stays: true},
 		"in the group of PID 1":            {init: script + "exit", waits: true},
 		"in the group of a child of PID 1": {init: "setsid " + script + "exit", waits: true},
+		"not as a child of crond":          {init: `printf crond >/proc/1/comm; "$@"; ` + stay, stays: true},
 		"not in a job of cron":             {init: `(setsid ` + script + `exit); ` + stay, stays: true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -89,6 +89,11 @@ func (p *Repeater) Await(inv *invocation.Invocation, signals *invocation.Signals
 // part of its script. A script's processes share the process group of PID 1 or of its child, whereas
 // cron and interactive shells start a new group for each job.
 func isMainCommand() bool {
+	// A cron that is PID 1 outlives its jobs, and BusyBox's skips a tick while lockrun waits.
+	if name, _ := os.ReadFile("/proc/1/comm"); string(name) == "crond\n" && proctable.Available() {
+		return false
+	}
+
 	group := syscall.Getpgrp()
 	if os.Getpid() == 1 || os.Getppid() == 1 || group == 1 {
 		return true

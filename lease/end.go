@@ -65,6 +65,7 @@ func (b *backend) ReportFor(ctx context.Context, key, owner string, end backends
 
 	var found *held
 	err := b.store.Change(ctx, key, "", func(d *state.Document, at state.Moment) error {
+		at.Died = nil // the holder has usually exited by now
 		if own := d.LeaseOf(owner, at); own != nil {
 			found = &held{b: b, key: key, slot: *own}
 			found.firstPage.Store(int64(d.Log.Next))

@@ -42,6 +42,15 @@ func baselineOf(e *core.Entry) (b baseline) {
 		b.due = onTime[0].StartedAt.Add(b.every).Round(time.Minute)
 	}
 
+	// A refused tick has no record, but shows the job's schedule as a run does.
+	if t := e.RefusedTick; t != nil && len(runs) > 0 {
+		newer := 0
+		for newer < len(runs) && runs[newer].EndedAt.After(t.StartedAt) {
+			newer++
+		}
+		runs = slices.Insert(runs, newer, *t)
+	}
+
 	runs = slices.Concat(runningOf(e), runs)
 	if len(runs) == 0 {
 		return baselineWithoutRuns(e)
@@ -82,7 +91,7 @@ func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 	if b.due.IsZero() || e.At.Sub(b.due) <= b.slack() {
 		return
 	}
-	if b.twinHasStarted(&e.Remembered, runs) {
+	if b.twinsOf(b.due, &e.Remembered, runs) != nil {
 		b.due = b.cron.After(b.due)
 		b.compare(e, runs)
 		return
@@ -90,13 +99,19 @@ func (b *baseline) compare(e *core.Entry, runs []backends.Record) {
 	b.missed = b.due
 }
 
-// twinHasStarted reports whether one of runs is a twin of the due tick.
-func (b *baseline) twinHasStarted(m *core.Remembered, runs []backends.Record) bool {
-	own := core.ZonedSchedule{Schedule: b.schedule, Zone: b.zone}
+// twinsOf returns the run ids of the runs that are twins of tick.
+func (b *baseline) twinsOf(tick time.Time, m *core.Remembered, runs []backends.Record) (ids []string) {
+	if !m.Limited || b.cron == nil {
+		return nil
+	}
 
-	return m.Limited && b.cron != nil && slices.ContainsFunc(runs, func(r backends.Record) bool {
-		return !IsMark(&r) && m.Twins(own, b.due, core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}, tickOf(&r))
-	})
+	own := core.ZonedSchedule{Schedule: b.schedule, Zone: b.zone}
+	for _, r := range runs {
+		if !IsMark(&r) && m.Twins(own, tick, core.ZonedSchedule{Schedule: r.Schedule, Zone: r.Zone}, tickOf(&r)) {
+			ids = append(ids, r.RunID)
+		}
+	}
+	return ids
 }
 
 // baselineWithoutRuns returns the baseline of a job that has never started. The job is due at its
@@ -199,8 +214,10 @@ func (b *baseline) slack() time.Duration {
 	return b.delay + min(max(b.every/10, minSlack), time.Hour)
 }
 
-// next returns the next tick that pause does not cover, or the zero time if there is none.
-func (b *baseline) next(now time.Time, pause *backends.State) time.Time {
+// next returns the next tick that pause does not cover and whose twin has not succeeded, or the zero
+// time if there is none.
+func (b *baseline) next(e *core.Entry, pause *backends.State) time.Time {
+	now := e.At
 	switch {
 	case b.cron == nil, pause != nil && pause.ExpiresAt == nil:
 		return time.Time{}
@@ -208,7 +225,14 @@ func (b *baseline) next(now time.Time, pause *backends.State) time.Time {
 		now = pause.ExpiresAt.Add(-time.Microsecond)
 	}
 
-	return schedule.Latest(b.due, b.cron.After(now))
+	tick := schedule.Latest(b.due, b.cron.After(now))
+	twins := b.twinsOf(tick, &e.Remembered, e.Recent)
+	if slices.ContainsFunc(e.Recent, func(r backends.Record) bool {
+		return r.Outcome == backends.Succeeded && slices.Contains(twins, r.RunID)
+	}) {
+		return b.cron.After(tick)
+	}
+	return tick
 }
 
 // latest returns the most recent tick, or the zero time if the schedule is unknown.
